@@ -118,6 +118,19 @@ export function momentum(
   }
 }
 
+/** The two must not overlap. */
+export function copy(target: usize, values: usize, count: i32): void {
+  for (; count >= 16; count -= 16) {
+    v128.store(target, v128.load(values))
+    v128.store(target, v128.load(values, 16), 16)
+    v128.store(target, v128.load(values, 32), 32)
+    v128.store(target, v128.load(values, 48), 48)
+    target += 64
+    values += 64
+  }
+  memory.copy(target, values, count << 2)
+}
+
 /** target = a + scale * b, the triad of STREAM (McCalpin 1995); `target` may be `a`. */
 export function triad(target: usize, a: usize, b: usize, count: i32, scale: f32): void {
   const scales = f32x4.splat(scale)
@@ -214,6 +227,33 @@ export function dotProduct(a: usize, b: usize, count: i32): f64 {
   return f64x2.extract_lane(sums, 0) + f64x2.extract_lane(sums, 1) + rest
 }
 
+/** In single precision, with sixteen partial sums. `count` is a multiple of 16. */
+export function roughSumOfSquares(values: usize, count: i32): f64 {
+  let a = f32x4.splat(0)
+  let b = f32x4.splat(0)
+  let c = f32x4.splat(0)
+  let d = f32x4.splat(0)
+  for (; count > 0; count -= 16) {
+    a = f32x4.add(a, squared(v128.load(values)))
+    b = f32x4.add(b, squared(v128.load(values, 16)))
+    c = f32x4.add(c, squared(v128.load(values, 32)))
+    d = f32x4.add(d, squared(v128.load(values, 48)))
+    values += 64
+  }
+  return addLanes(addLanes(addLanes(addLanes(0, a), b), c), d)
+}
+
+function squared(values: v128): v128 {
+  return f32x4.mul(values, values)
+}
+
+function addLanes(sum: f64, values: v128): f64 {
+  sum += f32x4.extract_lane(values, 0)
+  sum += f32x4.extract_lane(values, 1)
+  sum += f32x4.extract_lane(values, 2)
+  return sum + f32x4.extract_lane(values, 3)
+}
+
 function larger(a: i32, b: i32): i32 {
   return a > b ? a : b
 }
@@ -260,51 +300,37 @@ export function allFinite(values: usize, count: i32): i32 {
 }
 
 /** See src/exchange/pairing/correction.ts. `bounds` has one for each 256 values. */
-export function halfCorrection(received: usize, own: usize, bounds: usize, count: i32): f64 {
+export function halfCorrection(received: usize, own: usize, bounds: usize, count: i32): void {
   const zero = f32x4.splat(0)
   const halves = f32x4.splat(half)
   const magnitude = i32x4.splat(magnitudes)
   const sign = i32x4.splat(signs)
-  let squares: f64 = 0
   while (count > 0) {
     let left = min<i32>(count, BLOCK)
     count -= left
-    const bound = load<f32>(bounds)
-    const limits = f32x4.splat(bound)
+    const limits = v128.load32_splat(bounds)
     bounds += 4
-    let ab = f64x2.splat(0)
-    let cd = f64x2.splat(0)
-    for (; left >= 4; left -= 4) {
-      const difference = f32x4.sub(v128.load(own), v128.load(received))
-      const size = v128.and(difference, magnitude)
-      const beyond = f32x4.sub(size, limits)
-      const shrunk = f32x4.pmin(size, f32x4.pmax(zero, f32x4.add(beyond, beyond)))
-      const negative = v128.and(f32x4.lt(difference, zero), sign)
-      v128.store(received, f32x4.mul(v128.xor(shrunk, negative), halves))
-      const low = f64x2.promote_low_f32x4(shrunk)
-      const high = upper(shrunk)
-      ab = f64x2.add(ab, f64x2.mul(low, low))
-      cd = f64x2.add(cd, f64x2.mul(high, high))
-      received += 16
-      own += 16
+    for (; left >= 8; left -= 8) {
+      const first = f32x4.sub(v128.load(own), v128.load(received))
+      const second = f32x4.sub(v128.load(own, 16), v128.load(received, 16))
+      v128.store(received, shrunkHalf(first, limits, zero, halves, magnitude, sign))
+      v128.store(received, shrunkHalf(second, limits, zero, halves, magnitude, sign), 16)
+      received += 32
+      own += 32
     }
-    let rest: f64 = 0
     for (; left > 0; left--) {
-      const difference: f32 = load<f32>(own) - load<f32>(received)
-      const size = abs<f32>(difference)
-      const beyond: f32 = size - bound
-      const twice: f32 = beyond + beyond
-      const positive: f32 = 0 < twice ? twice : 0
-      const shrunk: f32 = positive < size ? positive : size
-      store<f32>(received, (difference < 0 ? -shrunk : shrunk) * 0.5)
-      rest += <f64>shrunk * <f64>shrunk
+      const difference = f32x4.splat(load<f32>(own) - load<f32>(received))
+      store<f32>(received, f32x4.extract_lane(shrunkHalf(difference, limits, zero, halves, magnitude, sign), 0))
       received += 4
       own += 4
     }
-    const sums = f64x2.add(ab, cd)
-    squares += f64x2.extract_lane(sums, 0) + f64x2.extract_lane(sums, 1) + rest
   }
-  return squares
+}
+
+function shrunkHalf(difference: v128, limits: v128, zero: v128, halves: v128, magnitude: v128, sign: v128): v128 {
+  const size = v128.and(difference, magnitude)
+  const shrunk = f32x4.pmin(f32x4.mul(size, halves), f32x4.pmax(zero, f32x4.sub(size, limits)))
+  return v128.or(shrunk, v128.and(difference, sign))
 }
 
 /** 2^-60. The inverse of smaller numbers may be infinite, so such blocks are first scaled by 2^64. */

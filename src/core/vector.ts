@@ -6,6 +6,16 @@ import { simdFor } from './arena.ts'
  * results.
  */
 
+/**
+ * target = values, which must not overlap. In shared memory, `set` copies a word at a time, and a byte at a time unless both are
+ * aligned alike.
+ */
+export function copyVector(target: Float32Array, values: Float32Array): void {
+  const simd = simdFor(values.length, target, values)
+  if (simd) simd.loops.copy(target.byteOffset, values.byteOffset, values.length)
+  else target.set(values)
+}
+
 /** target += scale * values */
 export function addScaled(target: Float32Array, values: Float32Array, scale: number): void {
   const simd = simdFor(target.length, target, values)
@@ -34,6 +44,26 @@ function blendPlainly(target: Float32Array, keep: number, values: Float32Array, 
 export function sumOfSquares(values: Float32Array): number {
   const simd = simdFor(0, values)
   return simd ? simd.loops.sumOfSquares(values.byteOffset, values.length) : dotProductPlainly(values, values)
+}
+
+/** The partial sums of `roughSumOfSquares`. */
+const lanes = new Float32Array(16)
+
+/** In a smaller sum, the squares that vanished in single precision may count. */
+const LEAST_ROUGH_SUM = 1e-30
+
+/** `sumOfSquares` in a third of the time, for a slice of a vector: the relative error is at most 4e-9 times its length. */
+export function roughSumOfSquares(values: Float32Array): number {
+  const whole = values.length - (values.length % lanes.length)
+  const simd = simdFor(0, values)
+  const sum = simd ? simd.loops.roughSumOfSquares(values.byteOffset, whole) : roughSumPlainly(values, whole)
+  return sum >= LEAST_ROUGH_SUM && sum < Infinity ? sum + sumOfSquares(values.subarray(whole)) : sumOfSquares(values)
+}
+
+function roughSumPlainly(values: Float32Array, count: number): number {
+  lanes.fill(0)
+  for (let i = 0; i < count; i++) lanes[i & 15]! += Math.fround(values[i]! * values[i]!)
+  return lanes.reduce((sum, lane) => sum + lane, 0)
 }
 
 /** 0 for an empty vector. */

@@ -5,7 +5,15 @@ import { sgd } from '../../src/compute/optim/sgd.ts'
 import { layoutParameters } from '../../src/core/layout.ts'
 import { type Random, random } from '../../src/core/random.ts'
 import { topK } from '../../src/core/top-k.ts'
-import { addScaled, allFinite, blend, dotProduct, sumOfSquares } from '../../src/core/vector.ts'
+import {
+  addScaled,
+  allFinite,
+  blend,
+  copyVector,
+  dotProduct,
+  roughSumOfSquares,
+  sumOfSquares,
+} from '../../src/core/vector.ts'
 import { boundsLength, type Codec } from '../../src/exchange/compression/codec.ts'
 import { float16 } from '../../src/exchange/compression/float16.ts'
 import { int8 } from '../../src/exchange/compression/int8.ts'
@@ -119,6 +127,8 @@ const operations: Record<string, (bench: Workbench, length: number, value: (stre
     addScaled(bench.vector(length, value), bench.vector(length, value), bench.stream.normal())
   },
   sumOfSquares: (bench, length, value) => sumOfSquares(bench.vector(length, value)),
+  roughSumOfSquares: (bench, length, value) => roughSumOfSquares(bench.vector(length, value)),
+  copyVector: (bench, length, value) => copyVector(bench.vector(length, value), bench.vector(length, value)),
   dotProduct: (bench, length, value) => canonical(dotProduct(bench.vector(length, value), bench.vector(length, value))),
   allFinite: (bench, length, value) => allFinite(bench.vector(length, value)),
   blend: (bench, length, value) => blend(bench.vector(length, value), 0.9, bench.vector(length, value), -0.3),
@@ -145,7 +155,7 @@ const operations: Record<string, (bench: Workbench, length: number, value: (stre
   halfCorrection(bench, length, value) {
     const [received, own] = [bench.vector(length, value), bench.vector(length, value)]
     const bounds = bench.vector(boundsLength(length), stream => stream.integer(3) * Math.abs(tame(stream)))
-    return canonical(halfCorrection(received, own, bounds))
+    halfCorrection(received, own, bounds)
   },
   int8: codedBy(int8),
   float16: codedBy(float16),
@@ -220,11 +230,21 @@ export function vectorSuite(name: string, allocate: Allocate): void {
           values[i] = bad
           t.false(allFinite(values))
           t.false(Number.isFinite(sumOfSquares(values)))
-          t.false(Number.isFinite(halfCorrection(allocate(length), values, allocate(2).fill(0.5))))
+          const half = allocate(length)
+          halfCorrection(half, values, allocate(2).fill(0.5))
+          t.false(Number.isFinite(roughSumOfSquares(half)))
           t.throws(() => [...int8.encode(values)], { code: 'VALUES_INVALID' })
         }
         values[i] = -1
       }
+    }
+  })
+
+  test(`${name}: roughSumOfSquares keeps its bound, also where squares leave single precision`, t => {
+    for (const size of [1e-30, 1, 1e30]) {
+      const values = allocate(5003)
+      for (const i of values.keys()) values[i] = size * Math.sin(i)
+      t.true(Math.abs(roughSumOfSquares(values) / sumOfSquares(values) - 1) <= 4e-9 * values.length, `size ${size}`)
     }
   })
 
@@ -234,16 +254,13 @@ export function vectorSuite(name: string, allocate: Allocate): void {
       const [received, own] = [each.vector(length, tame), each.vector(length, tame)]
       const bounds = each.vector(boundsLength(length), stream => stream.integer(3) * 0.1)
       const before = received.slice()
-      let exact = 0
-      const squares = halfCorrection(received, own, bounds)
+      halfCorrection(received, own, bounds)
       const wrong = before.findIndex((value, i) => {
         const [e, h] = [own[i]! - value, bounds[Math.floor(i / 256)]!]
         const full = Math.abs(e) <= h ? 0 : Math.abs(e) >= 2 * h ? e : 2 * (e - Math.sign(e) * h)
-        exact += full * full
         return !(Math.abs(received[i]! - full / 2) <= 2 ** -22 * Math.abs(e) + 1e-45)
       })
       t.is(wrong, -1)
-      t.true(Math.abs(squares - exact) <= 1e-5 * exact + 1e-12)
     }
   })
 

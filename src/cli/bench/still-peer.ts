@@ -4,7 +4,7 @@ import type { ParameterHost } from '../../core/parameters.ts'
 import { random } from '../../core/random.ts'
 import { Reputation } from '../../core/reputation.ts'
 import { silentTelemetry } from '../../core/telemetry.ts'
-import { addScaled } from '../../core/vector.ts'
+import { addScaled, copyVector } from '../../core/vector.ts'
 import type { Averager } from '../../exchange/averager.ts'
 import { pairwiseGossip } from '../../exchange/averaging/pairwise-gossip.ts'
 import type { CodecId } from '../../exchange/compression/codecs.ts'
@@ -73,7 +73,7 @@ function stillHost(parameters: number, seed: string): ParameterHost {
   return {
     allocate: length => arena.floats(length),
     async snapshot(offset, into) {
-      into.set(values.subarray(offset, offset + into.length))
+      copyVector(into, values.subarray(offset, offset + into.length))
       return now
     },
     async apply(offset, delta, scale) {

@@ -1,6 +1,6 @@
 import type { Arena } from '../../core/arena.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
-import { addScaled, allFinite, dotProduct } from '../../core/vector.ts'
+import { addScaled, allFinite, copyVector, dotProduct } from '../../core/vector.ts'
 import {
   type BackendName,
   type Batch,
@@ -149,7 +149,7 @@ export class HostReplica implements Replica {
   }
 
   async read(offset: number, into: Float32Array): Promise<void> {
-    into.set(this.#range(offset, into.length))
+    copyVector(into, this.#range(offset, into.length))
   }
 
   async add(offset: number, delta: Float32Array, scale: number): Promise<void> {

@@ -1,4 +1,5 @@
 import { sharedFloats } from '../../core/parameters.ts'
+import { copyVector } from '../../core/vector.ts'
 
 /** The trainer may write the parameters. */
 const CHANGING = 0
@@ -54,7 +55,7 @@ export class SteadyParameters {
     const from = values.subarray(offset, offset + into.length)
     if (from.length !== into.length || from.length > MOST_VALUES) return undefined
     if (Atomics.compareExchange(state, 0, STEADY, COPIED) !== STEADY) return undefined
-    into.set(from)
+    copyVector(into, from)
     const step = Atomics.load(state, 1)
     Atomics.store(state, 0, STEADY)
     Atomics.notify(state, 0)

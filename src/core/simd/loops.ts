@@ -53,12 +53,14 @@ export interface Loops {
     keep: number,
     rate: number,
   ): void
+  copy(target: number, values: number, count: number): void
   triad(target: number, a: number, b: number, count: number, scale: number): void
   blend(target: number, values: number, count: number, keep: number, scale: number): void
   sumOfSquares(values: number, count: number): number
+  roughSumOfSquares(values: number, count: number): number
   dotProduct(a: number, b: number, count: number): number
   allFinite(values: number, count: number): 0 | 1
-  halfCorrection(received: number, own: number, bounds: number, count: number): number
+  halfCorrection(received: number, own: number, bounds: number, count: number): void
   encodeInt8(values: number, count: number, out: number): number
   decodeInt8(bytes: number, into: number, count: number): number
   encodeFloat16(values: number, count: number, out: number): number

@@ -126,29 +126,42 @@ class ScaledBlocksDecoder implements Decoder {
   write(chunk: Uint8Array): void {
     this.#received += chunk.length
     if (this.#received > this.#expected) throw tooLong(this.#expected)
-    let simd = this.#simd
-    for (let next = 0; next < chunk.length; ) {
-      if (simd && this.#partLength === 0) {
-        const end = this.#decodeFast(simd, chunk, next)
-        if (end === next) simd = undefined // the rest is short, or has blocks that the loop leaves alone
-        next = end
-        continue
-      }
-      const count = Math.min(this.#format.block, this.#into.length - this.#at)
-      const length = SCALE_BYTES + this.#format.bytesOf(count)
-      if (this.#partLength === 0 && chunk.length - next >= length) {
-        this.#decode(chunk, next, count)
-        next += length
-        continue
-      }
-      const piece = chunk.subarray(next, next + length - this.#partLength)
-      this.#part.set(piece, this.#partLength)
-      this.#partLength += piece.length
-      next += piece.length
-      if (this.#partLength < length) return
-      this.#partLength = 0
-      this.#decode(this.#part, 0, count)
+    let next = 0
+    if (this.#partLength > 0) {
+      next = Math.min(chunk.length, this.#blockLength() - this.#partLength)
+      this.#part.set(chunk.subarray(0, next), this.#partLength)
+      this.#partLength += next
+      if (this.#partLength < this.#blockLength()) return
+      this.#decodeBlocks(this.#part.subarray(0, this.#partLength), 0)
     }
+    next = this.#decodeBlocks(chunk, next)
+    this.#part.set(chunk.subarray(next))
+    this.#partLength = chunk.length - next
+  }
+
+  /** Values of the next block. */
+  #blockCount(): number {
+    return Math.min(this.#format.block, this.#into.length - this.#at)
+  }
+
+  /** Bytes of the next block. */
+  #blockLength(): number {
+    return SCALE_BYTES + this.#format.bytesOf(this.#blockCount())
+  }
+
+  /** Decodes all complete blocks from `start` on. Returns where they end. */
+  #decodeBlocks(bytes: Uint8Array, start: number): number {
+    let next = start
+    while (this.#simd) {
+      const end = this.#decodeFast(this.#simd, bytes, next)
+      if (end === next) break // the rest is short, or has blocks that the loop leaves alone
+      next = end
+    }
+    for (let length = this.#blockLength(); next + length <= bytes.length; length = this.#blockLength()) {
+      this.#decode(bytes, next, this.#blockCount())
+      next += length
+    }
+    return next
   }
 
   /** Decodes whole blocks of the chunk from `next` on, as many as the scratch holds. Returns where they end. */

@@ -1,12 +1,16 @@
 import type { Clock } from '../../core/clock.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { sumOfSquares } from '../../core/vector.ts'
+import { roughSumOfSquares } from '../../core/vector.ts'
 import type { PeerId } from '../../network/transport.ts'
 import { requirePlausible } from '../aggregation/plausible.ts'
+import { boundsLength } from '../compression/codec.ts'
 import { halfCorrection } from './correction.ts'
 
-/** Values between two turns of the event loop. A multiple of the error bounds' block. */
-const SLICE = 256 * 1024
+/** Values that are corrected at a time, and are still in the cache for their sums. A multiple of the error bounds' block. */
+const SLICE = 32 * 1024
+
+/** Values between two turns of the event loop. */
+const TURN = 8 * SLICE
 
 /**
  * Half of the way from a partner's values to one's own, written over `received`: see `halfCorrection`. Lets the event
@@ -25,9 +29,11 @@ export async function correctReceived(
   let squares = 0
   let ownSquares = 0
   for (let at = 0; at < length; at += SLICE) {
-    ownSquares += sumOfSquares(own.subarray(at, at + SLICE))
-    squares += halfCorrection(received, own, errorBounds, at, Math.min(at + SLICE, length))
-    await clock.turn()
+    const [half, values] = [received.subarray(at, at + SLICE), own.subarray(at, at + SLICE)]
+    halfCorrection(half, values, errorBounds.subarray(boundsLength(at)))
+    squares += 4 * roughSumOfSquares(half)
+    ownSquares += roughSumOfSquares(values)
+    if (at % TURN === 0) await clock.turn()
   }
   if (!Number.isFinite(squares)) {
     throw new MurmurError({ code: 'VALUES_INVALID', message: 'Expected parameters of our own that are finite' })
