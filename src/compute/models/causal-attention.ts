@@ -1,7 +1,7 @@
 import * as tf from '@tensorflow/tfjs-core'
 
 /** Fewer queries make small, slow products; more blocks save little and copy keys and values more often. */
-const BLOCKS = { leastQueries: 64, most: 8 }
+const BLOCKS = { leastQueries: 64, most: 4 }
 
 /**
  * Attention of each position to itself and earlier ones: queries [batch, heads, time, size], keys and values [batch, groups, time, size]

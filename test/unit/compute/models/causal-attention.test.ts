@@ -1,0 +1,36 @@
+import * as tf from '@tensorflow/tfjs-core'
+import '@tensorflow/tfjs-backend-cpu'
+import test from 'ava'
+import { registerGradients } from '../../../../src/compute/engine/tfjs-gradients.ts'
+import { causalAttention } from '../../../../src/compute/models/causal-attention.ts'
+
+const [BATCH, HEADS, GROUPS, SIZE] = [2, 4, 2, 2]
+
+/** With all scores, and keys and values repeated for each head. */
+const reference: typeof causalAttention = (queries, keys, values) => {
+  const time = queries.shape[2]!
+  const repeated = (x: tf.Tensor) =>
+    tf.concat(
+      tf.split(x, GROUPS, 1).flatMap(group => [group, group]),
+      1,
+    )
+  const later = tf.cast(tf.greater(tf.range(0, time), tf.reshape(tf.range(0, time), [time, 1])), 'float32')
+  const scores = tf.div(tf.matMul(queries, repeated(keys), false, true), Math.sqrt(SIZE))
+  const attended = tf.matMul(tf.softmax(tf.sub(scores, tf.mul(later, 1e9))), repeated(values))
+  return tf.reshape(tf.transpose(attended, [0, 2, 1, 3]), [BATCH * time, HEADS * SIZE])
+}
+
+test('blocks of unequal length have the result and the gradients of the whole sequence', async t => {
+  await registerGradients()
+  const time = 197
+  const inputs = [HEADS, GROUPS, GROUPS].map((heads, i) =>
+    tf.randomNormal([BATCH, heads, time, SIZE], 0, 1, 'float32', i + 1),
+  )
+  const dy = tf.randomNormal([BATCH * time, HEADS * SIZE], 0, 1, 'float32', 4)
+  const [found, expected] = [causalAttention, reference].map(attention => {
+    const { value, grads } = tf.valueAndGrads((q, k, v) => attention(q!, k!, v!))(inputs, dy)
+    return [value, ...grads]
+  })
+  for (const [i, tensor] of found!.entries())
+    t.true(tf.max(tf.abs(tf.sub(tensor, expected![i]!))).dataSync()[0]! < 1e-4)
+})
