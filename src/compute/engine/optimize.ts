@@ -13,6 +13,7 @@ import { selectReluGradients } from './passes/rectifiers.ts'
 import type { Pass } from './passes/rewrite.ts'
 import { simplify } from './passes/simplify.ts'
 import { fuseTransposes, transposeLeftFactors } from './passes/transposed-products.ts'
+import { sliceWideSplits } from './passes/wide-splits.ts'
 import { verify } from './verify.ts'
 
 /** Passes in their order. Each keeps the results of the graph. */
@@ -47,6 +48,7 @@ export function optimize(graph: Graph, init: OptimizeInit = {}): Graph {
     ...passes,
     // The WebGPU provider has no kernel for products of transposed factors: they would run on the CPU.
     ...(plain || backend === 'webgpu' ? [splitTransposes, mergeSubexpressions] : []),
+    ...(backend === 'webgpu' ? [sliceWideSplits] : []),
     ...(backend === 'cpu' && !plain ? [transposeLeftFactors] : []),
     ...(threads > 1 && backend === 'cpu' ? [orderScatters] : []),
     // Two products often read the same tensor, which needs only one cast.
