@@ -16,6 +16,12 @@ const FIRST = 0.05
 /** The largest radii that others and this peer's own steps can bring about, as shares of its size: unrelated models are 1.4 apart. */
 const LARGEST = { byOthers: 0.5, bySteps: 1 }
 
+/**
+ * Radii beyond which a partner is no peer that learns the same along with this one, and sizes of this peer beyond which it is none in
+ * any case: models of which steps of pure noise are left are 1.4 apart, and one with flipped signs is 2 away.
+ */
+export const FAR = { radii: 2, sizes: 1.5 }
+
 /** Values by which a peer measures how far it has moved. */
 const SAMPLE = 1024
 
@@ -50,13 +56,14 @@ export class ClippingRadius {
   }
 
   /**
-   * How much a partner counts that moves this peer alone: within the radius in full, and beyond as from its edge. Where both sides of a
-   * pair have to agree, `PartnerTrust` says it.
+   * How much a partner counts that moves this peer alone: within the radius in full, and beyond as from its edge. One further away than
+   * an unrelated model moves it the less, the further it is. Where both sides of a pair have to agree, `PartnerTrust` says it.
    */
   weigh(partner: PeerId, distance: number, own: OwnValues): number {
     const radius = this.for(partner, own)
     this.met(partner, distance)
-    return distance <= radius ? 1 : radius / distance
+    const clipped = distance <= radius ? 1 : radius / distance
+    return distance <= FAR.sizes * own.size ? clipped : clipped * Math.min(1, FAR.radii * clipped)
   }
 
   met(partner: PeerId, distance: number): void {

@@ -3,7 +3,7 @@ import type { Trial } from '../../core/parameters.ts'
 import { remember } from '../../core/remember.ts'
 import { keyDocumentation } from '../../core/settings/setting.ts'
 import type { PeerId } from '../../network/transport.ts'
-import { ClippingRadius, type OwnValues } from './clipping-radius.ts'
+import { ClippingRadius, FAR, type OwnValues } from './clipping-radius.ts'
 import { PartnerRecord } from './partner-record.ts'
 
 /** The setting of an algorithm of pairs. */
@@ -13,12 +13,6 @@ export const pairAggregation = () =>
       'How a partner counts: `clipping` bounds what a single one can do, whatever it offers; `mean` follows everybody.',
     source: 'He et al. 2022, arXiv:2202.01545',
   })
-
-/**
- * Radii beyond which a partner is no peer that learns the same along with this one, and sizes of this peer beyond which it is none in
- * any case: models of which steps of pure noise are left are 1.4 apart, and one with flipped signs is 2 away.
- */
-const FAR = { radii: 2, sizes: 1.5 }
 
 /** Weight of a far partner's correction, so that two halves of a swarm meet in several steps: the model in the middle may be a bad one. */
 const GENTLE = 0.25

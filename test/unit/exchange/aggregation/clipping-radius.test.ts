@@ -63,3 +63,10 @@ test('peers whose steps are all noise stay within it, also where some meet seldo
     }
   }
 })
+
+test('a partner beyond any unrelated model moves this peer the less, the further away it is', t => {
+  const moved = (distance: number) => distance * radiusAfter({ a: 0.1, b: 0.1 }).weigh('far', distance, own)
+  t.true(Math.abs(moved(1.4) - moved(0.2)) < 1e-9)
+  t.true(moved(2) < moved(1.4) / 4)
+  t.true(moved(4) < 0.6 * moved(2))
+})
