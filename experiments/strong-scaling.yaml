@@ -15,7 +15,7 @@ run:
   evaluation: { every: 1000000000, batches: 32 }
   checkpoint: { every: 1000000000 }
   heartbeat: { interval: 2, timeout: 10 }
-  schedule: { final: 0.02 }
+  schedule: { kind: cosine, warmup: 50, final: 0.02 }
 compute: { base: 100 }
 links: { kind: lan }
 arms:

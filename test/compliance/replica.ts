@@ -119,8 +119,9 @@ export function replicaSuite(
   }
 
   for (const settings of [
-    { kind: 'adamw', learningRate: 0.01 },
-    { kind: 'muon', learningRate: 0.02 },
+    // The gradient of the keys' bias is rounding error alone, which Adam's default epsilon would turn into steps.
+    { kind: 'adamw', learningRate: 0.01, epsilon: 1e-5 },
+    { kind: 'muon', learningRate: 0.02, epsilon: 1e-5 },
     { kind: 'sgd', learningRate: 0.1, momentum: 0.9 },
     { kind: 'sgd', learningRate: 0.1, momentum: 0 },
   ] as const) {

@@ -279,7 +279,7 @@ test('inspect shows a run directory and a checkpoint', async t => {
   const text = await run(t, ['inspect', '--tensors', checkpoint])
   t.is(text.code, 0)
   t.regex(text.out, /^step +50$/m)
-  t.regex(text.out, /^wte\.weight +256 x 16 +4096 +0\.0201$/m)
+  t.regex(text.out, /^wte\.weight +256 x 16 +4096 +1\.0\d+$/m)
   t.false(text.out.includes('\u001b'))
 })
 

@@ -80,7 +80,8 @@ async function speed(form: object, parts: readonly number[], victim?: number): P
 }
 
 for (const [name, form, parts] of [
-  ['a stage', { stages: 2 }, [0, 1, 0, 1, 1]],
+  // The default batch. Four micro-batches do not keep the pipeline full: its speed then varies by 6% with the order of calls.
+  ['a stage', { stages: 2, batch: 8 }, [0, 1, 0, 1, 1]],
   ['a slice', { slices: 2 }, [0, 1, 0, 1, 1]],
   ['an expert', { model: { layers: 1, width: 16, heads: 2, context: 16, experts: 2 } }, [0, 1, 0, 1]],
 ] as const) {

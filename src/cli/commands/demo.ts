@@ -56,7 +56,11 @@ async function demo(context: CommandContext, options: DemoOptions, path: string 
   const { loadSpecification } = await import('../../peer/specification/load.ts')
   const { expertsOf } = await import('../../compute/models/registry.ts')
   const { identifyFiles } = await import('../../peer/identify-files.ts')
-  const overrides = [...(path === undefined ? standardSettings() : []), ...overridesOf(options)]
+  const overrides = [
+    ...(path === undefined ? standardSettings() : []),
+    ...overridesOf(options),
+    { key: 'data.partitions', value: `${options.peers}`, from: 'murmur demo' },
+  ]
   const { specification: given, model } = await loadSpecification(path, { overrides })
   if (expertsOf(given.model) !== undefined) {
     const message =
@@ -68,7 +72,6 @@ async function demo(context: CommandContext, options: DemoOptions, path: string 
   await runDemo(context, {
     specification: {
       ...specification,
-      data: { ...specification.data, partitions: options.peers },
       ...(options.averaging ? {} : { averaging: { algorithm: 'none' as const } }),
     },
     peers: options.peers,

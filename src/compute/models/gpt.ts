@@ -6,7 +6,7 @@ import { type BlockSizes, blockSizes, prunedSetting, rejectPruned } from './bloc
 import { classifier } from './classifier.ts'
 import { expertSettings, rejectRoute, withRoute } from './expert-settings.ts'
 import { feedForwardLayer } from './feed-forward.ts'
-import { DEVIATION, normal, ones, residualDeviations, zeros } from './initialize.ts'
+import { constant, embeddingDeviation, headGain, normal, residualDeviations, waves, zeros } from './initialize.ts'
 import { languageHead } from './language-head.ts'
 import { layerNorm, overRows } from './layers.ts'
 import type { Layer, ModelPart, SequenceModel } from './model.ts'
@@ -56,7 +56,7 @@ export const gptSizes = <T extends { width: number; heads: number }>(model: T) =
 const tokenWeight = ({ vocabulary, width }: GptInit) => ({
   name: 'wte.weight',
   shape: [vocabulary, width],
-  initialize: normal(DEVIATION),
+  initialize: normal(embeddingDeviation({ vocabulary, width })),
 })
 
 /** [batch, time] tokens -> [batch, time, width] */
@@ -64,7 +64,10 @@ function embedding(init: GptInit): ModelPart {
   const { context, width } = init
   return {
     name: 'embedding',
-    parameters: [tokenWeight(init), { name: 'wpe.weight', shape: [context, width], initialize: normal(DEVIATION) }],
+    parameters: [
+      tokenWeight(init),
+      { name: 'wpe.weight', shape: [context, width], initialize: waves(context, width, embeddingDeviation(init)) },
+    ],
     input: { shape: [context], dtype: 'int32' },
     run(p, tokens) {
       const time = tokens.shape[1]!
@@ -76,8 +79,8 @@ function embedding(init: GptInit): ModelPart {
 
 /** A transformer block, [batch, time, width] -> the same shape: attention and a feed-forward layer with residual connections. */
 function block(init: GptInit, sizes: BlockSizes, i: number): ModelPart {
-  const { layers, context, width } = init
-  const dense = { ...init, ...sizes, deviations: residualDeviations(layers) }
+  const { context, width } = init
+  const dense = { ...init, ...sizes, deviations: residualDeviations(init) }
   return residualBlock({ name: `blocks-${i}`, input: { shape: [context, width], dtype: 'float32' } }, [
     { norm: norm(`h.${i}.ln_1`, width), branch: slice => attentionLayer(dense, `h.${i}.attn`, slice) },
     { norm: norm(`h.${i}.ln_2`, width), branch: slice => feedForwardLayer(dense, `h.${i}.mlp`, slice) },
@@ -87,14 +90,14 @@ function block(init: GptInit, sizes: BlockSizes, i: number): ModelPart {
 const head = (init: GptInit): ModelPart =>
   languageHead({
     input: { shape: [init.context, init.width], dtype: 'float32' },
-    norm: norm('ln_f', init.width),
+    norm: norm('ln_f', init.width, headGain(init)),
     weight: tokenWeight(init),
     tied: true,
   })
 
-const norm = (name: string, width: number): Layer => ({
+const norm = (name: string, width: number, gain = 1): Layer => ({
   parameters: [
-    { name: `${name}.weight`, shape: [width], initialize: ones },
+    { name: `${name}.weight`, shape: [width], initialize: constant(gain) },
     { name: `${name}.bias`, shape: [width], initialize: zeros },
   ],
   run: (p, x) => overRows(x, rows => layerNorm(rows, p[`${name}.weight`]!, p[`${name}.bias`]!)),

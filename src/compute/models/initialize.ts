@@ -2,13 +2,14 @@ import type { ModelParameter } from './model.ts'
 
 type Initializer = ModelParameter['initialize']
 
-export const zeros: Initializer = values => {
-  values.fill(0)
-}
+export const constant =
+  (value: number): Initializer =>
+  values => {
+    values.fill(value)
+  }
 
-export const ones: Initializer = values => {
-  values.fill(1)
-}
+export const zeros = constant(0)
+export const ones = constant(1)
 
 /** Normal with mean 0. */
 export const normal =
@@ -17,16 +18,49 @@ export const normal =
     for (let i = 0; i < values.length; i++) values[i] = deviation * random.normal()
   }
 
-/** Standard deviation of a transformer's initial weights. */
-export const DEVIATION = 0.02
+interface EmbeddingSizes {
+  width: number
+  vocabulary: number
+}
+
+/** Initial gain of the norm before the head: 0.1 for bytes, and up to 1 for large vocabularies, whose embeddings are smaller. */
+export const headGain = ({ vocabulary }: EmbeddingSizes): number =>
+  Math.min(1, 0.1 * Math.sqrt(Math.max(1, vocabulary / 256)))
 
 /**
- * Standard deviations of the weights of a layer between its input and the residual stream. Projections into the stream have smaller
- * ones, so that its variance does not grow with depth (Radford et al. 2019, GPT-2).
+ * Standard deviation of a transformer's initial embeddings, with which the first logits have one of 0.4. GPT-2's 0.02 is about one step of
+ * a small model: peers then overwrite their common start before they first exchange. Rare tokens get few steps and would keep large
+ * initial values as noise. docs/learning-rate.md has the measurements.
  */
-export const residualDeviations = (layers: number): readonly [into: number, out: number] => [
-  DEVIATION,
-  DEVIATION / Math.sqrt(2 * layers),
+export const embeddingDeviation = (sizes: EmbeddingSizes): number => 0.4 / headGain(sizes) / Math.sqrt(sizes.width)
+
+/**
+ * Position embeddings [context, width] that begin as waves (Vaswani et al. 2017, arXiv:1706.03762), from 4 tokens to twice the context
+ * long. One linear map then finds the previous token at all positions; random embeddings have to learn it for each.
+ */
+export const waves =
+  (context: number, width: number, deviation: number): Initializer =>
+  values => {
+    const amplitude = Math.SQRT2 * deviation
+    for (let unit = 0; unit < width; unit++) {
+      const wavelength = 4 * (context / 2) ** ((unit - (unit % 2)) / width)
+      const wave = unit % 2 === 0 ? Math.sin : Math.cos
+      for (let position = 0; position < context; position++) {
+        values[position * width + unit] = amplitude * wave((2 * Math.PI * position) / wavelength)
+      }
+    }
+  }
+
+/**
+ * Standard deviations of the weights of a layer between its input and the residual stream. The first projection keeps the variance of its
+ * input. Those into the stream follow its embeddings, and are so small that its variance does not grow with depth
+ * (Radford et al. 2019, GPT-2).
+ */
+export const residualDeviations = (
+  sizes: EmbeddingSizes & { layers: number },
+): readonly [into: number, out: number] => [
+  1 / Math.sqrt(sizes.width),
+  embeddingDeviation(sizes) / 8 / Math.sqrt(2 * sizes.layers),
 ]
 
 /**

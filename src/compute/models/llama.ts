@@ -5,7 +5,7 @@ import { type BlockSizes, blockSizes, prunedSetting, rejectPruned } from './bloc
 import { classifier } from './classifier.ts'
 import { gatedFeedForwardLayer } from './gated-feed-forward.ts'
 import { groupedAttentionLayer } from './grouped-attention.ts'
-import { DEVIATION, normal, ones, residualDeviations } from './initialize.ts'
+import { constant, embeddingDeviation, headGain, normal, residualDeviations } from './initialize.ts'
 import { languageHead } from './language-head.ts'
 import { overRows, rmsNorm } from './layers.ts'
 import type { Layer, ModelPart, SequenceModel } from './model.ts'
@@ -78,7 +78,7 @@ const EMBEDDING = 'model.embed_tokens.weight'
 const tokenWeight = (name: string, { vocabulary, width }: LlamaInit) => ({
   name,
   shape: [vocabulary, width],
-  initialize: normal(DEVIATION),
+  initialize: normal(embeddingDeviation({ vocabulary, width })),
 })
 
 /** [batch, time] tokens -> [batch, time, width] */
@@ -91,7 +91,7 @@ const embedding = (init: LlamaInit): ModelPart => ({
 
 /** A transformer block, [batch, time, width] -> the same shape: attention and a feed-forward layer with residual connections. */
 function block(init: LlamaInit, sizes: BlockSizes, i: number): ModelPart {
-  const dense = { ...init, ...sizes, deviations: residualDeviations(init.layers) }
+  const dense = { ...init, ...sizes, deviations: residualDeviations(init) }
   const name = `model.layers.${i}`
   return residualBlock({ name: `blocks-${i}`, input: stream(init) }, [
     {
@@ -108,7 +108,7 @@ function block(init: LlamaInit, sizes: BlockSizes, i: number): ModelPart {
 const head = (init: LlamaInit): ModelPart =>
   languageHead({
     input: stream(init),
-    norm: norm('model.norm', init),
+    norm: norm('model.norm', init, headGain(init)),
     weight: tokenWeight(init.tied ? EMBEDDING : 'lm_head.weight', init),
     tied: init.tied,
   })
@@ -116,7 +116,7 @@ const head = (init: LlamaInit): ModelPart =>
 /** The residual stream of one example. */
 const stream = ({ context, width }: LlamaInit) => ({ shape: [context, width], dtype: 'float32' }) as const
 
-const norm = (name: string, { width, epsilon }: LlamaInit): Layer => ({
-  parameters: [{ name: `${name}.weight`, shape: [width], initialize: ones }],
+const norm = (name: string, { width, epsilon }: LlamaInit, gain = 1): Layer => ({
+  parameters: [{ name: `${name}.weight`, shape: [width], initialize: constant(gain) }],
   run: (p, x) => overRows(x, rows => rmsNorm(rows, p[`${name}.weight`]!, epsilon)),
 })

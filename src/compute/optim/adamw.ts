@@ -4,7 +4,7 @@ import type { ParameterLayout } from '../../core/layout.ts'
 import { configurable } from '../../core/settings/configurable.ts'
 import { keyDocumentation, settings } from '../../core/settings/setting.ts'
 import { type DecayRange, decayRanges } from './decay.ts'
-import { BY_WIDTH, learningRate, type Optimizer } from './optimizer.ts'
+import { BY_RULE, learningRate, type Optimizer } from './optimizer.ts'
 
 const LOSHCHILOV = 'Loshchilov & Hutter 2019, arXiv:1711.05101'
 const KINGMA = 'Kingma & Ba 2015, arXiv:1412.6980'
@@ -34,7 +34,7 @@ export const moments = {
 
 const options = settings(
   { description: 'Adam with decoupled weight decay.', source: LOSHCHILOV },
-  { learningRate: learningRate(0.004, BY_WIDTH), ...moments },
+  { learningRate: learningRate(0.004, BY_RULE), ...moments },
 )
 
 export type Moments = Omit<z.output<typeof options>, 'learningRate'>

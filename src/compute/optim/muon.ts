@@ -4,7 +4,7 @@ import { settings } from '../../core/settings/setting.ts'
 import { blend } from '../../core/vector.ts'
 import { moments, updateRanges } from './adamw.ts'
 import { decays } from './decay.ts'
-import { BY_WIDTH, learningRate, type Optimizer, type OptimizerFactory } from './optimizer.ts'
+import { BY_RULE, learningRate, type Optimizer, type OptimizerFactory } from './optimizer.ts'
 
 const options = settings(
   {
@@ -12,7 +12,7 @@ const options = settings(
       'Orthogonalises the momentum of every matrix between layers; AdamW for all other parameters, and so for models without such matrices.',
     source: 'Jordan et al. 2024, kellerjordan.github.io/posts/muon',
   },
-  { learningRate: learningRate(0.004, BY_WIDTH), ...moments },
+  { learningRate: learningRate(0.004, BY_RULE), ...moments },
 )
 
 /**

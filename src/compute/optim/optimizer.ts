@@ -3,8 +3,8 @@ import type { ParameterLayout } from '../../core/layout.ts'
 import { keyDocumentation } from '../../core/settings/setting.ts'
 import type { TrainingGraph } from '../engine/engine.ts'
 
-/** Source of a learning rate that depends on the model's width. */
-export const BY_WIDTH = 'docs/learning-rate.md; for a gpt or llama by its width'
+/** Where the default rate of a transformer comes from. */
+export const BY_RULE = 'docs/learning-rate.md; for a gpt or llama by the size of model and run'
 
 /** The peak learning rate, a setting of every optimizer. */
 export const learningRate = (standard: number, source: string) =>

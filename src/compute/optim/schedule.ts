@@ -14,33 +14,42 @@ const warmup = (standard: number) =>
     unit: 'local steps',
   })
 
-const cosineOptions = settings(
-  {
-    description: 'Falls from the peak to `final` along half a cosine.',
-    source: 'Loshchilov & Hutter 2017, arXiv:1608.03983',
-  },
-  {
-    warmup: warmup(50),
-    final: z.number().min(0).max(1).default(0.1).register(keyDocumentation, {
-      description: 'Learning rate at the last step.',
-      unit: 'fraction of the peak',
-      source: 'Brown et al. 2020, arXiv:2005.14165, appendix B',
-    }),
-  },
+const final = (standard: number) =>
+  z.number().min(0).max(1).default(standard).register(keyDocumentation, {
+    description: 'Learning rate at the last step.',
+    unit: 'fraction of the peak',
+  })
+
+/**
+ * Decays from the peak at the first step after the warm-up to `final` at the last step, then stays there.
+ * @param shape falls from 1 to 0 as the progress goes from 0 to 1
+ */
+const decay =
+  (shape: (progress: number) => number) =>
+  ({ warmup, final }: { warmup: number; final: number }): ScheduleFactory =>
+  steps => {
+    const span = Math.max(1, steps - 1 - warmup)
+    return step =>
+      step < warmup ? rise(warmup, step) : final + (1 - final) * shape(Math.min(1, (step - warmup) / span))
+  }
+
+const linear = configurable(
+  settings(
+    { description: 'Falls from the peak to `final` along a line.', source: 'Defazio et al. 2023, arXiv:2310.07831' },
+    { warmup: warmup(50), final: final(0.02) },
+  ),
+  decay(progress => 1 - progress),
 )
 
-/** Decays from the peak at the first step after the warm-up to `final` at the last step, then stays there. */
 const cosine = configurable(
-  cosineOptions,
-  ({ warmup, final }): ScheduleFactory =>
-    steps => {
-      const span = Math.max(1, steps - 1 - warmup)
-      return step => {
-        if (step < warmup) return rise(warmup, step)
-        const progress = Math.min(1, (step - warmup) / span)
-        return final + (1 - final) * 0.5 * (1 + Math.cos(Math.PI * progress))
-      }
+  settings(
+    {
+      description: 'Falls from the peak to `final` along half a cosine.',
+      source: 'Loshchilov & Hutter 2017, arXiv:1608.03983',
     },
+    { warmup: warmup(50), final: final(0.1) },
+  ),
+  decay(progress => 0.5 * (1 + Math.cos(Math.PI * progress))),
 )
 
 const constant = configurable(
@@ -54,6 +63,6 @@ const constant = configurable(
 const rise = (warmup: number, step: number): number => Math.min(1, (step + 1) / (warmup + 1))
 
 /** Every schedule, by its name in run.yaml. */
-export const createSchedule = oneOf('kind', { cosine, constant }, 'cosine')
+export const createSchedule = oneOf('kind', { linear, cosine, constant }, 'linear')
 
 export type ScheduleConfig = z.output<typeof createSchedule.settings>

@@ -50,6 +50,9 @@ export function commentedSpecification(specification: RunSpecification = example
  */
 function yamlLines(key: Key, value: unknown, derived: unknown): string[] {
   const comment = wrap(sentences(key)).map(line => `# ${line}`)
+  // Written out, it would stay as it is when the settings that it follows change.
+  if (typeof derived === 'number' && value === derived)
+    return [...comment, `# ${key.name}: ${derived} # follows other settings`]
   if (key.variants.length === 0) return [...comment, yamlLine({ ...key, default: derived ?? key.default }, value)]
   const chosen = chosenVariant(key, value)!
   if (value === undefined) return [...comment, `# ${key.name}:`, ...alternativeLines(chosen).map(line => `  ${line}`)]
@@ -100,7 +103,7 @@ export function specificationReference(): string {
     '',
     'Filled up with defaults, sorted and written as JSON, a specification is in canonical form; the first 128 bits of the',
     "SHA-256 of that are the run's id. Peers of different ids never mix. Comments, order and spelled-out defaults do not",
-    'change the id. A release of murmur that adds a key changes the id of every run, even of an unchanged file: finish a',
+    'change the id. A release of murmur that adds a key or changes a default changes the id even of an unchanged file: finish a',
     'run with the release that began it.',
     '',
     '`data.paths`, `data.images` and `data.labels` are part of the specification as they are written. `--data` overrides them',
@@ -113,7 +116,8 @@ export function specificationReference(): string {
     'The same command continues an interrupted run. With other settings, `murmur start` and `murmur train` continue the last run from',
     'its newest checkpoint as a run of its own, whose `parent` is the earlier one: `murmur start run.yaml --steps 4000` extends a run',
     'that has finished 2000 steps. It gets the next directory (`runs/murmuration-2`), and nothing of the earlier run changes. The',
-    'schedule spans the new number of steps, so a learning rate that had decayed rises again. Another `name`, `seed`, `model` or',
+    'schedule spans the new number of steps, so a learning rate that had decayed rises again; its default peak',
+    '[follows the new length](learning-rate.md). Another `name`, `seed`, `model` or',
     '`data.tokenizer` needs another `--directory`, and starts a new run there.',
     '',
     '## Keys at the top',

@@ -62,7 +62,7 @@ test('the preset of 0.8 M parameters has that number of parameters', t => {
   t.is(layoutParameters(model.parameters).length, 834_304)
 })
 
-test('initial values are those of GPT-2: normal, 0.02, residual projections scaled by depth', t => {
+test('initial values follow the width, and residual projections the depth', t => {
   const model = gpt({ layers: 8, width: 64, heads: 2, context: 4, vocabulary: 50 })
   const deviation = (name: string) => {
     const { shape, initialize } = model.parameters.find(parameter => parameter.name === name)!
@@ -71,12 +71,32 @@ test('initial values are those of GPT-2: normal, 0.02, residual projections scal
     return Math.hypot(...values) / Math.sqrt(values.length)
   }
   const near = (actual: number, expected: number) => Math.abs(actual / expected - 1) < 0.05
-  t.true(near(deviation('wte.weight'), 0.02))
-  t.true(near(deviation('h.3.mlp.c_fc.weight'), 0.02))
-  t.true(near(deviation('h.3.mlp.c_proj.weight'), 0.02 / 4))
-  t.true(near(deviation('h.3.attn.c_proj.weight'), 0.02 / 4))
+  t.true(near(deviation('wte.weight'), 0.5))
+  t.true(near(deviation('wpe.weight'), 0.5))
+  t.true(near(deviation('ln_f.weight'), 0.1))
+  t.true(near(deviation('h.3.mlp.c_fc.weight'), 1 / 8))
+  t.true(near(deviation('h.3.mlp.c_proj.weight'), 1 / 64))
+  t.true(near(deviation('h.3.attn.c_proj.weight'), 1 / 64))
   t.is(deviation('h.3.ln_1.weight'), 1)
   t.is(deviation('h.3.ln_1.bias'), 0)
+})
+
+test.serial('a larger vocabulary begins with smaller embeddings, and logits as large', t => {
+  const [bytes, words] = [256, 4096].map(vocabulary => initialized(gpt({ ...init, width: 16, vocabulary }), 'sizes'))
+  const size = (tensor: tf.Tensor) => Math.sqrt(tf.mean(tf.square(tensor)).dataSync()[0]!)
+  const ratios = { 'wte.weight': 1 / 4, 'wpe.weight': 1 / 4, 'h.0.mlp.c_proj.weight': 1 / 4, 'ln_f.weight': 4 }
+  for (const [name, ratio] of Object.entries(ratios)) {
+    t.true(Math.abs(size(words![name]!) / size(bytes![name]!) / ratio - 1) < 0.05, name)
+  }
+})
+
+test.serial('initial positions are as similar as they are near, wherever they are', t => {
+  const positions = initialized(gpt({ ...init, width: 32, context: 64 }), 'positions')['wpe.weight']!
+  const products = tf.matMul(positions, positions, false, true).arraySync() as number[][]
+  for (const apart of [1, 2, 3]) {
+    t.true(products[0]![apart]! < products[0]![apart - 1]!)
+    t.true(Math.abs(products[40]![40 + apart]! - products[0]![apart]!) < 1e-4)
+  }
 })
 
 test.serial('logits depend only on earlier tokens of the same sequence', t => {
@@ -109,13 +129,11 @@ test.serial('a prefix of a sequence has the same logits', t => {
 })
 
 test.serial('the initial loss is about that of a uniform distribution, in nats per token', t => {
-  const model = gpt(init)
+  const model = gpt({ ...init, width: 64, context: 64, vocabulary: 256 })
   const p = initialized(model, 'start')
-  const [inputs, targets] = [0, 1].map(shift =>
-    tf.tensor2d([[0, 1, 2, 3, 4].map(i => (i + shift) % 7)], undefined, 'int32'),
-  )
+  const [inputs, targets] = [0, 1].map(shift => tf.reshape(tf.range(shift, shift + 128, 1, 'int32'), [2, 64]))
   const loss = model.loss(p, { inputs: inputs!, targets: targets! }).dataSync()[0]!
-  t.true(Math.abs(loss - Math.log(7)) < 0.1)
+  t.true(Math.abs(loss / Math.log(256) - 1) < 0.04, `${loss}`)
 })
 
 test.serial('logits match a reference network with plain loops', t => {

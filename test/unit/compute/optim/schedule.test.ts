@@ -23,6 +23,11 @@ test('cosine falls from the peak to `final` at the last step, and stays there', 
   for (let step = 11; step <= 110; step++) t.true(schedule(step) < schedule(step - 1))
 })
 
+test('linear falls by equal steps to `final`, and stays there', t => {
+  const schedule = createSchedule({ kind: 'linear', warmup: 10, final: 0.5 })(15)
+  t.deepEqual([10, 11, 12, 13, 14, 99].map(schedule), [1, 0.875, 0.75, 0.625, 0.5, 0.5])
+})
+
 test('a run shorter than its warm-up never reaches the peak', t => {
   const schedule = createSchedule({ kind: 'cosine', warmup: 50, final: 0.1 })(20)
   t.true(near(schedule(19), 20 / 51))

@@ -13,7 +13,8 @@ import { tinyTrainerConfig } from '../../../support/tiny-trainer.ts'
 
 const config = tinyTrainerConfig(tinyTextFile(processFolder()), {
   model: { kind: 'gpt', layers: 3, width: 16, heads: 2, context: 16 },
-  optimizer: { kind: 'muon', learningRate: 0.01 } as TrainerConfig['optimizer'],
+  // The gradient of the keys' bias is rounding error alone, which Adam's default epsilon would turn into steps.
+  optimizer: { kind: 'muon', learningRate: 0.01, epsilon: 1e-5 } as TrainerConfig['optimizer'],
   gradientClip: 0,
 })
 const forever = new AbortController().signal
@@ -85,7 +86,11 @@ test('in threads of their own and without waiting for the end of each step, they
   const [expected, losses] = [await train([whole], 40), await train(peers, 40)]
   const last = (values: number[]) => values.slice(-10).reduce((sum, value) => sum + value, 0) / 10
   t.true(last(expected) < expected[0]! - 0.5)
-  t.true(Math.abs(last(losses) - last(expected)) < 0.1, `${last(losses)}, ${last(expected)}`)
+  // Gradients and losses come up to a step late each, while the loss still falls fast.
+  t.true(
+    Math.abs(last(losses) - last(expected)) < 0.1 * (expected[0]! - last(expected)),
+    `${last(losses)}, ${last(expected)}`,
+  )
   t.true((await peers[0]!.evaluate()).loss < expected[0]!)
 })
 

@@ -55,7 +55,8 @@ test('the same settings find their run, others continue the last one in a new di
   t.is(second.specification.parent, runId(first.specification))
   const changes = [
     { key: 'steps', from: 100, to: 200 },
-    { key: 'schedule.warmup', from: 10, to: 20 },
+    { key: 'optimizer.learningRate', from: 0.023, to: 0.021 },
+    { key: 'schedule.warmup', from: 2, to: 4 },
   ]
   t.deepEqual(second.continues, { run: runId(first.specification), step: 100, changes })
   t.deepEqual(await readRunSpecification(runPaths(second.directory)), second.specification)

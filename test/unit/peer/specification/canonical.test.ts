@@ -27,33 +27,33 @@ test('order, comments and spelled-out defaults do not change the run; every othe
 
 /** Written down, so that a change of a default or of a key is seen: peers of two versions would not find each other. */
 const ids: [yaml: string, id: string][] = [
-  ['', 'c5c76a88841305f51cef7ded200b9537'],
-  ['averaging: {algorithm: sparta}', '025b0f13112aaf94b134d04adad01632'],
-  ['averaging: {algorithm: push-sum}', 'c2b4a552fc33ab91145fff8cfab06594'],
-  ['averaging: {algorithm: fragments}', '4d2b24ab241a4407fd30172ff0170198'],
-  ['averaging: {algorithm: easgd}', '5f4107f977d4941de55e5ae38d1055ef'],
-  ['averaging: {algorithm: parameter-server}', '10ac1f8544b2fefcc466381f927383b4'],
-  ['averaging: {algorithm: none}', '61a0de22164767571cc60fa12d1caf39'],
-  ['averaging: {algorithm: all-reduce}', 'ef27c76ae8018011780c2bad6bb8270e'],
-  ['averaging: {algorithm: local-sgd}', '662ba8224f5f0bcbaf116f01992adfc6'],
-  ['averaging: {algorithm: diloco}', '1610e2a8a35357ab28b44226886ae458'],
-  ['averaging: {algorithm: noloco}', 'cdf77b3a725ffe6aada75a88ed98d157'],
-  ['averaging: {algorithm: moshpit}', '2bd9b9eaccaefcbd6024326117421e06'],
-  ['averaging: {algorithm: d-psgd}', '0893e83426cf3b9a3e719b1f953056bd'],
-  ['averaging: {algorithm: choco}', '6d4c4b28b7e000bbe5a3a2b1b590efa6'],
-  ['averaging: {topology: {kind: regions}, staleness: {policy: hinge}}', '71eb4caa2bb75885e629611da58301a9'],
-  ['averaging: {topology: {kind: star}, staleness: {policy: bounded}}', '257d06099b3f1219d812c869f6396d9a'],
-  ['averaging: {staleness: {policy: polynomial}}', '1868708c0968f8fb09fab8b31805b7b5'],
-  ['averaging: {algorithm: parameter-server, bound: 3}', '5767d36fcd2d748ff29a4f855d947172'],
+  ['', '06848faaeded88148e0cc7c4cb4f5fe5'],
+  ['averaging: {algorithm: sparta}', '3225c09490bdbabd8007fc3308034a9d'],
+  ['averaging: {algorithm: push-sum}', '39833bcec8ce7b052581b6639ccf902e'],
+  ['averaging: {algorithm: fragments}', '28e8f1525bfb361ba702ca7a23352a14'],
+  ['averaging: {algorithm: easgd}', 'dc6eaabdbf83d65bae58b580f28d62ef'],
+  ['averaging: {algorithm: parameter-server}', 'fade7b8f9beb0c78c3f455e5cb080b2e'],
+  ['averaging: {algorithm: none}', 'c5e528a8eacabc11ad0c54e8841b00a6'],
+  ['averaging: {algorithm: all-reduce}', '551f443dfba72630fca9461489ffdb9a'],
+  ['averaging: {algorithm: local-sgd}', 'aeae5694e7ab4a77cc2e6f4b79008e31'],
+  ['averaging: {algorithm: diloco}', '2fee967cdc9fbd4eca025c07ac965e3b'],
+  ['averaging: {algorithm: noloco}', '1c6f80159859d963b9d46f5f4d62a281'],
+  ['averaging: {algorithm: moshpit}', 'a7b1131acafe6a17a3723e17e0835bb8'],
+  ['averaging: {algorithm: d-psgd}', '720702e6fd04e223ba6fa40936d03a1d'],
+  ['averaging: {algorithm: choco}', 'cc948f1f637c84eb8706ff3a41505843'],
+  ['averaging: {topology: {kind: regions}, staleness: {policy: hinge}}', 'e1cfd6cae36afde4960f5dd4344bf87e'],
+  ['averaging: {topology: {kind: star}, staleness: {policy: bounded}}', '75ae2c195ef0cab9d3a8e1a042ecbe8f'],
+  ['averaging: {staleness: {policy: polynomial}}', 'dc670e5e06c33fd0f82a5c6281c2882c'],
+  ['averaging: {algorithm: parameter-server, bound: 3}', 'd70a276c3e73cee88346089ab728b31e'],
   ['optimizer: {kind: sgd}\nschedule: {kind: constant}', '799e5f881752dc765ca87b88383ab5f7'],
-  ['model: {kind: mlp}\ndata: {kind: images, images: i, labels: l}', '0101e5ae5a53cb3db3e3f8ca29ef8801'],
+  ['model: {kind: mlp}\ndata: {kind: images, images: i, labels: l}', '9d5b4cfed3448085bf7e147152c6de37'],
   [
     'model: {kind: cnn}\ndata: {kind: images, images: i, labels: l, partition: dirichlet}',
-    'd3107fddda758665ff8c44ce81a1998a',
+    'b9d06ec1876f9db667641ee551bd0cd1',
   ],
-  ['model: {module: a.ts}', 'dd5fa97c2b31ba2b0cdbc195f6297dea'],
-  ['data: {tokenizer: gpt2}', '62f675e22a630d718e3282e34139bec2'],
-  ['data: {tokenizer: {file: t.json}, partition: document}', '28e794cf1c291222f7e944379ae55d92'],
+  ['model: {module: a.ts}', 'f27eaa9032dad7f0d0bd92ed4be3409b'],
+  ['data: {tokenizer: gpt2}', 'ac7cadf964dcd14b1388ecb9741018a7'],
+  ['data: {tokenizer: {file: t.json}, partition: document}', 'e050c6eb2c0ef0657e3a31bb6f06b98f'],
 ]
 
 test('the ids of runs stay what they are', t => {
@@ -61,7 +61,8 @@ test('the ids of runs stay what they are', t => {
 })
 
 test('a run of former defaults keeps its id when the file names them', t => {
-  const former = 'data: {paths: []}\noptimizer: {kind: adamw, learningRate: 0.001}\naveraging: {every: 20}\nshards: 4'
+  const former =
+    'data: {paths: []}\noptimizer: {kind: adamw, learningRate: 0.001}\naveraging: {every: 20}\nshards: 4\nschedule: {kind: cosine}'
   t.is(runId(parseSpecification(former)), 'e9776fe80d8c4d55b818306b9f70a89f')
 })
 

@@ -16,6 +16,13 @@ test('the commented file means exactly the defaults, and says every key of them'
   t.true(text.split('\n').every(line => line.length <= 130))
 })
 
+test('derived defaults are shown, and follow changes of the file', t => {
+  const text = commentedSpecification()
+  t.regex(text, /^ {2}# learningRate: 0.0099 /m)
+  const changed = text.replace('steps: 2000', 'steps: 300').replace('width: 128', 'width: 256')
+  t.deepEqual(parseSpecification(changed), parseSpecification('steps: 300\nmodel: {width: 256}'))
+})
+
 test('uncommented, another variant is valid', t => {
   const lines = commentedSpecification().split('\n')
   const sgd = lines.findIndex(line => line.includes('# kind: sgd'))
@@ -53,7 +60,7 @@ test('a file with other values means them, and names their defaults', t => {
   const text = commentedSpecification(specification)
   t.deepEqual(parseSpecification(text), specification)
   t.like(specification, { optimizer: { learningRate: 0.002 }, averaging: { algorithm: 'diloco' } })
-  t.true(text.includes('learningRate: 0.002 # default: 0.031'))
+  t.true(text.includes('learningRate: 0.002 # default: 0.0099'))
 })
 
 test('every key is documented', t => {

@@ -1,0 +1,36 @@
+import type { OptimizerConfig } from '../../compute/optim/registry.ts'
+
+export interface RateSettings {
+  optimizer: Pick<OptimizerConfig, 'kind'>
+  /** Anybody may join a run, so the partitions of its data stand for the number of peers. */
+  data: { partitions: number }
+  batch: number
+  steps?: number | undefined
+  tokens?: number | undefined
+}
+
+/** Learning rate times width. */
+const RATE_BY_WIDTH = { muon: 2, adamw: 1 }
+
+/** Limits of the factor for batch and length: beyond them nothing was measured. */
+const FACTOR = { least: 1 / 3, most: 1.5 }
+
+/** The peak learning rate of a transformer; undefined where the optimizer's own default holds. docs/learning-rate.md has the measurements. */
+export function defaultRate(
+  { width, context }: { width: number; context: number },
+  run: RateSettings,
+): number | undefined {
+  const { kind } = run.optimizer
+  if (kind === 'sgd') return undefined
+  const factor = noiseFactor(run.batch * context, run)
+  return Number(((factor * RATE_BY_WIDTH[kind]) / width).toPrecision(2))
+}
+
+/**
+ * The cube root of a batch's tokens over a peer's updates: small batches and long runs collect more noise, and need a lower rate.
+ * More peers with as many updates each did not prefer a higher one.
+ */
+function noiseFactor(batchTokens: number, { data, steps, tokens = Infinity }: RateSettings): number {
+  const updates = steps ?? tokens / (data.partitions * batchTokens)
+  return Math.min(FACTOR.most, Math.max(FACTOR.least, Math.cbrt(batchTokens / updates)))
+}
