@@ -354,7 +354,8 @@ export function transportSuite(test: TestFn, name: string, world: () => Transpor
     })
     await c.subscribe('news', (from, data) => {
       heard.push(`c ${from === a.id} ${text(data)}`)
-      if (text(data) === 'good') reached.resolve()
+      // `a` may learn of the subscription in the middle of its three messages: then another round has to pass.
+      if (text(data) === 'good' && heard.includes('b true bad')) reached.resolve()
       return 'accept'
     })
     await b.dial(c.addresses()[0]!, peers.signal)
