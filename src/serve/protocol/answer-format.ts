@@ -25,3 +25,9 @@ export function finite(logProbability: number): number {
 export function tokenText(token: number, tokenizer: Tokenizer): string {
   return new TextDecoder().decode(tokenizer.bytesOf(token))
 }
+
+/** Clients join those of several tokens to a character. */
+export function tokenBytes(token: number, tokenizer: Tokenizer): number[] {
+  const part = tokenizer.rawByteOf?.(token)
+  return part === undefined ? [...tokenizer.bytesOf(token)] : [part]
+}

@@ -1,6 +1,6 @@
 import type { Tokenizer } from '../../compute/data/tokenizer.ts'
 import type { TokenProbability } from '../../compute/generate/token-generator.ts'
-import { type AnswerFormat, finite, tokenText } from './answer-format.ts'
+import { type AnswerFormat, finite, tokenBytes, tokenText } from './answer-format.ts'
 
 export const chatFormat: AnswerFormat = {
   prefix: 'chatcmpl-',
@@ -17,16 +17,10 @@ export const chatFormat: AnswerFormat = {
   }),
 }
 
-/** Clients join those of several tokens to a character. */
-function bytesOf(token: number, tokenizer: Tokenizer): number[] {
-  const part = tokenizer.rawByteOf?.(token)
-  return part === undefined ? [...tokenizer.bytesOf(token)] : [part]
-}
-
 function probability({ token, logProbability }: TokenProbability, tokenizer: Tokenizer): object {
   return {
     token: tokenText(token, tokenizer),
     logprob: finite(logProbability),
-    bytes: bytesOf(token, tokenizer),
+    bytes: tokenBytes(token, tokenizer),
   }
 }
