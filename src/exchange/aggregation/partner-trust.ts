@@ -17,6 +17,9 @@ export const pairAggregation = () =>
 /** Weight of a far partner's correction, so that two halves of a swarm meet in several steps: the model in the middle may be a bad one. */
 const GENTLE = 0.25
 
+/** Share of their distance that is left if only one of two peers applies a gentle correction. */
+const CLOSER = 1 - GENTLE / 2
+
 /**
  * A far partner is followed if the loss becomes at most so many times what it was. One further away than this peer's own size, as
  * unrelated models are, has to make it better: before a peer has learnt anything, nothing makes it worse.
@@ -51,13 +54,15 @@ interface Subject {
 /**
  * How far this peer follows a partner, whatever that one offers. Clipped gossip (He, Karimireddy and Jaggi 2022): a correction
  * counts in full within a radius, and beyond it as one of that length. Both sides of a pair take the smaller weight, so the sum over
- * the swarm stays what it is. One that is far beyond may be from the other half of a swarm that was split: it is followed once, if
- * that does no harm on this peer's own data, and else not at all.
+ * the swarm stays what it is. One that is far beyond may be from the other half of a swarm that was split: it is followed gently if
+ * that does little harm on this peer's own data, and else not at all.
  */
 export class PartnerTrust {
   readonly #shards = new Map<string, { radius: ClippingRadius; record: PartnerRecord }>()
   /** Shard and partner -> local steps when it was tried in vain, oldest first. */
   readonly #failed = new Map<string, number>()
+  /** Shard and partner -> when it was last followed although that raised the loss, oldest first. */
+  readonly #tolerated = new Map<string, Pick<Offered, 'distance' | 'step'>>()
   /** Local steps that all trials so far have used up. */
   #paid = -TRIALS.saved * TRIALS.every
 
@@ -76,7 +81,7 @@ export class PartnerTrust {
     const clipped = (standing * radius) / distance
     if (distance <= Math.min(FAR.radii * radius, FAR.sizes * own.size)) return clipped
     const accepted = distance > own.size ? ACCEPTED.unrelated : ACCEPTED.related
-    const fits = await this.#fits(partner, subject, { half, step, accepted })
+    const fits = await this.#fits(partner, subject, { half, distance, step, accepted })
     if (fits !== undefined) return fits ? Math.max(GENTLE, clipped) : 0
     return (clipped * FAR.radii * radius) / distance // not proven: the further away, the less it can move this peer
   }
@@ -97,11 +102,11 @@ export class PartnerTrust {
     record.note({ partner, step, harm })
   }
 
-  /** Undefined if it cannot be tried now, or does neither harm nor enough good. */
+  /** Undefined if it cannot be tried now, does neither harm nor enough good, or does a little harm again. */
   async #fits(
     partner: PeerId,
     { shard, tryOut }: Subject,
-    { half, step, accepted }: Pick<Offered, 'half' | 'step'> & { accepted: number },
+    { half, distance, step, accepted }: Omit<Offered, 'own'> & { accepted: number },
   ): Promise<boolean | undefined> {
     const name = `${shard} ${partner}`
     if (step - (this.#failed.get(name) ?? -Infinity) < FAILED.steps) return false
@@ -111,10 +116,18 @@ export class PartnerTrust {
     if (!trial) return undefined
     const fits = trial.after <= accepted * trial.before
     this.#paid += fits ? TRIALS.every / 4 : TRIALS.every // those that fit come closer and need no more
-    if (fits) return true
+    if (fits) return trial.after <= trial.before || this.#comesCloser(name, distance, step) || undefined
     if (trial.after <= trial.before) return undefined // of two peers whose speeds differ, one may be right to be far ahead
     remember(this.#failed, name, step, FAILED.partners)
     return false
+  }
+
+  /** Whether a partner that does a little harm is closer than when it last did. One that stays away would do that harm each time. */
+  #comesCloser(name: string, distance: number, step: number): boolean {
+    const last = this.#tolerated.get(name)
+    if (last && step - last.step < FAILED.steps && distance > CLOSER * last.distance) return false
+    remember(this.#tolerated, name, { distance, step }, FAILED.partners)
+    return true
   }
 
   #of(shard: string): { radius: ClippingRadius; record: PartnerRecord } {
