@@ -131,7 +131,7 @@ export function copy(target: usize, values: usize, count: i32): void {
   memory.copy(target, values, count << 2)
 }
 
-/** target = a + scale * b, the triad of STREAM (McCalpin 1995); `target` may be `a`. */
+/** target = a + scale * b, the triad of STREAM (McCalpin 1995); `target` may be `a` or `b`. */
 export function triad(target: usize, a: usize, b: usize, count: i32, scale: f32): void {
   const scales = f32x4.splat(scale)
   for (; count >= 4; count -= 4) {

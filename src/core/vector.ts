@@ -18,13 +18,18 @@ export function copyVector(target: Float32Array, values: Float32Array): void {
 
 /** target += scale * values */
 export function addScaled(target: Float32Array, values: Float32Array, scale: number): void {
-  const simd = simdFor(target.length, target, values)
-  if (simd) simd.loops.triad(target.byteOffset, target.byteOffset, values.byteOffset, target.length, scale)
-  else addScaledPlainly(target, values, Math.fround(scale))
+  triad(target, target, values, scale)
 }
 
-function addScaledPlainly(target: Float32Array, values: Float32Array, scale: number): void {
-  for (let i = 0; i < target.length; i++) target[i] = target[i]! + Math.fround(scale * values[i]!)
+/** target = a + scale * b, where `target` may be either of them. */
+export function triad(target: Float32Array, a: Float32Array, b: Float32Array, scale: number): void {
+  const simd = simdFor(target.length, target, a, b)
+  if (simd) simd.loops.triad(target.byteOffset, a.byteOffset, b.byteOffset, target.length, scale)
+  else triadPlainly(target, a, b, Math.fround(scale))
+}
+
+function triadPlainly(target: Float32Array, a: Float32Array, b: Float32Array, scale: number): void {
+  for (let i = 0; i < target.length; i++) target[i] = a[i]! + Math.fround(scale * b[i]!)
 }
 
 /** target = keep * target + scale * values */

@@ -13,6 +13,7 @@ import {
   dotProduct,
   roughSumOfSquares,
   sumOfSquares,
+  triad,
 } from '../../src/core/vector.ts'
 import { boundsLength, type Codec } from '../../src/exchange/compression/codec.ts'
 import { float16 } from '../../src/exchange/compression/float16.ts'
@@ -125,6 +126,10 @@ function codedBy(codec: Codec) {
 const operations: Record<string, (bench: Workbench, length: number, value: (stream: Random) => number) => unknown> = {
   addScaled(bench, length, value) {
     addScaled(bench.vector(length, value), bench.vector(length, value), bench.stream.normal())
+  },
+  triad(bench, length, value) {
+    const [target, a, b] = [bench.vector(length, value), bench.vector(length, value), bench.vector(length, value)]
+    triad(target, a, b, bench.stream.normal())
   },
   sumOfSquares: (bench, length, value) => sumOfSquares(bench.vector(length, value)),
   roughSumOfSquares: (bench, length, value) => roughSumOfSquares(bench.vector(length, value)),

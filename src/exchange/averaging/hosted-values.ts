@@ -1,5 +1,6 @@
 import type { Shard } from '../../core/layout.ts'
 import type { ParameterHost } from '../../core/parameters.ts'
+import { copyVector } from '../../core/vector.ts'
 
 /** A run of neighbouring shards: where it lies in the host's vector, and where in ours. */
 interface Range {
@@ -39,12 +40,14 @@ export class HostedValues {
 
   /** Copies them out of a vector of all parameters, such as a gradient. */
   read(whole: Float32Array, into: Float32Array): void {
-    for (const { offset, length, at } of this.#ranges) into.set(whole.subarray(offset, offset + length), at)
+    for (const { offset, length, at } of this.#ranges)
+      copyVector(into.subarray(at), whole.subarray(offset, offset + length))
   }
 
   /** Copies them back. */
   write(values: Float32Array, whole: Float32Array): void {
-    for (const { offset, length, at } of this.#ranges) whole.set(values.subarray(at, at + length), offset)
+    for (const { offset, length, at } of this.#ranges)
+      copyVector(whole.subarray(offset), values.subarray(at, at + length))
   }
 }
 

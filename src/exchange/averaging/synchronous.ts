@@ -1,7 +1,7 @@
 import type { GradientReducer } from '../../core/parameters.ts'
 import { Semaphore } from '../../core/semaphore.ts'
 import { keyDocumentation, seconds } from '../../core/settings/setting.ts'
-import { addScaled, rootMeanSquare } from '../../core/vector.ts'
+import { addScaled, copyVector, rootMeanSquare } from '../../core/vector.ts'
 import { requireFinite, requirePlausible } from '../aggregation/plausible.ts'
 import {
   type Averager,
@@ -122,11 +122,11 @@ class SynchronousAverager implements Averager {
   async #average(signal: AbortSignal): Promise<ExchangeOutcome> {
     await this.#hosted.snapshot(this.#own)
     const outcome = await this.#rounds.runRound(async group => {
-      this.#values.set(this.#own)
+      copyVector(this.#values, this.#own)
       await this.#mixing.mix(group, this.#values)
       addScaled(this.#values, this.#own, -1)
-      requireFinite(this.#values)
       const distance = rootMeanSquare(this.#values)
+      if (!Number.isFinite(distance)) requireFinite(this.#values)
       requirePlausible('a round', distance, rootMeanSquare(this.#own))
       return distance
     }, signal)

@@ -1,4 +1,4 @@
-import { addScaled } from '../../core/vector.ts'
+import { addScaled, triad } from '../../core/vector.ts'
 import { encodeOnce, type WireFormat } from './wire-format.ts'
 
 /**
@@ -10,7 +10,8 @@ export interface ErrorFeedback {
   /** Begins a round, or begins it again: what was encoded since the last `commit` does not count. */
   begin(): void
   /**
-   * Turns `values`, which stand at `offset` of the whole vector, into what their receivers decode. Each place once a round.
+   * Turns `values`, which stand at `offset` of the whole vector, into what their receivers decode. A round encodes each
+   * place once, or none at all.
    * @returns the format that hands out the bytes
    * @throws MurmurError `VALUES_INVALID`
    */
@@ -21,19 +22,25 @@ export interface ErrorFeedback {
 
 /** Keeps two vectors. */
 export function errorFeedback(allocate: () => Float32Array): ErrorFeedback {
-  const residual = allocate()
-  const next = allocate()
+  let residual = allocate()
+  let next = allocate()
+  let isEncoded = false
   return {
-    begin: () => next.set(residual),
+    begin() {
+      isEncoded = false
+    },
     encode(format, values, offset = 0) {
+      isEncoded = true
       const left = next.subarray(offset, offset + values.length)
-      addScaled(values, left, 1)
-      left.set(values)
-      const encoded = encodeOnce(format, values, values)
+      triad(left, values, residual.subarray(offset), 1)
+      const encoded = encodeOnce(format, left, values)
       addScaled(left, values, -1)
       return encoded
     },
-    commit: () => residual.set(next),
+    commit() {
+      if (isEncoded) [residual, next] = [next, residual]
+      isEncoded = false
+    },
   }
 }
 

@@ -1,4 +1,4 @@
-import { addScaled } from '../../core/vector.ts'
+import { copyVector, triad } from '../../core/vector.ts'
 import type { GroupRule } from '../aggregation/group-rule.ts'
 import type { CodecId, NamedCodec } from '../compression/codecs.ts'
 import type { WireFormat } from '../compression/wire-format.ts'
@@ -39,26 +39,22 @@ export function meanOfChanges(
     return { begin() {}, mean: (group, values) => exact.mean(group, values), take() {}, commit() {} }
   }
   const changes = formatOf ? allGather(allocate, formatOf) : ringAllReduce(allocate, codec)
-  const reference = allocate()
+  let reference = allocate()
   /** What changed, while that is averaged; then the reference to come. */
-  const next = allocate()
+  let next = allocate()
   let alike = false
   return {
-    begin: values => reference.set(values),
+    begin: values => copyVector(reference, values),
     async mean(group, values) {
-      next.set(values)
-      addScaled(next, reference, -1)
+      triad(next, values, reference, -1)
       alike = await changes.mean(group, next, fingerprint(reference))
-      if (!alike) await exact.mean(group, values)
-      else {
-        values.set(reference)
-        addScaled(values, next, 1)
-      }
+      if (alike) triad(values, reference, next, 1)
+      else await exact.mean(group, values)
       return alike
     },
-    take: values => next.set(values),
+    take: values => copyVector(next, values),
     commit() {
-      reference.set(next)
+      ;[reference, next] = [next, reference]
       if (alike) changes.commit()
     },
   }

@@ -86,3 +86,11 @@ test('parts of a vector have their own rest', t => {
   feedback.commit()
   t.deepEqual([...rest(feedback, 4)], [0, 3, 1, 0])
 })
+
+test('a round in which nothing is sent keeps what is left', t => {
+  const feedback = feedbackOf(4)
+  send(feedback, sparseFormat('top-k', 0.5, 'float32')(''), [4, 3, 2, 1])
+  feedback.begin()
+  feedback.commit()
+  t.deepEqual([...rest(feedback, 4)], [0, 0, 2, 1])
+})
