@@ -31,10 +31,8 @@ type Question = { type: 'ask'; after: number } | { type: 'follow'; has?: Version
 export interface Fetched {
   /** What turns this peer's values into the source's. The next fetch overwrites it. */
   delta: Float32Array<SharedArrayBuffer>
-  /** Root mean squares of the delta, and of this peer's values without and with it. */
-  distance: number
+  /** Root mean square of this peer's values with it. */
   size: number
-  newSize: number
   /** After which the source's were made. */
   step: number
   published?: Published | undefined
@@ -77,10 +75,16 @@ export class CopyFetcher {
     )
     await parameters.snapshot(shard.offset, own, signal)
     if (type === 'copy') addScaled(delta, own, -1)
-    const size = rootMeanSquare(own)
     addScaled(own, delta, 1)
     requireFinite(own)
-    return { delta, distance: rootMeanSquare(delta), size, newSize: rootMeanSquare(own), step, published }
+    return { delta, size: rootMeanSquare(own), step, published }
+  }
+
+  /** Root mean square of this peer's values of an expert. Leaves the last delta as it is. */
+  async sizeOf({ offset, length }: Shard): Promise<number> {
+    const own = this.#scratch.subarray(0, length)
+    await this.#c.parameters.snapshot(offset, own)
+    return rootMeanSquare(own)
   }
 
   async #addUp(channel: Channel, count: number, sum: Float32Array, signal: AbortSignal): Promise<void> {

@@ -1,5 +1,6 @@
 import type { Clock } from '../../core/clock.ts'
 import { settledDeadline } from '../../core/deadline.ts'
+import { isExpert } from '../../core/expert-layout.ts'
 import type { Shard } from '../../core/layout.ts'
 import type { Random } from '../../core/random.ts'
 import { Semaphore } from '../../core/semaphore.ts'
@@ -38,8 +39,6 @@ interface Followed {
   version: Version
   /** Attempts since this peer chose the host. */
   renewals: number
-  /** Root mean square of this peer's values at that time. */
-  size: number
 }
 
 /** The age to ask for at a peer that trains the expert: it may have made fewer steps than the one before it. */
@@ -185,16 +184,8 @@ export class ExpertCopies {
 
   async #takeVersion(host: PeerId, shard: Shard, kept: Followed | undefined, signal: AbortSignal): Promise<void> {
     const fetched = await this.#fetcher.fetch(host, shard, { type: 'follow', has: kept?.version }, signal)
-    const { published, size, newSize } = fetched
-    // Else a host could multiply the values with every change.
-    if (kept) requirePlausible(`peer ${host}`, newSize, kept.size)
-    const followed = published && {
-      host,
-      renewals: 0,
-      size: Math.max(size, newSize),
-      ...kept,
-      version: published.version,
-    }
+    const { published } = fetched
+    const followed = published && { host, renewals: kept?.renewals ?? 0, version: published.version }
     // Until the host has its next version, within limits: its steps may be faster or slower.
     const wait = Math.min(this.#every, Math.max(Math.ceil(this.#every / 4), published?.wait ?? this.#every))
     await this.#apply(host, shard, fetched, { wait, followed })
@@ -229,15 +220,23 @@ export class ExpertCopies {
   async #apply(
     peer: PeerId,
     { name, offset }: Shard,
-    { delta, distance, size, step }: Fetched,
+    { delta, size, step }: Fetched,
     { wait, followed }: { wait: number; followed?: Followed | undefined },
   ): Promise<void> {
-    // A joiner's initial values say nothing about the size of trained ones.
-    requirePlausible(`peer ${peer}`, distance, this.madeAt(name) === undefined ? 0 : size)
+    requirePlausible(`peer ${peer}`, size, await this.#trainedSize())
     if (!this.#copies.has(name)) throw new ExchangeRefused('cancelled') // this peer trains it by now
     await this.#c.parameters.apply(offset, delta, 1)
     const made = Math.min(step, this.#latestStep(peer))
     if (this.#copies.has(name)) this.#copies.set(name, { made, arrived: this.#step, due: this.#step + wait, followed })
+  }
+
+  /**
+   * Root mean square of an expert that this peer trains. Experts are of like size; a limit that followed the copy would let its host
+   * multiply it with every renewal.
+   */
+  async #trainedSize(): Promise<number> {
+    const trained = this.#c.layout.shards.find(({ name }) => isExpert(name) && !this.#copies.has(name))
+    return trained ? await this.#fetcher.sizeOf(trained) : 0
   }
 
   /**

@@ -13,7 +13,11 @@ import { LocalHost } from '../../../support/local-host.ts'
 const EXPERT = 'expert-0'
 const LENGTH = 1000
 const EVERY = 10
-const layout = layoutModel([{ name: `${EXPERT}.w`, shape: [LENGTH], part: EXPERT }], 1)
+/** Followers train the second one. */
+const layout = layoutModel(
+  [EXPERT, 'expert-1'].map(part => ({ name: `${part}.w`, shape: [LENGTH], part })),
+  1,
+)
 const { signal } = new AbortController()
 
 /** Peers of one network, whose values begin as a constant. */
@@ -26,7 +30,7 @@ function swarm(t: ExecutionContext, clock = systemClock) {
     t.teardown(() => transport.stop())
     for (const [peer, known] of addresses) await transport.learn(peer, known)
     addresses.set(name, transport.addresses())
-    const parameters = new LocalHost(new Float32Array(LENGTH).fill(value), random(name), 0.01)
+    const parameters = new LocalHost(new Float32Array(layout.length).fill(value), random(name), 0.01)
     return { transport, parameters, clock, run: 'r', layout }
   }
   const sources = new Map<string, LocalHost>()
@@ -59,7 +63,7 @@ function swarm(t: ExecutionContext, clock = systemClock) {
       await recorded.promise
       await systemClock.turn()
       const { values } = sources.get(partners.at(-1)!)!
-      return rootMeanSquare(peer.parameters.values.map((value, i) => value - values[i]!))
+      return rootMeanSquare(peer.parameters.values.subarray(0, LENGTH).map((value, i) => value - values[i]!))
     }
     return { copies, values: peer.parameters.values, partners, period }
   }
@@ -118,11 +122,11 @@ test('a follower keeps its host, but not for ever', async t => {
   t.true(changes > 0 && changes < 8, `${changes} changes of the host`)
 })
 
-test('a host cannot multiply the values with every change', async t => {
+test('a host cannot multiply the values with every change, nor with every whole copy', async t => {
   const { source, follower } = swarm(t)
   const liar = await source('liar', 1)
   const { values, period } = await follower('own', () => ['liar'])
-  for (let i = 0; i < 3; i++) {
+  for (let i = 0; i < 12; i++) {
     train(liar)
     await period()
     liar.values.fill(5 * values[0]!)
