@@ -22,6 +22,11 @@ export function formatCount(value: number): string {
   return `${scaled.toPrecision(3)}${unit}`
 }
 
+/** Three significant digits, and no exponent for large values: 0.0123, 1230 */
+export function formatRough(value: number): string {
+  return Math.abs(value) < 999.5 ? value.toPrecision(3) : String(Number(value.toPrecision(3)))
+}
+
 export function formatLoss(loss: number): string {
   return loss.toFixed(4)
 }

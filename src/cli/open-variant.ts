@@ -5,6 +5,7 @@ import { type Family, familyFolder, invalidFamily, readFamily, type Variant } fr
 import { fastVariant, fittingVariants, memoryFor } from '../peer/family/fitting-variant.ts'
 import { variantPath } from '../peer/family/variant-path.ts'
 import type { CommandContext } from './command.ts'
+import { formatRough } from './format.ts'
 import { timeModel } from './time-model.ts'
 import type { WriterOptions } from './writer-options.ts'
 
@@ -51,7 +52,7 @@ async function choose(
     `the largest that fits, with ${prettyBytes(memoryFor(variant, room))} of ${prettyBytes(room.free)} free`
   if (latency === undefined) return { variant: fitting[0]!, reason: memoryOf(fitting[0]!) }
   const { variant, milliseconds } = await fastVariant(fitting, latency, measure)
-  return { variant, reason: `${memoryOf(variant)} and ${milliseconds.toPrecision(3)} ms per token` }
+  return { variant, reason: `${memoryOf(variant)} and ${formatRough(milliseconds)} ms per token` }
 }
 
 function named({ variants }: Family, name: string): Variant {

@@ -1,7 +1,7 @@
 import type { Curves, Series } from '../../dashboard/api/curves.ts'
 import type { RunInfo } from '../../dashboard/api/run.ts'
 import type { SwarmState } from '../../dashboard/api/state.ts'
-import { formatCount, formatDuration, formatLoss, formatPercent } from '../format.ts'
+import { formatCount, formatDuration, formatLoss, formatPercent, formatRough } from '../format.ts'
 import type { Paint } from '../paint.ts'
 import { sparkline } from '../progress/chart.ts'
 import { healthLine } from '../progress/health-line.ts'
@@ -124,10 +124,10 @@ function curveLines({ totals }: SwarmState, { swarm }: Curves, columns: number):
     ['loss', known(totals.loss, formatLoss), swarm.loss],
     ['validation', known(totals.validationLoss, formatLoss), swarm.validationLoss],
     ['tokens/s', totals.tokensPerSecond > 0 ? formatCount(totals.tokensPerSecond) : '', swarm.tokensPerSecond],
-    ['consensus', known(totals.consensusDistance, value => value.toPrecision(3)), swarm.consensusDistance],
+    ['consensus', known(totals.consensusDistance, formatRough), swarm.consensusDistance],
     ['staleness', exchanges.ok > 0 ? `${staleness.p50}/${staleness.p95}/${staleness.max}` : '', swarm.staleness],
     ['exchanges', exchanges.tried > 0 ? `${exchanges.ok}/${exchanges.tried}` : '', swarm.exchangeSuccess, SHARE],
-    ['bytes/token', known(bytesPerToken, value => value.toPrecision(3)), swarm.bytesPerToken],
+    ['bytes/token', known(bytesPerToken, formatRough), swarm.bytesPerToken],
     ['training', known(totals.trainingShare, formatPercent), swarm.trainingShare, SHARE],
   ]
   return rows.flatMap(([label, value, series, between]) => {

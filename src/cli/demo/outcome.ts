@@ -1,7 +1,7 @@
 import type { PeerSummary } from '../../peer/records/summary.ts'
 import { summarizeSwarm } from '../../peer/records/swarm-summary.ts'
 import { commandName } from '../command.ts'
-import { formatBytes, formatCount, formatDuration, formatLoss, formatPercent } from '../format.ts'
+import { formatBytes, formatCount, formatDuration, formatLoss, formatPercent, formatRough } from '../format.ts'
 import { withoutControls } from '../output.ts'
 import type { SwarmMeasurement } from './measure.ts'
 import { type DemoSamples, TEMPERATURE } from './sample.ts'
@@ -91,8 +91,8 @@ export function outcomeText(outcome: DemoOutcome, directory: string, columns = 1
     `validation loss     averaged model ${formatLoss(averaged.start)} -> ${formatLoss(averaged.end)}; peers ${perPeer.map(peer => formatLoss(peer.end)).join(', ')}`,
     ...(alone ? [`                    a peer that trained alone, for as many steps: ${formatLoss(alone.end)}`] : []),
     `exchanges           ${exchanges.ok} of ${exchanges.tried} succeeded${failed.join('')}; staleness p50 ${staleness.p50}, p95 ${staleness.p95}, max ${staleness.max} steps`,
-    `consensus distance  ${consensusDistance.start.toPrecision(3)} -> ${consensusDistance.end.toPrecision(3)}`,
-    `traffic             ${formatBytes(bytesSent.perPeer)} sent per peer, ${Number(bytesSent.perToken.toPrecision(3))} bytes per token`,
+    `consensus distance  ${formatRough(consensusDistance.start)} -> ${formatRough(consensusDistance.end)}`,
+    `traffic             ${formatBytes(bytesSent.perPeer)} sent per peer, ${formatRough(bytesSent.perToken)} bytes per token`,
     `speed               ${formatCount(tokensPerSecond.total)} tokens/s in total, ${formatPercent(outcome.trainingShare)} of the time in training steps`,
     ...(samples ? samplesText(samples, columns) : []),
     '',

@@ -4,7 +4,7 @@ import { planWriting, type WritingPlan } from '../../experiment/plan/plan-writin
 import { timeWriting } from '../../experiment/plan/time-writing.ts'
 import { requireDivisible } from '../../peer/lending/divisible-model.ts'
 import { type CommandContext, commandName } from '../command.ts'
-import { formatBytes, formatCount } from '../format.ts'
+import { formatBytes, formatCount, formatRough } from '../format.ts'
 import { table } from '../table.ts'
 import { describePeers } from './describe-peers.ts'
 import { type DescribedPeers, plannedLinks, plannedPeers } from './described-peers.ts'
@@ -36,7 +36,7 @@ function planLines({ forms, chosen }: WritingPlan, model: string): string[] {
   const rows = forms.map(({ form, memory, fits, msPerToken, bytesPerToken }) => [
     form === chosen ? `${form} *` : form,
     `${memory.map(formatBytes).join(' and ')}${fits ? '' : ', too much'}`,
-    msPerToken.toPrecision(3),
+    formatRough(msPerToken),
     formatCount(bytesPerToken),
   ])
   const lines = table(['form', 'memory', 'ms/token', 'bytes/token'], rows)

@@ -1,7 +1,7 @@
 import { isExpert } from '../../core/expert-layout.ts'
 import { partOf } from '../../core/part-layout.ts'
 import type { PeerState, SwarmState } from '../../dashboard/api/state.ts'
-import { formatBytes, formatCount, formatLoss, formatMoment } from '../format.ts'
+import { formatBytes, formatCount, formatLoss, formatMoment, formatRough } from '../format.ts'
 import type { Style } from '../paint.ts'
 import { pad, type Span, span } from './line.ts'
 
@@ -66,7 +66,7 @@ function tableColumns({ peers, time, totals }: SwarmState): Column[] {
     {
       title: 'consensus',
       width: -9,
-      cell: ({ consensusDistance }) => known(consensusDistance, value => value.toPrecision(3)),
+      cell: ({ consensusDistance }) => known(consensusDistance, formatRough),
     },
     { title: 'sent', width: -8, cell: ({ bytesSent }) => (bytesSent > 0 ? formatBytes(bytesSent) : '-') },
     { title: 'memory', width: -8, cell: ({ memory }) => (memory ? formatBytes(memory.resident) : '-') },
