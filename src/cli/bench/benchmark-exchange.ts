@@ -7,70 +7,76 @@ import { median } from '../../core/median.ts'
 import type { CodecId } from '../../exchange/compression/codecs.ts'
 import type { PeerReady, Task } from './exchange-peer.ts'
 
-export interface ExchangeBenchmark {
+export interface ExchangeBenchmarkInit {
   parameters: number
+  /** A power of two. */
   peers: number
-  float32: ExchangeTimes
-  int8: ExchangeTimes
+  codec: CodecId
 }
 
-interface ExchangeTimes {
+export interface ExchangeTimes {
   /** Milliseconds until every peer has the mean of its pair. */
   pairMs: number
   /** Milliseconds until every peer has the mean of all: after one exchange for each dimension of a hypercube of peers. */
   allMs: number
+  /** The same by one round of `local-sgd`, a ring all-reduce that all peers wait for. */
+  groupMs: number
   /** Milliseconds in which bare TLS connections carry as many bytes between the same pairs. */
   bareMs: number
   /** `bareMs / pairMs`. */
   fraction: number
 }
 
-/** Exchanges of each pair that are timed, at least. */
-const EXCHANGES = 7
-
-interface Peer extends PeerReady {
-  process: ChildProcess
-}
-
 /**
- * Pairwise exchanges between processes on loopback beside bare TLS connections: medians of interleaved rounds.
- * @param peers a power of two
+ * Exchanges of each peer that are timed, at least. As many come before them: V8 has optimized the code only after some ten, and a
+ * run makes thousands.
  */
-export async function benchmarkExchange(
-  parameters: number,
-  peers: number,
-  signal: AbortSignal,
-): Promise<ExchangeBenchmark> {
-  const float32 = await timeExchanges(parameters, peers, 'float32', signal)
-  const int8 = await timeExchanges(parameters, peers, 'int8', signal)
-  return { parameters, peers, float32, int8 }
+const EXCHANGES = 16
+
+interface Peer {
+  process: ChildProcess
+  ready: PeerReady
 }
 
-async function timeExchanges(
-  parameters: number,
-  count: number,
-  codec: CodecId,
+/** Exchanges between processes on loopback: in pairs, in turns with bare TLS connections, and then in one group. Medians. */
+export async function benchmarkExchange(
+  { parameters, peers: count, codec }: ExchangeBenchmarkInit,
   signal: AbortSignal,
 ): Promise<ExchangeTimes> {
   await using resources = new AsyncDisposableStack()
   const starting = Array.from({ length: count }, () => startPeer([`${parameters}`, codec], resources))
   const peers = await abortable(Promise.all(starting), signal)
+  await abortable(connect(peers), signal)
   const rounds = Math.ceil(EXCHANGES / Math.log2(count))
-  const [pair, all, bare] = [[] as number[], [] as number[], [] as number[]]
-  for (let round = 0; round <= rounds; round++) {
-    const times = { exchange: [] as number[], bare: [] as number[] }
-    for (let distance = 1; distance < count; distance *= 2) {
-      for (const kind of ['bare', 'exchange'] as const) {
-        times[kind].push(await abortable(time(peers, distance, kind), signal))
-      }
-    }
-    if (round === 0) continue // connects, allocates, compiles
-    pair.push(...times.exchange)
-    bare.push(...times.bare)
-    all.push(times.exchange.reduce((sum, ms) => sum + ms, 0))
+  const repeat = async <Result>(round: (peers: readonly Peer[]) => Promise<Result>) => {
+    const drifted = () => time(peers, () => ({ kind: 'drift' })).then(() => round(peers))
+    const results: Result[] = []
+    while (results.length < 2 * rounds) results.push(await abortable(drifted(), signal))
+    return results.slice(rounds)
   }
-  const [pairMs, allMs, bareMs] = [median(pair), median(all), median(bare)]
-  return { pairMs, allMs, bareMs, fraction: bareMs / pairMs }
+  const hypercubes = await repeat(timePairs)
+  const pairMs = median(hypercubes.flatMap(({ pair }) => pair))
+  const bareMs = median(hypercubes.flatMap(({ bare }) => bare))
+  const allMs = median(hypercubes.map(({ pair }) => pair.reduce((sum, ms) => sum + ms, 0)))
+  return { pairMs, allMs, groupMs: median(await repeat(timeGroup)), bareMs, fraction: bareMs / pairMs }
+}
+
+/** Milliseconds for each dimension of a hypercube of peers. */
+async function timePairs(peers: readonly Peer[]): Promise<Record<'pair' | 'bare', number[]>> {
+  const times = { pair: [] as number[], bare: [] as number[] }
+  for (let distance = 1; distance < peers.length; distance *= 2) {
+    for (const kind of ['bare', 'pair'] as const) {
+      const taskOf = (index: number) =>
+        index & distance ? undefined : { kind, partner: peers[index + distance]!.ready }
+      times[kind].push(await time(peers, taskOf))
+    }
+  }
+  return times
+}
+
+function timeGroup(peers: readonly Peer[]): Promise<number> {
+  const all = peers.map(({ ready }) => ready)
+  return time(peers, index => ({ kind: 'group', others: all.toSpliced(index, 1) }))
 }
 
 async function startPeer(args: string[], resources: AsyncDisposableStack): Promise<Peer> {
@@ -78,19 +84,30 @@ async function startPeer(args: string[], resources: AsyncDisposableStack): Promi
   const path = fileURLToPath(new URL(`./exchange-peer.${extension}`, import.meta.url))
   const child = fork(path, args, { stdio: ['ignore', 'ignore', 'inherit', 'ipc'] })
   resources.defer(() => void child.kill())
-  return { process: child, ...(await answer<PeerReady>(child)) }
+  return { process: child, ready: await answer<PeerReady>(child) }
 }
 
-/** Milliseconds until all pairs at a distance in a hypercube have done the task. */
-async function time(peers: readonly Peer[], distance: number, kind: Task['kind']): Promise<number> {
+/** Each with each, one pair at a time: handshakes that come all at once miss their deadline. */
+async function connect(peers: readonly Peer[]): Promise<void> {
+  for (const [index, peer] of peers.entries()) {
+    for (const { ready } of peers.slice(0, index)) await run(peer, { kind: 'dial', partner: ready })
+  }
+}
+
+/** Milliseconds until all peers that have a task have done it. */
+async function time(peers: readonly Peer[], taskOf: (index: number) => Task | undefined): Promise<number> {
   const start = performance.now()
-  const initiators = peers.entries().filter(([index]) => (index & distance) === 0)
-  await Promise.all(initiators.map(([index, peer]) => run(peer, peers[index + distance]!, kind)))
+  await Promise.all(
+    peers.flatMap((peer, index) => {
+      const task = taskOf(index)
+      return task ? run(peer, task) : []
+    }),
+  )
   return performance.now() - start
 }
 
-async function run(peer: Peer, { address, port }: Peer, kind: Task['kind']): Promise<void> {
-  peer.process.send({ kind, address, port } satisfies Task)
+async function run(peer: Peer, task: Task): Promise<void> {
+  peer.process.send(task)
   const outcome = await answer<string>(peer.process)
   if (outcome === 'ok') return
   throw new MurmurError({ code: 'CHANNEL_BROKEN', message: `An exchange of the benchmark failed: ${outcome}` })

@@ -6,6 +6,7 @@ import { Reputation } from '../../core/reputation.ts'
 import { silentTelemetry } from '../../core/telemetry.ts'
 import { addScaled, copyVector } from '../../core/vector.ts'
 import type { Averager } from '../../exchange/averager.ts'
+import { localSgd } from '../../exchange/averaging/local-sgd.ts'
 import { pairwiseGossip } from '../../exchange/averaging/pairwise-gossip.ts'
 import type { CodecId } from '../../exchange/compression/codecs.ts'
 import { libp2pTransport } from '../../network/libp2p/transport.ts'
@@ -13,8 +14,12 @@ import type { PeerId, Transport } from '../../network/transport.ts'
 
 export interface StillPeer {
   transport: Transport
-  averager: Averager
-  stop(): Promise<void>
+  /** Averages with one of its partners. */
+  pairs: Averager
+  /** Averages with all of them at once. */
+  group: Averager
+  /** Changes the parameters as no other peer does, in place of training. */
+  drift(): void
 }
 
 export const STILL_SHARD = 'shard-0'
@@ -37,9 +42,10 @@ export async function stillPeer(
 ): Promise<StillPeer> {
   const transport = await libp2pTransport({ listen: ['/ip4/127.0.0.1/tcp/0'] })
   await transport.start()
-  const averager = pairwiseGossip({ codec, every: 1, timeout: TIMEOUT })({
+  const { host, drift } = stillParameters(parameters, transport.id)
+  const components = {
     transport,
-    parameters: stillHost(parameters, transport.id),
+    parameters: host,
     shards: [{ name: STILL_SHARD, offset: 0, length: parameters }],
     run: `bench-${codec}`,
     partners,
@@ -52,34 +58,44 @@ export async function stillPeer(
     clock: systemClock,
     random: random(transport.id),
     telemetry: silentTelemetry,
-  })
-  await averager.start()
+  }
+  const options = { codec, every: 1, timeout: TIMEOUT }
+  const [pairs, group] = [pairwiseGossip(options)(components), localSgd(options)(components)]
+  await pairs.start()
+  await group.start()
+  return { transport, pairs, group, drift }
+}
+
+/** Values after which a drift repeats. */
+const DRIFT_PERIOD = 65_536
+
+/** All peers begin with the same values, as in a run. */
+function stillParameters(length: number, seed: string): { host: ParameterHost; drift(): void } {
+  const arena = createArena()
+  const [values, change] = [arena.floats(length), arena.floats(DRIFT_PERIOD)]
+  fillUniformly(values, 0.01, 'initial')
+  fillUniformly(change, 0.0001, seed)
+  const now = { step: 0 }
   return {
-    transport,
-    averager,
-    async stop() {
-      await averager.stop(AbortSignal.timeout(1000))
-      await transport.stop()
+    host: {
+      allocate: count => arena.floats(count),
+      async snapshot(offset, into) {
+        copyVector(into, values.subarray(offset, offset + into.length))
+        return now
+      },
+      async apply(offset, delta, scale) {
+        await systemClock.turn() // as a trainer, which does not hold up the answer to a commit
+        addScaled(values.subarray(offset, offset + delta.length), delta, scale)
+        return now
+      },
+    },
+    drift() {
+      for (let at = 0; at < length; at += DRIFT_PERIOD) addScaled(values.subarray(at, at + DRIFT_PERIOD), change, 1)
     },
   }
 }
 
-function stillHost(parameters: number, seed: string): ParameterHost {
-  const arena = createArena()
-  const values = arena.floats(parameters)
+function fillUniformly(values: Float32Array, largest: number, seed: string): void {
   const stream = random(seed)
-  for (let i = 0; i < parameters; i++) values[i] = 0.02 * (stream.next() - 0.5)
-  const now = { step: 0 }
-  return {
-    allocate: length => arena.floats(length),
-    async snapshot(offset, into) {
-      copyVector(into, values.subarray(offset, offset + into.length))
-      return now
-    },
-    async apply(offset, delta, scale) {
-      await systemClock.turn() // as a trainer, which does not hold up the answer to a commit
-      addScaled(values.subarray(offset, offset + delta.length), delta, scale)
-      return now
-    },
-  }
+  for (let i = 0; i < values.length; i++) values[i] = largest * (2 * stream.next() - 1)
 }

@@ -1,6 +1,7 @@
 import { type Command, Option } from 'commander'
 import type { BenchmarkPreset } from '../../compute/engine/benchmark.ts'
 import { integer, number } from '../arguments.ts'
+import type { ExchangeTimes } from '../bench/benchmark-exchange.ts'
 import type { GenerateBenchmarkInit } from '../bench/benchmark-generate.ts'
 import type { PartsBenchmarkInit } from '../bench/benchmark-parts.ts'
 import { generatePresets } from '../bench/generate-presets.ts'
@@ -97,9 +98,12 @@ async function benchGenerate({ output, signal }: CommandContext, options: Genera
   })
 }
 
+const BENCHMARKED_CODECS = ['float32', 'int8'] as const
+
 interface ExchangeOptions {
   parameters: number
   peers: string
+  codec?: (typeof BENCHMARKED_CODECS)[number]
 }
 
 function addBenchExchange(bench: Command, run: Runner): void {
@@ -107,15 +111,16 @@ function addBenchExchange(bench: Command, run: Runner): void {
     name: 'exchange',
     summary: 'Compare pairwise exchanges with bare TLS connections',
     description:
-      'Runs peers on 127.0.0.1, a process each. Pairs exchange at the same time; after one exchange in each dimension of a hypercube, every peer has the mean of all. The reference carries the same bytes between the same processes.',
+      'Runs peers on 127.0.0.1, a process each. Pairs exchange at the same time; after one exchange in each dimension of a hypercube, every peer has the mean of all. The reference carries the same bytes between the same processes. All peers also average in one group, as `local-sgd` does.',
     examples: [
       ['murmur bench exchange', 'Exchange ten million parameters'],
       ['murmur bench exchange --parameters 1000000', 'Exchange one million parameters'],
-      ['murmur bench exchange --peers 16', 'Exchange between eight pairs at a time'],
+      ['murmur bench exchange --peers 16 --codec int8', 'Exchange between 16 peers, which needs 10 GB of memory'],
     ],
   })
     .option('--parameters <n>', 'Parameters to exchange', integer(1000, 500_000_000), 10_000_000)
     .addOption(new Option('--peers <n>', 'Processes').choices(['2', '4', '8', '16', '32']).default('2'))
+    .addOption(new Option('--codec <name>', 'Measure this codec only').choices(BENCHMARKED_CODECS))
     .action(run(benchExchange))
 }
 
@@ -126,14 +131,16 @@ async function benchExchange(
   const { benchmarkExchange } = await import('../bench/benchmark-exchange.ts')
   const peers = Number(options.peers)
   output.line(`Exchanging ${parameters} parameters between ${peers} processes`)
-  const result = await benchmarkExchange(parameters, peers, signal)
-  output.result(result, () => {
-    const row = (codec: 'float32' | 'int8') => {
-      const { pairMs, allMs, bareMs, fraction } = result[codec]
-      return [codec, ...[pairMs, allMs, bareMs].map(ms => `${ms.toFixed(0)} ms`), formatPercent(fraction)]
-    }
-    const header = ['', 'mean of each pair', 'mean of all', 'bare TLS', 'of its speed']
-    return table(header, [row('float32'), row('int8')]).join('\n')
+  const results = new Map<string, ExchangeTimes>()
+  for (const codec of options.codec ? [options.codec] : BENCHMARKED_CODECS) {
+    results.set(codec, await benchmarkExchange({ parameters, peers, codec }, signal))
+  }
+  output.result({ parameters, peers, ...Object.fromEntries(results) }, () => {
+    const ms = (time: number) => `${time.toFixed(0)} ms`
+    const rows = [...results].map(([codec, { pairMs, bareMs, fraction, allMs, groupMs }]) => {
+      return [codec, ms(pairMs), ms(bareMs), formatPercent(fraction), ms(allMs), ms(groupMs)]
+    })
+    return table(['', 'each pair', 'bare TLS', 'of its speed', 'all, by pairs', 'all, in one group'], rows).join('\n')
   })
 }
 
