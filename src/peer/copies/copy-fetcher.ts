@@ -1,7 +1,8 @@
 import { MurmurError } from '../../core/errors.ts'
+import { isExpert } from '../../core/expert-layout.ts'
 import type { ParameterLayout, Shard } from '../../core/layout.ts'
 import type { ParameterHost } from '../../core/parameters.ts'
-import { addScaled, rootMeanSquare } from '../../core/vector.ts'
+import { addScaled, rootMeanSquare, sumOfSquares } from '../../core/vector.ts'
 import { requireFinite } from '../../exchange/aggregation/plausible.ts'
 import { receiveValues } from '../../exchange/compression/streaming.ts'
 import { accepted } from '../../exchange/exactly-once/offer.ts'
@@ -31,18 +32,24 @@ type Question = { type: 'ask'; after: number } | { type: 'follow'; has?: Version
 export interface Fetched {
   /** What turns this peer's values into the source's. The next fetch overwrites it. */
   delta: Float32Array<SharedArrayBuffer>
-  /** Root mean square of this peer's values with it. */
-  size: number
   /** After which the source's were made. */
   step: number
   published?: Published | undefined
 }
+
+/**
+ * The largest root mean square of a copy, in multiples of that of the trunk. No expert can serve as the measure: a liar could multiply
+ * its copy with every renewal, or leave it to be taken over.
+ */
+const LARGEST = 100
 
 /** Asks other peers for their values of experts, one at a time. */
 export class CopyFetcher {
   readonly #c: CopyFetcherComponents
   readonly #delta: Float32Array<SharedArrayBuffer>
   readonly #scratch: Float32Array<SharedArrayBuffer>
+  /** Root mean square, as last measured. */
+  #trunkSize = 0
 
   /** @param longest values of the longest expert */
   constructor(components: CopyFetcherComponents, longest: number) {
@@ -77,14 +84,31 @@ export class CopyFetcher {
     if (type === 'copy') addScaled(delta, own, -1)
     addScaled(own, delta, 1)
     requireFinite(own)
-    return { delta, size: rootMeanSquare(own), step, published }
+    await this.#requireModerate(peer, shard, rootMeanSquare(own), signal)
+    return { delta, step, published }
   }
 
-  /** Root mean square of this peer's values of an expert. Leaves the last delta as it is. */
-  async sizeOf({ offset, length }: Shard): Promise<number> {
-    const own = this.#scratch.subarray(0, length)
-    await this.#c.parameters.snapshot(offset, own)
-    return rootMeanSquare(own)
+  async #requireModerate(peer: PeerId, { name }: Shard, size: number, signal: AbortSignal): Promise<void> {
+    if (size > LARGEST * this.#trunkSize) this.#trunkSize = await this.#measureTrunk(signal)
+    if (size <= LARGEST * this.#trunkSize) return
+    throw new MurmurError({
+      code: 'MESSAGE_INVALID',
+      message: `Expected from peer ${peer} values of ${name} at most ${LARGEST} times as large as those of the trunk`,
+      details: { peer, size, trunkSize: this.#trunkSize },
+    })
+  }
+
+  async #measureTrunk(signal: AbortSignal): Promise<number> {
+    let [squares, count] = [0, 0]
+    for (const { offset, length } of this.#c.layout.shards.filter(({ name }) => !isExpert(name))) {
+      for (let at = 0; at < length; at += this.#scratch.length) {
+        const part = this.#scratch.subarray(0, length - at)
+        await this.#c.parameters.snapshot(offset + at, part, signal)
+        squares += sumOfSquares(part)
+      }
+      count += length
+    }
+    return Math.sqrt(squares / count)
   }
 
   async #addUp(channel: Channel, count: number, sum: Float32Array, signal: AbortSignal): Promise<void> {

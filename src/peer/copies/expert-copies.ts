@@ -1,11 +1,9 @@
 import type { Clock } from '../../core/clock.ts'
 import { settledDeadline } from '../../core/deadline.ts'
-import { isExpert } from '../../core/expert-layout.ts'
 import type { Shard } from '../../core/layout.ts'
 import type { Random } from '../../core/random.ts'
 import { Semaphore } from '../../core/semaphore.ts'
 import type { ExchangeOutcome, Telemetry } from '../../core/telemetry.ts'
-import { requirePlausible } from '../../exchange/aggregation/plausible.ts'
 import { ExchangeRefused, failureOf } from '../../exchange/failure.ts'
 import type { PeerId } from '../../network/transport.ts'
 import { transferTimeout } from '../joining/state-protocol.ts'
@@ -220,23 +218,13 @@ export class ExpertCopies {
   async #apply(
     peer: PeerId,
     { name, offset }: Shard,
-    { delta, size, step }: Fetched,
+    { delta, step }: Fetched,
     { wait, followed }: { wait: number; followed?: Followed | undefined },
   ): Promise<void> {
-    requirePlausible(`peer ${peer}`, size, await this.#trainedSize())
     if (!this.#copies.has(name)) throw new ExchangeRefused('cancelled') // this peer trains it by now
     await this.#c.parameters.apply(offset, delta, 1)
     const made = Math.min(step, this.#latestStep(peer))
     if (this.#copies.has(name)) this.#copies.set(name, { made, arrived: this.#step, due: this.#step + wait, followed })
-  }
-
-  /**
-   * Root mean square of an expert that this peer trains. Experts are of like size; a limit that followed the copy would let its host
-   * multiply it with every renewal.
-   */
-  async #trainedSize(): Promise<number> {
-    const trained = this.#c.layout.shards.find(({ name }) => isExpert(name) && !this.#copies.has(name))
-    return trained ? await this.#fetcher.sizeOf(trained) : 0
   }
 
   /**

@@ -13,11 +13,17 @@ import { LocalHost } from '../../../support/local-host.ts'
 const EXPERT = 'expert-0'
 const LENGTH = 1000
 const EVERY = 10
-/** Followers train the second one. */
 const layout = layoutModel(
-  [EXPERT, 'expert-1'].map(part => ({ name: `${part}.w`, shape: [LENGTH], part })),
+  [
+    { name: 'trunk.w', shape: [2.5 * LENGTH], part: 'trunk' },
+    ...[EXPERT, 'expert-1'].map(part => ({ name: `${part}.w`, shape: [LENGTH], part })),
+  ],
   1,
 )
+const expertIn = (values: Float32Array, expert = EXPERT) => {
+  const { offset, length } = layout.shards.find(({ name }) => name === expert)!
+  return values.subarray(offset, offset + length)
+}
 const { signal } = new AbortController()
 
 /** Peers of one network, whose values begin as a constant. */
@@ -62,10 +68,10 @@ function swarm(t: ExecutionContext, clock = systemClock) {
       copies.onStep(step)
       await recorded.promise
       await systemClock.turn()
-      const { values } = sources.get(partners.at(-1)!)!
-      return rootMeanSquare(peer.parameters.values.subarray(0, LENGTH).map((value, i) => value - values[i]!))
+      const values = expertIn(sources.get(partners.at(-1)!)!.values)
+      return rootMeanSquare(expertIn(peer.parameters.values).map((value, i) => value - values[i]!))
     }
-    return { copies, values: peer.parameters.values, partners, period }
+    return { copies, values: expertIn(peer.parameters.values), all: peer.parameters.values, partners, period }
   }
   return { open, source, follower }
 }
@@ -131,7 +137,33 @@ test('a host cannot multiply the values with every change, nor with every whole 
     await period()
     liar.values.fill(5 * values[0]!)
   }
-  t.is(Math.round(values[0]!), 5)
+  t.true(values[0]! > 20 && values[0]! <= 100, `${values[0]}`)
+})
+
+test('an expert that a peer took over from a liar does not change which copies it accepts', async t => {
+  for (const [takenOver, sent, expected] of [
+    [0, 1e30, 1],
+    [0.001, 2, 2],
+    [90, 900, 1],
+  ] as const) {
+    const { source, follower } = swarm(t)
+    await source('host', sent)
+    const { copies, values, all } = await follower('own', () => ['host'])
+    expertIn(all, 'expert-1').fill(takenOver)
+    await copies.renew(signal)
+    t.is(Math.round(values[0]!), expected)
+  }
+})
+
+test('copies may grow with the trunk', async t => {
+  const { source, follower } = swarm(t)
+  const host = await source('host', 2)
+  const { copies, values, all } = await follower('own', () => ['host'])
+  await copies.renew(signal)
+  all.fill(3)
+  host.values.fill(200)
+  await copies.renew(signal)
+  t.is(Math.round(values[0]!), 200)
 })
 
 test('followers catch up with a host that makes no more steps', async t => {
