@@ -61,7 +61,7 @@ export class PartnerTrust {
   readonly #shards = new Map<string, { radius: ClippingRadius; record: PartnerRecord }>()
   /** Shard and partner -> local steps when it was tried in vain, oldest first. */
   readonly #failed = new Map<string, number>()
-  /** Shard and partner -> when it was last followed although that raised the loss, oldest first. */
+  /** Shard and partner -> when it last passed a trial although the loss rose, oldest first. */
   readonly #tolerated = new Map<string, Pick<Offered, 'distance' | 'step'>>()
   /** Local steps that all trials so far have used up. */
   #paid = -TRIALS.saved * TRIALS.every
@@ -114,10 +114,12 @@ export class PartnerTrust {
     if (this.#paid + TRIALS.every > step) return undefined
     const trial = await tryOut?.(half, -GENTLE)
     if (!trial) return undefined
-    const fits = trial.after <= accepted * trial.before
+    const isAccepted = trial.after <= accepted * trial.before
+    const isHarmless = trial.after <= trial.before
+    const fits = isAccepted && (isHarmless || this.#comesCloser(name, distance, step))
     this.#paid += fits ? TRIALS.every / 4 : TRIALS.every // those that fit come closer and need no more
-    if (fits) return trial.after <= trial.before || this.#comesCloser(name, distance, step) || undefined
-    if (trial.after <= trial.before) return undefined // of two peers whose speeds differ, one may be right to be far ahead
+    if (fits) return true
+    if (isAccepted || isHarmless) return undefined // of two peers whose speeds differ, one may be right to be far ahead
     remember(this.#failed, name, step, FAILED.partners)
     return false
   }

@@ -10,8 +10,8 @@ export interface ErrorFeedback {
   /** Begins a round, or begins it again: what was encoded since the last `commit` does not count. */
   begin(): void
   /**
-   * Turns `values`, which stand at `offset` of the whole vector, into what their receivers decode. A round encodes each
-   * place once, or none at all.
+   * Turns `values`, which stand at `offset` of the whole vector, into what their receivers decode. A round encodes every
+   * place exactly once, or nothing.
    * @returns the format that hands out the bytes
    * @throws MurmurError `VALUES_INVALID`
    */

@@ -28,7 +28,7 @@ test('a far partner that does a little good is followed a little, so that the tw
   t.true((await weights(0.99)).every(weight => weight > 0))
 })
 
-test('a far partner that does a little harm is followed once in 256 steps, and each time that it has come closer', async t => {
+test('a far partner that does a little harm passes once in 256 steps, and each time that it has come closer', async t => {
   const gently = async (after: number, distanceAt: (meeting: number) => number) =>
     (await weights(after, distanceAt)).flatMap((weight, meeting) => (weight >= 0.25 ? meeting : []))
   const all = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9]
