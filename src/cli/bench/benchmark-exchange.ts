@@ -5,6 +5,8 @@ import { abortable } from '../../core/abortable.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { median } from '../../core/median.ts'
 import type { CodecId } from '../../exchange/compression/codecs.ts'
+import { freeMemory } from '../../peer/checkpoint/free-memory.ts'
+import { formatBytes } from '../format.ts'
 import type { PeerReady, Task } from './exchange-peer.ts'
 
 export interface ExchangeBenchmarkInit {
@@ -33,6 +35,9 @@ export interface ExchangeTimes {
  */
 const EXCHANGES = 16
 
+/** Bytes of a process: its code, and for each parameter the eleven vectors of both algorithms under int8. */
+const MEMORY = { process: 160e6, parameter: 44 }
+
 interface Peer {
   process: ChildProcess
   ready: PeerReady
@@ -43,22 +48,22 @@ export async function benchmarkExchange(
   { parameters, peers: count, codec }: ExchangeBenchmarkInit,
   signal: AbortSignal,
 ): Promise<ExchangeTimes> {
+  requireMemory(count, parameters)
   await using resources = new AsyncDisposableStack()
   const starting = Array.from({ length: count }, () => startPeer([`${parameters}`, codec], resources))
   const peers = await abortable(Promise.all(starting), signal)
   await abortable(connect(peers), signal)
-  const rounds = Math.ceil(EXCHANGES / Math.log2(count))
-  const repeat = async <Result>(round: (peers: readonly Peer[]) => Promise<Result>) => {
+  const repeat = async <Result>(rounds: number, round: (peers: readonly Peer[]) => Promise<Result>) => {
     const drifted = () => time(peers, () => ({ kind: 'drift' })).then(() => round(peers))
     const results: Result[] = []
     while (results.length < 2 * rounds) results.push(await abortable(drifted(), signal))
     return results.slice(rounds)
   }
-  const hypercubes = await repeat(timePairs)
+  const hypercubes = await repeat(Math.ceil(EXCHANGES / Math.log2(count)), timePairs)
   const pairMs = median(hypercubes.flatMap(({ pair }) => pair))
   const bareMs = median(hypercubes.flatMap(({ bare }) => bare))
   const allMs = median(hypercubes.map(({ pair }) => pair.reduce((sum, ms) => sum + ms, 0)))
-  return { pairMs, allMs, groupMs: median(await repeat(timeGroup)), bareMs, fraction: bareMs / pairMs }
+  return { pairMs, allMs, groupMs: median(await repeat(EXCHANGES, timeGroup)), bareMs, fraction: bareMs / pairMs }
 }
 
 /** Milliseconds for each dimension of a hypercube of peers. */
@@ -77,6 +82,17 @@ async function timePairs(peers: readonly Peer[]): Promise<Record<'pair' | 'bare'
 function timeGroup(peers: readonly Peer[]): Promise<number> {
   const all = peers.map(({ ready }) => ready)
   return time(peers, index => ({ kind: 'group', others: all.toSpliced(index, 1) }))
+}
+
+/** @throws MurmurError `USAGE` */
+function requireMemory(peers: number, parameters: number): void {
+  const [needed, free] = [peers * (MEMORY.process + MEMORY.parameter * parameters), freeMemory()]
+  if (needed <= free) return
+  throw new MurmurError({
+    code: 'USAGE',
+    message: `${peers} peers with ${parameters} parameters need ${formatBytes(needed)} of memory, and ${formatBytes(free)} are free: lower --peers or --parameters`,
+    details: { needed, free },
+  })
 }
 
 async function startPeer(args: string[], resources: AsyncDisposableStack): Promise<Peer> {
@@ -116,8 +132,9 @@ async function run(peer: Peer, task: Task): Promise<void> {
 /** The next message of a process. @throws MurmurError `PEER_UNREACHABLE` if it ends instead */
 async function answer<T>(child: ChildProcess): Promise<T> {
   const over = new AbortController()
-  const ended = once(child, 'exit', { signal: over.signal }).then(([code]) => {
-    throw new MurmurError({ code: 'PEER_UNREACHABLE', message: `A process of the benchmark ended with code ${code}` })
+  const ended = once(child, 'exit', { signal: over.signal }).then(([code, killedBy]) => {
+    const message = `A process of the benchmark ended with ${killedBy ?? `code ${code}`}`
+    throw new MurmurError({ code: 'PEER_UNREACHABLE', message })
   })
   try {
     const [message] = (await Promise.race([once(child, 'message', { signal: over.signal }), ended])) as [T]

@@ -109,7 +109,7 @@ interface ExchangeOptions {
 function addBenchExchange(bench: Command, run: Runner): void {
   addCommand(bench, {
     name: 'exchange',
-    summary: 'Compare pairwise exchanges with bare TLS connections',
+    summary: 'Compare exchanges of parameters with bare TLS connections',
     description:
       'Runs peers on 127.0.0.1, a process each. Pairs exchange at the same time; after one exchange in each dimension of a hypercube, every peer has the mean of all. The reference carries the same bytes between the same processes. All peers also average in one group, as `local-sgd` does.',
     examples: [

@@ -12,3 +12,8 @@ test('a signal ends it', async t => {
   const init = { parameters: 1000, peers: 2, codec: 'float32' } as const
   await t.throwsAsync(benchmarkExchange(init, AbortSignal.abort(new Error('enough'))), { message: 'enough' })
 })
+
+test('more than the memory holds is refused before a process starts', async t => {
+  const init = { parameters: 1e12, peers: 2, codec: 'int8' } as const
+  await t.throwsAsync(benchmarkExchange(init, new AbortController().signal), { code: 'USAGE', message: /need 88 TB/ })
+})
