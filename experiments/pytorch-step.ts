@@ -5,6 +5,7 @@
  *
  *   npx node experiments/pytorch-step.ts --python python3 --preset small --batch 8 --threads 1 --turns 20 [--compile]
  */
+
 import { spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
@@ -17,6 +18,7 @@ import { createArena } from '../src/core/arena.ts'
 import { layoutParameters } from '../src/core/layout.ts'
 import { median } from '../src/core/median.ts'
 import { random } from '../src/core/random.ts'
+import { rawBytes } from '../src/core/raw-bytes.ts'
 
 const { values: options } = parseArgs({
   options: {
@@ -63,7 +65,7 @@ const { compile } = options
 const config = { ...preset.model, ...optimizer, batch: batchSize, threads, learningRate, gradientClip, compile }
 child.stdin.write(`${JSON.stringify({ ...config, tensors: layout.tensors })}\n`)
 for (const values of [parameters, batch.inputs, batch.targets]) {
-  child.stdin.write(new Uint8Array(values.buffer, values.byteOffset, values.byteLength).slice())
+  child.stdin.write(rawBytes(values).slice())
 }
 
 async function pytorch(): Promise<Turn> {

@@ -1,4 +1,5 @@
 import { copyBytes, unsharedCopy } from '../../core/copy-bytes.ts'
+import { rawBytes } from '../../core/raw-bytes.ts'
 import { allFinite } from '../../core/vector.ts'
 import { type Codec, type Decoder, MAX_CHUNK_BYTES } from './codec.ts'
 import { notFinite, requireLittleEndian, tooLong, tooShort } from './encoded-bytes.ts'
@@ -14,7 +15,7 @@ export const float32: Codec = {
     for (let at = 0; at < values.length; at += CHUNK_VALUES) {
       const part = values.subarray(at, at + CHUNK_VALUES)
       requireFinite(part, at)
-      yield unsharedCopy(new Uint8Array(part.buffer, part.byteOffset, part.byteLength))
+      yield unsharedCopy(rawBytes(part))
     }
   },
   decoder(into, errorBounds) {
@@ -32,7 +33,7 @@ class Float32Decoder implements Decoder {
 
   constructor(into: Float32Array) {
     this.#into = into
-    this.#bytes = new Uint8Array(into.buffer, into.byteOffset, into.byteLength)
+    this.#bytes = rawBytes(into)
   }
 
   write(chunk: Uint8Array): void {

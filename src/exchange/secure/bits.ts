@@ -1,3 +1,4 @@
+import { rawBytes } from '../../core/raw-bytes.ts'
 import { MAX_CHUNK_BYTES } from '../compression/codec.ts'
 import { tooLong, tooShort } from '../compression/encoded-bytes.ts'
 import type { WireFormat } from '../compression/wire-format.ts'
@@ -8,7 +9,7 @@ export const bits: WireFormat = {
   encoding: {
     encodedLength: count => 4 * count,
     *encode(values) {
-      const bytes = bytesOf(values)
+      const bytes = rawBytes(values)
       for (let at = 0; at < bytes.length; at += MAX_CHUNK_BYTES) {
         const part = bytes.subarray(at, at + MAX_CHUNK_BYTES)
         const chunk = new Uint8Array(part.length)
@@ -17,7 +18,7 @@ export const bits: WireFormat = {
       }
     },
     decoder(into) {
-      const bytes = bytesOf(into)
+      const bytes = rawBytes(into)
       let received = 0
       return {
         write(chunk) {
@@ -32,5 +33,3 @@ export const bits: WireFormat = {
     },
   },
 }
-
-const bytesOf = ({ buffer, byteOffset, byteLength }: Float32Array) => new Uint8Array(buffer, byteOffset, byteLength)

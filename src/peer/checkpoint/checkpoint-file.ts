@@ -6,6 +6,7 @@ import { MurmurError } from '../../core/errors.ts'
 import { expertsIn } from '../../core/expert-layout.ts'
 import { sharedFloats } from '../../core/parameters.ts'
 import type { RandomState } from '../../core/random.ts'
+import { rawBytes } from '../../core/raw-bytes.ts'
 import { storageError } from '../../core/storage.ts'
 import { requireFreeMemory } from './require-free-memory.ts'
 import {
@@ -120,7 +121,7 @@ export async function writeCheckpointFile(
   let position = header.length
   const staging = new Uint8Array(CHUNK)
   for (const vector of [state.parameters, ...Object.values(state.optimizer).map(({ values }) => values)]) {
-    const bytes = bytesOf(vector)
+    const bytes = rawBytes(vector)
     for (let start = 0; start < bytes.length; start += CHUNK) {
       const chunk = staging.subarray(0, Math.min(CHUNK, bytes.length - start))
       chunk.set(bytes.subarray(start, start + chunk.length))
@@ -196,7 +197,7 @@ async function readOpenFile(file: FileHandle, path: string, expected: ExpectedCh
   let position = start
   const readVector = async (tensors: readonly StoredTensor[]) => {
     const vector = sharedFloats(tensors.reduce((sum, tensor) => sum + elements(tensor.shape), 0))
-    await readHashed(file, bytesOf(vector), position, hash, path)
+    await readHashed(file, rawBytes(vector), position, hash, path)
     position += vector.byteLength
     return vector
   }
@@ -289,10 +290,6 @@ function withoutHash(json: Uint8Array, sha256: string): Buffer {
   const at = bytes.indexOf(key + sha256)
   if (at >= 0) bytes.write(NO_HASH, at + key.length)
   return bytes
-}
-
-function bytesOf(vector: Float32Array): Uint8Array {
-  return new Uint8Array(vector.buffer, vector.byteOffset, vector.byteLength)
 }
 
 async function writeAll(file: FileHandle, bytes: Uint8Array, position: number): Promise<void> {

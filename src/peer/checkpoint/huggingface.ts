@@ -2,6 +2,7 @@ import { type FileHandle, open, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { mixtureOf } from '../../compute/models/registry.ts'
 import { MurmurError } from '../../core/errors.ts'
+import { rawBytes } from '../../core/raw-bytes.ts'
 import { replaceFile } from '../../core/replace-file.ts'
 import { makeDirectory, storageError, syncDirectory } from '../../core/storage.ts'
 import type { RunSpecification } from '../specification/schema.ts'
@@ -84,7 +85,7 @@ export async function writeWeights(
   try {
     file = await open(path, 'w')
     await file.writeFile(encodeHeader({ tensors, metadata: { format: 'pt' } }))
-    await file.writeFile(new Uint8Array(parameters.buffer, parameters.byteOffset, parameters.byteLength))
+    await file.writeFile(rawBytes(parameters))
     await file.sync()
   } finally {
     await file?.close()

@@ -1,3 +1,4 @@
+import { rawBytes } from '../../core/raw-bytes.ts'
 import { startSha256 } from '../../core/sha256.ts'
 import type { LanguageModel } from '../language-model/language-model.ts'
 
@@ -6,6 +7,6 @@ export function modelIdentity({ settings, tokenizer, memory }: LanguageModel): s
   const { parameters } = memory
   return startSha256()
     .update(JSON.stringify([settings, tokenizer.id]))
-    .update(new Uint8Array(parameters.buffer, parameters.byteOffset, parameters.byteLength))
+    .update(rawBytes(parameters))
     .hex()
 }

@@ -1,6 +1,7 @@
 import type { Clock } from '../../core/clock.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
 import { type ParameterHost, sharedFloats } from '../../core/parameters.ts'
+import { rawBytes } from '../../core/raw-bytes.ts'
 import { startSha256 } from '../../core/sha256.ts'
 import { allFinite } from '../../core/vector.ts'
 import type { Manifest } from './state-protocol.ts'
@@ -102,7 +103,7 @@ export async function describeShards({
     for (let at = offset; at < offset + length; at += SLICE) {
       const slice = values.subarray(at, Math.min(at + SLICE, offset + length))
       finite &&= allFinite(slice)
-      hash.update(new Uint8Array(slice.buffer, slice.byteOffset, slice.byteLength))
+      hash.update(rawBytes(slice))
       await clock.turn()
     }
     shards.push({ name, length, sha256: hash.hex() })

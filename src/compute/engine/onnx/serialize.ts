@@ -1,3 +1,4 @@
+import { rawBytes } from '../../../core/raw-bytes.ts'
 import { type ConstantData, type DataType, type Graph, graphInputs, type Node, sizeOf, type Value } from '../graph.ts'
 import { typedArray } from '../typed-array.ts'
 import { anchoredValues } from './anchors.ts'
@@ -143,7 +144,7 @@ function tensor(name: string, type: { shape: readonly number[]; dtype: DataType 
     name,
     dims: type.shape,
     data_type: elementType[type.dtype],
-    raw_data: new Uint8Array(full.buffer, full.byteOffset, full.byteLength),
+    raw_data: rawBytes(full),
   }
 }
 
