@@ -1,4 +1,6 @@
 import { simdFor } from './arena.ts'
+import { copyBytes } from './copy-bytes.ts'
+import { rawBytes } from './raw-bytes.ts'
 
 /**
  * Arithmetic on flat parameter vectors in single precision, with sums in double precision and without allocations.
@@ -13,7 +15,7 @@ import { simdFor } from './arena.ts'
 export function copyVector(target: Float32Array, values: Float32Array): void {
   const simd = simdFor(values.length, target, values)
   if (simd) simd.loops.copy(target.byteOffset, values.byteOffset, values.length)
-  else target.set(values)
+  else copyBytes(rawBytes(target), 0, rawBytes(values))
 }
 
 /** target += scale * values */

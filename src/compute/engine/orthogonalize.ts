@@ -1,6 +1,7 @@
 import * as tf from '@tensorflow/tfjs-core'
 import { layoutParameters, type ParameterLayout } from '../../core/layout.ts'
 import { sharedFloats } from '../../core/parameters.ts'
+import { copyVector } from '../../core/vector.ts'
 import type { Engine, InferenceGraph } from './engine.ts'
 
 /**
@@ -132,7 +133,7 @@ export class Orthogonalizer {
     const [directions] = await (await this.#graph).run(named)
     let start = 0
     for (const view of views) {
-      view.set(directions!.subarray(start, start + view.length))
+      copyVector(view, directions!.subarray(start, start + view.length))
       start += view.length
     }
   }

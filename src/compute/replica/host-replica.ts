@@ -119,7 +119,7 @@ export class HostReplica implements Replica {
     this.#statistics.take(gradients)
     const { norm, scale } = clipping(gradients, this.#init.gradientClip)
     if (Number.isFinite(loss) && Number.isFinite(norm)) {
-      this.#lastGradient?.set(gradients)
+      if (this.#lastGradient) copyVector(this.#lastGradient, gradients)
       beforeChange?.()
       await this.#trained.update({ parameters: memory.parameters, gradients }, { learningRate, age, scale })
       this.#statistics.apply(memory.parameters)
