@@ -43,6 +43,9 @@ interface Offered {
   step: number
 }
 
+/** Of a far partner. `unproven`: it cannot be tried now, does neither harm nor enough good, or does a little harm again. */
+type Verdict = 'fits' | 'harms' | 'unproven'
+
 /** What is to be corrected. */
 interface Subject {
   shard: string
@@ -81,9 +84,14 @@ export class PartnerTrust {
     const clipped = (standing * radius) / distance
     if (distance <= Math.min(FAR.radii * radius, FAR.sizes * own.size)) return clipped
     const accepted = distance > own.size ? ACCEPTED.unrelated : ACCEPTED.related
-    const fits = await this.#fits(partner, subject, { half, distance, step, accepted })
-    if (fits !== undefined) return fits ? Math.max(GENTLE, clipped) : 0
-    return (clipped * FAR.radii * radius) / distance // not proven: the further away, the less it can move this peer
+    switch (await this.#judge(partner, subject, { half, distance, step, accepted })) {
+      case 'fits':
+        return Math.max(GENTLE, clipped)
+      case 'harms':
+        return 0
+      case 'unproven':
+        return (clipped * FAR.radii * radius) / distance // the further away, the less it can move this peer
+    }
   }
 
   /**
@@ -102,26 +110,26 @@ export class PartnerTrust {
     record.note({ partner, step, harm })
   }
 
-  /** Undefined if it cannot be tried now, does neither harm nor enough good, or does a little harm again. */
-  async #fits(
+  /** Tries a gentle correction on this peer's own data, if there is time for a trial. */
+  async #judge(
     partner: PeerId,
     { shard, tryOut }: Subject,
     { half, distance, step, accepted }: Omit<Offered, 'own'> & { accepted: number },
-  ): Promise<boolean | undefined> {
+  ): Promise<Verdict> {
     const name = `${shard} ${partner}`
-    if (step - (this.#failed.get(name) ?? -Infinity) < FAILED.steps) return false
+    if (step - (this.#failed.get(name) ?? -Infinity) < FAILED.steps) return 'harms'
     this.#paid = Math.max(this.#paid, step - TRIALS.saved * TRIALS.every)
-    if (this.#paid + TRIALS.every > step) return undefined
+    if (this.#paid + TRIALS.every > step) return 'unproven'
     const trial = await tryOut?.(half, -GENTLE)
-    if (!trial) return undefined
+    if (!trial) return 'unproven'
     const isAccepted = trial.after <= accepted * trial.before
     const isHarmless = trial.after <= trial.before
     const fits = isAccepted && (isHarmless || this.#comesCloser(name, distance, step))
     this.#paid += fits ? TRIALS.every / 4 : TRIALS.every // those that fit come closer and need no more
-    if (fits) return true
-    if (isAccepted || isHarmless) return undefined // of two peers whose speeds differ, one may be right to be far ahead
+    if (fits) return 'fits'
+    if (isAccepted || isHarmless) return 'unproven' // of two peers whose speeds differ, one may be right to be far ahead
     remember(this.#failed, name, step, FAILED.partners)
-    return false
+    return 'harms'
   }
 
   /** Whether a partner that does a little harm is closer than when it last did. One that stays away would do that harm each time. */
