@@ -28,7 +28,7 @@ const { transport, pairs, group, drift } = await stillPeer(parameters, codec, ()
 const bare = new BareTls(codecs[codec].encodedLength(parameters))
 
 process.once('disconnect', () => process.exit())
-process.on('message', async (task: Task) => process.send?.(await run(task)))
+process.on('message', async (task: Task) => process.send?.(await run(task).catch(String)))
 process.send?.({ id: transport.id, address: transport.addresses()[0]!, port: await bare.listen() } satisfies PeerReady)
 
 async function run(task: Task): Promise<string> {
