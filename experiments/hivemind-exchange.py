@@ -54,18 +54,18 @@ def average(first, codec, exchanges, addresses, times):
 
 
 if __name__ == "__main__":
-    codec, exchanges = sys.argv[1], int(sys.argv[2]) if len(sys.argv) > 2 else 8
+    codec, exchanges = sys.argv[1], int(sys.argv[2]) if len(sys.argv) > 2 else 16
     addresses, times = multiprocessing.Queue(), multiprocessing.Queue()
     peers = [
-        multiprocessing.Process(target=average, args=(first, codec, exchanges + 1, addresses, times))
+        multiprocessing.Process(target=average, args=(first, codec, 2 * exchanges, addresses, times))
         for first in (True, False)
     ]
     for peer in peers:
         peer.start()
     try:
-        measured = [times.get(timeout=30) for _ in range(2 * (exchanges + 1))]
+        measured = [times.get(timeout=30) for _ in range(4 * exchanges)]
     finally:  # a peer of hivemind sometimes hangs, and would keep this process alive
         for peer in peers:
             peer.join(5)
             peer.kill()
-    print(round(statistics.median(measured[2:])))  # the first exchange allocates
+    print(round(statistics.median(measured[2 * exchanges :])))  # after as many others, as `murmur bench exchange` does
