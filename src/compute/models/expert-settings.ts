@@ -8,6 +8,9 @@ const routes = ['sequence', 'token'] as const
 
 const TOKEN = 'route: token'
 
+/** The default of `copyShare`, the best of four values on one seed: docs/mixture.md. */
+export const COPY_SHARE = 0.75
+
 export const expertSettings = {
   experts: z.int().min(2).max(MOST_EXPERTS).optional().register(keyDocumentation, {
     description:
@@ -53,6 +56,12 @@ export const expertSettings = {
     only: TOKEN,
     source: 'SPES, arXiv:2602.11543',
   }),
+  copyShare: z.number().min(0.1).max(1).optional().register(keyDocumentation, {
+    description:
+      "Tokens that pass copies in training, relative to an even spread; the others pass a peer's own experts. 1: tokens choose freely.",
+    default: COPY_SHARE,
+    only: TOKEN,
+  }),
 }
 
 export interface ExpertSettings {
@@ -62,9 +71,10 @@ export interface ExpertSettings {
   topK?: number | undefined
   capacity?: number | undefined
   copyEvery?: number | undefined
+  copyShare?: number | undefined
 }
 
-/** Fills in the defaults of a model with experts. */
+/** Fills in the defaults of a model with experts, except `copyShare`: runs that are older than this key keep their ids. */
 export function withRoute<T extends ExpertSettings>(model: T): T {
   if (model.experts === undefined) return model
   const { route = 'sequence', router = '', topK = 1, capacity = 1.25, copyEvery = 25 } = model
@@ -72,15 +82,16 @@ export function withRoute<T extends ExpertSettings>(model: T): T {
 }
 
 export function rejectRoute(model: ExpertSettings, context: z.RefinementCtx): void {
-  const { experts, route = 'sequence', router, topK, capacity, copyEvery } = model
+  const { experts, route = 'sequence', router, topK, capacity, copyEvery, copyShare } = model
+  const forTokens = { topK, capacity, copyEvery, copyShare }
   const refuse = (key: string, value: unknown, message: string) =>
     context.addIssue({ code: 'custom', path: [key], message, params: { value } })
   const refuseAll = (keys: Readonly<Record<string, unknown>>, message: string) => {
     for (const [key, value] of Object.entries(keys)) if (value !== undefined) refuse(key, value, message)
   }
   if (experts === undefined) {
-    refuseAll({ route: model.route, router, topK, capacity, copyEvery }, 'left out, as the model has no `experts`')
-  } else if (route === 'sequence') refuseAll({ topK, capacity, copyEvery }, 'left out, as it needs `route: token`')
+    refuseAll({ route: model.route, router, ...forTokens }, 'left out, as the model has no `experts`')
+  } else if (route === 'sequence') refuseAll(forTokens, 'left out, as it needs `route: token`')
   else {
     refuseAll({ router }, 'left out, as it needs `route: sequence`')
     if (topK !== undefined && topK > experts) refuse('topK', topK, `at most \`experts\`, ${experts}`)

@@ -1,20 +1,16 @@
 import * as tf from '@tensorflow/tfjs-core'
 
 /**
- * Tokens that pass the experts of other peers in training, relative to an even spread. From these tokens no expert learns, because a
- * peer has no gradients for copies. The best of four values on one seed: docs/mixture.md.
- */
-const AWAY = 0.75
-
-/**
  * The tokens that each expert is to get from a peer in training, relative to an even spread: more for those that the peer trains.
+ * No expert learns from the tokens that pass a copy.
  * @param own whether it trains each expert
  * @param topK experts that a token passes. A peer that trains fewer spreads its tokens evenly
+ * @param copyShare the share of each of the others
  */
-export function expertShares(own: readonly boolean[], topK: number): readonly number[] {
+export function expertShares(own: readonly boolean[], topK: number, copyShare: number): readonly number[] {
   const count = own.filter(Boolean).length
   if (count < topK || count === own.length) return own.map(() => 1)
-  return own.map(isOwn => (isOwn ? (own.length - AWAY * (own.length - count)) / count : AWAY))
+  return own.map(isOwn => (isOwn ? (own.length - copyShare * (own.length - count)) / count : copyShare))
 }
 
 /**

@@ -1,6 +1,6 @@
 import type * as tf from '@tensorflow/tfjs-core'
 import { expertName } from '../../core/expert-layout.ts'
-import type { ExpertSettings } from './expert-settings.ts'
+import { COPY_SHARE, type ExpertSettings } from './expert-settings.ts'
 import { expertShares } from './expert-shares.ts'
 import { normal } from './initialize.ts'
 import { innerUnits } from './inner-units.ts'
@@ -24,7 +24,7 @@ interface FeedForwardInit extends ExpertSettings {
  * @param slice some of the hidden units; a mixture has no slices
  */
 export function feedForwardLayer(init: FeedForwardInit, name: string, slice: SliceOf): Layer {
-  const { width, inner, deviations, experts: count = 0, route, topK = 1, capacity = 1 } = init
+  const { width, inner, deviations, experts: count = 0, route, topK = 1, capacity = 1, copyShare = COPY_SHARE } = init
   const dense = (path: string) => {
     const { parameters, run } = innerUnits([`${path}.c_fc`, `${path}.c_proj`], {
       width,
@@ -55,7 +55,7 @@ export function feedForwardLayer(init: FeedForwardInit, name: string, slice: Sli
     run: (p, x, training) => {
       const layers = experts.map(({ layer }) => layer.run(p))
       const own = experts.map(({ part }) => training?.trains?.includes(part) ?? true)
-      const layer = { router: p[router]!, experts: layers, topK, capacity, shares: expertShares(own, topK) }
+      const layer = { router: p[router]!, experts: layers, topK, capacity, shares: expertShares(own, topK, copyShare) }
       return overRows(x, rows => mixture(rows, layer, training?.penalties))
     },
   }

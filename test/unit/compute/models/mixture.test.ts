@@ -104,16 +104,17 @@ test.before(async () => {
   await tf.setBackend('cpu')
 })
 
-for (const { own, ...sizes } of [
+for (const { own, copyShare = 0.75, ...sizes } of [
   { topK: 1, capacity: 1, own: [0, 1, 2, 3] },
   { topK: 2, capacity: 0.75, own: [0, 1, 2, 3] },
   { topK: 3, capacity: 4, own: [0, 1, 2, 3] },
   { topK: 1, capacity: 0.75, own: [2] },
+  { topK: 1, capacity: 0.5, own: [2], copyShare: 0.3 },
   { topK: 2, capacity: 0.75, own: [0, 3] },
 ]) {
   const title = JSON.stringify({ ...sizes, own })
   const isOwn = Array.from({ length: EXPERTS }, (_, expert) => own.includes(expert))
-  const settings = { ...sizes, shares: expertShares(isOwn, sizes.topK) }
+  const settings = { ...sizes, shares: expertShares(isOwn, sizes.topK, copyShare) }
   const stream = random(title)
   const values = Array.from({ length: SIZES.reduce((a, b) => a + b) }, () => Math.fround(stream.normal()))
   const weights = Array.from({ length: TOKENS * WIDTH }, () => Math.fround(stream.normal()))
@@ -140,7 +141,7 @@ for (const { own, ...sizes } of [
     const { left, choices } = reference(values, values, settings, true)
     t.is(left > 0, settings.capacity < 2, 'some tokens find no room')
     const away = choices.filter(({ expert }) => !own.includes(expert)).length / choices.length
-    t.true(away <= (0.75 * (EXPERTS - own.length)) / EXPERTS, 'others get three quarters of an even spread')
+    t.true(away <= (copyShare * (EXPERTS - own.length)) / EXPERTS, 'others get their share of an even spread')
     t.true(Math.abs(value.dataSync()[0]! - loss(values)) < 1e-4)
     const step = 1e-5
     for (const [i, gradient] of grads.flatMap(each => [...each.dataSync()]).entries()) {
@@ -190,4 +191,21 @@ test('the traced graph computes the gradients of some shards alone, which are th
     t.true(all!.some(value => value !== 0))
     t.deepEqual(own, ['trunk', 'expert-1'].includes(name) ? all : new Float32Array(length).map(() => 0), name)
   }
+})
+
+test('with `copyShare: 1` the choice does not depend on what a peer trains, and by default it does', async t => {
+  const stream = random('free choice')
+  const tokens = () => Int32Array.from({ length: 24 }, () => stream.integer(11))
+  const batch = { inputs: tokens(), targets: tokens() }
+  const lossOf = async (settings: { copyShare?: number }, trains?: readonly string[]) => {
+    const sizes = { layers: 1, width: 8, heads: 2, context: 6, vocabulary: 11 }
+    const model = gpt({ ...sizes, experts: 3, route: 'token', topK: 1, capacity: 1.25, ...settings })
+    const memory = { ...memoryOf(model, layoutModel(model.parameters, 1)), trains }
+    const graph = await onnxEngine().compileTraining(model, 4, memory)
+    t.teardown(() => graph.release())
+    return await graph.lossAndGradients(batch)
+  }
+  const free = await lossOf({})
+  t.is(await lossOf({ copyShare: 1 }, ['trunk', 'expert-1']), free)
+  t.not(await lossOf({}, ['trunk', 'expert-1']), free)
 })

@@ -15,6 +15,10 @@ test('a model whose tokens choose their experts has settings of its own', t => {
   const { model } = parseSpecification('model: {experts: 4, route: token, topK: 2}')
   t.like(model, { experts: 4, route: 'token', topK: 2, capacity: 1.25, copyEvery: 25 })
   t.false('router' in model)
+  t.false('copyShare' in model, 'the id of an older run stays')
+  t.throws(() => parseSpecification('model: {experts: 4, copyShare: 0.5}'), {
+    message: /`model.copyShare` to be left out, as it needs/,
+  })
   t.throws(() => parseSpecification('model: {experts: 4, topK: 2}'), {
     message: /`model.topK` to be left out, as it needs/,
   })
