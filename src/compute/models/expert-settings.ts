@@ -8,7 +8,7 @@ const routes = ['sequence', 'token'] as const
 
 const TOKEN = 'route: token'
 
-/** The default of `copyShare`, the best of four values on one seed: docs/mixture.md. */
+/** The default of `copyShare`, the best of four values on one seed: docs/mixture.md. Another default would change runs but not their ids. */
 export const COPY_SHARE = 0.75
 
 export const expertSettings = {
@@ -74,9 +74,14 @@ export interface ExpertSettings {
   copyShare?: number | undefined
 }
 
-/** Fills in the defaults of a model with experts, except `copyShare`: runs that are older than this key keep their ids. */
-export function withRoute<T extends ExpertSettings>(model: T): T {
-  if (model.experts === undefined) return model
+/**
+ * Fills in the defaults of a model with experts. That of `copyShare` is left out instead, so that checkpoints which are older than this
+ * key still open.
+ */
+export function withRoute<T extends ExpertSettings>(given: T): T {
+  if (given.experts === undefined) return given
+  const model = { ...given }
+  if (model.copyShare === COPY_SHARE) delete model.copyShare
   const { route = 'sequence', router = '', topK = 1, capacity = 1.25, copyEvery = 25 } = model
   return route === 'sequence' ? { ...model, route, router } : { ...model, route, topK, capacity, copyEvery }
 }
@@ -94,6 +99,7 @@ export function rejectRoute(model: ExpertSettings, context: z.RefinementCtx): vo
   } else if (route === 'sequence') refuseAll(forTokens, 'left out, as it needs `route: token`')
   else {
     refuseAll({ router }, 'left out, as it needs `route: sequence`')
+    if (copyEvery === 0) refuseAll({ copyShare }, 'left out, as there are no copies with `copyEvery: 0`')
     if (topK !== undefined && topK > experts) refuse('topK', topK, `at most \`experts\`, ${experts}`)
   }
 }

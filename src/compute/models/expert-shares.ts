@@ -22,12 +22,15 @@ export function withinShares(logits: tf.Tensor, shares: readonly number[], topK:
   const isOwn = shares.map(share => share >= 1)
   const [own, others] = [true, false].map(wanted => [...shares.keys()].filter(e => isOwn[e] === wanted))
   if (others!.length === 0) return logits
-  const kth = (experts: number[], k: number) =>
-    tf.slice(tf.topk(tf.gather(logits, tf.tensor1d(experts, 'int32'), 1), k).values, [0, k - 1], [-1, 1])
-  const lead = tf.reshape(tf.sub(kth(others!, 1), kth(own!, topK)), [-1])
+  const best = (experts: number[], k: number) => tf.topk(tf.gather(logits, tf.tensor1d(experts, 'int32'), 1), k).values
+  // A token's k-th best of the others competes with the k-th last of its best own ones: each lead above the bias is one choice.
+  const rivals = Array.from({ length: Math.min(topK, others!.length) }, (_, k) => topK - 1 - k)
+  const beaten = tf.gather(best(own!, topK), tf.tensor1d(rivals, 'int32'), 1)
+  const lead = tf.reshape(tf.sub(best(others!, rivals.length), beaten), [-1])
   const share = others!.reduce((sum, e) => sum + shares[e]!, 0) / shares.length
-  const most = Math.max(1, Math.floor(share * lead.size))
-  // Between the last token that passes others and the first that does not.
+  const most = Math.max(1, Math.floor(share * topK * logits.shape[0]!))
+  if (most >= lead.size) return logits
+  // Between the last choice of another's expert that stays and the first that does not.
   const bias = tf.relu(tf.mean(tf.slice(tf.topk(lead, most + 1).values, [most - 1], [2])))
   return tf.add(logits, tf.mul(bias, tf.tensor1d(isOwn.map(Number))))
 }

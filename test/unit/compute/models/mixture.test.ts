@@ -3,7 +3,7 @@ import '@tensorflow/tfjs-backend-cpu'
 import test from 'ava'
 import { onnxEngine } from '../../../../src/compute/engine/onnx-engine.ts'
 import { registerGradients } from '../../../../src/compute/engine/tfjs-gradients.ts'
-import { expertShares } from '../../../../src/compute/models/expert-shares.ts'
+import { expertShares, withinShares } from '../../../../src/compute/models/expert-shares.ts'
 import { gpt } from '../../../../src/compute/models/gpt.ts'
 import { type Mixture, mixture } from '../../../../src/compute/models/mixture.ts'
 import { layoutModel } from '../../../../src/core/expert-layout.ts'
@@ -68,11 +68,13 @@ const choose = (probabilities: readonly (readonly number[])[], topK: number): Ch
 function preferring(probabilities: readonly (readonly number[])[], { topK, shares }: Settings) {
   const isOwn = (expert: number) => shares[expert]! >= 1
   if (shares.every(share => share === 1)) return probabilities
-  const ratios = probabilities.map(row => {
+  // The k-th best of the others is chosen in place of the k-th last of a token's own choices.
+  const ratios = probabilities.flatMap(row => {
     const ranked = descending(row)
-    return row[ranked.find(expert => !isOwn(expert))!]! / row[ranked.filter(isOwn)[topK - 1]!]!
+    const others = ranked.filter(expert => !isOwn(expert)).slice(0, topK)
+    return others.map((other, k) => row[other]! / row[ranked.filter(isOwn)[topK - 1 - k]!]!)
   })
-  const most = Math.floor((TOKENS * shares.reduce((all, share) => all + (share < 1 ? share : 0), 0)) / EXPERTS)
+  const most = Math.floor((topK * TOKENS * shares.reduce((all, share) => all + (share < 1 ? share : 0), 0)) / EXPERTS)
   const [last, next] = descending(ratios).slice(most - 1)
   const factor = Math.max(1, Math.sqrt(ratios[last!]! * ratios[next!]!))
   return probabilities.map(row => row.map((value, expert) => (isOwn(expert) ? factor * value : value)))
@@ -157,6 +159,26 @@ for (const { own, copyShare = 0.75, ...sizes } of [
   })
 }
 
+test.serial('copies get `copyShare` of an even spread, however many experts a token passes', t => {
+  for (const [experts, trained, topK] of [
+    [4, 1, 1],
+    [4, 2, 2],
+    [4, 3, 2],
+    [8, 4, 4],
+  ] as const) {
+    const own = Array.from({ length: experts }, (_, expert) => expert < trained)
+    const logits = tf.randomNormal([400, experts], 0, 1, 'float32', 1)
+    const choices = tf.topk(withinShares(logits, expertShares(own, topK, 0.75), topK), topK).indices.dataSync()
+    const away = choices.filter(expert => !own[expert]).length
+    t.is(away, (0.75 * choices.length * (experts - trained)) / experts, `${trained} of ${experts}, top ${topK}`)
+  }
+})
+
+test.serial('a single token chooses freely', t => {
+  const logits = tf.tensor2d([[0, 1]])
+  t.deepEqual(withinShares(logits, expertShares([true, false], 1, 0.75), 1).arraySync(), [[0, 1]])
+})
+
 test('the traced graph computes the gradients of some shards alone, which are those of the whole graph', async t => {
   const model = gpt({
     layers: 2,
@@ -197,7 +219,7 @@ test('with `copyShare: 1` the choice does not depend on what a peer trains, and 
   const stream = random('free choice')
   const tokens = () => Int32Array.from({ length: 24 }, () => stream.integer(11))
   const batch = { inputs: tokens(), targets: tokens() }
-  const lossOf = async (settings: { copyShare?: number }, trains?: readonly string[]) => {
+  const lossOf = async (settings: { copyShare?: number; topK?: number }, trains?: readonly string[]) => {
     const sizes = { layers: 1, width: 8, heads: 2, context: 6, vocabulary: 11 }
     const model = gpt({ ...sizes, experts: 3, route: 'token', topK: 1, capacity: 1.25, ...settings })
     const memory = { ...memoryOf(model, layoutModel(model.parameters, 1)), trains }
@@ -208,4 +230,5 @@ test('with `copyShare: 1` the choice does not depend on what a peer trains, and 
   const free = await lossOf({})
   t.is(await lossOf({ copyShare: 1 }, ['trunk', 'expert-1']), free)
   t.not(await lossOf({}, ['trunk', 'expert-1']), free)
+  t.not(await lossOf({ topK: 2, copyShare: 0.3 }, ['trunk', 'expert-0', 'expert-1']), await lossOf({ topK: 2 }))
 })

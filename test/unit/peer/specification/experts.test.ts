@@ -16,6 +16,10 @@ test('a model whose tokens choose their experts has settings of its own', t => {
   t.like(model, { experts: 4, route: 'token', topK: 2, capacity: 1.25, copyEvery: 25 })
   t.false('router' in model)
   t.false('copyShare' in model, 'the id of an older run stays')
+  t.deepEqual(parseSpecification('model: {experts: 4, route: token, topK: 2, copyShare: 0.75}').model, model)
+  t.throws(() => parseSpecification('model: {experts: 4, route: token, copyEvery: 0, copyShare: 0.5}'), {
+    message: /`model.copyShare` to be left out, as there are no copies/,
+  })
   t.throws(() => parseSpecification('model: {experts: 4, copyShare: 0.5}'), {
     message: /`model.copyShare` to be left out, as it needs/,
   })
