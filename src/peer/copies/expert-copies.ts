@@ -128,9 +128,13 @@ export class ExpertCopies {
     }
   }
 
-  /** Renews an expert from a peer that is about to leave. Never rejects. @returns false if that failed, or if this peer trains it */
+  /**
+   * Renews an expert from its last host, which is about to leave. Never rejects.
+   * @returns false if that failed, or if this or another peer trains it: else anybody could replace the copy, and put its renewal off
+   */
   async keep(expert: string, from: PeerId, signal: AbortSignal): Promise<boolean> {
-    return this.#copies.has(expert) && (await this.#takeNewest(from, expert, ANY, signal))
+    if (!this.#copies.has(expert) || this.#c.hosts(expert).some(host => host !== from)) return false
+    return await this.#takeNewest(from, expert, ANY, signal)
   }
 
   /** Whether another peer really sends an expert, as those that claim to train it should. Never rejects. */

@@ -181,7 +181,8 @@ test('followers catch up with a host that makes no more steps', async t => {
 test('a renewal that waits for a hand-over does not undo it, and a failed one does not put renewals off', async t => {
   const { source, follower } = swarm(t)
   const host = await source('host', 1)
-  const { copies, values, partners, period } = await follower('own', () => ['host'])
+  let hosts = ['host']
+  const { copies, values, partners, period } = await follower('own', () => hosts)
   await period()
   host.values.fill(2)
   const kept = copies.keep(EXPERT, 'host', signal)
@@ -191,10 +192,24 @@ test('a renewal that waits for a hand-over does not undo it, and a failed one do
   t.is(Math.round(values[0]!), 2)
   partners.length = 0
   copies.onStep(3 * EVERY - 1)
+  hosts = []
   t.false(await copies.keep(EXPERT, 'nobody', signal))
+  hosts = ['host']
   copies.onStep(3 * EVERY)
   await copies.isSent(EXPERT, signal)
   t.deepEqual(partners, ['host'])
+})
+
+test('a hand-over is refused while another peer trains the expert', async t => {
+  const { source, follower } = swarm(t)
+  await source('host', 1)
+  await source('other', 2)
+  const hosts = ['host']
+  const { copies, values } = await follower('own', () => hosts)
+  t.false(await copies.keep(EXPERT, 'other', signal))
+  t.is(values[0], 1)
+  hosts.length = 0
+  t.true(await copies.keep(EXPERT, 'other', signal))
 })
 
 test('changes are refused by a peer that has named no version', async t => {
