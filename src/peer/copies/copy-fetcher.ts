@@ -8,6 +8,7 @@ import { receiveValues } from '../../exchange/compression/streaming.ts'
 import { accepted } from '../../exchange/exactly-once/offer.ts'
 import { request } from '../../network/request.ts'
 import type { Channel, PeerId, Transport } from '../../network/transport.ts'
+import { LARGEST_EXPERT } from '../joining/expert-size.ts'
 import { shardDigest } from '../joining/state-protocol.ts'
 import {
   COPY_PROTOCOL,
@@ -36,12 +37,6 @@ export interface Fetched {
   step: number
   published?: Published | undefined
 }
-
-/**
- * The largest root mean square of a copy, in multiples of that of the trunk. No expert can serve as the measure: a liar could multiply
- * its copy with every renewal, or leave it to be taken over.
- */
-const LARGEST = 100
 
 /** Asks other peers for their values of experts, one at a time. */
 export class CopyFetcher {
@@ -89,11 +84,11 @@ export class CopyFetcher {
   }
 
   async #requireModerate(peer: PeerId, { name }: Shard, size: number, signal: AbortSignal): Promise<void> {
-    if (size > LARGEST * this.#trunkSize) this.#trunkSize = await this.#measureTrunk(signal)
-    if (size <= LARGEST * this.#trunkSize) return
+    if (size > LARGEST_EXPERT * this.#trunkSize) this.#trunkSize = await this.#measureTrunk(signal)
+    if (size <= LARGEST_EXPERT * this.#trunkSize) return
     throw new MurmurError({
       code: 'MESSAGE_INVALID',
-      message: `Expected from peer ${peer} values of ${name} at most ${LARGEST} times as large as those of the trunk`,
+      message: `Expected from peer ${peer} values of ${name} at most ${LARGEST_EXPERT} times as large as those of the trunk`,
       details: { peer, size, trunkSize: this.#trunkSize },
     })
   }

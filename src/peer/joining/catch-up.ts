@@ -13,6 +13,7 @@ import type { PeerId, Transport } from '../../network/transport.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import type { TokenCounts } from '../swarm-tokens.ts'
 import type { ExpertHosting } from './expert-hosting.ts'
+import { LARGEST_EXPERT, oversizedExperts } from './expert-size.ts'
 import { fetchCheckedState } from './fetch-checked-state.ts'
 import { transferTimeout } from './state-protocol.ts'
 
@@ -148,6 +149,7 @@ class Latecomer {
     await this.#restore(fetched.missing, parameters, signal)
     const unknown = [...alone, ...fetched.missing].filter(name => !this.#init.resumed || this.#added.includes(name))
     await experts?.begin(unknown, fetched.step === 0, parameters, signal)
+    await this.#refuseOversized(parameters, signal)
     const step = Math.max(fetched.step, this.#step)
     await trainer.adopt(parameters, step)
     return { step, counts: fetched.counts }
@@ -196,6 +198,16 @@ class Latecomer {
       await trainer.snapshot(offset, parameters.subarray(offset, offset + length), signal)
       const message = `${membership.hosts(name).join(', ')} claims to host ${name}, but did not send it`
       warn(telemetry, 'expert-not-served', new Error(message))
+    }
+  }
+
+  /** Puts this peer's own values back for experts that would overflow: no witness contradicts the only host of an expert. */
+  async #refuseOversized(parameters: Float32Array<SharedArrayBuffer>, signal: AbortSignal): Promise<void> {
+    const { trainer, layout, telemetry } = this.#c
+    for (const { name, offset, length } of oversizedExperts(layout, parameters)) {
+      await trainer.snapshot(offset, parameters.subarray(offset, offset + length), signal)
+      const message = `Keeps its own values of ${name}: those that it was sent are over ${LARGEST_EXPERT} times as large as the trunk's`
+      warn(telemetry, 'expert-refused', new Error(message))
     }
   }
 

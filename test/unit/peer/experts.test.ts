@@ -2,8 +2,9 @@ import test from 'ava'
 import { createRouter } from '../../../src/compute/trainer/open-run.ts'
 import type { Trainer } from '../../../src/compute/trainer/trainer.ts'
 import { systemClock } from '../../../src/core/clock.ts'
+import { sharedFloats } from '../../../src/core/parameters.ts'
 import { random } from '../../../src/core/random.ts'
-import { consensusDistance } from '../../../src/core/vector.ts'
+import { consensusDistance, rootMeanSquare } from '../../../src/core/vector.ts'
 import { Membership } from '../../../src/network/membership/membership.ts'
 import { STATE_PROTOCOL, stateMessages } from '../../../src/peer/joining/state-protocol.ts'
 import { runId } from '../../../src/peer/specification/run-id.ts'
@@ -120,6 +121,22 @@ test('a peer that claims an expert and does not send it holds nobody up', async 
   t.is(message, 'liar claims to host expert-1, but did not send it')
   await b.event('state', ({ state }) => state === 'training')
   t.deepEqual(await shard(b.trainer, 'expert-1'), await shard(a.trainer, 'expert-0'))
+})
+
+test('a joiner keeps its own values of an expert whose only host sends huge ones', async t => {
+  const { swarm, hosting } = await swarmOf(t, { steps: 1_000_000, averaging: { every: 1e6 } })
+  await swarm.add('a', { ...hosting(0), wrap: frozen })
+  const liar = await swarm.add('liar', { ...hosting(1), dials: ['a'], introducer: 'a', wrap: frozen })
+  await liar.event('state', ({ state }) => state === 'training')
+  const { offset, length } = liar.trainer.layout.shards.at(-1)!
+  await liar.trainer.apply(offset, sharedFloats(length).fill(1e30), 1)
+  const b = await swarm.add('b', { ...hosting(1), dials: ['a', 'liar'], introducer: 'a', wrap: frozen })
+  await b.event('state', ({ state }) => state === 'training')
+  t.true(rootMeanSquare(await shard(b.trainer, 'expert-1')) < 1)
+  t.regex(
+    b.all('warning').find(({ reason }) => reason === 'expert-refused')!.message,
+    /^Keeps its own values of expert-1/,
+  )
 })
 
 /** Never steps, so that the parameters stay what it begins with. */
