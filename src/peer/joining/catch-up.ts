@@ -134,6 +134,7 @@ class Latecomer {
     const parameters = sharedFloats(layout.length)
     // Shards that are not hosted, or not by others, stay as they are.
     if (layout.shards.length < trainer.layout.shards.length) await trainer.snapshot(0, parameters, signal)
+    const restore = await this.#saveExperts(parameters, signal)
     const components = {
       ...this.#c,
       layout,
@@ -146,10 +147,19 @@ class Latecomer {
     const fetched = await withDeadline(clock, ms, 'fetching the parameters', signal, deadline =>
       fetchCheckedState(components, parameters, deadline),
     )
-    await this.#restore(fetched.missing, parameters, signal)
+    for (const name of fetched.missing) {
+      restore(name)
+      const message = `${membership.hosts(name).join(', ')} claims to host ${name}, but did not send it`
+      warn(telemetry, 'expert-not-served', new Error(message))
+    }
     const unknown = [...alone, ...fetched.missing].filter(name => !this.#init.resumed || this.#added.includes(name))
     await experts?.begin(unknown, fetched.step === 0, parameters, signal)
-    await this.#refuseOversized(parameters, signal)
+    // No witness contradicts the only host of an expert.
+    for (const { name } of oversizedExperts(whole, parameters)) {
+      restore(name)
+      const message = `Keeps its own values of ${name}: those that it was sent are over ${LARGEST_EXPERT} times as large as the trunk's`
+      warn(telemetry, 'expert-refused', new Error(message))
+    }
     const step = Math.max(fetched.step, this.#step)
     await trainer.adopt(parameters, step)
     return { step, counts: fetched.counts }
@@ -187,27 +197,21 @@ class Latecomer {
     return Number.isFinite(loss) ? loss : Infinity
   }
 
-  /** Puts this peer's own values back for experts that their hosts did not send. */
-  async #restore(
-    shards: readonly string[],
-    parameters: Float32Array<SharedArrayBuffer>,
-    signal: AbortSignal,
-  ): Promise<void> {
-    const { trainer, layout, membership, telemetry } = this.#c
-    for (const { name, offset, length } of layout.shards.filter(shard => shards.includes(shard.name))) {
-      await trainer.snapshot(offset, parameters.subarray(offset, offset + length), signal)
-      const message = `${membership.hosts(name).join(', ')} claims to host ${name}, but did not send it`
-      warn(telemetry, 'expert-not-served', new Error(message))
+  /**
+   * Copies this peer's own experts, which `#measure` overwrites in the trainer.
+   * @returns what puts one of them back into `parameters`
+   */
+  async #saveExperts(parameters: Float32Array, signal: AbortSignal): Promise<(expert: string) => void> {
+    const { trainer, layout } = this.#c
+    const saved = new Map<string, { values: Float32Array; offset: number }>()
+    for (const { name, offset, length } of layout.shards.filter(({ name }) => isExpert(name))) {
+      const values = sharedFloats(length)
+      await trainer.snapshot(offset, values, signal)
+      saved.set(name, { values, offset })
     }
-  }
-
-  /** Puts this peer's own values back for experts that would overflow: no witness contradicts the only host of an expert. */
-  async #refuseOversized(parameters: Float32Array<SharedArrayBuffer>, signal: AbortSignal): Promise<void> {
-    const { trainer, layout, telemetry } = this.#c
-    for (const { name, offset, length } of oversizedExperts(layout, parameters)) {
-      await trainer.snapshot(offset, parameters.subarray(offset, offset + length), signal)
-      const message = `Keeps its own values of ${name}: those that it was sent are over ${LARGEST_EXPERT} times as large as the trunk's`
-      warn(telemetry, 'expert-refused', new Error(message))
+    return expert => {
+      const { values, offset } = saved.get(expert)!
+      parameters.set(values, offset)
     }
   }
 

@@ -14,5 +14,5 @@ export function oversizedExperts({ shards }: ParameterLayout, parameters: Float3
   const trunk = shards.filter(({ name }) => !isExpert(name))
   const squares = trunk.reduce((sum, shard) => sum + sumOfSquares(valuesOf(shard)), 0)
   const largest = LARGEST_EXPERT * Math.sqrt(squares / trunk.reduce((sum, { length }) => sum + length, 0))
-  return shards.filter(shard => isExpert(shard.name) && !(rootMeanSquare(valuesOf(shard)) <= largest))
+  return shards.filter(shard => isExpert(shard.name) && rootMeanSquare(valuesOf(shard)) > largest)
 }

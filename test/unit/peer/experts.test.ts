@@ -123,21 +123,31 @@ test('a peer that claims an expert and does not send it holds nobody up', async 
   t.deepEqual(await shard(b.trainer, 'expert-1'), await shard(a.trainer, 'expert-0'))
 })
 
-test('a joiner keeps its own values of an expert whose only host sends huge ones', async t => {
-  const { swarm, hosting } = await swarmOf(t, { steps: 1_000_000, averaging: { every: 1e6 } })
-  await swarm.add('a', { ...hosting(0), wrap: frozen })
-  const liar = await swarm.add('liar', { ...hosting(1), dials: ['a'], introducer: 'a', wrap: frozen })
-  await liar.event('state', ({ state }) => state === 'training')
-  const { offset, length } = liar.trainer.layout.shards.at(-1)!
-  await liar.trainer.apply(offset, sharedFloats(length).fill(1e30), 1)
-  const b = await swarm.add('b', { ...hosting(1), dials: ['a', 'liar'], introducer: 'a', wrap: frozen })
-  await b.event('state', ({ state }) => state === 'training')
-  t.true(rootMeanSquare(await shard(b.trainer, 'expert-1')) < 1)
-  t.regex(
-    b.all('warning').find(({ reason }) => reason === 'expert-refused')!.message,
-    /^Keeps its own values of expert-1/,
-  )
-})
+for (const [introducer, trunkShift] of [
+  ['a', 0],
+  ['liar', 5], // a contradicts this trunk, so the joiner tries both on its data
+] as const) {
+  test(`a joiner refuses an expert whose only host sends huge values, introduced by ${introducer}`, async t => {
+    const { swarm, hosting } = await swarmOf(t, { steps: 1_000_000, averaging: { every: 1e6 } })
+    await swarm.add('a', { ...hosting(0), wrap: frozen })
+    let heard: Promise<unknown> | undefined
+    const late = (trainer: Trainer) => {
+      const snapshot = trainer.snapshot.bind(trainer)
+      trainer.snapshot = (...range) => Promise.resolve(heard).then(() => snapshot(...range))
+      return frozen(trainer)
+    }
+    const liar = await swarm.add('liar', { ...hosting(1), dials: ['a'], introducer: 'a', wrap: late })
+    await liar.event('state', ({ state }) => state === 'training')
+    for (const { name, offset, length } of liar.trainer.layout.shards) {
+      await liar.trainer.apply(offset, sharedFloats(length).fill(name === 'trunk' ? trunkShift : 1e30), 1)
+    }
+    const b = await swarm.add('b', { ...hosting(1), dials: ['a', 'liar'], introducer, wrap: frozen })
+    heard = b.event('membership', ({ peer }) => peer === 'a') // the liar answers once b knows a witness
+    await b.event('state', ({ state }) => state === 'training')
+    t.true(rootMeanSquare(await shard(b.trainer, 'expert-1')) < 1)
+    t.true(b.all('warning').some(({ reason }) => reason === 'expert-refused'))
+  })
+}
 
 /** Never steps, so that the parameters stay what it begins with. */
 function frozen(trainer: Trainer): Trainer {
