@@ -34,6 +34,12 @@ export const expertSettings = {
       only: 'route: sequence',
       form: '64 hexadecimal digits',
     }),
+  shared: z.number().min(0.1).max(0.9).optional().register(keyDocumentation, {
+    description:
+      'Share of the units of a feed-forward layer that all tokens pass and all peers train; each expert has as many units as are left. Without it, tokens pass experts alone.',
+    only: TOKEN,
+    source: 'Dai et al. 2024, arXiv:2401.06066',
+  }),
   topK: count(MOST_EXPERTS).optional().register(keyDocumentation, {
     description: 'Experts that a token passes in each layer.',
     unit: 'experts',
@@ -68,6 +74,7 @@ export interface ExpertSettings {
   experts?: number | undefined
   route?: (typeof routes)[number] | undefined
   router?: string | undefined
+  shared?: number | undefined
   topK?: number | undefined
   capacity?: number | undefined
   copyEvery?: number | undefined
@@ -87,8 +94,8 @@ export function withRoute<T extends ExpertSettings>(given: T): T {
 }
 
 export function rejectRoute(model: ExpertSettings, context: z.RefinementCtx): void {
-  const { experts, route = 'sequence', router, topK, capacity, copyEvery, copyShare } = model
-  const forTokens = { topK, capacity, copyEvery, copyShare }
+  const { experts, route = 'sequence', router, shared, topK, capacity, copyEvery, copyShare } = model
+  const forTokens = { shared, topK, capacity, copyEvery, copyShare }
   const refuse = (key: string, value: unknown, message: string) =>
     context.addIssue({ code: 'custom', path: [key], message, params: { value } })
   const refuseAll = (keys: Readonly<Record<string, unknown>>, message: string) => {

@@ -1,4 +1,4 @@
-import type * as tf from '@tensorflow/tfjs-core'
+import * as tf from '@tensorflow/tfjs-core'
 import { expertName } from '../../core/expert-layout.ts'
 import { COPY_SHARE, type ExpertSettings } from './expert-settings.ts'
 import { expertShares } from './expert-shares.ts'
@@ -6,7 +6,7 @@ import { normal } from './initialize.ts'
 import { innerUnits } from './inner-units.ts'
 import { gelu, overRows } from './layers.ts'
 import { mixture } from './mixture.ts'
-import type { Layer, NamedTensors, SliceOf } from './model.ts'
+import type { Layer, SliceOf } from './model.ts'
 import { unitsOf } from './slices.ts'
 
 interface FeedForwardInit extends ExpertSettings {
@@ -24,28 +24,47 @@ interface FeedForwardInit extends ExpertSettings {
  * @param slice some of the hidden units; a mixture has no slices
  */
 export function feedForwardLayer(init: FeedForwardInit, name: string, slice: SliceOf): Layer {
-  const { width, inner, deviations, experts: count = 0, route, topK = 1, capacity = 1, copyShare = COPY_SHARE } = init
-  const dense = (path: string) => {
+  const { width, inner, deviations, route, shared } = init
+  const dense = (path: string, units: number): Layer => {
     const { parameters, run } = innerUnits([`${path}.c_fc`, `${path}.c_proj`], {
       width,
-      units: inner,
-      own: unitsOf(inner, slice),
+      units,
+      own: unitsOf(units, slice),
       groups: 1,
       deviations,
     })
-    return { parameters, run: (p: NamedTensors) => (rows: tf.Tensor) => run(p, rows, gelu) }
+    return { parameters, run: (p, rows) => run(p, rows, gelu) }
   }
   if (route !== 'token') {
-    const layer = dense(name)
+    const layer = dense(name, inner)
     return {
       parameters: layer.parameters.map(parameter => ({ ...parameter, expert: true })),
-      run: (p, x) => overRows(x, layer.run(p)),
+      run: (p, x) => overRows(x, rows => layer.run(p, rows)),
     }
   }
+  // An expert learns from the tokens of the peers that train it, shared units from those of all peers.
+  const units = shared === undefined ? 0 : Math.max(1, Math.floor(shared * inner))
+  const layers = [
+    routedLayer(init, name, path => dense(path, inner - units)),
+    ...(units > 0 ? [dense(name, units)] : []),
+  ]
+  return {
+    parameters: layers.flatMap(({ parameters }) => parameters),
+    run: (p, x, training) =>
+      overRows(x, rows => layers.map(layer => layer.run(p, rows, training)).reduce((sum, each) => tf.add(sum, each))),
+  }
+}
+
+/**
+ * A router and its experts, [n, width] -> the same shape.
+ * @param expert makes the layer of one, from the name of its tensors
+ */
+function routedLayer(init: FeedForwardInit, name: string, expert: (name: string) => Layer): Layer {
+  const { width, deviations, experts: count = 0, topK = 1, capacity = 1, copyShare = COPY_SHARE } = init
   const router = `${name}.router.weight`
   const experts = Array.from({ length: count }, (_, index) => ({
     part: expertName(index),
-    layer: dense(`${expertName(index)}.${name}`),
+    layer: expert(`${expertName(index)}.${name}`),
   }))
   return {
     parameters: [
@@ -53,10 +72,14 @@ export function feedForwardLayer(init: FeedForwardInit, name: string, slice: Sli
       ...experts.flatMap(({ part, layer }) => layer.parameters.map(parameter => ({ ...parameter, part }))),
     ],
     run: (p, x, training) => {
-      const layers = experts.map(({ layer }) => layer.run(p))
+      const layers = experts.map(
+        ({ layer }) =>
+          (rows: tf.Tensor) =>
+            layer.run(p, rows),
+      )
       const own = experts.map(({ part }) => training?.trains?.includes(part) ?? true)
       const layer = { router: p[router]!, experts: layers, topK, capacity, shares: expertShares(own, topK, copyShare) }
-      return overRows(x, rows => mixture(rows, layer, training?.penalties))
+      return mixture(x, layer, training?.penalties)
     },
   }
 }

@@ -232,3 +232,26 @@ test('with `copyShare: 1` the choice does not depend on what a peer trains, and 
   t.not(await lossOf({}, ['trunk', 'expert-1']), free)
   t.not(await lossOf({ topK: 2, copyShare: 0.3 }, ['trunk', 'expert-0', 'expert-1']), await lossOf({ topK: 2 }))
 })
+
+test('shared units belong to the trunk, learn at every peer, and leave a token as many units as a dense model has', async t => {
+  const sizes = { layers: 1, width: 8, heads: 2, context: 6, vocabulary: 11 }
+  const model = gpt({ ...sizes, experts: 2, route: 'token', shared: 0.25, topK: 1, capacity: 1.25 })
+  const layout = layoutModel(model.parameters, 1)
+  const wide = layout.tensors.filter(({ name }) => name.endsWith('mlp.c_fc.weight'))
+  t.deepEqual(
+    wide.map(({ shard, shape }) => [shard, shape[1]]),
+    [
+      ['trunk', 8],
+      ['expert-0', 24],
+      ['expert-1', 24],
+    ],
+  )
+  const stream = random('shared')
+  const tokens = () => Int32Array.from({ length: 24 }, () => stream.integer(11))
+  const memory = { ...memoryOf(model, layout), trains: ['trunk', 'expert-1'] }
+  const graph = await onnxEngine().compileTraining(model, 4, memory)
+  t.teardown(() => graph.release())
+  await graph.lossAndGradients({ inputs: tokens(), targets: tokens() })
+  const learns = wide.map(({ offset, length }) => memory.gradients.subarray(offset, offset + length).some(Boolean))
+  t.deepEqual(learns, [true, false, true])
+})

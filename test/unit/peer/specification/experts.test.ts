@@ -23,6 +23,9 @@ test('a model whose tokens choose their experts has settings of its own', t => {
   t.throws(() => parseSpecification('model: {experts: 4, copyShare: 0.5}'), {
     message: /`model.copyShare` to be left out, as it needs/,
   })
+  t.throws(() => parseSpecification('model: {experts: 4, shared: 0.5}'), {
+    message: /`model.shared` to be left out, as it needs/,
+  })
   t.throws(() => parseSpecification('model: {experts: 4, topK: 2}'), {
     message: /`model.topK` to be left out, as it needs/,
   })
