@@ -129,7 +129,7 @@ export class ExpertCopies {
   }
 
   /**
-   * Renews an expert from its last host, which is about to leave. Never rejects.
+   * Renews an expert from its only host, which is about to give it up. Never rejects.
    * @returns false if that failed, or if this or another peer trains it: else anybody could replace the copy, and put its renewal off
    */
   async keep(expert: string, from: PeerId, signal: AbortSignal): Promise<boolean> {

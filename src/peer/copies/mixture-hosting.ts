@@ -123,11 +123,13 @@ export class MixtureHosting {
       if (given === undefined && added === undefined) continue
       // A peer that claims to train an expert, but does not send it, would be the end of that expert.
       if (given !== undefined && !(await this.#copies.isSent(given, signal))) continue
+      const isOrphan = added !== undefined && this.#silent.has(added)
+      if (added !== undefined && !isOrphan && !(await this.#takeFromHost(added, signal))) continue
       try {
-        if (added !== undefined) await this.#takeNewest(added, signal)
+        if (isOrphan) await this.#takeNewest(added, signal)
         await train(next)
         this.#follow()
-        const detail = `trains ${trained().join(', ')}${added === undefined ? '' : `; nobody trained ${added}`}`
+        const detail = `trains ${trained().join(', ')}${isOrphan ? `; nobody trained ${added}` : ''}`
         telemetry.record({ type: 'state', state: 'training', detail, shards: trainedShards(layout, next) })
       } catch (error) {
         telemetry.record({ type: 'warning', reason: 'experts-not-shared', message: (error as Error).message })
@@ -150,6 +152,12 @@ export class MixtureHosting {
       .map(({ peer, shards }) => ({ peer, experts: shards.filter(isExpert) }))
     const orphans = Array.from(this.#silent, ([expert, since]) => ({ expert, silence: now - since }))
     return shareExperts({ peer: transport.id, experts }, others, { ...this.#init, orphans })
+  }
+
+  /** @returns false unless the only peer that trains the expert has sent it */
+  async #takeFromHost(expert: string, signal: AbortSignal): Promise<boolean> {
+    const [host] = this.#c.membership.hosts(expert)
+    return host !== undefined && (await this.#copies.keep(expert, host, signal))
   }
 
   async #takeNewest(expert: string, signal: AbortSignal): Promise<void> {

@@ -13,10 +13,6 @@ const EXPERTS = ['expert-0', 'expert-1']
 const COPY_EVERY = 10
 const STEP_MS = 100
 const run = 'run'
-const layout = layoutModel(
-  ['embedding', ...EXPERTS].map(part => ({ name: `${part}.w`, shape: [100], part })),
-  1,
-)
 const { signal } = new AbortController()
 
 /** Peers whose trainers only add noise. Those that claim experts say that they train them, and send nothing. */
@@ -24,6 +20,11 @@ async function share(
   peers: Readonly<Record<string, { trains: readonly string[]; claims?: boolean }>>,
   seconds: number,
 ): Promise<{ trained: Record<string, readonly string[]>; events: Record<string, TelemetryEvent[]> }> {
+  const experts = [...new Set(Object.values(peers).flatMap(({ trains }) => trains))].sort()
+  const layout = layoutModel(
+    ['embedding', ...experts].map(part => ({ name: `${part}.w`, shape: [100], part })),
+    1,
+  )
   const time = new VirtualTime()
   const ids = Object.keys(peers)
   const stream = random('sharing')
@@ -102,4 +103,20 @@ test('an expert whose trainer sends no copies is named, and then taken on', asyn
   const warning = events.a!.find(event => event.type === 'warning')
   t.like(warning, { reason: 'copy-old' })
   t.regex(warning!.message, /^The copy of expert-1 is \d+ steps old: b claims to train it, but sends no new one$/)
+})
+
+const SIX = Array.from({ length: 6 }, (_, expert) => `expert-${expert}`)
+
+test('joiners relieve the first peer until all train equally many', async t => {
+  const { trained } = await share({ a: { trains: SIX }, b: { trains: ['expert-0'] }, c: { trains: ['expert-1'] } }, 10)
+  t.deepEqual(
+    Object.values(trained).map(({ length }) => length),
+    [2, 2, 2],
+  )
+  t.deepEqual(Object.values(trained).flat().sort(), SIX)
+})
+
+test('a peer does not begin to train an expert from its old copy while the trainer may still send one', async t => {
+  const { trained } = await share({ a: { trains: SIX.slice(1), claims: true }, b: { trains: ['expert-0'] } }, 10)
+  t.deepEqual(trained.b, ['expert-0'])
 })

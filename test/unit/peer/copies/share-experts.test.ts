@@ -1,4 +1,5 @@
 import test from 'ava'
+import { random } from '../../../../src/core/random.ts'
 import { type ExpertTrainer, shareExperts } from '../../../../src/peer/copies/share-experts.ts'
 
 const TIMEOUT = 10
@@ -28,6 +29,36 @@ test('a peer gives up what a peer with fewer experts trains too, unless its user
   t.is(next(peers({ a: 'x y', b: 'x y' })), 'x y', 'of two alike, one stays')
   t.is(next(peers({ b: 'x y', a: 'x y' })), 'y')
   t.is(next(peers({ b: 'x', a: 'x' })), 'x', 'everybody trains one')
+})
+
+test('a peer takes on an expert of one that alone trains at least two more', t => {
+  t.is(next(peers({ b: 'w', a: 'x y z' })), 'w x')
+  t.is(next(peers({ c: 'v', b: 'w', a: 'x y z' })), 'v y', 'two peers take different ones')
+  t.is(next(peers({ b: 'w', a: 'x y' })), 'w')
+  t.is(next(peers({ b: 'w', a: 'x y z', c: 'z' })), 'w', 'the other is about to give one up')
+  t.is(next(peers({ b: 'w', a: 'x y z' }), { kept: ['w'] }), 'w', 'its user has chosen')
+})
+
+test('from any start, peers settle on equal shares', t => {
+  const stream = random('starts')
+  for (let trial = 0; trial < 300; trial++) {
+    const all = Array.from({ length: 2 + stream.integer(30) }, (_, expert) => `e${expert}`)
+    const joiners = Array.from({ length: 1 + stream.integer(8) }, (_, peer) => ({
+      peer: `p${peer}`,
+      experts: [all[stream.integer(all.length)]!],
+    }))
+    const round = (view: readonly ExpertTrainer[]): ExpertTrainer[] =>
+      view.map(own => {
+        const others = view.filter(other => other !== own)
+        return { ...own, experts: shareExperts(own, others, { orphans: [], timeout: TIMEOUT, kept: [] }) }
+      })
+    let swarm: ExpertTrainer[] = [{ peer: 'first', experts: all }, ...joiners]
+    for (let i = 0; i < 2 * all.length; i++) swarm = round(swarm)
+    const counts = swarm.map(({ experts }) => experts.length)
+    t.true(Math.max(...counts) - Math.min(...counts) <= 1, counts.join(' '))
+    t.is(new Set(swarm.flatMap(({ experts }) => experts)).size, all.length)
+    t.deepEqual(round(swarm), swarm)
+  }
 })
 
 test('however peers come and go, each expert is soon trained by somebody, and nobody trains much more than others', t => {
