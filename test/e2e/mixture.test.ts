@@ -9,7 +9,7 @@ const NETWORK = ['--listen', '/ip4/127.0.0.1/tcp/0', '--no-mdns', '--no-relay']
 test('a joiner takes one of the experts, copies the other, and leaves it to those who stay', async t => {
   const { folder, text, write } = await runFolder(t)
   const yaml = await write('mixture.yaml', {
-    model: { layers: 1, width: 16, heads: 2, context: 32, experts: 2, route: 'token', copyEvery: 50 },
+    model: { layers: 1, width: 16, heads: 2, context: 32, experts: 2, route: 'token', shared: 0.5, copyEvery: 50 },
     data: { paths: [text], partitions: 2 },
     steps: 1_000_000,
     heartbeat: { interval: 0.5, timeout: 5 },

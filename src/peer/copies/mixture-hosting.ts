@@ -29,7 +29,8 @@ export interface MixtureHostingInit {
 export class MixtureHosting {
   readonly #c: MixtureHostingComponents
   readonly #init: MixtureHostingInit
-  readonly #all: readonly string[]
+  /** The model's experts, in the order in which this peer tries to take them on or to give them up. */
+  #all: readonly string[]
   readonly #copies: ExpertCopies
   readonly #over = new AbortController()
   /** Since when nobody trains an expert, in milliseconds. */
@@ -118,18 +119,19 @@ export class MixtureHosting {
       if (signal.aborted) return
       const now = trained()
       const next = this.#next(now)
-      const given = now.find(expert => !next.includes(expert))
-      const added = next.find(expert => !now.includes(expert))
-      if (given === undefined && added === undefined) continue
-      // A peer that claims to train an expert, but does not send it, would be the end of that expert.
-      if (given !== undefined && !(await this.#copies.isSent(given, signal))) continue
-      const isOrphan = added !== undefined && this.#silent.has(added)
-      if (added !== undefined && !isOrphan && !(await this.#takeFromHost(added, signal))) continue
+      const changed = this.#all.find(expert => now.includes(expert) !== next.includes(expert))
+      if (changed === undefined) continue
+      const isOrphan = this.#silent.has(changed)
+      if (isOrphan) await this.#takeNewest(changed, signal)
+      else if (!(await this.#isSent(changed, signal))) {
+        // Else one peer that claims an expert, and does not send it, would hold up all other changes.
+        this.#all = [...this.#all.filter(expert => expert !== changed), changed]
+        continue
+      }
       try {
-        if (isOrphan) await this.#takeNewest(added, signal)
         await train(next)
         this.#follow()
-        const detail = `trains ${trained().join(', ')}${isOrphan ? `; nobody trained ${added}` : ''}`
+        const detail = `trains ${trained().join(', ')}${isOrphan ? `; nobody trained ${changed}` : ''}`
         telemetry.record({ type: 'state', state: 'training', detail, shards: trainedShards(layout, next) })
       } catch (error) {
         telemetry.record({ type: 'warning', reason: 'experts-not-shared', message: (error as Error).message })
@@ -147,15 +149,20 @@ export class MixtureHosting {
       if (experts.includes(expert) || (isClaimed && !this.#copies.isOld(expert))) this.#silent.delete(expert)
       else if (!this.#silent.has(expert)) this.#silent.set(expert, now)
     }
+    const among = (names: readonly string[]) => this.#all.filter(expert => names.includes(expert))
     const others = peers
       .filter(({ state }) => state === 'training')
-      .map(({ peer, shards }) => ({ peer, experts: shards.filter(isExpert) }))
+      .map(({ peer, shards }) => ({ peer, experts: among(shards) }))
     const orphans = Array.from(this.#silent, ([expert, since]) => ({ expert, silence: now - since }))
-    return shareExperts({ peer: transport.id, experts }, others, { ...this.#init, orphans })
+    return shareExperts({ peer: transport.id, experts: among(experts) }, others, { ...this.#init, orphans })
   }
 
-  /** @returns false unless the only peer that trains the expert has sent it */
-  async #takeFromHost(expert: string, signal: AbortSignal): Promise<boolean> {
+  /**
+   * Whether the other trainer of an expert really sends it. Else to give it up would be the end of that expert, and to take it on would
+   * begin from an old copy.
+   */
+  async #isSent(expert: string, signal: AbortSignal): Promise<boolean> {
+    if (this.#c.trained().includes(expert)) return await this.#copies.isSent(expert, signal)
     const [host] = this.#c.membership.hosts(expert)
     return host !== undefined && (await this.#copies.keep(expert, host, signal))
   }

@@ -17,7 +17,7 @@ const { signal } = new AbortController()
 
 /** Peers whose trainers only add noise. Those that claim experts say that they train them, and send nothing. */
 async function share(
-  peers: Readonly<Record<string, { trains: readonly string[]; claims?: boolean }>>,
+  peers: Readonly<Record<string, { trains: readonly string[]; claims?: boolean; invents?: readonly string[] }>>,
   seconds: number,
 ): Promise<{ trained: Record<string, readonly string[]>; events: Record<string, TelemetryEvent[]> }> {
   const experts = [...new Set(Object.values(peers).flatMap(({ trains }) => trains))].sort()
@@ -34,12 +34,13 @@ async function share(
   const events: Record<string, TelemetryEvent[]> = {}
   const main = async () => {
     const members = await Promise.all(
-      Object.entries(peers).map(async ([id, { claims = false }]) => {
+      Object.entries(peers).map(async ([id, { claims = false, invents = [] }]) => {
         const transport = network.transport(id)
         await transport.start()
         const common = { transport, clock: time, random: stream.fork(id) }
         const membership = new Membership(common, { run, heartbeatMs: 500, timeoutMs: 2000 })
-        const announce = () => membership.update({ state: 'training', shards: ['embedding', ...trained[id]!] })
+        const announce = () =>
+          membership.update({ state: 'training', shards: ['embedding', ...trained[id]!, ...invents] })
         announce()
         await membership.start(signal)
         const parameters = new LocalHost(new Float32Array(layout.length).fill(1), stream.fork(id))
@@ -119,4 +120,17 @@ test('joiners relieve the first peer until all train equally many', async t => {
 test('a peer does not begin to train an expert from its old copy while the trainer may still send one', async t => {
   const { trained } = await share({ a: { trains: SIX.slice(1), claims: true }, b: { trains: ['expert-0'] } }, 10)
   t.deepEqual(trained.b, ['expert-0'])
+})
+
+test('a peer that claims experts which do not exist does not keep others from sharing theirs', async t => {
+  const invents = Array.from({ length: 9 }, (_, expert) => `expert-90${expert}`)
+  const z = { trains: [], claims: true, invents }
+  const { trained } = await share({ a: { trains: SIX }, b: { trains: ['expert-1'] }, z }, 10)
+  t.deepEqual([trained.a!.length, trained.b!.length], [3, 3])
+})
+
+test('a peer that must keep an expert which another only claims still gives up others', async t => {
+  const z = { trains: ['expert-0'], claims: true }
+  const { trained } = await share({ a: { trains: SIX }, b: { trains: ['expert-1'] }, z }, 10)
+  t.deepEqual([...trained.a!, ...trained.b!].sort(), SIX)
 })
