@@ -3,7 +3,7 @@
 name: local-preference
 question: Does it cost loss to prefer a peer's own experts, and to update the copies half as often?
 description: >-
-  The four peers of the experiment mixture, each of which trains one of four experts. In one arm tokens choose freely, and copies are
+  The four peers of the experiment mixture, each of which trains two of eight experts. In one arm tokens choose freely, and copies are
   updated every 25 steps. In the other half as many tokens pass copies, which are updated every 50 steps.
 measure: loss at equal tokens
 baseline: free choice
@@ -12,11 +12,11 @@ seeds: 5
 samples: 4
 peers: 4
 run:
-  model: { layers: 2, width: 64, heads: 4, context: 128, experts: 4, route: token }
-  data: { paths: [], partitions: 4 }
+  model: { layers: 2, width: 64, heads: 4, context: 128, experts: 8, route: token, shared: 0.5 }
+  data: { partitions: 4 }
   batch: 4
-  steps: 500
-  averaging: { every: 31 }
+  steps: 1000
+  averaging: { every: 40 }
   evaluation: { every: 1000000000, batches: 32 }
   checkpoint: { every: 1000000000 }
   heartbeat: { interval: 5, timeout: 20 }

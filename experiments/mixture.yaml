@@ -3,9 +3,9 @@
 name: mixture
 question: Does training each expert at one peer cost loss, against averaging all of them?
 description: >-
-  Four peers with a GPT whose layers choose one of four experts for every token. In one arm all peers train all experts and average
-  everything; in the other each trains one expert, averages the rest of the model more often, and updates its copies of the other experts every
-  25 steps. The dense GPT computes as much for a token.
+  Four peers with a GPT whose layers choose one of eight experts for every token, on Moby-Dick. Half of the feed-forward units are shared
+  by all tokens. In one arm all peers train all experts and average everything; in the next each trains two experts, and updates its copies
+  of the others every 25 steps. The third does so without shared units. The dense GPT computes as much for a token.
 measure: loss at equal tokens
 baseline: averaged
 margin: 0.01
@@ -14,10 +14,10 @@ samples: 4
 peers: 4
 run:
   model: { layers: 2, width: 64, heads: 4, context: 128 }
-  data: { paths: [], partitions: 4 }
+  data: { partitions: 4 }
   batch: 4
-  steps: 500
-  # An exchange takes a few steps of two peers. More often, the averaged arm, which has five times as many shards, would not keep up.
+  steps: 1000
+  # An exchange takes a few steps of two peers. More often, the averaged arm, which has nine shards, would not keep up.
   averaging: { every: 40 }
   evaluation: { every: 1000000000, batches: 32 }
   checkpoint: { every: 1000000000 }
@@ -26,8 +26,9 @@ compute: { base: 400 }
 links: { kind: wan }
 arms:
   - name: averaged
-    run: { model: { experts: 4, route: token, copyEvery: 0 } }
+    run: { model: { experts: 8, route: token, shared: 0.5, copyEvery: 0 } }
   - name: copied
-    # More often than the other arms: with fewer values to average, this is a third of the first arm's bytes.
-    run: { model: { experts: 4, route: token, copyEvery: 25 }, averaging: { every: 31 } }
+    run: { model: { experts: 8, route: token, shared: 0.5, copyShare: 1 } }
+  - name: copied, no shared units
+    run: { model: { experts: 8, route: token, copyShare: 1 } }
   - name: dense
