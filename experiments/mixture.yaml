@@ -17,7 +17,7 @@ run:
   data: { partitions: 4 }
   batch: 4
   steps: 1000
-  # An exchange takes a few steps of two peers. More often, the averaged arm, which has nine shards, would not keep up.
+  # An exchange takes a few steps of two peers. The averaged arm keeps up with nine shards at this pace, but not with 17.
   averaging: { every: 40 }
   evaluation: { every: 1000000000, batches: 32 }
   checkpoint: { every: 1000000000 }
