@@ -30,7 +30,7 @@ export function addEngineOptions(command: Command, standardThreads = '1'): Comma
         .choices(backendChoices)
         .default('auto'),
     )
-    .option('--threads <n>', `Threads per operation (default: ${standardThreads})`, integer(1, MOST_THREADS))
+    .option('--threads <n>', `Threads that compute (default: ${standardThreads})`, integer(1, MOST_THREADS))
     .option('--strict', 'Fail instead of falling back to a slower backend when a model cannot be traced')
 }
 

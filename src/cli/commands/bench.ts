@@ -44,7 +44,7 @@ function addBenchStep(bench: Command, run: Runner): void {
     ],
   })
     .addOption(new Option('--preset <name>', 'Model size').choices(['small', 'medium']).default('small'))
-    .option('--threads <n>', 'Threads per operation', integer(1, MOST_THREADS), 1)
+    .option('--threads <n>', 'Threads that compute', integer(1, MOST_THREADS), 1)
     .addOption(new Option('--optimizer <kind>', 'Optimizer to time').choices(['adamw', 'muon', 'sgd']).default('adamw'))
     .option('--batch <n>', "Examples in a batch (default: the model size's)", integer(1, 65_536))
     .action(run(benchStep))
@@ -80,7 +80,7 @@ function addBenchGenerate(bench: Command, run: Runner): void {
   })
     .addOption(new Option('--preset <name>', 'Model size').choices(Object.keys(generatePresets)).default('gpt2-small'))
     .addOption(weightsOption().default('int8'))
-    .option('--threads <n>', 'Threads per operation', integer(1, MOST_THREADS), 1)
+    .option('--threads <n>', 'Threads that compute', integer(1, MOST_THREADS), 1)
     .action(run(benchGenerate))
 }
 

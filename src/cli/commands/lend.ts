@@ -22,7 +22,7 @@ export function addLend(program: Command, run: Runner): void {
     .option('--parallel <n>', 'Conversations for which there is memory, of all borrowers', integer(1, 64), 4)
     .option('--context <n>', "Longest conversation, in tokens (default: the model's)", integer(2))
     .addOption(weightsOption())
-    .option('--threads <n>', 'Threads per operation (default: 1)', integer(1, MOST_THREADS))
+    .option('--threads <n>', 'Threads that compute (default: 1)', integer(1, MOST_THREADS))
   addNetworkOptions(addPlaceOptions(command)).action(run(lend))
 }
 

@@ -50,7 +50,7 @@ export function addPlan(program: Command, run: Runner): void {
       number(0.1, 1e6),
     )
     .option('--latency <ms>', 'Latency between two peers, one way (default: as measured, or 25)', number(0, 10_000))
-    .option('--threads <n>', "Threads per operation (default: this machine's cores)", integer(1))
+    .option('--threads <n>', "Threads that compute (default: this machine's cores)", integer(1))
   addSettingOptions(command).action(run(plan))
 }
 

@@ -53,7 +53,7 @@ export function addShrink(program: Command, run: Runner): void {
     .option('--invite', 'Let other peers help with that: prints an invitation for each model')
     .option('-o, --output <folder>', "Folder to write (default: the model's name with -family, in this folder)")
     .option('--data <path...>', "Text to learn from and to measure the loss on (default: the run's, else Moby-Dick)")
-    .option('--threads <n>', "Threads per operation (default: this machine's cores)", integer(1, MOST_THREADS))
+    .option('--threads <n>', "Threads that compute (default: this machine's cores)", integer(1, MOST_THREADS))
     .addOption(expertOption())
     .addOption(fromOption())
     .option('--force', 'Make all of them again, or write to a folder that has something else')

@@ -19,7 +19,7 @@ export type BenchmarkPreset = keyof typeof benchmarkPresets
 
 export interface BenchmarkStepInit {
   preset: BenchmarkPreset
-  /** Threads inside one operation. Must be >= 1. */
+  /** Threads of the processor. Must be >= 1. */
   threads: number
   /** @default 'adamw' */
   optimizer?: OptimizerConfig['kind']

@@ -7,7 +7,7 @@ import type { Graph } from './graph.ts'
 import { sizeOf } from './graph.ts'
 import { gradientName } from './signature.ts'
 import { accumulate, sumsIn } from './stage/accumulate.ts'
-import { openTraining, type TracedEngine, traceTraining } from './training-graph.ts'
+import { openStep, type TracedEngine, traceTraining, trainingGraph } from './training-graph.ts'
 import { zeroBatch } from './zero-batch.ts'
 
 export interface ClippedGraphInit {
@@ -40,7 +40,8 @@ export async function compileClipped(
   const { examples, graph } = ((await clipped(together)) ?? (await clipped(1)))!
   const evaluation = await evaluationGraph(model, memory.layout, batchSize)
   const read = { ...memory, frozen: model.frozen }
-  const some = await openTraining(graph, evaluation, read, engine, sumsIn(layout, memory.gradients))
+  const step = await openStep(graph, read, sumsIn(layout, memory.gradients), engine)
+  const some = trainingGraph(step, evaluation, read, engine)
   const inputs = model.inputs(examples)
   const [{ name, shape }] = inputs as readonly [InputSpec]
   return {

@@ -20,7 +20,7 @@ import { onnxEngine } from './onnx-engine.ts'
 import { probeBackend } from './probe.ts'
 
 export interface BackendOrderInit {
-  /** Threads inside one operation. `auto` compares a GPU with this many. Must be >= 1. @default 1 */
+  /** Threads of the processor. `auto` compares a GPU with this many. Must be >= 1. @default 1 */
   threads?: number
   /** Cancels the search of `auto`. */
   signal?: AbortSignal

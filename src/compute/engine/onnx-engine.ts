@@ -10,12 +10,22 @@ import type {
   TrainingMemory,
 } from './engine.ts'
 import { evaluationGraph } from './evaluation-graph.ts'
+import { halvingPays, openHalvedStep, traceHalf } from './halves/halved-step.ts'
 import { optimize } from './optimize.ts'
 import { disableDropout } from './passes/dropout.ts'
 import { openSession } from './session.ts'
-import { batchInput, batchOf, feedsOf, parameterInputs, parametersOf, parameterViews, withFrozen } from './signature.ts'
+import {
+  batchInput,
+  batchOf,
+  feedsOf,
+  gradientViews,
+  parameterInputs,
+  parametersOf,
+  parameterViews,
+  withFrozen,
+} from './signature.ts'
 import { traceOrSurvey } from './survey.ts'
-import { openTraining, type TracedEngine, traceTraining } from './training-graph.ts'
+import { openStep, type TracedEngine, traceTraining, trainingGraph } from './training-graph.ts'
 
 /** An engine that traces tfjs code into ONNX graphs and runs them with onnxruntime. */
 export function onnxEngine(init: EngineInit = {}): TracedEngine {
@@ -38,10 +48,17 @@ class OnnxEngine implements TracedEngine {
   }
 
   async compileTraining(model: Model, batchSize: number, memory: TrainingMemory): Promise<TrainingGraph> {
-    const graph = await traceTraining(model, batchSize, memory, this.precision)
+    const read = { ...memory, frozen: model.frozen }
+    const halves = halvingPays(model, batchSize, memory, this)
+    const graph = halves
+      ? await traceHalf(model, batchSize, memory)
+      : await traceTraining(model, batchSize, memory, this.precision)
     // Compiled now, although it runs later, so that a model that cannot be traced fails before training.
     const evaluation = await evaluationGraph(model, memory.layout, batchSize)
-    return await openTraining(graph, evaluation, { ...memory, frozen: model.frozen }, this)
+    const step = halves
+      ? await openHalvedStep(graph, read, this)
+      : await openStep(graph, read, gradientViews(memory), this)
+    return trainingGraph(step, evaluation, read, this)
   }
 
   async compileInference(

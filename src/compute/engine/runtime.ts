@@ -14,6 +14,9 @@ export interface NativeSessionInit {
   resident?: readonly string[]
 }
 
+/** Whether a run reads and writes the memory that it is given. In browsers it copies it. */
+export const readsInPlace: boolean = true
+
 /**
  * onnxruntime's native library.
  * @param _provider that it will run on: browsers load another library for each

@@ -1,7 +1,7 @@
 import type { Tensor } from '@tensorflow/tfjs-core'
 import type { ParameterLayout } from '../../core/layout.ts'
 import type { InputSpec, Model, NamedTensors } from '../models/model.ts'
-import type { Batch, ReadMemory } from './engine.ts'
+import { type Batch, type ReadMemory, type TrainingMemory, trainedTensors } from './engine.ts'
 import type { Bindings } from './session.ts'
 import type { TraceInput } from './trace.ts'
 
@@ -50,3 +50,7 @@ export const parameterViews = ({ layout, parameters, frozen }: ReadMemory): Bind
   ...views(layout, parameters, parameterName),
   ...(frozen && views(frozen.layout, frozen.parameters, parameterName)),
 })
+
+/** Views of the gradients that are computed. */
+export const gradientViews = (memory: TrainingMemory): Bindings =>
+  views({ tensors: trainedTensors(memory) }, memory.gradients, gradientName)

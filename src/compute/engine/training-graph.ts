@@ -9,7 +9,7 @@ import { activationBytes } from './liveness.ts'
 import { optimize } from './optimize.ts'
 import { Orthogonalizers } from './orthogonalize.ts'
 import { seedName, seedOf } from './random-values.ts'
-import { type Bindings, openSession, type Session } from './session.ts'
+import { type Bindings, openSession, type Session, type SessionInit } from './session.ts'
 import {
   batchInput,
   batchOf,
@@ -20,7 +20,6 @@ import {
   parametersOf,
   parameterViews,
   scalarInput,
-  views,
   withFrozen,
 } from './signature.ts'
 import { traceOrSurvey } from './survey.ts'
@@ -57,41 +56,55 @@ export async function traceTraining(
   })
 }
 
-/** The sessions of a traced training step and its memory. The session for evaluation is created at its first use. */
-export async function openTraining(
+/** The compiled forward and backward pass of a training graph. */
+export type Step = Pick<TrainingGraph, 'activationBytes' | 'lossAndGradients' | 'release'>
+
+/** @param gradients memory of the graph's outputs */
+export async function openStep(
   graph: Graph,
-  evaluationSource: Graph,
-  memory: TrainingMemory & ReadMemory,
+  memory: ReadMemory,
+  gradients: Bindings,
   engine: TracedEngine,
-  gradients: Bindings = views({ tensors: trainedTensors(memory) }, memory.gradients, gradientName),
-): Promise<TrainingGraph> {
-  const { layout } = memory
-  const parameters = parameterViews(memory)
-  const init = { provider: engine.backend, threads: engine.threads }
+): Promise<Step> {
   const optimized = optimize(graph, engine)
-  const training = await openSession(optimized, { ...parameters, ...gradients }, init)
-  const orthogonalizers = new Orthogonalizers(engine)
-  let evaluation: Promise<Session> | undefined
+  const session = await openSession(optimized, { ...parameterViews(memory), ...gradients }, sessionInit(engine))
   return {
-    backend: engine.backend,
-    threads: engine.threads,
     activationBytes: activationBytes(optimized),
     lossAndGradients: async (batch, { lossScale = 1, seed = 0 } = {}) => {
-      const { loss } = await training.run({
+      const { loss } = await session.run({
         ...feedsOf(batch),
         [lossScaleName]: Float32Array.of(lossScale),
         [seedName]: seedOf(seed),
       })
       return loss![0]!
     },
+    release: () => session.release(),
+  }
+}
+
+/** Adds evaluation and orthogonalisation to a step. Their sessions are created at their first use. */
+export function trainingGraph(
+  step: Step,
+  evaluationSource: Graph,
+  memory: ReadMemory,
+  engine: TracedEngine,
+): TrainingGraph {
+  const orthogonalizers = new Orthogonalizers(engine)
+  let evaluation: Promise<Session> | undefined
+  return {
+    ...step,
+    backend: engine.backend,
+    threads: engine.threads,
     evaluate: async batch => {
-      evaluation ??= openSession(optimize(evaluationSource, engine), parameters, init)
+      evaluation ??= openSession(optimize(evaluationSource, engine), parameterViews(memory), sessionInit(engine))
       return measurementOf(await (await evaluation).run(feedsOf(batch)))
     },
-    orthogonalize: (vector, of = layout) => orthogonalizers.run(vector, of),
+    orthogonalize: (vector, of = memory.layout) => orthogonalizers.run(vector, of),
     release: async () => {
-      const open = [training, orthogonalizers, await evaluation?.catch(() => undefined)]
+      const open = [step, orthogonalizers, await evaluation?.catch(() => undefined)]
       await Promise.all(open.map(session => session?.release()))
     },
   }
 }
+
+const sessionInit = ({ backend, threads }: TracedEngine): SessionInit => ({ provider: backend, threads })

@@ -42,7 +42,9 @@ export const gptModel = modelFor('text', options, (settings, { vocabulary }) => 
 export function gpt(init: GptInit): SequenceModel {
   const { context, vocabulary } = init
   const blocks = blockSizes(gptSizes(init)).map((sizes, i) => block(init, sizes, i))
-  return { ...classifier({ parts: [embedding(init), ...blocks, head(init)], targets: [context] }), context, vocabulary }
+  const model = classifier({ parts: [embedding(init), ...blocks, head(init)], targets: [context] })
+  // In a mixture, the tokens of a batch compete for room at the experts.
+  return { ...model, context, vocabulary, separable: init.route !== 'token' }
 }
 
 /** What its blocks have, before pruning. */

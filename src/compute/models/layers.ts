@@ -74,7 +74,6 @@ export const gelu = (x: tf.Tensor): tf.Tensor =>
     const value = tf.mul(input, gate)
     const bend = tf.mul(tf.sub(input, value), tf.sub(slope, (2 / 3) * linearTerm))
     save([tf.mul(gate, tf.add(bend, 1 / 3))])
-    // onnxruntime moves the factor into the product that computes dy.
     return { value, gradFunc: (dy: tf.Tensor, [third]: tf.Tensor[]) => tf.mul(tf.mul(dy, 3), third!) }
   })(x)
 

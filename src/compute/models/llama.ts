@@ -70,7 +70,8 @@ export const llamaModel = modelFor('text', options, (settings, { vocabulary }) =
 export function llama(init: LlamaInit): SequenceModel {
   const { context, vocabulary } = init
   const blocks = blockSizes(init).map((sizes, i) => block(init, sizes, i))
-  return { ...classifier({ parts: [embedding(init), ...blocks, head(init)], targets: [context] }), context, vocabulary }
+  const model = classifier({ parts: [embedding(init), ...blocks, head(init)], targets: [context] })
+  return { ...model, context, vocabulary, separable: true }
 }
 
 const EMBEDDING = 'model.embed_tokens.weight'

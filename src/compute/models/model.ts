@@ -75,6 +75,11 @@ export interface Model {
    * beside the others. They are no part of the layout, of checkpoints or of what peers exchange.
    */
   readonly frozen?: ModelMemory | undefined
+  /**
+   * Whether `loss` is a mean over examples that do not affect each other, without random values. The engine may then compute parts of
+   * a batch separately. @default false
+   */
+  readonly separable?: boolean | undefined
   /** The inputs in a batch of `batchSize` examples. */
   inputs(batchSize: number): readonly InputSpec[]
   /**

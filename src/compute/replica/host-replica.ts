@@ -11,11 +11,11 @@ import {
   trainedTensors,
 } from '../engine/engine.ts'
 import { type Measurement, meanMeasurement } from '../engine/measurement.ts'
+import { microBatches, microBatchSeed } from '../engine/micro-batches.ts'
 import { clipping } from '../optim/clip.ts'
 import type { OptimizerFactory } from '../optim/optimizer.ts'
 import { Statistics } from '../optim/statistics.ts'
 import { LossScale } from './loss-scale.ts'
-import { microBatches, microBatchSeed } from './micro-batches.ts'
 import type { Replica, ReplicaVectors, UpdateInit, UpdateReport } from './replica.ts'
 import { TrainedRanges } from './trained-ranges.ts'
 

@@ -44,7 +44,7 @@ export interface UpdateReport {
 export interface Replica {
   /** The backend that computes the updates. */
   readonly backend: BackendName
-  /** Threads inside one operation. */
+  /** Threads of the processor. */
   readonly threads: number
   readonly layout: ParameterLayout
   /** See `Optimizer.state`. */

@@ -7,6 +7,8 @@ import { nextTurn } from '../../core/next-turn.ts'
 
 export type { NativeSession, NativeSessionInit, Runtime }
 
+export const readsInPlace: boolean = false
+
 type WebRuntime = typeof import('onnxruntime-web')
 
 /** ONNX Runtime for the processor, or the larger one that can use a GPU. */

@@ -1,3 +1,4 @@
+import type { Worker } from 'node:worker_threads'
 import * as tf from '@tensorflow/tfjs-core'
 import test from 'ava'
 import { eagerEngine } from '../../../../src/compute/engine/eager/eager-engine.ts'
@@ -173,6 +174,45 @@ serial('two threads give the gradients of one', async t => {
   }
   t.true(relativeError(gradients[1]!, gradients[0]!) <= 1e-5)
 })
+
+/** Loss and gradients of two steps with other batches and parameters, and the threads that were started for them. */
+async function twoSteps(model: Model, batchSize: number, threads: number) {
+  const r = random('halves')
+  const memory = memoryFor(model, r)
+  const started: Worker[] = []
+  const note = (worker: Worker) => started.push(worker)
+  process.on('worker', note)
+  const graph = await onnxEngine({ threads }).compileTraining(model, batchSize, memory)
+  const results: number[] = []
+  for (let step = 0; step < 2; step++) {
+    results.push(await graph.lossAndGradients(batchFor(model, batchSize, r)), ...memory.gradients)
+    memory.parameters.set(memoryFor(model, r).parameters)
+  }
+  await graph.release()
+  process.off('worker', note)
+  return { results: Float32Array.from(results), started }
+}
+
+const longGpt = { layers: 1, width: 16, heads: 2, context: 64, vocabulary: 7 }
+
+serial('two threads compute half of a batch each, with the results of one, and leave no thread', async t => {
+  const [whole, halved] = [await twoSteps(gpt(longGpt), 4, 1), await twoSteps(gpt(longGpt), 4, 2)]
+  t.true(relativeError(halved.results, whole.results) <= 1e-5)
+  t.deepEqual(
+    halved.started.map(({ threadId }) => threadId),
+    [-1],
+  )
+})
+
+for (const [what, model, batchSize] of [
+  ['of an odd size', gpt(longGpt), 5],
+  ['of a mixture', gpt({ ...longGpt, experts: 4, route: 'token' }), 4],
+] as const) {
+  serial(`two threads keep a batch ${what} whole`, async t => {
+    const [one, two] = [await twoSteps(model, batchSize, 1), await twoSteps(model, batchSize, 2)]
+    t.true(relativeError(two.results, one.results) <= 1e-5)
+  })
+}
 
 serial('inference equals the same code on the CPU backend', async t => {
   const r = random('inference')

@@ -1,4 +1,4 @@
-import type { Batch } from '../engine/engine.ts'
+import type { Batch } from './engine.ts'
 
 /**
  * Splits a batch into `count` equal micro-batches, in order, as views of the same memory. The mean of their gradients
