@@ -6,6 +6,7 @@ import type { SliceHost } from '../../core/slice-host.ts'
 import type { StageHost } from '../../core/stage-host.ts'
 import type { Tokenising } from '../data/tokenise.ts'
 import type { BackendNotice } from '../engine/fallback.ts'
+import type { FrozenViews } from './frozen-views.ts'
 import type { HandedOver, HandOver, HandOverCancelled, PartCall } from './part-port.ts'
 import type { SharedParameters } from './steady-parameters.ts'
 import type { Evaluation, StepReport, TrainerDescription, TrainerState } from './trainer.ts'
@@ -16,6 +17,8 @@ export interface TrainerWorkerData {
   config: TrainerConfig
   /** Memory of the arena that both threads share. */
   memory: Arena['memory']
+  /** Of the frozen models in `config`. */
+  views: FrozenViews
 }
 
 /** Requests to a trainer's worker and its replies: one row per method of `Trainer`. */

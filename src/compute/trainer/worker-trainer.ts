@@ -7,6 +7,7 @@ import type { SliceHost } from '../../core/slice-host.ts'
 import type { StageHost } from '../../core/stage-host.ts'
 import { startThread, type Thread, threadsShareMemory } from '../../core/thread.ts'
 import type { BuildTrainerInit } from './build-trainer.ts'
+import { frozenViews } from './frozen-views.ts'
 import { LinkAnswers, type PartCall } from './part-port.ts'
 import { SteadyParameters } from './steady-parameters.ts'
 import type { Evaluation, StepReport, Trainer, TrainerDescription, TrainerState } from './trainer.ts'
@@ -26,7 +27,7 @@ export async function workerTrainer(config: TrainerConfig, init: BuildTrainerIni
   }
   const { signal, onTokenising, onNotice, arena = createArena() } = init
   signal?.throwIfAborted()
-  const data: TrainerWorkerData = { config, memory: arena.memory }
+  const data: TrainerWorkerData = { config, memory: arena.memory, views: frozenViews(config.own.models) }
   const worker: TrainerThread = startThread('trainer', import.meta.url, data)
   const ready = Promise.withResolvers<Trainer>()
   const calls = new WorkerCalls(worker)

@@ -3,6 +3,7 @@ import { errorToData, MurmurError } from '../../core/errors.ts'
 import type { GradientReducer } from '../../core/parameters.ts'
 import { runThread, type ThreadPort } from '../../core/thread.ts'
 import { buildTrainer } from './build-trainer.ts'
+import { restoreViews } from './frozen-views.ts'
 import { ThreadLink } from './part-port.ts'
 import type { StepReport, Trainer } from './trainer.ts'
 import type {
@@ -27,7 +28,8 @@ runThread(async (port: StarterPort, data: TrainerWorkerData) => {
   }
 })
 
-async function serveTrainer(port: StarterPort, { config, memory }: TrainerWorkerData): Promise<void> {
+async function serveTrainer(port: StarterPort, { config, memory, views }: TrainerWorkerData): Promise<void> {
+  restoreViews(config.own.models, views)
   const post = (message: TrainerMessage) => port.postMessage(message)
   const cancel = new Map<TrainerCancellation['cancel'], AbortController>()
   const building = new AbortController()

@@ -3,6 +3,7 @@ import type { FrozenModel } from '../../../../src/compute/models/frozen-model.ts
 import { buildTrainer } from '../../../../src/compute/trainer/build-trainer.ts'
 import type { Trainer } from '../../../../src/compute/trainer/trainer.ts'
 import type { TrainerConfig } from '../../../../src/compute/trainer/trainer-config.ts'
+import { workerTrainer } from '../../../../src/compute/trainer/worker-trainer.ts'
 import { processFolder, tinyTextFile } from '../../../support/tiny-text.ts'
 import { tinyTrainerConfig } from '../../../support/tiny-trainer.ts'
 
@@ -31,6 +32,21 @@ test('with a few lines of text, a model learns from a teacher what the text alon
   t.true(taught < best + 0.15, losses)
   t.deepEqual(student.layout, alone.layout)
   for (const trainer of [teacher, alone, student]) await trainer.close()
+})
+
+test('a trainer in a thread reads a teacher beyond the first 4 GiB of its memory', async t => {
+  const [, teacher] = await trained(5, 1)
+  const { layout } = teacher
+  // Pages that nobody touches take no memory.
+  const parameters = new Float32Array(new SharedArrayBuffer(2 ** 32 + 4 * layout.length), 2 ** 32)
+  await teacher.snapshot(0, parameters)
+  const config = tinyTrainerConfig(text, { model: settings, distillation: { share: 1 } })
+  const own = { ...config.own, models: { teacher: { settings, vocabulary: 256, memory: { layout, parameters } } } }
+  const students = [await buildTrainer({ ...config, own }), await workerTrainer({ ...config, own })]
+  const losses: number[] = []
+  for (const student of students) await student.run(1, ({ loss }) => losses.push(loss), new AbortController().signal)
+  t.is(losses[1], losses[0])
+  for (const trainer of [teacher, ...students]) await trainer.close()
 })
 
 test('a run with a teacher does not train without it', async t => {
