@@ -11,6 +11,8 @@ export interface ThreadPort<Sent, Received> {
 export interface Thread<Sent, Received> extends ThreadPort<Sent, Received> {
   /** Resolves when it has failed or ended; then it answers no more. */
   readonly ended: Promise<ThreadEnd>
+  /** Waits for a promise. From when it settles until the next such call, the process may end although this thread has not. */
+  keepingAlive<T>(promise: Promise<T>): Promise<T>
   terminate(): Promise<void>
 }
 
@@ -38,6 +40,10 @@ export function startThread<Sent, Received>(_name: string, caller: string, data:
     ended,
     postMessage: message => worker.postMessage(message),
     onMessage: listener => worker.on('message', listener),
+    keepingAlive(promise) {
+      worker.ref()
+      return promise.finally(() => worker.unref())
+    },
     terminate: async () => void (await worker.terminate()),
   }
 }

@@ -15,7 +15,7 @@ const CACHE = join(root, 'node_modules/.cache/bundled-source')
 const DAY_MS = 86_400_000
 
 /** What `bin/murmur.js` and the threads of a peer load first. */
-const ENTRIES = ['cli/main', 'compute/trainer/worker', 'compute/decoder/worker']
+const ENTRIES = ['cli/main', 'compute/trainer/worker', 'compute/engine/halves/worker', 'compute/decoder/worker']
 
 /** The environment in which Node processes, and those they start, load the bundle when asked for one of these files of the source. */
 export async function bundledSource(): Promise<Record<string, string>> {

@@ -16,6 +16,7 @@ export function startThread<Sent, Received>(name: string, _caller: string, data:
     ended,
     postMessage: message => worker.postMessage(message),
     onMessage: listener => worker.addEventListener('message', ({ data }) => listener(data)),
+    keepingAlive: promise => promise,
     terminate: async () => {
       worker.terminate()
       resolve({ how: 'was terminated' })

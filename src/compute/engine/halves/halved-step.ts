@@ -16,7 +16,7 @@ import { openThreadSession } from './thread-session.ts'
 /** With fewer tokens in a half, the sum of the two gradients takes more than a twentieth of the step. */
 const LEAST_TOKENS = 128
 
-/** Values of the largest second gradient, 64 MiB. The products of larger models keep several threads busy. */
+/** Parameters of the largest model, frozen ones included. It bounds the second gradient at 64 MiB; larger products keep threads busy. */
 const MOST_VALUES = 2 ** 24
 
 /** Whether `openHalvedStep` computes the same as one graph for the whole batch, and sooner. */
@@ -33,7 +33,7 @@ export const halvingPays = (
   threads % 2 === 0 &&
   batchSize % 2 === 0 &&
   model.tokens(batchSize / 2) >= LEAST_TOKENS &&
-  layout.length <= MOST_VALUES
+  layout.length + (model.frozen?.parameters.length ?? 0) <= MOST_VALUES
 
 /** Traces half of a batch, with half of its loss: the results for both halves add up to those for the batch. */
 export function traceHalf(model: Model, batchSize: number, memory: TrainingMemory): Promise<Graph> {
@@ -65,7 +65,9 @@ export async function openHalvedStep(
     async lossAndGradients(batch) {
       const [first, last] = microBatches(batch, 2).map(feedsOf)
       // The other thread begins first, because a run blocks this one.
-      const halves = await Promise.all([there!.run(last!), here!.run(first!)])
+      const runs = [there!.run(last!), here!.run(first!)] as const
+      await Promise.allSettled(runs) // after a failure too, nothing reads the parameters any more
+      const halves = await Promise.all(runs)
       await sum!.run({})
       return Math.fround(halves[0].loss![0]! + halves[1].loss![0]!)
     },
@@ -81,7 +83,7 @@ function openSum(total: Float32Array, term: Float32Array, init: SessionInit): Pr
   return openSession(build.finish(new Map([['sum', sum]])), { total, term, sum: total }, init)
 }
 
-/** Releases the others if one fails: a thread that is left would keep the process alive. */
+/** Releases the others if one fails. */
 async function allOrNone(sessions: readonly Promise<Session>[]): Promise<Session[]> {
   try {
     return await Promise.all(sessions)

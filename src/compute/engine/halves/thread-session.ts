@@ -10,7 +10,7 @@ export interface ThreadSessionData {
 
 /**
  * Opens a session in a thread of its own, because a run blocks the thread that calls it. It takes one run at a time.
- * @param bound views of shared memory
+ * @param bound views of shared memory, within its first 4 GiB
  */
 export async function openThreadSession(graph: Graph, bound: Bindings, init: SessionInit): Promise<Session> {
   const data: ThreadSessionData = { graph, bound, init }
@@ -22,14 +22,20 @@ export async function openThreadSession(graph: Graph, bound: Bindings, init: Ses
     failure = new Error(`The thread of a session ${how}`, { cause })
     awaited.reject(failure)
   })
-  await awaited.promise
+  /** The thread keeps the process alive only while somebody waits for it. */
+  const answer = () => thread.keepingAlive(awaited.promise)
+  await answer()
   return {
     async run(feeds) {
       if (failure) throw failure
       awaited = Promise.withResolvers()
       thread.postMessage(feeds)
-      return await awaited.promise
+      return await answer()
     },
-    release: () => thread.terminate(),
+    async release() {
+      // To end a thread in the middle of a run would abort the process.
+      await awaited.promise.catch(() => {})
+      await thread.terminate()
+    },
   }
 }
