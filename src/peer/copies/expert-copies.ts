@@ -1,14 +1,12 @@
 import type { Clock } from '../../core/clock.ts'
-import { settledDeadline } from '../../core/deadline.ts'
 import type { Shard } from '../../core/layout.ts'
 import type { Random } from '../../core/random.ts'
-import { Semaphore } from '../../core/semaphore.ts'
 import type { ExchangeOutcome, Telemetry } from '../../core/telemetry.ts'
 import { ExchangeRefused, failureOf } from '../../exchange/failure.ts'
 import type { PeerId } from '../../network/transport.ts'
-import { transferTimeout } from '../joining/state-protocol.ts'
 import { CopyFetcher, type CopyFetcherComponents, type Fetched } from './copy-fetcher.ts'
 import type { Version } from './copy-protocol.ts'
+import { TransferTurns } from './transfer-turns.ts'
 
 export interface ExpertCopiesComponents extends CopyFetcherComponents {
   clock: Clock
@@ -59,7 +57,7 @@ export class ExpertCopies {
   readonly #c: ExpertCopiesComponents
   readonly #every: number
   readonly #copies = new Map<string, Copy>()
-  readonly #turns = new Semaphore(1)
+  readonly #turns: TransferTurns
   readonly #stopped = new AbortController()
   readonly #fetcher: CopyFetcher
   #step = 0
@@ -72,6 +70,7 @@ export class ExpertCopies {
   constructor(components: ExpertCopiesComponents, { every, longest }: { every: number; longest: number }) {
     this.#c = components
     this.#every = every
+    this.#turns = new TransferTurns(components.clock)
     this.#fetcher = new CopyFetcher(components, longest)
   }
 
@@ -141,7 +140,7 @@ export class ExpertCopies {
   async isSent(expert: string, signal: AbortSignal): Promise<boolean> {
     const shard = this.#shard(expert)
     for (const host of this.#c.hosts(expert).slice(0, MOST_ASKED)) {
-      const isSent = await this.#inTurn(shard, signal, inner =>
+      const isSent = await this.#inTurn(host, shard, signal, inner =>
         this.#fetcher.fetch(host, shard, { type: 'ask', after: ANY }, inner),
       ).then(
         () => true,
@@ -162,7 +161,7 @@ export class ExpertCopies {
       const copy = this.#copies.get(expert)
       if (!copy || copy.due > this.#step || this.#stopped.signal.aborted) continue
       const { followed } = copy
-      const stays = followed && followed.renewals < MOST_RENEWALS && this.#c.hosts(expert).includes(followed.host)
+      const stays = followed && followed.renewals < MOST_RENEWALS && this.#bestHosts(expert).includes(followed.host)
       const host = stays ? followed.host : this.#anyHost(expert)
       if (host === undefined) continue
       const kept = stays ? { ...followed, renewals: followed.renewals + 1 } : undefined
@@ -180,8 +179,15 @@ export class ExpertCopies {
 
   /** Undefined if nobody trains the expert. */
   #anyHost(expert: string): PeerId | undefined {
-    const hosts = this.#c.hosts(expert)
+    const hosts = this.#bestHosts(expert)
     return hosts[this.#c.random.integer(Math.max(1, hosts.length))]
+  }
+
+  /** Those that are not barred, if there are any. */
+  #bestHosts(expert: string): readonly PeerId[] {
+    const hosts = this.#c.hosts(expert)
+    const allowed = hosts.filter(host => !this.#turns.isBarred(host))
+    return allowed.length > 0 ? allowed : hosts
   }
 
   async #takeVersion(host: PeerId, shard: Shard, kept: Followed | undefined, signal: AbortSignal): Promise<void> {
@@ -212,7 +218,10 @@ export class ExpertCopies {
     const { clock, telemetry } = this.#c
     const shard = this.#shard(expert)
     const [begun, age] = [clock.now(), this.#age(expert)]
-    const outcome = await this.#inTurn(shard, signal, inner => task(shard, inner)).then(() => 'ok' as const, failureOf)
+    const outcome = await this.#inTurn(peer, shard, signal, inner => task(shard, inner)).then(
+      () => 'ok' as const,
+      failureOf,
+    )
     if (outcome !== 'ok' && (signal.aborted || this.#stopped.signal.aborted)) return 'cancelled'
     telemetry.record({ type: 'copy', shard: expert, partner: peer, outcome, age, ms: clock.now() - begun })
     return outcome
@@ -244,12 +253,8 @@ export class ExpertCopies {
     return this.#c.layout.shards.find(({ name }) => name === expert)!
   }
 
-  /** One transfer at a time, as they share memory. */
-  #inTurn<T>({ name, length }: Shard, signal: AbortSignal, task: (signal: AbortSignal) => Promise<T>): Promise<T> {
-    const over = AbortSignal.any([signal, this.#stopped.signal])
-    return settledDeadline(this.#c.clock, transferTimeout(length), `a copy of ${name}`, over, inner =>
-      this.#turns.run(() => task(inner), inner),
-    )
+  #inTurn<T>(peer: PeerId, shard: Shard, signal: AbortSignal, task: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    return this.#turns.run(peer, shard, AbortSignal.any([signal, this.#stopped.signal]), task)
   }
 
   /** Steps for which the present values have been used. */

@@ -3,14 +3,14 @@ import { withDeadline } from '../../core/deadline.ts'
 import { isExpert } from '../../core/expert-layout.ts'
 import type { ParameterLayout, Shard } from '../../core/layout.ts'
 import type { ParameterHost } from '../../core/parameters.ts'
-import { Semaphore } from '../../core/semaphore.ts'
 import { allFinite } from '../../core/vector.ts'
 import { sendValues } from '../../exchange/compression/streaming.ts'
 import type { Refusal } from '../../exchange/exactly-once/offer.ts'
 import type { Channel, Transport } from '../../network/transport.ts'
-import { ANSWER_TIMEOUT, shardDigest, transferTimeout } from '../joining/state-protocol.ts'
+import { ANSWER_TIMEOUT, shardDigest } from '../joining/state-protocol.ts'
 import { COPY_PROTOCOL, copyEncoding, copyMessages, type Version } from './copy-protocol.ts'
 import { PublishedExpert } from './published-expert.ts'
+import { TransferTurns } from './transfer-turns.ts'
 
 export interface ServeCopiesComponents {
   transport: Transport
@@ -43,7 +43,7 @@ class CopyServer {
   readonly #experts: ReadonlyMap<string, { shard: Shard; digest: string }>
   readonly #values: Float32Array<SharedArrayBuffer>
   readonly #published = new Map<string, PublishedExpert>()
-  readonly #turns = new Semaphore(1)
+  readonly #turns: TransferTurns
   #waiting = 0
 
   constructor(components: ServeCopiesComponents, every: number) {
@@ -51,6 +51,7 @@ class CopyServer {
     const experts = layout.shards.filter(({ name }) => isExpert(name))
     this.#c = components
     this.#every = every
+    this.#turns = new TransferTurns(components.clock)
     this.#experts = new Map(experts.map(shard => [shard.name, { shard, digest: shardDigest(layout, shard) }]))
     this.#values = parameters.allocate(Math.max(...experts.map(({ length }) => length)))
   }
@@ -65,7 +66,8 @@ class CopyServer {
     const step = madeAt(shard.name)
     if (step === undefined || (ask.type === 'ask' && step <= ask.after))
       return await refuse(channel, 'too-stale', signal)
-    if (this.#waiting >= MOST_WAITING) return await refuse(channel, 'busy', signal)
+    if (this.#waiting >= MOST_WAITING || this.#turns.isBarred(channel.peer))
+      return await refuse(channel, 'busy', signal)
     for (const name of this.#published.keys()) if (!trained().includes(name)) this.#published.delete(name)
     const send = (inner: AbortSignal) =>
       ask.type === 'follow' && trained().includes(shard.name)
@@ -73,9 +75,7 @@ class CopyServer {
         : this.#sendNewest(channel, shard, step, inner)
     this.#waiting += 1
     try {
-      await withDeadline(clock, transferTimeout(shard.length), `sending ${shard.name}`, signal, inner =>
-        this.#turns.run(() => send(inner), inner),
-      )
+      await this.#turns.run(channel.peer, shard, signal, send)
     } finally {
       this.#waiting -= 1
     }

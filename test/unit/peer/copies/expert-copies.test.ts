@@ -1,8 +1,10 @@
+import { mock } from 'node:test'
 import test, { type ExecutionContext } from 'ava'
 import { systemClock } from '../../../../src/core/clock.ts'
 import { layoutModel } from '../../../../src/core/expert-layout.ts'
 import { random } from '../../../../src/core/random.ts'
 import { rootMeanSquare } from '../../../../src/core/vector.ts'
+import { failureOf } from '../../../../src/exchange/failure.ts'
 import { memoryNetwork } from '../../../../src/network/memory.ts'
 import { CopyFetcher } from '../../../../src/peer/copies/copy-fetcher.ts'
 import { COPY_PROTOCOL, copyMessages } from '../../../../src/peer/copies/copy-protocol.ts'
@@ -224,4 +226,30 @@ test('changes are refused by a peer that has named no version', async t => {
   await t.throwsAsync(fetcher.fetch('liar', layout.shards[0]!, { type: 'ask', after: -1 }, signal), {
     message: 'Expected a copy from peer liar, got changes',
   })
+})
+
+test('a peer may stall twice; one whose failed transfers take longer than that is refused for a while', async t => {
+  let now = 0
+  const { open, source } = swarm(t, { ...systemClock, now: () => now })
+  const host = await source('host', 1)
+  const [slow, other] = [
+    new CopyFetcher(await open('slow', 1), LENGTH),
+    new CopyFetcher(await open('other', 1), LENGTH),
+  ]
+  const outcome = (fetcher: CopyFetcher) =>
+    fetcher.fetch('host', layout.shards.at(-1)!, { type: 'ask', after: -1 }, signal).then(() => 'ok', failureOf)
+  const fail = async (times: number, ms: number) => {
+    const stall = mock.method(host, 'snapshot', async () => {
+      now += ms
+      throw new Error('the transfer broke')
+    })
+    for (let i = 0; i < times; i++) await outcome(slow)
+    stall.mock.restore()
+  }
+  await fail(2, 30_000)
+  t.is(await outcome(slow), 'ok')
+  await fail(20, 1500)
+  t.deepEqual([await outcome(slow), await outcome(other)], ['busy', 'ok'])
+  now += 60_000
+  t.is(await outcome(slow), 'ok')
 })

@@ -6,6 +6,7 @@ import { VirtualTime } from '../../../../src/core/virtual-time.ts'
 import { Membership } from '../../../../src/network/membership/membership.ts'
 import { createLinks } from '../../../../src/network/simulation/links.ts'
 import { simulatedNetwork } from '../../../../src/network/simulation/simulated-network.ts'
+import { COPY_PROTOCOL } from '../../../../src/peer/copies/copy-protocol.ts'
 import { MixtureHosting } from '../../../../src/peer/copies/mixture-hosting.ts'
 import { LocalHost } from '../../../support/local-host.ts'
 
@@ -15,9 +16,18 @@ const STEP_MS = 100
 const run = 'run'
 const { signal } = new AbortController()
 
-/** Peers whose trainers only add noise. Those that claim experts say that they train them, and send nothing. */
+interface Role {
+  trains: readonly string[]
+  /** Says that it trains them, and sends nothing. */
+  claims?: boolean
+  /** Leaves the streams of those that ask open. */
+  stalls?: boolean
+  invents?: readonly string[]
+}
+
+/** Peers whose trainers only add noise. */
 async function share(
-  peers: Readonly<Record<string, { trains: readonly string[]; claims?: boolean; invents?: readonly string[] }>>,
+  peers: Readonly<Record<string, Role>>,
   seconds: number,
 ): Promise<{ trained: Record<string, readonly string[]>; events: Record<string, TelemetryEvent[]> }> {
   const experts = [...new Set(Object.values(peers).flatMap(({ trains }) => trains))].sort()
@@ -34,7 +44,7 @@ async function share(
   const events: Record<string, TelemetryEvent[]> = {}
   const main = async () => {
     const members = await Promise.all(
-      Object.entries(peers).map(async ([id, { claims = false, invents = [] }]) => {
+      Object.entries(peers).map(async ([id, { claims = false, stalls = false, invents = [] }]) => {
         const transport = network.transport(id)
         await transport.start()
         const common = { transport, clock: time, random: stream.fork(id) }
@@ -64,6 +74,7 @@ async function share(
           { copyEvery: COPY_EVERY, interval: 500, timeout: 2000, kept: [] },
         )
         if (!claims) await hosting.start(false, signal)
+        if (stalls) await transport.handle(COPY_PROTOCOL, (_, inner) => time.sleep(seconds * 1000, inner))
         return { parameters, hosting, membership, claims }
       }),
     )
@@ -133,4 +144,17 @@ test('a peer that must keep an expert which another only claims still gives up o
   const z = { trains: ['expert-0'], claims: true }
   const { trained } = await share({ a: { trains: SIX }, b: { trains: ['expert-1'] }, z }, 10)
   t.deepEqual([...trained.a!, ...trained.b!].sort(), SIX)
+})
+
+test('a host that is asked and stays silent does not hold up the copies of other experts for long', async t => {
+  const seconds = 900
+  const z = { trains: ['expert-2'], claims: true, stalls: true }
+  const { events } = await share({ a: { trains: ['expert-0'] }, b: { trains: ['expert-1'] }, z }, seconds)
+  const due = (1000 * seconds) / (COPY_EVERY * STEP_MS)
+  for (const [peer, expert] of Object.entries({ a: 'expert-1', b: 'expert-0' })) {
+    const { length } = events[peer]!.filter(
+      event => event.type === 'copy' && event.shard === expert && event.outcome === 'ok',
+    )
+    t.true(length > 0.7 * due, `${peer} renewed ${expert} ${length} times where ${due} were due`)
+  }
 })
