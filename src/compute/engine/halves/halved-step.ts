@@ -13,10 +13,10 @@ import { feedsOf, gradientViews, parameterViews } from '../signature.ts'
 import { type Step, type TracedEngine, traceTraining } from '../training-graph.ts'
 import { openThreadSession } from './thread-session.ts'
 
-/** With fewer tokens in a half, the sum of the two gradients takes more than a twentieth of the step. */
+/** Tokens in a half, at least: adding the two gradients takes as long for few as for many. */
 const LEAST_TOKENS = 128
 
-/** Parameters of the largest model, frozen ones included. It bounds the second gradient at 64 MiB; larger products keep threads busy. */
+/** Parameters of the largest model, frozen ones included. It bounds the memory of the second gradient at 64 MiB. */
 const MOST_VALUES = 2 ** 24
 
 /** Whether `openHalvedStep` computes the same as one graph for the whole batch, and sooner. */
