@@ -19,7 +19,7 @@ export type BenchmarkPreset = keyof typeof benchmarkPresets
 
 export interface BenchmarkStepInit {
   preset: BenchmarkPreset
-  /** Threads of the processor. Must be >= 1. */
+  /** CPU threads. Must be >= 1. */
   threads: number
   /** @default 'adamw' */
   optimizer?: OptimizerConfig['kind']

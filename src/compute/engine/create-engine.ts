@@ -20,7 +20,7 @@ import { onnxEngine } from './onnx-engine.ts'
 import { probeBackend } from './probe.ts'
 
 export interface BackendOrderInit {
-  /** Threads of the processor. `auto` compares a GPU with this many. Must be >= 1. @default 1 */
+  /** CPU threads. `auto` compares a GPU with this many. Must be >= 1. @default 1 */
   threads?: number
   /** Cancels the search of `auto`. */
   signal?: AbortSignal

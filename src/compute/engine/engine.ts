@@ -23,7 +23,7 @@ export const isEager = (name: BackendName): name is EagerBackend => (eagerBacken
 export interface EngineInit {
   /** @default 'cpu' */
   backend?: TracedBackend
-  /** Threads of the processor. Must be >= 1. @default 1 */
+  /** CPU threads. Must be >= 1. @default 1 */
   threads?: number
   /** @default 'float32' */
   precision?: Precision

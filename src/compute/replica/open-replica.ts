@@ -31,7 +31,7 @@ export interface OpenReplicaInit {
   precision: Precision
   /** Names of the shards that are trained at first. @default all */
   trains?: readonly string[] | undefined
-  /** Threads of the processor. Must be >= 1. @default the machine's cores, shared with its other peers */
+  /** CPU threads. Must be >= 1. @default the machine's cores, shared with its other peers */
   threads?: number
   /** Makes the gradients private. @default they are exact */
   protection?: Protection | undefined

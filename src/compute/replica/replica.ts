@@ -44,7 +44,7 @@ export interface UpdateReport {
 export interface Replica {
   /** The backend that computes the updates. */
   readonly backend: BackendName
-  /** Threads of the processor. */
+  /** CPU threads. */
   readonly threads: number
   readonly layout: ParameterLayout
   /** See `Optimizer.state`. */

@@ -72,7 +72,7 @@ export interface TrainerConfig {
 export interface ComputeInit {
   /** `auto` selects the best backend that works on this machine. @default 'cpu' */
   backend?: BackendChoice
-  /** Threads of the processor. Must be >= 1. @default the machine's cores, shared with its other peers */
+  /** CPU threads. Must be >= 1. @default the machine's cores, shared with its other peers */
   threads?: number
   /**
    * Number of micro-batches per step. Divides the memory for activations by the same number. Must divide `batch`.

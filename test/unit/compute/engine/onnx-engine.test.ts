@@ -204,6 +204,11 @@ serial('two threads compute half of a batch each, with the results of one, and l
   )
 })
 
+serial('four threads, two for each half of a batch, give the results of one', async t => {
+  const [whole, halved] = [await twoSteps(gpt(longGpt), 4, 1), await twoSteps(gpt(longGpt), 4, 4)]
+  t.true(relativeError(halved.results, whole.results) <= 1e-5)
+})
+
 for (const [what, model, batchSize] of [
   ['of an odd size', gpt(longGpt), 5],
   ['of a mixture', gpt({ ...longGpt, experts: 4, route: 'token' }), 4],

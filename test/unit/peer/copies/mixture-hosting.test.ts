@@ -1,4 +1,5 @@
 import test from 'ava'
+import { abortable } from '../../../../src/core/abortable.ts'
 import { layoutModel } from '../../../../src/core/expert-layout.ts'
 import { random } from '../../../../src/core/random.ts'
 import type { TelemetryEvent } from '../../../../src/core/telemetry.ts'
@@ -74,7 +75,7 @@ async function share(
           { copyEvery: COPY_EVERY, interval: 500, timeout: 2000, kept: [] },
         )
         if (!claims) await hosting.start(false, signal)
-        if (stalls) await transport.handle(COPY_PROTOCOL, (_, inner) => time.sleep(seconds * 1000, inner))
+        if (stalls) await transport.handle(COPY_PROTOCOL, (_, inner) => abortable(new Promise<void>(() => {}), inner))
         return { parameters, hosting, membership, claims }
       }),
     )
