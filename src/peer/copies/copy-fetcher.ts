@@ -9,7 +9,6 @@ import { accepted } from '../../exchange/exactly-once/offer.ts'
 import { request } from '../../network/request.ts'
 import type { Channel, PeerId, Transport } from '../../network/transport.ts'
 import { LARGEST_EXPERT } from '../joining/expert-size.ts'
-import { shardDigest } from '../joining/state-protocol.ts'
 import {
   COPY_PROTOCOL,
   changeEncoding,
@@ -18,6 +17,7 @@ import {
   type Published,
   type Version,
 } from './copy-protocol.ts'
+import { ExpertSubjects } from './expert-subject.ts'
 
 export interface CopyFetcherComponents {
   transport: Transport
@@ -41,32 +41,30 @@ export interface Fetched {
 /** Asks other peers for their values of experts, one at a time. */
 export class CopyFetcher {
   readonly #c: CopyFetcherComponents
+  readonly #experts: ExpertSubjects
   readonly #delta: Float32Array<SharedArrayBuffer>
   readonly #scratch: Float32Array<SharedArrayBuffer>
   /** Root mean square, as last measured. */
   #trunkSize = 0
 
-  /** @param longest values of the longest expert */
-  constructor(components: CopyFetcherComponents, longest: number) {
+  constructor(components: CopyFetcherComponents) {
     this.#c = components
+    this.#experts = new ExpertSubjects(components)
+    const { longest } = this.#experts
     this.#delta = components.parameters.allocate(longest)
     this.#scratch = components.parameters.allocate(longest)
   }
 
   /** @throws ExchangeRefused, MurmurError `MESSAGE_INVALID`, `VALUES_INVALID` */
   async fetch(peer: PeerId, shard: Shard, question: Question, signal: AbortSignal): Promise<Fetched> {
-    const { transport, parameters, run, layout } = this.#c
+    const { transport, parameters } = this.#c
     const [delta, own] = [this.#delta.subarray(0, shard.length), this.#scratch.subarray(0, shard.length)]
     const follows = question.type === 'follow' && question.has !== undefined
     const bytes = (follows ? changeEncoding : copyEncoding).encodedLength(shard.length)
     const { type, step, published } = await request(
       transport.open(peer, COPY_PROTOCOL, signal, bytes),
       async channel => {
-        await copyMessages.send(
-          channel,
-          { ...question, run, shard: shard.name, layout: shardDigest(layout, shard) },
-          signal,
-        )
+        await copyMessages.send(channel, { ...question, ...this.#experts.named(shard.name).subject }, signal)
         const answer = accepted(await copyMessages.receive(channel, ['copy', 'changes', 'refused'], signal))
         if (answer.type === 'copy') await receiveValues(channel, copyEncoding, delta, signal)
         else if (follows) await this.#addUp(channel, answer.count, delta, signal)

@@ -3,6 +3,7 @@ import { int8 } from '../../exchange/compression/int8.ts'
 import { signs } from '../../exchange/compression/signs.ts'
 import { refused } from '../../exchange/exactly-once/offer.ts'
 import { messages } from '../../network/messages.ts'
+import { subject } from './expert-subject.ts'
 
 /**
  * The messages by which a peer gets the values of an expert that others train. One stream, in this order (bulk in brackets):
@@ -31,12 +32,6 @@ const version = z.object({
 
 export type Version = z.infer<typeof version>
 
-const subject = {
-  run: z.string().max(128),
-  shard: z.string().max(64),
-  /** The `shardDigest`. */
-  layout: z.string().regex(/^[0-9a-f]{64}$/),
-}
 const ask = z.object({
   type: z.literal('ask'),
   ...subject,

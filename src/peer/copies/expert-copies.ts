@@ -6,6 +6,7 @@ import { ExchangeRefused, failureOf } from '../../exchange/failure.ts'
 import type { PeerId } from '../../network/transport.ts'
 import { CopyFetcher, type CopyFetcherComponents, type Fetched } from './copy-fetcher.ts'
 import type { Version } from './copy-protocol.ts'
+import { ExpertSubjects } from './expert-subject.ts'
 import { TransferTurns } from './transfer-turns.ts'
 
 export interface ExpertCopiesComponents extends CopyFetcherComponents {
@@ -56,6 +57,7 @@ const MOST_ASKED = 8
 export class ExpertCopies {
   readonly #c: ExpertCopiesComponents
   readonly #every: number
+  readonly #experts: ExpertSubjects
   readonly #copies = new Map<string, Copy>()
   readonly #turns: TransferTurns
   readonly #stopped = new AbortController()
@@ -63,15 +65,13 @@ export class ExpertCopies {
   #step = 0
   #working = false
 
-  /**
-   * @param every steps between two copies
-   * @param longest values of the longest expert
-   */
-  constructor(components: ExpertCopiesComponents, { every, longest }: { every: number; longest: number }) {
+  /** @param every steps between two copies */
+  constructor(components: ExpertCopiesComponents, every: number) {
     this.#c = components
     this.#every = every
-    this.#turns = new TransferTurns(components.clock)
-    this.#fetcher = new CopyFetcher(components, longest)
+    this.#experts = new ExpertSubjects(components)
+    this.#turns = new TransferTurns(components.clock, this.#experts.longest)
+    this.#fetcher = new CopyFetcher(components)
   }
 
   /**
@@ -138,7 +138,7 @@ export class ExpertCopies {
 
   /** Whether another peer really sends an expert, as those that claim to train it should. Never rejects. */
   async isSent(expert: string, signal: AbortSignal): Promise<boolean> {
-    const shard = this.#shard(expert)
+    const { shard } = this.#experts.named(expert)
     for (const host of this.#c.hosts(expert).slice(0, MOST_ASKED)) {
       const isSent = await this.#inTurn(host, shard, signal, inner =>
         this.#fetcher.fetch(host, shard, { type: 'ask', after: ANY }, inner),
@@ -216,7 +216,7 @@ export class ExpertCopies {
     task: (shard: Shard, signal: AbortSignal) => Promise<void>,
   ): Promise<ExchangeOutcome> {
     const { clock, telemetry } = this.#c
-    const shard = this.#shard(expert)
+    const { shard } = this.#experts.named(expert)
     const [begun, age] = [clock.now(), this.#age(expert)]
     const outcome = await this.#inTurn(peer, shard, signal, inner => task(shard, inner)).then(
       () => 'ok' as const,
@@ -247,10 +247,6 @@ export class ExpertCopies {
   #latestStep(sender: PeerId): number {
     const others = this.#c.peers().filter(({ peer }) => peer !== sender)
     return Math.max(this.#step, ...others.map(({ step }) => step))
-  }
-
-  #shard(expert: string): Shard {
-    return this.#c.layout.shards.find(({ name }) => name === expert)!
   }
 
   #inTurn<T>(peer: PeerId, shard: Shard, signal: AbortSignal, task: (signal: AbortSignal) => Promise<T>): Promise<T> {

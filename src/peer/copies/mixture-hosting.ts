@@ -43,10 +43,9 @@ export class MixtureHosting {
     this.#c = components
     this.#init = init
     this.#all = experts.map((_, index) => expertName(index))
-    const longest = Math.max(...experts.map(({ length }) => length))
     const hosts = (expert: string) => membership.hosts(expert)
     const peers = () => membership.peers()
-    this.#copies = new ExpertCopies({ ...components, hosts, peers }, { every: init.copyEvery, longest })
+    this.#copies = new ExpertCopies({ ...components, hosts, peers }, init.copyEvery)
   }
 
   /**

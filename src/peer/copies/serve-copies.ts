@@ -1,14 +1,14 @@
 import type { Clock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
-import { isExpert } from '../../core/expert-layout.ts'
 import type { ParameterLayout, Shard } from '../../core/layout.ts'
 import type { ParameterHost } from '../../core/parameters.ts'
 import { allFinite } from '../../core/vector.ts'
 import { sendValues } from '../../exchange/compression/streaming.ts'
 import type { Refusal } from '../../exchange/exactly-once/offer.ts'
 import type { Channel, Transport } from '../../network/transport.ts'
-import { ANSWER_TIMEOUT, shardDigest } from '../joining/state-protocol.ts'
+import { ANSWER_TIMEOUT } from '../joining/state-protocol.ts'
 import { COPY_PROTOCOL, copyEncoding, copyMessages, type Version } from './copy-protocol.ts'
+import { ExpertSubjects } from './expert-subject.ts'
 import { PublishedExpert } from './published-expert.ts'
 import { TransferTurns } from './transfer-turns.ts'
 
@@ -25,9 +25,6 @@ export interface ServeCopiesComponents {
   madeAt(shard: string): number | undefined
 }
 
-/** Peers that wait for their turn; others are told to come back. */
-const MOST_WAITING = 8
-
 /**
  * Sends experts to peers that do not train them: one at a time, as each takes bandwidth from the averaging.
  * @param every steps between two versions of an expert that this peer trains
@@ -40,45 +37,36 @@ export async function serveCopies(components: ServeCopiesComponents, every: numb
 class CopyServer {
   readonly #c: ServeCopiesComponents
   readonly #every: number
-  readonly #experts: ReadonlyMap<string, { shard: Shard; digest: string }>
+  readonly #experts: ExpertSubjects
   readonly #values: Float32Array<SharedArrayBuffer>
   readonly #published = new Map<string, PublishedExpert>()
   readonly #turns: TransferTurns
-  #waiting = 0
 
   constructor(components: ServeCopiesComponents, every: number) {
-    const { layout, parameters } = components
-    const experts = layout.shards.filter(({ name }) => isExpert(name))
     this.#c = components
     this.#every = every
-    this.#turns = new TransferTurns(components.clock)
-    this.#experts = new Map(experts.map(shard => [shard.name, { shard, digest: shardDigest(layout, shard) }]))
-    this.#values = parameters.allocate(Math.max(...experts.map(({ length }) => length)))
+    this.#experts = new ExpertSubjects(components)
+    this.#turns = new TransferTurns(components.clock, this.#experts.longest)
+    this.#values = components.parameters.allocate(this.#experts.longest)
   }
 
   async answer(channel: Channel, signal: AbortSignal): Promise<void> {
-    const { clock, run, madeAt, trained } = this.#c
+    const { clock, madeAt, trained } = this.#c
     const ask = await withDeadline(clock, ANSWER_TIMEOUT, 'the question for a copy', signal, inner =>
       copyMessages.receive(channel, ['ask', 'follow'], inner),
     )
-    const { shard, digest } = this.#experts.get(ask.shard) ?? {}
-    if (ask.run !== run || !shard || digest !== ask.layout) return await refuse(channel, 'mismatch', signal)
+    const shard = this.#experts.find(ask)
+    if (!shard) return await refuse(channel, 'mismatch', signal)
     const step = madeAt(shard.name)
     if (step === undefined || (ask.type === 'ask' && step <= ask.after))
       return await refuse(channel, 'too-stale', signal)
-    if (this.#waiting >= MOST_WAITING || this.#turns.isBarred(channel.peer))
-      return await refuse(channel, 'busy', signal)
+    if (this.#turns.isBusy(channel.peer)) return await refuse(channel, 'busy', signal)
     for (const name of this.#published.keys()) if (!trained().includes(name)) this.#published.delete(name)
     const send = (inner: AbortSignal) =>
       ask.type === 'follow' && trained().includes(shard.name)
         ? this.#sendPublished(channel, shard, { step, has: ask.has }, inner)
         : this.#sendNewest(channel, shard, step, inner)
-    this.#waiting += 1
-    try {
-      await this.#turns.run(channel.peer, shard, signal, send)
-    } finally {
-      this.#waiting -= 1
-    }
+    await this.#turns.run(channel.peer, shard, signal, send)
   }
 
   async #sendNewest(channel: Channel, shard: Shard, step: number, signal: AbortSignal): Promise<void> {

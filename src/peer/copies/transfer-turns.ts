@@ -5,13 +5,16 @@ import { remember } from '../../core/remember.ts'
 import { Semaphore } from '../../core/semaphore.ts'
 import { ExchangeRefused } from '../../exchange/failure.ts'
 import type { PeerId } from '../../network/transport.ts'
-import { ANSWER_TIMEOUT, transferTimeout } from '../joining/state-protocol.ts'
+import { transferTimeout } from '../joining/state-protocol.ts'
 
 /** Share of the time that failed transfers with one peer may take, in the long run. */
 const LOST_SHARE = 0.05
 
-/** Milliseconds that they may take beyond that. An honest peer may stall once or twice, and the fault may be this peer's own. */
-const GRACE_MS = 2.5 * ANSWER_TIMEOUT
+/** Deadlines that they may take beyond that. An honest peer may stall once or twice, and the fault may be this peer's own. */
+const GRACE = 2.5
+
+/** Transfers that run or wait for their turn; further peers are told to come back. */
+const MOST_WAITING = 8
 
 const MOST_REMEMBERED = 4096
 
@@ -24,13 +27,22 @@ export class TransferTurns {
   readonly #turns = new Semaphore(1)
   /** For each peer, when the time that was lost with it will be within `LOST_SHARE` again. */
   readonly #madeUp = new Map<PeerId, number>()
+  readonly #graceMs: number
+  #waiting = 0
 
-  constructor(clock: Clock) {
+  /** @param longest values of the longest expert */
+  constructor(clock: Clock, longest: number) {
     this.#clock = clock
+    this.#graceMs = GRACE * transferTimeout(longest)
+  }
+
+  /** Whether to refuse a peer that asks for a turn. */
+  isBusy(peer: PeerId): boolean {
+    return this.#waiting >= MOST_WAITING || this.isBarred(peer)
   }
 
   isBarred(peer: PeerId): boolean {
-    return (this.#madeUp.get(peer) ?? 0) > this.#clock.now() + GRACE_MS / LOST_SHARE
+    return (this.#madeUp.get(peer) ?? 0) > this.#clock.now() + this.#graceMs / LOST_SHARE
   }
 
   /**
@@ -43,7 +55,8 @@ export class TransferTurns {
     signal: AbortSignal,
     task: (signal: AbortSignal) => Promise<T>,
   ): Promise<T> {
-    return settledDeadline(this.#clock, transferTimeout(length), `a copy of ${name}`, signal, inner =>
+    this.#waiting += 1
+    return settledDeadline(this.#clock, transferTimeout(length), `a transfer of ${name}`, signal, inner =>
       this.#turns.run(async () => {
         if (this.isBarred(peer)) throw new ExchangeRefused('busy')
         const begun = this.#clock.now()
@@ -55,6 +68,8 @@ export class TransferTurns {
           throw error
         }
       }, inner),
-    )
+    ).finally(() => {
+      this.#waiting -= 1
+    })
   }
 }

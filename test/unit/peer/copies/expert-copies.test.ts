@@ -57,10 +57,7 @@ function swarm(t: ExecutionContext, clock = systemClock) {
       recorded.resolve()
     }
     const peers = () => [...sources].map(([peer, { step }]) => ({ peer, step }))
-    const copies = new ExpertCopies(
-      { ...peer, random: random(name), telemetry: { record }, hosts, peers },
-      { every: EVERY, longest: LENGTH },
-    )
+    const copies = new ExpertCopies({ ...peer, random: random(name), telemetry: { record }, hosts, peers }, EVERY)
     let step = 0
     copies.follow([EXPERT], step)
     /** Lets a period pass. Resolves with the distance to the values of the peer that was asked. */
@@ -222,8 +219,8 @@ test('changes are refused by a peer that has named no version', async t => {
     const published = { version: { series: crypto.randomUUID(), number: 0 }, wait: 0 }
     await copyMessages.send(channel, { type: 'changes', step: 1, published, count: 0 }, inner)
   })
-  const fetcher = new CopyFetcher(await open('own', 1), LENGTH)
-  await t.throwsAsync(fetcher.fetch('liar', layout.shards[0]!, { type: 'ask', after: -1 }, signal), {
+  const fetcher = new CopyFetcher(await open('own', 1))
+  await t.throwsAsync(fetcher.fetch('liar', layout.shards[1]!, { type: 'ask', after: -1 }, signal), {
     message: 'Expected a copy from peer liar, got changes',
   })
 })
@@ -232,10 +229,7 @@ test('a peer may stall twice; one whose failed transfers take longer than that i
   let now = 0
   const { open, source } = swarm(t, { ...systemClock, now: () => now })
   const host = await source('host', 1)
-  const [slow, other] = [
-    new CopyFetcher(await open('slow', 1), LENGTH),
-    new CopyFetcher(await open('other', 1), LENGTH),
-  ]
+  const [slow, other] = [new CopyFetcher(await open('slow', 1)), new CopyFetcher(await open('other', 1))]
   const outcome = (fetcher: CopyFetcher) =>
     fetcher.fetch('host', layout.shards.at(-1)!, { type: 'ask', after: -1 }, signal).then(() => 'ok', failureOf)
   const fail = async (times: number, ms: number) => {
