@@ -4,8 +4,9 @@ name: mixture
 question: Does training each expert at one peer cost loss, against averaging all of them?
 description: >-
   Four peers with a GPT whose layers choose one of eight experts for every token, on Moby-Dick. Half of the feed-forward units are shared
-  by all tokens. In one arm all peers train all experts and average everything; in the next each trains two experts, and updates its copies
-  of the others every 25 steps. The third does so without shared units. The dense GPT computes as much for a token.
+  by all tokens. In one arm all peers train all experts and average everything. In the next each trains two experts; every 25 steps it
+  updates its copies of the others, and sends their gradients back. It averages less often, to stay within a third of the bytes. Two
+  arms do without that feedback, or without shared units. The dense GPT computes as much for a token.
 measure: loss at equal tokens
 baseline: averaged
 margin: 0.01
@@ -28,7 +29,9 @@ arms:
   - name: averaged
     run: { model: { experts: 8, route: token, shared: 0.5, copyEvery: 0 } }
   - name: copied
+    run: { model: { experts: 8, route: token, shared: 0.5, feedback: true }, averaging: { every: 53 } }
+  - name: copied, no feedback
     run: { model: { experts: 8, route: token, shared: 0.5, copyShare: 1 } }
   - name: copied, no shared units
-    run: { model: { experts: 8, route: token, copyShare: 1 } }
+    run: { model: { experts: 8, route: token, feedback: true }, averaging: { every: 53 } }
   - name: dense

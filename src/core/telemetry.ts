@@ -8,6 +8,7 @@ export type TelemetryEvent =
   | StepEvent
   | ExchangeEvent
   | CopyEvent
+  | FeedbackEvent
   | CallsEvent
   | AnswerEvent
   | MembershipEvent
@@ -76,6 +77,11 @@ export interface CopyEvent {
   age: number
   /** Milliseconds from start to end. */
   ms: number
+}
+
+/** A peer sent the gradients of its copy of an expert to a peer that trains it. */
+interface FeedbackEvent extends Omit<CopyEvent, 'type' | 'age'> {
+  type: 'feedback'
 }
 
 /** Micro-batches that a peer with one stage of a model sent to a peer with the next one, in about a second. Both record them. */

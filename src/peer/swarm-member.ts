@@ -318,7 +318,13 @@ export class SwarmMember {
         trained: () => this.hosts.filter(isExpert),
         train: experts => this.#train(experts),
       },
-      { copyEvery, interval: interval * 1000, timeout: timeout * 1000, kept },
+      {
+        copyEvery,
+        feedback: trainer.description.feedback ?? false,
+        interval: interval * 1000,
+        timeout: timeout * 1000,
+        kept,
+      },
     )
   }
 

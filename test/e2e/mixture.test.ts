@@ -9,7 +9,17 @@ const NETWORK = ['--listen', '/ip4/127.0.0.1/tcp/0', '--no-mdns', '--no-relay']
 test('a joiner takes one of the experts, copies the other, and leaves it to those who stay', async t => {
   const { folder, text, write } = await runFolder(t)
   const yaml = await write('mixture.yaml', {
-    model: { layers: 1, width: 16, heads: 2, context: 32, experts: 2, route: 'token', shared: 0.5, copyEvery: 50 },
+    model: {
+      layers: 1,
+      width: 16,
+      heads: 2,
+      context: 32,
+      experts: 2,
+      route: 'token',
+      shared: 0.5,
+      copyEvery: 50,
+      feedback: true,
+    },
     data: { paths: [text], partitions: 2 },
     steps: 1_000_000,
     heartbeat: { interval: 0.5, timeout: 5 },
@@ -25,6 +35,7 @@ test('a joiner takes one of the experts, copies the other, and leaves it to thos
     [second, 'expert-1'],
   ] as const) {
     await peer.event('copy', event => event.outcome === 'ok' && event.shard === shard && event.age > 0)
+    await peer.event('feedback', event => event.outcome === 'ok' && event.shard === shard)
   }
   second.kill('SIGKILL')
   await first.event('state', ({ detail }) => detail === 'trains expert-0, expert-1; nobody trained expert-0')

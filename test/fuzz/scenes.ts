@@ -23,7 +23,10 @@ const optimizer = { kind: 'adamw', learningRate: 0.01 }
 /** The forms that a model can take among peers, with settings under which all that belongs to them happens in a short run. */
 const forms = {
   experts: { changes: { model: { ...model, context: 48, experts: 2 }, shards: 1 }, parts: [0, 0, 0, 1] },
-  mixture: { changes: { model: { ...model, experts: 2, route: 'token', copyEvery: 4 } }, parts: [0, 0, 1, 1] },
+  mixture: {
+    changes: { model: { ...model, experts: 2, route: 'token', copyEvery: 4, feedback: true } },
+    parts: [0, 0, 1, 1],
+  },
   stages: { changes: { stages: 2, shards: 1, optimizer }, parts: [0, 1, 0, 1] },
   slices: { changes: { slices: 2, shards: 1, optimizer, model: { ...model, heads: 2 } }, parts: [0, 1, 0, 1] },
 }

@@ -63,6 +63,7 @@ export function renderMoment(event: Recorded, nameOf: (peer: string) => string):
     case 'checkpoint':
     case 'exchange':
     case 'copy':
+    case 'feedback':
     case 'calls':
     case 'answer':
     case 'step':

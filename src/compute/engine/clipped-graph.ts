@@ -1,6 +1,6 @@
 import type { InputSpec, Model } from '../models/model.ts'
 import type { Batch, TrainingGraph, TrainingMemory } from './engine.ts'
-import { trainedTensors } from './engine.ts'
+import { gradientTensors } from './engine.ts'
 import { evaluationGraph } from './evaluation-graph.ts'
 import { clipExamples, EXAMPLE_WEIGHTS } from './examples/clip-examples.ts'
 import type { Graph } from './graph.ts'
@@ -30,7 +30,7 @@ export async function compileClipped(
   memory: TrainingMemory,
   { batchSize, together, clip }: ClippedGraphInit,
 ): Promise<TrainingGraph> {
-  const layout = { ...memory.layout, tensors: trainedTensors(memory) }
+  const layout = { ...memory.layout, tensors: gradientTensors(memory) }
   const gradients = layout.tensors.map(({ name }) => gradientName(name))
   const clipped = async (examples: number): Promise<{ examples: number; graph: Graph } | undefined> => {
     const traced = await traceTraining(model, examples, memory, engine.precision)

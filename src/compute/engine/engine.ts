@@ -89,16 +89,19 @@ export type ReadMemory = ModelMemory & Pick<Model, 'frozen'>
 
 export interface TrainingMemory extends ModelMemory {
   gradients: Float32Array<SharedArrayBuffer>
-  /** Names of the shards whose gradients are computed; those of the others are never written. @default all */
+  /** Names of the shards that are trained. The gradients of the others are never written, unless for feedback. @default all */
   trains?: readonly string[] | undefined
+  /** Whether the experts that other peers train get gradients too. @default false */
+  feedback?: boolean | undefined
 }
 
 /** The tensors whose gradients are computed. */
-export const trainedTensors = ({
+export const gradientTensors = ({
   layout,
   trains,
-}: Pick<TrainingMemory, 'layout' | 'trains'>): ParameterLayout['tensors'] =>
-  trains ? layout.tensors.filter(({ shard }) => trains.includes(shard)) : layout.tensors
+  feedback,
+}: Pick<TrainingMemory, 'layout' | 'trains' | 'feedback'>): ParameterLayout['tensors'] =>
+  trains && !feedback ? layout.tensors.filter(({ shard }) => trains.includes(shard)) : layout.tensors
 
 /** A compiled pure function of parameters and inputs, for evaluation and generation. */
 export interface InferenceGraph {

@@ -1,7 +1,7 @@
 import type { Tensor } from '@tensorflow/tfjs-core'
 import type { ParameterLayout } from '../../core/layout.ts'
 import type { InputSpec, Model, NamedTensors } from '../models/model.ts'
-import { type Batch, type ReadMemory, type TrainingMemory, trainedTensors } from './engine.ts'
+import { type Batch, gradientTensors, type ReadMemory, type TrainingMemory } from './engine.ts'
 import type { Bindings } from './session.ts'
 import type { TraceInput } from './trace.ts'
 
@@ -53,4 +53,4 @@ export const parameterViews = ({ layout, parameters, frozen }: ReadMemory): Bind
 
 /** Views of the gradients that are computed. */
 export const gradientViews = (memory: TrainingMemory): Bindings =>
-  views({ tensors: trainedTensors(memory) }, memory.gradients, gradientName)
+  views({ tensors: gradientTensors(memory) }, memory.gradients, gradientName)

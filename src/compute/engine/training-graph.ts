@@ -1,7 +1,7 @@
 import type { Scalar, Tensor } from '@tensorflow/tfjs-core'
 import type { Model } from '../models/model.ts'
 import type { Engine, Precision, ReadMemory, TracedBackend, TrainingGraph, TrainingMemory } from './engine.ts'
-import { trainedTensors } from './engine.ts'
+import { gradientTensors } from './engine.ts'
 import { measurementOf } from './evaluation-graph.ts'
 import { lossAndGradients, lossScaleName } from './gradients.ts'
 import type { Graph } from './graph.ts'
@@ -40,7 +40,7 @@ export async function traceTraining(
   const read = withFrozen(memory.layout, model)
   await registerGradients()
   const inputs = model.inputs(batchSize)
-  const names = trainedTensors(memory).map(({ name }) => name)
+  const names = gradientTensors(memory).map(({ name }) => name)
   const scale = precision === 'mixed' ? [scalarInput(lossScaleName)] : []
   return await traceOrSurvey([...parameterInputs(read), ...inputs.map(batchInput), ...scale], tensors => {
     const batch = batchOf(tensors, inputs)

@@ -8,8 +8,11 @@ const routes = ['sequence', 'token'] as const
 
 const TOKEN = 'route: token'
 
-/** The default of `copyShare`, the best of four values on one seed: docs/mixture.md. Another default would change runs but not their ids. */
-export const COPY_SHARE = 0.75
+/** The default of `copyShare` without feedback, the best of four values on one seed: docs/mixture.md. Another default would change runs but not their ids. */
+const COPY_SHARE = 0.75
+
+/** With feedback, an expert learns from the tokens that pass its copies too, and a preference only costs loss. */
+export const defaultCopyShare = ({ feedback }: ExpertSettings): number => (feedback ? 1 : COPY_SHARE)
 
 export const expertSettings = {
   experts: z.int().min(2).max(MOST_EXPERTS).optional().register(keyDocumentation, {
@@ -64,8 +67,14 @@ export const expertSettings = {
   }),
   copyShare: z.number().min(0.1).max(1).optional().register(keyDocumentation, {
     description:
-      "Tokens that pass copies in training, relative to an even spread; the others pass a peer's own experts. 1: tokens choose freely.",
+      "Tokens that pass copies in training, relative to an even spread; the others pass a peer's own experts. 1: tokens choose freely, which is the default with `feedback`.",
     default: COPY_SHARE,
+    only: TOKEN,
+  }),
+  feedback: z.boolean().optional().register(keyDocumentation, {
+    description:
+      'A peer sends the gradients of its copies to the peers that train them, as often as it updates the copies and with as many bytes. Without it, an expert learns only from the tokens of those peers.',
+    default: false,
     only: TOKEN,
   }),
 }
@@ -79,23 +88,25 @@ export interface ExpertSettings {
   capacity?: number | undefined
   copyEvery?: number | undefined
   copyShare?: number | undefined
+  feedback?: boolean | undefined
 }
 
 /**
- * Fills in the defaults of a model with experts. That of `copyShare` is left out instead, so that checkpoints which are older than this
- * key still open.
+ * Fills in the defaults of a model with experts. Those of `copyShare` and `feedback` are left out instead, so that checkpoints which are
+ * older than these keys still open.
  */
 export function withRoute<T extends ExpertSettings>(given: T): T {
   if (given.experts === undefined) return given
   const model = { ...given }
-  if (model.copyShare === COPY_SHARE) delete model.copyShare
+  if (model.copyShare === defaultCopyShare(model)) delete model.copyShare
+  if (!model.feedback) delete model.feedback
   const { route = 'sequence', router = '', topK = 1, capacity = 1.25, copyEvery = 25 } = model
   return route === 'sequence' ? { ...model, route, router } : { ...model, route, topK, capacity, copyEvery }
 }
 
 export function rejectRoute(model: ExpertSettings, context: z.RefinementCtx): void {
-  const { experts, route = 'sequence', router, shared, topK, capacity, copyEvery, copyShare } = model
-  const forTokens = { shared, topK, capacity, copyEvery, copyShare }
+  const { experts, route = 'sequence', router, shared, topK, capacity, copyEvery, copyShare, feedback } = model
+  const forTokens = { shared, topK, capacity, copyEvery, copyShare, feedback }
   const refuse = (key: string, value: unknown, message: string) =>
     context.addIssue({ code: 'custom', path: [key], message, params: { value } })
   const refuseAll = (keys: Readonly<Record<string, unknown>>, message: string) => {
@@ -106,7 +117,7 @@ export function rejectRoute(model: ExpertSettings, context: z.RefinementCtx): vo
   } else if (route === 'sequence') refuseAll(forTokens, 'left out, as it needs `route: token`')
   else {
     refuseAll({ router }, 'left out, as it needs `route: sequence`')
-    if (copyEvery === 0) refuseAll({ copyShare }, 'left out, as there are no copies with `copyEvery: 0`')
+    if (copyEvery === 0) refuseAll({ copyShare, feedback }, 'left out, as there are no copies with `copyEvery: 0`')
     if (topK !== undefined && topK > experts) refuse('topK', topK, `at most \`experts\`, ${experts}`)
   }
 }

@@ -2,7 +2,7 @@ import * as tf from '@tensorflow/tfjs-core'
 
 /**
  * The tokens that each expert is to get from a peer in training, relative to an even spread: more for those that the peer trains.
- * No expert learns from the tokens that pass a copy.
+ * Without feedback, no expert learns from the tokens that pass a copy.
  * @param own whether it trains each expert
  * @param topK experts that a token passes. A peer that trains fewer spreads its tokens evenly
  * @param copyShare the share of each of the others

@@ -1,6 +1,6 @@
 import * as tf from '@tensorflow/tfjs-core'
 import { expertName } from '../../core/expert-layout.ts'
-import { COPY_SHARE, type ExpertSettings } from './expert-settings.ts'
+import { defaultCopyShare, type ExpertSettings } from './expert-settings.ts'
 import { expertShares } from './expert-shares.ts'
 import { normal } from './initialize.ts'
 import { innerUnits } from './inner-units.ts'
@@ -42,7 +42,7 @@ export function feedForwardLayer(init: FeedForwardInit, name: string, slice: Sli
       run: (p, x) => overRows(x, rows => layer.run(p, rows)),
     }
   }
-  // An expert learns from the tokens of the peers that train it, shared units from those of all peers.
+  // Without feedback, an expert learns from the tokens of the peers that train it, shared units from those of all peers.
   const units = shared === undefined ? 0 : Math.max(1, Math.floor(shared * inner))
   const layers = [
     routedLayer(init, name, path => dense(path, inner - units)),
@@ -60,7 +60,7 @@ export function feedForwardLayer(init: FeedForwardInit, name: string, slice: Sli
  * @param expert makes the layer of one, from the name of its tensors
  */
 function routedLayer(init: FeedForwardInit, name: string, expert: (name: string) => Layer): Layer {
-  const { width, deviations, experts: count = 0, topK = 1, capacity = 1, copyShare = COPY_SHARE } = init
+  const { width, deviations, experts: count = 0, topK = 1, capacity = 1, copyShare = defaultCopyShare(init) } = init
   const router = `${name}.router.weight`
   const experts = Array.from({ length: count }, (_, index) => ({
     part: expertName(index),

@@ -1,7 +1,7 @@
 import { MurmurError } from '../../core/errors.ts'
 import type { SecretRandom } from '../../core/secret-random.ts'
 import { compileClipped } from '../engine/clipped-graph.ts'
-import { type BackendName, type TrainingGraph, type TrainingMemory, trainedTensors } from '../engine/engine.ts'
+import { type BackendName, gradientTensors, type TrainingGraph, type TrainingMemory } from '../engine/engine.ts'
 import { onnxEngine } from '../engine/onnx-engine.ts'
 import type { Model } from '../models/model.ts'
 import type { PrivacyPlan } from './privacy-plan.ts'
@@ -65,7 +65,7 @@ export function privateGraph(
     ...graph,
     lossAndGradients: async (batch, init) => {
       const loss = await graph.lossAndGradients(batch, init)
-      for (const { offset, length } of trainedTensors(memory)) {
+      for (const { offset, length } of gradientTensors(memory)) {
         const gradient = memory.gradients.subarray(offset, offset + length)
         random.addNormal(gradient, plan.noise * plan.clip)
         for (let i = 0; i < length; i++) gradient[i] = gradient[i]! / expected

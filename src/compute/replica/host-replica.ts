@@ -5,16 +5,17 @@ import {
   type BackendName,
   type Batch,
   type GradientInit,
+  gradientTensors,
   type Precision,
   type TrainingGraph,
   type TrainingMemory,
-  trainedTensors,
 } from '../engine/engine.ts'
 import { type Measurement, meanMeasurement } from '../engine/measurement.ts'
 import { microBatches, microBatchSeed } from '../engine/micro-batches.ts'
 import { clipping } from '../optim/clip.ts'
 import type { OptimizerFactory } from '../optim/optimizer.ts'
 import { Statistics } from '../optim/statistics.ts'
+import { ExpertFeedback } from './expert-feedback.ts'
 import { LossScale } from './loss-scale.ts'
 import type { Replica, ReplicaVectors, UpdateInit, UpdateReport } from './replica.ts'
 import { TrainedRanges } from './trained-ranges.ts'
@@ -43,6 +44,7 @@ export interface HostReplicaInit {
 export class HostReplica implements Replica {
   readonly backend: BackendName
   readonly layout: ParameterLayout
+  readonly feedback: ExpertFeedback | undefined
   readonly #c: HostReplicaComponents
   readonly #init: HostReplicaInit
   readonly #lossScale: LossScale | undefined
@@ -65,7 +67,10 @@ export class HostReplica implements Replica {
     this.#graph = graph
     this.#memory = memory
     const orthogonalize: TrainingGraph['orthogonalize'] = (...vector) => this.#graph.orthogonalize(...vector)
-    this.#trained = new TrainedRanges({ layout: memory.layout, optimizer, arena, orthogonalize }, memory.trains)
+    this.feedback = memory.feedback ? new ExpertFeedback({ ...memory, arena, orthogonalize }) : undefined
+    if (memory.trains) this.feedback?.train(memory.trains)
+    const rateOf = (shard: string) => this.feedback?.rateOf(shard) ?? 1
+    this.#trained = new TrainedRanges({ layout: memory.layout, optimizer, arena, orthogonalize, rateOf }, memory.trains)
     this.#statistics = new Statistics(memory.layout)
     this.#sum = init.microBatches > 1 ? arena.floats(memory.layout.length) : undefined
   }
@@ -83,7 +88,7 @@ export class HostReplica implements Replica {
   }
 
   async train(shards: readonly string[]): Promise<void> {
-    for (const { offset, length, shard } of trainedTensors(this.#memory)) {
+    for (const { offset, length, shard } of gradientTensors(this.#memory)) {
       if (!shards.includes(shard)) this.#memory.gradients.fill(0, offset, offset + length)
     }
     const memory = { ...this.#memory, trains: shards }
@@ -91,6 +96,7 @@ export class HostReplica implements Replica {
     if (this.#c.compile) this.#graph = await this.#c.compile(memory)
     this.#memory = memory
     this.#trained.train(shards)
+    this.feedback?.train(shards)
     if (before !== this.#graph) await before.release()
   }
 
@@ -120,6 +126,7 @@ export class HostReplica implements Replica {
     const { norm, scale } = clipping(gradients, this.#init.gradientClip)
     if (Number.isFinite(loss) && Number.isFinite(norm)) {
       if (this.#lastGradient) copyVector(this.#lastGradient, gradients)
+      this.feedback?.collect(gradients, scale)
       beforeChange?.()
       await this.#trained.update({ parameters: memory.parameters, gradients }, { learningRate, age, scale })
       this.#statistics.apply(memory.parameters)

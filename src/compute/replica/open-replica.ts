@@ -31,6 +31,8 @@ export interface OpenReplicaInit {
   precision: Precision
   /** Names of the shards that are trained at first. @default all */
   trains?: readonly string[] | undefined
+  /** See `TrainingMemory.feedback`. */
+  feedback?: boolean | undefined
   /** CPU threads. Must be >= 1. @default the machine's cores, shared with its other peers */
   threads?: number
   /** Makes the gradients private. @default they are exact */
@@ -83,7 +85,7 @@ export async function openReplica(backend: BackendName, init: OpenReplicaInit): 
           compile: count => compileFor(memory, count),
         })
       : await compileFor(memory, threads)
-  const memory = { layout, parameters, gradients: arena.floats(layout.length), trains }
+  const memory = { layout, parameters, gradients: arena.floats(layout.length), trains, feedback: init.feedback }
   const graph = await compile(memory)
   return new HostReplica(
     { graph, compile, optimizer: createOptimizer(init.optimizer), memory, arena },

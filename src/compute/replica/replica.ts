@@ -1,6 +1,7 @@
 import type { ParameterLayout, TensorSpec } from '../../core/layout.ts'
 import type { BackendName, Batch } from '../engine/engine.ts'
 import type { Measurement } from '../engine/measurement.ts'
+import type { ExpertFeedback } from './expert-feedback.ts'
 
 /** A vector of an optimizer's state: the values for some of the model's tensors, or for all, in the layout's order. */
 export interface StateVector {
@@ -51,6 +52,8 @@ export interface Replica {
   readonly optimizerState: Readonly<Record<string, ParameterLayout>>
   /** To be read only. Absent where they are not in main memory, in one piece. */
   readonly parameters?: Float32Array<SharedArrayBuffer>
+  /** Absent where the run has none, and where gradients are in a device's memory. */
+  readonly feedback?: Pick<ExpertFeedback, 'take' | 'apply'> | undefined
   /** True while an update waits for other peers. `read`, `add` and `evaluate` may be called meanwhile. @default false */
   readonly isWaiting?: boolean
   /** Milliseconds for which all updates so far have waited for other peers, with nothing to compute. @default 0 */

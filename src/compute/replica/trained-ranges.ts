@@ -11,10 +11,14 @@ interface TrainedRangesComponents {
   /** Memory for optimizer state. */
   arena: Arena
   orthogonalize: TrainingGraph['orthogonalize']
+  /** Factor of the learning rate for the range that begins with this shard. @default 1 */
+  rateOf?(shard: string): number
 }
 
 /** Neighbouring shards that the optimizer updates together. */
 interface TrainedRange {
+  /** Name of the first. */
+  shard: string
   offset: number
   length: number
   optimizer: Optimizer
@@ -76,7 +80,8 @@ export class TrainedRanges {
       const { offset, length, optimizer, state } = range
       const part = (vector: Float32Array) => vector.subarray(offset, offset + length)
       range.born ??= age
-      await optimizer.update(part(parameters), part(gradients), state, learningRate, age - range.born, scale)
+      const rate = learningRate * (this.#c.rateOf?.(range.shard) ?? 1)
+      await optimizer.update(part(parameters), part(gradients), state, rate, age - range.born, scale)
     }
   }
 
@@ -109,7 +114,7 @@ export class TrainedRanges {
     const { optimizer: create, arena, orthogonalize } = this.#c
     const optimizer = create(layout, { orthogonalize: vector => orthogonalize(vector, layout) })
     const state = Object.values(optimizer.state).map(({ length }) => arena.floats(length))
-    return { offset, length: layout.length, optimizer, state, born: undefined }
+    return { shard: layout.shards[0]!.name, offset, length: layout.length, optimizer, state, born: undefined }
   }
 }
 

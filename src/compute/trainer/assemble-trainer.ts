@@ -62,9 +62,11 @@ export function assembleTrainer(
         dataShare: data.share,
         tokensPerStep,
         bytesPerToken: description.kind === 'text' ? description.bytesPerToken : undefined,
+        feedback: replica.feedback !== undefined,
         privacy: protection?.plan,
       },
       learningRate: config.optimizer.learningRate,
+      weightDecay: 'weightDecay' in config.optimizer ? config.optimizer.weightDecay : 0,
       warmup: config.schedule.warmup,
       seed: random(config.seed)
         .fork('steps')

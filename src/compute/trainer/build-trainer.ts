@@ -8,11 +8,12 @@ import type { Tokenising } from '../data/tokenise.ts'
 import { orderBackends } from '../engine/create-engine.ts'
 import { type BackendNotice, onFirstBackend } from '../engine/fallback.ts'
 import type { ModelFactory } from '../models/model-kind.ts'
+import { mixtureOf } from '../models/registry.ts'
 import { requirePlainCompute } from '../pipeline/open-stage.ts'
 import { ExpertReplica } from '../replica/expert-replica.ts'
 import { type OpenReplicaInit, openReplica } from '../replica/open-replica.ts'
 import { assembleTrainer, initialParameters } from './assemble-trainer.ts'
-import { requireMemory, trainingBytes } from './memory-limit.ts'
+import { feedbackBytes, requireMemory, trainingBytes } from './memory-limit.ts'
 import { type OpenRun, openRun } from './open-run.ts'
 import { partTrainer } from './part-trainer.ts'
 import { protectedData } from './protected-data.ts'
@@ -56,7 +57,8 @@ async function buildOn(run: OpenRun, config: TrainerConfig, init: BuildTrainerIn
   const { data, protection } = protectedData(run.data, model, config, new SecretRandom())
   const { compute } = config.own
   const { arena = createArena() } = init
-  requireMemory(trainingBytes(layout, config.optimizer), compute.memory)
+  const feedback = mixtureOf(config.model)?.feedback
+  requireMemory(trainingBytes(layout, config.optimizer) + (feedback ? feedbackBytes(layout) : 0), compute.memory)
   const { backend = 'cpu', threads, precision = 'float32', microBatches = 1, strict } = compute
   const parameters = initialParameters(slice ?? model, layout, config.seed, arena)
   if (stage || slice) {
@@ -74,6 +76,7 @@ async function buildOn(run: OpenRun, config: TrainerConfig, init: BuildTrainerIn
     gradientClip: config.gradientClip,
     precision,
     trains: config.own.trains && trainedShards(layout, config.own.trains),
+    feedback,
     threads,
     protection,
   }

@@ -32,6 +32,8 @@ export interface LocalTrainerComponents {
 export interface LocalTrainerInit {
   description: TrainerDescription
   learningRate: number
+  /** The optimizer's, for steps by feedback. */
+  weightDecay: number
   /** Number of updates after `adopt` over which the learning rate rises to the schedule's. */
   warmup: number
   /** Seed of random operations in a step, such as dropout masks. The number of the step is added. */
@@ -51,6 +53,8 @@ export class LocalTrainer implements Trainer {
   #saved: ReplicaVectors | undefined
   /** Of the last step; overwritten by the next. */
   #lastBatch: Batch | undefined
+  /** Of the last step. */
+  #learningRate = 0
   #step = 0
   /** Steps by which the schedule is ahead of `#step`. */
   #lead = 0
@@ -159,6 +163,7 @@ export class LocalTrainer implements Trainer {
         details: { step: this.#step + 1, loss, gradientNorm },
       })
     }
+    this.#learningRate = learningRate
     this.#optimizerAge++
     this.#step++
     return { step: this.#step, loss, learningRate, gradientNorm }
@@ -286,6 +291,17 @@ export class LocalTrainer implements Trainer {
       }
       await replica.train(shards)
       this.#saved = undefined
+    })
+  }
+
+  takeFeedback(expert: string, into: Float32Array<SharedArrayBuffer>): Promise<void> {
+    return this.#atBoundary(async () => await this.#c.replica.feedback?.take(expert, into))
+  }
+
+  applyFeedback(expert: string, feedback: Float32Array<SharedArrayBuffer>, weight: number): Promise<void> {
+    return this.#atBoundary(async () => {
+      const step = { learningRate: weight * this.#learningRate, weightDecay: this.#init.weightDecay }
+      await this.#c.replica.feedback?.apply(expert, feedback, step)
     })
   }
 

@@ -1,5 +1,6 @@
 import prettyBytes from 'pretty-bytes'
 import { MurmurError } from '../../core/errors.ts'
+import { isExpert } from '../../core/expert-layout.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
 import { type OptimizerConfig, optimizerState } from '../optim/registry.ts'
 
@@ -7,6 +8,12 @@ import { type OptimizerConfig, optimizerState } from '../optim/registry.ts'
 export function trainingBytes(layout: ParameterLayout, optimizer: OptimizerConfig): number {
   const state = Object.values(optimizerState(optimizer, layout)).reduce((sum, { length }) => sum + length, 0)
   return Float32Array.BYTES_PER_ELEMENT * (2 * layout.length + state)
+}
+
+/** Bytes for the sums of the gradients of copied experts. */
+export function feedbackBytes({ shards }: ParameterLayout): number {
+  const experts = shards.filter(({ name }) => isExpert(name))
+  return Float32Array.BYTES_PER_ELEMENT * experts.reduce((sum, { length }) => sum + length, 0)
 }
 
 /** @throws MurmurError `USAGE` if a model, or a peer's part of it, needs more than its user allows */

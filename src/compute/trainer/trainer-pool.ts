@@ -5,9 +5,10 @@ import { SecretRandom } from '../../core/secret-random.ts'
 import { Semaphore } from '../../core/semaphore.ts'
 import type { OpenData } from '../data/open-data.ts'
 import { fromBatch } from '../data/routing/routed-batch.ts'
-import { type TrainingGraph, type TrainingMemory, trainedTensors } from '../engine/engine.ts'
+import { gradientTensors, type TrainingGraph, type TrainingMemory } from '../engine/engine.ts'
 import { type Measurement, meanMeasurement } from '../engine/measurement.ts'
 import { onnxEngine } from '../engine/onnx-engine.ts'
+import { mixtureOf } from '../models/registry.ts'
 import { createOptimizer } from '../optim/registry.ts'
 import { checkPrivacy } from '../privacy/privacy-settings.ts'
 import { compileClippedSums, privateGraph } from '../privacy/private-graph.ts'
@@ -96,7 +97,7 @@ export class TrainerPool {
     const exact = await this.#data(partition)
     const reordered = { ...exact, train: exact.reordered(stream, [expert]) }
     const { data, protection } = protectedData(reordered, this.#run.model, config, init.secret ?? new SecretRandom())
-    const memory = { ...trainingMemory(this.layout, arena), trains: trains && trainedShards(this.layout, trains) }
+    const memory = trainingMemory(config, this.layout, arena, trains && trainedShards(this.layout, trains))
     memory.parameters.set(this.#initial)
     let trained: readonly string[] | undefined = memory.trains
     const compile = async (changed: TrainingMemory) => {
@@ -174,8 +175,14 @@ export class TrainerPool {
   }
 }
 
-function trainingMemory(layout: ParameterLayout, arena: Arena): TrainingMemory {
-  return { layout, parameters: arena.floats(layout.length), gradients: arena.floats(layout.length) }
+function trainingMemory(
+  config: TrainerConfig,
+  layout: ParameterLayout,
+  arena: Arena,
+  trains: TrainingMemory['trains'],
+): TrainingMemory {
+  const [parameters, gradients] = [arena.floats(layout.length), arena.floats(layout.length)]
+  return { layout, parameters, gradients, trains, feedback: mixtureOf(config.model)?.feedback }
 }
 
 /** One graph for many parameter vectors, which use its memory one after the other. */
@@ -193,17 +200,18 @@ class SharedGraph {
   }
 
   /**
-   * @param trains names of the shards that get gradients. @default all
+   * @param trains names of the shards that are trained. @default all
    * @param clip largest norm of each example's gradient: the graph gives their sum. @default it gives their mean, as it is
    */
   static async open(
-    { batch, own }: TrainerConfig,
+    config: TrainerConfig,
     { layout, model }: OpenRun,
     arena: Arena,
     turns: Semaphore,
     { trains, clip }: { trains?: readonly string[] | undefined; clip?: number | undefined } = {},
   ): Promise<SharedGraph> {
-    const memory = { ...trainingMemory(layout, arena), trains }
+    const { batch, own } = config
+    const memory = trainingMemory(config, layout, arena, trains)
     const { threads, microBatches = 1 } = own.compute
     const graph = clip
       ? await compileClippedSums(model, memory, { backend: 'cpu', threads, batchSize: batch, microBatches, clip })
@@ -213,7 +221,7 @@ class SharedGraph {
 
   /** For parameters and gradients elsewhere, of which the same shards are trained. */
   over({ parameters, gradients }: TrainingMemory): TrainingGraph {
-    const trained = this.#memory.trains ? trainedTensors(this.#memory) : [{ offset: 0, length: gradients.length }]
+    const trained = this.#memory.trains ? gradientTensors(this.#memory) : [{ offset: 0, length: gradients.length }]
     const { backend, threads, activationBytes } = this.#graph
     return {
       backend,

@@ -57,6 +57,16 @@ export interface Trainer extends ParameterHost {
   adopt(parameters: Float32Array, step: number): Promise<void>
   /** Trains these shards alone from the next step on. @throws MurmurError `USAGE` for a backend that trains all */
   train(shards: readonly string[]): Promise<void>
+  /**
+   * The orthogonalised sum of the gradients of a copied expert since the last call; zeros for an expert that this peer trains. This and
+   * `applyFeedback` do nothing unless `description.feedback` is set.
+   */
+  takeFeedback(expert: string, into: Float32Array<SharedArrayBuffer>): Promise<void>
+  /**
+   * Moves an expert that this peer trains against the signs of another peer's feedback, which this overwrites.
+   * @param weight length of the move, in steps at the current learning rate
+   */
+  applyFeedback(expert: string, feedback: Float32Array<SharedArrayBuffer>, weight: number): Promise<void>
   /** Frees the native sessions and ends the worker. Idempotent. */
   close(): Promise<void>
 }
@@ -72,6 +82,8 @@ export interface TrainerDescription {
   tokensPerStep: number
   /** Bytes of text for each predicted symbol of the validation set; undefined for data other than text. */
   bytesPerToken?: number
+  /** Whether the run has feedback for copied experts, and this backend can compute it. @default false */
+  feedback?: boolean
   /** How its gradients protect the data; undefined if they do not. */
   privacy?: PrivacyPlan | undefined
 }

@@ -37,6 +37,8 @@ export interface TrainerCalls {
   restore: { request: TrainerState; reply: null }
   adopt: { request: { parameters: Float32Array; step: number }; reply: null }
   train: { request: { shards: readonly string[] }; reply: null }
+  takeFeedback: { request: { expert: string; into: VectorLocation }; reply: null }
+  applyFeedback: { request: { expert: string; feedback: VectorLocation; weight: number }; reply: null }
   close: { request: null; reply: null }
 }
 

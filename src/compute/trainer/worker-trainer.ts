@@ -255,6 +255,14 @@ class WorkerTrainer implements Trainer {
     await this.#calls.call('train', { shards })
   }
 
+  async takeFeedback(expert: string, into: Float32Array<SharedArrayBuffer>): Promise<void> {
+    await this.#calls.call('takeFeedback', { expert, into: this.#arena.locate(into) })
+  }
+
+  async applyFeedback(expert: string, feedback: Float32Array<SharedArrayBuffer>, weight: number): Promise<void> {
+    await this.#calls.call('applyFeedback', { expert, feedback: this.#arena.locate(feedback), weight })
+  }
+
   close(): Promise<void> {
     this.#closing ??= this.#close()
     return this.#closing

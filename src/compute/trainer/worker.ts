@@ -136,6 +136,12 @@ function responder(trainer: Trainer, arena: Arena, { onStep, reduceGradient }: S
       case 'train':
         await trainer.train(request.shards)
         return null
+      case 'takeFeedback':
+        await trainer.takeFeedback(request.expert, arena.at(request.into))
+        return null
+      case 'applyFeedback':
+        await trainer.applyFeedback(request.expert, arena.at(request.feedback), request.weight)
+        return null
       case 'close':
         await trainer.close()
         return null

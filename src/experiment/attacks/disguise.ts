@@ -47,6 +47,8 @@ function claiming(
     restore: state => trainer.restore(state),
     adopt: (parameters, step) => trainer.adopt(parameters, step),
     train: shards => trainer.train(shards),
+    takeFeedback: (...call) => trainer.takeFeedback(...call),
+    applyFeedback: async () => {},
     close: () => trainer.close(),
     apply: (offset, delta) => trainer.apply(offset, delta, 0),
     snapshot: async (offset, into, signal) => {

@@ -41,6 +41,9 @@ interface Followed {
 /** The age to ask for at a peer that trains the expert: it may have made fewer steps than the one before it. */
 const ANY = -1
 
+/** Periods for which a copy counts as recent: one renewal may fail. */
+const RECENT = 2.5
+
 /** Periods after which a copy counts as old: on a slow link a whole one takes several. */
 const OLD = 24
 
@@ -98,6 +101,11 @@ export class ExpertCopies {
   /** Whether nobody has sent this expert for several periods, although it was due. */
   isOld(expert: string): boolean {
     return this.#age(expert) >= OLD * this.#every
+  }
+
+  /** Whether the copy is new enough for its gradients to be of use to the expert. */
+  isRecent(expert: string): boolean {
+    return this.madeAt(expert) !== undefined && this.#age(expert) <= RECENT * this.#every
   }
 
   /** Starts what is due and returns at once. */

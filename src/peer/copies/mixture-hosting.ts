@@ -1,11 +1,16 @@
+import type { Trainer } from '../../compute/trainer/trainer.ts'
 import { expertName, isExpert, trainedShards } from '../../core/expert-layout.ts'
+import type { ParameterHost } from '../../core/parameters.ts'
 import type { Membership } from '../../network/membership/membership.ts'
 import { handOver, serveKeeping } from '../joining/hand-over.ts'
 import { ExpertCopies, type ExpertCopiesComponents } from './expert-copies.ts'
+import { FeedbackSender } from './feedback-sender.ts'
 import { serveCopies } from './serve-copies.ts'
+import { serveFeedback } from './serve-feedback.ts'
 import { shareExperts } from './share-experts.ts'
 
 interface MixtureHostingComponents extends Omit<ExpertCopiesComponents, 'hosts' | 'peers'> {
+  parameters: ParameterHost & Pick<Trainer, 'takeFeedback' | 'applyFeedback'>
   membership: Membership
   /** Steps that this peer has finished. */
   step(): number
@@ -18,6 +23,8 @@ interface MixtureHostingComponents extends Omit<ExpertCopiesComponents, 'hosts' 
 export interface MixtureHostingInit {
   /** Steps between two copies of an expert. */
   copyEvery: number
+  /** Whether the gradients of copies go to the peers that train them, just as often. */
+  feedback: boolean
   /** Milliseconds after which a silent peer counts as lost, and between two looks at who trains what. */
   timeout: number
   interval: number
@@ -32,6 +39,7 @@ export class MixtureHosting {
   /** The model's experts, in the order in which this peer tries to take them on or to give them up. */
   #all: readonly string[]
   readonly #copies: ExpertCopies
+  readonly #feedback: FeedbackSender | undefined
   readonly #over = new AbortController()
   /** Since when nobody trains an expert, in milliseconds. */
   readonly #silent = new Map<string, number>()
@@ -46,6 +54,11 @@ export class MixtureHosting {
     const hosts = (expert: string) => membership.hosts(expert)
     const peers = () => membership.peers()
     this.#copies = new ExpertCopies({ ...components, hosts, peers }, init.copyEvery)
+    const training = (expert: string) => membership.training(expert)
+    const isRecent = (expert: string) => this.#copies.isRecent(expert)
+    this.#feedback = init.feedback
+      ? new FeedbackSender({ ...components, training, isRecent }, init.copyEvery, this.#over.signal)
+      : undefined
   }
 
   /**
@@ -53,17 +66,20 @@ export class MixtureHosting {
    * @param isBehind it has just taken what it trains from the swarm, and lacks the other experts
    */
   async start(isBehind: boolean, signal: AbortSignal): Promise<void> {
-    const { step, trained } = this.#c
+    const { step, trained, membership } = this.#c
     this.#follow(isBehind)
     if (isBehind) await this.#fetchAll(signal)
     const madeAt = (expert: string) => (trained().includes(expert) ? step() : this.#copies.madeAt(expert))
     await serveCopies({ ...this.#c, madeAt }, this.#init.copyEvery)
+    const isTraining = (peer: string) => membership.get(peer)?.state === 'training'
+    if (this.#init.feedback) await serveFeedback({ ...this.#c, isTraining }, this.#init.copyEvery, this.#over.signal)
     await serveKeeping(this.#c, (expert, from, inner) => this.#copies.keep(expert, from, inner))
     this.#sharing = this.#share()
   }
 
   onStep(step: number): void {
     this.#copies.onStep(step)
+    this.#feedback?.onStep(step)
   }
 
   /** After the last step: the experts that this peer has trained remain its own until it leaves. Never rejects. */
@@ -107,6 +123,7 @@ export class MixtureHosting {
     const own = trained()
     const others = this.#all.filter(expert => !own.includes(expert))
     this.#copies.follow(others, step(), isBehind)
+    this.#feedback?.follow(others, step())
   }
 
   /** Looks now and then at who trains what, and changes this peer's part. Never rejects. */

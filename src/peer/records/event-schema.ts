@@ -27,6 +27,7 @@ export function isOutcome(text: string): text is 'ok' | ExchangeFailure {
   return text === 'ok' || (failures as readonly string[]).includes(text)
 }
 
+const expertTransfer = { shard: text, partner: text, outcome: z.enum(['ok', ...failures]), ms: real }
 const stamp = { time: z.number(), by: text }
 
 /**
@@ -117,15 +118,8 @@ export const recordedSchema = z.discriminatedUnion('type', [
     before: z.number().nullable(),
     after: z.number().nullable(),
   }),
-  z.object({
-    ...stamp,
-    type: z.literal('copy'),
-    shard: text,
-    partner: text,
-    outcome: z.enum(['ok', ...failures]),
-    age: count,
-    ms: real,
-  }),
+  z.object({ ...stamp, type: z.literal('copy'), ...expertTransfer, age: count }),
+  z.object({ ...stamp, type: z.literal('feedback'), ...expertTransfer }),
   z.object({
     ...stamp,
     type: z.literal('calls'),

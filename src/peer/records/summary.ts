@@ -200,6 +200,7 @@ function changes(state: PeerSummary, event: Recorded): Partial<PeerSummary> {
     case 'trainer':
       return { shards: event.shards }
     case 'answer':
+    case 'feedback':
     case 'memory':
     case 'peer':
     case 'status':

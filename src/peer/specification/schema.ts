@@ -155,7 +155,7 @@ export const specificationSchema = z
       }),
   })
   .superRefine((specification, context) => {
-    const { model, base, teacher, stages, slices, data, averaging, heartbeat, steps, tokens } = specification
+    const { model, optimizer, base, teacher, stages, slices, data, averaging, heartbeat, steps, tokens } = specification
     // `value` may be a default: it is not in what the user wrote, and the message must show it all the same.
     const refuse = (path: string[], value: unknown, expected: string) =>
       context.addIssue({ code: 'custom', path, message: expected, params: { value } })
@@ -168,6 +168,10 @@ export const specificationSchema = z
     if (hasOwnExperts && !shardwiseAlgorithms.includes(averaging.algorithm)) {
       const expected = `one that averages each expert among its own hosts: ${shardwiseAlgorithms.join(', ')}`
       refuse(['averaging', 'algorithm'], averaging.algorithm, expected)
+    }
+    // The length of a step by feedback follows from the learning rate, which means something else for SGD.
+    if (mixtureOf(model)?.feedback && optimizer.kind === 'sgd') {
+      refuse(['optimizer', 'kind'], optimizer.kind, 'muon or adamw, as the model has `feedback`')
     }
     for (const [key, count] of Object.entries({ stages, slices })) {
       if (count === undefined) continue

@@ -222,6 +222,8 @@ function forwarding(trainer: Trainer, changes: Partial<Trainer>): Trainer {
     save: () => trainer.save(),
     restore: state => trainer.restore(state),
     adopt: (...args) => trainer.adopt(...args),
+    takeFeedback: (...args) => trainer.takeFeedback(...args),
+    applyFeedback: (...args) => trainer.applyFeedback(...args),
     close: () => trainer.close(),
     ...changes,
   }

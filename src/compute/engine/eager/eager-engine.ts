@@ -10,11 +10,11 @@ import {
   type Batch,
   type EagerBackend,
   type Engine,
+  gradientTensors,
   type InferenceGraph,
   type ReadMemory,
   type TrainingGraph,
   type TrainingMemory,
-  trainedTensors,
 } from '../engine.ts'
 import { lossAndGradients } from '../gradients.ts'
 import { sizeOf } from '../graph.ts'
@@ -52,7 +52,7 @@ class EagerEngine implements Engine {
   async compileTraining(model: Model, batchSize: number, memory: TrainingMemory): Promise<TrainingGraph> {
     const { layout, gradients } = memory
     const inputs = model.inputs(batchSize)
-    const trained = new Set(trainedTensors(memory))
+    const trained = new Set(gradientTensors(memory))
     const lossOf =
       (batch: NamedTensors) =>
       (...values: Tensor[]): Scalar =>

@@ -219,7 +219,10 @@ test('with `copyShare: 1` the choice does not depend on what a peer trains, and 
   const stream = random('free choice')
   const tokens = () => Int32Array.from({ length: 24 }, () => stream.integer(11))
   const batch = { inputs: tokens(), targets: tokens() }
-  const lossOf = async (settings: { copyShare?: number; topK?: number }, trains?: readonly string[]) => {
+  const lossOf = async (
+    settings: { copyShare?: number; topK?: number; feedback?: boolean },
+    trains?: readonly string[],
+  ) => {
     const sizes = { layers: 1, width: 8, heads: 2, context: 6, vocabulary: 11 }
     const model = gpt({ ...sizes, experts: 3, route: 'token', topK: 1, capacity: 1.25, ...settings })
     const memory = { ...memoryOf(model, layoutModel(model.parameters, 1)), trains }
@@ -229,6 +232,7 @@ test('with `copyShare: 1` the choice does not depend on what a peer trains, and 
   }
   const free = await lossOf({})
   t.is(await lossOf({ copyShare: 1 }, ['trunk', 'expert-1']), free)
+  t.is(await lossOf({ feedback: true }, ['trunk', 'expert-1']), free)
   t.not(await lossOf({}, ['trunk', 'expert-1']), free)
   t.not(await lossOf({ topK: 2, copyShare: 0.3 }, ['trunk', 'expert-0', 'expert-1']), await lossOf({ topK: 2 }))
 })

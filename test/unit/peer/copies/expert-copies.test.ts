@@ -199,6 +199,22 @@ test('a renewal that waits for a hand-over does not undo it, and a failed one do
   t.deepEqual(partners, ['host'])
 })
 
+test('a copy is recent from its arrival until two renewals have failed', async t => {
+  const { source, follower } = swarm(t)
+  await source('host', 1)
+  let hosts = ['host']
+  const { copies } = await follower('own', () => hosts)
+  copies.follow(['expert-1'], 0, true)
+  const recent = [copies.isRecent('expert-1')]
+  await copies.renew(signal)
+  hosts = []
+  for (const periods of [2, 3]) {
+    copies.onStep(periods * EVERY)
+    recent.push(copies.isRecent('expert-1'))
+  }
+  t.deepEqual(recent, [false, true, false])
+})
+
 test('a hand-over is refused while another peer trains the expert', async t => {
   const { source, follower } = swarm(t)
   await source('host', 1)

@@ -60,7 +60,7 @@ async function share(
         const hosting = new MixtureHosting(
           {
             ...common,
-            parameters,
+            parameters: Object.assign(parameters, { takeFeedback: async () => {}, applyFeedback: async () => {} }),
             telemetry: { record: event => own.push(event) },
             run,
             layout,
@@ -72,7 +72,7 @@ async function share(
               announce()
             },
           },
-          { copyEvery: COPY_EVERY, interval: 500, timeout: 2000, kept: [] },
+          { copyEvery: COPY_EVERY, feedback: false, interval: 500, timeout: 2000, kept: [] },
         )
         if (!claims) await hosting.start(false, signal)
         if (stalls) await transport.handle(COPY_PROTOCOL, (_, inner) => abortable(new Promise<void>(() => {}), inner))

@@ -20,6 +20,14 @@ test('a model whose tokens choose their experts has settings of its own', t => {
   t.throws(() => parseSpecification('model: {experts: 4, route: token, copyEvery: 0, copyShare: 0.5}'), {
     message: /`model.copyShare` to be left out, as there are no copies/,
   })
+  t.deepEqual(parseSpecification('model: {experts: 4, route: token, topK: 2, feedback: false}').model, model)
+  t.false('copyShare' in parseSpecification('model: {experts: 4, route: token, feedback: true, copyShare: 1}').model)
+  t.throws(() => parseSpecification('model: {experts: 4, route: token, copyEvery: 0, feedback: true}'), {
+    message: /`model.feedback` to be left out, as there are no copies/,
+  })
+  t.throws(() => parseSpecification('model: {experts: 4, route: token, feedback: true}\noptimizer: {kind: sgd}'), {
+    message: /`optimizer.kind` to be muon or adamw/,
+  })
   t.throws(() => parseSpecification('model: {experts: 4, copyShare: 0.5}'), {
     message: /`model.copyShare` to be left out, as it needs/,
   })

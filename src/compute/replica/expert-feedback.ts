@@ -1,0 +1,89 @@
+import type { Arena } from '../../core/arena.ts'
+import { isExpert, layoutShards } from '../../core/expert-layout.ts'
+import type { ParameterLayout, Shard } from '../../core/layout.ts'
+import { addScaled, blend, copyVector } from '../../core/vector.ts'
+import type { TrainingGraph } from '../engine/engine.ts'
+
+interface ExpertFeedbackComponents {
+  layout: ParameterLayout
+  parameters: Float32Array
+  /** Memory for the sums. */
+  arena: Arena
+  orthogonalize: TrainingGraph['orthogonalize']
+}
+
+/** As for a step of Muon. */
+interface FeedbackStep {
+  learningRate: number
+  weightDecay: number
+}
+
+/** An expert that feedback has moved within so many steps has this factor of the learning rate for its own steps. */
+const SHARED_RATE = { steps: 50, factor: 0.5 }
+
+/**
+ * Lets an expert learn from the tokens that pass its copies. A peer with a copy adds up the gradients, and the peer that trains the
+ * expert takes a step against their sum. Only signs travel, and those of a plain sum teach nothing (experiments/LOG.md). So the sum is
+ * orthogonalised first, as Muon does with its momentum.
+ */
+export class ExpertFeedback {
+  readonly #c: ExpertFeedbackComponents
+  /** Of all experts that were ever copies: an arena frees no memory. */
+  readonly #sums = new Map<string, Float32Array>()
+  /** The value of `#steps` when feedback last moved an expert. */
+  readonly #moved = new Map<string, number>()
+  #copies: readonly Shard[] = []
+  #steps = 0
+
+  constructor(components: ExpertFeedbackComponents) {
+    this.#c = components
+  }
+
+  /** @param shards names of those that this peer trains from now on */
+  train(shards: readonly string[]): void {
+    const { layout, arena } = this.#c
+    this.#copies = layout.shards.filter(({ name }) => isExpert(name) && !shards.includes(name))
+    for (const name of shards) this.#sums.get(name)?.fill(0)
+    for (const { name, length } of this.#copies) if (!this.#sums.has(name)) this.#sums.set(name, arena.floats(length))
+  }
+
+  /** Once a step. @param gradients of the whole model @param scale the factor that clips them */
+  collect(gradients: Float32Array, scale: number): void {
+    this.#steps += 1
+    for (const { name, offset, length } of this.#copies) {
+      addScaled(this.#sums.get(name)!, gradients.subarray(offset, offset + length), scale)
+    }
+  }
+
+  /** Factor of the optimizer's learning rate for a shard. */
+  rateOf(shard: string): number {
+    return this.#steps - (this.#moved.get(shard) ?? -Infinity) <= SHARED_RATE.steps ? SHARED_RATE.factor : 1
+  }
+
+  /** See `Trainer.takeFeedback`. */
+  async take(expert: string, into: Float32Array): Promise<void> {
+    const sum = this.#sums.get(expert)
+    if (sum) copyVector(into, sum)
+    else into.fill(0)
+    sum?.fill(0)
+    await this.#c.orthogonalize(into, layoutShards(this.#c.layout, [expert]).layout)
+  }
+
+  /**
+   * Moves the matrices of an expert against the signs of another peer's feedback. They are orthogonalised again, so that no sender can
+   * choose the size of the step or put it all into one direction. A copy stays as it is.
+   * @param feedback is overwritten
+   */
+  async apply(expert: string, feedback: Float32Array, { learningRate, weightDecay }: FeedbackStep): Promise<void> {
+    if (this.#copies.some(({ name }) => name === expert)) return
+    for (let i = 0; i < feedback.length; i++) feedback[i] = Math.sign(feedback[i]!)
+    const { offset, layout } = layoutShards(this.#c.layout, [expert])
+    await this.#c.orthogonalize(feedback, layout)
+    const values = this.#c.parameters.subarray(offset, offset + layout.length)
+    for (const slot of layout.tensors.filter(({ matrices }) => matrices)) {
+      const part = (vector: Float32Array) => vector.subarray(slot.offset, slot.offset + slot.length)
+      blend(part(values), Math.exp(-learningRate * weightDecay), part(feedback), -learningRate)
+    }
+    this.#moved.set(expert, this.#steps)
+  }
+}
