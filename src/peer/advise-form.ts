@@ -9,8 +9,13 @@ interface AdviceComponents {
   trainer: Pick<Trainer, 'layout' | 'stage' | 'slice'>
 }
 
-/** Steps before a peer knows how long it waits, the first ones apart: they fill the pipeline. */
+type StepTimes = Record<'stepMs' | 'wallMs', number>
+
+/** The first steps fill the pipeline. After them, a peer finds out how long it waits every so many steps. */
 const STEPS = { first: 10, counted: 30 }
+
+/** Share of the time above which a peer waits too much, and below which that is over: one near the limit is not warned again and again. */
+const WAITING = { begins: 0.5, ends: 0.4 }
 
 /**
  * Warns a peer whose model would train at least twice as fast in another form, from what it knows anyway.
@@ -42,15 +47,26 @@ export function adviseForm(
   }
 }
 
-/** Calls back once if a peer's first steps waited for more than half of the time. */
+/** Calls back whenever a peer begins to wait too much: at the start, or when a link gets worse. */
 function waitingWatch(onWaiting: (share: number) => void): (event: TelemetryEvent) => void {
   let steps = 0
-  const sum = { stepMs: 0, wallMs: 0 }
+  let hasWarned = false
+  const window: StepTimes[] = []
   return event => {
-    if (event.type !== 'step' || ++steps <= STEPS.first || steps > STEPS.first + STEPS.counted) return
-    sum.stepMs += event.stepMs
-    sum.wallMs += event.wallMs
-    const waiting = 1 - sum.stepMs / sum.wallMs
-    if (steps === STEPS.first + STEPS.counted && waiting > 0.5) onWaiting(waiting)
+    if (event.type !== 'step' || ++steps <= STEPS.first) return
+    window.push(event)
+    if (window.length < STEPS.counted) return
+    const share = waitingShare(window.splice(0))
+    if (share < WAITING.ends) hasWarned = false
+    if (share <= WAITING.begins || hasWarned) return
+    hasWarned = true
+    onWaiting(share)
   }
+}
+
+/** Without the longest step: one pause, as for a lost host, says nothing about the links. */
+function waitingShare(steps: readonly StepTimes[]): number {
+  const usual = steps.toSorted((a, b) => b.wallMs - a.wallMs).slice(1)
+  const total = (key: keyof StepTimes) => usual.reduce((sum, step) => sum + step[key], 0)
+  return 1 - total('stepMs') / total('wallMs')
 }

@@ -14,9 +14,14 @@ const DEADLINE = { first: 120_000, least: 10_000, factor: 3 }
 /** Milliseconds for which a peer that refuses calls is avoided: doubled with every refusal in a row. */
 const REST = { first: 250, longest: 60_000 }
 
+/** Share of the time that calls may take which only find out whether a slow host has become fast. */
+const TRIAL_SHARE = 0.05
+
 interface Host {
   /** Mean duration of a call; undefined before the first. */
   ms: number | undefined
+  /** When its latest call ended, or else when it appeared. */
+  endedAt: number
   /** Calls under way. */
   open: number
   /** In a row. */
@@ -24,7 +29,10 @@ interface Host {
   refusals: number
 }
 
-/** Chooses among the hosts of a stage the one that is expected to finish first, by how long its calls took, and leaves out those that fail. */
+/**
+ * Chooses among the hosts of a stage the one that is expected to finish first, by how long its calls took, and leaves out those that fail.
+ * A host that was not called for long gets one call: links change.
+ */
 export class HostChoice {
   readonly #clock: Pick<Clock, 'now'>
   readonly #reputation: Reputation
@@ -44,7 +52,9 @@ export class HostChoice {
     for (const peer of this.#hosts.keys()) if (!peers.includes(peer)) this.#hosts.delete(peer)
     const known = [...this.#hosts.values()].flatMap(({ ms }) => ms ?? [])
     const usual = known.length > 0 ? Math.min(...known) : 1 // a new host gets its chance
-    const finish = ({ ms = usual, open }: Host) => ms * (open + 1)
+    const now = this.#clock.now()
+    const finish = ({ ms = usual, open, endedAt }: Host) =>
+      open === 0 && this.#isStale(ms, now - endedAt) ? 0 : ms * (open + 1)
     const first = peers.filter(peer => !last.has(peer))
     const hosts = this.#reputation.best(first.length > 0 ? first : peers).map(peer => ({ peer, host: this.#of(peer) }))
     const [best] = hosts.toSorted((a, b) => finish(a.host) - finish(b.host))
@@ -65,8 +75,9 @@ export class HostChoice {
   }
 
   succeed(peer: PeerId, since: number): void {
-    this.cancel(peer)
     const host = this.#of(peer)
+    if (host.ms !== undefined && this.#isStale(host.ms, since - host.endedAt)) host.ms = undefined
+    this.cancel(peer)
     const ms = this.#clock.now() - since
     host.failures = 0
     host.refusals = 0
@@ -94,10 +105,22 @@ export class HostChoice {
   cancel(peer: PeerId): void {
     const host = this.#of(peer)
     host.open = Math.max(0, host.open - 1)
+    host.endedAt = this.#clock.now()
+  }
+
+  /** Whether what is known of a host is too old. The slower it was and the more hosts there are, the longer it holds. */
+  #isStale(ms: number, idleMs: number): boolean {
+    return idleMs > (ms * this.#hosts.size) / TRIAL_SHARE
   }
 
   #of(peer: PeerId): Host {
-    const host = this.#hosts.get(peer) ?? { ms: undefined, open: 0, failures: 0, refusals: 0 }
+    const host = this.#hosts.get(peer) ?? {
+      ms: undefined,
+      endedAt: this.#clock.now(),
+      open: 0,
+      failures: 0,
+      refusals: 0,
+    }
     this.#hosts.set(peer, host)
     return host
   }

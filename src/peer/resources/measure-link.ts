@@ -40,15 +40,17 @@ async function echo(channel: Channel, bytes: number, signal: AbortSignal): Promi
 async function bandwidthOf(channel: Channel, clock: Clock, signal: AbortSignal): Promise<number> {
   let received = 0
   let since: { at: number; received: number; isHalf: boolean } | undefined
-  const end = clock.now() + RECEIVING_MS
+  const start = clock.now()
   for await (const { length } of channel.receiveBulk(MEASURED_BYTES, signal)) {
     received += length
     const isHalf = received >= MEASURED_BYTES / 2
     if (!since || (isHalf && !since.isHalf)) since = { at: clock.now(), received, isHalf }
-    if (clock.now() > end) break
+    if (clock.now() > start + RECEIVING_MS) break
   }
   if (received < MEASURED_BYTES) channel.abort(new Error('The link is measured')) // the rest need not come
-  const ms = clock.now() - since!.at
-  const bits = 8 * (received - since!.received)
+  // On a slow link, time may be up before another chunk comes: then all of them count.
+  const from = since && received > since.received ? since : { at: start, received: 0 }
+  const ms = clock.now() - from.at
+  const bits = 8 * (received - from.received)
   return ms > 0 && bits > 0 ? Math.min(MOST_BANDWIDTH, bits / ms / 1000) : MOST_BANDWIDTH
 }

@@ -12,9 +12,10 @@ import { sendValues } from '../../../../src/exchange/compression/streaming.ts'
 import { NextStage } from '../../../../src/exchange/pipeline/next-stage.ts'
 import { ACTIVATIONS, GRADIENTS, STAGE_PROTOCOL, stageMessages } from '../../../../src/exchange/pipeline/protocol.ts'
 import { StageServer } from '../../../../src/exchange/pipeline/stage-server.ts'
-import { memoryNetwork } from '../../../../src/network/memory.ts'
+import { type MemoryNetwork, memoryNetwork } from '../../../../src/network/memory.ts'
 import { sendMessage } from '../../../../src/network/messages.ts'
 import type { Transport } from '../../../../src/network/transport.ts'
+import { disturbedNetwork } from '../../../support/disturbed-network.ts'
 import { turnClock } from '../../../support/turn-clock.ts'
 import { virtualClock } from '../../../support/virtual-clock.ts'
 
@@ -70,8 +71,12 @@ interface Peer {
 }
 
 /** Hosts of three or more stages, by name: `a` and `a2` host the first one, `b` the second. */
-async function pipeline(t: ExecutionContext, names: readonly string[], clock: Clock = turnClock()) {
-  const network = memoryNetwork()
+async function pipeline(
+  t: ExecutionContext,
+  names: readonly string[],
+  clock: Clock = turnClock(),
+  network: Pick<MemoryNetwork, 'transport' | 'kill'> = memoryNetwork(),
+) {
   const peers = new Map<string, Peer>()
   const count = new Set(names.map(([letter]) => letter)).size
   const hosts = (stage: number) => [...peers.values()].filter(peer => peer.stage.index === stage).map(({ id }) => id)
@@ -144,6 +149,24 @@ test('a peer that dies in mid-batch costs one call more, and the stage before it
   t.is(of('b').stage.calls.length, 1)
   t.is(of('c2').stage.calls.length, 1)
   t.deepEqual(warningsOf(of('a')), [])
+})
+
+test('calls go to the fast host, to another while its link is slow, and back when it has recovered', async t => {
+  const { time, links, network } = disturbedNetwork({ kind: 'uniform', latency: 5 })
+  const { of } = await time.run(pipeline(t, ['a', 'b', 'b2'], time, network))
+  const { calls } = of('b2').stage
+  /** Of 20 calls, after 80 in which the caller can learn. */
+  const callsWith = async (latency: number) => {
+    links.slow('b2', { latency, limit: Infinity }, Infinity)
+    for (let i = 0; i < 80; i++) await send(of('a'))
+    const before = calls.length
+    for (let i = 0; i < 20; i++) await send(of('a'))
+    return calls.length - before
+  }
+  links.slow('b', { latency: 5, limit: Infinity }, Infinity)
+  t.true((await time.run(callsWith(0))) >= 19, 'fast')
+  t.true((await time.run(callsWith(15))) <= 1, 'slow')
+  t.true((await time.run(callsWith(0))) >= 19, 'recovered')
 })
 
 test('a stage without a host is waited for, and named', async t => {

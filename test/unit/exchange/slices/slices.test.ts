@@ -8,8 +8,9 @@ import type { TelemetryEvent } from '../../../../src/core/telemetry.ts'
 import { SLICE_PROTOCOL, sliceMessages } from '../../../../src/exchange/slices/protocol.ts'
 import { SliceGroup } from '../../../../src/exchange/slices/slice-group.ts'
 import { SliceServer } from '../../../../src/exchange/slices/slice-server.ts'
-import { memoryNetwork } from '../../../../src/network/memory.ts'
+import { type MemoryNetwork, memoryNetwork } from '../../../../src/network/memory.ts'
 import type { Transport } from '../../../../src/network/transport.ts'
+import { disturbedNetwork } from '../../../support/disturbed-network.ts'
 import { turnClock } from '../../../support/turn-clock.ts'
 import { virtualClock } from '../../../support/virtual-clock.ts'
 
@@ -43,8 +44,12 @@ class Multiplier implements SliceHost {
 }
 
 /** A peer with the text, `a`, and hosts of the slices 1 and 2, whose names end with them. */
-async function group(t: ExecutionContext, names: readonly string[], clock: Clock = turnClock()) {
-  const network = memoryNetwork()
+async function group(
+  t: ExecutionContext,
+  names: readonly string[],
+  clock: Clock = turnClock(),
+  network: Pick<MemoryNetwork, 'transport' | 'kill'> = memoryNetwork(),
+) {
   const events: TelemetryEvent[] = []
   const telemetry = { record: (event: TelemetryEvent) => events.push(event) }
   const reputation = new Reputation(clock)
@@ -228,4 +233,21 @@ test('a caller that keeps all places for long leaves one to the next caller, and
   await clock.advance(20_000)
   t.deepEqual(begun, ['a1', 'a2', 'a1 ends', 'x1'])
   t.is(members.get('b1')!.calls.filter(({ pass }) => pass === 'begin').length, 3)
+})
+
+test('a host with a round trip of 5 ms or more is named once, and not one that is near and often busy', async t => {
+  const { time, links, network } = disturbedNetwork({ kind: 'uniform', latency: 2.25 })
+  links.slow('c2', { latency: 0.5, limit: Infinity }, Infinity)
+  const { begin, pass, members, events } = await time.run(group(t, ['b1', 'c2'], time, network))
+  const warningsAfter = async (calls: number) => {
+    for (let i = 0; i < calls; i++) {
+      members.get('b1')!.room = time.sleep(i === 5 ? 0 : 100)
+      await pass({ id: await begin(), pass: 'end' })
+    }
+    return events.filter(({ type }) => type === 'warning')
+  }
+  t.deepEqual(await time.run(warningsAfter(15)), [])
+  const message =
+    'c2 has a round trip of 6 ms, and each micro-batch waits for that 4 times: slices need a local network (see `murmur plan`)'
+  t.deepEqual(await time.run(warningsAfter(20)), [{ type: 'warning', reason: 'form', message }])
 })
