@@ -65,7 +65,9 @@ export class PartHosting {
       )
       return layout && layoutShards(layout, [shard]).layout
     }
-    this.kept = new KeptShards({ ...components, layoutOf, hosts: shard => membership.hosts(shard) })
+    // The first slice has the embedding, and may be several times as large as the others.
+    const room = Math.max(...part.layouts.map(({ length }) => length))
+    this.kept = new KeptShards({ ...components, room, layoutOf, hosts: shard => membership.hosts(shard) })
   }
 
   /** The first part trains on its own text, all others on what they get. */

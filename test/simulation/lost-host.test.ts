@@ -1,5 +1,7 @@
 import test from 'ava'
+import { mixtureOf } from '../../src/compute/models/registry.ts'
 import { PartTrainers } from '../../src/compute/trainer/part-trainers.ts'
+import { expertName } from '../../src/core/expert-layout.ts'
 import { random } from '../../src/core/random.ts'
 import { VirtualTime } from '../../src/core/virtual-time.ts'
 import { openPool } from '../../src/experiment/simulation/open-pool.ts'
@@ -19,7 +21,7 @@ const MEASURED = { from: 60, to: 120 }
 
 /**
  * Steps a second of all peers with text.
- * @param parts stage, slice or expert that each peer hosts
+ * @param parts stage, slice or expert that each peer trains
  * @param victim dies; without it, one peer fewer begins
  */
 async function speed(form: object, parts: readonly number[], victim?: number): Promise<number> {
@@ -38,6 +40,7 @@ async function speed(form: object, parts: readonly number[], victim?: number): P
   const links = createLinks({ kind: 'uniform', latency: 5 }, ids, random('links'))
   const network = simulatedNetwork({ time, random: random('network'), links })
   const division = divisionOf(specification)
+  const mixture = mixtureOf(specification.model)
   const components = { time, network, pool, random: random('peers') }
   const steps = new Map<string, number[]>()
   const peers = ids.map(
@@ -49,7 +52,8 @@ async function speed(form: object, parts: readonly number[], victim?: number): P
             id,
             specification,
             partition: i % 4,
-            expert: division ? 0 : parts[i]!,
+            expert: division || mixture ? 0 : parts[i]!,
+            trains: mixture && [expertName(parts[i]!)],
             part: parts[i]!,
             region: 'a',
             quorum: ids.length,
@@ -79,11 +83,14 @@ async function speed(form: object, parts: readonly number[], victim?: number): P
   return steps.values().reduce((sum, times) => sum + (times.length - 1) / (times.at(-1)! - times[0]!), 0)
 }
 
+const model = { layers: 1, width: 16, heads: 2, context: 16, experts: 2 }
+
 for (const [name, form, parts] of [
   // The default batch. Four micro-batches do not keep the pipeline full: its speed then varies by 6% with the order of calls.
   ['a stage', { stages: 2, batch: 8 }, [0, 1, 0, 1, 1]],
   ['a slice', { slices: 2 }, [0, 1, 0, 1, 1]],
-  ['an expert', { model: { layers: 1, width: 16, heads: 2, context: 16, experts: 2 } }, [0, 1, 0, 1]],
+  ['an expert', { model }, [0, 1, 0, 1]],
+  ['an expert of a mixture', { model: { ...model, route: 'token', copyEvery: 5, feedback: true } }, [0, 1, 0, 1]],
 ] as const) {
   test(`after the death of one of several hosts of ${name}, the others are as fast as if it had never been there`, async t => {
     const victim = parts.length - 1

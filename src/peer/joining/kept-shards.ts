@@ -18,6 +18,8 @@ export interface KeepingComponents {
   run: string
   /** Of this peer's own vector. */
   layout: ParameterLayout
+  /** Parameters for which it has room even if they exceed its share, so that any one part can be handed over. @default 0 */
+  room?: number
   /** Of a vector with one shard alone; undefined for a shard that this peer hosts itself or that the model lacks. */
   layoutOf(shard: string): ParameterLayout | undefined
   /** Live peers, this one not among them, that host a shard. */
@@ -77,12 +79,12 @@ export class KeptShards {
   }
 
   #accepts({ length }: ParameterLayout, shard: string, asker: PeerId): boolean {
-    const { layout: own, hosts } = this.#components
+    const { layout: own, hosts, room = 0 } = this.#components
     this.#forget()
     if (hosts(shard).some(peer => peer !== asker)) return false
     const others = [...this.#kept].filter(([name]) => name !== shard)
     const kept = others.reduce((sum, [, { values }]) => sum + values.length, 0)
-    return kept + length <= MOST_KEPT * own.length
+    return kept + length <= Math.max(room, MOST_KEPT * own.length)
   }
 
   async #fetch(layout: ParameterLayout, shard: string, from: PeerId, signal: AbortSignal): Promise<void> {

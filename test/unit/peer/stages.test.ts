@@ -27,14 +27,18 @@ interface StagePeer {
   events: TelemetryEvent[]
   /** What its last checkpoint says. */
   written: { step: number; tokens: number; hosts?: readonly string[] | undefined } | undefined
+  /** The parameters of all its checkpoints. It writes the first when it begins to train. */
+  saved: Float32Array[]
   ended: ReturnType<Peer['run']>
+  /** Asks it to leave, as Ctrl-C does. */
+  stop(): void
   kill(): void
 }
 
 const specificationWith = (changes: object) =>
   tinySpecification(tinyTextFile(processFolder()), { shards: 1, ...changes })
 
-/** Peers with one stage each, in virtual time. */
+/** Peers with one stage or slice each, in virtual time. */
 class StagedSwarm {
   readonly time = new VirtualTime()
   readonly #specification: RunSpecification
@@ -50,7 +54,7 @@ class StagedSwarm {
   async start(id: string, stage: number, init: Partial<PeerInit> = {}): Promise<StagePeer> {
     const { time } = this
     const specification = this.#specification
-    const death = new AbortController()
+    const [death, leave] = [new AbortController(), new AbortController()]
     const clock = abortableClock(time, death.signal)
     const compute = async <T>(kind: Computation, task: () => Promise<T>) => {
       const result = await outlived(time.busy(task()), death.signal)
@@ -64,21 +68,23 @@ class StagedSwarm {
     const events: TelemetryEvent[] = []
     const telemetry = { record: (event: TelemetryEvent) => void events.push(event) }
     const peer: StagePeer = {
-      ...{ id, stage, trainer, events, written: undefined },
+      ...{ id, stage, trainer, events, written: undefined, saved: [] },
       ended: Promise.resolve(undefined),
+      stop: () => leave.abort(),
       kill: () => {
         death.abort()
         this.#network.kill(id)
       },
     }
     const checkpoints: CheckpointStore = {
-      write: async ({ step, tokens, hosts }) => {
+      write: async ({ step, tokens, hosts, parameters }) => {
+        peer.saved.push(parameters.slice())
         peer.written = { step, tokens, hosts }
         return { path: id, bytes: 0 }
       },
     }
     const components = { transport, trainer, checkpoints, clock, random: random(id), telemetry }
-    peer.ended = createPeer(components, { specification, ...init }).run(new AbortController().signal)
+    peer.ended = createPeer(components, { specification, ...init }).run(leave.signal)
     return peer
   }
 
@@ -172,6 +178,35 @@ test('a peer moves from a crowded stage to a starved one and goes on there', asy
 test('a peer that moves takes the parameters of its new stage, even where peers do not average', async t => {
   await moving(t, { averaging: { algorithm: 'none' } })
 })
+
+for (const [kind, division] of Object.entries({ stage: { stages: 2 }, slice: { slices: 2 } })) {
+  for (const part of [0, 1]) {
+    test(`the last host of ${kind} ${part} hands it over when it leaves, and the next host begins with it`, async t => {
+      // With blocks this small, the part with the embedding is more than twice as large as the other.
+      const model = { layers: 1, width: 16, heads: 2, context: 16 }
+      const specification = specificationWith({ ...division, model, batch: 2, steps: 1_000_000 })
+      const swarm = new StagedSwarm(specification, ['keeper', 'last', 'next'])
+      const { time } = swarm
+      const until = async (isDone: () => boolean) => {
+        while (!isDone()) await time.sleep(100)
+      }
+      const main = async () => {
+        await null // the run of virtual time has begun
+        const keeper = await time.busy(swarm.start('keeper', 1 - part, { quorum: 2 }))
+        const last = await time.busy(swarm.start('last', part, { quorum: 2 }))
+        await until(() => steps(last).length >= 3)
+        last.stop()
+        await last.ended
+        const next = await time.busy(swarm.start('next', part, { introducer: 'keeper' }))
+        await until(() => steps(next).length > 0)
+        for (const peer of [keeper, next]) peer.kill()
+        return { last, next }
+      }
+      const { last, next } = await time.run(main())
+      t.is(consensusDistance([next.saved[0]!, last.saved.at(-1)!]), 0)
+    })
+  }
+}
 
 test('with a budget of tokens, a later stage has the learning rate of the first one', async t => {
   const changes = { stages: 2, steps: undefined, tokens: 40 * 64, heartbeat: { interval: 0.1, timeout: 2 } }

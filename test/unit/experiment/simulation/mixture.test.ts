@@ -14,6 +14,7 @@ function scenario(model: object, changes: Partial<Scenario> = {}): Scenario {
     // Seldom enough for every shard to get its turn: else those who have fewer average them more often, for as many bytes.
     averaging: { every: 40 },
     heartbeat: { interval: 2, timeout: 6 },
+    checkpoint: { every: 10 },
   })
   return {
     peers: PEERS,
@@ -35,4 +36,13 @@ test('peers that copy the experts of others learn as much as peers that average 
   t.true(Math.abs(some!.lossMean - all!.lossMean) < 0.2, `${some!.lossMean} and ${all!.lossMean}`)
   t.true(all!.lossMean < averaged.samples[0]!.lossMean - 0.5)
   t.true(some!.bytes < 0.8 * all!.bytes, `${some!.bytes} and ${all!.bytes}`)
+})
+
+test('peers with a mixture train on while others come and go', async t => {
+  // Slow steps: a peer is away for long enough that another one takes its expert on.
+  const changes = { compute: { base: 1000 }, churn: { up: 30, down: 30, share: 2 / 3 } }
+  const { status, reason, samples } = await simulate(scenario({ copyEvery: 10, feedback: true }, changes))
+  t.is(status, 'finished', reason)
+  const [begin, end] = [samples[0]!, samples.at(-1)!]
+  t.true(end.lossOfWorstPeer < begin.lossMean - 0.5, `${begin.lossMean} to ${end.lossOfWorstPeer}`)
 })

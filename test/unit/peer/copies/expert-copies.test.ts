@@ -94,6 +94,23 @@ test('a copy that claims to be from the far future does not make later ones look
   t.is(Math.round(values[0]!), 3)
 })
 
+test('of copies of different ages the newest is taken, whichever is asked first, and none older than its own', async t => {
+  for (const [own, ...others] of [
+    [10, 20, 30],
+    [10, 30, 20],
+    [30, 10, 20],
+  ] as const) {
+    const { source, follower } = swarm(t)
+    // The values of a copy are the step after which it was made.
+    for (const step of [own, ...others]) (await source(`${step}`, step)).step = step
+    const { copies, values } = await follower('own', () => [`${own}`])
+    copies.follow([EXPERT], 40)
+    await copies.renew(signal)
+    await copies.findNewest(EXPERT, others.map(String), signal)
+    t.is(Math.round(values[0]!), 30, `has ${own}, asks ${others}`)
+  }
+})
+
 test('followers stay within a period of an expert, however often they ask and whatever they got in between', async t => {
   const { source, follower } = swarm(t)
   const host = await source('host', 1)

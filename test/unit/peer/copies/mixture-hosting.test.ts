@@ -14,6 +14,8 @@ import { LocalHost } from '../../../support/local-host.ts'
 const EXPERTS = ['expert-0', 'expert-1']
 const COPY_EVERY = 10
 const STEP_MS = 100
+/** What the last step of a peer that leaves makes of its values, which begin as 1. */
+const LAST_VALUE = 2
 const run = 'run'
 const { signal } = new AbortController()
 
@@ -24,13 +26,20 @@ interface Role {
   /** Leaves the streams of those that ask open. */
   stalls?: boolean
   invents?: readonly string[]
+  /** The step after which it leaves politely. */
+  leaves?: number
+}
+
+/** By peer. */
+interface Shared {
+  trained: Record<string, readonly string[]>
+  events: Record<string, TelemetryEvent[]>
+  /** The first value of each expert, rounded, in the end. */
+  values: Record<string, Record<string, number>>
 }
 
 /** Peers whose trainers only add noise. */
-async function share(
-  peers: Readonly<Record<string, Role>>,
-  seconds: number,
-): Promise<{ trained: Record<string, readonly string[]>; events: Record<string, TelemetryEvent[]> }> {
+async function share(peers: Readonly<Record<string, Role>>, seconds: number): Promise<Shared> {
   const experts = [...new Set(Object.values(peers).flatMap(({ trains }) => trains))].sort()
   const layout = layoutModel(
     ['embedding', ...experts].map(part => ({ name: `${part}.w`, shape: [100], part })),
@@ -43,9 +52,10 @@ async function share(
   const network = simulatedNetwork({ time, random: stream.fork('network'), links })
   const trained = Object.fromEntries(Object.entries(peers).map(([id, { trains }]) => [id, trains]))
   const events: Record<string, TelemetryEvent[]> = {}
+  const values: Shared['values'] = {}
   const main = async () => {
     const members = await Promise.all(
-      Object.entries(peers).map(async ([id, { claims = false, stalls = false, invents = [] }]) => {
+      Object.entries(peers).map(async ([id, { claims = false, stalls = false, invents = [], leaves = Infinity }]) => {
         const transport = network.transport(id)
         await transport.start()
         const common = { transport, clock: time, random: stream.fork(id) }
@@ -76,23 +86,32 @@ async function share(
         )
         if (!claims) await hosting.start(false, signal)
         if (stalls) await transport.handle(COPY_PROTOCOL, (_, inner) => abortable(new Promise<void>(() => {}), inner))
-        return { parameters, hosting, membership, claims }
+        return { id, parameters, hosting, membership, claims, leaves }
       }),
     )
     while (time.now() < seconds * 1000) {
       await time.sleep(STEP_MS)
-      for (const { parameters, hosting, claims } of members) {
+      for (const { parameters, hosting, membership, claims, leaves } of members) {
+        if (parameters.step === leaves) continue
         parameters.takeStep()
         if (!claims) hosting.onStep(parameters.step)
+        if (parameters.step < leaves) continue
+        parameters.values.fill(LAST_VALUE)
+        await hosting.stop()
+        await hosting.handOver()
+        await membership.stop(signal)
       }
     }
-    for (const { hosting, membership } of members) {
+    for (const { id, parameters, hosting, membership } of members) {
+      values[id] = Object.fromEntries(
+        layout.shards.map(({ name, offset }) => [name, Math.round(parameters.values[offset]!)]),
+      )
       await hosting.stop()
       await membership.stop(signal)
     }
   }
   await time.run(main())
-  return { trained, events }
+  return { trained, events, values }
 }
 
 test('a peer leaves an expert to one that trains fewer, and then has its copies', async t => {
@@ -117,6 +136,24 @@ test('an expert whose trainer sends no copies is named, and then taken on', asyn
   t.like(warning, { reason: 'copy-old' })
   t.regex(warning!.message, /^The copy of expert-1 is \d+ steps old: b claims to train it, but sends no new one$/)
 })
+
+// The peer that names the fewest shards keeps the expert, and the first by id takes it on.
+for (const [keeper, other] of [
+  ['a', 'b'],
+  ['b', 'a'],
+] as const) {
+  test(`the last host of an expert leaves it to ${keeper}, and a trains on from its last values`, async t => {
+    const stays = { trains: ['expert-0'] }
+    const z = { trains: ['expert-1'], leaves: 2.5 * COPY_EVERY }
+    const { trained, events, values } = await share(
+      { [keeper]: stays, [other]: { ...stays, invents: ['expert-9'] }, z },
+      10,
+    )
+    t.like(events.z!.at(-1), { detail: `handing expert-1 over to ${keeper}` })
+    t.true(trained.a!.includes('expert-1'))
+    t.is(values.a!['expert-1'], LAST_VALUE)
+  })
+}
 
 const SIX = Array.from({ length: 6 }, (_, expert) => `expert-${expert}`)
 
