@@ -1,16 +1,15 @@
 import type { Command } from 'commander'
 import type { TransformerInit } from '../../compute/models/transformer.ts'
-import type { Plan, PlanInit } from '../../experiment/plan/plan-forms.ts'
+import type { PlanInit } from '../../experiment/plan/plan-forms.ts'
 import type { Override } from '../../peer/specification/overrides.ts'
 import type { RunSpecification } from '../../peer/specification/schema.ts'
 import { bytes, integer, number, numbers } from '../arguments.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
-import { formatBytes, formatCount, formatPercent } from '../format.ts'
-import { describePeers } from '../plan/describe-peers.ts'
+import { formatBytes } from '../format.ts'
 import type { DescribedPeers, TimedModel } from '../plan/described-peers.ts'
 import type { FoundSwarm } from '../plan/find-swarm.ts'
+import { planText } from '../plan/plan-text.ts'
 import { addSettingOptions, overridesOf, type SettingOptions } from '../setting-options.ts'
-import { table } from '../table.ts'
 
 interface PlanOptions extends SettingOptions, DescribedPeers {
   threads?: number
@@ -62,6 +61,7 @@ async function plan(context: CommandContext, options: PlanOptions, run: string |
   }
   const { availableParallelism } = await import('node:os')
   const { MurmurError } = await import('../../core/errors.ts')
+  const { mixtureOf } = await import('../../compute/models/registry.ts')
   const { planForms } = await import('../../experiment/plan/plan-forms.ts')
   const { timeParts } = await import('../../experiment/plan/time-parts.ts')
   const { findSwarm } = await import('../plan/find-swarm.ts')
@@ -76,13 +76,23 @@ async function plan(context: CommandContext, options: PlanOptions, run: string |
   const every = averaging.algorithm === 'none' || averaging.every === 'auto' ? USUAL_PERIOD : averaging.every
   const peers = plannedPeers(options, swarm && { ...swarm, ...(await timedModel(swarm, { model, times }, threads)) })
   const links = plannedLinks(options, swarm)
-  const init: PlanInit = { model, batch, optimizer, every, peers, links, times }
+  const init: PlanInit = {
+    model,
+    mixture: mixtureOf(specification.model),
+    batch,
+    optimizer,
+    every,
+    peers,
+    links,
+    times,
+  }
   const planned = await planForms(init)
   context.output.result({ peers, links, ...planned }, () => planText(planned, init))
   if (planned.chosen !== null) return
   const least = formatBytes(Math.min(...planned.forms.map(form => form.memory)))
-  const most = formatBytes(Math.max(...peers.map(({ memory }) => memory)))
-  const message = `Expected --memory of at least ${least}, which the smallest of these forms needs, got ${most}: more peers can take more stages`
+  const given = formatBytes(Math.min(...peers.map(({ memory }) => memory)))
+  const advice = peers.length <= model.layers ? ': more peers can take more stages' : ''
+  const message = `Expected --memory of at least ${least}, which the smallest of these forms needs, got ${given}${advice}`
   throw new MurmurError({ code: 'USAGE', message })
 }
 
@@ -116,7 +126,10 @@ async function timedModel(
   return { model, times: await timeParts(model, specification.batch, threads) }
 }
 
-/** @param file the tokenizer's, where the specification comes from a swarm */
+/**
+ * The run's model without experts.
+ * @param file the tokenizer's, where the specification comes from a swarm
+ */
 async function languageModel({ model, data }: RunSpecification, file?: Uint8Array): Promise<TransformerInit> {
   const { MurmurError } = await import('../../core/errors.ts')
   const { openTokenizer } = await import('../../compute/data/open-tokenizer.ts')
@@ -132,26 +145,4 @@ async function languageModel({ model, data }: RunSpecification, file?: Uint8Arra
     ? await parseTokenizer(file, "the run's tokenizer")
     : await openTokenizer(data.tokenizer, process.cwd())
   return { ...transformer, ...(transformer.kind === 'gpt' && { experts: undefined, route: undefined }), vocabulary }
-}
-
-function planText({ forms, chosen }: Plan, { peers, links }: PlanInit): string {
-  const rows = forms.map(({ form, fits, tokensPerSecond, bytesPerToken, bubble, ...each }) => [
-    form === chosen ? `${form} *` : form,
-    `${formatBytes(each.memory)}${fits ? '' : ', too much'}`,
-    formatCount(tokensPerSecond),
-    formatCount(bytesPerToken),
-    formatPercent(bubble),
-  ])
-  return [
-    `${describePeers({ peers, links })}:`,
-    ...table(['form', 'memory a peer', 'tokens/s', 'bytes/token', 'idle'], rows),
-    ...(chosen === null ? [] : [`* suits best: ${adviceFor(chosen)}`]),
-  ].join('\n')
-}
-
-function adviceFor(form: string): string {
-  if (form === 'whole') return 'every peer has the whole model, as without any setting'
-  if (form.startsWith('experts')) return `model: {${form}} in run.yaml`
-  const reason = form.startsWith('slices') ? ', as not even one layer fits a peer' : ''
-  return `${form} in run.yaml${reason}`
 }

@@ -1,3 +1,6 @@
+import prettyBytes from 'pretty-bytes'
+import { MOST_EXPERTS } from '../../compute/data/routing/router.ts'
+import type { ExpertSettings } from '../../compute/models/expert-settings.ts'
 import { mostSlices } from '../../compute/models/registry.ts'
 import { cutSlices } from '../../compute/models/slices.ts'
 import { cutStages } from '../../compute/models/stages.ts'
@@ -5,8 +8,8 @@ import { type TransformerInit, transformer } from '../../compute/models/transfor
 import type { OptimizerConfig } from '../../compute/optim/registry.ts'
 import { inFlight, microBatchesOf } from '../../compute/pipeline/open-stage.ts'
 import { SLICED_MICRO_BATCHES } from '../../compute/slices/open-slice.ts'
-import { trainingBytes } from '../../compute/trainer/memory-limit.ts'
-import { layoutPath, trunkLength } from '../../core/expert-layout.ts'
+import { feedbackBytes, trainingBytes } from '../../compute/trainer/memory-limit.ts'
+import { layoutModel, layoutPath, trunkLength } from '../../core/expert-layout.ts'
 import { layoutParameters } from '../../core/layout.ts'
 import type { LinksInit } from '../../network/simulation/links.ts'
 import { sliceWork, stageWork, wholeWork } from './part-work.ts'
@@ -21,7 +24,10 @@ export interface PlannedPeer {
 }
 
 export interface PlanInit {
+  /** Without experts. */
   model: TransformerInit
+  /** What makes the run's model a mixture, if it is one. */
+  mixture?: ExpertSettings | undefined
   batch: number
   optimizer: OptimizerConfig
   /** Local steps between two exchanges of a peer. */
@@ -50,8 +56,19 @@ interface PlannedForm {
 
 export interface Plan {
   forms: readonly PlannedForm[]
-  /** The `form` that is the fastest one that fits, slices only where no other does. Null if none fits. */
+  /** The `form` that suits best. Null if none fits. */
   chosen: string | null
+  /** Why it does, or why none does. */
+  reason: string
+  /** What the forms leave out, a line each. */
+  notes: readonly string[]
+}
+
+/** A form in which no peer waits for another. */
+interface Independent {
+  planned: PlannedForm
+  /** Local steps that pass while one exchange travels. */
+  exchangeSteps: number
 }
 
 /** Parameters travel as int8, with a scale for each block. */
@@ -68,22 +85,60 @@ const STEPS = 6
 
 /** Compares the forms in which some peers could train a model. */
 export async function planForms(init: PlanInit): Promise<Plan> {
-  const { peers, model } = init
+  const { peers, model, mixture, links } = init
   const most = Math.min(peers.length, model.layers + 1, 64)
   const counts = [2, 3, 4, 6, 8, 12, 16, 24, 32, 48, 64].filter(count => count <= most)
-  const forms = [wholeModel(init), ...(peers.length > 1 && model.kind === 'gpt' ? [withExperts(init)] : [])]
+  const whole = wholeModel(init)
+  const hasExperts = model.kind === 'gpt' && peers.length > 1 && peers.length <= MOST_EXPERTS
+  const experts = hasExperts ? withExperts(init) : undefined
+  const forms = [whole.planned, ...(experts ? [experts.planned] : [])]
   for (const count of counts) forms.push(await inStages(init, count))
-  if (2 * init.links.latency < SLICES_ROUND_TRIP) {
+  const notes = mixture ? [mixtureNote(init, mixture)] : []
+  const roundTrip = 2 * links.latency
+  if (roundTrip < SLICES_ROUND_TRIP) {
     forms.push(...counts.filter(count => count <= mostSlices(model).count).map(count => inSlices(init, count)))
+  } else {
+    const ms = Number(roundTrip.toPrecision(3))
+    notes.push(`Slices are left out: they need a round trip under ${SLICES_ROUND_TRIP} ms, and it takes ${ms} ms`)
   }
+  return { forms, ...choose(init, forms, whole, experts), notes }
+}
+
+function choose(
+  { every }: PlanInit,
+  forms: readonly PlannedForm[],
+  whole: Independent,
+  experts: Independent | undefined,
+): Pick<Plan, 'chosen' | 'reason'> {
   const fitting = forms.filter(({ fits }) => fits).toSorted((a, b) => b.tokensPerSecond - a.tokensPerSecond)
-  // Slices depend on their network most, so they are for layers that fit no peer as a whole.
-  const best = fitting.find(({ form }) => !form.startsWith('slices')) ?? fitting[0]
-  return { forms, chosen: best?.form ?? null }
+  if (!fitting[0]) return { chosen: null, reason: 'No form fits the memory of these peers' }
+  // Slices depend on their network most, so they come last even where they are faster.
+  const best = fitting.find(({ form }) => !form.startsWith('slices'))
+  if (!best) return { chosen: fitting[0].form, reason: 'Only slices fit the memory of these peers' }
+  if (best === whole.planned && whole.exchangeSteps > every && experts?.planned.fits) {
+    const [all, trunk] = [whole, experts].map(({ exchangeSteps }) => Math.ceil(exchangeSteps))
+    const reason = `These links are too slow for a period of ${every}: an exchange takes ${all} steps for the whole model, and ${trunk} with experts`
+    return { chosen: experts.planned.form, reason }
+  }
+  const reason =
+    best === fitting[0]
+      ? 'No form that fits is faster'
+      : 'Of the forms that fit only slices are faster, and they depend most on the network'
+  return { chosen: best.form, reason }
+}
+
+/** A mixture is not timed and cannot be cut, but its memory is known: that of a peer that trains all experts. */
+function mixtureNote(init: PlanInit, mixture: ExpertSettings): string {
+  const { model, peers, optimizer } = init
+  const layout = layoutModel(transformer({ ...model, ...mixture }).parameters, 1)
+  const memory =
+    trainingBytes(layout, optimizer) + (mixture.feedback ? feedbackBytes(layout) : 0) + activationBytes(init)
+  const able = peers.filter(peer => peer.memory >= memory).length
+  return `This plan is for the dense model: the mixture cannot be cut, needs about ${prettyBytes(memory)} a peer, and fits ${able} of ${peers.length}`
 }
 
 /** Every peer has all parameters, and averages them with another one now and then. */
-function wholeModel(init: PlanInit): PlannedForm {
+function wholeModel(init: PlanInit): Independent {
   const { model, peers, optimizer } = init
   const layout = layoutParameters(transformer(model).parameters)
   const memory = trainingBytes(layout, optimizer) + activationBytes(init)
@@ -91,7 +146,7 @@ function wholeModel(init: PlanInit): PlannedForm {
 }
 
 /** Each peer has the trunk and an expert of its own: the time of the whole model, and fewer parameters to average. */
-function withExperts(init: PlanInit): PlannedForm {
+function withExperts(init: PlanInit): Independent {
   const { model, peers, optimizer } = init
   const path = layoutPath(transformer(model).parameters, 1)
   const hosts = hostsOf(peers, trainingBytes(path, optimizer) + activationBytes(init), 2)
@@ -116,13 +171,13 @@ const activationBytes = ({ times, model, batch }: PlanInit): number =>
 function independent(
   { model, batch, every, times, links }: PlanInit,
   { form, memory, fits, speeds, averaged }: Hosts & { form: string; averaged: number },
-): PlannedForm {
+): Independent {
   const tokens = batch * model.context
   const bytes = speeds.length > 1 ? averaged * BYTES_PER_PARAMETER : 0
   const period = (every * microBatchesOf(batch) * wholeWork(model, times)) / (sum(speeds) / speeds.length)
   // Exchanges never hold training up: a slow link makes them rarer.
   const transfer = bytes / (125 * links.bandwidth)
-  return {
+  const planned = {
     form,
     memory,
     fits,
@@ -130,6 +185,7 @@ function independent(
     bytesPerToken: (bytes * Math.min(1, period / Math.max(transfer, 1e-9))) / (every * tokens),
     bubble: 0,
   }
+  return { planned, exchangeSteps: (every * transfer) / period }
 }
 
 async function inStages(init: PlanInit, count: number): Promise<PlannedForm> {

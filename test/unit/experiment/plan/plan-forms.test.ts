@@ -1,4 +1,5 @@
 import test from 'ava'
+import { MOST_EXPERTS } from '../../../../src/compute/data/routing/router.ts'
 import { type PlanInit, planForms } from '../../../../src/experiment/plan/plan-forms.ts'
 
 function peers(memory: number, ...speeds: number[]): PlanInit['peers'] {
@@ -22,8 +23,9 @@ const init: PlanInit = {
 }
 
 test('the whole model is chosen where it fits, else stages', async t => {
-  const { forms, chosen } = await planForms(init)
+  const { forms, chosen, reason } = await planForms(init)
   t.is(chosen, 'whole')
+  t.is(reason, 'No form that fits is faster')
   const [whole, experts, stages] = forms
   t.deepEqual(
     forms.map(({ form }) => form),
@@ -50,6 +52,43 @@ test('slow links cost stages their speed, and faster peers add theirs', async t 
   t.is(Math.round(whole!.tokensPerSecond), Math.round((4 * 64 * 1000) / 372))
 })
 
+test('experts are chosen where an exchange of the whole model takes longer than its period', async t => {
+  // 326 kB take 5.2 seconds at 0.5 Mb/s, and a step takes 2.976.
+  const slow = { ...init, every: 1, links: { bandwidth: 0.5, latency: 25 } }
+  t.is((await planForms({ ...slow, every: 2 })).chosen, 'whole')
+  const { forms, chosen, reason } = await planForms(slow)
+  t.is(chosen, 'experts: 2')
+  t.regex(reason, /a period of 1: an exchange takes 2 steps for the whole model, and 1 with experts$/)
+  const needed = forms[0]!.memory
+  const more = await planForms({ ...slow, peers: [...peers(needed, 1, 1), ...peers(needed - 1, 1, 1)] })
+  t.regex(more.chosen!, /^stages/, 'which are faster, as all four peers take part')
+})
+
+test('experts are left out for more peers than a model can have experts', async t => {
+  const { forms } = await planForms({
+    ...init,
+    model: { ...init.model, layers: 1 },
+    batch: 1,
+    peers: peers(1e9, ...Array.from({ length: MOST_EXPERTS + 1 }, () => 1)),
+  })
+  t.false(forms.some(({ form }) => form.startsWith('experts')))
+})
+
+// The dense model needs 9.9 MB. Seven more experts have 1.39 million values of 16 bytes; feedback takes 4 for each value of all eight.
+for (const [feedback, needs] of [
+  [false, '32.2 MB a peer, and fits 1 of 2'],
+  [true, '38.6 MB a peer, and fits 0 of 2'],
+] as const) {
+  test(`the plan for a mixture ${feedback ? 'with' : 'without'} feedback says what that needs`, async t => {
+    const { notes } = await planForms({
+      ...init,
+      mixture: { experts: 8, route: 'token', feedback },
+      peers: [...peers(35e6, 1), ...peers(20e6, 1)],
+    })
+    t.is(notes[0], `This plan is for the dense model: the mixture cannot be cut, needs about ${needs}`)
+  })
+}
+
 test('a peer without room for a form takes no part in it', async t => {
   const { forms } = await planForms(init)
   const needed = forms[0]!.memory
@@ -60,18 +99,22 @@ test('a peer without room for a form takes no part in it', async t => {
   t.is((await planForms({ ...init, peers: [...peers(1e9, 1), ...peers(0, 1, 1)] })).forms[2]!.fits, false)
 })
 
-test('slices are looked at on a fast local network alone, and chosen where no layer fits a peer', async t => {
+test('slices are looked at on a fast local network alone, and chosen where nothing else fits', async t => {
   const wide = {
     ...init,
     model: { ...init.model, layers: 1, width: 512, heads: 4 },
     links: { bandwidth: 10_000, latency: 0.1 },
   }
-  const { forms } = await planForms(wide)
+  const { forms, notes } = await planForms(wide)
+  t.deepEqual(notes, [])
   const [, , stages, slices] = forms
   t.is(slices!.form, 'slices: 2')
   t.is(slices!.bytesPerToken, 16 * 512, 'float16 there and back, forward and backward, around two halves of a block')
   t.true(slices!.memory < stages!.memory)
-  t.is((await planForms({ ...wide, peers: peers((slices!.memory + stages!.memory) / 2, 1, 1) })).chosen, 'slices: 2')
+  t.like(await planForms({ ...wide, peers: peers((slices!.memory + stages!.memory) / 2, 1, 1) }), {
+    chosen: 'slices: 2',
+    reason: 'Only slices fit the memory of these peers',
+  })
   const both = await planForms({
     ...wide,
     times: { ...wide.times, head: 1, block: { forward: 200, backward: 400 } },
@@ -79,8 +122,10 @@ test('slices are looked at on a fast local network alone, and chosen where no la
   })
   t.true(both.forms[3]!.tokensPerSecond > both.forms[2]!.tokensPerSecond && both.forms[3]!.fits)
   t.is(both.chosen, 'stages: 2', 'although slices would be faster')
+  t.regex(both.reason, /only slices are faster/)
   const distant = await planForms({ ...wide, links: { bandwidth: 10_000, latency: 1 } })
   t.deepEqual(distant.forms.length, 3)
+  t.deepEqual(distant.notes, ['Slices are left out: they need a round trip under 1 ms, and it takes 2 ms'])
 })
 
 test('a llama can be cut like a gpt, into slices with keys of their own, and has no experts', async t => {

@@ -1,0 +1,29 @@
+import type { Plan, PlanInit } from '../../experiment/plan/plan-forms.ts'
+import { formatBytes, formatCount, formatPercent } from '../format.ts'
+import { table } from '../table.ts'
+import { describePeers } from './describe-peers.ts'
+
+/** The forms as a table, the choice with its reason, and the notes. */
+export function planText(
+  { forms, chosen, reason, notes }: Plan,
+  { peers, links }: Pick<PlanInit, 'peers' | 'links'>,
+): string {
+  const rows = forms.map(({ form, fits, tokensPerSecond, bytesPerToken, bubble, ...each }) => [
+    form === chosen ? `${form} *` : form,
+    `${formatBytes(each.memory)}${fits ? '' : ', too much'}`,
+    formatCount(tokensPerSecond),
+    formatCount(bytesPerToken),
+    formatPercent(bubble),
+  ])
+  return [
+    `${describePeers({ peers, links })}:`,
+    ...table(['form', 'memory a peer', 'tokens/s', 'bytes/token', 'idle'], rows),
+    ...(chosen === null ? [] : [`* suits best: ${adviceFor(chosen)}`, `  ${reason}`]),
+    ...notes,
+  ].join('\n')
+}
+
+function adviceFor(form: string): string {
+  if (form === 'whole') return 'every peer has the whole model, as without any setting'
+  return `${form.startsWith('experts') ? `model: {${form}}` : form} in run.yaml`
+}
