@@ -162,6 +162,8 @@ export interface StatusEvent {
   staleness: number
   tokensPerSecond: number
   backend: string
+  /** Names of the shards that it hosts, if an expert, stage or slice is among them and the list is short. */
+  shards?: readonly string[]
 }
 
 export interface StateEvent {

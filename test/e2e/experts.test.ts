@@ -1,6 +1,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
+import { inspectModel } from '../../src/cli/model-inspection.ts'
 import { mixedTextFile } from '../support/mixed-text.ts'
 import { spawnMurmur } from '../support/murmur-process.ts'
 import { runFolder } from '../support/run-folder.ts'
@@ -33,8 +34,16 @@ test('two peers train an expert each; prompts find theirs, in the swarm and in t
   const missing = await spawn('generate', 'a', '--expert', 'expert-1').ended
   t.is(missing.code, 2)
   t.regex(missing.err, /holds expert-0 and not expert-1, .*pass --from/)
-  const fetched = await spawn('generate', 'a', '--expert', 'expert-1', '--tokens', '5', '--from', invitations[0]!).ended
-  t.is(fetched.code, 0, fetched.err)
+  const fromSwarm = async (...args: string[]) => {
+    const { code, err, last } = await spawn(...args, '--from', invitations[0]!).ended
+    t.is(code, 0, err)
+    return last
+  }
+  await fromSwarm('generate', 'a', '--expert', 'expert-1', '--tokens', '5')
+  const live = await fromSwarm('evaluate', 'a', '--batches', '8')
+  await fromSwarm('export', 'a', '--expert', 'expert-1', '--huggingface', 'fetched')
+  const { tensors } = (await inspectModel(join(folder, 'fetched')))!
+  t.true(tensors.find(({ name }) => /mlp.*weight/.test(name))!.rms > 0, "the expert's values arrived")
 
   for (const peer of [second, first]) peer.kill('SIGINT')
   for (const peer of [second, first]) t.is((await peer.ended).code, 0)
@@ -46,8 +55,10 @@ test('two peers train an expert each; prompts find theirs, in the swarm and in t
   }
   const [a, b, whole] = losses as [(typeof losses)[0], (typeof losses)[0], (typeof losses)[0]]
   t.is(a.tokens + b.tokens, whole.tokens)
+  t.is(live.tokens, whole.tokens, 'with the swarm, the sequences of both experts count')
   t.true(Math.min(a.loss, b.loss) - 0.1 < whole.loss && whole.loss < Math.max(a.loss, b.loss) + 0.1)
-  const { code, err } = await spawn('export', 'b', '--expert', 'expert-1', '--huggingface', 'model').ended
+  // The router sends sums to expert-1, the only one that b holds.
+  const { code, err } = await spawn('export', 'b', '--prompt', '8+8=16;9+9=18;', '--huggingface', 'model').ended
   t.is(code, 0, err)
 })
 

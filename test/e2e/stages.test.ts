@@ -1,4 +1,6 @@
 import test from 'ava'
+import { type Inspection, renderInspection } from '../../src/cli/inspection.ts'
+import type { PeerState } from '../../src/dashboard/api/state.ts'
 import { spawnMurmur } from '../support/murmur-process.ts'
 import { runFolder } from '../support/run-folder.ts'
 
@@ -41,6 +43,17 @@ test('two peers train a model that is too large for each, and put it together af
   )
   t.is(first.latest('step')!.step, 40)
   t.is(second.latest('step')!.tokens, 0, 'the text is counted where it is')
+
+  // The records of one peer tell what both host.
+  const peers = (await spawn('status', 'a').ended).last.peers as PeerState[]
+  const hosted = Object.fromEntries(peers.map(({ id, shards }) => [id, shards]))
+  t.deepEqual(
+    [first, second].map(peer => hosted[peer.latest('trainer')!.by]),
+    [['stage-0'], ['stage-1']],
+  )
+  const inspection = (await spawn('inspect', 'b').ended).last as unknown as Inspection
+  t.deepEqual(inspection.records?.shards, ['stage-1'])
+  t.regex(renderInspection(inspection, false), /^shards +stage-1$/m)
 
   const half = await spawn('generate', 'a').ended
   t.is(half.code, 2)

@@ -6,7 +6,7 @@ import { random } from '../../src/core/random.ts'
 import { tinyText } from './tiny-text.ts'
 
 /** Sums such as `36+7=43;`, which no reader takes for the words of `tinyText`. */
-function sums(bytes: number): string {
+export function sums(bytes: number): string {
   const stream = random('sums')
   let text = ''
   while (text.length < bytes) {

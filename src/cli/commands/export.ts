@@ -21,6 +21,7 @@ interface ExportOptions {
   data?: string[]
   model?: string
   expert?: string
+  prompt?: string
   from?: string[]
   force?: boolean
 }
@@ -38,6 +39,7 @@ export function addExport(program: Command, run: Runner): void {
         'murmur export runs/murmuration --huggingface model/',
         "Write a model for AutoModelForCausalLM.from_pretrained('model/')",
       ],
+      ['murmur export runs/a --huggingface model/ --prompt "The court "', 'Write the expert for such text'],
     ],
   })
     .addArgument(checkpointArgument())
@@ -47,6 +49,7 @@ export function addExport(program: Command, run: Runner): void {
     .option('--huggingface <folder>', 'Write a model for Hugging Face transformers')
     .addOption(dataOption())
     .addOption(modelOption())
+    .option('--prompt <text>', 'Export the expert that the router chooses for this text')
     .addOption(expertOption())
     .addOption(fromOption())
     .option('--force', 'Overwrite existing files')

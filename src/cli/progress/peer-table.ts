@@ -49,9 +49,17 @@ function tableColumns({ peers, time, totals }: SwarmState): Column[] {
   const states = peers.map(peer => doing(peer, time).length)
   const of = totals.totalSteps === null ? '' : `/${totals.totalSteps}`
   const known = (value: number | null, text: (value: number) => string) => (value === null ? '-' : text(value))
+  const shards: Column = {
+    title: 'shards',
+    width: Math.min(20, Math.max(6, ...peers.map(peer => shardsText(peer.shards).length))),
+    style: 'faint',
+    cell: peer => shardsText(peer.shards),
+  }
+  const shardsFirst = hostDifferentShards(peers)
   return [
     { title: 'peer', width: name, style: 'strong', cell: peer => peer.name },
     { title: 'state', width: Math.max(8, ...states), cell: peer => doing(peer, time) },
+    ...(shardsFirst ? [shards] : []),
     { title: 'step', width: -Math.max(6, 2 * of.length - 1), cell: ({ step }) => `${step}${of}` },
     { title: 'loss', width: -7, cell: ({ loss }) => known(loss, formatLoss) },
     { title: 'tokens/s', width: -8, cell: ({ tokensPerSecond }) => known(tokensPerSecond, formatCount) },
@@ -71,20 +79,25 @@ function tableColumns({ peers, time, totals }: SwarmState): Column[] {
     { title: 'sent', width: -8, cell: ({ bytesSent }) => (bytesSent > 0 ? formatBytes(bytesSent) : '-') },
     { title: 'memory', width: -8, cell: ({ memory }) => (memory ? formatBytes(memory.resident) : '-') },
     { title: 'backend', width: 10, style: 'faint', cell: ({ backend }) => backend ?? '-' },
-    {
-      title: 'shards',
-      width: -9,
-      style: 'faint',
-      cell: ({ shards }) => shardsText(shards),
-    },
+    ...(shardsFirst ? [] : [shards]),
     { title: 'detail', width: 60, style: 'faint', cell: ({ detail, lastWarning }) => detail ?? lastWarning ?? '' },
   ]
 }
 
-/** How many; for a model with experts the hosted one, or how many of them; for one in stages the hosted one. */
+/** Peers whose shards are unknown do not count. */
+function hostDifferentShards(peers: readonly PeerState[]): boolean {
+  const told = peers.filter(({ shards }) => shards.length > 0)
+  return new Set(told.map(({ shards }) => shards.toSorted().join())).size > 1
+}
+
+/** More experts of one peer than these are counted, not named. */
+const MOST_NAMED = 4
+
+/** The hosted stage or slice, or the hosted experts, such as "expert-2,5"; else how many shards. */
 function shardsText(shards: readonly string[]): string {
   if (partOf(shards[0] ?? '') !== undefined) return shards[0]!
   const experts = shards.filter(isExpert)
-  if (experts.length > 0) return experts.length === 1 ? experts[0]! : `${experts.length} experts`
+  if (experts.length > MOST_NAMED) return `${experts.length} experts`
+  if (experts.length > 0) return experts.join().replaceAll(',expert-', ',')
   return shards.length > 0 ? String(shards.length) : '-'
 }

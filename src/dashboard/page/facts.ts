@@ -1,10 +1,12 @@
 import { ago, bytes, duration, loss, NONE, percent, plural, quantity, whole } from '../../browser/format.ts'
 import type { Exchange } from '../api/exchange.ts'
 import type { EdgeState, PeerState } from '../api/state.ts'
-import { outcomeWords } from './curves/outcome-bars.ts'
-import type { Facts } from './graph/hover-card.ts'
+import { outcomeWords } from './curves/outcome-words.ts'
 import { apart, partOf } from './graph/marks.ts'
 import { type Moment, stateWords } from './lists/columns.ts'
+
+/** Rows of a name and a text. */
+export type Facts = readonly (readonly [name: string, text: string])[]
 
 /** What is known of a peer, in rows. */
 export function peerFacts(peer: PeerState, at: Moment): Facts {

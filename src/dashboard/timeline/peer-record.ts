@@ -31,8 +31,8 @@ interface ReportedTotals extends ExchangeTotals {
 /** What a peer published about itself. */
 interface Published {
   readonly time: number
-  /** Without shards and addresses if another peer recorded it. */
-  readonly status: Omit<StatusEvent, 'type' | 'peer'> & Partial<Pick<Status, 'shards' | 'addresses'>>
+  /** Without addresses if another peer recorded it. */
+  readonly status: Omit<StatusEvent, 'type' | 'peer'> & Partial<Pick<Status, 'addresses'>>
   /** Whether it was received here: then each of its heartbeats is, and silence means something. */
   readonly direct: boolean
 }

@@ -83,6 +83,7 @@ export const recordedSchema = z.discriminatedUnion('type', [
     staleness: z.number(),
     tokensPerSecond: z.number(),
     backend: text,
+    shards: z.array(text).optional(),
   }),
   z.object({
     ...stamp,

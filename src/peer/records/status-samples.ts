@@ -1,4 +1,6 @@
 import type { Clock } from '../../core/clock.ts'
+import { isExpert } from '../../core/expert-layout.ts'
+import { partOf } from '../../core/part-layout.ts'
 import type { Telemetry } from '../../core/telemetry.ts'
 import type { Status } from '../../network/membership/status.ts'
 
@@ -13,6 +15,9 @@ const SILENT_MS = 600_000
 
 /** Peers remembered; a malicious peer could invent any number. */
 const MAX_PEERS = 4096
+
+/** A longer list of shards is not recorded: a malicious peer could fill the disk. */
+const MAX_SHARDS_CHARACTERS = 300
 
 interface Sample {
   /** Of its last status, recorded or not. */
@@ -49,9 +54,10 @@ export class StatusSamples {
     this.#latest.delete(peer)
     const finished = before?.finished || status.state === 'lingering'
     if (!leaves) this.#latest.set(peer, { heardAt: now, at: now, finished })
-    const { name, state, step, tokens, loss, staleness, tokensPerSecond, backend } = status
+    const { name, state, step, tokens, loss, staleness, tokensPerSecond, backend, shards } = status
     this.#telemetry.record({
       ...{ type: 'status', peer, name, state, step, tokens, loss, staleness, tokensPerSecond, backend },
+      ...(isWorthRecording(shards) && { shards }),
     })
   }
 
@@ -66,4 +72,10 @@ export class StatusSamples {
     const spacing = Math.max(EVERY_MS, SPACING_MS * this.#latest.size)
     return now - at >= spacing || (state === 'lingering' && !finished)
   }
+}
+
+/** Without experts, stages or slices every peer hosts the same. */
+function isWorthRecording(shards: readonly string[]): boolean {
+  if (JSON.stringify(shards).length > MAX_SHARDS_CHARACTERS) return false
+  return shards.some(shard => isExpert(shard) || partOf(shard) !== undefined)
 }

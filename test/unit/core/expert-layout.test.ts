@@ -1,6 +1,9 @@
 import test from 'ava'
-import { expertLayout, layoutHosted, layoutPath } from '../../../src/core/expert-layout.ts'
+import { loadExperiment } from '../../../src/cli/experiment/shipped.ts'
+import { byteTokenizer } from '../../../src/compute/data/byte-tokenizer.ts'
+import { expertLayout, layoutHosted, layoutPath, trunkLength } from '../../../src/core/expert-layout.ts'
 import { layoutParameters, type TensorSpec } from '../../../src/core/layout.ts'
+import { textModelOf } from '../../../src/peer/checkpoint/checkpoint-model.ts'
 import { shardDigest } from '../../../src/peer/joining/state-protocol.ts'
 
 const specs: TensorSpec[] = [
@@ -54,4 +57,12 @@ test('each hosted expert is a shard, which is the same at all its hosts', t => {
   const alone = expertLayout(layoutHosted(path, [0]), 'expert-2')
   t.is(alone.length, 12)
   t.is(shardDigest(alone, alone.shards[0]!), shardDigest(one, one.shards[1]!))
+})
+
+test('in the experiment on experts, all peers average less than half of what one holds', async t => {
+  const { treatments } = await loadExperiment('experts')
+  const { run } = treatments.find(({ arm }) => arm === 'experts')!.candidates[0]!
+  const path = layoutPath((await textModelOf(run, byteTokenizer)).parameters, run.shards)
+  t.log(trunkLength(path), path.length, run.data)
+  t.is(Math.round((100 * trunkLength(path)) / path.length), 47, 'per cent, as docs/experts.md says')
 })

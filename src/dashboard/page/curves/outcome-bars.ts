@@ -1,28 +1,10 @@
 import { element, setAttributes, setText } from '../../../browser/element.ts'
 import { percent, whole } from '../../../browser/format.ts'
 import type { PeerState } from '../../api/state.ts'
-
-const reasons: Readonly<Record<string, string>> = {
-  'no-partner': 'no partner',
-  busy: 'partner busy',
-  unreachable: 'unreachable',
-  'timed-out': 'timed out',
-  broken: 'stream broke',
-  invalid: 'invalid message',
-  'not-finite': 'not finite',
-  'too-stale': 'too stale',
-  'too-far': 'too far away',
-  mismatch: 'another run or shard',
-  cancelled: 'cancelled',
-}
+import { outcomeWords } from './outcome-words.ts'
 
 /** More kinds of failures than these are summed: the card has no room for more, and the curves below it would be cut. */
 const MAX_FAILURES = 2
-
-/** How an exchange ended, in words. */
-export function outcomeWords(outcome: string): string {
-  return outcome === 'ok' ? 'succeeded' : (reasons[outcome] ?? outcome)
-}
 
 /** How exchanges ended: successes, and failures by reason. */
 export function outcomeBars(): { readonly root: HTMLElement; show(tally: PeerState['exchanges'] | undefined): void } {

@@ -1,8 +1,6 @@
 import { element } from '../../../browser/element.ts'
+import type { Facts } from '../facts.ts'
 import type { Place } from './target.ts'
-
-/** Rows of a name and a text. */
-export type Facts = readonly (readonly [name: string, text: string])[]
 
 /** Pixels between the place and the card. */
 const GAP = 14

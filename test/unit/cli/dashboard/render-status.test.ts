@@ -3,6 +3,7 @@ import { renderStatus } from '../../../../src/cli/dashboard/render-status.ts'
 import { plainPaint } from '../../../../src/cli/paint.ts'
 import { textWidth } from '../../../../src/cli/progress/line.ts'
 import { systemClock } from '../../../../src/core/clock.ts'
+import { expertName } from '../../../../src/core/expert-layout.ts'
 import { LiveSource } from '../../../../src/dashboard/sources/live-source.ts'
 import { RunView } from '../../../../src/dashboard/view/run-view.ts'
 import { merged, swarmEvents } from '../../../support/swarm-events.ts'
@@ -86,6 +87,27 @@ test('a lost peer is named in the verdict and marked in the table', t => {
   const lines = renderStatus(view.info(), view.state(), source.timeline.curves(), size)
   t.regex(lines[0]!, /^peer-b lost at \d\d:\d\d$/)
   t.regex(lines.findLast(line => line.startsWith('peer-b'))!, /^peer-b +lost at \d\d:\d\d /)
+})
+
+test('peers that host different shards show them on 80 columns', t => {
+  const table = (...hosted: string[][]) => {
+    const source = new LiveSource({ clock: systemClock }, { kind: 'local', name: 'a run' })
+    const trainer = { type: 'trainer', backend: 'cpu', threads: 1, parameters: 1, tokensPerStep: 1 } as const
+    for (const [i, shards] of hosted.entries()) source.write({ ...trainer, shards, by: `peer-${i}`, time: 1000 })
+    // This partner's shards are unknown, which does not make it differ.
+    source.write(exchangeEvent({ by: 'peer-0', partner: 'peer-9', time: 1000 }))
+    const view = new RunView({ clock: systemClock, source }, { version: 'test' })
+    const size = { columns: 80, rows: 24, paint: plainPaint }
+    const lines = renderStatus(view.info(), view.state(), source.timeline.curves(), size)
+    const [titles, ...rows] = lines
+      .slice(lines.findIndex(line => line.startsWith('peer ')))
+      .map(line => line.split(/ {2,}/))
+    return rows.slice(0, hosted.length).map(row => row[titles!.indexOf('shards')])
+  }
+  const experts = (...indices: number[]) => ['trunk', ...indices.map(expertName)]
+  t.deepEqual(table(['stage-0'], ['stage-1']), ['stage-0', 'stage-1'])
+  t.deepEqual(table(experts(0), experts(2, 5), experts(0, 1, 2, 3, 4)), ['expert-0', 'expert-2,5', '5 experts'])
+  t.deepEqual(table(experts(0), experts(0)), [undefined, undefined], 'else the room is for figures')
 })
 
 test('an unknown run and a single peer read well', t => {

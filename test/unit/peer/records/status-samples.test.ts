@@ -53,3 +53,12 @@ test('the statuses after the last step and on leaving are recorded at once, each
     ],
   )
 })
+
+test('hosted experts and stages are recorded, unless their list is long', t => {
+  const recorded: unknown[] = []
+  const telemetry = { record: (event: TelemetryEvent) => event.type === 'status' && recorded.push(event.shards) }
+  const samples = new StatusSamples({ telemetry, clock: { now: () => 0 } })
+  const hosted = [['trunk', 'expert-1'], ['stage-1'], new Array<string>(64).fill('expert-1')]
+  for (const [i, shards] of hosted.entries()) samples.receive(`peer-${i}`, { ...status, shards })
+  t.deepEqual(recorded, [hosted[0], hosted[1], undefined])
+})

@@ -2,13 +2,14 @@ import { readFileSync } from 'node:fs'
 import test from 'ava'
 import { byteTokenizer } from '../../../../../src/compute/data/byte-tokenizer.ts'
 import { openData } from '../../../../../src/compute/data/registry.ts'
-import { learnCluster } from '../../../../../src/compute/data/routing/cluster-text.ts'
+import { clusterText, learnCluster } from '../../../../../src/compute/data/routing/cluster-text.ts'
+import { assignEvenly } from '../../../../../src/compute/data/routing/even-clusters.ts'
 import { expertBatches, sortBatches } from '../../../../../src/compute/data/routing/expert-batches.ts'
 import { fromBatch } from '../../../../../src/compute/data/routing/routed-batch.ts'
 import { BYTES_PER_EXPERT, PREFIX, Router } from '../../../../../src/compute/data/routing/router.ts'
 import { random } from '../../../../../src/core/random.ts'
-import { isSum, mixedTextFile, withExperts } from '../../../../support/mixed-text.ts'
-import { processFolder } from '../../../../support/tiny-text.ts'
+import { isSum, mixedTextFile, sums, withExperts } from '../../../../support/mixed-text.ts'
+import { processFolder, tinyText } from '../../../../support/tiny-text.ts'
 import { tinyTrainerConfig } from '../../../../support/tiny-trainer.ts'
 
 const SHAPE = { batchSize: 4, context: 48 }
@@ -33,6 +34,24 @@ test('a router finds the kinds of text by itself, and is the same every time', a
   t.is(expertOf('birds watches only seven neighbours'), words)
   t.is(expertOf('12+30=42;7+9=16;49+1=50;3+3=6;'), 1 - words)
   t.is(expertOf(`leader while each bird watches on${'1+1=2;'.repeat(20)}`), words, `only ${PREFIX} tokens count`)
+})
+
+test('every expert gets about as many sequences, though nine tenths of the text are of one kind', t => {
+  const [experts, count] = [4, 400]
+  const bytes = count * SHAPE.context
+  const tokens = byteTokenizer.encode(tinyText(0.9 * bytes) + sums(0.1 * bytes))
+  const sequences = Array.from({ length: count }, (_, i) => tokens.subarray(i * SHAPE.context, (i + 1) * SHAPE.context))
+  const router = new Router(clusterText(sequences, experts, byteTokenizer, random('skewed')), byteTokenizer)
+  const routed = sequences.map(sequence => router.route(sequence))
+  for (let expert = 0; expert < experts; expert++) {
+    const share = routed.filter(each => each === expert).length / count
+    t.log(share)
+    t.true(Math.abs(share - 1 / experts) < 0.02, `expert ${expert} has ${share}`)
+  }
+})
+
+test('a cluster that is cheapest for all takes only its share: those that would lose most elsewhere', t => {
+  t.deepEqual(assignEvenly([1, 4, 2, 3].map(other => Float64Array.of(0, other))), [1, 0, 1, 0])
 })
 
 test("a text of one's own becomes the cluster of its expert", async t => {
