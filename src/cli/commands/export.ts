@@ -49,7 +49,7 @@ export function addExport(program: Command, run: Runner): void {
     .option('--huggingface <folder>', 'Write a model for Hugging Face transformers')
     .addOption(dataOption())
     .addOption(modelOption())
-    .option('--prompt <text>', 'Export the expert that the router chooses for this text')
+    .option('--prompt <text>', 'Of experts for sequences, export the one for this text')
     .addOption(expertOption())
     .addOption(fromOption())
     .option('--force', 'Overwrite existing files')

@@ -105,7 +105,8 @@ export function withRoute<T extends ExpertSettings>(given: T): T {
 }
 
 export function rejectRoute(model: ExpertSettings, context: z.RefinementCtx): void {
-  const { experts, route = 'sequence', router, shared, topK, capacity, copyEvery, copyShare, feedback } = model
+  const { experts, route = 'sequence', router, shared, topK, capacity, copyEvery, copyShare } = model
+  const feedback = model.feedback || undefined
   const forTokens = { shared, topK, capacity, copyEvery, copyShare, feedback }
   const refuse = (key: string, value: unknown, message: string) =>
     context.addIssue({ code: 'custom', path: [key], message, params: { value } })

@@ -71,7 +71,7 @@ export class ExpertFeedback {
 
   /**
    * Moves the matrices of an expert against the signs of another peer's feedback. They are orthogonalised again, so that no sender can
-   * choose the size of the step or put it all into one direction. A copy stays as it is.
+   * make the step longer or put it all into one direction. A copy stays as it is.
    * @param feedback is overwritten
    */
   async apply(expert: string, feedback: Float32Array, { learningRate, weightDecay }: FeedbackStep): Promise<void> {

@@ -89,14 +89,14 @@ export class HostChoice {
 
   /** @returns failures of this peer in a row */
   fail(peer: PeerId, since: number): number {
-    this.cancel(peer)
+    this.#endInVain(peer, since)
     this.#reputation.failed(peer, this.#clock.now() - since)
     return ++this.#of(peer).failures
   }
 
   /** The peer said that it cannot take the call: others come first for a while, but it is not at fault. */
-  refuse(peer: PeerId): void {
-    this.cancel(peer)
+  refuse(peer: PeerId, since: number): void {
+    this.#endInVain(peer, since)
     const ms = REST.first * 2 ** this.#of(peer).refusals++
     this.#reputation.rest(peer, Math.min(REST.longest, ms))
   }
@@ -106,6 +106,15 @@ export class HostChoice {
     const host = this.#of(peer)
     host.open = Math.max(0, host.open - 1)
     host.endedAt = this.#clock.now()
+  }
+
+  /** A trial that brought no result puts the next one off by as much as one that did. */
+  #endInVain(peer: PeerId, since: number): void {
+    const host = this.#of(peer)
+    if (host.ms !== undefined && this.#isStale(host.ms, since - host.endedAt)) {
+      host.ms = Math.max(host.ms, this.#clock.now() - since)
+    }
+    this.cancel(peer)
   }
 
   /** Whether what is known of a host is too old. The slower it was and the more hosts there are, the longer it holds. */

@@ -153,7 +153,7 @@ export class NextStage implements StageLink {
       return loss
     } catch (error) {
       if (signal.aborted) this.#choice.cancel(peer)
-      else if (isErrorCode(error, 'CANCELLED') || isHarmless(error, isOwn)) this.#choice.refuse(peer)
+      else if (isErrorCode(error, 'CANCELLED') || isHarmless(error, isOwn)) this.#choice.refuse(peer, since)
       else if (this.#choice.fail(peer, since) === 1) this.#blame(peer, error as Error)
       throw error
     }

@@ -144,7 +144,7 @@ export class SliceGroup implements SliceLink {
       opened?.abort(error as Error)
       const isBusy = error instanceof CallRefused && error.reason === 'busy'
       if (signal.aborted) choice.cancel(peer)
-      else if (isBusy || isErrorCode(error, 'CANCELLED')) choice.refuse(peer)
+      else if (isBusy || isErrorCode(error, 'CANCELLED')) choice.refuse(peer, since)
       else this.#blame({ peer, choice, since }, error as Error)
       throw error
     }

@@ -115,7 +115,9 @@ function choose(
   // Slices depend on their network most, so they come last even where they are faster.
   const best = fitting.find(({ form }) => !form.startsWith('slices'))
   if (!best) return { chosen: fitting[0].form, reason: 'Only slices fit the memory of these peers' }
-  if (best === whole.planned && whole.exchangeSteps > every && experts?.planned.fits) {
+  // Experts change the model, which is worth it only if their exchanges are in time or take half as long.
+  const helps = experts?.planned.fits && experts.exchangeSteps <= Math.max(every, whole.exchangeSteps / 2)
+  if (best === whole.planned && whole.exchangeSteps > every && helps) {
     const [all, trunk] = [whole, experts].map(({ exchangeSteps }) => Math.ceil(exchangeSteps))
     const reason = `These links are too slow for a period of ${every}: an exchange takes ${all} steps for the whole model, and ${trunk} with experts`
     return { chosen: experts.planned.form, reason }

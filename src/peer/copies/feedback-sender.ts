@@ -40,6 +40,8 @@ export class FeedbackSender {
   readonly #values: Float32Array<SharedArrayBuffer>
   /** Picks one of an expert's hosts. It seldom changes, as a host weighs feedback by the number of its senders. */
   readonly #choice: number
+  /** For each expert, how many hosts have failed to take its feedback. */
+  readonly #failed = new Map<string, number>()
   /** For each copy, the step from which on its feedback is due. */
   #due = new Map<string, number>()
   #step = 0
@@ -96,12 +98,13 @@ export class FeedbackSender {
     }
     const outcome = await send().then(() => 'ok' as const, failureOf)
     if (partner === undefined || this.#over.aborted) return
+    if (outcome !== 'ok' && outcome !== 'busy') this.#failed.set(expert, 1 + (this.#failed.get(expert) ?? 0))
     telemetry.record({ type: 'feedback', shard: expert, partner, outcome, ms: clock.now() - begun })
   }
 
   #hostOf(expert: string): PeerId | undefined {
     const hosts = this.#c.training(expert).filter(host => !this.#turns.isBarred(host))
-    const turn = this.#choice + Math.floor(this.#step / (STAY * this.#every))
+    const turn = this.#choice + (this.#failed.get(expert) ?? 0) + Math.floor(this.#step / (STAY * this.#every))
     return hosts.toSorted()[turn % hosts.length]
   }
 

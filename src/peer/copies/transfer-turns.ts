@@ -5,13 +5,16 @@ import { remember } from '../../core/remember.ts'
 import { Semaphore } from '../../core/semaphore.ts'
 import { ExchangeRefused } from '../../exchange/failure.ts'
 import type { PeerId } from '../../network/transport.ts'
-import { transferTimeout } from '../joining/state-protocol.ts'
+import { ANSWER_TIMEOUT, transferTimeout } from '../joining/state-protocol.ts'
 
 /** Share of the time that failed transfers with one peer may take, in the long run. */
 const LOST_SHARE = 0.05
 
-/** Deadlines that they may take beyond that. An honest peer may stall once or twice, and the fault may be this peer's own. */
-const GRACE = 2.5
+/**
+ * Milliseconds that they may take beyond that and one deadline. An honest peer may stall, and the fault may be this peer's own. It may do so
+ * twice with a small expert, but only once with a large one, whose deadline holds up all others for minutes.
+ */
+const GRACE_MS = 1.5 * ANSWER_TIMEOUT
 
 /** Transfers that run or wait for their turn; further peers are told to come back. */
 const MOST_WAITING = 8
@@ -33,7 +36,7 @@ export class TransferTurns {
   /** @param longest values of the longest expert */
   constructor(clock: Clock, longest: number) {
     this.#clock = clock
-    this.#graceMs = GRACE * transferTimeout(longest)
+    this.#graceMs = GRACE_MS + transferTimeout(longest)
   }
 
   /** Whether to refuse a peer that asks for a turn. */

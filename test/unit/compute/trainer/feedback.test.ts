@@ -70,7 +70,7 @@ for (const [where, builder] of Object.entries(builders)) {
   })
 }
 
-test.serial('a sender chooses neither the size of the step, nor to put it into one direction', async t => {
+test.serial('a sender can neither make the step longer, nor put it into one direction', async t => {
   const trainer = await open(t)
   await train(trainer, 10)
   const honest = await feedbackOf(trainer, COPY)

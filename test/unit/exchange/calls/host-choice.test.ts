@@ -7,11 +7,13 @@ import { HostChoice } from '../../../../src/exchange/calls/host-choice.ts'
 function hosts(durations: Record<string, number>) {
   const time = new VirtualTime()
   const choice = new HostChoice({ clock: time, reputation: new Reputation(time) })
+  const refusing = new Set<string>()
   const call = async () => {
     const peer = choice.choose(Object.keys(durations))!
     const since = choice.begin(peer)
     await time.sleep(durations[peer]!)
-    choice.succeed(peer, since)
+    if (refusing.has(peer)) choice.refuse(peer, since)
+    else choice.succeed(peer, since)
     return peer
   }
   const inTurn = async (count: number) => {
@@ -20,7 +22,7 @@ function hosts(durations: Record<string, number>) {
     return called.join('')
   }
   const atOnce = async (length: number) => (await time.run(Promise.all(Array.from({ length }, call)))).join('')
-  return { time, inTurn, atOnce }
+  return { time, inTurn, atOnce, refusing }
 }
 
 test('a call goes where it ends first, behind those under way', async t => {
@@ -47,4 +49,15 @@ test('trying slow hosts takes at most a twentieth of the time, however many they
   const share = 1 - (100 * fast) / (time.now() - start)
   t.log(`${share.toFixed(3)} of the time`)
   t.true(share > 0 && share <= 0.05)
+})
+
+test('a host that refuses its trials late gets no more of the time', async t => {
+  const durations = { a: 100, b: 200 }
+  const { time, inTurn, atOnce, refusing } = hosts(durations)
+  await atOnce(2)
+  durations.b = 9000
+  refusing.add('b')
+  const start = time.now()
+  const fast = (await inTurn(5000)).match(/a/g)!.length
+  t.true((100 * fast) / (time.now() - start) >= 0.95)
 })

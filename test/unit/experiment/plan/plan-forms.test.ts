@@ -59,6 +59,8 @@ test('experts are chosen where an exchange of the whole model takes longer than 
   const { forms, chosen, reason } = await planForms(slow)
   t.is(chosen, 'experts: 2')
   t.regex(reason, /a period of 1: an exchange takes 2 steps for the whole model, and 1 with experts$/)
+  const mostlyTrunk = { ...init.model, vocabulary: 50_000 }
+  t.is((await planForms({ ...slow, model: mostlyTrunk })).chosen, 'whole')
   const needed = forms[0]!.memory
   const more = await planForms({ ...slow, peers: [...peers(needed, 1, 1), ...peers(needed - 1, 1, 1)] })
   t.regex(more.chosen!, /^stages/, 'which are faster, as all four peers take part')

@@ -25,7 +25,7 @@ const gradient = Float32Array.from({ length: 300 }, (_, i) => (i % 3 === 0 ? -2 
 
 interface Scene {
   steps: number
-  /** What the sender takes for the hosts of each expert. The peer `silent` never answers. @default `a` for expert-0 */
+  /** What the sender takes for the hosts of each expert. The peer `silent` never answers, and `deaf` lacks the protocol. @default `a` for expert-0 */
   hosts?: Readonly<Record<string, readonly string[]>>
   /** The sender's run. @default the hosts' */
   run?: string
@@ -51,7 +51,7 @@ async function play({
   const stream = random('feedback')
   const links = createLinks(
     { kind: 'uniform', latency: 5 },
-    ['sender', 'a', 'b', 'silent', ...stalling],
+    ['sender', 'a', 'b', 'silent', 'deaf', ...stalling],
     stream.fork('links'),
   )
   const network = simulatedNetwork({ time: clock, random: stream.fork('network'), links })
@@ -72,6 +72,7 @@ async function play({
       return other
     }
     await (await open('silent')).handle(FEEDBACK_PROTOCOL, (_, signal) => abortable(new Promise(() => {}), signal))
+    await open('deaf')
     for (const host of ['a', 'b']) {
       const applyFeedback = async (expert: string, values: Float32Array, weight: number) => {
         applied.push({ host, expert, values: values.slice(), weight })
@@ -138,6 +139,11 @@ for (const [what, scene, outcome] of [
     t.deepEqual({ applied, outcomes }, { applied: [], outcomes: [outcome] })
   })
 }
+
+test('a host that takes no feedback is left at once', async t => {
+  const { applied } = await play({ steps: 32 * EVERY, hosts: { 'expert-0': ['a', 'deaf'] } })
+  t.true(applied.length >= 29, `${applied.length} of 32`)
+})
 
 test('a silent host does not hold up the feedback for other experts for long', async t => {
   const { applied } = await play({ steps: 1000 * EVERY, hosts: { 'expert-0': ['a'], 'expert-1': ['silent'] } })

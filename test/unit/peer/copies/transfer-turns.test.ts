@@ -6,16 +6,19 @@ import { TransferTurns } from '../../../../src/peer/copies/transfer-turns.ts'
 const { signal } = new AbortController()
 const stall = (inner: AbortSignal) => abortable(new Promise<void>(() => {}), inner)
 
-for (const length of [1000, 100_000_000]) {
-  test(`the third timeout of an expert of ${length} values bars a peer`, async t => {
+for (const [length, allowed] of [
+  [1000, 2],
+  [100_000_000, 1],
+] as const) {
+  test(`timeouts of an expert of ${length} values bar a peer after more than ${allowed}`, async t => {
     const time = new VirtualTime()
     const turns = new TransferTurns(time, length)
     const barred: boolean[] = []
-    for (let i = 0; i < 3; i++) {
+    for (let i = 0; i <= allowed; i++) {
       await t.throwsAsync(time.run(turns.run('peer', { name: 'expert-0', offset: 0, length }, signal, stall)))
       barred.push(turns.isBarred('peer'))
     }
-    t.deepEqual(barred, [false, false, true])
+    t.deepEqual(barred, [...Array(allowed).fill(false), true])
   })
 }
 

@@ -21,6 +21,7 @@ test('a model whose tokens choose their experts has settings of its own', t => {
     message: /`model.copyShare` to be left out, as there are no copies/,
   })
   t.deepEqual(parseSpecification('model: {experts: 4, route: token, topK: 2, feedback: false}').model, model)
+  t.notThrows(() => parseSpecification('model: {experts: 4, route: token, copyEvery: 0, feedback: false}'))
   t.false('copyShare' in parseSpecification('model: {experts: 4, route: token, feedback: true, copyShare: 1}').model)
   t.throws(() => parseSpecification('model: {experts: 4, route: token, copyEvery: 0, feedback: true}'), {
     message: /`model.feedback` to be left out, as there are no copies/,
