@@ -16,12 +16,14 @@ if (executable === undefined) test('pages in a swarm: skipped, no Chromium found
 
 const NETWORK = ['--listen', '/ip4/127.0.0.1/tcp/0', '--no-mdns']
 
-/**
- * Exchanges that the Node peers count before the test ends, which take minutes, and how many of them may fail. Up to seven did, most of them
- * with the page that sleeps or the one that is killed: more exchanges do not add to these.
- */
+/** Exchanges that the Node peers count before the test ends, at least. They count thousands where a page takes minutes to start. */
 const EXCHANGES = 300
-const FAILED = 10
+
+/** Exchanges that may break off. Most do with the page that sleeps or the one that is killed, so a longer run does not add to them. */
+const BROKEN = 10
+
+/** Share of the offers that may be refused besides. A busy peer refuses them by design, so their number grows with the run. */
+const REFUSED = 0.02
 
 /** Opens the link and presses the button. */
 async function openPage(t: ExecutionContext, url: string, backend: 'cpu' | 'webgpu'): Promise<Browser> {
@@ -87,11 +89,11 @@ inBrowser('two Node peers and two pages train together; one page sleeps and retu
   const exchanges = () => [a, b].flatMap(node => node.all('exchange'))
   await a.event('exchange', () => exchanges().length >= EXCHANGES)
   const all = exchanges()
-  const failed = all
-    .filter(({ outcome }) => outcome !== 'ok')
-    .map(
-      ({ role, partner, outcome, ms }) => `${outcome} after ${Math.round(ms)} ms, ${role} with ${names.get(partner)}`,
-    )
-  t.log(`${all.length - failed.length} of ${all.length} exchanges succeeded`, ...failed)
-  t.true(failed.length <= FAILED)
+  const failed = all.filter(({ outcome }) => outcome !== 'ok')
+  t.log(`${all.length - failed.length} of ${all.length} exchanges succeeded`)
+  for (const { role, partner, outcome, ms } of failed) {
+    t.log(`${outcome} after ${Math.round(ms)} ms, ${role} with ${names.get(partner)}`)
+  }
+  t.true(failed.filter(({ outcome }) => outcome !== 'busy').length <= BROKEN)
+  t.true(failed.length <= BROKEN + REFUSED * all.length)
 })
