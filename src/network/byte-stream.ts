@@ -1,12 +1,14 @@
 import { MurmurError } from '../core/errors.ts'
-import type { PeerId } from './transport.ts'
+import type { PeerId, TakeChunk } from './transport.ts'
 
 /** What a transport must supply to carry a `FramedChannel`: raw bytes both ways, with back-pressure both ways. */
 export interface ByteStream {
   /** Fires when the stream was reset, by whichever side, with the error that reads and writes now fail with. */
   readonly broken: AbortSignal
+  /** See `Channel`. */
+  readonly copiesChunks?: boolean
   /**
-   * Hands every chunk over, taking the next one only when there is room. Chunks must not be changed afterwards.
+   * Hands every chunk over, taking the next one only when there is room. Chunks must not be changed afterwards, unless it copies them.
    * @throws MurmurError `CHANNEL_BROKEN`, or the signal's reason
    */
   write(source: Iterable<Uint8Array> | AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<void>
@@ -15,6 +17,11 @@ export interface ByteStream {
    * @throws MurmurError `CHANNEL_BROKEN`, or the signal's reason
    */
   read(signal: AbortSignal): Promise<Uint8Array | undefined>
+  /**
+   * Hands the next `length` bytes to `take` as they arrive, or fewer if the other side ends.
+   * @throws as `read` does, or what `take` throws
+   */
+  readEach?(length: number, take: TakeChunk, signal: AbortSignal): Promise<void>
   /** Ends the bytes to the other side. Bounded in time; never rejects. */
   close(): Promise<void>
   /** `close`, and nothing is read any more: what still arrives is discarded. */

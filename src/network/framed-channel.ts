@@ -1,7 +1,7 @@
 import { abortable } from '../core/abortable.ts'
 import { asError, MurmurError } from '../core/errors.ts'
 import { type ByteStream, channelBroken } from './byte-stream.ts'
-import { type Channel, MAX_MESSAGE_BYTES, type PeerId } from './transport.ts'
+import { type Channel, MAX_MESSAGE_BYTES, type PeerId, type TakeChunk } from './transport.ts'
 
 /** 65,536 takes three groups of seven bits. */
 const MAX_PREFIX_BYTES = 3
@@ -24,6 +24,10 @@ export class FramedChannel implements Channel {
     this.peer = peer
     this.address = address
     this.#stream = stream
+  }
+
+  get copiesChunks(): boolean {
+    return this.#stream.copiesChunks ?? false
   }
 
   get bytesSent(): number {
@@ -70,6 +74,19 @@ export class FramedChannel implements Channel {
     }
   }
 
+  async receiveEach(length: number, take: TakeChunk, signal: AbortSignal): Promise<void> {
+    const pulled = this.#stream.readEach ? Math.min(length, this.#unreadLength) : length
+    for await (const chunk of this.receiveBulk(pulled, signal)) take(chunk)
+    if (pulled === length) return
+    const end = this.#received + length - pulled
+    const count: TakeChunk = chunk => {
+      this.#received += chunk.byteLength
+      take(chunk)
+    }
+    await this.#stream.readEach?.(length - pulled, count, signal)
+    if (this.#received < end) throw this.#endedEarly()
+  }
+
   async close(): Promise<void> {
     await this.#stream.close()
   }
@@ -103,10 +120,14 @@ export class FramedChannel implements Channel {
 
   async #fill(signal: AbortSignal): Promise<void> {
     const chunk = await this.#stream.read(signal)
-    if (!chunk) throw channelBroken(this.peer, 'ended before everything had arrived')
+    if (!chunk) throw this.#endedEarly()
     this.#unread.push(chunk)
     this.#unreadLength += chunk.byteLength
     this.#received += chunk.byteLength
+  }
+
+  #endedEarly(): MurmurError {
+    return channelBroken(this.peer, 'ended before everything had arrived')
   }
 
   /** The next message's length, if its prefix has arrived. */

@@ -1,7 +1,14 @@
 import { abortable } from '../core/abortable.ts'
+import type { TakeChunk } from './transport.ts'
 
 /** Bytes of memory for a chunk, beside its own. */
 const CHUNK_OVERHEAD = 128
+
+/** A reader that takes bytes as they arrive. */
+interface Sink extends PromiseWithResolvers<void> {
+  take: TakeChunk
+  missing: number
+}
 
 /** Bytes that arrived and were not read yet, in order: one producer, one reader. */
 export class ReceivedBytes {
@@ -11,6 +18,7 @@ export class ReceivedBytes {
   #ended = false
   #error: Error | undefined
   #arrival: PromiseWithResolvers<void> | undefined
+  #sink: Sink | undefined
 
   /** @param taken called after a chunk was read, so that the producer may send more */
   constructor(taken: () => void) {
@@ -27,16 +35,21 @@ export class ReceivedBytes {
     return this.#length + CHUNK_OVERHEAD * this.#chunks.length
   }
 
-  push(chunk: Uint8Array): void {
-    if (chunk.byteLength === 0 || this.#error || this.#ended) return
-    this.#chunks.push(chunk)
-    this.#length += chunk.byteLength
+  /** Returns whether any of the chunk waits for the reader. */
+  push(chunk: Uint8Array): boolean {
+    if (chunk.byteLength === 0 || this.#error || this.#ended) return false
+    const poured = this.#sink ? this.#pour(chunk, this.#sink) : 0
+    if (poured === chunk.byteLength) return false
+    this.#chunks.push(poured > 0 ? chunk.subarray(poured) : chunk)
+    this.#length += chunk.byteLength - poured
     this.#arrival?.resolve()
+    return true
   }
 
   /** No more will come. What is unread can still be read. */
   end(): void {
     this.#ended = true
+    this.#sink?.resolve()
     this.#arrival?.resolve()
   }
 
@@ -45,6 +58,7 @@ export class ReceivedBytes {
     this.#error ??= error
     this.#chunks = []
     this.#length = 0
+    this.#sink?.reject(this.#error)
     this.#arrival?.resolve()
   }
 
@@ -61,5 +75,42 @@ export class ReceivedBytes {
     this.#length -= chunk.byteLength
     this.#taken()
     return chunk
+  }
+
+  /** See `ByteStream`. */
+  async readEach(length: number, take: TakeChunk, signal: AbortSignal): Promise<void> {
+    signal.throwIfAborted()
+    if (this.#error) throw this.#error
+    if (length === 0) return
+    const sink = { ...Promise.withResolvers<void>(), take, missing: length }
+    this.#sink = sink
+    while (this.#sink && this.#chunks.length > 0) {
+      const chunk = this.#chunks.shift()!
+      const poured = this.#pour(chunk, sink)
+      if (poured < chunk.byteLength) this.#chunks.unshift(chunk.subarray(poured))
+      this.#length -= poured
+    }
+    this.#taken()
+    if (this.#ended) sink.resolve()
+    try {
+      await abortable(sink.promise, signal)
+    } finally {
+      this.#sink = undefined
+    }
+  }
+
+  /** Returns the number of bytes that the sink took. Never throws: the producer is a handler of events. */
+  #pour(chunk: Uint8Array, sink: Sink): number {
+    const count = Math.min(chunk.byteLength, sink.missing)
+    sink.missing -= count
+    try {
+      sink.take(count < chunk.byteLength ? chunk.subarray(0, count) : chunk)
+      if (sink.missing > 0) return count
+      sink.resolve()
+    } catch (error) {
+      sink.reject(error)
+    }
+    this.#sink = undefined
+    return count
   }
 }

@@ -49,6 +49,9 @@ export type TopicValidator = (from: PeerId, data: Uint8Array) => 'accept' | 'ign
 
 export type ChannelHandler = (channel: Channel, signal: AbortSignal) => Promise<void>
 
+/** Takes bytes that arrived. It must not keep the chunk, whose memory may be freed when it returns. */
+export type TakeChunk = (chunk: Uint8Array) => void
+
 /**
  * A bidirectional stream to one peer. Messages are length-prefixed; bulk bytes are raw, their number agreed on in a
  * message before. Both kinds may follow each other in any order.
@@ -60,17 +63,21 @@ export interface Channel {
   /** Bytes handed to and taken from the stream so far, framing included. */
   readonly bytesSent: number
   readonly bytesReceived: number
+  /** Whether `sendBulk` copies each chunk as it takes it. Chunks may then be in shared memory, and change afterwards. @default false */
+  readonly copiesChunks?: boolean
   /** Sends one message of at most `MAX_MESSAGE_BYTES`. */
   send(message: Uint8Array, signal: AbortSignal): Promise<void>
   /** @throws MurmurError `MESSAGE_INVALID` if it is longer than `MAX_MESSAGE_BYTES` */
   receive(signal: AbortSignal): Promise<Uint8Array>
   /**
    * Sends raw bytes with back-pressure: takes the next chunk only when the stream has room. Chunks must not be changed
-   * after they were yielded.
+   * after they were yielded, but see `copiesChunks`.
    */
   sendBulk(source: Iterable<Uint8Array> | AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<void>
   /** Yields exactly `length` raw bytes in chunks of any size; the reader's pace is the sender's. */
   receiveBulk(length: number, signal: AbortSignal): AsyncGenerator<Uint8Array>
+  /** The same for a reader that never waits, without a promise for each chunk. Rejects with what `take` throws. Use `receiveChunks`. */
+  receiveEach?(length: number, take: TakeChunk, signal: AbortSignal): Promise<void>
   /** Ends this side after the bytes sent so far. */
   close(): Promise<void>
   /** Resets both directions at once. */
@@ -82,3 +89,14 @@ export const MAX_MESSAGE_BYTES = 64 * 1024
 
 /** Largest published message, in bytes. gossipsub drops anything over 4 MiB silently; control messages are small. */
 export const MAX_PUBLISH_BYTES = 64 * 1024
+
+/** Hands exactly `length` raw bytes to `take`, in the fastest way that the channel has. */
+export async function receiveChunks(
+  channel: Channel,
+  length: number,
+  take: TakeChunk,
+  signal: AbortSignal,
+): Promise<void> {
+  if (channel.receiveEach) return await channel.receiveEach(length, take, signal)
+  for await (const chunk of channel.receiveBulk(length, signal)) take(chunk)
+}

@@ -12,6 +12,7 @@ import {
   type ConnectionChange,
   MAX_MESSAGE_BYTES,
   MAX_PUBLISH_BYTES,
+  receiveChunks,
   type Transport,
 } from '../../src/network/transport.ts'
 
@@ -69,6 +70,36 @@ export function transportSuite(test: TestFn, name: string, world: () => Transpor
     await channel.sendBulk(pieces(data, [1, 100_000, 3_000_000]), peers.signal)
     await channel.send(message('after'), peers.signal)
     t.is(text(await channel.receive(peers.signal)), `${createHash('sha256').update(data).digest('hex')} after`)
+  })
+
+  it('hands bulk bytes to a reader of each chunk, between messages', async (t, peers) => {
+    const data = bytes(3 * MIB + 77, 7)
+    const { channel } = await peers.channel(async (far, signal) => {
+      await far.send(message('before'), signal)
+      await far.sendBulk(pieces(data, [1, 100_000]), signal)
+      await far.send(message('after'), signal)
+      await far.sendBulk([new Uint8Array(1000)], signal)
+    })
+    t.is(text(await channel.receive(peers.signal)), 'before')
+    const hash = createHash('sha256')
+    await receiveChunks(channel, data.length, chunk => hash.update(chunk), peers.signal)
+    t.is(hash.digest('hex'), createHash('sha256').update(data).digest('hex'))
+    t.is(text(await channel.receive(peers.signal)), 'after')
+    await t.throwsAsync(
+      receiveChunks(channel, 1001, () => {}, peers.signal),
+      { code: 'CHANNEL_BROKEN' },
+    )
+    t.is(channel.bytesReceived, 7 + data.length + 6 + 1000)
+  })
+
+  it('fails a reader of each chunk when the sender aborts', async (t, peers) => {
+    const outcome = Promise.withResolvers<unknown>()
+    const { channel } = await peers.channel(async (far, signal) => {
+      await receiveChunks(far, 64 * MIB, () => {}, signal).catch(outcome.resolve)
+    })
+    await channel.sendBulk(blocks(3 * MIB), peers.signal)
+    channel.abort(new Error('enough'))
+    t.true(isErrorCode(await outcome.promise, 'CHANNEL_BROKEN'))
   })
 
   it('carries bulk bytes both ways at once', async (t, peers) => {

@@ -1,7 +1,7 @@
 import { abortable } from '../../core/abortable.ts'
 import { channelBroken } from '../byte-stream.ts'
 import { ReceivedBytes } from '../received-bytes.ts'
-import type { PeerId } from '../transport.ts'
+import type { PeerId, TakeChunk } from '../transport.ts'
 
 /** How long `close` waits for the last bytes to leave. */
 export const CLOSE_MS = 5_000
@@ -41,13 +41,13 @@ export class StreamState {
   }
 
   /** See `ByteStream`. */
-  async read(signal: AbortSignal): Promise<Uint8Array | undefined> {
-    this.#readers += 1
-    try {
-      return await this.received.read(signal)
-    } finally {
-      this.#readers -= 1
-    }
+  read(signal: AbortSignal): Promise<Uint8Array | undefined> {
+    return this.#reading(this.received.read(signal))
+  }
+
+  /** See `ByteStream`. */
+  readEach(length: number, take: TakeChunk, signal: AbortSignal): Promise<void> {
+    return this.#reading(this.received.readEach(length, take, signal))
   }
 
   /** Counts bytes that came in: a stream that still gets some is not silent. */
@@ -98,6 +98,15 @@ export class StreamState {
       if (used) this.resetWhenSilent()
       else this.#abort(channelBroken(this.#peer, 'was never closed by the other side'))
     }, LINGER_MS)
+  }
+
+  async #reading<T>(read: Promise<T>): Promise<T> {
+    this.#readers += 1
+    try {
+      return await read
+    } finally {
+      this.#readers -= 1
+    }
   }
 
   #failWriter(error: Error): void {

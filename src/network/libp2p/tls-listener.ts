@@ -13,7 +13,12 @@ export const HANDSHAKE_MS = 5_000
  * Both sides know a key beforehand, so that no certificates are needed; the handshake mixes fresh keys into it (RFC 8446, 2.2).
  * There is no other way to prove who one is: neither side has a certificate or trusts any.
  */
-export const LANE_TLS: SecureContextOptions = { minVersion: 'TLSv1.3', ciphers: 'TLS_AES_128_GCM_SHA256', ca: [] }
+export const LANE_TLS: SecureContextOptions = {
+  minVersion: 'TLSv1.3',
+  ciphers: 'TLS_AES_128_GCM_SHA256',
+  ecdhCurve: 'X25519', // as libp2p's Noise. By default a handshake makes keys for several groups, and takes three times as long
+  ca: [],
+}
 
 /** One for all dials: making it takes a millisecond. */
 const secureContext = createSecureContext(LANE_TLS)

@@ -1,7 +1,8 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { TLSSocket } from 'node:tls'
+import { copyBytes } from '../../core/copy-bytes.ts'
 import { type ByteStream, channelBroken } from '../byte-stream.ts'
-import type { PeerId } from '../transport.ts'
+import type { PeerId, TakeChunk } from '../transport.ts'
 import { CLOSE_MS, StreamState } from './stream-state.ts'
 
 /** Bytes that arrived and wait for the reader: more gain no speed and cost memory for each stream. */
@@ -18,13 +19,14 @@ const HEADER_BYTES = 8
  * direction. A connection that closes before both ends were sent was reset: TCP and TLS alone do not tell.
  */
 export class TlsStream implements ByteStream {
+  readonly copiesChunks = true
   readonly #peer: PeerId
   readonly #tls: TLSSocket
   readonly #state: StreamState
-  /** Chunks for the next frame, their bytes, and the memory of the last one, which may still be on its way. */
-  #waiting: Uint8Array[] = []
+  /** The next frame, and its bytes after the header. Two buffers take turns: the other one may still be on its way. */
+  #frame: Buffer = Buffer.alloc(0)
   #waitingBytes = 0
-  #frame: Buffer | undefined
+  #spare: Buffer | undefined
   #writing = false
   /** Of the frame that is being received, and how much of it is there. */
   readonly #header = Buffer.alloc(HEADER_BYTES)
@@ -52,8 +54,7 @@ export class TlsStream implements ByteStream {
       this.#state.throwIfFailed()
       if (this.#ended.here) throw channelBroken(this.#peer, 'is closed for writing')
       if (chunk.byteLength === 0) continue
-      this.#waiting.push(chunk)
-      this.#waitingBytes += chunk.byteLength
+      this.#append(chunk)
       if (!this.#writing) this.#writeFrame()
       else if (this.#waitingBytes >= FRAME_BYTES) await this.#state.untilRoom(signal)
     }
@@ -65,6 +66,11 @@ export class TlsStream implements ByteStream {
 
   read(signal: AbortSignal): Promise<Uint8Array | undefined> {
     return this.#state.read(signal)
+  }
+
+  /** Node hands over 16 KiB at a time: to wait for each with a promise takes longer than to decrypt it. */
+  readEach(length: number, take: TakeChunk, signal: AbortSignal): Promise<void> {
+    return this.#state.readEach(length, take, signal)
   }
 
   async close(): Promise<void> {
@@ -88,21 +94,27 @@ export class TlsStream implements ByteStream {
     this.#tls.destroy()
   }
 
-  /** In one buffer with its header, which Node encrypts as it is: several it would first copy into another. */
-  #writeFrame(): void {
-    const length = HEADER_BYTES + this.#waitingBytes
-    if (this.#writing || !this.#frame || this.#frame.length < length) this.#frame = Buffer.allocUnsafe(length)
-    const frame = this.#frame.subarray(0, length)
-    frame.writeBigUInt64LE(BigInt(this.#waitingBytes))
-    let at = HEADER_BYTES
-    for (const chunk of this.#waiting) {
-      frame.set(chunk, at)
-      at += chunk.byteLength
+  /** In one buffer with the header, which Node encrypts as it is: several it would first copy into another. */
+  #append(chunk: Uint8Array): void {
+    const at = HEADER_BYTES + this.#waitingBytes
+    if (this.#frame.length < at + chunk.length) {
+      const grown = Buffer.allocUnsafe(Math.max(at + chunk.length, 2 * at))
+      this.#frame.copy(grown, 0, 0, at)
+      this.#frame = grown
     }
-    this.#waiting = []
+    copyBytes(this.#frame, at, chunk)
+    this.#waitingBytes += chunk.length
+  }
+
+  #writeFrame(): void {
+    const [frame, length] = [this.#frame, this.#waitingBytes]
+    frame.writeBigUInt64LE(BigInt(length))
+    this.#frame = this.#spare ?? Buffer.alloc(0)
+    this.#spare = undefined
     this.#waitingBytes = 0
     this.#writing = true
-    this.#tls.write(frame, error => {
+    this.#tls.write(frame.subarray(0, HEADER_BYTES + length), error => {
+      this.#spare = frame
       if (!error) this.#onWritten() // else the stream fails as the connection closes
     })
   }
@@ -116,6 +128,7 @@ export class TlsStream implements ByteStream {
   /** The reader gets parts of frames as they come: to put them together would take longer than it saves. */
   #onData(chunk: Buffer): void {
     this.#state.onArrival(chunk.length)
+    let isKept = false
     for (let at = 0; at < chunk.length; ) {
       if (this.#ended.there) {
         this.abort(channelBroken(this.#peer, 'went on after its end'))
@@ -128,8 +141,9 @@ export class TlsStream implements ByteStream {
       const part = chunk.subarray(at, at + this.#missing)
       this.#missing -= part.length
       at += part.length
-      this.#state.received.push(part)
+      if (this.#state.received.push(part)) isKept = true
     }
+    if (!isKept) free(chunk)
     if (this.#state.received.memory >= BUFFER_BYTES) this.#tls.pause()
   }
 
@@ -162,4 +176,9 @@ export class TlsStream implements ByteStream {
     const isComplete = this.#ended.here && this.#ended.there
     this.#state.onClose(isComplete ? undefined : channelBroken(this.#peer, 'was reset'))
   }
+}
+
+/** Frees a chunk that has a buffer of its own. The next one then gets memory that is in the cache, and no garbage piles up. */
+function free({ buffer, length }: Buffer): void {
+  if (buffer instanceof ArrayBuffer && buffer.byteLength === length) buffer.transfer(0)
 }

@@ -20,3 +20,22 @@ test('a write lasts until nearly all of it has left: a stream that is released t
   }
   await written
 })
+
+test('a chunk may change as soon as it is taken, however long the socket holds its frames', async t => {
+  const frames: Buffer[] = []
+  const socket = new Duplex({
+    read() {},
+    write(frame: Buffer, _encoding, done) {
+      void turn().then(() => frames.push(Buffer.from(frame.subarray(8))) && done())
+    },
+  })
+  const stream = new TlsStream('far', socket as TLSSocket)
+  const chunk = new Uint8Array(new SharedArrayBuffer(50_000))
+  const numbers = Array.from({ length: 40 }, (_, i) => i)
+  await stream.write(
+    numbers.values().map(i => chunk.fill(i)),
+    new AbortController().signal,
+  )
+  await stream.close()
+  t.true(Buffer.concat(frames).equals(Buffer.concat(numbers.map(i => Buffer.alloc(chunk.length, i)))))
+})
