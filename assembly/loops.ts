@@ -374,6 +374,11 @@ export function encodeInt8(values: usize, count: i32, out: usize): i32 {
 /** 2^37 + 1: splits a double into its upper 16 bits and the rest (Dekker 1971). */
 const SPLITTER: f64 = 137438953473
 
+function upperBits(value: f64): f64 {
+  const spread: f64 = SPLITTER * value
+  return spread - (spread - value)
+}
+
 /** No encoder writes -128, which among larger values may stand for infinity. */
 const SAFE: f32 = 1.7014118346046923e38
 
@@ -396,10 +401,8 @@ export function decodeInt8(bytes: usize, into: usize, count: i32): i32 {
       }
       continue
     }
-    const spread: f64 = SPLITTER * step
-    const high: f64 = spread - (spread - step)
-    const high32: f32 = <f32>high
-    const low32: f32 = <f32>(step - high)
+    const high32: f32 = <f32>upperBits(step)
+    const low32: f32 = <f32>(step - upperBits(step))
     const highs = f32x4.splat(high32)
     const lows = f32x4.splat(low32)
     for (; left >= 16; left -= 16) {
@@ -426,6 +429,55 @@ export function decodeInt8(bytes: usize, into: usize, count: i32): i32 {
 function decoded(integers: v128, highs: v128, lows: v128): v128 {
   const values = f32x4.convert_i32x4_s(integers)
   return f32x4.add(f32x4.mul(values, highs), f32x4.mul(values, lows))
+}
+
+/** A block's error bound, as a share of its largest value: half a level, and 2^-22 for rounding. */
+const INT8_BOUND: f64 = 0.5 / 127 + 2.384185791015625e-7
+
+function isOrdinary(largest: f32): bool {
+  return largest === 0 || (largest >= TINY && largest <= SAFE)
+}
+
+/**
+ * `decodeInt8` of both vectors and their `halfCorrection` at once: see src/exchange/pairing/int8-pair.ts. Returns 1, or 0 as soon as a
+ * block is short or has a scale that needs more care.
+ */
+export function correctInt8(received: usize, sent: usize, into: usize, own: usize, count: i32): i32 {
+  const zero = f32x4.splat(0)
+  const halves = f32x4.splat(half)
+  const magnitude = i32x4.splat(magnitudes)
+  const sign = i32x4.splat(signs)
+  for (; count > 0; count -= BLOCK) {
+    const theirs = load<f32>(received)
+    const ours = load<f32>(sent)
+    if (count < BLOCK || !isOrdinary(theirs) || !isOrdinary(ours)) return 0
+    received += 4
+    sent += 4
+    const limits = f32x4.splat(<f32>(<f64>theirs * INT8_BOUND) + <f32>(<f64>ours * INT8_BOUND))
+    const theirStep: f64 = <f64>theirs / 127
+    const theirHighs = f32x4.splat(<f32>upperBits(theirStep))
+    const theirLows = f32x4.splat(<f32>(theirStep - upperBits(theirStep)))
+    const step: f64 = <f64>ours / 127
+    const highs = f32x4.splat(<f32>upperBits(step))
+    const lows = f32x4.splat(<f32>(step - upperBits(step)))
+    for (let left = BLOCK; left > 0; left -= 8) {
+      const a = v128.load8x8_s(sent)
+      const b = v128.load8x8_s(received)
+      const first = decoded(i32x4.extend_low_i16x8_s(a), highs, lows)
+      const second = decoded(i32x4.extend_high_i16x8_s(a), highs, lows)
+      v128.store(own, first)
+      v128.store(own, second, 16)
+      const c = f32x4.sub(first, decoded(i32x4.extend_low_i16x8_s(b), theirHighs, theirLows))
+      const d = f32x4.sub(second, decoded(i32x4.extend_high_i16x8_s(b), theirHighs, theirLows))
+      v128.store(into, shrunkHalf(c, limits, zero, halves, magnitude, sign))
+      v128.store(into, shrunkHalf(d, limits, zero, halves, magnitude, sign), 16)
+      received += 8
+      sent += 8
+      into += 32
+      own += 32
+    }
+  }
+  return 1
 }
 
 /** Halves in the lower 16 bits of four numbers of at most 1, which means 2^15. */

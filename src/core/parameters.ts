@@ -15,6 +15,11 @@ export interface ParameterHost {
    */
   snapshot(offset: number, into: Float32Array<SharedArrayBuffer>, signal?: AbortSignal): Promise<Stamp>
   /**
+   * Shows `read` what a snapshot would copy, if that need not wait; else returns undefined and does not call it. The writer may have to
+   * wait for `read`, which must take no longer than a copy, and neither change nor keep the values.
+   */
+  peek?(offset: number, length: number, read: (values: Float32Array) => void): Stamp | undefined
+  /**
    * Adds `scale * delta` to the parameters from `offset` at the next step boundary. Never both cancelled and applied:
    * once accepted, it is applied, and the promise resolves then. `delta` may be reused as soon as the promise resolves.
    * @param withSlope computes `slope`, too. @default false

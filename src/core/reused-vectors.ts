@@ -27,6 +27,7 @@ export function reusedVectors(host: ParameterHost): ReusedVectors {
     parameters: {
       allocate,
       snapshot: (...read) => host.snapshot(...read),
+      peek: (...read) => host.peek?.(...read),
       apply: (...change) => host.apply(...change),
       ...(host.tryOut && { tryOut: (...change) => host.tryOut!(...change) }),
     },

@@ -1,12 +1,12 @@
 import type { Clock } from '../core/clock.ts'
 import type { ProcessorTime } from '../core/processor-time.ts'
-import type { Channel, PeerId } from '../network/transport.ts'
+import { type Channel, type PeerId, receiveChunks, type TakeChunk } from '../network/transport.ts'
 
 /** What an exchange took of this peer's link and processor. */
 export interface Traffic {
   readonly bytesSent: number
   readonly bytesReceived: number
-  /** Processor time of this thread while values were on their way: encoding, encryption and copying. */
+  /** Processor time of this thread while values were on their way, and in `meter`: coding, encryption and copying. */
   readonly processorMs?: number
   /** Bytes a millisecond at which values arrived; undefined if they arrived at once. */
   readonly throughput?: number | undefined
@@ -15,6 +15,12 @@ export interface Traffic {
 interface MeterComponents {
   clock: Clock
   processorTime?: (() => ProcessorTime) | undefined
+}
+
+/** Of a transfer: when its first bytes arrived, and how many came later. */
+interface Arrivals {
+  first?: number
+  later: number
 }
 
 /** A channel that measures what its bulk bytes cost. */
@@ -40,6 +46,10 @@ export class MeteredChannel implements Channel, Traffic {
     return this.#channel.address
   }
 
+  get copiesChunks(): boolean {
+    return this.#channel.copiesChunks ?? false
+  }
+
   get bytesSent(): number {
     return this.#channel.bytesSent
   }
@@ -56,32 +66,45 @@ export class MeteredChannel implements Channel, Traffic {
     return this.#channel.receive(signal)
   }
 
-  async sendBulk(source: Iterable<Uint8Array> | AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<void> {
-    this.#begin()
-    try {
-      await this.#channel.sendBulk(source, signal)
-    } finally {
-      this.#end()
-    }
+  sendBulk(source: Iterable<Uint8Array> | AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<void> {
+    return this.meter(() => this.#channel.sendBulk(source, signal))
   }
 
-  /** Neither time nor throughput include the wait for the first bytes. */
   async *receiveBulk(length: number, signal: AbortSignal): AsyncGenerator<Uint8Array> {
-    const { clock } = this.#c
-    let at: number | undefined
-    let later = 0
+    const arrivals: Arrivals = { later: 0 }
     try {
       for await (const chunk of this.#channel.receiveBulk(length, signal)) {
-        if (at === undefined) {
-          at = clock.now()
-          this.#begin()
-        } else if (clock.now() > at) later += chunk.byteLength
+        this.#count(chunk, arrivals)
         yield chunk
       }
     } finally {
-      if (at !== undefined) this.#end()
+      if (arrivals.first !== undefined) this.#end()
     }
-    if (at !== undefined && later > 0) this.throughput = later / (clock.now() - at)
+    this.#measure(arrivals)
+  }
+
+  async receiveEach(length: number, take: TakeChunk, signal: AbortSignal): Promise<void> {
+    const arrivals: Arrivals = { later: 0 }
+    const counted: TakeChunk = chunk => {
+      this.#count(chunk, arrivals)
+      take(chunk)
+    }
+    try {
+      await receiveChunks(this.#channel, length, counted, signal)
+    } finally {
+      if (arrivals.first !== undefined) this.#end()
+    }
+    this.#measure(arrivals)
+  }
+
+  /** Counts work on this channel's values that comes before or after their transfer. */
+  async meter<T>(work: () => T | Promise<T>): Promise<T> {
+    this.#begin()
+    try {
+      return await work()
+    } finally {
+      this.#end()
+    }
   }
 
   close(): Promise<void> {
@@ -90,6 +113,19 @@ export class MeteredChannel implements Channel, Traffic {
 
   abort(error: Error): void {
     this.#channel.abort(error)
+  }
+
+  /** Neither time nor throughput include the wait for the first bytes. */
+  #count({ byteLength }: Uint8Array, arrivals: Arrivals): void {
+    const now = this.#c.clock.now()
+    if (arrivals.first === undefined) {
+      arrivals.first = now
+      this.#begin()
+    } else if (now > arrivals.first) arrivals.later += byteLength
+  }
+
+  #measure({ first, later }: Arrivals): void {
+    if (first !== undefined && later > 0) this.throughput = later / (this.#c.clock.now() - first)
   }
 
   #begin(): void {

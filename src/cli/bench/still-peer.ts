@@ -79,6 +79,11 @@ function stillParameters(length: number, seed: string): { host: ParameterHost; d
   return {
     host: {
       allocate: count => arena.floats(count),
+      // As a trainer, while it computes a gradient.
+      peek(offset, count, read) {
+        read(values.subarray(offset, offset + count))
+        return now
+      },
       async snapshot(offset, into) {
         copyVector(into, values.subarray(offset, offset + into.length))
         return now

@@ -5,7 +5,7 @@ import type { ParameterLayout } from '../../core/layout.ts'
 import { type Applied, type GradientReducer, type Stamp, sharedFloats, type Trial } from '../../core/parameters.ts'
 import type { SliceHost } from '../../core/slice-host.ts'
 import type { StageHost } from '../../core/stage-host.ts'
-import { allFinite } from '../../core/vector.ts'
+import { allFinite, copyVector } from '../../core/vector.ts'
 import type { BatchSource } from '../data/batches.ts'
 import { fromBatch } from '../data/routing/routed-batch.ts'
 import type { Batch } from '../engine/engine.ts'
@@ -177,10 +177,14 @@ export class LocalTrainer implements Trainer {
     return this.#c.arena.floats(length)
   }
 
+  peek(offset: number, length: number, read: (values: Float32Array) => void): Stamp | undefined {
+    this.#requireRange(offset, length)
+    return this.#boundary.isEmpty ? this.steady?.peek(offset, length, read) : undefined
+  }
+
   async snapshot(offset: number, into: Float32Array<SharedArrayBuffer>, signal?: AbortSignal): Promise<Stamp> {
-    this.#requireRange(offset, into.length)
-    const step = this.#boundary.isEmpty ? this.steady?.copy(offset, into) : undefined
-    if (step !== undefined) return { step }
+    const copied = this.peek(offset, into.length, values => copyVector(into, values))
+    if (copied) return copied
     return await this.#atBoundary(async () => {
       signal?.throwIfAborted()
       await this.#c.replica.read(offset, into)

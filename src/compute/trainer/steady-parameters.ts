@@ -1,16 +1,15 @@
-import { sharedFloats } from '../../core/parameters.ts'
-import { copyVector } from '../../core/vector.ts'
+import { type Stamp, sharedFloats } from '../../core/parameters.ts'
 
 /** The trainer may write the parameters. */
 const CHANGING = 0
 
-/** Nobody writes them, and a thread may begin to copy them. */
+/** Nobody writes them, and a thread may begin to read them. */
 const STEADY = 1
 
-/** A thread copies them, and the trainer has to wait before it writes. */
-const COPIED = 2
+/** A thread reads them, and the trainer has to wait before it writes. */
+const READ = 2
 
-/** Values that are copied at once: 64 MB take some ten milliseconds, in which the thread that copies does nothing else. */
+/** Values that are read at once: 64 MB take some ten milliseconds, in which the thread that reads does nothing else. */
 const MOST_VALUES = 2 ** 24
 
 /** What two threads need to share them. */
@@ -21,7 +20,7 @@ export interface SharedParameters {
 }
 
 /**
- * Parameters that do not change while a step computes its gradient, which is most of its time: whoever wants a copy need not wait for the
+ * Parameters that do not change while a step computes its gradient, which is most of its time: whoever wants to read them need not wait for the
  * step's end, in the thread that trains or in another one.
  */
 export class SteadyParameters {
@@ -43,22 +42,24 @@ export class SteadyParameters {
     Atomics.store(state, 0, STEADY)
   }
 
-  /** They are about to change. Waits for another thread that copies them. Idempotent. */
+  /** They are about to change. Waits for another thread that reads them. Idempotent. */
   release(): void {
     const { state } = this.shared
-    while (Atomics.compareExchange(state, 0, STEADY, CHANGING) === COPIED) Atomics.wait(state, 0, COPIED)
+    while (Atomics.compareExchange(state, 0, STEADY, CHANGING) === READ) Atomics.wait(state, 0, READ)
   }
 
-  /** Copies `into.length` values from `offset`. Returns the local steps finished; undefined, with nothing copied, if it has to wait. */
-  copy(offset: number, into: Float32Array): number | undefined {
+  /** See `ParameterHost`. */
+  peek(offset: number, length: number, read: (values: Float32Array) => void): Stamp | undefined {
     const { values, state } = this.shared
-    const from = values.subarray(offset, offset + into.length)
-    if (from.length !== into.length || from.length > MOST_VALUES) return undefined
-    if (Atomics.compareExchange(state, 0, STEADY, COPIED) !== STEADY) return undefined
-    copyVector(into, from)
-    const step = Atomics.load(state, 1)
-    Atomics.store(state, 0, STEADY)
-    Atomics.notify(state, 0)
-    return step
+    const part = values.subarray(offset, offset + length)
+    if (part.length !== length || length > MOST_VALUES) return undefined
+    if (Atomics.compareExchange(state, 0, STEADY, READ) !== STEADY) return undefined
+    try {
+      read(part)
+      return { step: Atomics.load(state, 1) }
+    } finally {
+      Atomics.store(state, 0, STEADY)
+      Atomics.notify(state, 0)
+    }
   }
 }

@@ -6,6 +6,7 @@ import type { PartHost } from '../../core/part-host.ts'
 import type { SliceHost } from '../../core/slice-host.ts'
 import type { StageHost } from '../../core/stage-host.ts'
 import { startThread, type Thread, threadsShareMemory } from '../../core/thread.ts'
+import { copyVector } from '../../core/vector.ts'
 import type { BuildTrainerInit } from './build-trainer.ts'
 import { frozenViews } from './frozen-views.ts'
 import { LinkAnswers, type PartCall } from './part-port.ts'
@@ -207,12 +208,16 @@ class WorkerTrainer implements Trainer {
     return this.#arena.floats(length)
   }
 
-  async snapshot(offset: number, into: Float32Array<SharedArrayBuffer>, signal?: AbortSignal): Promise<Stamp> {
-    signal?.throwIfAborted()
+  peek(offset: number, length: number, read: (values: Float32Array) => void): Stamp | undefined {
     // A thread that has ended holds its parameters for ever, and would apply nothing that follows from them.
     const isCurrent = this.#applying === 0 && !this.#closing && !this.#calls.hasFailed
-    const step = isCurrent ? this.steady?.copy(offset, into) : undefined
-    if (step !== undefined) return { step }
+    return isCurrent ? this.steady?.peek(offset, length, read) : undefined
+  }
+
+  async snapshot(offset: number, into: Float32Array<SharedArrayBuffer>, signal?: AbortSignal): Promise<Stamp> {
+    signal?.throwIfAborted()
+    const copied = this.peek(offset, into.length, values => copyVector(into, values))
+    if (copied) return copied
     return await this.#calls.call('snapshot', { offset, into: this.#arena.locate(into) }, signal)
   }
 

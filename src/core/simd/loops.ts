@@ -63,6 +63,7 @@ export interface Loops {
   halfCorrection(received: number, own: number, bounds: number, count: number): void
   encodeInt8(values: number, count: number, out: number): number
   decodeInt8(bytes: number, into: number, count: number): number
+  correctInt8(received: number, sent: number, half: number, own: number, count: number): 0 | 1
   encodeFloat16(values: number, count: number, out: number): number
   decodeFloat16(bytes: number, into: number, count: number): number
   topK(values: number, count: number, k: number, into: number, counts: number): void

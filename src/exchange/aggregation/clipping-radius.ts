@@ -1,5 +1,6 @@
 import { remember } from '../../core/remember.ts'
 import type { PeerId } from '../../network/transport.ts'
+import { sampleOf } from './value-sample.ts'
 
 /** Partners whose distances are remembered: enough for a median, few enough to follow a change. */
 const REMEMBERED = 16
@@ -22,10 +23,7 @@ const LARGEST = { byOthers: 0.5, bySteps: 1 }
  */
 export const FAR = { radii: 2, sizes: 1.5 }
 
-/** Values by which a peer measures how far it has moved. */
-const SAMPLE = 1024
-
-/** This peer's values, and their root mean square. */
+/** This peer's values or a `ValueSample` of them, and the root mean square of all. */
 export interface OwnValues {
   values: Float32Array
   size: number
@@ -73,23 +71,16 @@ export class ClippingRadius {
   /** Notes the values from which this peer's next steps begin: `own`, moved by `scale * delta` if that was applied. */
   begin(own: Float32Array, delta?: Float32Array, scale = 1): void {
     this.#left = this.#walked(own) / 2
-    this.#sample ??= new Float32Array(Math.min(SAMPLE, own.length))
-    for (let i = 0; i < this.#sample.length; i++) {
-      const at = this.#place(i, own.length)
-      this.#sample[i] = own[at]! + scale * (delta?.[at] ?? 0)
-    }
+    const moved = delta && sampleOf(delta)
+    this.#sample = sampleOf(own).map((value, i) => value + scale * (moved?.[i] ?? 0))
   }
 
   /** Variance of what this peer's own steps have changed, as far as no exchange has taken it back; 0 if that is not known. */
   #walked(own: Float32Array): number {
     const sample = this.#sample
     if (!sample) return 0
-    const squares = sample.reduce((sum, value, i) => sum + (own[this.#place(i, own.length)]! - value) ** 2, 0)
+    const squares = sampleOf(own).reduce((sum, value, i) => sum + (value - sample[i]!) ** 2, 0)
     return this.#left + squares / sample.length
-  }
-
-  #place(i: number, length: number): number {
-    return Math.floor((i * length) / Math.min(SAMPLE, length))
   }
 }
 

@@ -36,7 +36,8 @@ export function inPairs(components: AveragerComponents, context: ExchangeContext
   const shared = { codec: wireFormat(init.codec), timeout, policy: init.policy, step, onBytes }
   const longestView = init.longest ?? longest
   const aggregated = aggregatedViews(components, longestView)
-  const swap = new Swap(components, longestView, components.aggregate ? undefined : init.trust)
+  const trust = components.aggregate ? undefined : init.trust
+  const swap = new Swap(components, { longest: longestView, codec: shared.codec.encoding, trust })
   /** Milliseconds of the fastest exchange that this peer initiated. */
   let fastest = Infinity
   const slow = () => Math.max(LEAST_SLOW_MS, SLOW * fastest)

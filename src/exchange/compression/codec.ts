@@ -36,6 +36,7 @@ export interface DeltaCodec extends Encoding {
 
 export interface Decoder {
   /**
+   * Must not keep the chunk, whose memory may be freed afterwards.
    * @throws MurmurError `MESSAGE_INVALID` if more bytes come than encode `into.length` values; `VALUES_INVALID` if a
    *   value is NaN or infinite
    */

@@ -1,6 +1,6 @@
 import type { Clock } from '../../core/clock.ts'
 import { isErrorCode } from '../../core/errors.ts'
-import type { Channel } from '../../network/transport.ts'
+import { type Channel, receiveChunks } from '../../network/transport.ts'
 import type { Encoding } from './codec.ts'
 
 /** Bytes between two turns of the event loop: about a millisecond of coding. */
@@ -14,18 +14,27 @@ export async function sendValues(
   clock: Clock,
   signal: AbortSignal,
 ): Promise<void> {
-  await channel.sendBulk(paced(encoding.encode(values), clock), signal)
+  await channel.sendBulk(paced(encoding.encode(values), clock, signal), signal)
 }
 
-/** Lets the event loop turn now and then, so that coding a large vector never stalls the network. */
-export async function* paced(chunks: Iterable<Uint8Array>, clock: Clock): AsyncGenerator<Uint8Array> {
+/**
+ * Lets the event loop turn now and then, so that coding a large vector never stalls the network. Makes no chunk once the signal has fired:
+ * the buffers may belong to the next exchange by then.
+ */
+export async function* paced(
+  chunks: Iterable<Uint8Array>,
+  clock: Clock,
+  signal: AbortSignal,
+): AsyncGenerator<Uint8Array> {
   let bytes = 0
   for (const chunk of chunks) {
     yield chunk
     bytes += chunk.length
-    if (bytes < BYTES_PER_TURN) continue
-    bytes = 0
-    await clock.turn()
+    if (bytes >= BYTES_PER_TURN) {
+      bytes = 0
+      await clock.turn()
+    }
+    signal.throwIfAborted()
   }
 }
 
@@ -43,8 +52,8 @@ export async function receiveValues(
 ): Promise<void> {
   const decoder = encoding.decoder(into, errorBounds)
   let refused: unknown
-  for await (const chunk of channel.receiveBulk(encoding.encodedLength(into.length), signal)) {
-    if (refused) continue
+  const decode = (chunk: Uint8Array) => {
+    if (refused) return
     try {
       decoder.write(chunk)
     } catch (error) {
@@ -52,6 +61,7 @@ export async function receiveValues(
       refused = error
     }
   }
+  await receiveChunks(channel, encoding.encodedLength(into.length), decode, signal)
   if (refused) throw refused
   decoder.end()
 }

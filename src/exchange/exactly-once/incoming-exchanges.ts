@@ -83,7 +83,7 @@ export class IncomingExchanges<Answer> {
   async onStream(
     stream: Channel,
     signal: AbortSignal,
-    conversation: (channel: Channel, signal: AbortSignal) => Promise<void>,
+    conversation: (channel: MeteredChannel, signal: AbortSignal) => Promise<void>,
   ): Promise<void> {
     const { clock } = this.#components
     const channel = new MeteredChannel(stream, this.#components)

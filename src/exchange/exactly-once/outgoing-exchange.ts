@@ -1,7 +1,7 @@
 import { settledDeadline, withDeadline } from '../../core/deadline.ts'
 import { asError } from '../../core/errors.ts'
 import { uuid } from '../../core/random.ts'
-import type { Channel, PeerId } from '../../network/transport.ts'
+import type { PeerId } from '../../network/transport.ts'
 import type { AveragerComponents, ExchangeOutcome } from '../averager.ts'
 import { type ExchangeReport, exchangeEvent } from '../exchange-event.ts'
 import { ExchangeRefused } from '../failure.ts'
@@ -36,7 +36,7 @@ type OutgoingComponents = Pick<
   'clock' | 'processorTime' | 'transport' | 'telemetry' | 'run' | 'reputation' | 'partners' | 'recheck'
 >
 
-type Conversation<T> = (channel: Channel, signal: AbortSignal) => Promise<T>
+type Conversation<T> = (channel: MeteredChannel, signal: AbortSignal) => Promise<T>
 
 /**
  * One exchange as its initiator sees it. The responder decides whether it happens; where its answer is lost, the initiator

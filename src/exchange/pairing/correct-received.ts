@@ -7,7 +7,7 @@ import { boundsLength } from '../compression/codec.ts'
 import { halfCorrection } from './correction.ts'
 
 /** Values that are corrected at a time, and are still in the cache for their sums. A multiple of the error bounds' block. */
-const SLICE = 32 * 1024
+export const SLICE = 32 * 1024
 
 /** Values between two turns of the event loop. */
 const TURN = 8 * SLICE
@@ -25,12 +25,29 @@ export async function correctReceived(
   errorBounds: Float32Array,
   clock: Clock,
 ): Promise<{ distance: number; size: number }> {
-  const { length } = received
+  return await correctInSlices(peer, received, clock, (half, at) => {
+    const values = own.subarray(at, at + half.length)
+    halfCorrection(half, values, errorBounds.subarray(boundsLength(at)))
+    return values
+  })
+}
+
+/**
+ * The same, wherever the values come from.
+ * @param correct fills the slice of `halves` that begins at `at`, and returns this peer's values of that slice
+ */
+export async function correctInSlices(
+  peer: PeerId,
+  halves: Float32Array,
+  clock: Clock,
+  correct: (half: Float32Array, at: number) => Float32Array,
+): Promise<{ distance: number; size: number }> {
+  const { length } = halves
   let squares = 0
   let ownSquares = 0
   for (let at = 0; at < length; at += SLICE) {
-    const [half, values] = [received.subarray(at, at + SLICE), own.subarray(at, at + SLICE)]
-    halfCorrection(half, values, errorBounds.subarray(boundsLength(at)))
+    const half = halves.subarray(at, at + SLICE)
+    const values = correct(half, at)
     squares += 4 * roughSumOfSquares(half)
     ownSquares += roughSumOfSquares(values)
     if (at % TURN === 0) await clock.turn()

@@ -6,6 +6,7 @@ import type { NamedCodec } from '../compression/codecs.ts'
 import { exchangeIds, OutgoingExchange, type OutgoingExchangeInit } from '../exactly-once/outgoing-exchange.ts'
 import type { Turns } from '../exactly-once/turns.ts'
 import { ExchangeRefused, failureOf } from '../failure.ts'
+import type { MeteredChannel } from '../metered-channel.ts'
 import { AVERAGE_PROTOCOL, receiveMessage, sendMessage } from './protocol.ts'
 import type { Correction, Swap } from './swap.ts'
 import type { View } from './view.ts'
@@ -102,12 +103,11 @@ export class Initiator {
   }
 
   /** Everything up to the answer to the commit. Returns the weight that the responder applied. */
-  async #converse(channel: Channel, attempt: Attempt, signal: AbortSignal): Promise<number> {
+  async #converse(channel: MeteredChannel, attempt: Attempt, signal: AbortSignal): Promise<number> {
     const { swap, turns } = this.#components
     const { exchange, view } = attempt
     const { report } = exchange
-    const { name, encoding } = this.#init.codec
-    const offer = exchange.offer({ length: view.length, codec: name })
+    const offer = exchange.offer({ length: view.length, codec: this.#init.codec.name })
     await sendMessage(channel, { ...offer, draw: view.draw }, signal)
     await exchange.untilReady(
       inner => receiveMessage(channel, ['waiting', 'ready', 'refused'], inner),
@@ -115,7 +115,7 @@ export class Initiator {
     )
     attempt.overtaken.throwIfAborted()
     attempt.leave = turns.begin()
-    attempt.correction = await swap.run(channel, view, encoding, signal)
+    attempt.correction = await swap.run(channel, view, signal)
     report.distance = attempt.correction.distance
     report.staleness = Math.max(0, this.#init.step() - attempt.correction.step)
     const allowed = this.#init.policy(report.staleness)

@@ -12,6 +12,7 @@ import type { Refusal } from '../exactly-once/offer.ts'
 import type { Turns } from '../exactly-once/turns.ts'
 import type { ExchangeReport } from '../exchange-event.ts'
 import { ExchangeRefused, failureOf } from '../failure.ts'
+import type { MeteredChannel } from '../metered-channel.ts'
 import { type Committed, MOST_REST_MS, type PairOffer, receiveMessage, sendMessage } from './protocol.ts'
 import type { Correction, Swap } from './swap.ts'
 import type { View } from './view.ts'
@@ -92,7 +93,7 @@ export class Responder {
   }
 
   async #exchange(
-    channel: Channel,
+    channel: MeteredChannel,
     id: string,
     view: View,
     { report, part }: { report: ExchangeReport; part: PartnersPart },
@@ -100,11 +101,7 @@ export class Responder {
   ): Promise<void> {
     const { peer } = channel
     this.#partner = peer
-    const watched = {
-      ...view,
-      snapshot: (into: Parameters<View['snapshot']>[0]) => view.snapshot(into).finally(part.begins),
-    }
-    const correction = await this.#swap(channel, watched, signal)
+    const correction = await this.#swap(channel, view, part, signal)
     if (correction.weight === 0) return await refuse(channel, 'too-far', signal)
     this.#prepared = { peer, id, view, correction }
     report.distance = correction.distance
@@ -124,9 +121,9 @@ export class Responder {
     report.weight = answer.weight
   }
 
-  async #swap(channel: Channel, view: View, signal: AbortSignal): Promise<Correction> {
+  async #swap(channel: MeteredChannel, view: View, part: PartnersPart, signal: AbortSignal): Promise<Correction> {
     try {
-      return await this.#components.swap.run(channel, view, this.#init.codec.encoding, signal)
+      return await this.#components.swap.run(channel, view, signal, part.begins)
     } catch (error) {
       const reason = failureOf(error)
       if (reason === 'not-finite') return await refuse(channel, reason, signal)

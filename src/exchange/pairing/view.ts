@@ -11,6 +11,8 @@ export interface View {
   readonly draw?: number
   /** Fills `into`, as long as the view, with values that were there at one moment. */
   snapshot(into: Float32Array<SharedArrayBuffer>): Promise<Stamp>
+  /** Shows them in place of a copy, as `ParameterHost.peek` does. */
+  peek?(read: (values: Float32Array) => void): Stamp | undefined
   /** Adds `scale * delta`, as `ParameterHost.apply` does. */
   apply(delta: Float32Array<SharedArrayBuffer>, scale: number, withSlope?: boolean): Promise<Applied>
   /** What that would do to the loss on this peer's own data. Absent where it cannot be computed. */
@@ -23,6 +25,7 @@ export function shardView(parameters: ParameterHost, { name, offset, length }: S
     shard: name,
     length,
     snapshot: into => parameters.snapshot(offset, into),
+    peek: read => parameters.peek?.(offset, length, read),
     apply: (delta, scale, withSlope) => parameters.apply(offset, delta, scale, withSlope),
     ...(parameters.tryOut && { tryOut: (delta, scale) => parameters.tryOut!(offset, delta, scale) }),
   }

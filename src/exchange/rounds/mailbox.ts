@@ -1,6 +1,6 @@
 import { withDeadline } from '../../core/deadline.ts'
 import { MurmurError } from '../../core/errors.ts'
-import type { Channel, PeerId } from '../../network/transport.ts'
+import { type Channel, type PeerId, receiveChunks } from '../../network/transport.ts'
 import { wireFormat } from '../compression/wire-format.ts'
 import {
   channelBroken,
@@ -212,9 +212,7 @@ async function receiveBody(
   signal: AbortSignal,
 ): Promise<void> {
   const decoder = request?.subject.format.encoding.decoder(request.into)
-  for await (const chunk of channel.receiveBulk(bytes, signal)) {
-    if (request?.open) decoder?.write(chunk)
-  }
+  await receiveChunks(channel, bytes, chunk => request?.open && decoder?.write(chunk), signal)
   if (request?.open) decoder?.end()
 }
 

@@ -104,7 +104,7 @@ export class OutgoingStreams {
       const before = channel.bytesSent
       stream.unanswered.push(answered)
       await sendHeader(channel, { ...header, format: format.name, notes: [...notes] }, signal)
-      await channel.sendBulk(paced(format.encoding.encode(values), this.#components.clock), signal)
+      await channel.sendBulk(paced(format.encoding.encode(values), this.#components.clock, signal), signal)
       this.#init.onBytes(to, { sent: channel.bytesSent - before, received: 0 })
     })
     stream.last = sent.catch(() => {})

@@ -1,0 +1,32 @@
+import type { Stamp } from '../../core/parameters.ts'
+import type { Channel, PeerId } from '../../network/transport.ts'
+import type { OwnValues } from '../aggregation/clipping-radius.ts'
+import type { MeteredChannel } from '../metered-channel.ts'
+import type { View } from './view.ts'
+
+/** What separates the two sides of a pair. Both know it to the bit, with opposite signs. */
+export interface Difference {
+  /** Half of the way from the partner's values to one's own: subtract it. The next swap overwrites it. */
+  half: Float32Array<SharedArrayBuffer>
+  /** Root mean square of the whole way. */
+  distance: number
+  /** This peer's values at the other end of it, as the partner decodes them. */
+  own: OwnValues
+}
+
+/** A peer's values on their way to the partner. */
+export interface Encoded extends Stamp {
+  chunks: Iterable<Uint8Array>
+}
+
+/** Holds the values of both sides of a pair while they travel, and then finds their difference. One pair at a time. */
+export interface PairValues {
+  /** Room for this peer's values. Free between two pairs. */
+  readonly own: Float32Array<SharedArrayBuffer>
+  /** Takes this peer's values, to be sent on the channel. @throws MurmurError `VALUES_INVALID`, now or from the chunks */
+  encode(view: View, channel: MeteredChannel): Promise<Encoded>
+  /** Receives as many from the partner. */
+  receive(channel: Channel, length: number, signal: AbortSignal): Promise<void>
+  /** After both. @throws MurmurError `VALUES_INVALID`, `MESSAGE_INVALID` */
+  difference(partner: PeerId, length: number): Promise<Difference>
+}
