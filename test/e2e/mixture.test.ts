@@ -50,4 +50,6 @@ test('a joiner takes one of the experts, copies the other, and leaves it to thos
   const refused = await spawn('export', 'a', '--huggingface', 'model').ended
   t.is(refused.code, 2)
   t.regex(refused.err, /a mixture can be exported as ONNX/)
+  const prompted = await spawn('export', 'a', '--onnx', 'other.onnx', '--prompt', 'The court').ended
+  t.regex(prompted.err, /--prompt: expected a model with experts for sequences/)
 })

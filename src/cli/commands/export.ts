@@ -70,6 +70,11 @@ async function exportCheckpoint(
   const { onePath } = await import('../../peer/checkpoint/checkpoint-experts.ts')
   const { allParts } = await import('../../peer/checkpoint/checkpoint-parts.ts')
   const found = await openCheckpoint(path, ({ message }) => output.warn(message))
+  const { expertsOf } = await import('../../compute/models/registry.ts')
+  if (options.prompt !== undefined && expertsOf(found.specification.model) === undefined) {
+    const message = `--prompt: expected a model with experts for sequences to choose from, got ${found.path} without any`
+    throw new MurmurError({ code: 'USAGE', message })
+  }
   const whole = await allParts({ connect }, found, options.from, signal)
   const opened = await onePath({ connect }, whole, options, signal)
   const graph = onnx === undefined ? undefined : await writeOnnx(opened, onnx, options)
