@@ -86,6 +86,7 @@ export function outcomeText(outcome: DemoOutcome, directory: string, columns = 1
   const { validationLoss, exchanges, staleness, bytesSent, tokensPerSecond, consensusDistance, samples } = outcome
   const { averaged, perPeer, alone } = validationLoss
   const failed = Object.entries(exchanges.failed).map(([reason, count]) => `, ${count} ${reason}`)
+  const speed = `${formatCount(tokensPerSecond.total)} tokens/s in total, ${formatPercent(outcome.trainingShare)} of the time in training steps`
   return [
     `${outcome.peers} ${outcome.peers === 1 ? 'peer' : 'peers'}, ${formatCount(outcome.parameters)} parameters, ${formatCount(outcome.tokens)} tokens in ${formatDuration(outcome.wallSeconds * 1000)}`,
     `validation loss     averaged model ${formatLoss(averaged.start)} -> ${formatLoss(averaged.end)}; peers ${perPeer.map(peer => formatLoss(peer.end)).join(', ')}`,
@@ -93,7 +94,7 @@ export function outcomeText(outcome: DemoOutcome, directory: string, columns = 1
     `exchanges           ${exchanges.ok} of ${exchanges.tried} succeeded${failed.join('')}; staleness p50 ${staleness.p50}, p95 ${staleness.p95}, max ${staleness.max} steps`,
     `consensus distance  ${formatRough(consensusDistance.start)} -> ${formatRough(consensusDistance.end)}`,
     `traffic             ${formatBytes(bytesSent.perPeer)} sent per peer, ${formatRough(bytesSent.perToken)} bytes per token`,
-    `speed               ${formatCount(tokensPerSecond.total)} tokens/s in total, ${formatPercent(outcome.trainingShare)} of the time in training steps`,
+    `speed               ${tokensPerSecond.total > 0 ? speed : 'not measured: the run was too short'}`,
     ...(samples ? samplesText(samples, columns) : []),
     '',
     `Next: ${commandName()} serve ${directory}/peer-1  # a page to write with it, and OpenAI's API`,
