@@ -4,12 +4,35 @@ const MOST = 60
 /** The golden angle: each next bird finds the widest gap. */
 const TURN = Math.PI * (3 - Math.sqrt(5))
 
-/** One bird for each peer; the first is this device. */
-export function showBirds(sky: SVGSVGElement, peers: number, isTraining: boolean): void {
-  const wanted = Math.min(MOST, Math.max(1, peers))
-  while (sky.children.length > wanted) sky.lastElementChild!.remove()
-  while (sky.children.length < wanted) sky.append(bird(sky.children.length))
-  sky.classList.toggle('flying', isTraining)
+/** Milliseconds between two pictures. A bird moves about a pixel meanwhile. Without a GPU, 60 pictures a second take up to a core. */
+const FRAME_MS = 250
+
+/** One bird for each peer; the first is this device. They fly while it trains. */
+export class Birds {
+  readonly #sky: SVGSVGElement
+  #frames: ReturnType<typeof setInterval> | undefined
+  #flownMs = 0
+
+  constructor(sky: SVGSVGElement) {
+    this.#sky = sky
+  }
+
+  show(peers: number, isTraining: boolean): void {
+    const sky = this.#sky
+    const wanted = Math.min(MOST, Math.max(1, peers))
+    while (sky.children.length > wanted) sky.lastElementChild!.remove()
+    while (sky.children.length < wanted) sky.append(bird(sky.children.length))
+    if (isTraining) this.#frames ??= setInterval(() => this.#fly(), FRAME_MS)
+    else {
+      clearInterval(this.#frames)
+      this.#frames = undefined
+    }
+  }
+
+  #fly(): void {
+    this.#flownMs += FRAME_MS
+    this.#sky.style.setProperty('--flown', `${this.#flownMs}ms`)
+  }
 }
 
 function bird(i: number): SVGUseElement {

@@ -3,7 +3,7 @@ import { themeSwitch } from '../../browser/theme.ts'
 import type { PageInvitation } from '../api/invitation.ts'
 import type { JoinSettings, PageMessage, PeerMessage, PeerState } from '../api/page-protocol.ts'
 import { Attendance } from './attendance.ts'
-import { showBirds } from './birds.ts'
+import { Birds } from './birds.ts'
 import { watchCircumstances } from './circumstances.ts'
 import { type Action, controls } from './controls.ts'
 import { showHeadline } from './headline.ts'
@@ -34,6 +34,7 @@ export function joinPage(): { start(): void } {
   const peer = startPeerWorker(hear)
   const attendance = new Attendance(tell, joinSettings)
   const sampler = new Sampler(tell)
+  const birds = new Birds(byId('birds', SVGSVGElement))
   const screenLock = new ScreenLock()
   const settings = settingsForm(() => attendance.rejoin())
   const files = ownFiles(() => {
@@ -82,7 +83,7 @@ export function joinPage(): { start(): void } {
     const hasText = run?.text !== false || files.files.length > 0
     const page: PageState = { session, inviter: invitation?.name, wanted, hindrance, hasText, problem }
     showHeadline(page)
-    showBirds(byId('birds', SVGSVGElement), progress?.peers ?? 7, state === 'training')
+    birds.show(progress?.peers ?? 7, state === 'training')
     showOffer(page)
     showWork(page)
     files.show(run?.text !== false)
