@@ -17,6 +17,8 @@ export function launchChromium(executablePath: string, { webgpu = false } = {}):
   return chromium.launch({
     executablePath,
     headless: true,
+    // Ava ends a test that hangs by this signal. With Playwright's handler the process would live on, and ava would wait for ever.
+    handleSIGTERM: false,
     args: ['--no-sandbox', ...(webgpu ? WEBGPU : ['--disable-gpu']), ...quiet],
   })
 }
