@@ -16,7 +16,7 @@ if (executable === undefined) test('pages in a swarm: skipped, no Chromium found
 
 const NETWORK = ['--listen', '/ip4/127.0.0.1/tcp/0', '--no-mdns']
 
-/** Exchanges that the Node peers count before the test ends, at least. They count thousands where a page takes minutes to start. */
+/** Exchanges that the Node peers count before the test ends, at least. */
 const EXCHANGES = 300
 
 /** Exchanges that may break off. Most do with the page that sleeps or the one that is killed, so a longer run does not add to them. */
@@ -53,27 +53,41 @@ async function newestPeer(node: MurmurProcess, known: readonly string[]): Promis
   return peer
 }
 
-inBrowser('two Node peers and two pages train together; one page sleeps and returns, one is killed', async t => {
-  const { folder, yaml, text } = await runFolder(t, {
-    model: { layers: 1, width: 16, heads: 2, context: 16 },
-    heartbeat: { interval: 1, timeout: 10 },
-  })
-  const a = spawnMurmur(t, [
+/** The first peer of a tiny run, which serves the page. */
+async function startRun(t: ExecutionContext, changes: object) {
+  const model = { layers: 1, width: 16, heads: 2, context: 16 }
+  const { folder, yaml, text } = await runFolder(t, { model, ...changes })
+  const node = spawnMurmur(t, [
     ...['start', yaml, '--web', '127.0.0.1:0', '--share-text', ...NETWORK],
     ...['--directory', join(folder, 'a')],
   ])
-  const { peer: idA, invitations } = await a.listening()
-  const b = spawnMurmur(t, ['join', invitations[0]!, '--data', text, ...NETWORK, '--directory', join(folder, 'b')])
+  const { peer, invitations } = await node.listening()
+  const { url } = (await node.object(({ type }) => type === 'page')) as { url: string }
+  return { node, peer, invitation: invitations[0]!, url, folder, text }
+}
+
+inBrowser('a page that trains with WebGPU averages with a Node peer', async t => {
+  // An exchange waits for two steps. On an imitated GPU and a slow machine each takes 20 s, in which the page may send nothing.
+  const patient = { averaging: { every: 5, timeout: 600 }, heartbeat: { interval: 1, timeout: 600 } }
+  const { node, peer, url } = await startRun(t, patient)
+  await openPage(t, url, 'webgpu')
+  const page = await newestPeer(node, [peer])
+  await node.event('exchange', isOk(page))
+  t.like(await node.event('status', ({ peer }) => peer === page), { backend: 'webgpu' })
+})
+
+inBrowser('two Node peers and two pages train together; one page sleeps and returns, one is killed', async t => {
+  const first = await startRun(t, { heartbeat: { interval: 1, timeout: 10 } })
+  const { node: a, peer: idA, invitation, url, folder, text } = first
+  const b = spawnMurmur(t, ['join', invitation, '--data', text, ...NETWORK, '--directory', join(folder, 'b')])
   const { peer: idB } = await b.listening()
-  const { url } = (await a.object(({ type }) => type === 'page')) as { url: string }
 
   const sleeping = await openPage(t, url, 'cpu')
   const sleeper = await newestPeer(a, [idA, idB])
   await a.event('exchange', isOk(sleeper))
-  const dying = await openPage(t, url, 'webgpu')
+  const dying = await openPage(t, url, 'cpu')
   const victim = await newestPeer(a, [idA, idB, sleeper])
-  await a.event('exchange', isOk(victim))
-  t.like(await a.event('status', ({ peer }) => peer === victim), { backend: 'webgpu' })
+  await b.event('exchange', isOk(victim))
 
   await signalPages(sleeping, 'SIGSTOP')
   const lost = await a.event('membership', ({ change, peer }) => change === 'lost' && peer === sleeper)
