@@ -53,6 +53,13 @@ async function newestPeer(node: MurmurProcess, known: readonly string[]): Promis
   return peer
 }
 
+/** Causes a fault, and waits until a node has given up the peer. On a slow machine it may have lost it once before. */
+async function lostBy(node: MurmurProcess, peer: string, fault: () => Promise<void>): Promise<void> {
+  await fault()
+  const latest = () => node.all('membership').findLast(event => event.peer === peer)
+  await node.event('membership', () => latest()?.change !== 'joined')
+}
+
 /** The first peer of a tiny run, which serves the page. */
 async function startRun(t: ExecutionContext, changes: object) {
   const model = { layers: 1, width: 16, heads: 2, context: 16 }
@@ -68,7 +75,7 @@ async function startRun(t: ExecutionContext, changes: object) {
 
 inBrowser('a page that trains with WebGPU averages with a Node peer', async t => {
   // An exchange waits for two steps. On an imitated GPU and a slow machine each takes 20 s, in which the page may send nothing.
-  const patient = { averaging: { every: 5, timeout: 600 }, heartbeat: { interval: 1, timeout: 600 } }
+  const patient = { averaging: { every: 5, timeout: 300 }, heartbeat: { interval: 1, timeout: 300 } }
   const { node, peer, url } = await startRun(t, patient)
   await openPage(t, url, 'webgpu')
   const page = await newestPeer(node, [peer])
@@ -89,12 +96,10 @@ inBrowser('two Node peers and two pages train together; one page sleeps and retu
   const victim = await newestPeer(a, [idA, idB, sleeper])
   await b.event('exchange', isOk(victim))
 
-  await signalPages(sleeping, 'SIGSTOP')
-  const lost = await a.event('membership', ({ change, peer }) => change === 'lost' && peer === sleeper)
-  await signalPages(dying, 'SIGKILL')
-  await b.event('membership', ({ change, peer }) => change === 'lost' && peer === victim)
+  await lostBy(a, sleeper, () => signalPages(sleeping, 'SIGSTOP'))
+  await lostBy(b, victim, () => signalPages(dying, 'SIGKILL'))
   await signalPages(sleeping, 'SIGCONT')
-  await a.event('exchange', isOk(sleeper, lost.time))
+  await a.event('exchange', isOk(sleeper, Date.now()))
 
   const names = new Map([
     ...[[idA, 'a Node peer'] as const, [idB, 'a Node peer'] as const],
