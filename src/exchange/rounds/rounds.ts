@@ -39,7 +39,10 @@ const MAX_ROUNDS_SKIPPED = 2 ** 20
 /** Milliseconds between two looks at the membership view, and after a stream broke. */
 const MEMBERSHIP_POLL_MS = 250
 
-/** Milliseconds after which those that a round waits for are asked whether they are still there; doubled each time. */
+/**
+ * Milliseconds after which the members of a round are asked whether they are still there; doubled each time. A peer that has completed a
+ * message within as many does not ask yet: all would ask all, and make a long round longer.
+ */
 const LATE_MS = 2000
 
 /**
@@ -243,15 +246,17 @@ export class Rounds {
   async #endWhenSuperseded({ group, over, waits }: Attempt): Promise<void> {
     const { clock, transport, recheck } = this.#components
     const begun = clock.now()
+    let progress = { done: waits.done, at: begun }
     let patience = LATE_MS
     while (!over.signal.aborted) {
       const slept = clock.now()
       await clock.sleep(MEMBERSHIP_POLL_MS, over.signal).catch(() => {})
-      if (clock.now() - begun >= patience) {
+      if (waits.done > progress.done) progress = { done: waits.done, at: slept }
+      if (clock.now() - begun >= patience && clock.now() - progress.at >= LATE_MS) {
         recheck(group.members)
         // Absent ones too: others may have heard from them again.
         this.#rollCall.ask(this.#components.others(), this.#stopping.signal)
-        patience *= 2
+        patience = 2 * (clock.now() - begun)
       }
       waits.pass(Math.min(MEMBERSHIP_POLL_MS, clock.now() - slept))
       this.#complain(this.#patience())

@@ -11,6 +11,7 @@ import { Rounds } from '../../../../src/exchange/rounds/rounds.ts'
 import { memoryNetwork } from '../../../../src/network/memory.ts'
 import type { Transport } from '../../../../src/network/transport.ts'
 import { type Crossing, faultyTransport } from '../../../support/faulty-transport.ts'
+import { virtualClock } from '../../../support/virtual-clock.ts'
 
 const never = new AbortController().signal
 const float32 = wireFormat('float32')
@@ -35,10 +36,12 @@ const neverLate: Clock = { ...systemClock, now: () => 0 }
 
 interface SwarmInit {
   timeout?: number
+  clock?: Clock
   wrap?: (transport: Transport, id: string) => Transport
 }
 
-async function swarmOf(ids: string[], { timeout = 1_000_000, wrap = transport => transport }: SwarmInit = {}) {
+async function swarmOf(ids: string[], init: SwarmInit = {}) {
+  const { timeout = 1_000_000, clock = neverLate, wrap = transport => transport } = init
   const network = memoryNetwork()
   const peers = ids.map((id): Peer => {
     const transport = wrap(network.transport(id), id)
@@ -51,12 +54,12 @@ async function swarmOf(ids: string[], { timeout = 1_000_000, wrap = transport =>
       rounds: new Rounds(
         {
           transport,
-          clock: neverLate,
+          clock,
           run: 'run',
           telemetry: { record() {} },
           others: () => peer.view,
           recheck() {},
-          reputation: new Reputation(neverLate),
+          reputation: new Reputation(clock),
         },
         { timeout, longest: LENGTH, counters: zeroCounters() },
       ),
@@ -314,4 +317,37 @@ test('values that are not finite fail the round, and the reason is reported', as
   stop.abort()
   await bad
   t.deepEqual(await Promise.all([swap(a, 'b'), swap(b, 'a')]), ['ok', 'ok'])
+})
+
+test('members are asked whether they are there once messages stop, and not while they pass', async t => {
+  const clock = virtualClock()
+  const asked: number[] = []
+  const { peers } = await swarmOf(['a', 'b'], {
+    clock,
+    wrap: transport => {
+      const open = transport.open.bind(transport)
+      transport.open = (peer, protocol, ...rest) => {
+        if (protocol.endsWith('/present')) asked.push(Math.round(clock.now() / 1000))
+        return open(peer, protocol, ...rest)
+      }
+      return transport
+    },
+  })
+  await Promise.all(peers.map(({ rounds }) => rounds.start()))
+  const [a, b] = peers as [Peer, Peer]
+  const pauses = [5000, 1000, 1000, 1000, 1000, 1000, 3000]
+  const sending = a.rounds.runRound(async group => {
+    for (const [part, pause] of pauses.entries()) {
+      await clock.sleep(pause)
+      await group.send(b.id, `${part}`, a.values, float32)
+    }
+    return 0
+  }, never)
+  const receiving = b.rounds.runRound(async group => {
+    for (const part of pauses.keys()) await group.receive(a.id, `${part}`, b.values, float32)
+    return 0
+  }, never)
+  await clock.advance(14_000)
+  t.deepEqual(asked, [2, 2, 4, 4, 12, 12])
+  t.deepEqual(await Promise.all([sending, receiving]), ['ok', 'ok'])
 })
