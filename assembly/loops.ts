@@ -18,6 +18,7 @@ export let magnitudes: i32 = MAGNITUDE_BITS
 export let signs: i32 = i32.MIN_VALUE
 export let lowestBytes: i32 = 0xff
 export let half: f32 = 0.5
+export let hashFactor: i32 = 0x9e3779b1
 /** Added to a number of magnitude below 2^22, it puts the nearest integer, ties to even, into the lowest bits. */
 export let rounder: f32 = 12582912 // 1.5 * 2^23
 // For half precision numbers, "halves", in units of which a block's largest value is 2^15.
@@ -252,6 +253,31 @@ function addLanes(sum: f64, values: v128): f64 {
   sum += f32x4.extract_lane(values, 1)
   sum += f32x4.extract_lane(values, 2)
   return sum + f32x4.extract_lane(values, 3)
+}
+
+/** See src/exchange/rounds/fingerprint.ts. `count` is a multiple of 16, and `lanes` gets as many integers. */
+export function hashLanes(values: usize, count: i32, lanes: usize): void {
+  const factor = i32x4.splat(hashFactor)
+  let a = i32x4.splat(0)
+  let b = i32x4.splat(0)
+  let c = i32x4.splat(0)
+  let d = i32x4.splat(0)
+  for (; count > 0; count -= 16) {
+    a = mixed(a, v128.load(values), factor)
+    b = mixed(b, v128.load(values, 16), factor)
+    c = mixed(c, v128.load(values, 32), factor)
+    d = mixed(d, v128.load(values, 48), factor)
+    values += 64
+  }
+  v128.store(lanes, a)
+  v128.store(lanes, b, 16)
+  v128.store(lanes, c, 32)
+  v128.store(lanes, d, 48)
+}
+
+function mixed(hashes: v128, words: v128, factor: v128): v128 {
+  const products = i32x4.mul(v128.xor(hashes, words), factor)
+  return v128.xor(products, i32x4.shr_u(products, 15))
 }
 
 function larger(a: i32, b: i32): i32 {

@@ -63,7 +63,7 @@ export interface Channel {
   /** Bytes handed to and taken from the stream so far, framing included. */
   readonly bytesSent: number
   readonly bytesReceived: number
-  /** Whether `sendBulk` copies each chunk as it takes it. Chunks may then be in shared memory, and change afterwards. @default false */
+  /** Whether `sendBulk` copies each chunk as it takes it. Chunks may then be in shared memory, and change or be freed afterwards. @default false */
   readonly copiesChunks?: boolean
   /** Sends one message of at most `MAX_MESSAGE_BYTES`. */
   send(message: Uint8Array, signal: AbortSignal): Promise<void>

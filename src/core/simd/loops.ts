@@ -59,6 +59,7 @@ export interface Loops {
   sumOfSquares(values: number, count: number): number
   roughSumOfSquares(values: number, count: number): number
   dotProduct(a: number, b: number, count: number): number
+  hashLanes(values: number, count: number, lanes: number): void
   allFinite(values: number, count: number): 0 | 1
   halfCorrection(received: number, own: number, bounds: number, count: number): void
   encodeInt8(values: number, count: number, out: number): number

@@ -38,13 +38,6 @@ export const localSgd = algorithm(options, init => {
         return { mix: average.mean, commit: average.commit }
       }
       const average = meanOfChanges(allocate, init.codec, formatOf, groupRule(init.aggregation))
-      return {
-        begin: average.begin,
-        async mix(group, values) {
-          await average.mean(group, values)
-          average.take(values)
-        },
-        commit: average.commit,
-      }
+      return { begin: average.begin, mix: average.mean, commit: average.commit }
     })
 })

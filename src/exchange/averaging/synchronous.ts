@@ -1,7 +1,8 @@
+import { inSlices } from '../../core/in-slices.ts'
 import type { GradientReducer } from '../../core/parameters.ts'
 import { Semaphore } from '../../core/semaphore.ts'
 import { keyDocumentation, seconds } from '../../core/settings/setting.ts'
-import { addScaled, copyVector, rootMeanSquare } from '../../core/vector.ts'
+import { addScaled, copyVector, roughSumOfSquares } from '../../core/vector.ts'
 import { requireFinite, requirePlausible } from '../aggregation/plausible.ts'
 import {
   type Averager,
@@ -124,11 +125,7 @@ class SynchronousAverager implements Averager {
     const outcome = await this.#rounds.runRound(async group => {
       copyVector(this.#values, this.#own)
       await this.#mixing.mix(group, this.#values)
-      addScaled(this.#values, this.#own, -1)
-      const distance = rootMeanSquare(this.#values)
-      if (!Number.isFinite(distance)) requireFinite(this.#values)
-      requirePlausible('a round', distance, rootMeanSquare(this.#own))
-      return distance
+      return subtract(this.#values, this.#own)
     }, signal)
     if (outcome !== 'ok') return outcome
     await this.#hosted.add(this.#values)
@@ -152,4 +149,23 @@ class SynchronousAverager implements Averager {
     this.#mixing.commitGradient?.()
     return outcome
   }
+}
+
+/**
+ * Turns the result of a round into the change to this peer's own values.
+ * @returns the root mean square of that
+ * @throws MurmurError `VALUES_INVALID`, `MESSAGE_INVALID`
+ */
+function subtract(result: Float32Array, own: Float32Array): number {
+  let [squares, ownSquares] = [0, 0]
+  for (const [change, before] of inSlices(result, own)) {
+    addScaled(change, before, -1)
+    squares += roughSumOfSquares(change)
+    ownSquares += roughSumOfSquares(before)
+  }
+  if (!Number.isFinite(squares)) requireFinite(result)
+  const count = Math.max(1, own.length)
+  const distance = Math.sqrt(squares / count)
+  requirePlausible('a round', distance, Math.sqrt(ownSquares / count))
+  return distance
 }

@@ -4,7 +4,7 @@ export interface Encoding {
   encodedLength(count: number): number
   /**
    * Encodes in order, in chunks of at most `MAX_CHUNK_BYTES`. Each chunk is a fresh buffer: a transport may still hold
-   * it when the next one is made. `values` must not change meanwhile.
+   * it when the next one is made, and a sender may free it. `values` must not change meanwhile.
    * @throws MurmurError `VALUES_INVALID` if a value is NaN or infinite
    */
   encode(values: Float32Array): Generator<Uint8Array<ArrayBuffer>>

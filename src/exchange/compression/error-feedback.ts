@@ -1,5 +1,7 @@
 import { addScaled, triad } from '../../core/vector.ts'
-import { encodeOnce, type WireFormat } from './wire-format.ts'
+import type { WireFormat } from './wire-format.ts'
+
+type Code<Result> = (format: WireFormat, values: Float32Array, into: Float32Array) => Result
 
 /**
  * What a lossy encoding leaves out of one round is sent with the next: u = x + e, c = C(u), e <- u - c (Seide et al. 2014,
@@ -12,10 +14,10 @@ export interface ErrorFeedback {
   /**
    * Turns `values`, which stand at `offset` of the whole vector, into what their receivers decode. A round encodes every
    * place exactly once, or nothing.
-   * @returns the format that hands out the bytes
+   * @param code does the same without feedback: `encodeOnce`, or `decodeAsReceived`
    * @throws MurmurError `VALUES_INVALID`
    */
-  encode(format: WireFormat, values: Float32Array, offset?: number): WireFormat
+  encode<Result>(code: Code<Result>, format: WireFormat, values: Float32Array, offset?: number): Result
   /** The round came to pass. */
   commit(): void
 }
@@ -29,24 +31,17 @@ export function errorFeedback(allocate: () => Float32Array): ErrorFeedback {
     begin() {
       isEncoded = false
     },
-    encode(format, values, offset = 0) {
+    encode(code, format, values, offset = 0) {
       isEncoded = true
       const left = next.subarray(offset, offset + values.length)
       triad(left, values, residual.subarray(offset), 1)
-      const encoded = encodeOnce(format, left, values)
+      const result = code(format, left, values)
       addScaled(left, values, -1)
-      return encoded
+      return result
     },
     commit() {
       if (isEncoded) [residual, next] = [next, residual]
       isEncoded = false
     },
   }
-}
-
-/** For an encoding that leaves nothing out. */
-export const noFeedback: ErrorFeedback = {
-  begin() {},
-  encode: format => format,
-  commit() {},
 }

@@ -28,8 +28,8 @@ export interface BlockFormat {
 type LoopName<Kind extends string> = Extract<keyof Loops, `${Kind}${string}`>
 
 /**
- * A codec of blocks: the largest magnitude as a little-endian float32, then the values in units of it. That one survives
- * exactly, which is what makes coding idempotent.
+ * A codec of blocks: the largest magnitude as a little-endian float32, then the values in units of it. A format must
+ * let that one survive exactly, and encode decoded values to the same bytes again: members of a group would else end with different means.
  */
 export function scaledBlocks(format: BlockFormat): Codec {
   const { block } = format

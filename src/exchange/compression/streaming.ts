@@ -1,41 +1,49 @@
 import type { Clock } from '../../core/clock.ts'
 import { isErrorCode } from '../../core/errors.ts'
+import { freeBytes } from '../../core/free-bytes.ts'
 import { type Channel, receiveChunks } from '../../network/transport.ts'
 import type { Encoding } from './codec.ts'
 
 /** Bytes between two turns of the event loop: about a millisecond of coding. */
 const BYTES_PER_TURN = 256 * 1024
 
+type BulkSender = Pick<Channel, 'sendBulk' | 'copiesChunks'>
+
 /** Sends encoded values; `values` may be overwritten once it has resolved. @throws MurmurError `VALUES_INVALID` */
 export async function sendValues(
-  channel: Channel,
+  channel: BulkSender,
   encoding: Encoding,
   values: Float32Array,
   clock: Clock,
   signal: AbortSignal,
 ): Promise<void> {
-  await channel.sendBulk(paced(encoding.encode(values), clock, signal), signal)
+  await sendChunks(channel, encoding.encode(values), clock, signal)
 }
 
 /**
  * Lets the event loop turn now and then, so that coding a large vector never stalls the network. Makes no chunk once the signal has fired:
- * the buffers may belong to the next exchange by then.
+ * the buffers may belong to the next exchange by then. Frees the chunks that the channel has copied: see `freeBytes`.
  */
-export async function* paced(
+export async function sendChunks(
+  channel: BulkSender,
   chunks: Iterable<Uint8Array>,
   clock: Clock,
   signal: AbortSignal,
-): AsyncGenerator<Uint8Array> {
-  let bytes = 0
-  for (const chunk of chunks) {
-    yield chunk
-    bytes += chunk.length
-    if (bytes >= BYTES_PER_TURN) {
-      bytes = 0
-      await clock.turn()
+): Promise<void> {
+  async function* paced(): AsyncGenerator<Uint8Array> {
+    let bytes = 0
+    for (const chunk of chunks) {
+      bytes += chunk.length
+      yield chunk
+      if (channel.copiesChunks) freeBytes(chunk)
+      if (bytes >= BYTES_PER_TURN) {
+        bytes = 0
+        await clock.turn()
+      }
+      signal.throwIfAborted()
     }
-    signal.throwIfAborted()
   }
+  await channel.sendBulk(paced(), signal)
 }
 
 /**

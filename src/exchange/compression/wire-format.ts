@@ -1,3 +1,4 @@
+import { freeBytes } from '../../core/free-bytes.ts'
 import type { Encoding } from './codec.ts'
 import { type CodecId, codecs, type NamedCodec } from './codecs.ts'
 
@@ -15,12 +16,15 @@ export function wireFormat(codec: CodecId | NamedCodec): NamedCodec {
 /** Fills `into`, which may be `values`, with what a receiver of `values` decodes. @throws MurmurError `VALUES_INVALID` */
 export function decodeAsReceived({ encoding }: WireFormat, values: Float32Array, into: Float32Array): void {
   const decoder = encoding.decoder(into)
-  for (const chunk of encoding.encode(values)) decoder.write(chunk)
+  for (const chunk of encoding.encode(values)) {
+    decoder.write(chunk)
+    freeBytes(chunk)
+  }
   decoder.end()
 }
 
 /**
- * Encodes now what is sent to several: the format that comes back hands out these bytes, whatever it is given, and `into`,
+ * Encodes now what is sent to several: the format that comes back hands out copies of these bytes, whatever it is given, and `into`,
  * which may be `values`, becomes what its receivers decode.
  * @throws MurmurError `VALUES_INVALID`
  */
@@ -34,7 +38,7 @@ export function encodeOnce({ name, encoding }: WireFormat, values: Float32Array,
     encoding: {
       encodedLength: count => encoding.encodedLength(count),
       *encode() {
-        yield* chunks
+        for (const chunk of chunks) yield new Uint8Array(chunk)
       },
       decoder: target => encoding.decoder(target),
     },

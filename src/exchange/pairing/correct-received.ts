@@ -1,13 +1,11 @@
 import type { Clock } from '../../core/clock.ts'
 import { MurmurError } from '../../core/errors.ts'
+import { SLICE } from '../../core/in-slices.ts'
 import { roughSumOfSquares } from '../../core/vector.ts'
 import type { PeerId } from '../../network/transport.ts'
 import { requirePlausible } from '../aggregation/plausible.ts'
 import { boundsLength } from '../compression/codec.ts'
 import { halfCorrection } from './correction.ts'
-
-/** Values that are corrected at a time, and are still in the cache for their sums. A multiple of the error bounds' block. */
-export const SLICE = 32 * 1024
 
 /** Values between two turns of the event loop. */
 const TURN = 8 * SLICE

@@ -6,7 +6,7 @@ import type { PartnerTrust } from '../aggregation/partner-trust.ts'
 import type { AveragerComponents } from '../averager.ts'
 import type { Codec } from '../compression/codec.ts'
 import { int8 } from '../compression/int8.ts'
-import { paced } from '../compression/streaming.ts'
+import { sendChunks } from '../compression/streaming.ts'
 import type { MeteredChannel } from '../metered-channel.ts'
 import { DecodedPair } from './decoded-pair.ts'
 import { Int8Pair } from './int8-pair.ts'
@@ -87,7 +87,7 @@ export class Swap {
   async #send(channel: MeteredChannel, view: View, signal: AbortSignal, onRead?: () => void): Promise<number> {
     try {
       const { step, chunks } = await this.#values.encode(view, channel).finally(onRead)
-      await channel.sendBulk(paced(chunks, this.#clock, signal), signal)
+      await sendChunks(channel, chunks, this.#clock, signal)
       return step
     } catch (error) {
       channel.abort(asError(error)) // the partner would take whatever follows for values

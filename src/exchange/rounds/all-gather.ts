@@ -1,6 +1,6 @@
 import type { PeerId } from '../../network/transport.ts'
 import { errorFeedback } from '../compression/error-feedback.ts'
-import type { WireFormat } from '../compression/wire-format.ts'
+import { encodeOnce, type WireFormat } from '../compression/wire-format.ts'
 import type { GroupMean } from './peer-group.ts'
 
 /**
@@ -23,7 +23,7 @@ export function allGather(
       const { members, self, round } = group
       feedback.begin()
       own.set(values)
-      const encoded = feedback.encode(formatOf(self, round), own)
+      const encoded = feedback.encode(encodeOnce, formatOf(self, round), own)
       const others = members.filter(member => member !== self)
       let alike = true
       await group.all([receiveAll(), ...others.map(peer => group.send(peer, 'delta', own, encoded, [note]))])

@@ -1,6 +1,6 @@
 import { plausibleDistance } from '../aggregation/plausible.ts'
 import { type AveragerComponents, type ExchangeOutcome, zeroCounters } from '../averager.ts'
-import { fingerprint } from './mean-of-changes.ts'
+import { fingerprint } from './fingerprint.ts'
 import type { GroupMean } from './peer-group.ts'
 import { ringAllReduce } from './ring-all-reduce.ts'
 import { Rounds } from './rounds.ts'

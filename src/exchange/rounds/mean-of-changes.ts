@@ -1,8 +1,10 @@
-import { copyVector, triad } from '../../core/vector.ts'
+import { inSlices } from '../../core/in-slices.ts'
+import { addScaled, copyVector, triad } from '../../core/vector.ts'
 import type { GroupRule } from '../aggregation/group-rule.ts'
 import type { CodecId, NamedCodec } from '../compression/codecs.ts'
 import type { WireFormat } from '../compression/wire-format.ts'
 import { allGather } from './all-gather.ts'
+import { fingerprint } from './fingerprint.ts'
 import { groupMean } from './group-mean.ts'
 import type { PeerGroup } from './peer-group.ts'
 import { ringAllReduce } from './ring-all-reduce.ts'
@@ -16,9 +18,12 @@ import { ringAllReduce } from './ring-all-reduce.ts'
 export interface MeanOfChanges {
   /** Where changes are counted from at first. */
   begin(values: Float32Array): void
-  /** Puts the mean in place of `values`. @returns whether all had the same reference, or none is needed */
+  /**
+   * Puts the mean in place of `values`. It is the reference from the next `commit` on.
+   * @returns whether all had the same reference, or none is needed
+   */
   mean(group: PeerGroup, values: Float32Array): Promise<boolean>
-  /** The result of the round for all members: the reference from the next `commit` on. */
+  /** What all members made of the mean becomes the reference in its place. */
   take(values: Float32Array): void
   commit(): void
 }
@@ -48,9 +53,16 @@ export function meanOfChanges(
     async mean(group, values) {
       triad(next, values, reference, -1)
       alike = await changes.mean(group, next, fingerprint(reference))
-      if (alike) triad(values, reference, next, 1)
-      else await exact.mean(group, values)
-      return alike
+      if (!alike) {
+        await exact.mean(group, values)
+        copyVector(next, values)
+        return false
+      }
+      for (const [mean, before, into] of inSlices(next, reference, values)) {
+        addScaled(mean, before, 1)
+        copyVector(into, mean)
+      }
+      return true
     },
     take: values => copyVector(next, values),
     commit() {
@@ -58,22 +70,4 @@ export function meanOfChanges(
       if (alike) changes.commit()
     },
   }
-}
-
-/**
- * Differs if one value does, and almost surely if several do. It tells who missed a round, and is no protection against a peer
- * that looks for values with the same one: it could just as well send another's. SHA-256 took a third of a round.
- */
-export function fingerprint({ buffer, byteOffset, length }: Float32Array): number {
-  const words = new Int32Array(buffer, byteOffset, length)
-  // Two hashes, because a step of one waits for its last one.
-  let [a, b] = [0, 0]
-  for (let i = 1; i < length; i += 2) {
-    a = Math.imul(a ^ words[i - 1]!, 0x9e3779b1)
-    b = Math.imul(b ^ words[i]!, 0x85ebca77)
-    a ^= a >>> 15
-    b ^= b >>> 15
-  }
-  if (length % 2 === 1) a = Math.imul(a ^ words[length - 1]!, 0x9e3779b1)
-  return ((a ^ b) >>> 0) * 2 ** 21 + (b >>> 11)
 }

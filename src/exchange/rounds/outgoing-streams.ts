@@ -2,7 +2,7 @@ import { abortable } from '../../core/abortable.ts'
 import type { Clock } from '../../core/clock.ts'
 import { isErrorCode, MurmurError } from '../../core/errors.ts'
 import type { Channel, PeerId, Transport } from '../../network/transport.ts'
-import { paced } from '../compression/streaming.ts'
+import { sendValues } from '../compression/streaming.ts'
 import type { WireFormat } from '../compression/wire-format.ts'
 import { type MessageHeader, receiveAnswer, sendHeader } from './round-message.ts'
 
@@ -104,7 +104,7 @@ export class OutgoingStreams {
       const before = channel.bytesSent
       stream.unanswered.push(answered)
       await sendHeader(channel, { ...header, format: format.name, notes: [...notes] }, signal)
-      await channel.sendBulk(paced(format.encoding.encode(values), this.#components.clock, signal), signal)
+      await sendValues(channel, format.encoding, values, this.#components.clock, signal)
       this.#init.onBytes(to, { sent: channel.bytesSent - before, received: 0 })
     })
     stream.last = sent.catch(() => {})

@@ -1,6 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { TLSSocket } from 'node:tls'
 import { copyBytes } from '../../core/copy-bytes.ts'
+import { freeBytes } from '../../core/free-bytes.ts'
 import { type ByteStream, channelBroken } from '../byte-stream.ts'
 import type { PeerId, TakeChunk } from '../transport.ts'
 import { CLOSE_MS, StreamState } from './stream-state.ts'
@@ -143,7 +144,7 @@ export class TlsStream implements ByteStream {
       at += part.length
       if (this.#state.received.push(part)) isKept = true
     }
-    if (!isKept) free(chunk)
+    if (!isKept) freeBytes(chunk)
     if (this.#state.received.memory >= BUFFER_BYTES) this.#tls.pause()
   }
 
@@ -176,9 +177,4 @@ export class TlsStream implements ByteStream {
     const isComplete = this.#ended.here && this.#ended.there
     this.#state.onClose(isComplete ? undefined : channelBroken(this.#peer, 'was reset'))
   }
-}
-
-/** Frees a chunk that has a buffer of its own. The next one then gets memory that is in the cache, and no garbage piles up. */
-function free({ buffer, length }: Buffer): void {
-  if (buffer instanceof ArrayBuffer && buffer.byteLength === length) buffer.transfer(0)
 }

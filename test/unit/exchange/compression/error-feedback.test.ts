@@ -3,7 +3,7 @@ import { random } from '../../../../src/core/random.ts'
 import { sumOfSquares } from '../../../../src/core/vector.ts'
 import { sparseFormat } from '../../../../src/exchange/compression/compressor.ts'
 import { type ErrorFeedback, errorFeedback } from '../../../../src/exchange/compression/error-feedback.ts'
-import { type WireFormat, wireFormat } from '../../../../src/exchange/compression/wire-format.ts'
+import { encodeOnce, type WireFormat, wireFormat } from '../../../../src/exchange/compression/wire-format.ts'
 
 const LENGTH = 2000
 
@@ -24,7 +24,7 @@ function normals(name: string): () => Float32Array {
 function send(feedback: ErrorFeedback, format: WireFormat, values: ArrayLike<number>): Float32Array {
   const sent = Float32Array.from(values)
   feedback.begin()
-  const encoded = feedback.encode(format, sent)
+  const encoded = feedback.encode(encodeOnce, format, sent)
   const arrived = new Float32Array(sent.length)
   const decoder = format.encoding.decoder(arrived)
   for (const chunk of encoded.encoding.encode(sent)) decoder.write(chunk)
@@ -71,9 +71,9 @@ test('a round that failed or was begun again changes nothing', t => {
   const format = sparseFormat('top-k', 0.5, 'float32')('')
   t.deepEqual([...send(feedback, format, [4, 3, 2, 1])], [4, 3, 0, 0])
   feedback.begin()
-  feedback.encode(format, Float32Array.of(9, 9, 9, 9))
+  feedback.encode(encodeOnce, format, Float32Array.of(9, 9, 9, 9))
   feedback.begin()
-  t.throws(() => feedback.encode(format, Float32Array.of(1, Number.NaN, 1, 1)), { code: 'VALUES_INVALID' })
+  t.throws(() => feedback.encode(encodeOnce, format, Float32Array.of(1, Number.NaN, 1, 1)), { code: 'VALUES_INVALID' })
   t.deepEqual([...send(feedback, format, [0, 0, 0, 5])], [0, 0, 2, 6])
 })
 
@@ -81,8 +81,8 @@ test('parts of a vector have their own rest', t => {
   const feedback = feedbackOf(4)
   const format = sparseFormat('top-k', 0.5, 'float32')('')
   feedback.begin()
-  feedback.encode(format, Float32Array.of(1, 2), 2)
-  feedback.encode(format, Float32Array.of(4, 3), 0)
+  feedback.encode(encodeOnce, format, Float32Array.of(1, 2), 2)
+  feedback.encode(encodeOnce, format, Float32Array.of(4, 3), 0)
   feedback.commit()
   t.deepEqual([...rest(feedback, 4)], [0, 3, 1, 0])
 })

@@ -1,6 +1,20 @@
 import test from 'ava'
 import { systemClock } from '../../../../src/core/clock.ts'
-import { paced } from '../../../../src/exchange/compression/streaming.ts'
+import { float32 } from '../../../../src/exchange/compression/float32.ts'
+import { sendChunks, sendValues } from '../../../../src/exchange/compression/streaming.ts'
+import { encodeOnce, wireFormat } from '../../../../src/exchange/compression/wire-format.ts'
+import type { Channel } from '../../../../src/network/transport.ts'
+
+const never = new AbortController().signal
+
+/** Keeps what it is given, or copies of it. */
+function sink(copiesChunks: boolean) {
+  const kept: Uint8Array[] = []
+  const sendBulk: Channel['sendBulk'] = async source => {
+    for await (const chunk of source) kept.push(copiesChunks ? chunk.slice() : chunk)
+  }
+  return { copiesChunks, sendBulk, bytes: () => kept.flatMap(chunk => [...chunk]) }
+}
 
 test('no chunk is made after a transfer was cancelled during a turn: the next exchange may have the buffers', async t => {
   const cancel = new AbortController()
@@ -9,7 +23,24 @@ test('no chunk is made after a transfer was cancelled during a turn: the next ex
     t.false(cancel.signal.aborted)
     return new Uint8Array(2 ** 20)
   })
-  const chunks = paced(made, clock, cancel.signal)
-  await chunks.next()
-  await t.throwsAsync(chunks.next(), { message: 'too late' })
+  await t.throwsAsync(sendChunks(sink(true), made, clock, cancel.signal), { message: 'too late' })
+})
+
+test('chunks are freed only by a channel that copies them, and only those with a buffer of their own', async t => {
+  for (const copies of [true, false]) {
+    const [channel, whole] = [sink(copies), Uint8Array.of(3, 4)]
+    const chunks = [Uint8Array.of(1, 2), whole.subarray(0, 1), whole.subarray(1)]
+    await sendChunks(channel, chunks, systemClock, never)
+    t.deepEqual(channel.bytes(), [1, 2, 3, 4])
+    t.is(chunks[0]!.length, copies ? 0 : 2)
+  }
+})
+
+test('values that were encoded once reach each of several receivers', async t => {
+  const values = Float32Array.of(1, 2, 3)
+  const { encoding } = encodeOnce(wireFormat('float32'), values, values)
+  for (const channel of [sink(true), sink(true)]) {
+    await sendValues(channel, encoding, values, systemClock, never)
+    t.deepEqual(channel.bytes(), [...float32.encode(values).next().value])
+  }
 })

@@ -1,11 +1,11 @@
 import test from 'ava'
+import { SLICE } from '../../../../src/core/in-slices.ts'
 import { diloco } from '../../../../src/exchange/averaging/diloco.ts'
 import { localSgd } from '../../../../src/exchange/averaging/local-sgd.ts'
-import { fingerprint } from '../../../../src/exchange/rounds/mean-of-changes.ts'
 import { averagingSwarm } from '../../../support/averaging-pair.ts'
 
 const never = new AbortController().signal
-const LENGTH = 2000
+const LENGTH = SLICE + 2000
 
 type Swarm = Awaited<ReturnType<typeof averagingSwarm>>
 
@@ -74,22 +74,11 @@ for (const [name, create] of Object.entries({ 'local SGD': localSgd, DiLoCo: dil
     t.true((await bytes(4)) > whole)
     for (let round = 0; round < 3; round++) {
       for (const { host } of swarm.peers) t.true(furthest(host.values, swarm.peers[0]!.host.values) < 1e-6)
+      const before = swarm.peers[0]!.host.values.slice()
       t.true((await bytes(4)) < 0.4 * whole)
+      // With another reference than the exact mean, most values would be lost.
+      t.true(furthest(swarm.peers[0]!.host.values, before) < 0.5)
     }
     await swarm.stop()
   })
 }
-
-test('a fingerprint differs if any value does, or the signs of two do', t => {
-  for (const length of [8, 9]) {
-    const values = Float32Array.from({ length }, (_, i) => i + 1)
-    const changed = Array.from(values, (_, i) => values.with(i, 0.5))
-    const flipped = Array.from(values, (_, i) =>
-      values.map((value, k) => (k === i || k === (i + 2) % length ? -value : value)),
-    )
-    const all = [values, ...changed, ...flipped].map(fingerprint)
-    t.is(new Set(all).size, 1 + 2 * length)
-    t.is(fingerprint(values.slice()), all[0]!)
-    t.true(all.every(Number.isSafeInteger))
-  }
-})
