@@ -4,6 +4,7 @@ import { readCellRecord, writeCellRecord } from './cell-file.ts'
 import type { CellRecord } from './cell-record.ts'
 import type { CellRunner } from './cells/cell-runner.ts'
 import { CellThread } from './cells/cell-thread.ts'
+import type { CellInit } from './cells/run-cell.ts'
 import { totalWork, workOf } from './duration.ts'
 import { FileContents } from './file-contents.ts'
 import { digestOf, type Experiment, type Settings, type Treatment } from './specification/experiment.ts'
@@ -58,6 +59,8 @@ export class RecordedCells {
   readonly #init: RecordedCellsInit
   readonly #idle: CellRunner[] = []
   readonly #runners: CellRunner[] = []
+  /** How every cell is measured, and when it ends. */
+  readonly #measurement: Omit<CellInit, 'seed'>
   readonly #work: number
   readonly #files = new FileContents()
   /** Of finished cells, in the unit of `workOf`. */
@@ -67,17 +70,18 @@ export class RecordedCells {
   constructor(experiment: Experiment, init: RecordedCellsInit) {
     this.#experiment = experiment
     this.#init = init
+    const { samples, target, timeLimit, stopAtTarget } = experiment
+    this.#measurement = { samples, target, timeLimit, stopAtTarget }
     this.#work = totalWork(experiment)
   }
 
   /** @param candidate its number from 1 on, for a cell that compares candidates */
   async cell({ arm, conditions }: Treatment, settings: Settings, seed: number, candidate?: number): Promise<Cell> {
-    const { samples, target, timeLimit } = this.#experiment
     const labels = Object.entries(conditions).map(([key, label]) => `${key} ${label}`)
     const name = [arm, ...labels, ...(candidate ? [`candidate ${candidate}`] : []), `seed ${seed}`].join(', ')
     const digest = digestOf({
       ...settings,
-      cell: { samples, target, timeLimit },
+      cell: this.#measurement,
       files: await this.#files.digest(settings),
     })
     const file = `${name.replaceAll(/[^\p{L}\p{N}.]+/gu, '-')}-${digest}`
@@ -168,11 +172,11 @@ export class RecordedCells {
   }
 
   async #compute(cell: Cell, signal: AbortSignal, onProgress: (fraction: number) => void): Promise<CellRecord> {
-    const { samples, target, timeLimit, name, margin } = this.#experiment
+    const { name, margin } = this.#experiment
     const runner = this.#idle.pop() ?? this.#open()
     const { outcome, wallSeconds } = await runner.run(
       cell.settings,
-      { seed: cell.seed, samples, target, timeLimit },
+      { seed: cell.seed, ...this.#measurement },
       { signal, onProgress, directory: cell.directory },
     )
     this.#idle.push(runner)

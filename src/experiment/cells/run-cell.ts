@@ -9,6 +9,7 @@ export interface CellInit {
   seed: number
   samples: number
   target?: number
+  stopAtTarget?: boolean
   /** Virtual seconds. */
   timeLimit: number
   /** See `Scenario`. */

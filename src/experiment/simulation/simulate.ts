@@ -50,6 +50,8 @@ export interface Scenario {
   samples: number
   /** Loss of the averaged model to reach, in nats per token. */
   target?: number
+  /** The cell ends at the first sample that reaches the target. @default false: it trains on all its tokens */
+  stopAtTarget?: boolean
   /** Virtual seconds after which the cell ends in any case. */
   timeLimit: number
   /** Every peer makes exactly `run.steps` steps, as a real one does. @default false: faster peers make more steps */
@@ -267,10 +269,16 @@ class Simulation {
     this.#sample().then(
       () => {
         this.#sampling = false
-        if (this.#ledger.tokens >= this.#budget) this.#over.resolve(this.#finished())
+        if (this.#isDone()) this.#over.resolve(this.#finished())
       },
       error => this.#over.reject(error),
     )
+  }
+
+  #isDone(): boolean {
+    const { target, stopAtTarget } = this.#scenario
+    if (stopAtTarget && judgeTarget(this.#samples, target).summary.target?.reached) return true
+    return this.#ledger.tokens >= this.#budget
   }
 
   /** Takes no virtual time. */

@@ -112,6 +112,8 @@ export const experimentSchema = z.strictObject({
   margin: z.number().gt(0).max(10).optional(),
   /** Target loss of the averaged model, in nats per token. */
   target: z.number().gt(0).max(100).optional(),
+  /** A simulated cell ends at the first measurement that reaches the target. Its schedule stays that of the whole run. */
+  stopAtTarget: z.boolean().optional(),
   /** Their number, from 1 on, or a list. The same for every arm, because differences are paired. */
   seeds: z.union([z.int().min(1).max(1000), z.array(z.int().min(0)).min(1).max(1000)]).default(5),
   /** Measurements over a run, spread evenly over its tokens. */

@@ -166,14 +166,8 @@ function noRecording(path: string): never {
   throw new MurmurError({ code: 'RECORD_INVALID', message: `The recorded run ${path} has not been read` })
 }
 
-function contradiction({
-  arms,
-  baseline,
-  seeds,
-  tuning,
-  across,
-  conditions,
-}: ExperimentDefinition): Problem | undefined {
+function contradiction(definition: ExperimentDefinition): Problem | undefined {
+  const { arms, baseline, seeds, tuning, across, conditions, target, stopAtTarget } = definition
   const names = arms.map(arm => arm.name)
   const twice = firstRepeated(names)
   if (twice >= 0) return wrongValue(['arms', twice, 'name'], names[twice], 'a name that no other arm has')
@@ -190,6 +184,10 @@ function contradiction({
     return wrongValue(['arms', odd, 'candidates'], counts[odd], expected)
   }
   if (counts[0]! > 1 && !tuning) return wrongValue(['tuning'], undefined, 'a mapping, because the arms have candidates')
+  if (stopAtTarget && target === undefined) return wrongValue(['stopAtTarget'], true, 'false without a `target`')
+  if (stopAtTarget && tuning) {
+    return wrongValue(['stopAtTarget'], true, 'false with `tuning`, which compares the losses at the end')
+  }
   return undefined
 }
 

@@ -176,3 +176,18 @@ test('throws an error that would make every cell fail', async t => {
   })
   t.is(error.code, 'CORPUS_MISSING')
 })
+
+test('cells that stop at the target have the samples of whole ones up to it, and are not taken for them', async t => {
+  const directory = await mkdtemp(join(folder, 'stopping-'))
+  const untuned = EXPERIMENT.replaceAll(/^(tuning| +candidates): .*\n/gm, '').replace('seeds: 2', 'seeds: 1')
+  const cell = async (keys: string) =>
+    (await run(directory, { experiment: untuned + keys, arms: ['none'] })).records[0]!
+  const target = (await cell('')).samples[2]!.lossMean
+  const whole = await cell(`target: ${target}`)
+  const stopped = await cell(`target: ${target}\nstopAtTarget: true`)
+  t.is(whole.samples.length, 5)
+  t.deepEqual(stopped.samples, whole.samples.slice(0, 3))
+  t.deepEqual([stopped.status, stopped.summary.target], ['finished', whole.summary.target])
+  const missed = await cell('target: 0.01\nstopAtTarget: true')
+  t.deepEqual([missed.status, missed.samples], ['censored', whole.samples])
+})

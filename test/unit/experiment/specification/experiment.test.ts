@@ -125,6 +125,14 @@ const wrong: Record<string, [change: (text: string) => string, message: RegExp]>
     text => text.replace('up: 100', 'up: -1'),
     /^small\.yaml:15:26: Expected `churn\.up` to be a number > 0, got -1$/,
   ],
+  'a stop at the target without a target': [
+    text => text.replace('seeds: 2', 'stopAtTarget: true'),
+    /^small\.yaml:5:15: Expected `stopAtTarget` to be false without a `target`, got true$/,
+  ],
+  'a stop at the target with tuning': [
+    text => text.replace('seeds: 2', 'stopAtTarget: true\ntarget: 2\ntuning: { seed: 9 }'),
+    /^small\.yaml:5:15: Expected `stopAtTarget` to be false with `tuning`/,
+  ],
   'candidates without a tuning seed': [
     text => text.replaceAll(/- name: (\w)/g, '- name: $1\n    candidates: [{}, { peers: 3 }]'),
     /Expected `tuning` to be a mapping, because the arms have candidates/,
