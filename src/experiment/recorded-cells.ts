@@ -71,7 +71,7 @@ export class RecordedCells {
     this.#experiment = experiment
     this.#init = init
     const { samples, target, timeLimit, stopAtTarget } = experiment
-    this.#measurement = { samples, target, timeLimit, stopAtTarget }
+    this.#measurement = { samples, target, timeLimit, ...(stopAtTarget && { stopAtTarget }) }
     this.#work = totalWork(experiment)
   }
 

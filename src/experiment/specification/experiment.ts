@@ -167,7 +167,7 @@ function noRecording(path: string): never {
 }
 
 function contradiction(definition: ExperimentDefinition): Problem | undefined {
-  const { arms, baseline, seeds, tuning, across, conditions, target, stopAtTarget } = definition
+  const { arms, baseline, seeds, tuning, across, conditions } = definition
   const names = arms.map(arm => arm.name)
   const twice = firstRepeated(names)
   if (twice >= 0) return wrongValue(['arms', twice, 'name'], names[twice], 'a name that no other arm has')
@@ -184,11 +184,15 @@ function contradiction(definition: ExperimentDefinition): Problem | undefined {
     return wrongValue(['arms', odd, 'candidates'], counts[odd], expected)
   }
   if (counts[0]! > 1 && !tuning) return wrongValue(['tuning'], undefined, 'a mapping, because the arms have candidates')
-  if (stopAtTarget && target === undefined) return wrongValue(['stopAtTarget'], true, 'false without a `target`')
-  if (stopAtTarget && tuning) {
-    return wrongValue(['stopAtTarget'], true, 'false with `tuning`, which compares the losses at the end')
-  }
-  return undefined
+  return definition.stopAtTarget ? needOfWholeRuns(definition) : undefined
+}
+
+/** What an experiment asks for that cells cannot tell if they stop at the target. */
+function needOfWholeRuns({ target, tuning, margin, measure }: ExperimentDefinition): Problem | undefined {
+  const refused = (when: string) => wrongValue(['stopAtTarget'], true, `false ${when}`)
+  if (target === undefined) return refused('without a `target`')
+  if (tuning || margin) return refused(`with \`${tuning ? 'tuning' : 'margin'}\`, which compares the losses at the end`)
+  return measure && !measure.endsWith('to target') ? refused(`with the measure "${measure}"`) : undefined
 }
 
 function unknownCondition(

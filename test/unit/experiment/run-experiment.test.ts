@@ -179,7 +179,7 @@ test('throws an error that would make every cell fail', async t => {
 
 test('cells that stop at the target have the samples of whole ones up to it, and are not taken for them', async t => {
   const directory = await mkdtemp(join(folder, 'stopping-'))
-  const untuned = EXPERIMENT.replaceAll(/^(tuning| +candidates): .*\n/gm, '').replace('seeds: 2', 'seeds: 1')
+  const untuned = EXPERIMENT.replaceAll(/^(tuning|margin| +candidates): .*\n/gm, '').replace('seeds: 2', 'seeds: 1')
   const cell = async (keys: string) =>
     (await run(directory, { experiment: untuned + keys, arms: ['none'] })).records[0]!
   const target = (await cell('')).samples[2]!.lossMean

@@ -133,6 +133,14 @@ const wrong: Record<string, [change: (text: string) => string, message: RegExp]>
     text => text.replace('seeds: 2', 'stopAtTarget: true\ntarget: 2\ntuning: { seed: 9 }'),
     /^small\.yaml:5:15: Expected `stopAtTarget` to be false with `tuning`/,
   ],
+  'a stop at the target with a margin': [
+    text => text.replace('seeds: 2', 'stopAtTarget: true\ntarget: 2\nmargin: 0.1'),
+    /Expected `stopAtTarget` to be false with `margin`/,
+  ],
+  'a stop at the target with a measure of whole runs': [
+    text => text.replace('seeds: 2', 'stopAtTarget: true\ntarget: 2\nmeasure: loss at equal time'),
+    /Expected `stopAtTarget` to be false with the measure "loss at equal time"/,
+  ],
   'candidates without a tuning seed': [
     text => text.replaceAll(/- name: (\w)/g, '- name: $1\n    candidates: [{}, { peers: 3 }]'),
     /Expected `tuning` to be a mapping, because the arms have candidates/,
