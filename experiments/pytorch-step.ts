@@ -3,7 +3,7 @@
  * clipping and AdamW from the same parameters, in turns with a Python process. Prints the median of every turn's ratio, and
  * fails if the losses of the first steps differ by more than 1e-5. Needs a Python that imports torch.
  *
- *   npx node experiments/pytorch-step.ts --python python3 --preset small --batch 8 --threads 1 --turns 20 [--compile]
+ *   npx node experiments/pytorch-step.ts --python python3 --preset small --batch 8 --threads 1 --turns 20 --steps 5 [--compile]
  */
 
 import { spawn } from 'node:child_process'
@@ -27,13 +27,15 @@ const { values: options } = parseArgs({
     batch: { type: 'string' },
     threads: { type: 'string', default: '1' },
     turns: { type: 'string', default: '20' },
+    steps: { type: 'string', default: '5' },
     compile: { type: 'boolean', default: false },
   },
 })
 const preset = benchmarkPresets[options.preset as BenchmarkPreset]
 const batchSize = Number(options.batch ?? preset.batch)
 const threads = Number(options.threads)
-const steps = 5
+/** Timed in a turn, after one that is not. Short turns suit a machine whose speed changes. */
+const steps = Number(options.steps)
 const learningRate = 1e-4
 const gradientClip = 1
 

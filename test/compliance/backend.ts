@@ -1,4 +1,4 @@
-import { memory as tensorMemory } from '@tensorflow/tfjs-core'
+import { square, memory as tensorMemory } from '@tensorflow/tfjs-core'
 import type { TestFn } from 'ava'
 import type { BackendProbe } from '../../src/compute/engine/choose-backend.ts'
 import { createEngine } from '../../src/compute/engine/create-engine.ts'
@@ -192,6 +192,16 @@ export function backendSuite(test: TestFn, probe: BackendProbe, init: BackendSui
       t.is(logits!.length, 2 * 4 * 11)
       t.true(relativeError(logits!, expected!) <= tolerance)
     }
+    await graph.release()
+  })
+
+  serial(`${backend}: inference writes to given memory`, async t => {
+    const spec = { name: 'x', shape: [3], dtype: 'float32' } as const
+    const memory = { layout: layoutParameters([]), parameters: sharedFloats(0), output: sharedFloats(3) }
+    const graph = await (await open()).compileInference((_, { x }) => square(x!), [spec], memory)
+    const [output] = await graph.run({ x: Float32Array.of(1, 2, 3) })
+    t.is(output, memory.output)
+    t.deepEqual([...memory.output], [1, 4, 9])
     await graph.release()
   })
 

@@ -8,7 +8,8 @@ import { createOptimizer, type OptimizerConfig } from '../optim/registry.ts'
 import { GraphBuilder } from './builder.ts'
 import type { BackendName, TrainingGraph, TrainingMemory } from './engine.ts'
 import { onnxEngine } from './onnx-engine.ts'
-import { openSession, type Session } from './session.ts'
+import { openSession } from './open-session.ts'
+import type { Session } from './session.ts'
 
 export const benchmarkPresets = {
   small: { model: { layers: 4, width: 128, heads: 4, context: 64, vocabulary: 256 }, batch: 8, rounds: 40 },

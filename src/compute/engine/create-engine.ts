@@ -9,9 +9,9 @@ import {
   type Engine,
   eagerBackends,
   type InferenceGraph,
+  type InferenceMemory,
   isEager,
   type Precision,
-  type ReadMemory,
   type TrainingGraph,
   type TrainingMemory,
 } from './engine.ts'
@@ -96,7 +96,7 @@ class FallbackEngine implements Engine {
   async compileInference(
     forward: (parameters: NamedTensors, batch: NamedTensors) => Tensor,
     inputs: readonly InputSpec[],
-    memory: ReadMemory,
+    memory: InferenceMemory,
   ): Promise<InferenceGraph> {
     return await this.#compile(engine => engine.compileInference(forward, inputs, memory))
   }

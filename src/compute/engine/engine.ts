@@ -103,9 +103,14 @@ export const gradientTensors = ({
 }: Pick<TrainingMemory, 'layout' | 'trains' | 'feedback'>): ParameterLayout['tensors'] =>
   trains && !feedback ? layout.tensors.filter(({ shard }) => trains.includes(shard)) : layout.tensors
 
+export interface InferenceMemory extends ReadMemory {
+  /** Every run writes its output here. A large output that is new in every run keeps the garbage collector busy. @default new memory */
+  output?: Float32Array<SharedArrayBuffer> | undefined
+}
+
 /** A compiled pure function of parameters and inputs, for evaluation and generation. */
 export interface InferenceGraph {
-  /** Returns each output as a fresh flat array. */
+  /** Returns each output as a flat array: the memory's `output`, or else a new one. */
   run(batch: Batch): Promise<Float32Array[]>
   release(): Promise<void>
 }
@@ -120,6 +125,6 @@ export interface Engine {
   compileInference(
     forward: (parameters: NamedTensors, batch: NamedTensors) => Tensor,
     inputs: readonly InputSpec[],
-    memory: ReadMemory,
+    memory: InferenceMemory,
   ): Promise<InferenceGraph>
 }

@@ -40,6 +40,16 @@ export interface Graph {
 
 export const sizeOf = (shape: readonly number[]): number => shape.reduce((product, size) => product * size, 1)
 
+const elementBytes: Readonly<Record<DataType, number>> = { float32: 4, float16: 2, int32: 4, int64: 8, bool: 1 }
+
+export const bytesOf = ({ shape, dtype }: TensorType): number => sizeOf(shape) * elementBytes[dtype]
+
+/** The value whose memory this one shares. */
+export const owner = (value: Value): Value => (value.node.op === 'Reshape' ? owner(value.node.inputs[0]!) : value)
+
+/** Whether no operation computes it. */
+export const isGiven = ({ node }: Value): boolean => node.op === 'Input' || node.op === 'Constant'
+
 export const sameShape = (a: readonly number[], b: readonly number[]): boolean =>
   a.length === b.length && a.every((size, axis) => size === b[axis])
 
@@ -53,4 +63,12 @@ export function graphInputs(graph: Graph): { name: string; value: Value }[] {
   return graph.nodes
     .filter(node => node.op === 'Input')
     .map(node => ({ name: String(node.attributes.name), value: node.outputs[0]! }))
+}
+
+/** Whether a node transposes matrices of float32, and leaves the axes before them as they are. */
+export function swapsLastAxes({ op, attributes, outputs }: Node): boolean {
+  if (op !== 'Transpose' || outputs[0]!.dtype !== 'float32') return false
+  const order = attributes.order as readonly number[]
+  const rank = order.length
+  return order.every((from, axis) => from === (axis < rank - 2 ? axis : 2 * rank - 3 - axis))
 }

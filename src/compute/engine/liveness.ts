@@ -1,6 +1,4 @@
-import { type DataType, type Graph, sizeOf, type Value } from './graph.ts'
-
-const bytesOf: Readonly<Record<DataType, number>> = { float32: 4, float16: 2, int32: 4, int64: 8, bool: 1 }
+import { bytesOf, type Graph, isGiven, owner, type Value } from './graph.ts'
 
 /**
  * Peak memory of a graph's intermediate values, in bytes, if its nodes run in order and each value is freed after its
@@ -16,8 +14,8 @@ export function activationBytes(graph: Graph): number {
   let most = 0
   for (const [at, node] of graph.nodes.entries()) {
     for (const value of node.outputs) {
-      if (owner(value) !== value || outputs.has(value) || node.op === 'Input' || node.op === 'Constant') continue
-      const bytes = sizeOf(value.shape) * bytesOf[value.dtype]
+      if (owner(value) !== value || outputs.has(value) || isGiven(value)) continue
+      const bytes = bytesOf(value)
       const end = lastReader.get(value) ?? at
       live += bytes
       freed.set(end, (freed.get(end) ?? 0) + bytes)
@@ -27,6 +25,3 @@ export function activationBytes(graph: Graph): number {
   }
   return most
 }
-
-/** The value whose memory this one shares. */
-const owner = (value: Value): Value => (value.node.op === 'Reshape' ? owner(value.node.inputs[0]!) : value)

@@ -3,17 +3,17 @@ import type { InputSpec, Model, NamedTensors } from '../models/model.ts'
 import type {
   EngineInit,
   InferenceGraph,
+  InferenceMemory,
   Precision,
-  ReadMemory,
   TracedBackend,
   TrainingGraph,
   TrainingMemory,
 } from './engine.ts'
 import { evaluationGraph } from './evaluation-graph.ts'
 import { halvingPays, openHalvedStep, traceHalf } from './halves/halved-step.ts'
+import { openSession } from './open-session.ts'
 import { optimize } from './optimize.ts'
 import { disableDropout } from './passes/dropout.ts'
-import { openSession } from './session.ts'
 import {
   batchInput,
   batchOf,
@@ -64,19 +64,20 @@ class OnnxEngine implements TracedEngine {
   async compileInference(
     forward: (parameters: NamedTensors, batch: NamedTensors) => Tensor,
     inputs: readonly InputSpec[],
-    memory: ReadMemory,
+    memory: InferenceMemory,
   ): Promise<InferenceGraph> {
     const read = withFrozen(memory.layout, memory)
     const traced = await traceOrSurvey([...parameterInputs(read), ...inputs.map(batchInput)], tensors => ({
       output: forward(parametersOf(tensors, read), batchOf(tensors, inputs)),
     }))
-    const session = await openSession(optimize(disableDropout(traced), this), parameterViews(memory), {
+    const bound = { ...parameterViews(memory), ...(memory.output && { output: memory.output }) }
+    const session = await openSession(optimize(disableDropout(traced), this), bound, {
       provider: this.backend,
       threads: this.threads,
     })
     return {
       run: async batch => {
-        const { output } = await session.run(feedsOf(batch))
+        const { output = memory.output } = await session.run(feedsOf(batch))
         return [output instanceof Float32Array ? output : Float32Array.from(output!)]
       },
       release: () => session.release(),

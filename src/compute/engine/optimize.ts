@@ -13,7 +13,7 @@ import { splitTransposes } from './passes/plain-operators.ts'
 import { selectReluGradients } from './passes/rectifiers.ts'
 import type { Pass } from './passes/rewrite.ts'
 import { simplify } from './passes/simplify.ts'
-import { fuseTransposes, transposeLeftFactors } from './passes/transposed-products.ts'
+import { fuseTransposes, transposeLeftFactors, transposeLeftStacks } from './passes/transposed-products.ts'
 import { sliceWideSplits } from './passes/wide-splits.ts'
 import { verify } from './verify.ts'
 
@@ -50,7 +50,9 @@ export function optimize(graph: Graph, init: OptimizeInit = {}): Graph {
     // The WebGPU provider has no kernel for products of transposed factors: they would run on the CPU.
     ...(plain || backend === 'webgpu' ? [splitTransposes, mergeSubexpressions] : []),
     ...(backend === 'webgpu' ? [sliceWideSplits] : []),
-    ...(backend === 'cpu' && !plain ? [transposeLeftFactors, padProducts] : []),
+    ...(backend === 'cpu' && !plain ? [padProducts, transposeLeftFactors] : []),
+    // onnxruntime transposes on one thread, but shares a stack of products among all.
+    ...(backend === 'cpu' && !plain && threads === 1 ? [transposeLeftStacks] : []),
     ...(threads > 1 && backend === 'cpu' ? [orderScatters] : []),
     // Two products often read the same tensor, which needs only one cast.
     ...(precision === 'mixed' ? [castProducts, mergeSubexpressions] : []),

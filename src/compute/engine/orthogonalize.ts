@@ -1,6 +1,7 @@
 import * as tf from '@tensorflow/tfjs-core'
 import { layoutParameters, type ParameterLayout } from '../../core/layout.ts'
 import { sharedFloats } from '../../core/parameters.ts'
+import { Semaphore } from '../../core/semaphore.ts'
 import { copyVector } from '../../core/vector.ts'
 import type { Engine, InferenceGraph } from './engine.ts'
 
@@ -118,6 +119,8 @@ export class Orthogonalizers {
 export class Orthogonalizer {
   readonly #engine: Pick<Engine, 'compileInference'>
   readonly #tensors: ParameterLayout['tensors']
+  /** All runs write to the same output. */
+  readonly #lock = new Semaphore(1)
   #graph: Promise<InferenceGraph> | undefined
 
   constructor(engine: Pick<Engine, 'compileInference'>, layout: ParameterLayout) {
@@ -127,6 +130,14 @@ export class Orthogonalizer {
 
   /** In place; see `TrainingGraph.orthogonalize`. */
   async run(vector: Float32Array): Promise<void> {
+    await this.#lock.run(() => this.#replace(vector))
+  }
+
+  async release(): Promise<void> {
+    await (await this.#graph?.catch(() => undefined))?.release()
+  }
+
+  async #replace(vector: Float32Array): Promise<void> {
     this.#graph ??= this.#compile()
     const views = this.#tensors.map(({ offset, length }) => vector.subarray(offset, offset + length))
     const named = Object.fromEntries(this.#tensors.map(({ name }, i) => [name, views[i]!]))
@@ -138,20 +149,16 @@ export class Orthogonalizer {
     }
   }
 
-  async release(): Promise<void> {
-    await (await this.#graph?.catch(() => undefined))?.release()
-  }
-
   #compile(): Promise<InferenceGraph> {
     const inputs = this.#tensors.map(({ name, shape }) => ({ name, shape, dtype: 'float32' }) as const)
-    const nothing = { layout: layoutParameters([]), parameters: sharedFloats(0) }
+    const output = sharedFloats(this.#tensors.reduce((sum, { length }) => sum + length, 0))
     return this.#engine.compileInference(
       (_, batch) => {
         const given = this.#tensors.map(({ name, matrices }) => ({ value: batch[name]!, matrices: matrices! }))
         return tf.concat(orthogonalize(given).map(direction => tf.reshape(direction, [-1])))
       },
       inputs,
-      nothing,
+      { layout: layoutParameters([]), parameters: sharedFloats(0), output },
     )
   }
 }

@@ -5,7 +5,7 @@ import type { BackendProbe } from './choose-backend.ts'
 import { loadBackend } from './eager/load-backend.ts'
 import type { EagerBackend, TracedBackend } from './engine.ts'
 import type { Value } from './graph.ts'
-import { openSession } from './session.ts'
+import { openSession } from './open-session.ts'
 
 /** Probe results of a working backend. */
 export type Working = Pick<BackendProbe, 'accelerated' | 'found'>

@@ -17,6 +17,10 @@ export async function runInPlace(
   try {
     await native.run(feeds, { [COPY_BARRIER]: null, ...fetches })
   } catch (error) {
-    if (!/^Non tensor type is temporarily not supported/.test((error as Error).message)) throw error
+    if (!isAtBarrier(error)) throw error
   }
 }
+
+/** Whether a run succeeded, and then failed to copy the barrier. */
+export const isAtBarrier = (error: unknown): boolean =>
+  (error as Error).message.startsWith('Non tensor type is temporarily not supported')

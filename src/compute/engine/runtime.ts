@@ -42,28 +42,11 @@ export async function loadRuntime(_provider?: TracedBackend): Promise<Runtime> {
 export async function openNativeSession(
   runtime: Runtime,
   model: Uint8Array,
-  { provider, threads, resident = [] }: NativeSessionInit,
+  init: NativeSessionInit,
 ): Promise<NativeSession> {
-  const location = provider === 'webgpu' ? 'gpu-buffer' : 'cpu'
+  const { provider } = init
   try {
-    return await runtime.InferenceSession.create(model, {
-      executionProviders: [provider],
-      intraOpNumThreads: threads,
-      interOpNumThreads: 1,
-      executionMode: 'sequential',
-      graphOptimizationLevel: 'all',
-      logSeverityLevel: 4,
-      // The memory pattern is allocated in addition to the buffers of the first run, which doubles the memory for
-      // activations.
-      enableMemPattern: false,
-      preferredOutputLocation: Object.fromEntries(resident.map(name => [name, location])),
-      // Threads that wait for the next step must not spin, so that the network and other peers can use the cores.
-      extra: {
-        session: { force_spinning_stop: '1' },
-        // Its inverse, `transposeLeftFactors`, is faster.
-        optimization: { disable_specified_optimizers: 'MatmulTransposeFusion' },
-      },
-    })
+    return await runtime.InferenceSession.create(model, sessionOptions(init))
   } catch (cause) {
     // If the CPU provider rejects a graph, the engine is at fault. Other providers may lack a device or its libraries.
     if (provider === 'cpu') throw cause
@@ -73,6 +56,32 @@ export async function openNativeSession(
       details: { backend: provider },
       cause,
     })
+  }
+}
+
+export function sessionOptions({
+  provider,
+  threads,
+  resident = [],
+}: NativeSessionInit): InferenceSession.SessionOptions {
+  const location = provider === 'webgpu' ? 'gpu-buffer' : 'cpu'
+  return {
+    executionProviders: [provider],
+    intraOpNumThreads: threads,
+    interOpNumThreads: 1,
+    executionMode: 'sequential',
+    graphOptimizationLevel: 'all',
+    logSeverityLevel: 4,
+    // The memory pattern is allocated in addition to the buffers of the first run, which doubles the memory for
+    // activations.
+    enableMemPattern: false,
+    preferredOutputLocation: Object.fromEntries(resident.map(name => [name, location])),
+    // Threads that wait for the next step must not spin, so that the network and other peers can use the cores.
+    extra: {
+      session: { force_spinning_stop: '1' },
+      // Its inverse, `transposeLeftFactors`, is faster.
+      optimization: { disable_specified_optimizers: 'MatmulTransposeFusion' },
+    },
   }
 }
 

@@ -6,10 +6,11 @@ import { measurementOf } from './evaluation-graph.ts'
 import { lossAndGradients, lossScaleName } from './gradients.ts'
 import type { Graph } from './graph.ts'
 import { activationBytes } from './liveness.ts'
+import { openSession } from './open-session.ts'
 import { optimize } from './optimize.ts'
 import { Orthogonalizers } from './orthogonalize.ts'
 import { seedName, seedOf } from './random-values.ts'
-import { type Bindings, openSession, type Session, type SessionInit } from './session.ts'
+import type { Bindings, Session, SessionInit } from './session.ts'
 import {
   batchInput,
   batchOf,

@@ -18,9 +18,11 @@ export function causalAttention(queries: tf.Tensor, keys: tf.Tensor, values: tf.
 function inBlocks(queries: tf.Tensor, keys: tf.Tensor, values: tf.Tensor, count: number): tf.Tensor {
   const start = (block: number) => Math.floor((block * queries.shape[2]!) / count)
   const lengths = Array.from({ length: count }, (_, block) => start(block + 1) - start(block))
-  const [keyBlocks, valueBlocks] = [tf.split(keys, lengths, 2), tf.split(values, lengths, 2)]
-  const upTo = (blocks: tf.Tensor[], last: number) => tf.concat(blocks.slice(0, last + 1), 2)
-  const attended = tf.split(queries, lengths, 2).map((own, i) => attend(own, upTo(keyBlocks, i), upTo(valueBlocks, i)))
+  const upToEachEnd = (whole: tf.Tensor) =>
+    tf.split(whole, lengths, 2).map((_, last, blocks) => tf.concat(blocks.slice(0, last + 1), 2))
+  // All copies come before the first product, so that the engine can make them in one pass.
+  const [seenKeys, seenValues] = [upToEachEnd(keys), upToEachEnd(values)]
+  const attended = tf.split(queries, lengths, 2).map((own, i) => attend(own, seenKeys[i]!, seenValues[i]!))
   return tf.concat(attended, 2)
 }
 

@@ -110,8 +110,8 @@ export function crossEntropy(logits: tf.Tensor, targets: tf.Tensor): tf.Scalar {
     save([input, normalizer, targets])
     const gradFunc = (dy: tf.Tensor, saved: tf.Tensor[]) => {
       const [x, z, at] = saved as [tf.Tensor, tf.Tensor, tf.Tensor]
+      const marks = tf.oneHot(at, classes, 1, 0, 'float32') // first, so that the engine can fuse all that follows
       const probabilities = tf.exp(tf.sub(x, z))
-      const marks = tf.oneHot(at, classes, 1, 0, 'float32')
       return tf.mul(tf.sub(probabilities, marks), tf.mul(dy, 1 / rows))
     }
     return { value: tf.mul(tf.sub(tf.sum(normalizer), tf.sum(picked)), 1 / rows), gradFunc }

@@ -12,14 +12,14 @@ export interface SharedMemory {
 declare const WebAssembly: {
   Memory: new (init: { initial: number; maximum: number; shared: true }) => SharedMemory
   Module: new (bytes: Uint8Array) => object
-  Instance: new (module: object, imports: { env: { memory: SharedMemory } }) => { exports: Loops }
+  Instance: new (module: object, imports: { env: { memory: SharedMemory } }) => { exports: unknown }
 }
 
 /** Bytes. */
 export const PAGE = 65536
 
 /** 4 GiB minus one page, so that the end of the last vector is still a 32-bit address. */
-const MOST_PAGES = 65535
+export const MOST_PAGES = 65535
 
 /** Bytes of scratch memory for a loop. The histograms of `topK` need the most. */
 export const SCRATCH_BYTES = 4 * (2 ** 16 + 2 ** 15)
@@ -85,9 +85,13 @@ export function reserveMemory(): SharedMemory | undefined {
 /** Undefined if the processor lacks SIMD. */
 export function loopsIn(memory: SharedMemory): Loops | undefined {
   try {
-    const module = new WebAssembly.Module(decodeBase64(loopsModule))
-    return new WebAssembly.Instance(module, { env: { memory } }).exports
+    return instantiate<Loops>(decodeBase64(loopsModule), memory)
   } catch {
     return undefined
   }
+}
+
+/** Compiles a module that imports the memory as `env.memory`, and returns its exports. */
+export function instantiate<Exports>(module: Uint8Array, memory: SharedMemory): Exports {
+  return new WebAssembly.Instance(new WebAssembly.Module(module), { env: { memory } }).exports as Exports
 }

@@ -18,6 +18,7 @@ export type StandIns = [
   StandIn<typeof import('../../compute/data/token-cache.ts'), typeof import('./token-cache.ts')>,
   StandIn<typeof import('../../compute/decoder/quantized-weights.ts'), typeof import('./quantized-weights.ts')>,
   StandIn<typeof import('../../compute/engine/eager/eager-engine.ts'), typeof import('./eager-engine.ts')>,
+  StandIn<typeof import('../../compute/engine/fusion/fused-session.ts'), typeof import('./fused-session.ts')>,
   StandIn<typeof import('../../compute/engine/probe.ts'), typeof import('./probe.ts')>,
   StandIn<typeof import('../../compute/engine/runtime.ts'), typeof import('./runtime.ts')>,
   StandIn<typeof import('../../compute/engine/survey.ts'), typeof import('./survey.ts')>,

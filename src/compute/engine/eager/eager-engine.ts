@@ -12,7 +12,7 @@ import {
   type Engine,
   gradientTensors,
   type InferenceGraph,
-  type ReadMemory,
+  type InferenceMemory,
   type TrainingGraph,
   type TrainingMemory,
 } from '../engine.ts'
@@ -94,13 +94,15 @@ class EagerEngine implements Engine {
   async compileInference(
     forward: (parameters: NamedTensors, batch: NamedTensors) => Tensor,
     inputs: readonly InputSpec[],
-    memory: ReadMemory,
+    memory: InferenceMemory,
   ): Promise<InferenceGraph> {
     const run = (batch: Batch): Float32Array =>
       this.#run(() => {
         const parameters = { ...frozenTensors(memory), ...named(memory.layout, parameterTensors(memory)) }
         const output = withoutDropout(this.#registered, () => forward(parameters, batchTensors(inputs, batch)))
-        return Float32Array.from(output.dataSync())
+        const values = memory.output ?? new Float32Array(output.size)
+        values.set(output.dataSync())
+        return values
       })
     run(zeroBatch(inputs))
     return { run: async batch => [run(batch)], release: async () => {} }

@@ -6,9 +6,10 @@ import type { ReadMemory, TrainingMemory } from '../engine.ts'
 import type { Graph } from '../graph.ts'
 import { activationBytes } from '../liveness.ts'
 import { microBatches } from '../micro-batches.ts'
+import { openSession } from '../open-session.ts'
 import { optimize } from '../optimize.ts'
 import { readsInPlace } from '../runtime.ts'
-import { openSession, type Session, type SessionInit } from '../session.ts'
+import { allOrNone, releaseAll, type Session, type SessionInit } from '../session.ts'
 import { feedsOf, gradientViews, parameterViews } from '../signature.ts'
 import { type Step, type TracedEngine, traceTraining } from '../training-graph.ts'
 import { openThreadSession } from './thread-session.ts'
@@ -81,18 +82,4 @@ function openSum(total: Float32Array, term: Float32Array, init: SessionInit): Pr
   const type = { shape: [total.length], dtype: 'float32' } as const
   const sum = build.add('Add', [build.input('total', type), build.input('term', type)])
   return openSession(build.finish(new Map([['sum', sum]])), { total, term, sum: total }, init)
-}
-
-/** Releases the others if one fails. */
-async function allOrNone(sessions: readonly Promise<Session>[]): Promise<Session[]> {
-  try {
-    return await Promise.all(sessions)
-  } catch (error) {
-    await Promise.allSettled(sessions.map(async session => (await session).release()))
-    throw error
-  }
-}
-
-async function releaseAll(sessions: readonly Session[]): Promise<void> {
-  await Promise.all(sessions.map(session => session.release()))
 }

@@ -1,5 +1,6 @@
 import { runThread } from '../../../core/thread.ts'
-import { type Bindings, openSession } from '../session.ts'
+import { openSession } from '../open-session.ts'
+import type { Bindings } from '../session.ts'
 import type { ThreadSessionData } from './thread-session.ts'
 
 // The thread of `openThreadSession`. It answers once when its graph is compiled, and then once for each run. A failure ends it.

@@ -1,6 +1,6 @@
 import { rawBytes } from '../../../core/raw-bytes.ts'
 import { type ConstantData, type DataType, type Graph, graphInputs, type Node, sizeOf, type Value } from '../graph.ts'
-import { typedArray } from '../typed-array.ts'
+import { allElements, typedArray } from '../typed-array.ts'
 import { anchoredValues } from './anchors.ts'
 import { encodeMessage } from './encode-message.ts'
 import { type Lowered, lower, type TypedList } from './lower.ts'
@@ -138,20 +138,12 @@ class Serializer {
 }
 
 function tensor(name: string, type: { shape: readonly number[]; dtype: DataType }, data: ConstantData): object {
-  const size = sizeOf(type.shape)
-  const full = data.length === size ? data : repeat(data, size)
   return {
     name,
     dims: type.shape,
     data_type: elementType[type.dtype],
-    raw_data: rawBytes(full),
+    raw_data: rawBytes(allElements(data, sizeOf(type.shape))),
   }
-}
-
-function repeat(data: ConstantData, size: number): ConstantData {
-  if (data instanceof BigInt64Array) return new BigInt64Array(size).fill(data[0]!)
-  const make = data.constructor as new (size: number) => Float32Array | Int32Array | Uint8Array
-  return new make(size).fill(data[0] as number)
 }
 
 function attribute(name: string, value: Lowered['attributes'][string]): object {

@@ -17,12 +17,13 @@ const MOST_VALUES = 2 ** 23
  */
 export function padProducts(graph: Graph): Graph {
   return rewrite(graph, ({ op, attributes, outputs }, inputs, build) => {
-    if (op !== 'MatMul' || attributes.transposeA || inputs.some(({ shape }) => shape.length !== 2)) return undefined
+    if (op !== 'MatMul' || inputs.some(({ shape }) => shape.length !== 2)) return undefined
     const [a, b] = inputs as [Value, Value]
     const pays =
       Math.min(...outputs[0]!.shape) >= LEAST_SIDE && inputs.every(({ shape }) => sizeOf(shape) <= MOST_VALUES)
-    if (a.shape[1]! % CACHE_WAY !== 0 || !pays) return undefined
-    return [build.add('MatMul', [padded(a, 1, build), padded(b, attributes.transposeB ? 1 : 0, build)], attributes)]
+    const inner = attributes.transposeA ? 0 : 1
+    if (a.shape[inner]! % CACHE_WAY !== 0 || !pays) return undefined
+    return [build.add('MatMul', [padded(a, inner, build), padded(b, attributes.transposeB ? 1 : 0, build)], attributes)]
   })
 }
 

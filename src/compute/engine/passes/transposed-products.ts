@@ -1,17 +1,17 @@
-import { type Graph, sizeOf, type Value } from '../graph.ts'
+import { type Graph, sizeOf, swapsLastAxes, type Value } from '../graph.ts'
 import { rewrite } from './rewrite.ts'
 
 /** Merges transpositions into matrix products: onnxruntime transposes while it packs the factors. */
 export function fuseTransposes(graph: Graph): Graph {
   return rewrite(graph, (node, inputs, build) => {
-    if (node.op !== 'MatMul' || !inputs.some(swapsLastAxes)) return undefined
+    if (node.op !== 'MatMul' || !inputs.some(input => swapsLastAxes(input.node))) return undefined
     const [a, b] = inputs as [Value, Value]
     const { transposeA, transposeB } = node.attributes
     return [
       build.add('MatMul', [untransposed(a), untransposed(b)], {
         ...node.attributes,
-        transposeA: transposeA !== swapsLastAxes(a),
-        transposeB: transposeB !== swapsLastAxes(b),
+        transposeA: transposeA !== swapsLastAxes(a.node),
+        transposeB: transposeB !== swapsLastAxes(b.node),
       }),
     ]
   })
@@ -33,11 +33,14 @@ export function transposeLeftFactors(graph: Graph): Graph {
   })
 }
 
-const untransposed = (value: Value): Value => (swapsLastAxes(value) ? value.node.inputs[0]! : value)
-
-function swapsLastAxes({ node, shape, dtype }: Value): boolean {
-  if (node.op !== 'Transpose' || dtype !== 'float32') return false
-  const order = node.attributes.order as readonly number[]
-  const rank = shape.length
-  return order.every((from, axis) => from === (axis < rank - 2 ? axis : 2 * rank - 3 - axis))
+/** The same for a stack of matrices, as in the gradients of attention: onnxruntime would transpose each one a value at a time. */
+export function transposeLeftStacks(graph: Graph): Graph {
+  return rewrite(graph, ({ op, attributes }, [a, b], build) => {
+    if (op !== 'MatMul' || !attributes.transposeA || a!.shape.length < 3) return undefined
+    const axes = [...a!.shape.keys()]
+    const turned = build.add('Transpose', [a!], { order: [...axes.slice(0, -2), ...axes.slice(-2).reverse()] })
+    return [build.add('MatMul', [turned, b!], { ...attributes, transposeA: false })]
+  })
 }
+
+const untransposed = (value: Value): Value => (swapsLastAxes(value.node) ? value.node.inputs[0]! : value)

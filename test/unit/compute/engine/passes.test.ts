@@ -1,6 +1,7 @@
 import test from 'ava'
 import { GraphBuilder } from '../../../../src/compute/engine/builder.ts'
 import { type Graph, uniformValue, type Value } from '../../../../src/compute/engine/graph.ts'
+import { openSession } from '../../../../src/compute/engine/open-session.ts'
 import { optimize } from '../../../../src/compute/engine/optimize.ts'
 import { mergeSubexpressions } from '../../../../src/compute/engine/passes/common-subexpressions.ts'
 import { foldConstants } from '../../../../src/compute/engine/passes/constant-folding.ts'
@@ -9,8 +10,11 @@ import { removeDeadCode } from '../../../../src/compute/engine/passes/dead-code.
 import { padProducts } from '../../../../src/compute/engine/passes/padded-products.ts'
 import { selectReluGradients } from '../../../../src/compute/engine/passes/rectifiers.ts'
 import { simplify } from '../../../../src/compute/engine/passes/simplify.ts'
-import { fuseTransposes, transposeLeftFactors } from '../../../../src/compute/engine/passes/transposed-products.ts'
-import { openSession } from '../../../../src/compute/engine/session.ts'
+import {
+  fuseTransposes,
+  transposeLeftFactors,
+  transposeLeftStacks,
+} from '../../../../src/compute/engine/passes/transposed-products.ts'
 
 const matrix = { shape: [2, 3], dtype: 'float32' } as const
 
@@ -167,6 +171,22 @@ test('a transposed left factor of a stack of matrices is itself transposed, howe
   t.deepEqual(output(changed).shape, [1, 64, 1])
 })
 
+test('a transposed stack of left factors is transposed before its product, but only for one thread', t => {
+  const graph = graphOf(build => {
+    const a = build.input('a', { shape: [2, 8, 4], dtype: 'float32' })
+    return build.add('MatMul', [a, a], { transposeA: true, transposeB: false })
+  })
+  const leftOf = (changed: Graph) => output(changed).node.inputs[0]!.shape
+  t.deepEqual(leftOf(transposeLeftStacks(graph)), [2, 4, 8])
+  t.deepEqual(
+    [1, 2].map(threads => leftOf(optimize(graph, { threads }))),
+    [
+      [2, 4, 8],
+      [2, 8, 4],
+    ],
+  )
+})
+
 function productOf([rows, inner, columns]: readonly [number, number, number], transposeB = false): Graph {
   const build = new GraphBuilder()
   const a = build.input('a', { shape: [rows, inner], dtype: 'float32' })
@@ -181,6 +201,21 @@ test('a product is padded if its rows are a multiple of 4 KiB, and it is neither
   t.is(innerOf(256, 1536, 256), 1536)
   t.is(innerOf(128, 1024, 256), 1024)
   t.is(innerOf(256, 1024, 50_257), 1024)
+})
+
+test("both factors of a weight's gradient are padded by rows, before one is transposed", t => {
+  const graph = graphOf(build => {
+    const [a, b] = ['a', 'b'].map(name => build.input(name, { shape: [1024, 256], dtype: 'float32' }))
+    return build.add('MatMul', [a!, b!], { transposeA: true, transposeB: false })
+  })
+  const pads = optimize(graph).nodes.filter(({ op }) => op === 'Pad')
+  t.deepEqual(
+    pads.map(({ outputs }) => outputs[0]!.shape),
+    [
+      [1040, 256],
+      [1040, 256],
+    ],
+  )
 })
 
 test('padding does not change a product', async t => {

@@ -1,8 +1,8 @@
 import test from 'ava'
 import { GraphBuilder } from '../../../../src/compute/engine/builder.ts'
 import { serialize } from '../../../../src/compute/engine/onnx/serialize.ts'
+import { openSession } from '../../../../src/compute/engine/open-session.ts'
 import { loadRuntime } from '../../../../src/compute/engine/runtime.ts'
-import { openSession } from '../../../../src/compute/engine/session.ts'
 import { leaseSession } from '../../../../src/compute/engine/session-cache.ts'
 
 function graphOf(factor: number) {

@@ -1,6 +1,6 @@
 import test from 'ava'
 import { GraphBuilder } from '../../../../src/compute/engine/builder.ts'
-import { openSession } from '../../../../src/compute/engine/session.ts'
+import { openSession } from '../../../../src/compute/engine/open-session.ts'
 
 test('outputs in given memory are not copied, and the others are returned', async t => {
   const length = 4_000_000

@@ -128,6 +128,16 @@ for (const [name, engine] of Object.entries(engines)) {
     t.true(zeros.every(value => value === 0))
     await orthogonalizer.release()
   })
+
+  test(`${name}: vectors that are given at once get their own directions`, async t => {
+    const orthogonalizer = new Orthogonalizer(await engine(), layout)
+    t.teardown(() => orthogonalizer.release())
+    const vectors = () => [normals(1), normals(2)]
+    const [atOnce, inTurn] = [vectors(), vectors()]
+    await Promise.all(atOnce.map(vector => orthogonalizer.run(vector)))
+    for (const vector of inTurn) await orthogonalizer.run(vector)
+    t.deepEqual(atOnce, inTurn)
+  })
 }
 
 test('singular values down to a fiftieth of the largest come out between 0.7 and 1.3', async t => {

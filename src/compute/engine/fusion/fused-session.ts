@@ -1,0 +1,46 @@
+import { nextTurn } from '../../../core/next-turn.ts'
+import type { Graph } from '../graph.ts'
+import { allOrNone, type Bindings, releaseAll, type Session } from '../session.ts'
+import { compileLoops } from './compile-loops.ts'
+import { GraphMemory } from './graph-memory.ts'
+import { planMemory } from './memory-plan.ts'
+import { openPartModel } from './part-model.ts'
+import { LEAST_SAVED, partsOf } from './parts.ts'
+import { workspaceOf } from './workspace.ts'
+
+/**
+ * Opens a graph for one thread of the CPU, with chains of elementwise operations and of copies as loops in WebAssembly. onnxruntime would
+ * pass over memory once for each operation. It computes the parts between the loops, above all the matrix products.
+ * @param leastSaved reads and writes of elements that a loop must save
+ * @returns undefined if no loop pays, or WebAssembly cannot be used
+ */
+export async function openFusedSession(
+  graph: Graph,
+  bound: Bindings,
+  leastSaved = LEAST_SAVED,
+): Promise<Session | undefined> {
+  if (graph.nodes.some(({ outputs }) => outputs[0]!.dtype === 'float16')) return undefined
+  const parts = partsOf(graph, leastSaved)
+  if (!parts.some(({ loop }) => loop)) return undefined
+  const plan = planMemory(graph, parts)
+  const workspace = workspaceOf(plan.bytes)
+  if (!workspace) return undefined
+  const memory = new GraphMemory(graph, bound, plan, workspace.buffer)
+  const loops = compileLoops(parts, plan, workspace)
+  const others = parts.filter(({ loop }) => !loop)
+  const models = await allOrNone(others.map(part => openPartModel(part, value => memory.of(value))))
+  const steps = parts.flatMap((part, at) => [
+    ...memory.loads(part.reads.filter(value => plan.firstUses.get(value) === at)),
+    loops.get(part) ?? models[others.indexOf(part)]!.run,
+    ...memory.stores(part.writes),
+  ])
+  return {
+    async run(feeds) {
+      await nextTurn() // as in any session: a loop of steps must not keep messages and signals waiting
+      memory.begin(feeds)
+      for (const step of steps) step()
+      return memory.results()
+    },
+    release: () => releaseAll(models),
+  }
+}
