@@ -1,4 +1,6 @@
 import type { Clock } from '../../core/clock.ts'
+import { collectGarbage } from '../../core/collect-garbage.ts'
+import { Semaphore } from '../../core/semaphore.ts'
 import type { Batch, GradientInit, TrainingGraph } from '../engine/engine.ts'
 import type { Measurement } from '../engine/measurement.ts'
 
@@ -15,6 +17,8 @@ export interface SharingGraphComponents {
 /** A training graph that shares the machine's cores with other peers: compiled anew when its share changes, between two steps. */
 export class SharingGraph implements TrainingGraph {
   readonly #c: SharingGraphComponents
+  /** While a step replaces the graph there is none, so other calls wait. */
+  readonly #lock = new Semaphore(1)
   #graph: TrainingGraph
   #nextLook: number
 
@@ -41,29 +45,29 @@ export class SharingGraph implements TrainingGraph {
   }
 
   async lossAndGradients(batch: Batch, init?: GradientInit): Promise<number> {
-    if (this.#c.clock.now() >= this.#nextLook) await this.#adapt()
+    if (this.#c.clock.now() >= this.#nextLook) await this.#lock.run(() => this.#adapt())
     return await this.#graph.lossAndGradients(batch, init)
   }
 
   async evaluate(batch: Batch): Promise<Measurement> {
-    return await this.#graph.evaluate(batch)
+    return await this.#lock.run(() => this.#graph.evaluate(batch))
   }
 
   async orthogonalize(...vector: Parameters<TrainingGraph['orthogonalize']>): Promise<void> {
-    await this.#graph.orthogonalize(...vector)
+    await this.#lock.run(() => this.#graph.orthogonalize(...vector))
   }
 
   async release(): Promise<void> {
-    await this.#graph.release()
+    await this.#lock.run(() => this.#graph.release())
   }
 
   async #adapt(): Promise<void> {
     const { clock, share, compile } = this.#c
     const threads = await share()
     if (threads !== this.#graph.threads) {
-      const former = this.#graph
+      await this.#graph.release()
+      collectGarbage() // else the new graph would keep the workspace of the former one, however little of it it needs
       this.#graph = await compile(threads)
-      await former.release()
     }
     this.#nextLook = clock.now() + LOOK_MS
   }

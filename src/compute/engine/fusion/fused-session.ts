@@ -4,7 +4,7 @@ import { allOrNone, type Bindings, releaseAll, type Session } from '../session.t
 import { compileLoops } from './compile-loops.ts'
 import { GraphMemory } from './graph-memory.ts'
 import { planMemory } from './memory-plan.ts'
-import { openPartModel } from './part-model.ts'
+import { openPartModel, type PartModel } from './part-model.ts'
 import { LEAST_SAVED, partsOf } from './parts.ts'
 import { workspaceOf } from './workspace.ts'
 
@@ -34,13 +34,35 @@ export async function openFusedSession(
     loops.get(part) ?? models[others.indexOf(part)]!.run,
     ...memory.stores(part.writes),
   ])
-  return {
-    async run(feeds) {
-      await nextTurn() // as in any session: a loop of steps must not keep messages and signals waiting
-      memory.begin(feeds)
-      for (const step of steps) step()
-      return memory.results()
-    },
-    release: () => releaseAll(models),
+  return new FusedSession({ memory, steps, models })
+}
+
+interface Program {
+  memory: GraphMemory
+  steps: readonly (() => void)[]
+  models: readonly PartModel[]
+}
+
+class FusedSession implements Session {
+  /** Undefined after the release: it refers to the workspace, which only the garbage collector frees. */
+  #program: Program | undefined
+
+  constructor(program: Program) {
+    this.#program = program
+  }
+
+  async run(feeds: Bindings): Promise<Bindings> {
+    await nextTurn() // as in any session: a loop of steps must not keep messages and signals waiting
+    if (!this.#program) throw new TypeError('Expected an open session, got one that was released')
+    const { memory, steps } = this.#program
+    memory.begin(feeds)
+    for (const step of steps) step()
+    return memory.results()
+  }
+
+  async release(): Promise<void> {
+    const models = this.#program?.models ?? []
+    this.#program = undefined
+    await releaseAll(models)
   }
 }

@@ -2,9 +2,10 @@ import test from 'ava'
 import type { TrainingGraph } from '../../../../src/compute/engine/engine.ts'
 import { SharingGraph } from '../../../../src/compute/replica/sharing-graph.ts'
 
-test('a graph is compiled anew when its share of the cores changes, and only then', async t => {
-  const events: string[] = []
-  const compile = async (threads: number): Promise<TrainingGraph> => {
+/** Compiles graphs whose loss is their number of threads, and notes what happens to them. */
+const compiler =
+  (events: string[]) =>
+  async (threads: number): Promise<TrainingGraph> => {
     events.push(`compile ${threads}`)
     return {
       backend: 'cpu',
@@ -12,10 +13,14 @@ test('a graph is compiled anew when its share of the cores changes, and only the
       activationBytes: 0,
       lossAndGradients: async () => threads,
       evaluate: async () => ({ loss: threads, metrics: {} }),
-      orthogonalize: async () => {},
+      orthogonalize: async () => void events.push(`orthogonalize ${threads}`),
       release: async () => void events.push(`release ${threads}`),
     }
   }
+
+test('a graph is compiled anew when its share of the cores changes, and only then', async t => {
+  const events: string[] = []
+  const compile = compiler(events)
   let now = 0
   let cores = 4
   const graph = await SharingGraph.compile({ clock: { now: () => now }, share: async () => cores, compile })
@@ -30,5 +35,21 @@ test('a graph is compiled anew when its share of the cores changes, and only the
   t.is(graph.threads, 2)
   t.is(await stepAt(30_000, 4), 4)
   await graph.release()
-  t.deepEqual(events, ['compile 4', 'compile 2', 'release 4', 'compile 4', 'release 2', 'release 4'])
+  t.deepEqual(events, ['compile 4', 'release 4', 'compile 2', 'release 2', 'compile 4', 'release 4'])
+})
+
+test('calls that come while the graph is replaced get the new one', async t => {
+  const events: string[] = []
+  let now = 0
+  const share = async () => (now === 0 ? 1 : 2)
+  const graph = await SharingGraph.compile({ clock: { now: () => now }, share, compile: compiler(events) })
+  now = 10_000
+  const [, { loss }] = await Promise.all([
+    graph.lossAndGradients({}),
+    graph.evaluate({}),
+    graph.orthogonalize(new Float32Array(0)),
+    graph.release(),
+  ])
+  t.is(loss, 2)
+  t.deepEqual(events, ['compile 1', 'release 1', 'compile 2', 'orthogonalize 2', 'release 2'])
 })
