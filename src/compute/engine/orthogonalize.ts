@@ -94,12 +94,15 @@ function identity(size: number): tf.Tensor {
   return tf.cast(tf.equal(tf.reshape(places, [size, 1]), places), 'float32')
 }
 
-/** Orthogonalises the matrices of vectors of any layout. Layouts with equal shapes share a graph. */
+type Compiler = Pick<Engine, 'backend' | 'threads' | 'compileInference'>
+type Tensors = ParameterLayout['tensors']
+
+/** Orthogonalises the matrices of vectors of any layout. Layouts with equal shapes share graphs. */
 export class Orthogonalizers {
-  readonly #engine: Pick<Engine, 'compileInference'>
+  readonly #engine: Compiler
   readonly #made = new Map<string, Orthogonalizer>()
 
-  constructor(engine: Pick<Engine, 'compileInference'>) {
+  constructor(engine: Compiler) {
     this.#engine = engine
   }
 
@@ -115,33 +118,44 @@ export class Orthogonalizers {
   }
 }
 
-/** Orthogonalises the matrices of flat vectors. The graph is compiled at the first use. */
+/** Orthogonalises the matrices of flat vectors, a group of tensors at a time. The graphs are compiled at their first use. */
 export class Orthogonalizer {
-  readonly #engine: Pick<Engine, 'compileInference'>
-  readonly #tensors: ParameterLayout['tensors']
+  readonly #engine: Compiler
+  readonly #groups: readonly Tensors[]
   /** All runs write to the same output. */
   readonly #lock = new Semaphore(1)
-  #graph: Promise<InferenceGraph> | undefined
+  #output: Float32Array<SharedArrayBuffer> | undefined
+  /** By the shapes of a group. */
+  readonly #graphs = new Map<string, InferenceGraph>()
 
-  constructor(engine: Pick<Engine, 'compileInference'>, layout: ParameterLayout) {
+  constructor(engine: Compiler, layout: ParameterLayout) {
     this.#engine = engine
-    this.#tensors = layout.tensors.filter(({ matrices }) => matrices)
+    this.#groups = groupsOf(
+      layout.tensors.filter(({ matrices }) => matrices),
+      groupLimit(engine),
+    )
   }
 
   /** In place; see `TrainingGraph.orthogonalize`. */
   async run(vector: Float32Array): Promise<void> {
-    await this.#lock.run(() => this.#replace(vector))
+    await this.#lock.run(async () => {
+      for (const group of this.#groups) await this.#replace(vector, group)
+    })
   }
 
   async release(): Promise<void> {
-    await (await this.#graph?.catch(() => undefined))?.release()
+    // After a run, which may still compile graphs.
+    await this.#lock.run(async () => {
+      for (const graph of this.#graphs.values()) await graph.release()
+    })
   }
 
-  async #replace(vector: Float32Array): Promise<void> {
-    this.#graph ??= this.#compile()
-    const views = this.#tensors.map(({ offset, length }) => vector.subarray(offset, offset + length))
-    const named = Object.fromEntries(this.#tensors.map(({ name }, i) => [name, views[i]!]))
-    const [directions] = await (await this.#graph).run(named)
+  async #replace(vector: Float32Array, group: Tensors): Promise<void> {
+    const key = group.map(shapeKey).join(' ')
+    const graph = this.#graphs.get(key) ?? (await this.#compile(group))
+    this.#graphs.set(key, graph)
+    const views = group.map(({ offset, length }) => vector.subarray(offset, offset + length))
+    const [directions] = await graph.run(Object.fromEntries(views.map((view, i) => [inputName(i), view])))
     let start = 0
     for (const view of views) {
       copyVector(view, directions!.subarray(start, start + view.length))
@@ -149,16 +163,37 @@ export class Orthogonalizer {
     }
   }
 
-  #compile(): Promise<InferenceGraph> {
-    const inputs = this.#tensors.map(({ name, shape }) => ({ name, shape, dtype: 'float32' }) as const)
-    const output = sharedFloats(this.#tensors.reduce((sum, { length }) => sum + length, 0))
+  #compile(group: Tensors): Promise<InferenceGraph> {
+    const inputs = group.map(({ shape }, i) => ({ name: inputName(i), shape, dtype: 'float32' }) as const)
+    this.#output ??= sharedFloats(Math.max(...this.#groups.map(lengthOf)))
     return this.#engine.compileInference(
       (_, batch) => {
-        const given = this.#tensors.map(({ name, matrices }) => ({ value: batch[name]!, matrices: matrices! }))
+        const given = group.map(({ matrices }, i) => ({ value: batch[inputName(i)]!, matrices: matrices! }))
         return tf.concat(orthogonalize(given).map(direction => tf.reshape(direction, [-1])))
       },
       inputs,
-      { layout: layoutParameters([]), parameters: sharedFloats(0), output },
+      { layout: layoutParameters([]), parameters: sharedFloats(0), output: this.#output.subarray(0, lengthOf(group)) },
     )
   }
 }
+
+/**
+ * The most values of a group, unless one tensor has more. A graph keeps several times the memory of its group. Small groups are slower on
+ * several threads, where each graph would also start threads of its own, and a device has a delay for each run.
+ */
+const groupLimit = ({ backend, threads }: Compiler): number => (backend === 'cpu' && threads === 1 ? 2 ** 20 : Infinity)
+
+/** Tensors of one shape come together, so that the groups of equal layers share a graph. */
+function groupsOf(tensors: Tensors, limit: number): Tensors[] {
+  const groups: Tensors[number][][] = []
+  for (const tensor of [...Map.groupBy(tensors, shapeKey).values()].flat()) {
+    const last = groups.at(-1)
+    if (last && lengthOf(last) + tensor.length <= limit) last.push(tensor)
+    else groups.push([tensor])
+  }
+  return groups
+}
+
+const shapeKey = ({ shape, matrices }: Tensors[number]): string => `${shape}/${matrices}`
+const lengthOf = (tensors: Tensors): number => tensors.reduce((sum, { length }) => sum + length, 0)
+const inputName = (index: number): string => `tensor-${index}`

@@ -1,6 +1,7 @@
 import test from 'ava'
 import { eagerEngine } from '../../../../src/compute/engine/eager/eager-engine.ts'
-import type { TrainingGraph } from '../../../../src/compute/engine/engine.ts'
+import type { Engine, TrainingGraph } from '../../../../src/compute/engine/engine.ts'
+import { sizeOf } from '../../../../src/compute/engine/graph.ts'
 import { onnxEngine } from '../../../../src/compute/engine/onnx-engine.ts'
 import { Orthogonalizer } from '../../../../src/compute/engine/orthogonalize.ts'
 import { adamw, type Moments } from '../../../../src/compute/optim/adamw.ts'
@@ -61,9 +62,9 @@ function matricesOf(vector: Float32Array): { at(row: number, column: number): nu
   })
 }
 
-const normals = (seed: number) => {
+const normals = (seed: number, length = layout.length) => {
   const stream = random(seed)
-  return Float32Array.from({ length: layout.length }, () => stream.normal())
+  return Float32Array.from({ length }, () => stream.normal())
 }
 
 const engines = { traced: async () => onnxEngine(), eager: () => eagerEngine('javascript') }
@@ -153,6 +154,69 @@ test('singular values down to a fiftieth of the largest come out between 0.7 and
     const found = given.map((_, i) => vector[i * (side + 1)]! / (0.2 * Math.sqrt(side)))
     t.true(Math.min(...found) > 0.7 && Math.max(...found) < 1.3, `${given} became ${found}`)
   }
+})
+
+/** An engine that lists the lengths of the inputs of each graph that is open. */
+function listingEngine(threads = 1) {
+  const engine = onnxEngine({ threads })
+  const open = new Set<number[]>()
+  const compileInference: Engine['compileInference'] = async (forward, inputs, memory) => {
+    const graph = await engine.compileInference(forward, inputs, memory)
+    const lengths = inputs.map(({ shape }) => sizeOf(shape))
+    open.add(lengths)
+    const release = async () => {
+      open.delete(lengths)
+      await graph.release()
+    }
+    return { run: graph.run, release }
+  }
+  return { backend: engine.backend, threads: engine.threads, compileInference, open }
+}
+
+/** Four times two matrices of half a million values, and two larger tensors of one shape that hold different matrices. */
+const large = layoutParameters([
+  ...[0, 1, 2, 3].flatMap(i => [
+    { name: `wide-${i}`, shape: [4, 2 ** 17], part: 'part-0', matrices: 1 },
+    { name: `bias-${i}`, shape: [4], part: 'part-0' },
+    { name: `tall-${i}`, shape: [2 ** 17, 4], part: 'part-0', matrices: 1 },
+  ]),
+  { name: 'whole', shape: [4, 2 ** 19], part: 'part-0', matrices: 1 },
+  { name: 'fused', shape: [4, 2 ** 19], part: 'part-0', matrices: 2 },
+])
+
+test('a large model is orthogonalised in groups of a million values, which share graphs', async t => {
+  const engine = listingEngine()
+  const orthogonalizer = new Orthogonalizer(engine, large)
+  t.teardown(() => orthogonalizer.release())
+  const given = normals(1, large.length)
+  const vector = given.slice()
+  await orthogonalizer.run(vector)
+  t.deepEqual([...engine.open], [[2 ** 19, 2 ** 19], [2 ** 19, 2 ** 19], [2 ** 21], [2 ** 21]])
+  for (const tensor of large.tensors) {
+    const { name, offset, length } = tensor
+    const expected = given.slice(offset, offset + length)
+    const alone = new Orthogonalizer(onnxEngine(), layoutParameters([{ ...tensor, part: 'part-0' }]))
+    await alone.run(expected).finally(() => alone.release())
+    t.true(
+      expected.every((value, i) => Math.abs(value - vector[offset + i]!) < 1e-3),
+      name,
+    )
+  }
+})
+
+test('on several threads, all matrices are one group', async t => {
+  const engine = listingEngine(2)
+  const orthogonalizer = new Orthogonalizer(engine, large)
+  t.teardown(() => orthogonalizer.release())
+  await orthogonalizer.run(new Float32Array(large.length))
+  t.is(engine.open.size, 1)
+})
+
+test('a release during the first run leaves no graph open', async t => {
+  const engine = listingEngine()
+  const orthogonalizer = new Orthogonalizer(engine, large)
+  await Promise.all([orthogonalizer.run(new Float32Array(large.length)), orthogonalizer.release()])
+  t.is(engine.open.size, 0)
 })
 
 test('a model without matrices between its layers is trained by AdamW', async t => {
