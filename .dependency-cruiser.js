@@ -20,6 +20,12 @@ export default {
       'compute imports core alone.',
     ),
     arrow(
+      'pretrained-stands-on-compute',
+      { path: '^src/pretrained/' },
+      { path: '^src/(?!core/|compute/|pretrained/)' },
+      'Model files know nothing of runs or peers.',
+    ),
+    arrow(
       'exchange-stands-on-core-and-the-port',
       { path: '^src/exchange/' },
       { path: '^src/(?!core/|exchange/|network/(host|messages|probes|transport)\\.ts$)' },
@@ -30,13 +36,13 @@ export default {
     arrow(
       'peer-composes',
       { path: '^src/peer/' },
-      { path: '^src/(?!core/|compute/|exchange/|network/|peer/)' },
+      { path: '^src/(?!core/|compute/|pretrained/|exchange/|network/|peer/)' },
       'peer composes compute, exchange and network, and imports no user interface.',
     ),
     arrow(
       'experiment-runs-peers',
       { path: '^src/experiment/' },
-      { path: '^src/(?!core/|compute/|exchange/|network/|peer/|experiment/)' },
+      { path: '^src/(?!core/|compute/|pretrained/|exchange/|network/|peer/|experiment/)' },
       'experiment stands on peer and knows no user interface.',
     ),
     arrow('experiment-by-the-cli', { path: '^src/(?!cli/|experiment/)' }, { path: '^src/experiment/' }, ''),
@@ -51,7 +57,7 @@ export default {
     arrow(
       'serve-stands-on-peer',
       { path: '^src/serve/', pathNot: PAGES },
-      { path: '^src/(?!core/|compute/|peer/|http/|serve/)' },
+      { path: '^src/(?!core/|compute/|pretrained/|peer/|http/|serve/)' },
       'serve answers with a model; its caller opens one, or trains it.',
     ),
     arrow('browser-stands-alone', { path: '^src/browser/' }, { path: '^src/(?!browser/)' }, ''),
@@ -65,13 +71,13 @@ export default {
     arrow(
       'web-peer-composes',
       { path: '^src/web/(peer|ports|network)/' },
-      { path: '^src/(?!core/|compute/|exchange/|network/|peer/|web/(peer|ports|network|api)/)' },
+      { path: '^src/(?!core/|compute/|pretrained/|exchange/|network/|peer/|web/(peer|ports|network|api)/)' },
       "A page's peer is composed like any other.",
     ),
     arrow(
       'web-answer-serves-the-device',
       { path: '^src/web/answer/' },
-      { path: '^src/(?!core/|compute/|peer/|serve/|web/(answer|api)/)' },
+      { path: '^src/(?!core/|compute/|pretrained/|peer/|serve/|web/(answer|api)/)' },
       'A model in a page answers as `murmur serve` does.',
     ),
     arrow(

@@ -21,8 +21,8 @@ import { openGenerator } from '../src/compute/decoder/open-generator.ts'
 import { curveOf, type Judged } from '../src/compute/generate/calibrate.ts'
 import type { ReviewedToken } from '../src/compute/generate/token-generator.ts'
 import { random } from '../src/core/random.ts'
-import { readTextKind } from '../src/peer/family/text-kind-file.ts'
-import { openForeignModel } from '../src/peer/language-model/foreign-model.ts'
+import { openForeignModel } from '../src/pretrained/foreign-model.ts'
+import { readTextKind } from '../src/pretrained/variants/text-kind-file.ts'
 import { type Strangeness, Sureness } from '../src/serve/escalation/sureness.ts'
 
 const { values: options } = parseArgs({

@@ -10,10 +10,10 @@ import type { ModelMemory } from '../src/compute/models/model-memory.ts'
 import { buildTrainer } from '../src/compute/trainer/build-trainer.ts'
 import { runPaths } from '../src/peer/checkpoint/run-directory.ts'
 import { identifyFiles } from '../src/peer/identify-files.ts'
-import { openGguf } from '../src/peer/language-model/gguf/open-gguf.ts'
 import { keepTokenizer } from '../src/peer/run-tokenizer.ts'
 import { parseSpecification } from '../src/peer/specification/parse.ts'
 import { trainerConfig } from '../src/peer/trainer-settings.ts'
+import { openGguf } from '../src/pretrained/gguf/open-gguf.ts'
 
 /**
  * How far a few steps bring a pruned model back, with a teacher and with the text alone: the loss on held-out text of the same book, and on

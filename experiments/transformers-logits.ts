@@ -17,7 +17,7 @@ import { createModel, type ModelConfig } from '../src/compute/models/registry.ts
 import { layoutParameters } from '../src/core/layout.ts'
 import { sharedFloats } from '../src/core/parameters.ts'
 import { random } from '../src/core/random.ts'
-import { writeHuggingFace } from '../src/peer/checkpoint/huggingface.ts'
+import { writeHuggingFace } from '../src/pretrained/huggingface/write-folder.ts'
 
 const { values: options } = parseArgs({ options: { python: { type: 'string', default: 'python3' } } })
 

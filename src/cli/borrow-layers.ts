@@ -1,5 +1,5 @@
 import type { BorrowedBlocks } from '../exchange/lending/borrowed-blocks.ts'
-import type { DivisibleModel } from '../peer/lending/divisible-model.ts'
+import type { DivisibleModel } from '../pretrained/blocks/divisible-model.ts'
 import type { CommandContext } from './command.ts'
 
 /** Options of the commands whose model may be too large for this machine. */

@@ -1,7 +1,7 @@
 import { sequenceLoss } from '../compute/decoder/sequence-loss.ts'
 import { MurmurError } from '../core/errors.ts'
 import { heldOutText } from '../peer/language-model/held-out-text.ts'
-import type { LanguageModel } from '../peer/language-model/language-model.ts'
+import type { LanguageModel } from '../pretrained/language-model.ts'
 import type { ComputeOptions } from './compute-options.ts'
 import { openDecoder } from './open-decoder.ts'
 

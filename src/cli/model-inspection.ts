@@ -1,5 +1,5 @@
 import type { ModelConfig } from '../compute/models/registry.ts'
-import { openForeignModel } from '../peer/language-model/foreign-model.ts'
+import { openForeignModel } from '../pretrained/foreign-model.ts'
 import { inspectTensors, type TensorInspection, tensorLines } from './inspected-tensors.ts'
 import { pairs } from './table.ts'
 

@@ -2,7 +2,7 @@ import { Decoder } from '../compute/decoder/decoder.ts'
 import { networkOf } from '../compute/decoder/network-of.ts'
 import { MurmurError } from '../core/errors.ts'
 import { threadShare } from '../core/machine-share.ts'
-import type { LanguageModel } from '../peer/language-model/language-model.ts'
+import type { LanguageModel } from '../pretrained/language-model.ts'
 
 /**
  * Opens a model for measuring its loss.

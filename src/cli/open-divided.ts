@@ -2,17 +2,17 @@ import { requireContext } from '../compute/decoder/open-generator.ts'
 import type { WeightFormat } from '../compute/decoder/weight-format.ts'
 import { WorkerGenerator } from '../compute/decoder/worker-generator.ts'
 import type { TokenGenerator } from '../compute/generate/token-generator.ts'
-import { freeMemory } from '../peer/checkpoint/free-memory.ts'
-import { requireFreeMemory } from '../peer/checkpoint/require-free-memory.ts'
-import { REMEDY } from '../peer/language-model/load-model.ts'
+import { freeMemory } from '../core/free-memory.ts'
+import { requireFreeMemory } from '../core/require-free-memory.ts'
 import {
   type DivisibleModel,
   describeDivisible,
   requireDivisible,
   type WritingLanguageModel,
-} from '../peer/lending/divisible-model.ts'
-import { decoderParts } from '../peer/lending/model-parts.ts'
-import { neededMemory, withoutLent } from '../peer/lending/needed-memory.ts'
+} from '../pretrained/blocks/divisible-model.ts'
+import { decoderParts } from '../pretrained/blocks/model-parts.ts'
+import { neededMemory, withoutLent } from '../pretrained/blocks/needed-memory.ts'
+import { REMEDY } from '../pretrained/load-model.ts'
 import { borrowLayers } from './borrow-layers.ts'
 import type { CommandContext } from './command.ts'
 import type { WriterOptions } from './writer-options.ts'

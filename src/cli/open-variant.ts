@@ -1,9 +1,15 @@
 import prettyBytes from 'pretty-bytes'
 import { MurmurError } from '../core/errors.ts'
-import { freeMemory } from '../peer/checkpoint/free-memory.ts'
-import { type Family, familyFolder, invalidFamily, readFamily, type Variant } from '../peer/family/family-file.ts'
-import { fastVariant, fittingVariants, memoryFor } from '../peer/family/fitting-variant.ts'
-import { variantPath } from '../peer/family/variant-path.ts'
+import { freeMemory } from '../core/free-memory.ts'
+import {
+  type Family,
+  familyFolder,
+  invalidFamily,
+  readFamily,
+  type Variant,
+} from '../pretrained/variants/family-file.ts'
+import { fastVariant, fittingVariants, memoryFor } from '../pretrained/variants/fitting-variant.ts'
+import { variantPath } from '../pretrained/variants/variant-path.ts'
 import type { CommandContext } from './command.ts'
 import { formatRough } from './format.ts'
 import { timeModel } from './time-model.ts'

@@ -1,10 +1,10 @@
 import { sequenceLoss } from '../compute/decoder/sequence-loss.ts'
 import type { WeightFormat } from '../compute/decoder/weight-format.ts'
-import { readGgufParameters } from '../peer/language-model/gguf/open-gguf.ts'
-import { planGguf } from '../peer/language-model/gguf/plan-gguf.ts'
-import { writeGguf } from '../peer/language-model/gguf/write-gguf.ts'
 import { heldOutText } from '../peer/language-model/held-out-text.ts'
 import type { OpenedLanguageModel } from '../peer/language-model/open-language-model.ts'
+import { readGgufParameters } from '../pretrained/gguf/open-gguf.ts'
+import { planGguf } from '../pretrained/gguf/plan-gguf.ts'
+import { writeGguf } from '../pretrained/gguf/write-gguf.ts'
 import { openDecoder } from './open-decoder.ts'
 
 interface QuantizeInit {

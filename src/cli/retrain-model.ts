@@ -3,12 +3,12 @@ import type { Recorded } from '../core/telemetry.ts'
 import { latestCheckpoint } from '../peer/checkpoint/checkpoint.ts'
 import { runPaths } from '../peer/checkpoint/run-directory.ts'
 import type { FirstWeights } from '../peer/first-weights.ts'
-import type { LanguageModel } from '../peer/language-model/language-model.ts'
 import { type LaunchInit, startPeer, trainAlone } from '../peer/launch.ts'
 import type { NetworkInit } from '../peer/open-transport.ts'
 import type { Listening } from '../peer/run-peer.ts'
 import { parseSpecification } from '../peer/specification/parse.ts'
 import type { RunSpecification } from '../peer/specification/schema.ts'
+import type { LanguageModel } from '../pretrained/language-model.ts'
 
 export interface RetrainInit {
   /** GGUF file of the model to learn from: the whole one, where some of it was removed. */

@@ -2,9 +2,9 @@ import { BlockSession } from '../compute/decoder/block-session.ts'
 import { Decoder } from '../compute/decoder/decoder.ts'
 import { tokenTime } from '../compute/decoder/token-time.ts'
 import { BlockRow } from '../compute/lending/block-row.ts'
-import type { PartsInit } from '../peer/lending/block-parts.ts'
-import { describeDivisible } from '../peer/lending/divisible-model.ts'
-import { decoderParts } from '../peer/lending/model-parts.ts'
+import type { PartsInit } from '../pretrained/blocks/block-parts.ts'
+import { describeDivisible } from '../pretrained/blocks/divisible-model.ts'
+import { decoderParts } from '../pretrained/blocks/model-parts.ts'
 
 /** Longest sequence that is measured. */
 const CONTEXT = 64

@@ -13,3 +13,9 @@ export interface LentBlocks {
   /** @returns the hidden states after the blocks, in memory of the caller's */
   run(step: BlockStep): Promise<Float32Array>
 }
+
+/** Consecutive blocks of a model, counted from 0. */
+export interface BlockRange {
+  first: number
+  count: number
+}

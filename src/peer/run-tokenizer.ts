@@ -13,10 +13,10 @@ import { isErrorCode } from '../core/errors.ts'
 import { replaceFile } from '../core/replace-file.ts'
 import { sha256Of } from '../core/sha256.ts'
 import { storageError } from '../core/storage.ts'
+import { ggufTokenizerJson } from '../pretrained/gguf/gguf-tokenizer.ts'
+import { isGguf } from '../pretrained/gguf/is-gguf.ts'
 import type { RunPaths } from './checkpoint/run-directory.ts'
 import { requireTokenizerHash } from './joining/fetch-tokenizer.ts'
-import { ggufTokenizerJson } from './language-model/gguf/gguf-tokenizer.ts'
-import { isGguf } from './language-model/gguf/is-gguf.ts'
 import type { RunSpecification } from './specification/schema.ts'
 
 /**

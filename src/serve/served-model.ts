@@ -1,5 +1,5 @@
 import type { TokenGenerator } from '../compute/generate/token-generator.ts'
-import type { LanguageModel } from '../peer/language-model/language-model.ts'
+import type { LanguageModel } from '../pretrained/language-model.ts'
 import type { Escalation } from './escalation/escalation.ts'
 
 /** What answers under one name. Its generator may hold the weights in another form than the model. */

@@ -7,7 +7,7 @@ import type { TokenGenerator } from '../../src/compute/generate/token-generator.
 import type { ModelConfig } from '../../src/compute/models/registry.ts'
 import { type Clock, systemClock } from '../../src/core/clock.ts'
 import { random } from '../../src/core/random.ts'
-import type { LanguageModel } from '../../src/peer/language-model/language-model.ts'
+import type { LanguageModel } from '../../src/pretrained/language-model.ts'
 import type { Escalation } from '../../src/serve/escalation/escalation.ts'
 import { ModelServer, type ModelServerInit } from '../../src/serve/model-server.ts'
 import { byName, servedModel as describedModel, type ServedModel } from '../../src/serve/served-model.ts'

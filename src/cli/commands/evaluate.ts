@@ -39,7 +39,7 @@ export function addEvaluate(program: Command, run: Runner): void {
 }
 
 async function evaluate(context: CommandContext, options: EvaluateOptions, path: string): Promise<void> {
-  const { openForeignModel } = await import('../../peer/language-model/foreign-model.ts')
+  const { openForeignModel } = await import('../../pretrained/foreign-model.ts')
   const foreign = await openForeignModel(path)
   if (!foreign) return await evaluateCheckpoint(context, options, path)
   const { evaluateText } = await import('../evaluate-text.ts')

@@ -123,7 +123,7 @@ async function writeOnnx(opened: OpenedCheckpoint, path: string, options: Export
 
 async function writeFolder(opened: OpenedCheckpoint, folder: string): Promise<string[]> {
   const { openTokenizer, tokenizerJson } = await import('../../compute/data/open-tokenizer.ts')
-  const { writeHuggingFace } = await import('../../peer/checkpoint/huggingface.ts')
+  const { writeHuggingFace } = await import('../../pretrained/huggingface/write-folder.ts')
   const tokenizer = opened.tokenizer ?? { kind: 'bytes' }
   const { model } = opened.specification
   if (model.kind === 'adapter') return await writeAdapted({ ...opened, tokenizer }, model, folder)
@@ -144,8 +144,8 @@ async function writeAdapted(
 ): Promise<string[]> {
   const { tokenizerJson } = await import('../../compute/data/open-tokenizer.ts')
   const { adaptedModel } = await import('../../peer/adapters/adapted-model.ts')
-  const { writePeft } = await import('../../peer/adapters/write-peft.ts')
-  const { writeHuggingFace } = await import('../../peer/checkpoint/huggingface.ts')
+  const { writePeft } = await import('../../pretrained/huggingface/write-peft.ts')
+  const { writeHuggingFace } = await import('../../pretrained/huggingface/write-folder.ts')
   const { settings: model, memory, ends } = await adaptedModel(opened)
   const files = await writeHuggingFace(folder, {
     model,

@@ -54,7 +54,7 @@ export function addPlan(program: Command, run: Runner): void {
 }
 
 async function plan(context: CommandContext, options: PlanOptions, run: string | undefined): Promise<void> {
-  const { isGguf } = await import('../../peer/language-model/gguf/is-gguf.ts')
+  const { isGguf } = await import('../../pretrained/gguf/is-gguf.ts')
   if (run !== undefined && (await isGguf(run))) {
     const { planModel } = await import('../plan/plan-model.ts')
     return await planModel(context, run, options)

@@ -1,7 +1,7 @@
 import { type Command, Option } from 'commander'
 import type { WeightFormat } from '../../compute/decoder/weight-format.ts'
 import { threadShare } from '../../core/machine-share.ts'
-import type { Family } from '../../peer/family/family-file.ts'
+import type { Family } from '../../pretrained/variants/family-file.ts'
 import { integer, numbers } from '../arguments.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import { MOST_THREADS } from '../compute-options.ts'
@@ -64,7 +64,7 @@ async function shrink(context: CommandContext, options: ShrinkOptions, source: s
   const { output, signal } = context
   const { force = false, invite = false } = options
   const { openLanguageModel } = await import('../../peer/language-model/open-language-model.ts')
-  const { familyFolder, readFamily } = await import('../../peer/family/family-file.ts')
+  const { familyFolder, readFamily } = await import('../../pretrained/variants/family-file.ts')
   const { makeFamily } = await import('../shrink/make-family.ts')
   const model = await openLanguageModel(source, { ...options, connect }, ({ message }) => output.warn(message), signal)
   const folder = options.output ?? `${fileName(model.name)}-family`

@@ -2,7 +2,7 @@ import { openGenerator } from '../../compute/decoder/open-generator.ts'
 import type { WeightFormat } from '../../compute/decoder/weight-format.ts'
 import { calibrate } from '../../compute/generate/calibrate.ts'
 import type { ConfidenceCurve } from '../../compute/generate/confidence.ts'
-import type { LanguageModel } from '../../peer/language-model/language-model.ts'
+import type { LanguageModel } from '../../pretrained/language-model.ts'
 
 interface MeasureConfidenceInit {
   weights: WeightFormat

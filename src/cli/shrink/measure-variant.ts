@@ -5,9 +5,9 @@ import { sequenceLoss } from '../../compute/decoder/sequence-loss.ts'
 import { tokenTime } from '../../compute/decoder/token-time.ts'
 import type { WeightFormat } from '../../compute/decoder/weight-format.ts'
 import { MurmurError } from '../../core/errors.ts'
-import type { Variant } from '../../peer/family/family-file.ts'
-import type { LanguageModel } from '../../peer/language-model/language-model.ts'
-import { neededMemory } from '../../peer/lending/needed-memory.ts'
+import { neededMemory } from '../../pretrained/blocks/needed-memory.ts'
+import type { LanguageModel } from '../../pretrained/language-model.ts'
+import type { Variant } from '../../pretrained/variants/family-file.ts'
 
 interface MeasureInit {
   weights: WeightFormat

@@ -3,9 +3,9 @@ import { join } from 'node:path'
 import type { TokenizerConfig } from '../../compute/data/open-tokenizer.ts'
 import { sha256Of } from '../../core/sha256.ts'
 import { makeDirectory } from '../../core/storage.ts'
-import type { Variant } from '../../peer/family/family-file.ts'
 import type { OpenedLanguageModel } from '../../peer/language-model/open-language-model.ts'
 import type { NetworkInit } from '../../peer/open-transport.ts'
+import type { Variant } from '../../pretrained/variants/family-file.ts'
 import { retrainModel } from '../retrain-model.ts'
 
 export interface RetrainVariantInit {

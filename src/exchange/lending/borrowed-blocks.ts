@@ -1,10 +1,10 @@
 import type { Clock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
 import { MurmurError } from '../../core/errors.ts'
-import type { BlockStep, LentBlocks } from '../../core/lent-blocks.ts'
+import type { BlockRange, BlockStep, LentBlocks } from '../../core/lent-blocks.ts'
 import { allFinite } from '../../core/vector.ts'
 import type { Transport } from '../../network/transport.ts'
-import { type BlockRange, Loan, type LoanInit } from './loan.ts'
+import { Loan, type LoanInit } from './loan.ts'
 import { MOST_TOKENS } from './protocol.ts'
 import { SentStates } from './sent-states.ts'
 

@@ -1,7 +1,7 @@
 import type { Clock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
 import { type ErrorCode, MurmurError } from '../../core/errors.ts'
-import type { BlockStep } from '../../core/lent-blocks.ts'
+import type { BlockRange, BlockStep } from '../../core/lent-blocks.ts'
 import type { Channel, PeerId, Transport } from '../../network/transport.ts'
 import { float32 } from '../compression/float32.ts'
 import { receiveValues, sendValues } from '../compression/streaming.ts'
@@ -16,12 +16,6 @@ export interface LoanInit {
   context: number
   /** Values of a hidden state. */
   width: number
-}
-
-/** Which blocks of a model are lent, counted from 0. */
-export interface BlockRange {
-  first: number
-  count: number
 }
 
 export interface LoanComponents {

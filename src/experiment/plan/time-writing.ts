@@ -2,9 +2,9 @@ import { Decoder } from '../../compute/decoder/decoder.ts'
 import { weightBytes } from '../../compute/decoder/network.ts'
 import { tokenTime } from '../../compute/decoder/token-time.ts'
 import type { WeightFormat } from '../../compute/decoder/weight-format.ts'
-import { loadModel } from '../../peer/language-model/load-model.ts'
-import { isIn } from '../../peer/lending/block-parts.ts'
-import type { DivisibleModel } from '../../peer/lending/divisible-model.ts'
+import { isIn } from '../../pretrained/blocks/block-parts.ts'
+import type { DivisibleModel } from '../../pretrained/blocks/divisible-model.ts'
+import { loadModel } from '../../pretrained/load-model.ts'
 
 /** Milliseconds for the next token on this machine. */
 export interface WritingTimes {

@@ -1,7 +1,7 @@
 import { addChanges } from '../../compute/models/adapter-changes.ts'
+import { openGguf } from '../../pretrained/gguf/open-gguf.ts'
+import type { LanguageModel } from '../../pretrained/language-model.ts'
 import type { OpenedCheckpoint } from '../checkpoint/open-checkpoint.ts'
-import { openGguf } from '../language-model/gguf/open-gguf.ts'
-import type { LanguageModel } from '../language-model/language-model.ts'
 import { keptModel } from '../model-files/kept-model.ts'
 import { changesIn } from './open-adapter.ts'
 

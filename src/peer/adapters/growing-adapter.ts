@@ -4,7 +4,7 @@ import { type AdapterChanges, adapterChanges, addChanges } from '../../compute/m
 import { tensorValues } from '../../compute/replica/named-tensors.ts'
 import type { Trainer } from '../../compute/trainer/trainer.ts'
 import { sharedFloats } from '../../core/parameters.ts'
-import type { LanguageModel } from '../language-model/language-model.ts'
+import type { LanguageModel } from '../../pretrained/language-model.ts'
 
 /** An adapter that is being trained, and a copy of its base to which it is added. */
 export class GrowingAdapter {

@@ -7,8 +7,8 @@ import type { Clock } from '../../core/clock.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { parseJson } from '../../network/messages.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
+import type { LanguageModel } from '../../pretrained/language-model.ts'
 import { fetchFile, serveFile } from '../joining/file-protocol.ts'
-import type { LanguageModel } from '../language-model/language-model.ts'
 import { MOST_TOKENS } from './offer.ts'
 
 /** How a model reads and writes text: all that a peer needs that has no model of its own. */

@@ -7,8 +7,8 @@ import { expertsIn } from '../../core/expert-layout.ts'
 import { sharedFloats } from '../../core/parameters.ts'
 import type { RandomState } from '../../core/random.ts'
 import { rawBytes } from '../../core/raw-bytes.ts'
+import { requireFreeMemory } from '../../core/require-free-memory.ts'
 import { storageError } from '../../core/storage.ts'
-import { requireFreeMemory } from './require-free-memory.ts'
 import {
   elements,
   encodeHeader,
@@ -16,8 +16,8 @@ import {
   type PlacedTensor,
   type SafetensorsHeader,
   type StoredTensor,
-} from './safetensors.ts'
-import { readAll, readHeader } from './safetensors-file.ts'
+} from '../../pretrained/huggingface/safetensors.ts'
+import { readAll, readHeader } from '../../pretrained/huggingface/safetensors-file.ts'
 
 /** Everything a peer needs to continue exactly where it was. */
 export interface CheckpointState {

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { MurmurError } from '../../core/errors.ts'
 import { partOf } from '../../core/part-layout.ts'
 import { isErrno, makeDirectory, storageError, syncDirectory } from '../../core/storage.ts'
+import { invalidCheckpoint } from '../../pretrained/huggingface/safetensors.ts'
 import {
   type CheckpointState,
   type ExpectedCheckpoint,
@@ -12,7 +13,6 @@ import {
   writeCheckpointFile,
 } from './checkpoint-file.ts'
 import { runStorageError } from './run-directory.ts'
-import { invalidCheckpoint } from './safetensors.ts'
 
 export interface WriteCheckpointInit {
   /** Checkpoints that remain, this one included. Must be >= 1. */

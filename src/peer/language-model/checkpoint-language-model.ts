@@ -1,10 +1,10 @@
 import { MurmurError } from '../../core/errors.ts'
+import type { LanguageModel } from '../../pretrained/language-model.ts'
 import { type ExpertChoice, onePath } from '../checkpoint/checkpoint-experts.ts'
 import { type ModelPlaces, textModel } from '../checkpoint/checkpoint-model.ts'
 import { allParts } from '../checkpoint/checkpoint-parts.ts'
 import { type OpenedCheckpoint, openCheckpoint } from '../checkpoint/open-checkpoint.ts'
 import type { Connect } from '../joining/fetch-shards.ts'
-import type { LanguageModel } from './language-model.ts'
 import { runLanguageModel } from './run-language-model.ts'
 
 export interface CheckpointPlaces extends ModelPlaces, ExpertChoice {}

@@ -1,9 +1,9 @@
 import type { MurmurError } from '../../core/errors.ts'
+import { openForeignModel } from '../../pretrained/foreign-model.ts'
+import type { LanguageModel } from '../../pretrained/language-model.ts'
 import type { OpenedCheckpoint } from '../checkpoint/open-checkpoint.ts'
 import type { Connect } from '../joining/fetch-shards.ts'
 import { type CheckpointPlaces, openCheckpointModel } from './checkpoint-language-model.ts'
-import { openForeignModel } from './foreign-model.ts'
-import type { LanguageModel } from './language-model.ts'
 
 /** Where things are that a model's own files may lack. */
 export interface LanguageModelPlaces extends CheckpointPlaces {

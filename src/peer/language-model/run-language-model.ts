@@ -1,7 +1,7 @@
 import { plainChat } from '../../compute/data/chat-template.ts'
 import type { TokenizerConfig } from '../../compute/data/open-tokenizer.ts'
+import type { LanguageModel } from '../../pretrained/language-model.ts'
 import type { RunSpecification } from '../specification/schema.ts'
-import type { LanguageModel } from './language-model.ts'
 
 /** A run's language model with what its specification says of it. It was taught no conversations, unless `text` has a template of them. */
 export function runLanguageModel(

@@ -1,5 +1,5 @@
 import type { FrozenModels } from '../../compute/models/frozen-model.ts'
-import { openGguf } from '../language-model/gguf/open-gguf.ts'
+import { openGguf } from '../../pretrained/gguf/open-gguf.ts'
 import { frozenModels } from '../specification/frozen-models.ts'
 import type { ModelFile } from '../specification/model-file-settings.ts'
 

@@ -1,5 +1,5 @@
 import { open } from 'node:fs/promises'
-import { readAll } from '../checkpoint/safetensors-file.ts'
+import { readAll } from '../../pretrained/huggingface/safetensors-file.ts'
 import type { ServedFile } from './serve-models.ts'
 
 /** Bytes read at a time. */

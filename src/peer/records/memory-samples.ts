@@ -1,5 +1,5 @@
-import { totalmem } from 'node:os'
 import type { Clock } from '../../core/clock.ts'
+import { memoryLimit } from '../../core/free-memory.ts'
 import type { Telemetry } from '../../core/telemetry.ts'
 
 /** Milliseconds between two samples. */
@@ -18,11 +18,4 @@ export async function recordMemory(telemetry: Telemetry, clock: Clock, signal: A
 /** Bytes that this process uses or could still take. */
 export function ownMemory(): number {
   return process.memoryUsage.rss() + Math.min(process.availableMemory(), memoryLimit())
-}
-
-/** Bytes available to this process and all others in its container, or on its machine. */
-export function memoryLimit(): number {
-  const constrained = process.constrainedMemory()
-  // A container without a limit reports one that is larger than any machine's memory.
-  return constrained > 0 && constrained < totalmem() ? constrained : totalmem()
 }

@@ -38,6 +38,6 @@ export type StandIns = [
   StandIn<typeof import('../../network/libp2p/carriers.ts'), typeof import('./carriers.ts')>,
   StandIn<typeof import('../../network/libp2p/key-file.ts'), typeof import('./key-file.ts')>,
   StandIn<typeof import('../../network/libp2p/lanes.ts'), typeof import('./lanes.ts')>,
-  StandIn<typeof import('../../peer/checkpoint/free-memory.ts'), typeof import('./free-memory.ts')>,
+  StandIn<typeof import('../../core/free-memory.ts'), typeof import('./free-memory.ts')>,
   StandIn<typeof import('../../peer/trainer-folders.ts'), typeof import('./trainer-folders.ts')>,
 ]

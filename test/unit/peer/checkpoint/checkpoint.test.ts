@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import type { StateVector } from '../../../../src/compute/replica/replica.ts'
 import { isErrorCode, MurmurError } from '../../../../src/core/errors.ts'
+import { memoryLimit } from '../../../../src/core/free-memory.ts'
 import { layoutParameters } from '../../../../src/core/layout.ts'
 import { sharedFloats } from '../../../../src/core/parameters.ts'
 import { type Random, random } from '../../../../src/core/random.ts'
@@ -15,7 +16,6 @@ import {
   writeCheckpoint,
 } from '../../../../src/peer/checkpoint/checkpoint.ts'
 import type { CheckpointState } from '../../../../src/peer/checkpoint/checkpoint-file.ts'
-import { memoryLimit } from '../../../../src/peer/records/memory-samples.ts'
 
 const layout = layoutParameters([
   { name: 'embedding', shape: [7, 3], part: 'part-0' },

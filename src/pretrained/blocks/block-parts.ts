@@ -1,0 +1,50 @@
+import type { BlockSessionInit } from '../../compute/decoder/block-session.ts'
+import type { BlocksPart, OpenDecoder } from '../../compute/decoder/worker-protocol.ts'
+import { collectGarbage } from '../../core/collect-garbage.ts'
+import type { TensorSpec } from '../../core/layout.ts'
+import type { BlockRange } from '../../core/lent-blocks.ts'
+import { loadModel } from '../load-model.ts'
+import type { DivisibleModel } from './divisible-model.ts'
+import { PART, parametersOf } from './needed-memory.ts'
+
+/** What is needed of a model to read it part by part. */
+type ReadModel = Pick<DivisibleModel, 'described' | 'network'>
+
+interface OpenPart {
+  open: OpenDecoder
+}
+
+export type PartsInit = Pick<BlockSessionInit, 'weights' | 'threads' | 'sequences' | 'context'>
+
+/** Reads some blocks of a model part by part, each when the one before has become integers. */
+export async function* blockParts(model: ReadModel, range: BlockRange, init: PartsInit): AsyncGenerator<BlocksPart> {
+  const { described, network } = model
+  for (const { first, count } of cut(model, range)) {
+    const { memory } = await loadModel(described, tensor => isIn({ first, count }, tensor))
+    const own = { ...network, blocks: network.blocks.slice(first, first + count) }
+    yield { blocks: { ...init, network: own, memory, result: 'states' } }
+    collectGarbage()
+  }
+}
+
+/** Embedding, last norm and head. */
+export async function decoderPart({ described, network }: ReadModel, init: PartsInit): Promise<OpenPart> {
+  const { memory } = await loadModel(described, ({ part }) => !part.startsWith('blocks-'))
+  const symbols = described.tokenizer.vocabulary
+  return { open: { decoder: { ...init, network: { ...network, blocks: [] }, memory }, symbols } }
+}
+
+/** Blocks side by side whose parameters are in transit together. */
+function cut({ network }: ReadModel, { first, count }: BlockRange): BlockRange[] {
+  const each = Math.max(1, Math.floor((PART * network.blocks.length) / parametersOf(network.blocks)))
+  return Array.from({ length: Math.ceil(count / each) }, (_, i) => ({
+    first: first + i * each,
+    count: Math.min(each, count - i * each),
+  }))
+}
+
+/** Whether a tensor belongs to some blocks. */
+export function isIn({ first, count }: BlockRange, { part }: Pick<TensorSpec, 'part'>): boolean {
+  const [, number] = /^blocks-(\d+)$/.exec(part) ?? []
+  return number !== undefined && Number(number) >= first && Number(number) < first + count
+}

@@ -1,0 +1,46 @@
+import type { Network } from '../../compute/decoder/network.ts'
+import { networkOf } from '../../compute/decoder/network-of.ts'
+import { layoutParameters, type ParameterLayout } from '../../core/layout.ts'
+import { isGguf } from '../gguf/is-gguf.ts'
+import { describeGguf } from '../gguf/open-gguf.ts'
+import { invalidModel } from '../invalid-model.ts'
+import type { LanguageModel } from '../language-model.ts'
+import { createDescribed, type DescribedModel } from '../load-model.ts'
+
+/** What its file says of a model whose blocks can be read, and computed, apart from each other. */
+export interface DivisibleModel {
+  path: string
+  described: DescribedModel
+  network: Network
+  opened: WritingLanguageModel
+}
+
+/** All that an answer needs besides a generator. */
+export type WritingLanguageModel = Omit<LanguageModel, 'memory'> & {
+  path: string
+  step?: number
+  memory: { layout: ParameterLayout }
+}
+
+/**
+ * Reads no parameters.
+ * @returns undefined for what is no GGUF file, and for a model whose keys and values cannot be kept
+ * @throws MurmurError see `describeGguf`
+ */
+export async function describeDivisible(path: string): Promise<DivisibleModel | undefined> {
+  if (!(await isGguf(path))) return undefined
+  const described = await describeGguf(path)
+  const { settings, model } = await createDescribed(described)
+  const network = networkOf(settings, model.vocabulary)
+  const memory = { layout: layoutParameters(model.parameters) }
+  const { vocabulary: _, read: __, ...rest } = described
+  return network && { path, described, network, opened: { ...rest, settings, model, memory } }
+}
+
+/** A model whose blocks several peers can compute. @throws MurmurError `CHECKPOINT_INVALID` for another one; see `describeGguf` */
+export async function requireDivisible(path: string): Promise<DivisibleModel> {
+  const model = await describeDivisible(path)
+  if (model && model.network.blocks.length > 1) return model
+  const expected = 'a GGUF file, which `murmur quantize` writes of any model, with two layers or more'
+  throw invalidModel(path, `expected ${expected}, to share its layers`)
+}

@@ -1,0 +1,22 @@
+import type { DecoderPart } from '../../compute/decoder/worker-protocol.ts'
+import { portTo } from '../../compute/lending/block-calls.ts'
+import { collectGarbage } from '../../core/collect-garbage.ts'
+import type { BlockRange, LentBlocks } from '../../core/lent-blocks.ts'
+import { blockParts, decoderPart, type PartsInit } from './block-parts.ts'
+import type { DivisibleModel } from './divisible-model.ts'
+
+/** Reads a model for a decoder. @param lent blocks that it does not compute itself. @default none */
+export async function* decoderParts(
+  model: DivisibleModel,
+  init: PartsInit,
+  lent?: LentBlocks & { range: BlockRange },
+): AsyncGenerator<DecoderPart> {
+  const all = { first: 0, count: model.network.blocks.length }
+  yield await decoderPart(model, init)
+  collectGarbage()
+  if (!lent) return yield* blockParts(model, all, init)
+  const { first, count } = lent.range
+  yield* blockParts(model, { first: 0, count: first }, init)
+  yield { elsewhere: portTo(lent) }
+  yield* blockParts(model, { first: first + count, count: all.count - first - count }, init)
+}

@@ -1,0 +1,29 @@
+import { basename, dirname } from 'node:path'
+import { MurmurError } from '../core/errors.ts'
+import { isGguf } from './gguf/is-gguf.ts'
+import { describeGguf } from './gguf/open-gguf.ts'
+import { describeModelFolder, isModelFolder } from './huggingface/model-folder.ts'
+import type { LanguageModel } from './language-model.ts'
+import { type DescribedModel, loadModel } from './load-model.ts'
+import { familyFolder } from './variants/family-file.ts'
+
+/**
+ * Opens a model from elsewhere: a GGUF file, or a folder of Hugging Face's transformers, which its weights stand for. Undefined for any other path.
+ * @throws MurmurError `CHECKPOINT_INVALID`, `TOKENIZER_INVALID`, `STORAGE_FAILED`; `USAGE` if it needs more memory than is free, or for a family of models
+ */
+export async function openForeignModel(path: string): Promise<(LanguageModel & { path: string }) | undefined> {
+  const described = await describeForeignModel(path)
+  return described && (await loadModel(described))
+}
+
+/** What the files of such a model say of it. No parameters are read. */
+async function describeForeignModel(path: string): Promise<DescribedModel | undefined> {
+  if (await isGguf(path)) return await describeGguf(path)
+  const family = await familyFolder(path)
+  if (family !== undefined) {
+    const message = `Expected one model, got a family: name one of the .gguf files in ${family}`
+    throw new MurmurError({ code: 'USAGE', message })
+  }
+  const folder = /^model\.safetensors(\.index\.json)?$/.test(basename(path)) ? dirname(path) : path
+  return (await isModelFolder(folder)) ? await describeModelFolder(folder) : undefined
+}

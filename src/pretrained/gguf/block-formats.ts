@@ -1,0 +1,171 @@
+import { BLOCK, quantize } from '../../compute/decoder/weight-blocks.ts'
+
+/**
+ * How GGUF stores the values of a tensor (github.com/ggml-org/llama.cpp, ggml-quants.c): in blocks of so many values and bytes, each with
+ * its own scale.
+ */
+export interface BlockFormat {
+  name: string
+  values: number
+  bytes: number
+  /** Converts whole blocks. Absent where that is not supported. */
+  decode?(blocks: DataView, into: Float32Array): void
+  /** Rounds values to whole blocks. Absent where that is not supported. */
+  encode?(values: Float32Array, into: DataView): void
+}
+
+/** Of one block, which begins at byte `at`, to the values from `to` on. */
+type DecodeBlock = (blocks: DataView, at: number, into: Float32Array, to: number) => void
+
+function blocksOf(name: string, values: number, bytes: number, decodeBlock: DecodeBlock): BlockFormat {
+  const decode = (blocks: DataView, into: Float32Array) => {
+    for (let at = 0, to = 0; to < into.length; at += bytes, to += values) decodeBlock(blocks, at, into, to)
+  }
+  return { name, values, bytes, decode }
+}
+
+const half = (blocks: DataView, at: number): number => blocks.getFloat16(at, true)
+
+/** Values of 4 or 5 bits: low halves of the bytes first, then high ones; fifth bits apart. With a minimum or around zero. */
+function nibbles(name: string, { fifth, minimum }: { fifth: boolean; minimum: boolean }): BlockFormat {
+  const high = minimum ? 4 : 2
+  const low = high + (fifth ? 4 : 0)
+  return blocksOf(name, 32, low + 16, (blocks, at, into, to) => {
+    const scale = half(blocks, at)
+    const least = minimum ? half(blocks, at + 2) : scale * (fifth ? -16 : -8)
+    const bits = fifth ? blocks.getUint32(at + high, true) : 0
+    for (let i = 0; i < 16; i++) {
+      const pair = blocks.getUint8(at + low + i)
+      into[to + i] = scale * ((pair & 15) | (((bits >>> i) & 1) << 4)) + least
+      into[to + 16 + i] = scale * ((pair >>> 4) | (((bits >>> (i + 16)) & 1) << 4)) + least
+    }
+  })
+}
+
+/** 256 values of 4 or 5 bits in 8 groups, whose scales and minima have 6 bits each, packed in 12 bytes. */
+function nibbleGroups(name: string, fifth: boolean): BlockFormat {
+  const low = 16 + (fifth ? 32 : 0)
+  return blocksOf(name, 256, low + 128, (blocks, at, into, to) => {
+    const [scale, minimum] = [half(blocks, at), half(blocks, at + 2)]
+    for (let group = 0; group < 8; group++) {
+      const packed = sixBits(blocks, at + 4, group)
+      const [step, least] = [scale * packed.scale, minimum * packed.minimum]
+      for (let i = 0; i < 32; i++) {
+        const pair = blocks.getUint8(at + low + 32 * (group >>> 1) + i)
+        const bit = fifth ? (blocks.getUint8(at + 16 + i) >>> group) & 1 : 0
+        into[to + 32 * group + i] = step * ((group & 1 ? pair >>> 4 : pair & 15) | (bit << 4)) - least
+      }
+    }
+  })
+}
+
+/** The upper two bits of the last four groups lie in the bytes of the first four. */
+function sixBits(blocks: DataView, at: number, group: number): { scale: number; minimum: number } {
+  const byte = (i: number) => blocks.getUint8(at + i)
+  if (group < 4) return { scale: byte(group) & 63, minimum: byte(group + 4) & 63 }
+  const low = byte(group + 4)
+  return {
+    scale: (low & 15) | ((byte(group - 4) >>> 6) << 4),
+    minimum: (low >>> 4) | ((byte(group) >>> 6) << 4),
+  }
+}
+
+/** 256 values of 6 bits: lower four, upper two, then a scale of 8 bits for every 16 values. */
+const sixBitGroups: DecodeBlock = (blocks, at, into, to) => {
+  const scale = half(blocks, at + 208)
+  for (let i = 0; i < 256; i++) {
+    const [side, quarter, column] = [i >>> 7, (i >>> 5) & 3, i & 31]
+    const pair = blocks.getUint8(at + 64 * side + 32 * (quarter & 1) + column)
+    const upper = (blocks.getUint8(at + 128 + 32 * side + column) >>> (2 * quarter)) & 3
+    const value = ((quarter < 2 ? pair & 15 : pair >>> 4) | (upper << 4)) - 32
+    into[to + i] = scale * blocks.getInt8(at + 192 + (i >>> 4)) * value
+  }
+}
+
+const eightBits: DecodeBlock = (blocks, at, into, to) => {
+  const scale = half(blocks, at)
+  for (let i = 0; i < 32; i++) into[to + i] = scale * blocks.getInt8(at + 2 + i)
+}
+
+/** Rounds as the decoder does: what it makes of such blocks are the same integers again. */
+const toEightBits = (values: Float32Array, into: DataView): void => {
+  const { codes, scales } = quantize(values, { inputs: values.length, outputs: 1, transposed: true }, 8)
+  for (const [block, scale] of scales.entries()) {
+    into.setFloat16(34 * block, scale, true)
+    for (let i = 0; i < BLOCK; i++) into.setInt8(34 * block + 2 + i, codes[BLOCK * block + i]! - 128)
+  }
+}
+
+/** The same; the decoder has neighbours in a byte, the file values that are half a block apart. */
+const toNibbles = (values: Float32Array, into: DataView): void => {
+  const { codes, scales } = quantize(values, { inputs: values.length, outputs: 1, transposed: true }, 4)
+  const code = (i: number) => (codes[i >>> 1]! >>> (4 * (i & 1))) & 15
+  for (const [block, scale] of scales.entries()) {
+    into.setFloat16(18 * block, scale, true)
+    for (let i = 0; i < 16; i++) {
+      const low = BLOCK * block + i
+      into.setUint8(18 * block + 2 + i, code(low) | (code(low + 16) << 4))
+    }
+  }
+}
+
+type ReadSingle = (blocks: DataView, at: number) => number
+type WriteSingle = (blocks: DataView, at: number, value: number) => void
+
+const single = (name: string, bytes: number, read: ReadSingle, write: WriteSingle): BlockFormat => ({
+  ...blocksOf(name, 1, bytes, (blocks, at, into, to) => {
+    into[to] = read(blocks, at)
+  }),
+  encode: (values, into) => {
+    for (const [i, value] of values.entries()) write(into, i * bytes, value)
+  },
+})
+
+const float: WriteSingle = (blocks, at, value) => blocks.setFloat32(at, value, true)
+const toHalf: WriteSingle = (blocks, at, value) => blocks.setFloat16(at, value, true)
+
+/** BF16 is the upper half of a float32. */
+const upperHalf: DecodeBlock = (blocks, at, into, to) => {
+  whole.setUint16(2, blocks.getUint16(at, true), true)
+  into[to] = whole.getFloat32(0, true)
+}
+
+const whole = new DataView(new ArrayBuffer(4))
+
+/** The numbers of those that are written. */
+export const formatNumbers = { F32: 0, F16: 1, Q4_0: 2, Q8_0: 8 } as const
+
+/** By the numbers of their types in a file. */
+export const blockFormats: Readonly<Record<number, BlockFormat>> = {
+  0: single('F32', 4, (blocks, at) => blocks.getFloat32(at, true), float),
+  1: single('F16', 2, half, toHalf),
+  2: { ...nibbles('Q4_0', { fifth: false, minimum: false }), encode: toNibbles },
+  3: nibbles('Q4_1', { fifth: false, minimum: true }),
+  6: nibbles('Q5_0', { fifth: true, minimum: false }),
+  7: nibbles('Q5_1', { fifth: true, minimum: true }),
+  8: { ...blocksOf('Q8_0', 32, 34, eightBits), encode: toEightBits },
+  12: nibbleGroups('Q4_K', false),
+  13: nibbleGroups('Q5_K', true),
+  14: blocksOf('Q6_K', 256, 210, sixBitGroups),
+  30: blocksOf('BF16', 1, 2, upperHalf),
+}
+
+/** Formats that are known by name only. */
+const unsupported: Readonly<Record<number, string>> = {
+  10: 'Q2_K',
+  11: 'Q3_K',
+  16: 'IQ2_XXS',
+  17: 'IQ2_XS',
+  18: 'IQ3_XXS',
+  19: 'IQ1_S',
+  20: 'IQ4_NL',
+  21: 'IQ3_S',
+  22: 'IQ2_S',
+  23: 'IQ4_XS',
+  29: 'IQ1_M',
+  34: 'TQ1_0',
+  35: 'TQ2_0',
+  39: 'MXFP4',
+}
+
+export const formatName = (type: number): string => unsupported[type] ?? `type ${type}`

@@ -1,0 +1,32 @@
+import type { ReadableFile } from '../../core/readable-file.ts'
+import type { DescribedModel } from '../load-model.ts'
+import { storedModel } from './architectures.ts'
+import { readGgufHeader } from './gguf-header.ts'
+import { ggufTokens } from './gguf-tokens.ts'
+import { readGgufTensors, requireTensors } from './gguf-weights.ts'
+
+/** Where a GGUF file is read from. */
+export interface GgufSource {
+  name: string
+  /** For messages. */
+  path: string
+  /** Lets a task read the file, which is open until it ends. */
+  use<T>(task: (file: ReadableFile) => Promise<T>): Promise<T>
+}
+
+/** What a GGUF file says of its model. @throws MurmurError `CHECKPOINT_INVALID`, `TOKENIZER_INVALID`; what `use` throws */
+export async function describeGgufSource({ name, path, use }: GgufSource): Promise<DescribedModel> {
+  const { metadata, tensors } = await use(file => readGgufHeader(file, path))
+  const stored = storedModel(metadata, name => tensors.has(name), path)
+  return {
+    name,
+    path,
+    ...(await ggufTokens(metadata, path)),
+    settings: stored.settings,
+    vocabulary: tensors.get('token_embd.weight')?.shape[0] ?? 0,
+    read: async (layout, into, whole) => {
+      requireTensors({ path, tensors, stored }, whole)
+      await use(file => readGgufTensors({ file, path, tensors, stored }, layout, into))
+    },
+  }
+}

@@ -1,0 +1,116 @@
+import type { ReadableFile } from '../../core/readable-file.ts'
+import { elements } from '../huggingface/safetensors.ts'
+import { readAll } from '../huggingface/safetensors-file.ts'
+import { invalidModel } from '../invalid-model.ts'
+import { type BlockFormat, blockFormats, formatName } from './block-formats.ts'
+import { Cursor, type GgufValue, HeaderIncomplete, readValue } from './header-cursor.ts'
+
+/** The beginning of a GGUF file (github.com/ggml-org/ggml, docs/gguf.md): metadata, then where each tensor is. */
+export interface GgufHeader {
+  metadata: ReadonlyMap<string, GgufValue>
+  tensors: ReadonlyMap<string, GgufTensor>
+  /** Bytes of the whole file, at least. */
+  bytes: number
+}
+
+export interface GgufTensor {
+  /** Rows first, as elsewhere in this project; the file has it the other way round. */
+  shape: readonly number[]
+  format: BlockFormat
+  /** First byte in the file. */
+  begin: number
+}
+
+/** The first bytes of a file. */
+export const MAGIC = 'GGUF'
+/** Version 1 had other lengths, and files of 2023. */
+const VERSIONS = [2, 3]
+const MOST_AXES = 4
+const ALIGNMENT = 32
+
+/** Bytes that are read at first; as long as the header is longer, four times as many. */
+const FIRST_READ = 4 * 1024 * 1024
+/** A vocabulary of a quarter of a million tokens has some 15 MB. */
+const LARGEST_HEADER = 64 * 1024 * 1024
+
+/** @throws MurmurError `CHECKPOINT_INVALID` if the file is truncated, altered or no GGUF file */
+export async function readGgufHeader(file: ReadableFile, path: string): Promise<GgufHeader> {
+  const { size } = await file.stat()
+  const truncated = (expected: string) =>
+    invalidModel(path, `expected ${expected}, found ${size} bytes: it is truncated, or altered`)
+  for (let length = FIRST_READ; ; length *= 4) {
+    const bytes = new Uint8Array(Math.min(size, length))
+    await readAll(file, bytes, 0, path)
+    const header = decodeGgufHeader(bytes, path)
+    if (header && header.bytes > size) throw truncated(`${header.bytes} bytes`)
+    if (header) return header
+    if (length >= Math.min(size, LARGEST_HEADER)) throw truncated(`a whole header of at most ${LARGEST_HEADER} bytes`)
+  }
+}
+
+/**
+ * Reads a header from the first bytes of a file. Nothing is allocated for what the bytes claim but do not hold.
+ * @returns undefined if the header is longer
+ * @throws MurmurError `CHECKPOINT_INVALID`
+ */
+function decodeGgufHeader(bytes: Uint8Array, path: string): GgufHeader | undefined {
+  try {
+    return readHeader(new Cursor(bytes, path))
+  } catch (error) {
+    if (error instanceof HeaderIncomplete) return undefined
+    throw error
+  }
+}
+
+function readHeader(from: Cursor): GgufHeader {
+  const magic = from.text(MAGIC.length)
+  if (magic !== MAGIC) throw from.invalid(`expected a GGUF file, found one that begins with ${JSON.stringify(magic)}`)
+  const version = from.uint32()
+  if (!VERSIONS.includes(version))
+    throw from.invalid(`expected GGUF version ${VERSIONS.join(' or ')}, found ${version}`)
+  const [tensorCount, valueCount] = [from.uint64(), from.uint64()]
+  const metadata = new Map<string, GgufValue>()
+  for (let i = 0; i < valueCount; i++) metadata.set(from.string(), readValue(from, from.uint32()))
+  const described = new Map<string, Described>()
+  for (let i = 0; i < tensorCount; i++) described.set(from.string(), readTensor(from))
+  return { metadata, ...placed(from, described, metadata.get('general.alignment')) }
+}
+
+interface Described extends Omit<GgufTensor, 'begin'> {
+  /** After the header. */
+  offset: number
+}
+
+function readTensor(from: Cursor): Described {
+  const axes = from.uint32()
+  if (axes > MOST_AXES) throw from.invalid(`expected tensors of at most ${MOST_AXES} axes, found one of ${axes}`)
+  const shape = Array.from({ length: axes }, () => from.uint64()).toReversed()
+  const type = from.uint32()
+  return { shape, format: blockFormats[type] ?? unknownFormat(type), offset: from.uint64() }
+}
+
+/** A file may hold such a tensor; reading it is an error. */
+const unknownFormat = (type: number): BlockFormat => ({ name: formatName(type), values: 1, bytes: 0 })
+
+/** Tensors begin behind the header, at a multiple of the alignment. */
+function placed(
+  from: Cursor,
+  described: ReadonlyMap<string, Described>,
+  alignment: GgufValue = ALIGNMENT,
+): Pick<GgufHeader, 'tensors' | 'bytes'> {
+  if (!Number.isInteger(alignment) || Number(alignment) < 1) {
+    throw from.invalid(`expected general.alignment to be an integer >= 1, found ${alignment}`)
+  }
+  const start = Math.ceil(from.position / Number(alignment)) * Number(alignment)
+  let bytes = start
+  const tensors = new Map<string, GgufTensor>()
+  for (const [name, { shape, format, offset }] of described) {
+    if (!Number.isSafeInteger(elements(shape)) || (shape.at(-1) ?? 1) % format.values !== 0) {
+      throw from.invalid(`expected rows of whole blocks of ${format.values} in tensor ${name}, found [${shape}]`)
+    }
+    const begin = start + offset
+    tensors.set(name, { shape, format, begin })
+    bytes = Math.max(bytes, begin + (elements(shape) / format.values) * format.bytes)
+  }
+  return { tensors, bytes }
+}

@@ -1,0 +1,21 @@
+import { open } from 'node:fs/promises'
+import { storageError } from '../../core/storage.ts'
+import { readGgufHeader } from './gguf-header.ts'
+import { ggufTokens } from './gguf-tokens.ts'
+
+/**
+ * The tokenizer of a GGUF file, as the content of a Hugging Face tokenizer.json. No parameters are read.
+ * @throws MurmurError `CHECKPOINT_INVALID`, `TOKENIZER_INVALID`, `STORAGE_FAILED`
+ */
+export async function ggufTokenizerJson(path: string): Promise<Uint8Array> {
+  const file = await open(path, 'r').catch((error: unknown) => {
+    throw storageError('read the model', path, error)
+  })
+  try {
+    const { metadata } = await readGgufHeader(file, path)
+    const { tokenizer } = await ggufTokens(metadata, path)
+    return Buffer.from(JSON.stringify(tokenizer.json()))
+  } finally {
+    await file.close()
+  }
+}

@@ -1,0 +1,74 @@
+import type { ParameterLayout } from '../../core/layout.ts'
+import type { ReadableFile } from '../../core/readable-file.ts'
+import { allFinite } from '../../core/vector.ts'
+import { readAll } from '../huggingface/safetensors-file.ts'
+import { invalidModel } from '../invalid-model.ts'
+import type { GgufHeader, GgufTensor } from './gguf-header.ts'
+import { StoredRows } from './row-order.ts'
+import type { StoredModel } from './stored-model.ts'
+
+/** Values converted at a time, about. */
+const CHUNK = 1 << 20
+
+/** The tensors of an open GGUF file, for a model of this project. */
+export interface GgufWeights {
+  file: ReadableFile
+  path: string
+  tensors: GgufHeader['tensors']
+  stored: StoredModel
+}
+
+/** @throws MurmurError `CHECKPOINT_INVALID` naming the first tensor that does not fit the model */
+export function requireTensors({ path, tensors, stored }: Omit<GgufWeights, 'file'>, layout: ParameterLayout): void {
+  const wanted = new Set([stored.repeated])
+  for (const { name, shape } of layout.tensors) {
+    const own = stored.nameOf(name)
+    wanted.add(own)
+    const expected = stored.orderOf(name).kind === 'transposed' ? shape.toReversed() : shape
+    const found = tensors.get(own)
+    if (found?.shape.join() !== expected.join()) {
+      throw invalidModel(path, `expected tensor ${own} [${expected}], found ${found ? `[${found.shape}]` : 'none'}`)
+    }
+    if (!found.format.decode)
+      throw invalidModel(path, `expected tensor ${own} in a format that murmur reads, found ${found.format.name}`)
+  }
+  const strange = tensors.keys().find(name => !wanted.has(name))
+  if (strange !== undefined) throw invalidModel(path, `the model has no tensor ${strange}`)
+}
+
+/** Fills `into` with the values of the layout's tensors, as float32. @throws MurmurError `CHECKPOINT_INVALID` */
+export async function readGgufTensors(
+  weights: GgufWeights,
+  layout: ParameterLayout,
+  into: Float32Array,
+): Promise<void> {
+  const { tensors, stored, path } = weights
+  for (const { name, offset, length } of layout.tensors) {
+    const own = stored.nameOf(name)
+    const tensor = tensors.get(own)!
+    const rows = new StoredRows(stored.orderOf(name), tensor.shape, into.subarray(offset, offset + length))
+    for await (const { first, values } of chunksOf(weights, tensor, rows)) {
+      if (!allFinite(values)) throw invalidModel(path, `tensor ${own} has values that are not finite`)
+      rows.set(first, values)
+    }
+  }
+}
+
+/** Some whole rows at a time, in memory that is used again. */
+async function* chunksOf(
+  { file, path }: GgufWeights,
+  { format, begin }: GgufTensor,
+  { rows, columns }: StoredRows,
+): AsyncGenerator<{ first: number; values: Float32Array }> {
+  const atOnce = Math.min(rows, Math.ceil(CHUNK / columns))
+  const values = new Float32Array(atOnce * columns)
+  const bytes = new Uint8Array((values.length / format.values) * format.bytes)
+  const rowBytes = bytes.length / atOnce
+  for (let first = 0; first < rows; first += atOnce) {
+    const count = Math.min(atOnce, rows - first)
+    await readAll(file, bytes.subarray(0, count * rowBytes), begin + first * rowBytes, path)
+    const some = values.subarray(0, count * columns)
+    format.decode!(new DataView(bytes.buffer), some)
+    yield { first, values: some }
+  }
+}

@@ -1,0 +1,93 @@
+import type { WeightFormat } from '../../compute/decoder/weight-format.ts'
+import type { ParameterLayout } from '../../core/layout.ts'
+import type { LanguageModel } from '../language-model.ts'
+import { architectureMetadata, storedModel } from './architectures.ts'
+import { type BlockFormat, blockFormats, formatNumbers } from './block-formats.ts'
+import { type DescribedTensor, encodeGgufHeader, type StoredValues, valuesOf } from './header-bytes.ts'
+import { StoredRows } from './row-order.ts'
+import type { StoredModel } from './stored-model.ts'
+import { tokenMetadata } from './token-metadata.ts'
+
+/** What a GGUF file will hold. */
+export interface PlannedGguf {
+  header: Uint8Array
+  tensors: readonly PlannedTensor[]
+  /** Of the tensors. */
+  bytes: number
+}
+
+export interface PlannedTensor extends DescribedTensor {
+  format: BlockFormat
+  rows: StoredRows
+}
+
+/** Of the matrices between layers, of the embedding and the head, and the file's number for a model that has mostly such matrices. */
+const formats = {
+  float32: { matrix: formatNumbers.F32, table: formatNumbers.F32, fileType: 0 },
+  int8: { matrix: formatNumbers.Q8_0, table: formatNumbers.Q8_0, fileType: 7 },
+  // Rounding the embedding or the head more costs more than its bytes save.
+  int4: { matrix: formatNumbers.Q4_0, table: formatNumbers.Q8_0, fileType: 2 },
+} as const
+
+/**
+ * Plans a GGUF file, which llama.cpp reads as well. Integers are for matrices, in blocks of 32, and have at least 8 bits in the embedding of
+ * the tokens and the head; everything else is float32.
+ * @param more metadata that only murmur reads
+ * @throws MurmurError `USAGE` for a model that is no GPT or Llama; `TOKENIZER_INVALID`
+ */
+export async function planGguf(
+  model: LanguageModel,
+  weights: WeightFormat,
+  more: StoredValues = {},
+): Promise<PlannedGguf> {
+  const architecture = architectureMetadata(model.settings)
+  const metadata: StoredValues = {
+    ...architecture,
+    ...more,
+    'general.name': { type: 'string', value: model.name },
+    'general.file_type': { type: 'uint32', value: formats[weights].fileType },
+    'general.quantization_version': { type: 'uint32', value: 2 },
+    ...(await tokenMetadata(model, model.model.vocabulary)),
+  }
+  const tensors = planTensors(model, storedAs(model, architecture), weights)
+  const bytes = tensors.reduce((sum, tensor) => sum + tensor.bytes, 0)
+  return { header: encodeGgufHeader(metadata, tensors), tensors, bytes }
+}
+
+/** Names and orders are those with which the file is read. */
+function storedAs({ settings, name }: LanguageModel, architecture: StoredValues): StoredModel {
+  const hasHead = settings.kind === 'llama' && !settings.tied
+  return storedModel(valuesOf(architecture), () => hasHead, name)
+}
+
+function planTensors({ memory }: LanguageModel, stored: StoredModel, weights: WeightFormat): PlannedTensor[] {
+  return memory.layout.tensors.map(slot => {
+    const { shape, offset, length } = slot
+    const name = stored.nameOf(slot.name)
+    const order = stored.orderOf(slot.name)
+    const own = order.kind === 'transposed' ? shape.toReversed() : shape
+    const type = formatFor(slot, name, weights, own.at(-1)!)
+    const format = blockFormats[type]!
+    return {
+      name,
+      shape: own,
+      type,
+      format,
+      bytes: (length / format.values) * format.bytes,
+      rows: new StoredRows(order, own, memory.parameters.subarray(offset, offset + length)),
+    }
+  })
+}
+
+/** Rows must consist of whole blocks. */
+function formatFor(
+  { matrices }: ParameterLayout['tensors'][number],
+  name: string,
+  weights: WeightFormat,
+  columns: number,
+): number {
+  const isTable = name === 'token_embd.weight' || name === 'output.weight'
+  if (matrices === undefined && !isTable) return formatNumbers.F32
+  const format = formats[weights][isTable ? 'table' : 'matrix']
+  return columns % blockFormats[format]!.values === 0 ? format : formatNumbers.F16
+}

@@ -1,0 +1,104 @@
+import { join } from 'node:path'
+import * as z from 'zod'
+import { parseTokenizer } from '../../compute/data/parse-tokenizer.ts'
+import { readTokenizer } from '../../compute/data/read-tokenizer.ts'
+import { chatOf } from '../chat-of.ts'
+import { endTokens } from '../end-tokens.ts'
+import type { LanguageModel } from '../language-model.ts'
+import { readFields } from '../read-fields.ts'
+import { readJson, readText } from './read-json.ts'
+
+type Json = Readonly<Record<string, unknown>>
+
+/** A token's text, or an object that has it. */
+const tokenText = z
+  .union([z.string(), z.object({ content: z.string() }).transform(({ content }) => content)], "expected a token's text")
+  .nullish()
+  .transform(text => text ?? undefined)
+
+/** One template, or several by name, of which models use the first for plain conversations. */
+const templates = z
+  .union(
+    [
+      z.string(),
+      z
+        .array(z.object({ name: z.string(), template: z.string() }))
+        .transform(list => list.find(({ name }) => name === 'default')?.template),
+    ],
+    'expected a template or several with names',
+  )
+  .nullish()
+  .transform(template => template ?? undefined)
+
+const settingsSchema = z.object({ chat_template: templates, bos_token: tokenText, eos_token: tokenText })
+
+const oneOrMore = z
+  .union([z.int(), z.array(z.int())], 'expected one token or several')
+  .nullish()
+  .transform(tokens => [tokens ?? []].flat())
+
+const endSchema = z.object({ eos_token_id: oneOrMore })
+
+/**
+ * How the model of a folder reads and writes text.
+ * @param config the folder's config.json
+ * @throws MurmurError `TOKENIZER_INVALID`, `CHECKPOINT_INVALID`, `STORAGE_FAILED`
+ */
+export async function folderTokens(
+  path: string,
+  config: Json,
+): Promise<Pick<LanguageModel, 'tokenizer' | 'chat' | 'begins' | 'ends'>> {
+  const file = join(path, 'tokenizer.json')
+  const content = await readTokenizer(file)
+  const tokenizer = await parseTokenizer(content, file)
+  const { added_tokens: added, post_processor: processor } = readFields(tokenizerSchema, {
+    path: file,
+    values: JSON.parse(content.toString()),
+  })
+  const settings = readFields(settingsSchema, {
+    path,
+    prefix: 'tokenizer_config.json: ',
+    values: await readJson(path, 'tokenizer_config.json'),
+  })
+  const { chat_template: template, bos_token, eos_token } = settings
+  const generation = { prefix: 'generation_config.json: ', values: await readJson(path, 'generation_config.json') }
+  // transformers heeds the first file that names any.
+  const declared = [
+    ...[generation, { prefix: 'config.json: ', values: config }].map(
+      fields => readFields(endSchema, { path, ...fields }).eos_token_id,
+    ),
+    added.filter(({ content }) => content === eos_token).map(({ id }) => id),
+  ]
+  return {
+    tokenizer,
+    chat: chatOf(path, (await readText(path, 'chat_template.jinja')) ?? template, { bos_token, eos_token }),
+    begins: beginTokens(processor),
+    ends: endTokens(
+      added.filter(({ special }) => special),
+      declared.find(tokens => tokens.length > 0) ?? [],
+    ),
+  }
+}
+
+/** Puts special tokens around a text, `A`. */
+const templateProcessing = z.object({
+  single: z.array(z.object({ SpecialToken: z.object({ id: z.string() }).optional() })),
+  special_tokens: z.record(z.string(), z.object({ ids: z.array(z.int()) })),
+})
+
+const tokenizerSchema = z.object({
+  added_tokens: z
+    .array(z.object({ id: z.int(), content: z.string(), special: z.boolean().default(false) }))
+    .default([]),
+  post_processor: z.unknown(),
+})
+
+/** What a tokenizer puts in front of every text. */
+function beginTokens(processor: unknown): number[] {
+  const several = z.object({ processors: z.array(z.unknown()) }).safeParse(processor)
+  if (several.success) return several.data.processors.flatMap(beginTokens)
+  const { data } = templateProcessing.safeParse(processor)
+  if (!data) return []
+  const text = data.single.findIndex(({ SpecialToken }) => !SpecialToken)
+  return data.single.slice(0, text).flatMap(({ SpecialToken }) => data.special_tokens[SpecialToken!.id]?.ids ?? [])
+}

@@ -1,0 +1,28 @@
+import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import * as z from 'zod'
+import { isErrno, storageError } from '../../core/storage.ts'
+import { invalidModel } from '../invalid-model.ts'
+
+const objectSchema = z.record(z.string(), z.unknown())
+
+/** A file of a model's folder; undefined if it is missing. @throws MurmurError `STORAGE_FAILED` */
+export async function readText(folder: string, name: string): Promise<string | undefined> {
+  const path = join(folder, name)
+  try {
+    return await readFile(path, 'utf8')
+  } catch (error) {
+    if (isErrno(error, 'ENOENT', 'ENOTDIR')) return undefined
+    throw storageError('read', path, error)
+  }
+}
+
+/** An object in JSON, empty if the file is missing. @throws MurmurError `CHECKPOINT_INVALID`, `STORAGE_FAILED` */
+export async function readJson(folder: string, name: string): Promise<Readonly<Record<string, unknown>>> {
+  const text = await readText(folder, name)
+  try {
+    return text === undefined ? {} : objectSchema.parse(JSON.parse(text))
+  } catch (cause) {
+    throw invalidModel(folder, `expected an object in JSON in ${name}`, cause)
+  }
+}

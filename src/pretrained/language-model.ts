@@ -1,0 +1,20 @@
+import type { ChatTemplate } from '../compute/data/chat-template.ts'
+import type { Tokenizer } from '../compute/data/tokenizer.ts'
+import type { SequenceModel } from '../compute/models/model.ts'
+import type { ModelConfig } from '../compute/models/registry.ts'
+import type { ParameterLayout } from '../core/layout.ts'
+
+/** A model that continues text, with all that an answer needs, wherever it came from. */
+export interface LanguageModel {
+  /** What clients call it. */
+  readonly name: string
+  readonly settings: ModelConfig
+  readonly model: SequenceModel
+  readonly memory: { layout: ParameterLayout; parameters: Float32Array<SharedArrayBuffer> }
+  readonly tokenizer: Tokenizer
+  readonly chat: ChatTemplate
+  /** Tokens in front of a text that is no conversation: a chat template writes its own. */
+  readonly begins: readonly number[]
+  /** Tokens after which a text is over. */
+  readonly ends: readonly number[]
+}

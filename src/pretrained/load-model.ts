@@ -1,0 +1,55 @@
+import { createModel } from '../compute/models/registry.ts'
+import { isSequenceModel } from '../compute/models/sequence-model.ts'
+import { layoutParameters, type ParameterLayout, type TensorSpec } from '../core/layout.ts'
+import { sharedFloats } from '../core/parameters.ts'
+import { requireFreeMemory } from '../core/require-free-memory.ts'
+import { invalidModel } from './invalid-model.ts'
+import type { LanguageModel } from './language-model.ts'
+import { readFields } from './read-fields.ts'
+
+/** A model as its files describe it. */
+export interface DescribedModel extends Omit<LanguageModel, 'settings' | 'model' | 'memory'> {
+  path: string
+  /** Of a kind of model here; not validated. */
+  settings: Readonly<Record<string, unknown>>
+  /** Tokens with an embedding: often more than the tokenizer has. */
+  vocabulary: number
+  /**
+   * Fills `into` with the layout's tensors.
+   * @param whole of all that the files must hold
+   * @throws MurmurError if they do not fit
+   */
+  read(layout: ParameterLayout, into: Float32Array, whole: ParameterLayout): Promise<void>
+}
+
+/** For a model that does not fit. */
+export const REMEDY = ': `murmur lend` lets another machine compute some of its layers'
+
+/**
+ * Makes a model and reads its parameters.
+ * @param isNeeded tells which: the memory holds no others. @default all
+ * @throws MurmurError `CHECKPOINT_INVALID` if its sizes are impossible or its tensors do not fit; `USAGE` if it needs more memory than is free
+ */
+export async function loadModel(
+  described: DescribedModel,
+  isNeeded: (tensor: TensorSpec) => boolean = () => true,
+): Promise<LanguageModel & { path: string }> {
+  const { vocabulary, read, ...rest } = described
+  const { settings, model } = await createDescribed(described)
+  const layout = layoutParameters(model.parameters.filter(isNeeded))
+  requireFreeMemory(described.path, layout.length * Float32Array.BYTES_PER_ELEMENT, REMEDY)
+  const parameters = sharedFloats(layout.length)
+  await read(layout, parameters, layoutParameters(model.parameters))
+  return { ...rest, settings, model, memory: { layout, parameters } }
+}
+
+/** The model alone, without parameters. @throws MurmurError `CHECKPOINT_INVALID` if its sizes are impossible */
+export async function createDescribed({ path, settings: values, vocabulary, tokenizer }: DescribedModel) {
+  if (tokenizer.vocabulary > vocabulary) {
+    throw invalidModel(path, `expected embeddings of all ${tokenizer.vocabulary} tokens, found ${vocabulary}`)
+  }
+  const settings = readFields(createModel.settings, { path, values })
+  const model = await createModel(settings)({ data: { kind: 'text', vocabulary }, seed: 0, file: '' })
+  if (isSequenceModel(model)) return { settings, model }
+  throw invalidModel(path, `expected a model that continues text, found one of kind ${settings.kind}`)
+}
