@@ -3,11 +3,11 @@ import { join, relative } from 'node:path'
 
 const root = import.meta.dirname
 /** The longest files come first: else one of them runs alone at the end. */
-const isLong = file => /[\\/](fuzz|silent-peers|swarm)\.test\.ts$/.test(file)
+const isLong = file => /[\\/](fuzz|silent-peers|swarm|swarm-endings)\.test\.ts$/.test(file)
 const mixed = file => `${isLong(file) ? 0 : 1}${createHash('sha256').update(relative(root, file)).digest('hex')}`
 
 export default {
-  files: ['test/**/*.test.ts', '!test/alone/**'],
+  files: ['test/**/*.test.ts'],
   extensions: { ts: 'module' },
   require: ['./test/support/new-connections.ts'],
   workerThreads: false,

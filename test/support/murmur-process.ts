@@ -68,6 +68,12 @@ export function oncePrinted(text: string, code: string): string {
     }`
 }
 
+/** For `event`: accepts a successful exchange with this partner. */
+export const okWith =
+  (partner: string, after = 0) =>
+  (event: { partner: string; outcome: string; time: number }) =>
+    event.partner === partner && event.outcome === 'ok' && event.time > after
+
 /** What Ctrl-C does, by the process itself. */
 export const INTERRUPT = `process.kill(process.pid, 'SIGINT')`
 
