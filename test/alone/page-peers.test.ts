@@ -1,7 +1,8 @@
 import { join } from 'node:path'
-import test, { type ExecutionContext } from 'ava'
+import type { ExecutionContext } from 'ava'
 import type { Browser } from 'playwright-core'
 import { findChromium, launchChromium, signalPages } from '../support/browser.ts'
+import { inBrowser } from '../support/in-browser.ts'
 import { type MurmurProcess, spawnMurmur } from '../support/murmur-process.ts'
 import { runFolder } from '../support/run-folder.ts'
 
@@ -11,8 +12,6 @@ import { runFolder } from '../support/run-folder.ts'
  */
 
 const executable = findChromium()
-const inBrowser = executable === undefined ? test.skip : test.serial
-if (executable === undefined) test('pages in a swarm: skipped, no Chromium found', t => t.pass())
 
 const NETWORK = ['--listen', '/ip4/127.0.0.1/tcp/0', '--no-mdns']
 

@@ -11,6 +11,7 @@ import type { Model } from '../../src/compute/models/model.ts'
 import { layoutParameters } from '../../src/core/layout.ts'
 import { sharedFloats } from '../../src/core/parameters.ts'
 import { type Random, random } from '../../src/core/random.ts'
+import { needs, optional } from '../support/prerequisites.ts'
 import { relativeError } from '../support/relative-error.ts'
 
 const between = (r: Random, low: number, high: number) => low + r.integer(high - low + 1)
@@ -83,6 +84,9 @@ function instance(family: Family, seed: string) {
   return { model, batch, compile }
 }
 
+/** Installed separately, for hardware that CI does not have. */
+const OPTIONAL: readonly string[] = ['cuda', 'tensorflow']
+
 export interface BackendSuiteInit {
   /** Largest relative difference of losses, and of each parameter's gradient, to tfjs's plain CPU backend. */
   tolerance: number
@@ -99,10 +103,8 @@ export interface BackendSuiteInit {
 export function backendSuite(test: TestFn, probe: BackendProbe, init: BackendSuiteInit): void {
   const { name: backend, works, found } = probe
   if (!works) {
-    test(`${backend}: not present here`, t => {
-      t.log(`${backend}: not present here: ${found}`)
-      t.pass()
-    })
+    const declare = OPTIONAL.includes(backend) ? optional(found) : needs(found)
+    declare(`${backend}: the backend suite`, t => t.true(works))
     return
   }
   const { tolerance, models, inProcess } = init

@@ -6,6 +6,7 @@ import { deviceReplica } from '../../src/compute/replica/device-replica.ts'
 import { isErrorCode } from '../../src/core/errors.ts'
 import { layoutParameters } from '../../src/core/layout.ts'
 import { keepShaders } from '../support/keep-shaders.ts'
+import { needs } from '../support/prerequisites.ts'
 import { webgpuProblem } from '../support/software-vulkan.ts'
 import { hostReplicaOn, type MakeReplica, replicaSettings, replicaSuite } from './replica.ts'
 
@@ -14,10 +15,7 @@ const onWebgpu: MakeReplica = settings => deviceReplica('webgpu', new Float32Arr
 // In a process of its own: a driver's crash is one failed file.
 const problem = await webgpuProblem()
 if (problem) {
-  test('on webgpu: not present here', t => {
-    t.log(problem)
-    t.pass()
-  })
+  needs(problem)('on webgpu: the replica suite', t => t.fail(problem))
 } else {
   keepShaders(test)
   replicaSuite(test, 'on webgpu', onWebgpu, {

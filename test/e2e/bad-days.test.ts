@@ -9,6 +9,7 @@ import { openRunDirectory, runPaths } from '../../src/peer/checkpoint/run-direct
 import { parseSpecification } from '../../src/peer/specification/parse.ts'
 import { runId } from '../../src/peer/specification/run-id.ts'
 import { type MurmurProcess, spawnMurmur } from '../support/murmur-process.ts'
+import { reservedPort } from '../support/reserved-port.ts'
 import { runFolder } from '../support/run-folder.ts'
 
 /** Common mistakes and faults: each fails with one clear line and its own exit code. */
@@ -24,14 +25,12 @@ async function fails(t: ExecutionContext, peer: MurmurProcess, code: ErrorCode, 
   t.like(ended.last, { error: { code } })
 }
 
-/** A port of this machine, taken until the test ends or set free at once. */
-async function port(t: ExecutionContext, taken: boolean): Promise<number> {
+/** A port of this machine, taken until the test ends. */
+async function takenPort(t: ExecutionContext): Promise<number> {
   const server = createServer().listen(0, '127.0.0.1')
   await once(server, 'listening')
-  const number = (server.address() as AddressInfo).port
-  if (taken) t.teardown(() => server.close())
-  else await new Promise(resolve => server.close(resolve))
-  return number
+  t.teardown(() => server.close())
+  return (server.address() as AddressInfo).port
 }
 
 test.serial('an invalid specification', async t => {
@@ -62,7 +61,7 @@ test.serial('an invitation that is malformed or unreachable', async t => {
   await fails(t, enter('hello', 'a'), 'INVITATION_MALFORMED', /hello/)
   await fails(t, enter('/ip4/127.0.0.1/tcp/1/p2p/nobody', 'b'), 'INVITATION_MALFORMED', /nobody/)
   await fails(t, enter('/ip4/127.0.0.1/tcp/1', 'c'), 'INVITATION_MALFORMED', /127\.0\.0\.1/)
-  const closed = `/ip4/127.0.0.1/tcp/${await port(t, false)}/p2p/${PEER}#${'0'.repeat(32)}`
+  const closed = `/ip4/127.0.0.1/tcp/${await reservedPort()}/p2p/${PEER}#${'0'.repeat(32)}`
   await fails(t, enter(closed, 'd'), 'PEER_UNREACHABLE', /127\.0\.0\.1/)
   // Interrupted before its first checkpoint, it has no parameters to continue from.
   const specification = parseSpecification('name: interrupted')
@@ -74,7 +73,7 @@ test.serial('an invitation that is malformed or unreachable', async t => {
 
 test.serial('a port in use', async t => {
   const { folder, yaml } = await runFolder(t)
-  const address = `/ip4/127.0.0.1/tcp/${await port(t, true)}`
+  const address = `/ip4/127.0.0.1/tcp/${await takenPort(t)}`
   const args = ['start', yaml, '--listen', address, '--no-mdns', '--quiet', '--directory', join(folder, 'a')]
   await fails(t, spawnMurmur(t, args), 'PORT_IN_USE', new RegExp(address))
 })

@@ -8,6 +8,8 @@ import { Sureness } from '../../src/serve/escalation/sureness.ts'
 import { ModelServer, type ModelServerInit } from '../../src/serve/model-server.ts'
 import { byName, servedModel } from '../../src/serve/served-model.ts'
 import { findChromium, launchChromium, watchedPage } from '../support/browser.ts'
+import { inBrowser } from '../support/in-browser.ts'
+import { reservedPort } from '../support/reserved-port.ts'
 import { ScriptedGenerator } from '../support/scripted-generator.ts'
 import { ScriptedLargerModels } from '../support/scripted-larger-models.ts'
 import { tinyLanguageModel } from '../support/served-model.ts'
@@ -15,12 +17,6 @@ import { tinyLanguageModel } from '../support/served-model.ts'
 /** The page in a real browser and the real service, before a model that writes what a test needs. */
 
 const executable = findChromium()
-// One after the other: on a busy machine many pages at once starve each other.
-const inBrowser = executable === undefined ? test.skip : test.serial
-if (executable === undefined) {
-  test('the chat page in a browser: skipped, no Chromium found (apt-get install chromium, or set CHROMIUM)', t =>
-    t.pass())
-}
 
 let browser: Browser
 test.before(async () => {
@@ -53,7 +49,7 @@ async function stage(
     t.teardown(() => server.stop())
     return { ...(await server.start()), stop: () => server.stop() }
   }
-  const server = await serve(init)
+  const server = await serve({ port: await reservedPort(), ...init })
   const watched = await watchedPage(browser, server.url, options)
   t.teardown(watched.close)
   return {

@@ -1,6 +1,7 @@
 import test from 'ava'
 import type { Browser, Page } from 'playwright-core'
 import { findChromium, launchChromium, type WatchedPage, watchedPage } from '../support/browser.ts'
+import { inBrowser } from '../support/in-browser.ts'
 import { type StandInDashboard, standInDashboard } from '../support/stand-in-dashboard.ts'
 import { type SyntheticSwarmInit, syntheticSwarm } from '../support/synthetic-swarm.ts'
 import { until } from '../support/until.ts'
@@ -9,11 +10,6 @@ import { until } from '../support/until.ts'
 
 const START = Date.UTC(2026, 0, 1, 12)
 const executable = findChromium()
-// One after the other: on a busy machine many pages at once starve each other.
-const inBrowser = executable === undefined ? test.skip : test.serial
-if (executable === undefined) {
-  test('the page in a browser: skipped, no Chromium found (apt-get install chromium, or set CHROMIUM)', t => t.pass())
-}
 
 let browser: Browser
 test.before(async () => {

@@ -2,6 +2,7 @@ import { join } from 'node:path'
 import test from 'ava'
 import type { Browser, Page } from 'playwright-core'
 import { findChromium, launchChromium, watchedPage } from '../support/browser.ts'
+import { inBrowser } from '../support/in-browser.ts'
 import { spawnMurmur } from '../support/murmur-process.ts'
 import { runFolder } from '../support/run-folder.ts'
 
@@ -9,11 +10,6 @@ import { runFolder } from '../support/run-folder.ts'
 
 const NETWORK = ['--listen', '/ip4/127.0.0.1/tcp/0', '--no-mdns', '--no-relay']
 const executable = findChromium()
-const inBrowser = executable === undefined ? test.skip : test.serial
-if (executable === undefined) {
-  test('the dashboard of a swarm: skipped, no Chromium found (apt-get install chromium, or set CHROMIUM)', t =>
-    t.pass())
-}
 
 let browser: Browser
 test.before(async () => {

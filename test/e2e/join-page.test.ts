@@ -1,14 +1,13 @@
 import test, { type ExecutionContext } from 'ava'
 import type { Browser } from 'playwright-core'
 import { findChromium, launchChromium, type PageOptions } from '../support/browser.ts'
+import { inBrowser } from '../support/in-browser.ts'
 import { joinStage, someProgress, someRun } from '../support/join-stage.ts'
 import { type StandInWebServer, standInWebServer } from '../support/stand-in-web-server.ts'
 
 /** The page that opens from a link, in a real browser, before a peer that says what a test needs. */
 
 const executable = findChromium()
-const inBrowser = executable === undefined ? test.skip : test.serial
-if (executable === undefined) test('the page of a link in a browser: skipped, no Chromium found', t => t.pass())
 
 const invitation = { peer: '12D3KooWSynthetic', name: 'ada', admission: '0123456789abcdef0123456789abcdef' }
 

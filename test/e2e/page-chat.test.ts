@@ -11,15 +11,15 @@ import type { AnswerPart } from '../../src/web/api/answer-protocol.ts'
 import { PackedFile } from '../../src/web/server/packed-file.ts'
 import { PageServer, type PageServerInit } from '../../src/web/server/page-server.ts'
 import { findChromium, launchChromium, watchedPage } from '../support/browser.ts'
+import { inBrowser } from '../support/in-browser.ts'
 import { packedWith } from '../support/page-bundle.ts'
+import { reservedPort } from '../support/reserved-port.ts'
 import { tinyLanguageModel } from '../support/served-model.ts'
 import { written } from '../support/writing-worker.ts'
 
 /** A model that writes in a page, in a real browser. */
 
 const executable = findChromium()
-const inBrowser = executable === undefined ? test.skip : test.serial
-if (executable === undefined) test('a model in a browser: skipped, no Chromium found', t => t.pass())
 
 let folder: string
 let path: string
@@ -33,7 +33,7 @@ test.before(async () => {
   folder = await mkdtemp(join(tmpdir(), 'murmur-page-'))
   path = join(folder, 'tiny.gguf')
   await writeGguf(path, await planGguf(await tinyLanguageModel(), 'int8'), new AbortController().signal)
-  const port = await serve(0, packed)
+  const port = await serve(await reservedPort(), packed)
   url = `http://127.0.0.1:${port}/chat`
   browser = await launchChromium(executable)
 })

@@ -5,12 +5,13 @@ import { temporaryIdentity } from '../../src/network/libp2p/identity.ts'
 import { libp2pTransport } from '../../src/network/libp2p/transport.ts'
 import type { Transport } from '../../src/network/transport.ts'
 import { findChromium, launchChromium, watchedPage } from '../support/browser.ts'
+import { inBrowser } from '../support/in-browser.ts'
 import { type PageScripts, packPage, pageServer } from '../support/page-server.ts'
 import type { PageScope } from '../support/page-worker.ts'
+import { reservedPort } from '../support/reserved-port.ts'
 import { until } from '../support/until.ts'
 
 const chromium = findChromium()
-const inChromium = chromium ? test.serial : test.serial.skip
 const signal = new AbortController().signal
 const BYTES = 1_000_000
 
@@ -89,7 +90,7 @@ async function answerBulk(transport: Transport): Promise<void> {
   })
 }
 
-inChromium('two pages, the peer that serves them and one without WebSockets all reach each other', async t => {
+inBrowser('two pages, the peer that serves them and one without WebSockets all reach each other', async t => {
   const { transport: serving, url, address } = await servingPeer(t)
   const plain = await libp2pTransport({
     listen: ['/ip4/127.0.0.1/tcp/0'],
@@ -114,9 +115,9 @@ inChromium('two pages, the peer that serves them and one without WebSockets all 
   }
 })
 
-inChromium('a page comes back by itself when its peer starts again, and can be reached again', async t => {
+inBrowser('a page comes back by itself when its peer starts again, and can be reached again', async t => {
   const privateKey = await temporaryIdentity()
-  const first = await servingPeer(t, { privateKey })
+  const first = await servingPeer(t, { privateKey, port: await reservedPort() })
   const page = await openPage(t, first.url)
   const { id } = await startIn(page, first.address)
   t.deepEqual(first.transport.connected(), [id])
@@ -134,7 +135,7 @@ inChromium('a page comes back by itself when its peer starts again, and can be r
   t.pass()
 })
 
-inChromium('two pages go on directly, and then need no peer between them', async t => {
+inBrowser('two pages go on directly, and then need no peer between them', async t => {
   const { url, address, stop } = await servingPeer(t)
   const pages = await Promise.all([openPage(t, url), openPage(t, url)])
   const [one, other] = await Promise.all(pages.map(page => startIn(page, address)))
@@ -151,7 +152,7 @@ inChromium('two pages go on directly, and then need no peer between them', async
   t.is(back.received, BYTES)
 })
 
-inChromium('offers that make no sense cost a page nothing', async t => {
+inBrowser('offers that make no sense cost a page nothing', async t => {
   const { transport: serving, url, address } = await servingPeer(t)
   const page = await openPage(t, url)
   const { id, addresses } = await startIn(page, address)

@@ -1,14 +1,13 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import test, { type ExecutionContext } from 'ava'
+import type { ExecutionContext } from 'ava'
 import { findChromium, launchChromium, watchedPage } from '../support/browser.ts'
 import { RecordedPeer } from '../support/event-log.ts'
+import { inBrowser } from '../support/in-browser.ts'
 import { spawnMurmur } from '../support/murmur-process.ts'
 
 const executable = findChromium()
-const inBrowser = executable === undefined ? test.skip : test.serial
-if (executable === undefined) test('the page of runs in a browser: skipped, no Chromium found', t => t.pass())
 
 /** A directory with runs that differ in one setting, and something that is no run. */
 async function sweep(t: ExecutionContext, rates: readonly number[]): Promise<string> {

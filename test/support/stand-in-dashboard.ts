@@ -1,8 +1,8 @@
 import { createServer, type ServerResponse } from 'node:http'
-import type { AddressInfo } from 'node:net'
 import { fileURLToPath } from 'node:url'
 import { SHARED_MODULES } from '../../src/dashboard/server/dashboard.ts'
 import { pageFiles } from '../../src/http/page-files.ts'
+import { reservedPort } from './reserved-port.ts'
 import type { SyntheticSwarm } from './synthetic-swarm.ts'
 
 /** Serves the page, and a made-up swarm in the shapes of the dashboard's API. */
@@ -110,8 +110,8 @@ export async function standInDashboard(init: StandInInit): Promise<StandInDashbo
       server.close(() => resolve())
       server.closeAllConnections()
     })
-  await listen(0)
-  const { port } = server.address() as AddressInfo
+  const port = await reservedPort()
+  await listen(port)
   return {
     url: `http://127.0.0.1:${port}/`,
     fails,

@@ -16,6 +16,7 @@ import { mlp } from '../../../../src/compute/models/mlp.ts'
 import type { Model, NamedTensors } from '../../../../src/compute/models/model.ts'
 import { createOptimizer } from '../../../../src/compute/optim/registry.ts'
 import { layoutParameters } from '../../../../src/core/layout.ts'
+import { needs } from '../../../support/prerequisites.ts'
 import { webgpuProblem } from '../../../support/software-vulkan.ts'
 
 /** Operators for which the WebGPU provider of onnxruntime 1.30 has kernels, as far as graphs here use them. */
@@ -68,6 +69,8 @@ for (const [name, model] of Object.entries(models)) {
   for (const [of, graph] of await graphsOf(model)) graphs.set(`${name}, ${of}`, graph)
 }
 
+const onWebgpu = needs(await webgpuProblem())
+
 test('the WebGPU provider has a kernel for every node', t => {
   for (const [name, { nodes }] of graphs) {
     const operators = nodes.filter(({ op }) => op !== 'Input' && op !== 'Constant').map(node => lower(node).op)
@@ -79,13 +82,7 @@ test('the WebGPU provider has a kernel for every node', t => {
   }
 })
 
-test('the WebGPU provider places no node on the CPU', async t => {
-  const problem = await webgpuProblem()
-  if (problem) {
-    t.log(problem)
-    t.pass()
-    return
-  }
+onWebgpu('the WebGPU provider places no node on the CPU', async t => {
   const runtime = await loadRuntime()
   for (const [name, graph] of graphs) {
     const session = runtime.InferenceSession.create(serialize(graph), {

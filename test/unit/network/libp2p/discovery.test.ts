@@ -4,6 +4,7 @@ import { createBootstrapNode } from '../../../../src/network/libp2p/bootstrap-no
 import { temporaryIdentity } from '../../../../src/network/libp2p/identity.ts'
 import { type Libp2pTransportInit, libp2pTransport } from '../../../../src/network/libp2p/transport.ts'
 import type { Transport } from '../../../../src/network/transport.ts'
+import { reservedPort } from '../../../support/reserved-port.ts'
 import { until } from '../../../support/until.ts'
 
 const listen = ['/ip4/127.0.0.1/tcp/0']
@@ -124,12 +125,13 @@ test.serial('a peer that leaves makes room at its relay', async t => {
 
 test.serial('a bootstrap node that starts later, or again, is found', async t => {
   const privateKey = await temporaryIdentity()
-  const first = await createBootstrapNode({ listen, privateKey })
+  const init = { listen: [`/ip4/127.0.0.1/tcp/${await reservedPort()}`], privateKey }
+  const first = await createBootstrapNode(init)
   await first.start()
   const bootstrap = first.addresses()
   await first.stop()
   const peers = await Promise.all([peer(t, { bootstrap }), peer(t, { bootstrap })])
-  const second = await createBootstrapNode({ listen: [bootstrap[0]!.replace(/\/p2p\/.*/, '')], privateKey })
+  const second = await createBootstrapNode(init)
   t.teardown(() => second.stop())
   await second.start()
   await allConnected(peers)
