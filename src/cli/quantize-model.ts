@@ -15,6 +15,7 @@ interface QuantizeInit {
   data?: readonly string[] | undefined
   /** @param done part of the measurement */
   onProgress(phase: Phase, done: number): void
+  onWarning?(message: string): void
 }
 
 type Phase = 'before' | 'after'
@@ -36,10 +37,11 @@ export interface QuantizedModel {
  */
 export async function quantizeModel(
   model: OpenedLanguageModel,
-  { path, weights, data, onProgress }: QuantizeInit,
+  { path, weights, data, onProgress, onWarning }: QuantizeInit,
   signal: AbortSignal,
 ): Promise<QuantizedModel> {
   const planned = await planGguf(model, weights)
+  for (const warning of planned.warnings) onWarning?.(warning)
   const text = await heldOutText(model, data)
   const decoder = await openDecoder(model, Math.max(...text.sequences.map(({ length }) => length)))
   const measure = (phase: Phase) => sequenceLoss(decoder, text.sequences, signal, done => onProgress(phase, done))

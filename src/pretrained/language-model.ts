@@ -17,4 +17,12 @@ export interface LanguageModel {
   readonly begins: readonly number[]
   /** Tokens after which a text is over. */
   readonly ends: readonly number[]
+  /** Exports hand these on. Absent for a model trained from scratch. */
+  readonly special?: SpecialTokenIds
 }
+
+/** The tokens that a model's files name as `bos_token`, `eos_token` and so on. */
+export type SpecialTokenIds = Readonly<Partial<Record<'bos' | 'eos' | 'pad' | 'unk', number | undefined>>>
+
+/** How a model encodes texts and conversations. */
+export type ModelTokens = Pick<LanguageModel, 'tokenizer' | 'chat' | 'begins' | 'ends' | 'special'>

@@ -50,7 +50,8 @@ async function quantize(context: CommandContext, options: QuantizeOptions, sourc
   const view = await output.taskProgress()
   const onProgress = (phase: string, done: number) =>
     view.show(() => [`measuring the loss ${phase}: ${formatPercent(done)}`])
-  const quantized = await quantizeModel(model, { path, weights, data, onProgress }, signal).finally(() => view.stop())
+  const init = { path, weights, data, onProgress, onWarning: (message: string) => output.warn(message) }
+  const quantized = await quantizeModel(model, init, signal).finally(() => view.stop())
   output.result(quantized, () => describe(quantized))
 }
 

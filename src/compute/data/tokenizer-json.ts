@@ -31,6 +31,14 @@ export interface TokenizerJson {
   }[]
 }
 
+/** The text of each token, at its id. */
+export function tokenTexts({ model: { vocab = {} } = {}, added_tokens: added = [] }: TokenizerJson): string[] {
+  const texts: string[] = Array.isArray(vocab) ? vocab.map(([text]) => text) : []
+  if (!Array.isArray(vocab)) for (const [text, id] of Object.entries(vocab)) texts[id as number] = text
+  for (const { id, content } of added) texts[id] = content
+  return texts
+}
+
 /** What a byte-level encoding consists of. */
 export interface ByteLevelJson {
   /** The bytes of each token, in the order of the tokens. */

@@ -117,7 +117,7 @@ const single = (name: string, bytes: number, read: ReadSingle, write: WriteSingl
     into[to] = read(blocks, at)
   }),
   encode: (values, into) => {
-    for (const [i, value] of values.entries()) write(into, i * bytes, value)
+    for (let i = 0; i < values.length; i++) write(into, i * bytes, values[i]!)
   },
 })
 
@@ -132,8 +132,25 @@ const upperHalf: DecodeBlock = (blocks, at, into, to) => {
 
 const whole = new DataView(new ArrayBuffer(4))
 
+const bitsOf = (values: Float32Array): Uint32Array => new Uint32Array(values.buffer, values.byteOffset, values.length)
+
+/** Truncates: only values that `losslessFormat` found to fit are written so. */
+function toUpperHalves(values: Float32Array, into: DataView): void {
+  const bits = bitsOf(values)
+  for (let i = 0; i < bits.length; i++) into.setUint16(2 * i, bits[i]! >>> 16, true)
+}
+
+/** The number of the smallest format that holds these values exactly. */
+export function losslessFormat(values: Float32Array): number {
+  const bits = bitsOf(values)
+  let used = 0
+  for (let i = 0; i < bits.length; i++) used |= bits[i]!
+  if ((used & 0xffff) === 0) return formatNumbers.BF16
+  return values.every(value => Math.f16round(value) === value) ? formatNumbers.F16 : formatNumbers.F32
+}
+
 /** The numbers of those that are written. */
-export const formatNumbers = { F32: 0, F16: 1, Q4_0: 2, Q8_0: 8 } as const
+export const formatNumbers = { F32: 0, F16: 1, Q4_0: 2, Q8_0: 8, BF16: 30 } as const
 
 /** By the numbers of their types in a file. */
 export const blockFormats: Readonly<Record<number, BlockFormat>> = {
@@ -147,7 +164,7 @@ export const blockFormats: Readonly<Record<number, BlockFormat>> = {
   12: nibbleGroups('Q4_K', false),
   13: nibbleGroups('Q5_K', true),
   14: blocksOf('Q6_K', 256, 210, sixBitGroups),
-  30: blocksOf('BF16', 1, 2, upperHalf),
+  30: { ...blocksOf('BF16', 1, 2, upperHalf), encode: toUpperHalves },
 }
 
 /** Formats that are known by name only. */

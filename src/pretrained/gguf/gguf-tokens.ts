@@ -2,7 +2,7 @@ import * as z from 'zod'
 import { parseTokenizer } from '../../compute/data/parse-tokenizer.ts'
 import { chatOf } from '../chat-of.ts'
 import { endTokens, type SpecialToken } from '../end-tokens.ts'
-import type { LanguageModel } from '../language-model.ts'
+import type { ModelTokens } from '../language-model.ts'
 import { readFields } from '../read-fields.ts'
 import { byteLevel } from './byte-level.ts'
 import type { Encoding } from './encoding.ts'
@@ -15,13 +15,21 @@ export const PREFIX = 'tokenizer.'
 /** By the values of `tokenizer.ggml.model`. */
 const encodings = { gpt2: byteLevel, llama: sentencePieces }
 
+const encodingSchema = z.object({ 'ggml.model': z.enum(['gpt2', 'llama']) })
+
 const schema = z.object({
-  'ggml.model': z.enum(['gpt2', 'llama']),
   'ggml.tokens': z.array(z.string()).min(1),
   'ggml.token_type': z.array(z.int()).default([]),
   'ggml.bos_token_id': z.int().optional(),
   'ggml.eos_token_id': z.int().optional(),
   'ggml.eot_token_id': z.int().optional(),
+  'ggml.eom_token_id': z.int().optional(),
+  'ggml.eos_token_ids': z.array(z.int()).default([]),
+  'ggml.padding_token_id': z.int().optional(),
+  'ggml.unknown_token_id': z.int().optional(),
+  // Not the standard `huggingface.json`: stored runs pin the tokenizer that is derived from files which have that key.
+  'murmur.json': z.string().default(''),
+  'murmur.begin_token_ids': z.array(z.int()).default([]),
   'ggml.add_bos_token': z.boolean().optional(),
   chat_template: z.string().optional(),
 })
@@ -29,30 +37,41 @@ const schema = z.object({
 type TokenFields = z.output<typeof schema>
 
 /** How a GGUF file's model reads and writes text. @throws MurmurError `CHECKPOINT_INVALID`, `TOKENIZER_INVALID` */
-export async function ggufTokens(
-  metadata: GgufHeader['metadata'],
-  path: string,
-): Promise<Pick<LanguageModel, 'tokenizer' | 'chat' | 'begins' | 'ends'>> {
+export async function ggufTokens(metadata: GgufHeader['metadata'], path: string): Promise<ModelTokens> {
   const own = metadata.entries().filter(([key]) => key.startsWith(PREFIX))
   const values = Object.fromEntries(own.map(([key, value]) => [key.slice(PREFIX.length), value]))
   const source = { path, prefix: PREFIX, values }
+  const encoding =
+    'murmur.json' in values ? undefined : encodings[readFields(encodingSchema, source)['ggml.model']](source)
   const fields = readFields(schema, source)
-  const encoding = encodings[fields['ggml.model']](source)
-  const { 'ggml.bos_token_id': begin, 'ggml.eos_token_id': end, 'ggml.eot_token_id': endOfTurn } = fields
-  const special = specialTokens(fields)
-  const textOf = (token: number | undefined) => (token === undefined ? undefined : fields['ggml.tokens'][token])
-  const addsBegin = fields['ggml.add_bos_token'] ?? encoding.begins
+  const { 'ggml.tokens': tokens, 'ggml.bos_token_id': bos, 'ggml.eos_token_id': eos } = fields
+  const { json, begins, ends } = encoding ? derived(fields, encoding) : embedded(fields)
   return {
-    tokenizer: await parseTokenizer(
-      new TextEncoder().encode(JSON.stringify(tokenizerJson(fields, special, encoding))),
-      path,
-    ),
-    chat: chatOf(path, fields.chat_template, { bos_token: textOf(begin), eos_token: textOf(end) }),
+    tokenizer: await parseTokenizer(new TextEncoder().encode(json), path),
+    chat: chatOf(path, fields.chat_template, { bos_token: tokens[bos ?? -1], eos_token: tokens[eos ?? -1] }),
+    begins,
+    ends,
+    special: { bos, eos, pad: fields['ggml.padding_token_id'], unk: fields['ggml.unknown_token_id'] },
+  }
+}
+
+type StoredTokenizer = Pick<ModelTokens, 'begins' | 'ends'> & { json: string }
+
+function embedded(fields: TokenFields): StoredTokenizer {
+  const { 'murmur.json': json, 'murmur.begin_token_ids': begins, 'ggml.eos_token_ids': ends } = fields
+  return { json, begins, ends }
+}
+
+/** From llama.cpp's keys. */
+function derived(fields: TokenFields, encoding: Encoding): StoredTokenizer {
+  const special = specialTokens(fields)
+  const begin = fields['ggml.bos_token_id']
+  const addsBegin = fields['ggml.add_bos_token'] ?? encoding.begins
+  const ends = [fields['ggml.eos_token_id'], fields['ggml.eot_token_id'], fields['ggml.eom_token_id']]
+  return {
+    json: JSON.stringify(tokenizerJson(fields, special, encoding)),
     begins: addsBegin && begin !== undefined ? [begin] : [],
-    ends: endTokens(
-      special,
-      [end, endOfTurn].filter(token => token !== undefined),
-    ),
+    ends: endTokens(special, [...ends.filter(token => token !== undefined), ...fields['ggml.eos_token_ids']]),
   }
 }
 
@@ -64,7 +83,7 @@ const specialTokens = ({ 'ggml.tokens': tokens, 'ggml.token_type': types }: Toke
     types[id] === tokenKinds.control || types[id] === tokenKinds.userDefined ? [{ id, content }] : [],
   )
 
-/** The content of a Hugging Face tokenizer.json. */
+/** The content of a Hugging Face tokenizer.json. Stored runs pin its hash: not a byte may change. */
 function tokenizerJson(
   { 'ggml.tokens': tokens }: TokenFields,
   special: readonly SpecialToken[],

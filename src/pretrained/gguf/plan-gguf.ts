@@ -2,11 +2,11 @@ import type { WeightFormat } from '../../compute/decoder/weight-format.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
 import type { LanguageModel } from '../language-model.ts'
 import { architectureMetadata, storedModel } from './architectures.ts'
-import { type BlockFormat, blockFormats, formatNumbers } from './block-formats.ts'
+import { type BlockFormat, blockFormats, formatNumbers, losslessFormat } from './block-formats.ts'
 import { type DescribedTensor, encodeGgufHeader, type StoredValues, valuesOf } from './header-bytes.ts'
 import { StoredRows } from './row-order.ts'
 import type { StoredModel } from './stored-model.ts'
-import { tokenMetadata } from './token-metadata.ts'
+import { exactTokenMetadata, type TokenMetadata, tokenMetadata } from './token-metadata.ts'
 
 /** What a GGUF file will hold. */
 export interface PlannedGguf {
@@ -14,6 +14,7 @@ export interface PlannedGguf {
   tensors: readonly PlannedTensor[]
   /** Of the tensors. */
   bytes: number
+  warnings: TokenMetadata['warnings']
 }
 
 export interface PlannedTensor extends DescribedTensor {
@@ -24,10 +25,13 @@ export interface PlannedTensor extends DescribedTensor {
 /** Of the matrices between layers, of the embedding and the head, and the file's number for a model that has mostly such matrices. */
 const formats = {
   float32: { matrix: formatNumbers.F32, table: formatNumbers.F32, fileType: 0 },
+  float16: { matrix: formatNumbers.F16, table: formatNumbers.F16, fileType: 1 },
   int8: { matrix: formatNumbers.Q8_0, table: formatNumbers.Q8_0, fileType: 7 },
   // Rounding the embedding or the head more costs more than its bytes save.
   int4: { matrix: formatNumbers.Q4_0, table: formatNumbers.Q8_0, fileType: 2 },
 } as const
+
+export type GgufWeightFormat = WeightFormat | 'float16'
 
 /**
  * Plans a GGUF file, which llama.cpp reads as well. Integers are for matrices, in blocks of 32, and have at least 8 bits in the embedding of
@@ -37,21 +41,37 @@ const formats = {
  */
 export async function planGguf(
   model: LanguageModel,
-  weights: WeightFormat,
+  weights: GgufWeightFormat,
   more: StoredValues = {},
 ): Promise<PlannedGguf> {
   const architecture = architectureMetadata(model.settings)
+  const tokens = await tokenMetadata(model, model.model.vocabulary)
   const metadata: StoredValues = {
     ...architecture,
     ...more,
     'general.name': { type: 'string', value: model.name },
     'general.file_type': { type: 'uint32', value: formats[weights].fileType },
     'general.quantization_version': { type: 'uint32', value: 2 },
-    ...(await tokenMetadata(model, model.model.vocabulary)),
+    ...tokens.metadata,
   }
-  const tensors = planTensors(model, storedAs(model, architecture), weights)
+  return { ...planned(model, metadata, weights), warnings: tokens.warnings }
+}
+
+/**
+ * Plans a file from which murmur reads exactly this model again, and which depends on nothing else, not even its name. It is not for llama.cpp.
+ * @throws MurmurError `USAGE` for a model that is no GPT or Llama
+ */
+export function planLosslessGguf(model: LanguageModel): PlannedGguf {
+  const metadata = { ...architectureMetadata(model.settings), ...exactTokenMetadata(model, model.model.vocabulary) }
+  return planned(model, metadata, 'lossless')
+}
+
+type Precision = GgufWeightFormat | 'lossless'
+
+function planned(model: LanguageModel, metadata: StoredValues, weights: Precision): PlannedGguf {
+  const tensors = planTensors(model, storedAs(model, metadata), weights)
   const bytes = tensors.reduce((sum, tensor) => sum + tensor.bytes, 0)
-  return { header: encodeGgufHeader(metadata, tensors), tensors, bytes }
+  return { header: encodeGgufHeader(metadata, tensors), tensors, bytes, warnings: [] }
 }
 
 /** Names and orders are those with which the file is read. */
@@ -60,13 +80,14 @@ function storedAs({ settings, name }: LanguageModel, architecture: StoredValues)
   return storedModel(valuesOf(architecture), () => hasHead, name)
 }
 
-function planTensors({ memory }: LanguageModel, stored: StoredModel, weights: WeightFormat): PlannedTensor[] {
+function planTensors({ memory }: LanguageModel, stored: StoredModel, weights: Precision): PlannedTensor[] {
   return memory.layout.tensors.map(slot => {
     const { shape, offset, length } = slot
     const name = stored.nameOf(slot.name)
     const order = stored.orderOf(slot.name)
     const own = order.kind === 'transposed' ? shape.toReversed() : shape
-    const type = formatFor(slot, name, weights, own.at(-1)!)
+    const values = memory.parameters.subarray(offset, offset + length)
+    const type = weights === 'lossless' ? losslessFormat(values) : formatFor(slot, name, weights, own.at(-1)!)
     const format = blockFormats[type]!
     return {
       name,
@@ -74,7 +95,7 @@ function planTensors({ memory }: LanguageModel, stored: StoredModel, weights: We
       type,
       format,
       bytes: (length / format.values) * format.bytes,
-      rows: new StoredRows(order, own, memory.parameters.subarray(offset, offset + length)),
+      rows: new StoredRows(order, own, values),
     }
   })
 }
@@ -83,7 +104,7 @@ function planTensors({ memory }: LanguageModel, stored: StoredModel, weights: We
 function formatFor(
   { matrices }: ParameterLayout['tensors'][number],
   name: string,
-  weights: WeightFormat,
+  weights: GgufWeightFormat,
   columns: number,
 ): number {
   const isTable = name === 'token_embd.weight' || name === 'output.weight'

@@ -1,13 +1,13 @@
 import { isDeepStrictEqual } from 'node:util'
 import { invalidTokenizer } from '../../compute/data/parse-tokenizer.ts'
-import type { TokenizerJson } from '../../compute/data/tokenizer-json.ts'
-import type { LanguageModel } from '../language-model.ts'
+import { type TokenizerJson, tokenTexts } from '../../compute/data/tokenizer-json.ts'
+import type { ModelTokens } from '../language-model.ts'
 import { ggufTokens, PREFIX, tokenKinds } from './gguf-tokens.ts'
 import { prefixed, type StoredValues, valuesOf } from './header-bytes.ts'
 import { storedSentencePieces } from './sentence-pieces.ts'
 import { storedByteLevels } from './stored-byte-levels.ts'
 
-type DescribedTokens = Pick<LanguageModel, 'name' | 'tokenizer' | 'chat' | 'begins' | 'ends'>
+type DescribedTokens = ModelTokens & { name: string }
 
 interface Token {
   text: string
@@ -18,29 +18,66 @@ interface Token {
 const SAMPLE = `The whale's 1851 edition had 135 chapters; I'VE read "them"... (all!)\n\n\tno  more than   3,000,000 words?\r\n
   for (let i = 0; i < 10; i++) { sum += x_1[i] }   Où est l'été? Ich weiß nicht. 鯨は大きい。 Кит — 🐳🐳 ½ ²\n`
 
+export interface TokenMetadata {
+  metadata: StoredValues
+  /** Where llama.cpp will treat the file differently from murmur. */
+  warnings: string[]
+}
+
+/** llama.cpp has keys for so many end tokens. */
+const MOST_ENDS = 3
+
 /**
- * The part of a GGUF header from which a model's tokenizer and template can be read again.
+ * The part of a GGUF header from which murmur and llama.cpp read a model's tokenizer and template.
  * @param size tokens with an embedding, often more than the tokenizer has
  * @throws MurmurError `TOKENIZER_INVALID` if GGUF has no name for how the tokenizer splits text
  */
-export async function tokenMetadata(model: DescribedTokens, size: number): Promise<StoredValues> {
+export async function tokenMetadata(model: DescribedTokens, size: number): Promise<TokenMetadata> {
   const json = model.tokenizer.json()
   const tokens = tokensOf(json, size)
-  const common = commonMetadata(model, tokens)
-  const expected = model.tokenizer.encode(SAMPLE)
+  const common = { ...commonMetadata(model, tokens), ...boundaries(model, tokens) }
+  const warnings =
+    model.ends.length > MOST_ENDS
+      ? [`llama.cpp may stop at only ${MOST_ENDS} of the model's ${model.ends.length} end tokens`]
+      : []
   for (const encoding of encodingsOf(json, tokens)) {
     const metadata = prefixed(PREFIX, { ...common, ...encoding })
     const { tokenizer } = await ggufTokens(valuesOf(metadata), model.name)
-    if (isDeepStrictEqual(tokenizer.encode(SAMPLE), expected)) return metadata
+    const differs = (text: string): boolean => !isDeepStrictEqual(tokenizer.encode(text), model.tokenizer.encode(text))
+    if (differs(SAMPLE)) continue
+    const lost = edgeCases(json).find(differs)
+    if (lost === undefined) return { metadata, warnings }
+    const warning = `GGUF cannot describe this tokenizer exactly: llama.cpp will give texts such as ${JSON.stringify(lost)} other tokens than the model was trained on. murmur reads the file exactly`
+    return { metadata: { ...metadata, ...prefixed(PREFIX, embedded(model)) }, warnings: [...warnings, warning] }
   }
   throw invalidTokenizer(model.name, 'expected one that splits text in a way that GGUF files can name')
 }
 
-function tokensOf({ model = {}, added_tokens: added = [] }: TokenizerJson, size: number): Token[] {
+/** The same for murmur alone: it holds any tokenizer, and does not change when llama.cpp's names for them do. */
+export function exactTokenMetadata(model: ModelTokens, size: number): StoredValues {
+  const common = commonMetadata(model, tokensOf(model.tokenizer.json(), size))
+  return prefixed(PREFIX, { ...common, ...embedded(model) })
+}
+
+const embedded = ({ tokenizer, begins }: ModelTokens): StoredValues => ({
+  'murmur.json': { type: 'string', value: JSON.stringify(tokenizer.json()) },
+  ...(begins.length > 0 && { 'murmur.begin_token_ids': { type: 'int32', value: begins } }),
+})
+
+/** GGUF has no keys for spaces around added tokens, nor for Unicode normalization. */
+const edgeCases = ({ added_tokens: added = [] }: TokenizerJson): string[] => [
+  ...added.flatMap(({ content }) => [`a${content}the`, `a ${content} the`]),
+  ' the',
+  'cafe\u0301',
+]
+
+function tokensOf(json: TokenizerJson, size: number): Token[] {
+  const { model = {}, added_tokens: added = [] } = json
   const tokens = Array.from({ length: size }, (_, id) => ({ text: `[PAD${id}]`, kind: tokenKinds.unused }))
-  for (const [text, id] of Object.entries(model.vocab ?? {})) {
+  for (const [id, text] of tokenTexts(json).entries()) {
+    if (text === undefined) continue
     const isByte = model.byte_fallback === true && /^<0x[0-9A-F]{2}>$/.test(text)
-    tokens[id as number] = { text, kind: isByte ? tokenKinds.byte : tokenKinds.normal }
+    tokens[id] = { text, kind: isByte ? tokenKinds.byte : tokenKinds.normal }
   }
   for (const { id, content: text, special = true } of added) {
     tokens[id] = { text, kind: special ? tokenKinds.control : tokenKinds.userDefined }
@@ -48,18 +85,30 @@ function tokensOf({ model = {}, added_tokens: added = [] }: TokenizerJson, size:
   return tokens
 }
 
-function commonMetadata({ chat, begins, ends }: DescribedTokens, tokens: readonly Token[]): StoredValues {
-  const { jinja, bos_token, eos_token } = chat.source ?? {}
-  const begin = begins[0] ?? idOf(bos_token, tokens)
-  const end = idOf(eos_token, tokens) ?? ends[0]
+function commonMetadata({ chat, ends, special = {} }: ModelTokens, tokens: readonly Token[]): StoredValues {
   return {
     'ggml.tokens': { type: 'string', value: tokens.map(({ text }) => text) },
     'ggml.token_type': { type: 'int32', value: tokens.map(({ kind }) => kind) },
-    'ggml.add_bos_token': { type: 'boolean', value: begins.length > 0 },
-    ...(begin !== undefined && { 'ggml.bos_token_id': { type: 'uint32', value: begin } }),
-    ...(end !== undefined && { 'ggml.eos_token_id': { type: 'uint32', value: end } }),
-    ...(jinja !== undefined && { chat_template: { type: 'string', value: jinja } }),
+    ...tokenIds({ bos: special.bos, eos: special.eos, padding: special.pad, unknown: special.unk }),
+    ...(ends.length > 0 && { 'ggml.eos_token_ids': { type: 'int32', value: ends } }),
+    ...(chat.source && { chat_template: { type: 'string', value: chat.source.jinja } }),
   }
+}
+
+/** The tokens that begin and end a text, as llama.cpp looks for them. */
+function boundaries({ chat, begins, ends, special }: ModelTokens, tokens: readonly Token[]): StoredValues {
+  const bos = begins[0] ?? special?.bos ?? idOf(chat.source?.bos_token, tokens)
+  const eos = special?.eos ?? idOf(chat.source?.eos_token, tokens) ?? ends[0]
+  const [eot, eom] = ends.filter(id => id !== eos)
+  return { 'ggml.add_bos_token': { type: 'boolean', value: begins.length > 0 }, ...tokenIds({ bos, eos, eot, eom }) }
+}
+
+function tokenIds(ids: Readonly<Record<string, number | undefined>>): StoredValues {
+  return Object.fromEntries(
+    Object.entries(ids).flatMap(([role, value]) =>
+      value === undefined ? [] : [[`ggml.${role}_token_id`, { type: 'uint32', value }]],
+    ),
+  )
 }
 
 function idOf(text: string | undefined, tokens: readonly Token[]): number | undefined {
@@ -69,7 +118,7 @@ function idOf(text: string | undefined, tokens: readonly Token[]): number | unde
 
 /** What may describe the encoding, the most probable first. */
 function encodingsOf(json: TokenizerJson, tokens: readonly Token[]): StoredValues[] {
-  if (json.model?.type !== 'BPE') return []
+  if (!json.model?.merges) return [] // older files have no `type`
   const texts = tokens.map(({ text }) => text)
   return json.model.byte_fallback ? storedSentencePieces(json.model, texts) : storedByteLevels(json)
 }

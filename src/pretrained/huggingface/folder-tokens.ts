@@ -2,9 +2,10 @@ import { join } from 'node:path'
 import * as z from 'zod'
 import { parseTokenizer } from '../../compute/data/parse-tokenizer.ts'
 import { readTokenizer } from '../../compute/data/read-tokenizer.ts'
+import { tokenTexts } from '../../compute/data/tokenizer-json.ts'
 import { chatOf } from '../chat-of.ts'
 import { endTokens } from '../end-tokens.ts'
-import type { LanguageModel } from '../language-model.ts'
+import type { ModelTokens, SpecialTokenIds } from '../language-model.ts'
 import { readFields } from '../read-fields.ts'
 import { readJson, readText } from './read-json.ts'
 
@@ -14,7 +15,6 @@ type Json = Readonly<Record<string, unknown>>
 const tokenText = z
   .union([z.string(), z.object({ content: z.string() }).transform(({ content }) => content)], "expected a token's text")
   .nullish()
-  .transform(text => text ?? undefined)
 
 /** One template, or several by name, of which models use the first for plain conversations. */
 const templates = z
@@ -30,7 +30,8 @@ const templates = z
   .nullish()
   .transform(template => template ?? undefined)
 
-const settingsSchema = z.object({ chat_template: templates, bos_token: tokenText, eos_token: tokenText })
+const namedSchema = z.object({ bos_token: tokenText, eos_token: tokenText, pad_token: tokenText, unk_token: tokenText })
+const settingsSchema = namedSchema.extend({ chat_template: templates })
 
 const oneOrMore = z
   .union([z.int(), z.array(z.int())], 'expected one token or several')
@@ -44,23 +45,29 @@ const endSchema = z.object({ eos_token_id: oneOrMore })
  * @param config the folder's config.json
  * @throws MurmurError `TOKENIZER_INVALID`, `CHECKPOINT_INVALID`, `STORAGE_FAILED`
  */
-export async function folderTokens(
-  path: string,
-  config: Json,
-): Promise<Pick<LanguageModel, 'tokenizer' | 'chat' | 'begins' | 'ends'>> {
+export async function folderTokens(path: string, config: Json): Promise<ModelTokens> {
   const file = join(path, 'tokenizer.json')
   const content = await readTokenizer(file)
   const tokenizer = await parseTokenizer(content, file)
   const { added_tokens: added, post_processor: processor } = readFields(tokenizerSchema, {
     path: file,
-    values: JSON.parse(content.toString()),
+    values: { ...tokenizer.json() },
   })
   const settings = readFields(settingsSchema, {
     path,
     prefix: 'tokenizer_config.json: ',
     values: await readJson(path, 'tokenizer_config.json'),
   })
-  const { chat_template: template, bos_token, eos_token } = settings
+  const older = readFields(namedSchema, {
+    path,
+    prefix: 'special_tokens_map.json: ',
+    values: await readJson(path, 'special_tokens_map.json'),
+  })
+  const { chat_template: template, ...named } = { ...older, ...settings }
+  const texts = tokenTexts(tokenizer.json())
+  const special = specialIds(named, config, texts)
+  const bos_token = named.bos_token ?? texts[special.bos ?? -1]
+  const eos_token = named.eos_token ?? texts[special.eos ?? -1]
   const generation = { prefix: 'generation_config.json: ', values: await readJson(path, 'generation_config.json') }
   // transformers heeds the first file that names any.
   const declared = [
@@ -72,12 +79,24 @@ export async function folderTokens(
   return {
     tokenizer,
     chat: chatOf(path, (await readText(path, 'chat_template.jinja')) ?? template, { bos_token, eos_token }),
+    special,
     begins: beginTokens(processor),
     ends: endTokens(
       added.filter(({ special }) => special),
       declared.find(tokens => tokens.length > 0) ?? [],
     ),
   }
+}
+
+/** GPT-2's tokenizer_config.json names no tokens: config.json fills in, except where `null` says that there is none. */
+function specialIds(named: z.output<typeof namedSchema>, config: Json, texts: readonly string[]): SpecialTokenIds {
+  const idOf = (role: keyof SpecialTokenIds): number | undefined => {
+    const text = named[`${role}_token`]
+    if (text === null) return undefined
+    const id = text === undefined ? [config[`${role}_token_id`]].flat()[0] : texts.indexOf(text)
+    return typeof id === 'number' && id in texts ? id : undefined
+  }
+  return { bos: idOf('bos'), eos: idOf('eos'), pad: idOf('pad'), unk: idOf('unk') }
 }
 
 /** Puts special tokens around a text, `A`. */

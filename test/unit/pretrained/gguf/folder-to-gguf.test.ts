@@ -1,0 +1,82 @@
+import { stat } from 'node:fs/promises'
+import { join } from 'node:path'
+import test from 'ava'
+import type { TokenizerJson } from '../../../../src/compute/data/tokenizer-json.ts'
+import { hashFile } from '../../../../src/core/hash-file.ts'
+import { folderToGguf } from '../../../../src/pretrained/gguf/folder-to-gguf.ts'
+import { ggufTokens } from '../../../../src/pretrained/gguf/gguf-tokens.ts'
+import { ggufMetadata, openGguf } from '../../../../src/pretrained/gguf/open-gguf.ts'
+import { planGguf } from '../../../../src/pretrained/gguf/plan-gguf.ts'
+import { writeGguf } from '../../../../src/pretrained/gguf/write-gguf.ts'
+import { describeModelFolder } from '../../../../src/pretrained/huggingface/model-folder.ts'
+import { loadModel } from '../../../../src/pretrained/load-model.ts'
+import { tinyLlama } from '../../../support/tiny-gguf.ts'
+import { STOP, sentencePieceJson, specialIds, TEMPLATE, tinyModelFolder } from '../../../support/tiny-model-folder.ts'
+import { tinyTokenizerJson } from '../../../support/tiny-tokenizer.ts'
+
+const { signal } = new AbortController()
+const openFolder = async (path: string) => await loadModel(await describeModelFolder(path))
+
+// Runs pin these hashes: if one changes, stored runs no longer recognise their base.
+const precisions = {
+  bfloat16: {
+    bytes: 2,
+    round: (value: number) => Math.round(value * 64) / 64,
+    sha256: '28ce237fec89dd56bfb126345429e9086932794fbf080de6f0dab1501f541889',
+  },
+  float16: {
+    bytes: 2,
+    round: Math.f16round,
+    sha256: 'a24ce59c6791e0fec45b477ad54e2ba08195416781948abb8217c7f64487ef8a',
+  },
+  float32: { bytes: 4, round: Math.fround, sha256: 'cf82302035a2109eafe2e13e3618906f7972bf26ce0ab0f3409a74f864f3006c' },
+}
+
+for (const [name, { bytes, round, sha256 }] of Object.entries(precisions)) {
+  test.serial(`${name} weights keep their values and size, in the same bytes every time`, async t => {
+    const folder = await tinyModelFolder(t, { round })
+    const path = join(folder, 'base.gguf')
+    await folderToGguf(folder, path, signal)
+    const [before, after] = [await openFolder(folder), await openGguf(path)]
+    t.deepEqual(after.settings, before.settings)
+    t.true(before.memory.parameters.every((value, i) => Object.is(value, after.memory.parameters[i])))
+    t.is(Math.round((await stat(path)).size / before.memory.layout.length), bytes)
+    t.is(await hashFile(path, signal), sha256)
+  })
+}
+
+test('a tokenizer that GGUF cannot name is kept, with template and special tokens', async t => {
+  const tokenizer = { ...sentencePieceJson(), normalizer: { type: 'Lowercase' } }
+  const folder = await tinyModelFolder(t, { tokenizer })
+  await folderToGguf(folder, join(folder, 'base.gguf'), signal)
+  const model = await openGguf(join(folder, 'base.gguf'))
+  t.deepEqual(model.tokenizer.json(), tokenizer)
+  t.deepEqual(model.chat.source, { jinja: TEMPLATE, bos_token: '<s>', eos_token: '</s>' })
+  t.deepEqual([model.special, model.begins, model.ends], [specialIds, [specialIds.bos], [specialIds.eos, STOP]])
+})
+
+test('a quantized file keeps all end tokens and exact tokens, and warns where llama.cpp differs', async t => {
+  const model = await openFolder(await tinyModelFolder(t))
+  const path = join(model.path, 'int8.gguf')
+  const planned = await planGguf(model, 'int8')
+  t.regex(planned.warnings.join(), /llama\.cpp .* "a<s>the"/)
+  await writeGguf(path, planned, signal)
+  const { ends, tokenizer } = await openGguf(path)
+  t.deepEqual(ends, [specialIds.eos, STOP])
+  t.is((await ggufMetadata(path)).get('tokenizer.ggml.eot_token_id'), STOP)
+  t.deepEqual(tokenizer.encode('a</s>the'), model.tokenizer.encode('a</s>the'))
+})
+
+test('an older tokenizer.json without a type is quantized', async t => {
+  const json: TokenizerJson = tinyTokenizerJson()
+  const folder = await tinyModelFolder(t, { tokenizer: { ...json, model: { ...json.model, type: undefined } } })
+  const path = join(folder, 'int8.gguf')
+  await writeGguf(path, await planGguf(await openFolder(folder), 'int8'), signal)
+  t.is((await ggufMetadata(path)).get('tokenizer.ggml.pre'), 'gpt-2')
+})
+
+test('the tokenizer of a file from elsewhere keeps the hash that stored runs pin', async t => {
+  const metadata = { ...tinyLlama().metadata, 'tokenizer.huggingface.json': JSON.stringify(tinyTokenizerJson()) }
+  const { tokenizer } = await ggufTokens(new Map(Object.entries(metadata)), 'tiny')
+  t.is(tokenizer.id, 'sha256:ab48059ff3f8abe40669be93327cd2914d1ae1f28ac8570653353a5a229b64ed')
+})
