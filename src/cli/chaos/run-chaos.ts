@@ -4,8 +4,9 @@ import { MurmurError } from '../../core/errors.ts'
 import { random } from '../../core/random.ts'
 import { faultSchedule } from '../../experiment/faults/fault-schedule.ts'
 import { dataFiles } from '../../peer/specification/data-files.ts'
-import { canonicalSpecification, runId } from '../../peer/specification/run-id.ts'
+import { runId } from '../../peer/specification/run-id.ts'
 import type { RunSpecification } from '../../peer/specification/schema.ts'
+import { storedYaml } from '../../peer/specification/stored-yaml.ts'
 import type { CommandContext } from '../command.ts'
 import { formatDuration } from '../format.ts'
 import { type Achievement, writeBaseline } from './baseline.ts'
@@ -149,7 +150,7 @@ async function swarmInit({ directory, specification, model, peers }: ChaosInit, 
   const folder = join(directory, name)
   const specificationPath = join(folder, 'run.yaml')
   await mkdir(folder)
-  await writeFile(specificationPath, `${canonicalSpecification(specification)}\n`) // JSON is YAML
+  await writeFile(specificationPath, storedYaml(specification))
   const { partitions } = specification.data
   const run = runId(specification)
   return { directory: folder, specificationPath, run, model, data: dataFiles(specification), peers, partitions }

@@ -47,6 +47,7 @@ async function start(
     overrides: overridesOf(options),
     data: options.data,
     model: options.model,
+    resumes: { directory: options.directory },
   })
   const admission = await openGate(options, context.signal)
   await showPeer(

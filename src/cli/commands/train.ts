@@ -30,6 +30,7 @@ async function train(
     overrides: overridesOf(options),
     data: options.data,
     model: options.model,
+    resumes: { directory: options.directory },
   })
   await showPeer(context, hooks =>
     trainAlone(specification, { ...trainingInit(options, directory), model, ...hooks }, context.signal),

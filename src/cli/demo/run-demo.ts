@@ -4,8 +4,9 @@ import { MurmurError } from '../../core/errors.ts'
 import { meanVector } from '../../core/vector.ts'
 import { runPaths } from '../../peer/checkpoint/run-directory.ts'
 import { dataFiles } from '../../peer/specification/data-files.ts'
-import { canonicalSpecification, runId } from '../../peer/specification/run-id.ts'
+import { runId } from '../../peer/specification/run-id.ts'
 import type { RunSpecification } from '../../peer/specification/schema.ts'
+import { storedYaml } from '../../peer/specification/stored-yaml.ts'
 import type { CommandContext } from '../command.ts'
 import { type DashboardOption, openDashboard } from '../dashboard-option.ts'
 import { Swarm } from '../swarm/swarm.ts'
@@ -34,7 +35,7 @@ export async function runDemo(context: CommandContext, init: DemoInit): Promise<
   const run = runId(specification)
   const specificationPath = join(directory, 'run.yaml')
   // JSON is YAML.
-  await writeFile(specificationPath, `${canonicalSpecification(specification)}\n`)
+  await writeFile(specificationPath, storedYaml(specification))
   interrupt.describeStop('waiting for the peers to finish their exchanges and write checkpoints')
   const lone = compare ? ', and one more that trains alone' : ''
   output.line(

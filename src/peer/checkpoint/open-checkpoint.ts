@@ -20,7 +20,7 @@ export interface OpenedCheckpoint extends FoundCheckpoint {
  * Reads a checkpoint with its run's specification: a file, or the newest good one of a run directory or a folder of
  * checkpoints.
  * @param onProblem called for each damaged checkpoint that was passed over
- * @throws MurmurError `CHECKPOINT_INVALID`, `STORAGE_FAILED`, `MESSAGE_INVALID` for one of another version of murmur
+ * @throws MurmurError `CHECKPOINT_INVALID`, `STORAGE_FAILED`, `MESSAGE_INVALID` for one of a later version of murmur
  */
 export async function openCheckpoint(
   path: string,
@@ -29,7 +29,7 @@ export async function openCheckpoint(
   const { checkpoints } = runPaths(path)
   const found = await readCheckpoint((await isDirectory(checkpoints)) ? checkpoints : path)
   for (const problem of found.problems) onProblem(problem)
-  const specification = parseCanonical(found.state.specification)
+  const specification = parseCanonical(found.state.specification, `the run specification in ${found.path}`)
   // Checkpoints lie in a folder of the run directory.
   const directory = runPaths(dirname(dirname(resolve(found.path))))
   const tokenizer = await runTokenizer(directory, specification)

@@ -1,12 +1,12 @@
 import { existsSync } from 'node:fs'
 import { open, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
-import { stringify } from 'yaml'
 import { MurmurError } from '../../core/errors.ts'
 import { type FileLock, isLocked, lockHolder, tryLock } from '../../core/file-lock.ts'
 import { isErrno, makeDirectory, storageError, syncDirectory } from '../../core/storage.ts'
-import { canonicalSpecification, runId } from '../specification/run-id.ts'
+import { runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
+import { storedYaml } from '../specification/stored-yaml.ts'
 
 /** The files of one peer's part in one run. */
 export interface RunPaths {
@@ -145,7 +145,7 @@ export class RunDirectory {
   async claim(specification: RunSpecification): Promise<void> {
     const asked = runId(specification)
     const present = await readRunSpecification(this.paths)
-    if (!present) return await this.#write(specification, asked)
+    if (!present) return await this.#write(specification)
     const found = runId(present)
     if (found === asked) return
     if (await this.#isUntrained()) {
@@ -153,7 +153,7 @@ export class RunDirectory {
       await this.#setAside(this.paths.events, join(this.paths.root, `events-${found}.jsonl`))
       await this.#setAside(this.paths.tokenizer, join(this.paths.root, `tokenizer-${found}.json`))
       await this.#setAside(this.paths.router, join(this.paths.root, `router-${found}.bin`))
-      return await this.#write(specification, asked)
+      return await this.#write(specification)
     }
     throw new MurmurError({
       code: 'RUN_MISMATCH',
@@ -194,13 +194,12 @@ export class RunDirectory {
     }
   }
 
-  async #write(specification: RunSpecification, id: string): Promise<void> {
-    const head = `# Run ${id}, with all defaults. Written by murmur: another specification is another run.\n`
+  async #write(specification: RunSpecification): Promise<void> {
     const temporary = `${this.paths.specification}.tmp`
     try {
       const file = await open(temporary, 'w')
       try {
-        await file.writeFile(head + stringify(JSON.parse(canonicalSpecification(specification))))
+        await file.writeFile(storedYaml(specification))
         await file.sync()
       } finally {
         await file.close()

@@ -1,16 +1,19 @@
 import { MurmurError } from '../../core/errors.ts'
 import { frozenModels } from './frozen-models.ts'
 import { canonicalSpecification } from './run-id.ts'
-import { checkSpecification, MAXIMUM_BYTES, type RunSpecification } from './schema.ts'
+import { MAXIMUM_BYTES, type RunSpecification } from './schema.ts'
+import { checkStored } from './stored.ts'
 
 /**
- * Reads a canonical specification that another peer sent. A caller that knows the run's id must still compare it with
+ * Reads a canonical specification from another peer or a checkpoint. A caller that knows the run's id must still compare it with
  * `runId` of the result.
+ * @param what names it in messages
  * @throws MurmurError `MESSAGE_INVALID` when it is too long, not canonical or not valid here
  */
-export function parseCanonical(text: string): RunSpecification {
+export function parseCanonical(text: string, what = 'the received run specification'): RunSpecification {
+  const invalid = (problem: string): MurmurError => unusable(what, problem)
   if (new TextEncoder().encode(text).length > MAXIMUM_BYTES) throw invalid(`it is longer than ${MAXIMUM_BYTES} bytes`)
-  const result = checkSpecification(parseJson(text))
+  const result = checkStored(parseJson(text, what))
   if ('problems' in result)
     throw invalid(`${result.problems[0]!.message}; another version of murmur may have written it`)
   // Defaults filled in here would name another run than the sender's.
@@ -30,18 +33,18 @@ export function parseCanonical(text: string): RunSpecification {
   return result.specification
 }
 
-function parseJson(text: string): unknown {
+function parseJson(text: string, what: string): unknown {
   try {
     return JSON.parse(text)
   } catch {
-    throw invalid('it is not JSON')
+    throw unusable(what, 'it is not JSON')
   }
 }
 
-function invalid(problem: string): MurmurError {
+function unusable(what: string, problem: string): MurmurError {
   return new MurmurError({
     code: 'MESSAGE_INVALID',
-    message: `Could not use the received run specification: ${problem}`,
+    message: `Could not use ${what}: ${problem}`,
     details: { problem },
   })
 }

@@ -2,12 +2,16 @@ import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { MurmurError } from '../../core/errors.ts'
-import { runPaths } from '../checkpoint/run-directory.ts'
+import { isMapping } from '../../core/settings/merge.ts'
+import { readRunSpecification, runPaths } from '../checkpoint/run-directory.ts'
 import { dataFiles } from './data-files.ts'
+import { isEarlierRun } from './earlier-run.ts'
 import { withModelFile } from './model-file.ts'
 import type { Override } from './overrides.ts'
 import { parseSpecification } from './parse.ts'
-import type { RunSpecification } from './schema.ts'
+import { MAXIMUM_BYTES, type RunSpecification } from './schema.ts'
+import { storedYaml } from './stored-yaml.ts'
+import { yamlSource } from './yaml-source.ts'
 
 export interface LoadSpecificationInit {
   /** Settings with priority over the file's. @default none */
@@ -16,6 +20,8 @@ export interface LoadSpecificationInit {
   data?: readonly string[]
   /** The file of a model that is a module. @default where the specification says */
   model?: string
+  /** For a command that resumes the run in its directory, by default the one below runs/. @default it begins a new run */
+  resumes?: { directory?: string | undefined }
 }
 
 /**
@@ -25,14 +31,29 @@ export interface LoadSpecificationInit {
  */
 export async function loadSpecification(
   path: string | undefined,
-  { overrides, data, model: modelPath }: LoadSpecificationInit = {},
+  { overrides, data, model: modelPath, resumes }: LoadSpecificationInit = {},
 ): Promise<{ specification: RunSpecification; directory: string; model?: string }> {
-  const text = path === undefined ? '' : await read(path)
+  const own = path === undefined ? '' : await read(path)
+  const mayResume = resumes !== undefined && !overrides?.some(({ key }) => key === 'name')
+  const text = (mayResume ? await earlierText(own, path, resumes.directory) : undefined) ?? own
   // Another run than the one whose file this may be: it begins with other parameters.
   const { parent: _, ...parsed } = parseSpecification(text, { path, overrides })
   if (path !== undefined && data === undefined) await requireOwnPaths(path, parsed)
   const { specification, model } = withModelFile(parsed, modelPath, path === undefined ? '.' : dirname(path))
-  return { specification, model, directory: join('runs', specification.name.replaceAll(/[^\w.-]+/g, '-')) }
+  return { specification, model, directory: defaultDirectory(specification.name) }
+}
+
+function defaultDirectory(name: string): string {
+  return join('runs', name.replaceAll(/[^\w.-]+/g, '-'))
+}
+
+/** The stored form of a file whose run began under other defaults: the same command must resume it after an upgrade. */
+async function earlierText(text: string, path = 'run.yaml', directory?: string): Promise<string | undefined> {
+  const file = yamlSource(text, path, MAXIMUM_BYTES).value()
+  const name = isMapping(file) && typeof file.name === 'string' ? file.name : parseSpecification('').name
+  // A directory that cannot be read is reported when the run is placed.
+  const stored = await readRunSpecification(runPaths(directory ?? defaultDirectory(name))).catch(() => undefined)
+  return stored && isEarlierRun(file, stored) ? storedYaml(stored) : undefined
 }
 
 /**

@@ -1,5 +1,7 @@
 import { type Override, overridden, overrideError } from './overrides.ts'
 import { checkSpecification, MAXIMUM_BYTES, type RunSpecification } from './schema.ts'
+import { checkStored } from './stored.ts'
+import { isStoredYaml } from './stored-yaml.ts'
 import { yamlSource } from './yaml-source.ts'
 
 export interface ParseSpecificationInit {
@@ -11,6 +13,7 @@ export interface ParseSpecificationInit {
 
 /**
  * Reads a run specification: YAML, every key optional, all defaults filled in. An empty text is the default run.
+ * The run.yaml of a run directory keeps its id and its meaning, whichever release wrote it.
  * @throws MurmurError `SPECIFICATION_INVALID`: one line with file, line and column, or the override, and with key, value and what was
  * expected
  */
@@ -19,7 +22,13 @@ export function parseSpecification(
   { path = 'run.yaml', overrides = [] }: ParseSpecificationInit = {},
 ): RunSpecification {
   const source = yamlSource(text, path, MAXIMUM_BYTES)
-  const value = source.value()
+  let value = source.value()
+  if (isStoredYaml(text, value)) {
+    const stored = checkStored(value)
+    if ('problems' in stored) throw source.problem(stored.problems)
+    if (overrides.length === 0) return stored.specification
+    value = stored.specification
+  }
   const result = checkSpecification(overridden(value, overrides))
   if ('specification' in result) return result.specification
   throw overrideError(result.problems, value, overrides) ?? source.problem(result.problems)

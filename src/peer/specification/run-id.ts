@@ -1,21 +1,37 @@
 import { sha256Of } from '../../core/sha256.ts'
+import { type FormerDefault, withoutDefaults } from './former-defaults.ts'
 import type { RunSpecification } from './schema.ts'
 
 /**
- * The one text of a specification: JSON without white space, keys sorted at every level, all defaults filled in. Two
- * files that mean the same run have the same.
+ * On a specification of an earlier release: the keys that it lacked, which are no part of its id. A symbol follows copies made by
+ * spreading, but is no setting. Between threads and processes, pass the canonical text.
  */
-export function canonicalSpecification(specification: RunSpecification): string {
-  return JSON.stringify(sorted(specification))
+export const ADDED_LATER: unique symbol = Symbol('keys added later')
+
+export type StoredSpecification = RunSpecification & { [ADDED_LATER]?: readonly FormerDefault[] }
+
+/**
+ * The one text of a specification: JSON without white space, keys sorted at every level, with all defaults of the release that
+ * began the run. Two files that mean the same run have the same.
+ */
+export function canonicalSpecification(specification: StoredSpecification): string {
+  return canonicalJson(withoutDefaults(specification, specification[ADDED_LATER] ?? []))
+}
+
+export function canonicalJson(value: unknown): string {
+  return JSON.stringify(sorted(value))
 }
 
 /**
  * The name of a run: the first 128 bits of the SHA-256 of its canonical specification, in 32 hexadecimal digits. They
- * suffice that no other specification with the same name can be made. A version of murmur with a new key
- * names every run anew, even where the file has not changed: old runs are resumed by the version that began them.
+ * suffice that no other specification with the same name can be made.
  */
 export function runId(specification: RunSpecification): string {
-  return sha256Of(canonicalSpecification(specification)).slice(0, 32)
+  return idOfCanonical(canonicalSpecification(specification))
+}
+
+export function idOfCanonical(text: string): string {
+  return sha256Of(text).slice(0, 32)
 }
 
 function sorted(value: unknown): unknown {

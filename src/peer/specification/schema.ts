@@ -231,7 +231,7 @@ export function checkSpecification(given: unknown): { specification: RunSpecific
 }
 
 /** Before the check, so that a specification has its keys in one order. */
-function withLength(given: unknown): unknown {
+export function withLength(given: unknown): unknown {
   if (!isMapping(given) || given.steps !== undefined || given.tokens !== undefined) return given
   return { ...given, steps: DEFAULT_STEPS }
 }

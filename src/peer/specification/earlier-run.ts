@@ -1,0 +1,20 @@
+import { changesBetween } from '../../core/settings/changes.ts'
+import { FIRST_DEFAULTS, withDefaults } from './former-defaults.ts'
+import { canonicalSpecification } from './run-id.ts'
+import { checkSpecification, type RunSpecification, withoutShorthands } from './schema.ts'
+import { checkStored } from './stored.ts'
+
+/** Whether a user's file gave the run `stored` under the defaults of the first release, and gives another one under today's. */
+export function isEarlierRun(file: unknown, stored: RunSpecification): boolean {
+  const written: { averaging: object } = JSON.parse(canonicalSpecification(stored))
+  // A later release began it, so a key that the user has removed since asks for today's default.
+  if ('aggregation' in written.averaging) return false
+  const former = checkStored(withDefaults(withoutShorthands(file), FIRST_DEFAULTS).value)
+  return gives(former, stored) && !gives(checkSpecification(file), stored)
+}
+
+/** Hashes of files are filled in, and compared, when the run starts. */
+function gives(result: ReturnType<typeof checkSpecification>, stored: RunSpecification): boolean {
+  if ('problems' in result) return false
+  return changesBetween(stored, result.specification).every(({ key, to }) => key.endsWith('.sha256') && to === '')
+}

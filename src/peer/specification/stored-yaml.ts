@@ -1,0 +1,18 @@
+import { stringify } from 'yaml'
+import { canonicalJson, canonicalSpecification, idOfCanonical, runId } from './run-id.ts'
+import type { RunSpecification } from './schema.ts'
+
+/** The run.yaml of a run directory. Every later release reads it as the same run. */
+export function storedYaml(specification: RunSpecification): string {
+  const head = `# Run ${runId(specification)}, with all defaults. Written by murmur: another specification is another run.\n`
+  return head + stringify(JSON.parse(canonicalSpecification(specification)))
+}
+
+/**
+ * Whether murmur wrote this text and no setting was edited since. An edited copy is the user's own file, and gets today's defaults.
+ * @param value the text, parsed
+ */
+export function isStoredYaml(text: string, value: unknown): boolean {
+  const [, id] = /^\uFEFF?# Run ([0-9a-f]{32}),/m.exec(text) ?? []
+  return id !== undefined && id === idOfCanonical(canonicalJson(value))
+}

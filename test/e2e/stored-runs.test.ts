@@ -1,0 +1,130 @@
+import { cp, mkdtemp, readFile, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import test, { type ExecutionContext } from 'ava'
+import { parseInvitation } from '../../src/peer/joining/invitation.ts'
+import { murmurInProcess, type RunningCommand } from '../support/murmur-in-process.ts'
+import { fileHash, ggufWeightsHash, someLogits } from '../support/stored-values.ts'
+
+/** What release 54f69a79 computed. */
+interface Pinned {
+  logits: number[]
+  safetensors?: string
+  gguf?: string
+}
+
+const FIXTURES = join(import.meta.dirname, '../fixtures/stored')
+const CPU = ['--backend', 'cpu', '--threads', '1']
+const PEER = [...CPU, '--listen', '/ip4/127.0.0.1/tcp/0', '--no-mdns', '--data', 'texts']
+const GREEDY = ['--prompt', 'The ', '--temperature', '0', '--weights', 'float32', ...CPU]
+const INVITATION = /\/ip4\/[^'"]+#[^'"]+/
+
+const text = (path: string): Promise<string> => readFile(path, 'utf8')
+const murmur = async (...args: string[]): Promise<string> => (await murmurInProcess(...args).ended).stdout
+const objects = async (...args: string[]): Promise<Record<string, unknown>[]> =>
+  (await murmur(...args, '--json'))
+    .trim()
+    .split('\n')
+    .map(line => JSON.parse(line))
+const storedId = async (run: string): Promise<string> => /[0-9a-f]{32}/.exec(await text(`${run}/run.yaml`))![0]
+const pins: Record<string, Pinned> = JSON.parse(await text(join(FIXTURES, '54f69a79/pinned.json')))
+
+/** Works in a copy of a release's folder, as its paths are relative. */
+async function enter(t: ExecutionContext, release: string): Promise<void> {
+  const folder = await mkdtemp(join(tmpdir(), 'murmur-stored-'))
+  await cp(join(FIXTURES, release), folder, { recursive: true })
+  process.chdir(folder)
+  process.env.XDG_CACHE_HOME = join(folder, 'cache')
+  t.teardown(async () => {
+    process.chdir(FIXTURES)
+    await rm(folder, { recursive: true, force: true, maxRetries: 5 })
+  })
+}
+
+function background(t: ExecutionContext, ...args: string[]): RunningCommand {
+  const command = murmurInProcess(...args)
+  t.teardown(async () => void (await command.stop()))
+  return command
+}
+
+for (const release of ['46fdce2', '54f69a79']) {
+  test.serial(`a run of ${release} is inspected, generates, evaluates, exports and serves`, async t => {
+    await enter(t, release)
+    const expected = await text('expected.txt')
+    t.like(await objects('inspect', 'run'), [{ run: await storedId('run') }])
+    t.is(await murmur('generate', 'run', '--tokens', '40', ...GREEDY), expected)
+    t.true(Number((await objects('evaluate', 'run', ...CPU))[0]?.validationLoss) > 0)
+    await murmur('export', 'run', '--huggingface', 'out')
+    t.is(await murmur('generate', 'out', '--tokens', '40', ...GREEDY), expected)
+    const url = await background(t, 'serve', 'run', '--port', '0', '--weights', 'float32', ...CPU).printed(/http:\S+/)
+    const response = await fetch(new URL('/v1/completions', url), {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify({ prompt: 'The ', max_tokens: 40, temperature: 0 }),
+    })
+    t.like(await response.json(), { choices: [{ text: expected.slice('The '.length, -1) }] })
+  })
+
+  test.serial(`a run of ${release} resumes by its stored file, and is extended by the user's own`, async t => {
+    await enter(t, release)
+    const run = await storedId('run')
+    const resumed = await objects('train', 'run/run.yaml', '-d', 'run', ...CPU)
+    t.like([resumed[0], resumed.at(-1)], [{ run }, { step: 400 }])
+    const longer = await objects('train', 'run.yaml', '-d', 'run', '--steps', '402', ...CPU)
+    t.deepEqual(longer[0]?.continues, { run, step: 400, changes: [{ key: 'steps', from: 400, to: 402 }] })
+    t.like(longer.at(-1), { step: 402 })
+  })
+}
+
+test.serial('a peer joins a run of 46fdce2 under its id, and stores it as it was', async t => {
+  await enter(t, '46fdce2')
+  const founder = background(t, 'start', 'run/run.yaml', '-d', 'founder', '--wait-for', '2', ...PEER)
+  const invitation = await founder.printed(INVITATION)
+  t.is(parseInvitation(invitation).run, await storedId('run'))
+  await background(t, 'join', invitation, '-d', 'joiner', '--json', ...PEER).printed(/"type":"checkpoint"/)
+  t.is(await text('joiner/run.yaml'), await text('run/run.yaml'))
+})
+
+for (const [run, { logits, safetensors, gguf }] of Object.entries(pins)) {
+  test.serial(
+    `${run} of 54f69a79 has the id and logits${gguf ? ' and exported weights' : ''} of that release`,
+    async t => {
+      await enter(t, '54f69a79')
+      t.like(await objects('inspect', run), [{ run: await storedId(run) }])
+      const found = await someLogits(run, run === 'stages' ? ['stages-last'] : undefined)
+      t.true(Math.max(...logits.map((logit, i) => Math.abs(logit - found[i]!))) < 1e-4)
+      if (!gguf) return
+      await murmur('export', run, '--huggingface', 'out')
+      t.is(safetensors, await fileHash('out/model.safetensors'))
+      await murmur('quantize', run, '-o', 'out.gguf')
+      t.is(gguf, await ggufWeightsHash('out.gguf'))
+    },
+  )
+}
+
+for (const [run, step] of Object.entries({ adapter: 20, experts: 60 })) {
+  test.serial(`${run} of 54f69a79 continues`, async t => {
+    await enter(t, '54f69a79')
+    const printed = await objects('train', `${run}.yaml`, '-d', run, '--steps', `${step + 2}`, ...CPU)
+    t.like([printed[0], printed.at(-1)], [{ continues: { run: await storedId(run), step } }, { step: step + 2 }])
+  })
+}
+
+test.serial('a stage of 54f69a79 resumes', async t => {
+  await enter(t, '54f69a79')
+  const peer = background(t, 'start', 'stages.yaml', '-d', 'stages', ...PEER)
+  t.is(await peer.printed(/Resumes.*/), 'Resumes from step 60 of 60')
+})
+
+test.serial('a private run of 54f69a79 keeps its ticket, its audit log and its spent privacy budget', async t => {
+  await enter(t, '54f69a79')
+  const { run, ticket } = parseInvitation(await text('private/invitations.txt'))
+  const ledger = await text('private/privacy.json')
+  const peer = background(t, 'start', 'private.yaml', '-d', 'private', ...PEER)
+  const invitation = parseInvitation(await peer.printed(INVITATION))
+  t.deepEqual([invitation.run, invitation.ticket], [run, ticket])
+  await peer.printed(/Resumes from step 60/)
+  await peer.stop()
+  t.is(await text('private/privacy.json'), ledger)
+  await t.notThrowsAsync(murmur('audit', 'verify', 'private'))
+})

@@ -1,0 +1,43 @@
+import { createHash } from 'node:crypto'
+import { open, readFile } from 'node:fs/promises'
+import { createEngine } from '../../src/compute/engine/create-engine.ts'
+import { openLanguageModel } from '../../src/peer/language-model/open-language-model.ts'
+import { readGgufHeader } from '../../src/pretrained/gguf/gguf-header.ts'
+
+/** Every 97th logit of a stored model for a short text: some of each position. */
+export async function someLogits(path: string, from?: string[]): Promise<number[]> {
+  const prompt = 'The ferry leaves'
+  const fail = (cause: unknown): never => {
+    throw cause
+  }
+  const places = { connect: fail, from, prompt }
+  const { model, memory, tokenizer } = await openLanguageModel(path, places, fail, new AbortController().signal)
+  const inputs = Int32Array.from(tokenizer.encode(prompt))
+  const engine = await createEngine({ backend: 'cpu', threads: 1 })
+  const graph = await engine.compileInference(
+    (parameters, batch) => model.logits(parameters, batch.inputs!),
+    [{ name: 'inputs', shape: [1, inputs.length], dtype: 'int32' }],
+    memory,
+  )
+  const [logits] = await graph.run({ inputs })
+  const some = [...logits!].filter((_, i) => i % 97 === 0)
+  await graph.release()
+  return some
+}
+
+export async function fileHash(path: string): Promise<string> {
+  return createHash('sha256')
+    .update(await readFile(path))
+    .digest('hex')
+}
+
+/** Of the names, shapes and bytes of the tensors: metadata may grow. */
+export async function ggufWeightsHash(path: string): Promise<string> {
+  await using file = await open(path)
+  const tensors = [...(await readGgufHeader(file, path)).tensors]
+  const first = Math.min(...tensors.map(([, { begin }]) => begin))
+  return createHash('sha256')
+    .update(JSON.stringify(tensors.map(([name, { shape }]) => [name, shape])))
+    .update((await readFile(path)).subarray(first))
+    .digest('hex')
+}
