@@ -1,7 +1,7 @@
 import * as z from 'zod'
+import { endTokens, type SpecialToken } from '../../compute/data/end-tokens.ts'
 import { parseTokenizer } from '../../compute/data/parse-tokenizer.ts'
 import { chatOf } from '../chat-of.ts'
-import { endTokens, type SpecialToken } from '../end-tokens.ts'
 import type { ModelTokens } from '../language-model.ts'
 import { readFields } from '../read-fields.ts'
 import { byteLevel } from './byte-level.ts'
