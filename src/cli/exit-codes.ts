@@ -27,7 +27,7 @@ const failures: Record<ErrorCode, ExitCode> = {
   MODEL_MISSING: {
     exit: 14,
     meaning:
-      'The file of a model is missing, no peer can send it, its path leads out of the run folder, or `join` lacks `--model`.',
+      'A model is not on this machine or the Hub, no peer can send it, its path leads out of the run folder, or `join` lacks `--model`.',
   },
   MODEL_MISMATCH: {
     exit: 15,
@@ -35,6 +35,8 @@ const failures: Record<ErrorCode, ExitCode> = {
   },
   MODEL_INVALID: { exit: 16, meaning: 'A custom model lacks an export, throws, or returns something unexpected.' },
   TOPOLOGY_IMPOSSIBLE: { exit: 17, meaning: 'The topology does not support this number of peers or this algorithm.' },
+  DOWNLOAD_FAILED: { exit: 18, meaning: 'The Hugging Face Hub cannot be reached, or a download failed its checksum.' },
+  MODEL_GATED: { exit: 19, meaning: 'The Hub model is gated: request access on its page, and set `HF_TOKEN`.' },
   INVITATION_MALFORMED: {
     exit: 20,
     meaning: 'The invitation is incomplete or altered, or its address is not a multiaddr that ends in a peer id.',

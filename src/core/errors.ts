@@ -11,6 +11,8 @@ export type ErrorCode =
   | 'MODEL_MISSING' // the file of the run's model is not on this machine
   | 'MODEL_MISMATCH' // that file differs from the run's
   | 'MODEL_INVALID' // a model's module lacks an export, throws or returns an invalid value
+  | 'MODEL_GATED' // the Hub wants its licence accepted, and a token
+  | 'DOWNLOAD_FAILED' // the Hub cannot be reached, or sent a damaged file
   | 'PORT_IN_USE' // a listen address that is in use or not of this machine
   | 'TOPOLOGY_IMPOSSIBLE' // a topology that does not exist for this number of peers or this algorithm
   | 'INVITATION_MALFORMED' // not a multiaddr with a peer id

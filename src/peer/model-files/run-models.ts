@@ -12,7 +12,7 @@ import { allowCopies, allowsCopies } from './allowed-copies.ts'
 import { fetchModel } from './fetch-model.ts'
 import { ModelCache } from './model-cache.ts'
 import { openFrozenModels } from './open-frozen-models.ts'
-import { PartialFile } from './partial-file.ts'
+import { PartialFile } from '../../core/partial-file.ts'
 import { type ServedFile, serveModels } from './serve-models.ts'
 import { servedFile } from './served-file.ts'
 

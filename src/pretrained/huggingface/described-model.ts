@@ -47,11 +47,18 @@ async function knownSettings(
   const text = await readFile(join(dirname(path), 'config.json'), 'utf8').catch(() => undefined)
   const config = text && parsed(z.record(z.string(), z.unknown()), text)
   if (!config) return {}
+  const problem = unsupportedSetting(fixed, config)
+  if (problem) throw invalidCheckpoint(path, problem)
+  return read(config)
+}
+
+/** Describes the first setting of a config.json that differs from the only value supported. */
+export function unsupportedSetting(fixed: Config, config: Config): string | undefined {
   for (const [key, expected] of Object.entries(fixed)) {
     const found = valueIn(config, key) ?? expected
-    if (found !== expected) throw invalidCheckpoint(path, madeWith(key, found, expected))
+    if (found !== expected) return madeWith(key, found, expected)
   }
-  return read(config)
+  return undefined
 }
 
 function parsed<T>(schema: z.ZodType<T>, text: string): T | undefined {

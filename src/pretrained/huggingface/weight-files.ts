@@ -30,14 +30,14 @@ export async function findTensors(path: string): Promise<FoundTensors> {
 }
 
 /** Names the files of weights that are in several. */
-const INDEX = 'model.safetensors.index.json'
+export const INDEX = 'model.safetensors.index.json'
 /** More files cannot be open at once. */
 const MOST_FILES = 500
 
 const indexSchema = z.object({ weight_map: z.record(z.string(), z.string()) })
 
 /** @throws MurmurError `CHECKPOINT_INVALID` unless an index names files beside it */
-async function filesOf(index: string): Promise<string[]> {
+export async function filesOf(index: string): Promise<string[]> {
   const content = await readFile(index, 'utf8')
   const { data } = indexSchema.safeParse(parsed(content))
   const names = [...new Set(Object.values(data?.weight_map ?? {}))]

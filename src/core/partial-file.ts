@@ -1,9 +1,9 @@
 import { type FileHandle, open, statfs } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import prettyBytes from 'pretty-bytes'
-import { MurmurError } from '../../core/errors.ts'
-import { hashFile } from '../../core/hash-file.ts'
-import { storageError } from '../../core/storage.ts'
+import { MurmurError } from './errors.ts'
+import { hashFile } from './hash-file.ts'
+import { storageError } from './storage.ts'
 
 /** What there is of something that is being fetched. */
 export interface Received {
@@ -53,14 +53,18 @@ export class PartialFile implements Received, AsyncDisposable {
     return await hashFile(this.#path, signal)
   }
 
-  /** Before a large file fills the disk. @throws MurmurError `STORAGE_FAILED` */
-  async requireRoom(bytes: number): Promise<void> {
+  async sync(): Promise<void> {
+    await this.#file.sync()
+  }
+
+  /** Before a large file fills the disk. @param variable moves its folder @throws MurmurError `STORAGE_FAILED` */
+  async requireRoom(bytes: number, variable = 'XDG_CACHE_HOME'): Promise<void> {
     const { bavail, bsize } = await statfs(this.#path)
     const [needed, free] = [bytes - this.#length, bavail * bsize]
     if (needed <= free) return
     throw new MurmurError({
       code: 'STORAGE_FAILED',
-      message: `The run's model needs ${prettyBytes(needed)} more in ${dirname(this.#path)}, and ${prettyBytes(free)} are free: free some space, or set XDG_CACHE_HOME to a folder on another disk`,
+      message: `The model needs ${prettyBytes(needed)} more in ${dirname(this.#path)}, and ${prettyBytes(free)} are free: free some space, or set ${variable} to a folder on another disk`,
       details: { path: this.#path, needed, free },
     })
   }

@@ -1,0 +1,79 @@
+import { basename, join } from 'node:path'
+import { MurmurError } from '../../core/errors.ts'
+import { filesOf, INDEX } from '../huggingface/weight-files.ts'
+import { invalidModel } from '../invalid-model.ts'
+import { formatHubName, type HubName } from './hub-name.ts'
+
+const WEIGHTS = 'model.safetensors'
+
+/** All that is read of a transformers model besides its weights. Repositories often hold gigabytes in other formats too. */
+export const SMALL_FILES = [
+  'config.json',
+  'generation_config.json',
+  'tokenizer_config.json',
+  'special_tokens_map.json',
+  'chat_template.jinja',
+  'tokenizer.json',
+  INDEX,
+]
+
+/** File names in a message. */
+const MOST_SHOWN = 12
+
+/**
+ * The GGUF file that a name means; undefined if it means a transformers model.
+ * @param paths of the repository's files
+ * @throws MurmurError `MODEL_MISSING` or `USAGE` that lists the choices; `CHECKPOINT_INVALID` for a split file
+ */
+export function chooseGguf(name: HubName, paths: readonly string[]): string | undefined {
+  const { file } = name
+  const all = paths.filter(path => path.endsWith('.gguf'))
+  if (file === undefined && (all.length === 0 || hasSafetensors(paths))) return undefined
+  const matching = file === undefined ? all : all.filter(path => path === file || hasQuantization(path, file))
+  const model = formatHubName({ ...name, file: undefined })
+  const [first] = matching
+  if (first === undefined) {
+    const message = `The model ${model} has no GGUF file ${file}: it has ${listed(all) || 'none'}`
+    throw new MurmurError({ code: 'MODEL_MISSING', message })
+  }
+  if (matching.length > 1) {
+    const message = `Expected one GGUF file of the model, as in ${model}:${first}; it has ${listed(matching)}`
+    throw new MurmurError({ code: 'USAGE', message })
+  }
+  if (!/-\d{5}-of-(?!00001)\d{5}\.gguf$/.test(first)) return first
+  throw invalidModel(model, `${first} is one of several parts: download them and run \`llama-gguf-split --merge\``)
+}
+
+/** @throws MurmurError `CHECKPOINT_INVALID` naming what a transformers model lacks */
+export function requireFolderFiles(model: string, paths: readonly string[]): void {
+  if (!hasSafetensors(paths)) {
+    const isAdapter = paths.includes('adapter_config.json')
+    const found = isAdapter ? 'a PEFT adapter, which must be merged into its base first' : listed(paths) || 'no files'
+    throw invalidModel(model, `expected ${WEIGHTS} or a GGUF file, found ${found}`)
+  }
+  const missing = ['config.json', 'tokenizer.json'].find(path => !paths.includes(path))
+  if (missing) throw invalidModel(model, `it has no ${missing}`)
+}
+
+/**
+ * The files with a transformers model's weights.
+ * @param folder holds its small files
+ * @throws MurmurError `CHECKPOINT_INVALID` if one is not among `paths`
+ */
+export async function chooseWeights(model: string, folder: string, paths: readonly string[]): Promise<string[]> {
+  if (paths.includes(WEIGHTS)) return [WEIGHTS]
+  const shards = (await filesOf(join(folder, INDEX))).map(path => basename(path))
+  const missing = shards.find(shard => !paths.includes(shard))
+  if (missing !== undefined) throw invalidModel(model, `it lacks ${JSON.stringify(missing)}, which ${INDEX} names`)
+  return shards
+}
+
+const hasSafetensors = (paths: readonly string[]): boolean => paths.includes(WEIGHTS) || paths.includes(INDEX)
+
+const hasQuantization = (path: string, quantization: string): boolean =>
+  ['-', '.', '_'].some(before => path.toLowerCase().endsWith(`${before}${quantization.toLowerCase()}.gguf`))
+
+function listed(paths: readonly string[]): string {
+  const more = paths.length > MOST_SHOWN ? ` and ${paths.length - MOST_SHOWN} more` : ''
+  return paths.slice(0, MOST_SHOWN).join(', ') + more
+}

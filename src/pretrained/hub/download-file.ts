@@ -1,0 +1,80 @@
+import { createHash } from 'node:crypto'
+import { createReadStream } from 'node:fs'
+import { rename, rm } from 'node:fs/promises'
+import type { Clock } from '../../core/clock.ts'
+import { isErrorCode } from '../../core/errors.ts'
+import { hashFile } from '../../core/hash-file.ts'
+import { madeOnce } from '../../core/made-once.ts'
+import { PartialFile } from '../../core/partial-file.ts'
+import type { FetchInit } from '../model-progress.ts'
+import { type HubCache, sizeOf } from './hub-cache.ts'
+import type { HubFile, HubRepository } from './hub-repository.ts'
+
+export interface Download extends FetchInit {
+  repository: HubRepository
+  cache: HubCache
+  clock: Clock
+}
+
+/** Milliseconds before each further attempt. An attempt that brings new bytes starts the list again. */
+const PAUSES = [500, 2000, 5000, 10_000]
+
+/**
+ * Brings a file into its snapshot, unless it is there. Of several processes one downloads and the others wait.
+ * @throws MurmurError see `HubRepository` and `madeOnce`
+ */
+export async function downloadFile(download: Download, file: HubFile): Promise<void> {
+  const { repository, cache, clock, signal, onProgress } = download
+  if (await cache.has(file)) return
+  if (file.hash === undefined) {
+    await Array.fromAsync(repository.read(file, 0, 1, signal)) // a gated model is refused here, with its reason
+    throw repository.failure(`no checksum for ${file.path}`)
+  }
+  const { blob, partial, lock } = await cache.prepare(file.hash)
+  const find = async () => ((await sizeOf(blob)) === file.bytes ? blob : undefined)
+  const make = async () => {
+    await fetchVerified(download, file, partial)
+    await rename(partial, blob)
+    return blob
+  }
+  const onWaiting = () => onProgress?.({ task: `waiting for another process, which downloads ${repository.name.repository}` })
+  await cache.add(file, await madeOnce(clock, { path: lock, find, make, onWaiting }, signal))
+}
+
+/** A second attempt starts from nothing: what an earlier process left may have been the damaged part. */
+async function fetchVerified(download: Download, file: HubFile, partial: string): Promise<void> {
+  for (let attempt = 0; attempt < 2; attempt++) {
+    await fetchRest(download, file, partial)
+    if ((await checksum(partial, file, download.signal)) === file.hash) return
+    await rm(partial)
+  }
+  throw download.repository.failure(`${file.path} does not match its checksum`)
+}
+
+async function fetchRest(download: Download, file: HubFile, partial: string): Promise<void> {
+  const { repository, clock, signal, onProgress } = download
+  const task = `downloading ${repository.name.repository}: ${file.path}`
+  await using into = await PartialFile.open(partial)
+  await into.requireRoom(file.bytes, 'HF_HUB_CACHE')
+  for (let failures = 0; into.length < file.bytes; failures++) {
+    const before = into.length
+    try {
+      for await (const chunk of repository.read(file, before, file.bytes, signal)) {
+        await into.append(chunk)
+        onProgress?.({ task, bytes: { done: into.length, total: file.bytes } })
+      }
+    } catch (error) {
+      if (into.length > before) failures = 0
+      if (!isErrorCode(error, 'DOWNLOAD_FAILED') || failures === PAUSES.length) throw error
+      await clock.sleep(PAUSES[failures]!, signal)
+    }
+  }
+  await into.sync()
+}
+
+async function checksum(path: string, { hash, bytes }: HubFile, signal: AbortSignal): Promise<string> {
+  if (hash?.length === 64) return await hashFile(path, signal)
+  const gitBlob = createHash('sha1').update(`blob ${bytes}\0`)
+  for await (const chunk of createReadStream(path)) gitBlob.update(chunk)
+  return gitBlob.digest('hex')
+}

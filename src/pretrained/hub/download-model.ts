@@ -1,0 +1,114 @@
+import { join } from 'node:path'
+import { type Clock, systemClock } from '../../core/clock.ts'
+import { withDeadline } from '../../core/deadline.ts'
+import { MurmurError } from '../../core/errors.ts'
+import { storageError } from '../../core/storage.ts'
+import { folderTokens } from '../huggingface/folder-tokens.ts'
+import { readJson } from '../huggingface/read-json.ts'
+import { requireSupportedConfig } from '../huggingface/supported-config.ts'
+import type { FetchInit } from '../model-progress.ts'
+import { chooseGguf, chooseWeights, requireFolderFiles, SMALL_FILES } from './choose-files.ts'
+import { type Download, downloadFile } from './download-file.ts'
+import { HubCache } from './hub-cache.ts'
+import { formatHubName, type HubName } from './hub-name.ts'
+import { type HubFile, HubRepository, type Listing } from './hub-repository.ts'
+import { hubSettings } from './hub-settings.ts'
+import { requireSupportedGguf } from './remote-gguf.ts'
+
+export interface DownloadedModel {
+  /** A folder or a GGUF file in Hugging Face's cache. */
+  path: string
+  /** With its commit and file, so that it means the same content for good. */
+  pinned: HubName
+}
+
+/** Milliseconds that the check for a newer commit may delay a model that is cached. */
+const UPDATE_CHECK_MS = 5000
+
+/**
+ * Downloads what the cache lacks of a model. Without the Hub, the cached copy is used.
+ * @throws MurmurError `MODEL_MISSING`, `MODEL_GATED`, `CHECKPOINT_INVALID` or `TOKENIZER_INVALID` before any weights are fetched;
+ *   `DOWNLOAD_FAILED`, `STORAGE_FAILED`, `USAGE`; the signal's reason
+ */
+export async function downloadModel(name: HubName, init: FetchInit, clock: Clock = systemClock): Promise<DownloadedModel> {
+  const { signal, env = process.env } = init
+  const settings = await hubSettings(env)
+  const cache = new HubCache(settings.cache, name.repository)
+  const cached = await cachedModel(cache, name)
+  if (settings.offline) {
+    if (cached) return cached
+    const message = `Found no model ${formatHubName(name)} as a path or complete in ${settings.cache}, and HF_HUB_OFFLINE forbids downloading it`
+    throw new MurmurError({ code: 'MODEL_MISSING', message, details: { model: name.repository } })
+  }
+  const repository = new HubRepository(settings, name)
+  const list = (signal: AbortSignal) => repository.list(signal)
+  let listing: Listing
+  try {
+    listing = await (cached ? withDeadline(clock, UPDATE_CHECK_MS, 'listing files', signal, list) : list(signal))
+  } catch (error) {
+    if (!cached || signal.aborted) throw error
+    init.onWarning?.(`Could not check ${settings.endpoint.host} for updates: using the cached ${formatHubName(name)}`)
+    return cached
+  }
+  return await downloadListed({ ...init, repository, cache, clock }, listing).catch((error: unknown) => {
+    throw storageError("write to Hugging Face's cache, which HF_HUB_CACHE sets,", settings.cache, error)
+  })
+}
+
+/** Undefined unless the model is complete: other programs often download only a part, such as the tokenizer. */
+async function cachedModel(cache: HubCache, name: HubName): Promise<DownloadedModel | undefined> {
+  const commit = await cache.commitOf(name.revision)
+  if (commit === undefined) return undefined
+  const paths = await cache.files(commit)
+  try {
+    const gguf = chooseGguf(name, paths)
+    if (gguf === undefined) {
+      requireFolderFiles(name.repository, paths)
+      await chooseWeights(name.repository, cache.snapshot(commit), paths)
+    }
+    return modelIn(cache, { ...name, revision: commit, file: gguf })
+  } catch (error) {
+    if (error instanceof MurmurError) return undefined
+    throw error
+  }
+}
+
+async function downloadListed(download: Download, listing: Listing): Promise<DownloadedModel> {
+  const { cache, repository: { name } } = download
+  const { commit, files } = listing
+  const gguf = chooseGguf(name, files.map(({ path }) => path))
+  const file = files.find(({ path }) => path === gguf)
+  await (file ? downloadGguf(download, file) : downloadFolder(download, listing))
+  // Last, so that an interrupted update leaves the older commit usable.
+  await cache.setCommit(name.revision, commit)
+  return modelIn(cache, { ...name, revision: commit, file: gguf })
+}
+
+async function downloadGguf(download: Download, file: HubFile): Promise<void> {
+  if (await download.cache.has(file)) return
+  await requireSupportedGguf(download.repository, file, download.signal)
+  await downloadFile(download, file)
+}
+
+async function downloadFolder(download: Download, { commit, files }: Listing): Promise<void> {
+  const { cache, repository } = download
+  const model = formatHubName(repository.name)
+  const folder = cache.snapshot(commit)
+  const paths = files.map(({ path }) => path)
+  const named = (wanted: readonly string[]) => files.filter(({ path }) => wanted.includes(path))
+  // First, because a wrong architecture explains more than a missing file.
+  const [configFile] = named(['config.json'])
+  if (configFile) await downloadFile(download, configFile)
+  const config = await readJson(folder, 'config.json')
+  if (configFile) requireSupportedConfig(model, config)
+  requireFolderFiles(model, paths)
+  for (const file of named(SMALL_FILES)) await downloadFile(download, file)
+  const weights = named(await chooseWeights(model, folder, paths))
+  if ((await Promise.all(weights.map(file => cache.has(file)))).every(Boolean)) return
+  await folderTokens(folder, config) // refuses an unsupported tokenizer or chat template
+  for (const file of weights) await downloadFile(download, file)
+}
+
+function modelIn(cache: HubCache, pinned: HubName): DownloadedModel {
+  return { path: join(cache.snapshot(pinned.revision), pinned.file ?? ''), pinned }
+}

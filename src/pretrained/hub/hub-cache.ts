@@ -1,0 +1,84 @@
+import { randomUUID } from 'node:crypto'
+import { link, readdir, readFile, realpath, rename, stat, symlink, writeFile } from 'node:fs/promises'
+import { dirname, join, relative, sep } from 'node:path'
+import { makeDirectory } from '../../core/storage.ts'
+import { isCommit } from './hub-name.ts'
+import type { HubFile } from './hub-repository.ts'
+
+/** One repository in huggingface_hub's cache: `blobs/<hash>`, `snapshots/<commit>/<links to blobs>` and `refs/<revision>`. */
+export class HubCache {
+  readonly #root: string
+  readonly #locks: string
+
+  constructor(cache: string, repository: string) {
+    const folder = `models--${repository.replace('/', '--')}`
+    this.#root = join(cache, folder)
+    this.#locks = join(cache, '.locks', folder)
+  }
+
+  snapshot(commit: string): string {
+    return join(this.#root, 'snapshots', commit)
+  }
+
+  /** The commit that a revision pointed to when it was last downloaded. */
+  async commitOf(revision: string): Promise<string | undefined> {
+    if (isCommit(revision)) return revision
+    const commit = (await readFile(join(this.#root, 'refs', revision), 'utf8').catch(() => '')).trim()
+    return isCommit(commit) ? commit : undefined
+  }
+
+  async setCommit(revision: string, commit: string): Promise<void> {
+    if (isCommit(revision) || (await this.commitOf(revision)) === commit) return
+    await this.#replace(join(this.#root, 'refs', revision), temporary => writeFile(temporary, commit))
+  }
+
+  /** The paths of a commit's files that are here. */
+  async files(commit: string): Promise<string[]> {
+    const folder = this.snapshot(commit)
+    const names = await readdir(folder, { recursive: true }).catch((): string[] => [])
+    const sizes = await Promise.all(names.map(name => sizeOf(join(folder, name))))
+    return names.filter((_, i) => sizes[i] !== undefined).map(name => name.replaceAll(sep, '/'))
+  }
+
+  async has({ commit, path, bytes }: HubFile): Promise<boolean> {
+    return (await sizeOf(join(this.snapshot(commit), path))) === bytes
+  }
+
+  /**
+   * Creates the folders for a download. Python locks with flock, which Node lacks, so lock and partial file have names of our own:
+   * at worst both programs download the same blob, and each renames a whole one into place.
+   */
+  async prepare(hash: string): Promise<{ blob: string; partial: string; lock: string }> {
+    const blob = join(this.#root, 'blobs', hash)
+    await makeDirectory(dirname(blob))
+    await makeDirectory(this.#locks)
+    return { blob, partial: `${blob}.murmur.incomplete`, lock: join(this.#locks, `${hash}.murmur`) }
+  }
+
+  /** Adds a blob to a snapshot. Windows allows most users only hard links. */
+  async add({ commit, path }: HubFile, blob: string): Promise<void> {
+    const target = join(this.snapshot(commit), path)
+    await this.#replace(target, temporary =>
+      symlink(relative(dirname(target), blob), temporary).catch(async () => link(await realpath(blob), temporary)),
+    )
+  }
+
+  /** Several processes may write the same path at once, and list its folder meanwhile. */
+  async #replace(path: string, write: (temporary: string) => Promise<void>): Promise<void> {
+    const temporary = join(this.#root, `${randomUUID()}.tmp`)
+    await makeDirectory(dirname(path))
+    await write(temporary)
+    await rename(temporary, path)
+  }
+}
+
+/** The repository's name without its owner, if a folder is a snapshot in such a cache. */
+export function snapshotName(folder: string): string | undefined {
+  return /models--(?:[^\\/]+--)?([^\\/]+)[\\/]snapshots[\\/][0-9a-f]{40}$/.exec(folder)?.[1]
+}
+
+/** Undefined for what is no file, such as a link whose blob was deleted. */
+export async function sizeOf(path: string): Promise<number | undefined> {
+  const stats = await stat(path).catch(() => undefined)
+  return stats?.isFile() ? stats.size : undefined
+}

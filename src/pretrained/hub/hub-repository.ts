@@ -1,0 +1,123 @@
+import type { IncomingMessage, OutgoingHttpHeaders } from 'node:http'
+import * as z from 'zod'
+import { MurmurError } from '../../core/errors.ts'
+import { downloadFailed, refusal } from './hub-errors.ts'
+import { type HubName, isCommit, staysInside } from './hub-name.ts'
+import { hubRequest } from './hub-request.ts'
+import type { HubSettings } from './hub-settings.ts'
+
+export interface HubFile {
+  commit: string
+  path: string
+  bytes: number
+  /** SHA-256 of a large file, or git's SHA-1 of a small one. Undefined where the Hub hides it, as for a gated model. */
+  hash: string | undefined
+}
+
+export interface Listing {
+  commit: string
+  files: readonly HubFile[]
+}
+
+const revisionSchema = z.object({ sha: z.string().refine(isCommit) })
+const treeSchema = z.array(
+  z.object({
+    type: z.string(),
+    path: z.string(),
+    size: z.int().min(0).default(0),
+    oid: z.string(),
+    lfs: z.object({ oid: z.string() }).nullish(),
+  }),
+)
+
+const HASH = /^([0-9a-f]{40}|[0-9a-f]{64})$/
+const LARGEST_JSON = 16 << 20
+const MOST_PAGES = 50
+
+/**
+ * Reads a repository with plain GETs. Commit and hashes come from the API, because mirrors drop the headers that carry them.
+ * Its methods throw MurmurError `MODEL_MISSING`, `MODEL_GATED` or `DOWNLOAD_FAILED`, or the signal's reason.
+ */
+export class HubRepository {
+  readonly #settings: HubSettings
+  readonly name: HubName
+
+  constructor(settings: HubSettings, name: HubName) {
+    this.#settings = settings
+    this.name = name
+  }
+
+  /** The commit that the revision points to now, and its files. */
+  async list(signal: AbortSignal): Promise<Listing> {
+    const api = `api/models/${this.name.repository}`
+    try {
+      const revision = await this.#get(`${api}/revision/${encodeURIComponent(this.name.revision)}`, {}, signal)
+      const { sha: commit } = await readJsonBody(revision, revisionSchema)
+      const files: HubFile[] = []
+      let query: string | undefined = '?recursive=true'
+      for (let page = 0; query !== undefined; page++) {
+        if (page === MOST_PAGES) throw new Error('the repository has too many files')
+        const response = await this.#get(`${api}/tree/${commit}${query}`, {}, signal)
+        files.push(...filesIn(await readJsonBody(response, treeSchema), commit))
+        // Only the query: a mirror's link may name the original host.
+        query = /<[^>?]*(\?[^>]*)>;\s*rel="next"/.exec(String(response.headers.link))?.[1]
+      }
+      return { commit, files }
+    } catch (error) {
+      signal.throwIfAborted()
+      throw this.failure(error)
+    }
+  }
+
+  /** Yields exactly the bytes of a file from `begin` up to `end`, also from a server that ignores ranges. */
+  async *read(file: HubFile, begin: number, end: number, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+    if (begin >= end) return
+    const path = `${this.name.repository}/resolve/${file.commit}/${file.path.split('/').map(encodeURIComponent).join('/')}`
+    const headers = end - begin < file.bytes ? { range: `bytes=${begin}-${end - 1}` } : {}
+    try {
+      const response = await this.#get(path, headers, signal)
+      let position = response.statusCode === 206 ? begin : 0
+      for await (const chunk of response as AsyncIterable<Buffer>) {
+        yield chunk.subarray(Math.max(0, begin - position), end - position)
+        position += chunk.length
+        if (position >= end) return
+      }
+      throw new Error(`${file.path} ended after ${position} of ${file.bytes} bytes`)
+    } catch (error) {
+      signal.throwIfAborted()
+      throw this.failure(error)
+    }
+  }
+
+  failure(cause: unknown): MurmurError {
+    return cause instanceof MurmurError ? cause : downloadFailed(this.#settings, this.name, cause)
+  }
+
+  async #get(path: string, headers: OutgoingHttpHeaders, signal: AbortSignal): Promise<IncomingMessage> {
+    const response = await hubRequest(this.#settings, path, headers, signal)
+    if (response.statusCode === 200 || response.statusCode === 206) return response
+    response.destroy()
+    throw refusal(this.#settings, this.name, response)
+  }
+}
+
+function filesIn(tree: z.output<typeof treeSchema>, commit: string): HubFile[] {
+  return tree
+    .filter(({ type, path }) => type === 'file' && staysInside(path))
+    .map(({ path, size, oid, lfs }) => ({ commit, path, bytes: size, hash: HASH.exec(lfs?.oid ?? oid)?.[0] }))
+}
+
+async function readJsonBody<T>(response: AsyncIterable<Buffer>, schema: z.ZodType<T>): Promise<T> {
+  const chunks: Buffer[] = []
+  let bytes = 0
+  for await (const chunk of response) {
+    bytes += chunk.length
+    if (bytes > LARGEST_JSON) break
+    chunks.push(chunk)
+  }
+  try {
+    return schema.parse(JSON.parse(Buffer.concat(chunks).toString()))
+  } catch (cause) {
+    throw new Error("the response is not from the Hub's API", { cause })
+  }
+}

@@ -1,0 +1,52 @@
+import { readFile } from 'node:fs/promises'
+import { homedir } from 'node:os'
+import { join, resolve } from 'node:path'
+import { MurmurError } from '../../core/errors.ts'
+
+export interface HubSettings {
+  endpoint: URL
+  token: string | undefined
+  /** The folder that all of Hugging Face's libraries download to. */
+  cache: string
+  offline: boolean
+  /** Longest silence of a connection, in milliseconds. */
+  timeout: number
+  /** Holds HTTPS_PROXY, HTTP_PROXY and NO_PROXY. */
+  proxyEnv: NodeJS.ProcessEnv
+}
+
+const TIMEOUT_SECONDS = 30
+const LONGEST_TIMEOUT_SECONDS = 3600
+
+/** Reads the variables of Python's huggingface_hub, with the same precedence. @throws MurmurError `USAGE` */
+export async function hubSettings(env: NodeJS.ProcessEnv): Promise<HubSettings> {
+  const home = env.HF_HOME || join(env.XDG_CACHE_HOME || '~/.cache', 'huggingface')
+  const seconds = Number(env.HF_HUB_DOWNLOAD_TIMEOUT)
+  return {
+    endpoint: parseEndpoint(env.HF_ENDPOINT || 'https://huggingface.co'),
+    token: isTrue(env.HF_HUB_DISABLE_IMPLICIT_TOKEN) ? undefined : await readToken(env, home),
+    cache: expand(env.HF_HUB_CACHE || env.HUGGINGFACE_HUB_CACHE || join(home, 'hub')),
+    offline: isTrue(env.HF_HUB_OFFLINE || env.TRANSFORMERS_OFFLINE),
+    timeout: 1000 * (seconds > 0 ? Math.min(seconds, LONGEST_TIMEOUT_SECONDS) : TIMEOUT_SECONDS),
+    proxyEnv: env,
+  }
+}
+
+function parseEndpoint(text: string): URL {
+  const url = URL.parse(text.trim().replace(/\/*$/, '/'))
+  if (url && /^https?:$/.test(url.protocol)) return url
+  throw new MurmurError({ code: 'USAGE', message: 'Expected HF_ENDPOINT to begin with https:// or http://' })
+}
+
+async function readToken(env: NodeJS.ProcessEnv, home: string): Promise<string | undefined> {
+  const given = (env.HF_TOKEN || env.HUGGING_FACE_HUB_TOKEN)?.trim()
+  const path = expand(env.HF_TOKEN_PATH || join(home, 'token'))
+  const token = given || (await readFile(path, 'utf8').catch(() => '')).trim()
+  if (/^[!-~]*$/.test(token)) return token || undefined
+  const message = `Expected one access token in ${given ? 'HF_TOKEN' : path}, found spaces or characters outside ASCII`
+  throw new MurmurError({ code: 'USAGE', message })
+}
+
+const expand = (path: string): string => resolve(path.replace(/^~(?=$|[\\/])/, () => homedir()))
+
+const isTrue = (value = ''): boolean => /^(1|on|yes|true)$/i.test(value)

@@ -1,0 +1,53 @@
+import { existsSync } from 'node:fs'
+import { resolve } from 'node:path'
+import { MurmurError } from '../core/errors.ts'
+import { formatHubName, type HubName, hasHubPrefix, parseHubName } from './hub/hub-name.ts'
+import type { FetchInit } from './model-progress.ts'
+
+export interface LocatedModel {
+  /** On this machine. Whoever opens it reports if nothing is there. */
+  path: string
+  /** Finds the model again from any folder: an absolute path, or a Hub name with its commit. */
+  source: string
+}
+
+/** Paths by their looks: murmur's own folder, and names of files. */
+const LOCAL = /^runs\/|\.(gguf|safetensors|json|ya?ml|onnx|bin|pt|txt)$/i
+
+/**
+ * Tells a Hub name from a path. Both look like `a/b`, so it is a path if `a` exists: a typing error must not reach the network.
+ * @param directory what a path is relative to
+ * @throws MurmurError `USAGE` for a malformed name that begins with `hf://`
+ */
+export function hubNameOf(model: string, directory = '.'): HubName | undefined {
+  const name = parseHubName(model)
+  if (existsSync(resolve(directory, model))) return undefined
+  if (!hasHubPrefix(model)) {
+    return name && !LOCAL.test(name.repository) && !existsSync(resolve(directory, model.split('/')[0]!)) ? name : undefined
+  }
+  if (name) return name
+  const message = `Expected a Hub model as owner/name[@revision][:file.gguf], got ${JSON.stringify(model)}`
+  throw new MurmurError({ code: 'USAGE', message })
+}
+
+/** The end of a message about a missing path that a local folder kept from being read as a Hub name. */
+export function hubHint(path: string): string {
+  const name = parseHubName(path)
+  return name && !LOCAL.test(name.repository) ? `; for the model on the Hugging Face Hub, write hf://${path}` : ''
+}
+
+/**
+ * Turns a path or a Hub name into a path. Only for names that this machine's user gave, never for those from a peer.
+ * @param directory what a path is relative to. @default it stays as it was given
+ * @throws MurmurError see `downloadModel`
+ */
+export async function locateModel(model: string, init: FetchInit, directory?: string): Promise<LocatedModel> {
+  const name = hubNameOf(model, directory)
+  if (!name) {
+    const source = resolve(directory ?? '.', model)
+    return { path: directory === undefined ? model : source, source }
+  }
+  const { downloadModel } = await import('./hub/download-model.ts')
+  const { path, pinned } = await downloadModel(name, init)
+  return { path, source: `hf://${formatHubName(pinned)}` }
+}
