@@ -2,8 +2,10 @@ import { existsSync, realpathSync } from 'node:fs'
 import { delimiter, join, relative } from 'node:path'
 import type { Command } from 'commander'
 import { type Clock, systemClock } from '../core/clock.ts'
+import { modelPath } from './fetch-models.ts'
 import type { Interrupt } from './interrupt.ts'
 import type { Output } from './output.ts'
+import { ModelArgument } from './path-options.ts'
 
 /** What a command uses besides its arguments. */
 export interface CommandContext {
@@ -40,8 +42,11 @@ export function runner({ output, interrupt: listen, clock = systemClock }: Runne
       const interrupt = listen()
       try {
         const context = { output, interrupt, signal: interrupt.signal, clock }
+        const args = [...command.processedArgs]
+        const model = command.registeredArguments.findIndex(argument => argument instanceof ModelArgument)
+        if (args[model] !== undefined) args[model] = await modelPath(context, args[model])
         // commander types neither options nor arguments; each command declares both next to where it defines them.
-        await run(context, command.opts() as never, ...(command.processedArgs as never))
+        await run(context, command.opts() as never, ...(args as never))
       } finally {
         interrupt.stop()
       }

@@ -35,8 +35,6 @@ const failures: Record<ErrorCode, ExitCode> = {
   },
   MODEL_INVALID: { exit: 16, meaning: 'A custom model lacks an export, throws, or returns something unexpected.' },
   TOPOLOGY_IMPOSSIBLE: { exit: 17, meaning: 'The topology does not support this number of peers or this algorithm.' },
-  DOWNLOAD_FAILED: { exit: 18, meaning: 'The Hugging Face Hub cannot be reached, or a download failed its checksum.' },
-  MODEL_GATED: { exit: 19, meaning: 'The Hub model is gated: request access on its page, and set `HF_TOKEN`.' },
   INVITATION_MALFORMED: {
     exit: 20,
     meaning: 'The invitation is incomplete or altered, or its address is not a multiaddr that ends in a peer id.',
@@ -62,6 +60,8 @@ const failures: Record<ErrorCode, ExitCode> = {
     exit: 32,
     meaning: 'The records of a run or an experiment cell are damaged or empty.',
   },
+  DOWNLOAD_FAILED: { exit: 33, meaning: 'The Hugging Face Hub cannot be reached, or a download failed its checksum.' },
+  MODEL_GATED: { exit: 34, meaning: 'The Hub model is gated: request access on its page, and set `HF_TOKEN`.' },
   BACKEND_UNAVAILABLE: {
     exit: 40,
     meaning: 'The compute backend does not work on this machine; `murmur doctor` says why.',

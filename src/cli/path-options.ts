@@ -6,17 +6,20 @@ export function checkpointArgument(): Argument {
   return new Argument('<checkpoint>', 'Run directory, folder of checkpoints or .safetensors file')
 }
 
+/** The ways to name a pretrained model, for help texts. */
+export const PRETRAINED = 'Hugging Face Hub name (owner/name[@revision][:file.gguf]), model folder or .gguf file'
+
+/** A command receives this argument as a local path: a Hub model is downloaded before the command runs. */
+export class ModelArgument extends Argument {}
+
 /** What continues text. */
 export function languageModelArgument(name = '<model>'): Argument {
-  return new Argument(name, 'Run directory, checkpoint, folder of Hugging Face, or .gguf file')
+  return new ModelArgument(name, `Run directory, checkpoint, ${PRETRAINED}`)
 }
 
 /** One of those, or several sizes of one. */
 export function writingModelArgument(name = '<model>'): Argument {
-  return new Argument(
-    name,
-    'Run directory, checkpoint, folder of Hugging Face, .gguf file, or family of `murmur shrink`',
-  )
+  return new ModelArgument(name, `Run directory, checkpoint, family of \`murmur shrink\`, ${PRETRAINED}`)
 }
 
 export function dataOption(): Option {

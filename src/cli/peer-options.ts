@@ -47,7 +47,7 @@ export function addTrainingOptions(command: Command): Command {
 export function addWeightsOption(command: Command): Command {
   return command.option(
     '--weights <path>',
-    'Initial weights: a GPT-2 or Llama from Hugging Face (safetensors), a GGUF file, a checkpoint or a run directory',
+    'Initial weights: a GPT-2 or Llama as a Hugging Face Hub name or folder, a safetensors or GGUF file, a checkpoint or a run directory',
   )
 }
 

@@ -8,8 +8,8 @@ const CHUNK = 1024 * 1024
 export async function hashFile(path: string, signal?: AbortSignal): Promise<string> {
   const hash = startSha256()
   for await (const chunk of createReadStream(path, { highWaterMark: CHUNK })) {
- signal?.throwIfAborted() // the stream's own signal would hide the reason
- hash.update(chunk)
-}
+    signal?.throwIfAborted() // the stream's own signal would hide the reason
+    hash.update(chunk)
+  }
   return hash.hex()
 }

@@ -1,5 +1,5 @@
 import { writeFile } from 'node:fs/promises'
-import { resolve } from 'node:path'
+import { join } from 'node:path'
 import {
   identifyTokenizerFile,
   openTokenizer,
@@ -8,6 +8,7 @@ import {
   type TokenizerFile,
 } from '../compute/data/open-tokenizer.ts'
 import { parseTokenizer } from '../compute/data/parse-tokenizer.ts'
+import { readTokenizer } from '../compute/data/read-tokenizer.ts'
 import type { Tokenizer } from '../compute/data/tokenizer.ts'
 import { isErrorCode } from '../core/errors.ts'
 import { replaceFile } from '../core/replace-file.ts'
@@ -15,8 +16,12 @@ import { sha256Of } from '../core/sha256.ts'
 import { storageError } from '../core/storage.ts'
 import { ggufTokenizerJson } from '../pretrained/gguf/gguf-tokenizer.ts'
 import { isGguf } from '../pretrained/gguf/is-gguf.ts'
+import { modelFolderOf } from '../pretrained/huggingface/model-folder.ts'
+import { locateModel } from '../pretrained/locate-model.ts'
 import type { RunPaths } from './checkpoint/run-directory.ts'
 import { requireTokenizerHash } from './joining/fetch-tokenizer.ts'
+import { ModelCache } from './model-files/model-cache.ts'
+import { frozenModels } from './specification/frozen-models.ts'
 import type { RunSpecification } from './specification/schema.ts'
 
 /**
@@ -29,7 +34,7 @@ export async function identifyTokenizer(specification: RunSpecification, directo
   const { data } = specification
   if (data.kind !== 'text' || data.tokenizer.kind !== 'file' || data.tokenizer.sha256 !== '') return specification
   const { file } = data.tokenizer
-  const ofModel = await tokensOfModel(resolve(directory, file))
+  const ofModel = await tokensOfModel(file, directory, specification)
   const sha256 = ofModel ? sha256Of(ofModel) : await identifyTokenizerFile(file, directory)
   return { ...specification, data: { ...data, tokenizer: { ...data.tokenizer, sha256 } } }
 }
@@ -39,10 +44,14 @@ export async function identifyTokenizer(specification: RunSpecification, directo
  * @param directory what a relative path is relative to
  * @throws MurmurError `TOKENIZER_INVALID`
  */
-export async function openNamedTokenizer(config: TokenizerConfig, directory: string): Promise<Tokenizer> {
-  const path = config.kind === 'file' ? resolve(directory, config.file) : undefined
-  const ofModel = path === undefined ? undefined : await tokensOfModel(path)
-  return ofModel ? await parseTokenizer(ofModel, path!) : await openTokenizer(config, directory)
+export async function openNamedTokenizer(
+  config: TokenizerConfig,
+  directory: string,
+  models: RunModels = {},
+): Promise<Tokenizer> {
+  if (config.kind !== 'file') return await openTokenizer(config, directory)
+  const ofModel = await tokensOfModel(config.file, directory, models)
+  return ofModel ? await parseTokenizer(ofModel, config.file) : await openTokenizer(config, directory)
 }
 
 /** Where the tokenizer's file comes from when the run directory holds no copy of it. */
@@ -66,29 +75,36 @@ export interface KeptTokenizer {
  */
 export async function keepTokenizer(
   paths: RunPaths,
-  { data }: RunSpecification,
+  { data, base, teacher }: RunSpecification,
   source: TokenizerSource,
 ): Promise<KeptTokenizer | undefined> {
   if (data.kind !== 'text' || data.tokenizer.kind !== 'file') return undefined
   const config = { ...data.tokenizer, file: paths.tokenizer }
   const kept = await readTokenizerFile(config, '/').catch(ignoreInvalid)
-  const content = kept ?? (await findTokenizer(data.tokenizer, source))
+  const content = kept ?? (await findTokenizer(data.tokenizer, source, { base, teacher }))
   await parseTokenizer(content, kept ? paths.tokenizer : data.tokenizer.file)
   if (!kept) await write(paths.tokenizer, content)
   return { config, content }
 }
 
-async function findTokenizer(named: TokenizerFile, source: TokenizerSource): Promise<Uint8Array> {
+async function findTokenizer(named: TokenizerFile, source: TokenizerSource, models: RunModels): Promise<Uint8Array> {
   if ('fetch' in source) return requireTokenizerHash(named, await source.fetch(), 'a peer sent it')
-  const ofModel = await tokensOfModel(resolve(source.directory, named.file))
+  const ofModel = await tokensOfModel(named.file, source.directory, models)
   return ofModel
     ? requireTokenizerHash(named, ofModel, 'the model has one')
     : await readTokenizerFile(named, source.directory)
 }
 
-/** The tokenizer of a model's file as a tokenizer.json; undefined for another file. */
-async function tokensOfModel(path: string): Promise<Uint8Array | undefined> {
-  return (await isGguf(path)) ? await ggufTokenizerJson(path) : undefined
+type RunModels = Pick<RunSpecification, 'base' | 'teacher'>
+
+/** The tokenizer of a model as a tokenizer.json; undefined for another file. A Hub model must have been downloaded. */
+async function tokensOfModel(file: string, directory: string, models: RunModels): Promise<Uint8Array | undefined> {
+  const model = frozenModels(models).find(model => model.file.file === file)?.file
+  const offline = { env: { ...process.env, HF_HUB_OFFLINE: '1' }, signal: new AbortController().signal }
+  const path = (model && (await new ModelCache().find(model))) ?? (await locateModel(file, offline, directory)).path
+  if (await isGguf(path)) return await ggufTokenizerJson(path)
+  const folder = await modelFolderOf(path)
+  return folder === undefined ? undefined : await readTokenizer(join(folder, 'tokenizer.json'))
 }
 
 /** That of a run on text. */

@@ -1,8 +1,7 @@
-import { basename, dirname } from 'node:path'
 import { MurmurError } from '../core/errors.ts'
 import { isGguf } from './gguf/is-gguf.ts'
 import { describeGguf } from './gguf/open-gguf.ts'
-import { describeModelFolder, isModelFolder } from './huggingface/model-folder.ts'
+import { describeModelFolder, modelFolderOf } from './huggingface/model-folder.ts'
 import type { LanguageModel } from './language-model.ts'
 import { type DescribedModel, loadModel } from './load-model.ts'
 import { familyFolder } from './variants/family-file.ts'
@@ -17,13 +16,13 @@ export async function openForeignModel(path: string): Promise<(LanguageModel & {
 }
 
 /** What the files of such a model say of it. No parameters are read. */
-async function describeForeignModel(path: string): Promise<DescribedModel | undefined> {
+export async function describeForeignModel(path: string): Promise<DescribedModel | undefined> {
   if (await isGguf(path)) return await describeGguf(path)
   const family = await familyFolder(path)
   if (family !== undefined) {
     const message = `Expected one model, got a family: name one of the .gguf files in ${family}`
     throw new MurmurError({ code: 'USAGE', message })
   }
-  const folder = /^model\.safetensors(\.index\.json)?$/.test(basename(path)) ? dirname(path) : path
-  return (await isModelFolder(folder)) ? await describeModelFolder(folder) : undefined
+  const folder = await modelFolderOf(path)
+  return folder === undefined ? undefined : await describeModelFolder(folder)
 }

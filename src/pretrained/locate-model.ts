@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs'
-import { resolve } from 'node:path'
+import { basename, resolve } from 'node:path'
 import { MurmurError } from '../core/errors.ts'
 import { formatHubName, type HubName, hasHubPrefix, parseHubName } from './hub/hub-name.ts'
 import type { FetchInit } from './model-progress.ts'
@@ -23,12 +23,17 @@ export function hubNameOf(model: string, directory = '.'): HubName | undefined {
   const name = parseHubName(model)
   if (existsSync(resolve(directory, model))) return undefined
   if (!hasHubPrefix(model)) {
-    return name && !LOCAL.test(name.repository) && !existsSync(resolve(directory, model.split('/')[0]!)) ? name : undefined
+    return name && !LOCAL.test(name.repository) && !existsSync(resolve(directory, model.split('/')[0]!))
+      ? name
+      : undefined
   }
   if (name) return name
   const message = `Expected a Hub model as owner/name[@revision][:file.gguf], got ${JSON.stringify(model)}`
   throw new MurmurError({ code: 'USAGE', message })
 }
+
+/** What to call a model in a command for another machine. */
+export const portableName = (model: string): string => (hubNameOf(model) ? model : basename(model))
 
 /** The end of a message about a missing path that a local folder kept from being read as a Hub name. */
 export function hubHint(path: string): string {

@@ -38,7 +38,7 @@ export async function moveToOwnNetwork(interrupt: Interrupt): Promise<void> {
     stdio: ['inherit', 'inherit', 'inherit', 'ipc'],
     // In its own process group, so that a Ctrl-C reaches it once, through this process.
     detached: true,
-    env: { ...process.env, [MARK]: '1' },
+    env: { ...process.env, [MARK]: '1', HF_HUB_OFFLINE: '1' },
   })
   const forward = (signal: NodeJS.Signals) => child.kill(signal)
   for (const signal of SIGNALS) process.on(signal, forward)

@@ -3,6 +3,7 @@ import type { Command } from 'commander'
 import type { Override } from '../../peer/specification/overrides.ts'
 import { integer, number } from '../arguments.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
+import { fetchModels } from '../fetch-models.ts'
 import { setOption } from '../setting-options.ts'
 
 interface ChaosOptions {
@@ -42,17 +43,18 @@ export function addChaos(program: Command, run: Runner): void {
 
 async function chaos(context: CommandContext, options: ChaosOptions, path: string | undefined): Promise<void> {
   const { moveToOwnNetwork } = await import('../chaos/own-network.ts')
+  const { loadSpecification } = await import('../../peer/specification/load.ts')
+  const { seed, minutes, peers, every, set = [], baseline, comparison, directory } = options
+  const overrides = [...(path === undefined ? TINY : []), ...set, setting('steps', ENDLESS)]
+  const { specification: given, model } = await loadSpecification(path, { overrides })
+  const fetched = await fetchModels(context, given, { path, overrides }) // while the Hub is in reach
   await moveToOwnNetwork(context.interrupt)
   const { runChaos } = await import('../chaos/run-chaos.ts')
-  const { loadSpecification } = await import('../../peer/specification/load.ts')
   const { identifyFiles } = await import('../../peer/identify-files.ts')
   const { runId } = await import('../../peer/specification/run-id.ts')
   const { readBaseline } = await import('../chaos/baseline.ts')
   const { newDirectory } = await import('../new-directory.ts')
-  const { seed, minutes, peers, every, set = [], baseline, comparison, directory } = options
-  const overrides = [...(path === undefined ? TINY : []), ...set, setting('steps', ENDLESS)]
-  const { specification: given, model } = await loadSpecification(path, { overrides })
-  const identified = await identifyFiles(given, '.', context.signal)
+  const identified = await identifyFiles(fetched, '.', context.signal)
   const specification = { ...identified, data: { ...identified.data, partitions: peers } }
   const known = baseline === undefined ? undefined : await readBaseline(baseline, { run: runId(specification), peers })
   const time = new Date(context.clock.date()).toISOString().slice(0, 19).replaceAll(':', '-')

@@ -6,6 +6,7 @@ import type { Override } from '../../peer/specification/overrides.ts'
 import { integer } from '../arguments.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import { addDashboardOption, type DashboardOption } from '../dashboard-option.ts'
+import { fetchModels } from '../fetch-models.ts'
 import { addSettingOptions, overridesOf, type SettingOptions } from '../setting-options.ts'
 import { PAGE_PORT } from '../web/page-port.ts'
 
@@ -67,7 +68,7 @@ async function demo(context: CommandContext, options: DemoOptions, path: string 
       'Expected a model without `experts`, as every peer of a demo holds the whole model: use murmur start'
     throw new MurmurError({ code: 'USAGE', message })
   }
-  const specification = await identifyFiles(given, '.', context.signal)
+  const specification = await identifyFiles(await fetchModels(context, given, { path, overrides }), '.', context.signal)
   const time = new Date(context.clock.date()).toISOString().slice(0, 19).replaceAll(':', '-')
   await runDemo(context, {
     specification: {

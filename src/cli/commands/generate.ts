@@ -14,7 +14,10 @@ export function addGenerate(program: Command, run: Runner): void {
       ['murmur generate runs/murmuration --prompt "The whale "', 'Continue a prompt'],
       ['murmur generate runs/murmuration --tokens 500 --temperature 0.5', 'Generate longer, less random text'],
       ['murmur generate runs/murmuration --temperature 0', 'Always pick the most probable token'],
-      ['murmur generate SmolLM2-135M-Instruct.Q4_1.gguf --prompt "The whale "', 'Use a model from elsewhere'],
+      [
+        'murmur generate HuggingFaceTB/SmolLM2-135M-Instruct --prompt "The whale"',
+        'Use a model from the Hugging Face Hub',
+      ],
     ],
   })
     .addArgument(writingModelArgument())

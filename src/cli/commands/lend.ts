@@ -4,6 +4,7 @@ import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import { MOST_THREADS, weightsOption } from '../compute-options.ts'
 import type { LendOptions } from '../lend/lend-layers.ts'
 import { addNetworkOptions, addPlaceOptions } from '../network-options.ts'
+import { PRETRAINED } from '../path-options.ts'
 
 export function addLend(program: Command, run: Runner): void {
   const command = addCommand(program, {
@@ -17,7 +18,7 @@ export function addLend(program: Command, run: Runner): void {
       ["murmur serve model.gguf --borrow '/ip4/192.0.2.1/tcp/4001/p2p/12D3Koo...#5f0c...'", 'On the other machine'],
     ],
   })
-    .argument('<model>', 'A .gguf file, the same on both machines')
+    .argument('<model>', `${PRETRAINED}; the same on both machines`)
     .option('--layers <first-last>', 'Layers to lend, counted from 0 (default: the second half)', layers)
     .option('--parallel <n>', 'Conversations for which there is memory, of all borrowers', integer(1, 64), 4)
     .option('--context <n>', "Longest conversation, in tokens (default: the model's)", integer(2))

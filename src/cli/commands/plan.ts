@@ -6,6 +6,7 @@ import type { RunSpecification } from '../../peer/specification/schema.ts'
 import { bytes, integer, number, numbers } from '../arguments.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import { formatBytes } from '../format.ts'
+import { PRETRAINED } from '../path-options.ts'
 import type { DescribedPeers, TimedModel } from '../plan/described-peers.ts'
 import type { FoundSwarm } from '../plan/find-swarm.ts'
 import { planText } from '../plan/plan-text.ts'
@@ -38,7 +39,7 @@ export function addPlan(program: Command, run: Runner): void {
   })
     .argument(
       '[run]',
-      'Run specification; for a running swarm, an invitation or the run directory of a peer; or a .gguf file',
+      `Run specification; for a running swarm, an invitation or the run directory of a peer; or a ${PRETRAINED}`,
     )
     .option('--peers <n>', 'Number of peers (default: 2, or those of the swarm)', integer(1, 1024))
     .option('--speeds <list>', 'Speed of each peer, where this machine is 1, such as 1,1,0.5', numbers(0.001, 1000))
@@ -54,11 +55,8 @@ export function addPlan(program: Command, run: Runner): void {
 }
 
 async function plan(context: CommandContext, options: PlanOptions, run: string | undefined): Promise<void> {
-  const { isGguf } = await import('../../pretrained/gguf/is-gguf.ts')
-  if (run !== undefined && (await isGguf(run))) {
-    const { planModel } = await import('../plan/plan-model.ts')
-    return await planModel(context, run, options)
-  }
+  const { isPretrained, planModel } = await import('../plan/plan-model.ts')
+  if (run !== undefined && (await isPretrained(run))) return await planModel(context, run, options)
   const { availableParallelism } = await import('node:os')
   const { MurmurError } = await import('../../core/errors.ts')
   const { mixtureOf } = await import('../../compute/models/registry.ts')

@@ -20,6 +20,7 @@ export function addServe(program: Command, run: Runner): void {
       "Clients of OpenAI's API need only another address: the printed one and /v1. Other machines can reach it only with --host; they need the printed key, or the one in MURMUR_API_KEY. --allow and --deny choose among other peers, not among these clients.",
     examples: [
       ['murmur serve runs/murmuration', 'Serve what was trained, on this machine alone'],
+      ['murmur serve HuggingFaceTB/SmolLM2-135M-Instruct', 'Serve a model from the Hugging Face Hub'],
       ['murmur serve model.gguf --context 2048 --parallel 2', 'Take less memory for long or many conversations'],
       ['murmur serve model.gguf --adapter runs/whale --adapter runs/law', 'Answer with several adapters of one model'],
       ['murmur serve large.gguf --share', 'Let other peers ask this model too; prints an invitation'],

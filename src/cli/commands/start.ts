@@ -2,6 +2,7 @@ import type { Command } from 'commander'
 import { openGate } from '../admission-options.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import { addDashboardOption, type DashboardOption } from '../dashboard-option.ts'
+import { fetchModels, modelPath } from '../fetch-models.ts'
 import { addPeerOptions, addWeightsOption, type PeerOptions, peerInit } from '../peer-options.ts'
 import { addServeOption, type ServeOption } from '../serve-option.ts'
 import { addSettingOptions, overridesOf, type SettingOptions } from '../setting-options.ts'
@@ -50,12 +51,15 @@ async function start(
     resumes: { directory: options.directory },
   })
   const admission = await openGate(options, context.signal)
+  const origin = { path, overrides: overridesOf(options), directory: options.directory ?? directory }
+  const identified = await fetchModels(context, specification, origin)
+  const weights = options.weights && (await modelPath(context, options.weights))
   await showPeer(
     context,
     (hooks, webSockets) =>
       startPeer(
-        specification,
-        { ...peerInit(options, directory, webSockets), admission, public: options.public, model, ...hooks },
+        identified,
+        { ...peerInit(options, directory, webSockets), admission, public: options.public, model, weights, ...hooks },
         context.signal,
       ),
     options,

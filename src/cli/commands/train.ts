@@ -1,5 +1,6 @@
 import type { Command } from 'commander'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
+import { fetchModels, modelPath } from '../fetch-models.ts'
 import { addTrainingOptions, addWeightsOption, type TrainingOptions, trainingInit } from '../peer-options.ts'
 import { addSettingOptions, overridesOf, type SettingOptions } from '../setting-options.ts'
 
@@ -32,7 +33,10 @@ async function train(
     model: options.model,
     resumes: { directory: options.directory },
   })
+  const origin = { path, overrides: overridesOf(options), directory: options.directory ?? directory }
+  const identified = await fetchModels(context, specification, origin)
+  const weights = options.weights && (await modelPath(context, options.weights))
   await showPeer(context, hooks =>
-    trainAlone(specification, { ...trainingInit(options, directory), model, ...hooks }, context.signal),
+    trainAlone(identified, { ...trainingInit(options, directory), model, weights, ...hooks }, context.signal),
   )
 }

@@ -6,8 +6,10 @@ import type { BlockRange } from '../../core/lent-blocks.ts'
 import { BlockLender, type LendingOffer } from '../../exchange/lending/block-lender.ts'
 import { type AnsweringPeer, openAnsweringPeer } from '../../peer/answering-peer.ts'
 import { openLentBlocks } from '../../peer/lending/open-lent-blocks.ts'
+import { portableName } from '../../pretrained/locate-model.ts'
 import { openGate } from '../admission-options.ts'
 import { type CommandContext, commandName } from '../command.ts'
+import { modelPath } from '../fetch-models.ts'
 import { fileName } from '../file-name.ts'
 import { shortPeer } from '../format.ts'
 import { type NetworkOptions, networkInit, type PlaceOptions } from '../network-options.ts'
@@ -26,7 +28,11 @@ export async function lendLayers(context: CommandContext, path: string, options:
   interrupt.describeStop('closing connections')
   await using resources = new AsyncDisposableStack()
   const { weights = 'int8', parallel: sequences } = options
-  const { offer, blocks } = await openLentBlocks(path, { ...options, weights, sequences }, signal)
+  const { offer, blocks } = await openLentBlocks(
+    await modelPath(context, path),
+    { ...options, weights, sequences },
+    signal,
+  )
   collectGarbage()
   resources.defer(() => blocks.close())
   const peer = await openPeer(path, options, resources, signal)
@@ -35,7 +41,7 @@ export async function lendLayers(context: CommandContext, path: string, options:
     output.line(`${shortPeer(peer)} ${borrows ? 'borrows' : 'has left'}`)
   }
   await new BlockLender({ transport: peer.transport, clock, blocks, onChange }, offer).start()
-  show(context, basename(path), peer, offer)
+  show(context, portableName(path), peer, offer)
   if (!signal.aborted) await once(signal, 'abort')
 }
 

@@ -1,9 +1,12 @@
-import { basename } from 'node:path'
 import { MurmurError } from '../../core/errors.ts'
 import { planWriting, type WritingPlan } from '../../experiment/plan/plan-writing.ts'
 import { timeWriting } from '../../experiment/plan/time-writing.ts'
 import { requireDivisible } from '../../pretrained/blocks/divisible-model.ts'
+import { isGguf } from '../../pretrained/gguf/is-gguf.ts'
+import { isModelFolder } from '../../pretrained/huggingface/model-folder.ts'
+import { hubNameOf, portableName } from '../../pretrained/locate-model.ts'
 import { type CommandContext, commandName } from '../command.ts'
+import { modelPath } from '../fetch-models.ts'
 import { formatBytes, formatCount, formatRough } from '../format.ts'
 import { table } from '../table.ts'
 import { describePeers } from './describe-peers.ts'
@@ -11,20 +14,28 @@ import { type DescribedPeers, plannedLinks, plannedPeers } from './described-pee
 
 const WEIGHTS = 'int8'
 
+/** Whether the argument of `murmur plan` is a pretrained model, and no run. An invitation is too long to be opened as a path. */
+export async function isPretrained(argument: string): Promise<boolean> {
+  return (
+    hubNameOf(argument) !== undefined || (await isGguf(argument)) || (await isModelFolder(argument).catch(() => false))
+  )
+}
+
 /** Says what it costs to write with a model whose layers two peers share. @throws MurmurError `USAGE` if they lack the memory */
 export async function planModel(
-  { output, signal }: CommandContext,
+  context: CommandContext,
   path: string,
   options: DescribedPeers & { threads?: number },
 ): Promise<void> {
-  const model = await requireDivisible(path)
+  const { output, signal } = context
+  const model = await requireDivisible(await modelPath(context, path))
   output.line('Timing some layers of the model on this machine')
   const times = await timeWriting(model, WEIGHTS, options.threads ?? 1, signal)
   const [own, other] = plannedPeers({ ...options, peers: 2 }, undefined)
   const peers = [own!, other!] as const
   const links = plannedLinks(options, undefined)
   const plan = planWriting({ network: model.network, weights: WEIGHTS, times, peers, links })
-  const text = () => [`${describePeers({ peers, links })}:`, ...planLines(plan, basename(path))].join('\n')
+  const text = () => [`${describePeers({ peers, links })}:`, ...planLines(plan, portableName(path))].join('\n')
   output.result({ peers, links, ...plan }, text)
   if (plan.chosen !== null) return
   const least = formatBytes(Math.min(...plan.forms.map(({ memory }) => Math.max(...memory))))

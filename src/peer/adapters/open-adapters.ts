@@ -1,8 +1,7 @@
-import { stat } from 'node:fs/promises'
 import type { AdapterChanges } from '../../compute/models/adapter-changes.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { hashFile } from '../../core/hash-file.ts'
 import type { OpenedLanguageModel } from '../language-model/open-language-model.ts'
+import { modelHash } from '../model-files/converted-folder.ts'
 import { openAdapter } from './open-adapter.ts'
 
 /**
@@ -10,7 +9,7 @@ import { openAdapter } from './open-adapter.ts'
  * @param paths run directories or checkpoints
  * @param onProblem called for each damaged checkpoint that was passed over
  * @returns them by the names of their runs
- * @throws MurmurError `USAGE` for a model that is no file, or two with the same name; see `openAdapter`
+ * @throws MurmurError `USAGE` for two models with the same name; see `openAdapter`
  */
 export async function openAdapters(
   paths: readonly string[],
@@ -18,8 +17,7 @@ export async function openAdapters(
   onProblem: (problem: MurmurError) => void,
   signal: AbortSignal,
 ): Promise<ReadonlyMap<string, AdapterChanges>> {
-  if (!(await stat(path)).isFile()) throw usage(`Expected a GGUF file that the adapters change, got the folder ${path}`)
-  const base = { path, sha256: await hashFile(path, signal), model }
+  const base = { path, sha256: await modelHash(path, signal), model }
   const adapters = new Map<string, AdapterChanges>()
   for (const place of paths) {
     const adapter = await openAdapter(place, base, onProblem)

@@ -1,8 +1,8 @@
 import { systemClock } from '../../core/clock.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { hashFile } from '../../core/hash-file.ts'
 import { BorrowedBlocks, type Lender } from '../../exchange/lending/borrowed-blocks.ts'
 import type { DivisibleModel } from '../../pretrained/blocks/divisible-model.ts'
+import { modelHash } from '../model-files/converted-folder.ts'
 
 /**
  * Finds a peer that computes some blocks of a model.
@@ -15,7 +15,7 @@ export async function borrowBlocks(
   { sequences, context }: { sequences: number; context: number },
   signal: AbortSignal,
 ): Promise<BorrowedBlocks> {
-  const needed = { model: await hashFile(path, signal), sequences, context, width: network.width }
+  const needed = { model: await modelHash(path, signal), sequences, context, width: network.width }
   const borrowed = await BorrowedBlocks.open({ clock: systemClock, lenders }, needed, signal)
   const { first, count } = borrowed.range
   if (first + count <= network.blocks.length) return borrowed

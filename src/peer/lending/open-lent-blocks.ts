@@ -2,7 +2,6 @@ import type { DecoderInit } from '../../compute/decoder/decoder.ts'
 import type { WeightFormat } from '../../compute/decoder/weight-format.ts'
 import { WorkerBlocks } from '../../compute/lending/worker-blocks.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { hashFile } from '../../core/hash-file.ts'
 import type { BlockRange } from '../../core/lent-blocks.ts'
 import { requireFreeMemory } from '../../core/require-free-memory.ts'
 import type { LendingOffer } from '../../exchange/lending/block-lender.ts'
@@ -10,6 +9,7 @@ import { blockParts } from '../../pretrained/blocks/block-parts.ts'
 import { requireDivisible } from '../../pretrained/blocks/divisible-model.ts'
 import { neededMemory } from '../../pretrained/blocks/needed-memory.ts'
 import { REMEDY } from '../../pretrained/load-model.ts'
+import { modelHash } from '../model-files/converted-folder.ts'
 
 export interface LentBlocksInit {
   /** @default the second half */
@@ -38,7 +38,7 @@ export async function openLentBlocks(
   const range = lendable(init.layers, network.blocks.length)
   const own = network.blocks.slice(range.first, range.first + range.count)
   requireFreeMemory(path, neededMemory(network, weights, { blocks: own, hasEnds: false }), REMEDY)
-  const model = await hashFile(path, signal)
+  const model = await modelHash(divisible.path, signal)
   const blocks = await WorkerBlocks.open(blockParts(divisible, range, { weights, threads, sequences, context }), signal)
   return { offer: { model, ...range, width: network.width, sequences, context }, blocks }
 }

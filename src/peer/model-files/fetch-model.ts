@@ -1,10 +1,10 @@
 import { settledDeadline, withDeadline } from '../../core/deadline.ts'
 import { MurmurError } from '../../core/errors.ts'
+import type { Received } from '../../core/partial-file.ts'
 import type { Channel, PeerId } from '../../network/transport.ts'
 import { Sources, type SourcesComponents, type Wanted } from '../joining/sources.ts'
 import type { ModelFile } from '../specification/model-file-settings.ts'
 import { ANSWER_TIMEOUT, MODEL_PROTOCOL, modelMessages, PIECE, transferTimeout } from './model-protocol.ts'
-import type { Received } from '../../core/partial-file.ts'
 
 export interface FetchModelInit {
   model: ModelFile

@@ -1,57 +1,75 @@
 import { stat } from 'node:fs/promises'
-import { resolve } from 'node:path'
 import { MurmurError } from '../../core/errors.ts'
 import { hashFile } from '../../core/hash-file.ts'
 import { isGguf } from '../../pretrained/gguf/is-gguf.ts'
+import { modelFolderOf } from '../../pretrained/huggingface/model-folder.ts'
 import { invalidModel } from '../../pretrained/invalid-model.ts'
+import { hubHint, locateModel } from '../../pretrained/locate-model.ts'
+import type { FetchInit } from '../../pretrained/model-progress.ts'
 import type { ModelFile } from '../specification/model-file-settings.ts'
 import type { RunSpecification } from '../specification/schema.ts'
+import { convertedFolder } from './converted-folder.ts'
 import type { FileContent, ModelCache } from './model-cache.ts'
+import { noteSource } from './model-sources.ts'
 
 /**
  * The specification with the hashes and sizes of the models that it names: they are part of what names the run. This machine
- * keeps the files from now on.
+ * keeps the files from now on. Only for a specification of this machine's user: it reads the paths and downloads the Hub names.
  * @param directory what a relative path is relative to
- * @throws MurmurError `MODEL_MISSING`, `MODEL_MISMATCH`, `CHECKPOINT_INVALID`, `STORAGE_FAILED`; the signal's reason
+ * @throws MurmurError `MODEL_MISSING`, `MODEL_MISMATCH`, `CHECKPOINT_INVALID`, `STORAGE_FAILED`; see `locateModel`
  */
 export async function identifyModels(
   specification: RunSpecification,
   directory: string,
   cache: ModelCache,
   signal: AbortSignal,
+  init: Omit<FetchInit, 'signal'> = {},
 ): Promise<RunSpecification> {
   const { base, teacher } = specification
+  const identify = (model: ModelFile) => keepModel(model, cache, { ...init, directory, signal })
   return {
     ...specification,
-    ...(base && { base: { ...base, ...(await identify(base, directory, cache, signal)) } }),
-    ...(teacher && { teacher: { ...teacher, ...(await identify(teacher, directory, cache, signal)) } }),
+    ...(base && { base: { ...base, ...(await identify(base)) } }),
+    ...(teacher && { teacher: { ...teacher, ...(await identify(teacher)) } }),
   }
 }
 
-async function identify(
-  named: ModelFile,
-  directory: string,
+/**
+ * Brings a model into the cache, from its `source` or else from what its `file` names.
+ * @throws MurmurError see `identifyModels`
+ */
+export async function keepModel(
+  named: ModelFile & { source?: string },
   cache: ModelCache,
-  signal: AbortSignal,
+  { directory = '.', ...init }: FetchInit & { directory?: string },
 ): Promise<FileContent> {
-  const kept = named.sha256 === '' ? undefined : await cache.find(named, signal)
-  const path = kept ?? (await requireModel(resolve(directory, named.file)))
-  const sha256 = kept ? named.sha256 : await hashFile(path, signal)
-  if (named.sha256 !== '' && named.sha256 !== sha256) {
+  const { file, sha256: expected } = named
+  const kept = expected === '' ? undefined : await cache.find(named, init.signal)
+  if (kept) return { sha256: expected, bytes: (await stat(kept)).size }
+  const { path, source } = await locateModel(named.source ?? file, init, directory)
+  const folder = await modelFolderOf(path)
+  const content = folder ? await convertedFolder(folder, cache, init) : await ggufContent(path, file, init.signal)
+  if (expected !== '' && expected !== content.sha256) {
     throw new MurmurError({
       code: 'MODEL_MISMATCH',
-      message: `The model ${path} differs from the run's: expected SHA-256 ${named.sha256}, found ${sha256}`,
-      details: { path, expected: named.sha256, found: sha256 },
+      message: `The model ${source} differs from the run's: expected SHA-256 ${expected}, found ${content.sha256}`,
+      details: { path, expected, found: content.sha256 },
     })
   }
-  if (!kept) await cache.keep(path, sha256, signal)
-  return { sha256, bytes: (await stat(path)).size }
+  if (!folder) await cache.keep(path, content.sha256, init.signal)
+  await noteSource(cache, { file, ...content, source })
+  return content
 }
 
-/** @throws MurmurError if it is no GGUF file */
-async function requireModel(path: string): Promise<string> {
+/** @param given the path as the user wrote it @throws MurmurError if it is no GGUF file */
+async function ggufContent(path: string, given: string, signal: AbortSignal): Promise<FileContent> {
   const stats = await stat(path).catch(() => undefined)
-  if (!stats) throw new MurmurError({ code: 'MODEL_MISSING', message: `There is no model ${path}`, details: { path } })
-  if (stats.isFile() && (await isGguf(path))) return path
-  throw invalidModel(path, 'expected a GGUF file, which `murmur quantize` writes of any model')
+  if (!stats)
+    throw new MurmurError({
+      code: 'MODEL_MISSING',
+      message: `There is no model ${path}${hubHint(given)}`,
+      details: { path },
+    })
+  if (stats.isFile() && (await isGguf(path))) return { sha256: await hashFile(path, signal), bytes: stats.size }
+  throw invalidModel(path, 'expected a GGUF file or a folder with config.json, which `murmur export` writes of a run')
 }

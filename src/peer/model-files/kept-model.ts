@@ -3,6 +3,7 @@ import { resolve } from 'node:path'
 import prettyBytes from 'pretty-bytes'
 import { MurmurError } from '../../core/errors.ts'
 import { hashFile } from '../../core/hash-file.ts'
+import { parseHubName } from '../../pretrained/hub/hub-name.ts'
 import type { ModelFile } from '../specification/model-file-settings.ts'
 import { ModelCache } from './model-cache.ts'
 
@@ -15,9 +16,11 @@ export async function keptModel(model: ModelFile, cache = new ModelCache()): Pro
   const path = resolve(file)
   const found = (await cache.find(model)) ?? ((await isSame(path, model)) ? path : undefined)
   if (found) return found
+  const remedy =
+    file.endsWith('.gguf') && !parseHubName(file)?.file ? `put it at ${path}` : 'start a run with it on this machine'
   throw new MurmurError({
     code: 'MODEL_MISSING',
-    message: `This machine has no copy of the model ${file} (${prettyBytes(bytes)}, SHA-256 ${sha256}): put it at ${path}, or join its run, which fetches it`,
+    message: `This machine has no copy of the model ${file} (${prettyBytes(bytes)}, SHA-256 ${sha256}): ${remedy}, or join its run, which fetches it`,
     details: { file, sha256, bytes },
   })
 }

@@ -4,6 +4,7 @@ import { cacheDirectory } from '../../core/cache-directory.ts'
 import { type Clock, systemClock } from '../../core/clock.ts'
 import { hashFile } from '../../core/hash-file.ts'
 import { madeOnce } from '../../core/made-once.ts'
+import { sha256Of } from '../../core/sha256.ts'
 import { storageError } from '../../core/storage.ts'
 import type { ModelFile } from '../specification/model-file-settings.ts'
 
@@ -56,6 +57,23 @@ export class ModelCache {
     const path = this.#pathOf(content.sha256)
     const file = { path, find: () => this.find(content, signal), make: () => writeModel(path, make), onWaiting }
     return await madeOnce(this.#clock, file, signal)
+  }
+
+  /** Like `find`, without reading the file. */
+  async has({ sha256, bytes }: FileContent): Promise<boolean> {
+    return (await stat(this.#pathOf(sha256)).catch(() => undefined))?.size === bytes
+  }
+
+  /** Moves a file that was written inside the cache to its place. */
+  async adopt(file: string, signal: AbortSignal): Promise<FileContent> {
+    const content = { sha256: await hashFile(file, signal), bytes: (await stat(file)).size }
+    await rename(file, this.#pathOf(content.sha256))
+    return content
+  }
+
+  /** The path of a small file with something to remember about a model. @param key any JSON */
+  notePath(kind: 'conversions' | 'sources', key: unknown): string {
+    return join(this.#directory, kind, sha256Of(JSON.stringify(key)))
   }
 
   #pathOf(sha256: string): string {

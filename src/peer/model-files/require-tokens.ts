@@ -23,7 +23,7 @@ export async function requireTokens(
   const { tokenizer } = data
   for (const { key, file } of frozenModels(specification)) {
     if (tokenizer.kind === 'file' && tokenizer.file === file.file) continue // it was taken from this model
-    const own = await openNamedTokenizer(tokenizer, directory)
+    const own = await openNamedTokenizer(tokenizer, directory, specification)
     const path = (await cache.find(file)) ?? file.file
     const other = await parseTokenizer(await ggufTokenizerJson(path), path)
     if (own.id === other.id || isDeepStrictEqual(tokenSet(own), tokenSet(other))) continue

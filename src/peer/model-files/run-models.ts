@@ -1,6 +1,7 @@
 import prettyBytes from 'pretty-bytes'
 import type { FrozenModels } from '../../compute/models/frozen-model.ts'
 import { type Clock, systemClock } from '../../core/clock.ts'
+import { PartialFile } from '../../core/partial-file.ts'
 import type { Telemetry } from '../../core/telemetry.ts'
 import type { Transport } from '../../network/transport.ts'
 import type { RunPaths } from '../checkpoint/run-directory.ts'
@@ -11,8 +12,8 @@ import type { RunSpecification } from '../specification/schema.ts'
 import { allowCopies, allowsCopies } from './allowed-copies.ts'
 import { fetchModel } from './fetch-model.ts'
 import { ModelCache } from './model-cache.ts'
+import { keepSources } from './model-sources.ts'
 import { openFrozenModels } from './open-frozen-models.ts'
-import { PartialFile } from '../../core/partial-file.ts'
 import { type ServedFile, serveModels } from './serve-models.ts'
 import { servedFile } from './served-file.ts'
 
@@ -41,12 +42,13 @@ export async function openRunModels(
 ): Promise<FrozenModels | undefined> {
   const named = frozenModels(specification)
   if (named.length === 0) return undefined
-  const { transport, clock = systemClock } = components
+  const { transport, paths, clock = systemClock, cache = new ModelCache() } = components
   const shared = new Map<string, ServedFile | 'soon'>(named.map(({ file }) => [file.sha256, 'soon']))
   await serveModels({ transport, clock, find: sha256 => shared.get(sha256) })
+  await keepSources(paths.root, named, cache)
   return await openFrozenModels(specification, async file => {
     const path = await obtain(components, file, signal)
-    if (await allowsCopies(components.paths, file.sha256)) shared.set(file.sha256, servedFile(path, file.bytes))
+    if (await allowsCopies(paths, file.sha256)) shared.set(file.sha256, servedFile(path, file.bytes))
     else shared.delete(file.sha256)
     return path
   })

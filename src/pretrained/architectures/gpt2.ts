@@ -12,7 +12,7 @@ const fixed = { activation_function: 'gelu_new', layer_norm_epsilon: 1e-5 }
 export const gpt2: Architecture<GptConfig> = {
   embedding: 'wte.weight',
   hidden: ['heads'],
-  fixed,
+  fixed: { ...fixed, scale_attn_weights: true, scale_attn_by_inverse_layer_idx: false },
   read: config => {
     const heads = numberIn(config, 'n_head')
     return heads === undefined ? {} : { heads }

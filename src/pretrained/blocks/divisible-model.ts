@@ -1,8 +1,7 @@
 import type { Network } from '../../compute/decoder/network.ts'
 import { networkOf } from '../../compute/decoder/network-of.ts'
 import { layoutParameters, type ParameterLayout } from '../../core/layout.ts'
-import { isGguf } from '../gguf/is-gguf.ts'
-import { describeGguf } from '../gguf/open-gguf.ts'
+import { describeForeignModel } from '../foreign-model.ts'
 import { invalidModel } from '../invalid-model.ts'
 import type { LanguageModel } from '../language-model.ts'
 import { createDescribed, type DescribedModel } from '../load-model.ts'
@@ -24,23 +23,24 @@ export type WritingLanguageModel = Omit<LanguageModel, 'memory'> & {
 
 /**
  * Reads no parameters.
- * @returns undefined for what is no GGUF file, and for a model whose keys and values cannot be kept
- * @throws MurmurError see `describeGguf`
+ * @returns undefined for what is no GGUF file or transformers folder, and for a model whose keys and values cannot be kept
+ * @throws MurmurError see `describeForeignModel`
  */
 export async function describeDivisible(path: string): Promise<DivisibleModel | undefined> {
-  if (!(await isGguf(path))) return undefined
-  const described = await describeGguf(path)
+  const described = await describeForeignModel(path)
+  if (!described) return undefined
   const { settings, model } = await createDescribed(described)
   const network = networkOf(settings, model.vocabulary)
   const memory = { layout: layoutParameters(model.parameters) }
   const { vocabulary: _, read: __, ...rest } = described
-  return network && { path, described, network, opened: { ...rest, settings, model, memory } }
+  return network && { path: described.path, described, network, opened: { ...rest, settings, model, memory } }
 }
 
-/** A model whose blocks several peers can compute. @throws MurmurError `CHECKPOINT_INVALID` for another one; see `describeGguf` */
+/** A model whose blocks several peers can compute. @throws MurmurError `CHECKPOINT_INVALID` for another one; see `describeForeignModel` */
 export async function requireDivisible(path: string): Promise<DivisibleModel> {
   const model = await describeDivisible(path)
   if (model && model.network.blocks.length > 1) return model
-  const expected = 'a GGUF file, which `murmur quantize` writes of any model, with two layers or more'
+  const expected =
+    'a GGUF file, which `murmur quantize` writes of any model, or a transformers folder, with two layers or more'
   throw invalidModel(path, `expected ${expected}, to share its layers`)
 }

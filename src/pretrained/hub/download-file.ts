@@ -27,7 +27,7 @@ export async function downloadFile(download: Download, file: HubFile): Promise<v
   const { repository, cache, clock, signal, onProgress } = download
   if (await cache.has(file)) return
   if (file.hash === undefined) {
-    await Array.fromAsync(repository.read(file, 0, 1, signal)) // a gated model is refused here, with its reason
+    for await (const _ of repository.read(file, 0, 1, signal)) break // a gated model is refused here, with its reason
     throw repository.failure(`no checksum for ${file.path}`)
   }
   const { blob, partial, lock } = await cache.prepare(file.hash)
@@ -37,7 +37,8 @@ export async function downloadFile(download: Download, file: HubFile): Promise<v
     await rename(partial, blob)
     return blob
   }
-  const onWaiting = () => onProgress?.({ task: `waiting for another process, which downloads ${repository.name.repository}` })
+  const onWaiting = () =>
+    onProgress?.({ task: `waiting for another process, which downloads ${repository.name.repository}` })
   await cache.add(file, await madeOnce(clock, { path: lock, find, make, onWaiting }, signal))
 }
 

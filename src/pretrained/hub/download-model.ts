@@ -30,7 +30,11 @@ const UPDATE_CHECK_MS = 5000
  * @throws MurmurError `MODEL_MISSING`, `MODEL_GATED`, `CHECKPOINT_INVALID` or `TOKENIZER_INVALID` before any weights are fetched;
  *   `DOWNLOAD_FAILED`, `STORAGE_FAILED`, `USAGE`; the signal's reason
  */
-export async function downloadModel(name: HubName, init: FetchInit, clock: Clock = systemClock): Promise<DownloadedModel> {
+export async function downloadModel(
+  name: HubName,
+  init: FetchInit,
+  clock: Clock = systemClock,
+): Promise<DownloadedModel> {
   const { signal, env = process.env } = init
   const settings = await hubSettings(env)
   const cache = new HubCache(settings.cache, name.repository)
@@ -74,9 +78,15 @@ async function cachedModel(cache: HubCache, name: HubName): Promise<DownloadedMo
 }
 
 async function downloadListed(download: Download, listing: Listing): Promise<DownloadedModel> {
-  const { cache, repository: { name } } = download
+  const {
+    cache,
+    repository: { name },
+  } = download
   const { commit, files } = listing
-  const gguf = chooseGguf(name, files.map(({ path }) => path))
+  const gguf = chooseGguf(
+    name,
+    files.map(({ path }) => path),
+  )
   const file = files.find(({ path }) => path === gguf)
   await (file ? downloadGguf(download, file) : downloadFolder(download, listing))
   // Last, so that an interrupted update leaves the older commit usable.

@@ -9,7 +9,11 @@ import type { HubFile, HubRepository } from './hub-repository.ts'
  * Checks architecture, tokenizer and tensors of a GGUF file on the Hub, from its header alone.
  * @throws MurmurError `CHECKPOINT_INVALID`, `TOKENIZER_INVALID`; see `HubRepository`
  */
-export async function requireSupportedGguf(repository: HubRepository, file: HubFile, signal: AbortSignal): Promise<void> {
+export async function requireSupportedGguf(
+  repository: HubRepository,
+  file: HubFile,
+  signal: AbortSignal,
+): Promise<void> {
   const remote: ReadableFile = {
     stat: async () => ({ size: file.bytes }),
     async read(into, offset, length, position) {

@@ -1,10 +1,10 @@
-import { basename, resolve } from 'node:path'
+import { basename, dirname, resolve } from 'node:path'
 import { snapshotName } from '../hub/hub-cache.ts'
 import { invalidModel } from '../invalid-model.ts'
 import type { DescribedModel } from '../load-model.ts'
-import { requireSupportedConfig } from './supported-config.ts'
 import { folderTokens } from './folder-tokens.ts'
 import { readJson, readText } from './read-json.ts'
+import { requireSupportedConfig } from './supported-config.ts'
 import { openWeights } from './weights.ts'
 
 const CONFIG = 'config.json'
@@ -13,6 +13,15 @@ const CONFIG = 'config.json'
 export async function isModelFolder(path: string): Promise<boolean> {
   return (await readText(path, CONFIG)) !== undefined
 }
+
+/** The folder that a path means: its weights stand for it. Undefined if there is no such model. */
+export async function modelFolderOf(path: string): Promise<string | undefined> {
+  const folder = /^model\.safetensors(\.index\.json)?$/.test(basename(path)) ? dirname(path) : path
+  return (await isModelFolder(folder)) ? folder : undefined
+}
+
+/** What clients call the model in a folder. */
+export const folderName = (path: string): string => snapshotName(resolve(path)) ?? basename(resolve(path))
 
 /**
  * What a folder says of its model that `save_pretrained` of Hugging Face's transformers writes.
@@ -25,7 +34,7 @@ export async function describeModelFolder(path: string): Promise<DescribedModel>
   if (!weights.model) throw invalidModel(path, 'expected the tensors of a GPT-2 or Llama, found others')
   const { settings, vocabulary } = weights.model
   return {
-    name: snapshotName(resolve(path)) ?? basename(resolve(path)),
+    name: folderName(path),
     path,
     ...(await folderTokens(path, config)),
     settings,

@@ -1,0 +1,21 @@
+import type { RunOrigin } from '../peer/model-files/own-models.ts'
+import type { RunSpecification } from '../peer/specification/schema.ts'
+import type { FetchingContext } from './progress/fetching.ts'
+
+/** `findModel` with its progress on the terminal. */
+export async function modelPath(context: FetchingContext, model: string): Promise<string> {
+  const { findModel } = await import('../peer/model-files/find-model.ts')
+  const { showFetching } = await import('./progress/fetching.ts')
+  return await showFetching(context, init => findModel(model, init))
+}
+
+/** `fetchOwnModels` with its progress on the terminal. */
+export async function fetchModels(
+  context: FetchingContext,
+  given: RunSpecification,
+  origin: RunOrigin,
+): Promise<RunSpecification> {
+  const { fetchOwnModels } = await import('../peer/model-files/own-models.ts')
+  const { showFetching } = await import('./progress/fetching.ts')
+  return await showFetching(context, init => fetchOwnModels(given, origin, init))
+}

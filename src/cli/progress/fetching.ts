@@ -1,0 +1,51 @@
+import type { Clock } from '../../core/clock.ts'
+import type { FetchInit, ModelProgress } from '../../pretrained/model-progress.ts'
+import { formatBytes, formatDuration, formatPercent } from '../format.ts'
+import type { Output } from '../output.ts'
+import type { TaskView } from './task-view.ts'
+
+export interface FetchingContext {
+  output: Output
+  signal: AbortSignal
+  clock: Clock
+}
+
+/** Smaller files are there before a line about them could be read. */
+const SMALL_BYTES = 5_000_000
+
+/** Shows downloads and conversions during `task`, one line each, and nothing where there are none. */
+export async function showFetching<T>(
+  { output, signal, clock }: FetchingContext,
+  task: (init: FetchInit) => Promise<T>,
+): Promise<T> {
+  let view: Promise<TaskView> | undefined
+  let first: { progress: ModelProgress; time: number } | undefined
+  const nextView = async (last: typeof view) => {
+    await last?.then(shown => shown.stop())
+    return await output.taskProgress()
+  }
+  const onProgress = (progress: ModelProgress) => {
+    if (progress.bytes && progress.bytes.total < SMALL_BYTES) return
+    if (first?.progress.task !== progress.task) {
+      first = { progress, time: clock.now() }
+      view = nextView(view)
+    }
+    const [since, ms] = [first.progress, clock.now() - first.time]
+    void view?.then(shown => shown.show(() => [fetchingLine(progress, since, ms)]))
+  }
+  try {
+    return await task({ signal, onProgress, onWarning: message => output.warn(message) })
+  } finally {
+    await view?.then(shown => shown.stop())
+  }
+}
+
+/** @param first the progress `ms` ago: a resumed download does not begin at 0 */
+export function fetchingLine({ task, bytes }: ModelProgress, first: ModelProgress, ms: number): string {
+  if (!bytes) return task
+  const { done, total } = bytes
+  const line = `${task}, ${formatPercent(done / total)} of ${formatBytes(total)}`
+  const perMs = (done - (first.bytes?.done ?? 0)) / ms
+  if (ms < 1000 || perMs <= 0 || done === total) return line
+  return `${line}, ${formatBytes(1000 * perMs)}/s, ${formatDuration((total - done) / perMs)} left`
+}

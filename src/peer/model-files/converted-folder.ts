@@ -1,0 +1,64 @@
+import { readdir, readFile, realpath, rm, stat, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { systemClock } from '../../core/clock.ts'
+import { hashFile } from '../../core/hash-file.ts'
+import { madeOnce } from '../../core/made-once.ts'
+import { storageError } from '../../core/storage.ts'
+import { folderToGguf } from '../../pretrained/gguf/folder-to-gguf.ts'
+import { folderName, isModelFolder } from '../../pretrained/huggingface/model-folder.ts'
+import type { FetchInit } from '../../pretrained/model-progress.ts'
+import { type FileContent, ModelCache } from './model-cache.ts'
+
+/**
+ * Keeps a transformers folder as a lossless GGUF file, so that hashing, transfer and adapters know one kind of file.
+ * It is converted again only if one of its files has changed.
+ * @throws MurmurError see `folderToGguf` and `madeOnce`
+ */
+export async function convertedFolder(
+  folder: string,
+  cache: ModelCache,
+  { signal, onProgress }: FetchInit,
+): Promise<FileContent> {
+  const note = cache.notePath('conversions', await fingerprint(folder))
+  const report = () => onProgress?.({ task: `converting ${folderName(folder)} to GGUF, once` })
+  const find = async () => {
+    const [, sha256, bytes] = /^([0-9a-f]{64}) (\d+)\n$/.exec(await readFile(note, 'utf8').catch(() => '')) ?? []
+    const content = sha256 === undefined ? undefined : { sha256, bytes: Number(bytes) }
+    return content && (await cache.find(content, signal)) ? content : undefined
+  }
+  const make = async () => {
+    report()
+    const file = `${note}.gguf`
+    try {
+      await folderToGguf(folder, file, signal)
+      const content = await cache.adopt(file, signal)
+      await writeFile(note, `${content.sha256} ${content.bytes}\n`)
+      return content
+    } catch (error) {
+      await rm(file, { force: true })
+      throw storageError('write the model', file, error)
+    }
+  }
+  return await madeOnce(systemClock, { path: note, find, make, onWaiting: report }, signal)
+}
+
+/** The SHA-256 by which runs and peers know a model: of its file, or of what its folder is converted to. */
+export async function modelHash(path: string, signal: AbortSignal): Promise<string> {
+  if (!(await isModelFolder(path))) return await hashFile(path, signal)
+  return (await convertedFolder(path, new ModelCache(), { signal })).sha256
+}
+
+/** With ctime, because `cp -p` and `rsync -a` can replace weights by others of the same size and mtime. */
+async function fingerprint(folder: string): Promise<unknown> {
+  const names = await readdir(folder).catch((error: unknown) => {
+    throw storageError('read the model', folder, error)
+  })
+  const files = names
+    .filter(name => /\.(json|jinja|safetensors)$/.test(name))
+    .toSorted()
+    .map(async name => {
+      const stats = await stat(join(folder, name)).catch(() => undefined)
+      return [name, stats?.size, stats?.mtimeMs, stats?.ctimeMs]
+    })
+  return [await realpath(folder), await Promise.all(files)]
+}

@@ -1,0 +1,41 @@
+import { existsSync } from 'node:fs'
+import { basename, dirname, resolve } from 'node:path'
+import { MurmurError } from '../../core/errors.ts'
+import { hubHint, locateModel } from '../../pretrained/locate-model.ts'
+import type { FetchInit } from '../../pretrained/model-progress.ts'
+import { ModelCache } from './model-cache.ts'
+import { readSources } from './model-sources.ts'
+
+/**
+ * The path of a model that the user names, ready to be opened: a Hub model is downloaded, and the base of the user's own run
+ * is restored if the cache has lost it.
+ * @throws MurmurError `STORAGE_FAILED` for a missing path; see `locateModel`
+ */
+export async function findModel(model: string, init: FetchInit): Promise<string> {
+  const { path } = await locateModel(model, init)
+  const hint = existsSync(path) ? '' : hubHint(path)
+  if (hint) {
+    const message = `Could not open ${path}: no such file or folder (ENOENT)${hint}`
+    throw new MurmurError({ code: 'STORAGE_FAILED', message, details: { path, cause: 'ENOENT' } })
+  }
+  await restoreBase(runDirectoryOf(resolve(path)), init)
+  return path
+}
+
+async function restoreBase(directory: string, init: FetchInit): Promise<void> {
+  const { base } = await readSources(directory)
+  const cache = new ModelCache()
+  if (!base || (await cache.has(base))) return
+  const { keepModel } = await import('./identify-models.ts')
+  await keepModel(base, cache, init).catch((error: unknown) => {
+    if (!(error instanceof MurmurError) || init.signal.aborted) throw error
+    // Not every command needs the base, and `keptModel` has another place to look.
+    init.onWarning?.(`Could not restore the run's base: ${error.message}`)
+  })
+}
+
+/** @param path a run directory, its folder of checkpoints, or one of them */
+function runDirectoryOf(path: string): string {
+  const checkpoints = [path, dirname(path)].find(folder => basename(folder) === 'checkpoints')
+  return checkpoints === undefined ? path : dirname(checkpoints)
+}

@@ -1,0 +1,67 @@
+import { readFile, writeFile } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import * as z from 'zod'
+import { replaceFile } from '../../core/replace-file.ts'
+import { makeDirectory, storageError } from '../../core/storage.ts'
+import { type ModelFile, modelFileSettings } from '../specification/model-file-settings.ts'
+import type { ModelCache } from './model-cache.ts'
+
+// A specification may come from a peer, so its model names are never looked up. A run directory therefore records apart from it where
+// this machine's user got each model: only from there is a deleted cache rebuilt.
+
+const FILE = 'model-sources.json'
+
+const sourceSchema = z.object({ ...modelFileSettings, source: modelFileSettings.file })
+const sourcesSchema = z.object({ base: sourceSchema.optional(), teacher: sourceSchema.optional() })
+
+/** A run's model, with an absolute path or a Hub name at a commit as its `source`. */
+export type ModelSource = z.output<typeof sourceSchema>
+export type ModelSources = z.output<typeof sourcesSchema>
+
+/** Notes a source in the cache, from where the run's peers on this machine take it. @throws MurmurError `STORAGE_FAILED` */
+export async function noteSource(cache: ModelCache, model: ModelSource): Promise<void> {
+  if ((await notedSource(cache, model)) === model.source) return
+  const path = noteOf(cache, model)
+  try {
+    await makeDirectory(dirname(path))
+    await writeFile(path, model.source)
+  } catch (error) {
+    throw storageError('write', path, error)
+  }
+}
+
+/** Copies the noted sources of a run's models to its directory. @throws MurmurError `STORAGE_FAILED` */
+export async function keepSources(
+  directory: string,
+  models: readonly { key: keyof ModelSources; file: ModelFile }[],
+  cache: ModelCache,
+): Promise<void> {
+  const kept = await readSources(directory)
+  const sources: ModelSources = {}
+  for (const { key, file: model } of models) {
+    const { file, sha256, bytes } = model
+    const source = (await notedSource(cache, model)) || (kept[key]?.sha256 === sha256 && kept[key].source)
+    if (source) sources[key] = { file, sha256, bytes, source }
+  }
+  if (JSON.stringify(sources) === JSON.stringify(kept)) return
+  const path = join(directory, FILE)
+  await replaceFile(path, temporary => writeFile(temporary, `${JSON.stringify(sources, null, 2)}\n`)).catch(
+    (error: unknown) => {
+      throw storageError('write', path, error)
+    },
+  )
+}
+
+/** Empty for a joiner, and if the file is damaged: the run works without it while the cache has its models. */
+export async function readSources(directory: string): Promise<ModelSources> {
+  try {
+    return sourcesSchema.parse(JSON.parse(await readFile(join(directory, FILE), 'utf8')))
+  } catch {
+    return {}
+  }
+}
+
+const noteOf = (cache: ModelCache, { file, sha256 }: ModelFile): string => cache.notePath('sources', [file, sha256])
+
+const notedSource = (cache: ModelCache, model: ModelFile): Promise<string> =>
+  readFile(noteOf(cache, model), 'utf8').catch(() => '')

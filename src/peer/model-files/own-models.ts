@@ -1,0 +1,81 @@
+import { existsSync, globSync } from 'node:fs'
+import { dirname } from 'node:path'
+import { MurmurError } from '../../core/errors.ts'
+import { hasHubPrefix } from '../../pretrained/hub/hub-name.ts'
+import { locateModel } from '../../pretrained/locate-model.ts'
+import type { FetchInit } from '../../pretrained/model-progress.ts'
+import { runPaths } from '../checkpoint/run-directory.ts'
+import { frozenModels } from '../specification/frozen-models.ts'
+import type { ModelFile } from '../specification/model-file-settings.ts'
+import type { Override } from '../specification/overrides.ts'
+import type { RunSpecification } from '../specification/schema.ts'
+import { keepModel } from './identify-models.ts'
+import { keptModel } from './kept-model.ts'
+import { ModelCache } from './model-cache.ts'
+import { type ModelSource, type ModelSources, readSources } from './model-sources.ts'
+
+/** Where a specification comes from, and where its run will be. */
+export interface RunOrigin {
+  /** Its run.yaml. */
+  path?: string | undefined
+  /** What the command line has changed. */
+  overrides?: readonly Override[]
+  /** The run directory, which an earlier start may have used. */
+  directory?: string
+}
+
+/**
+ * Downloads and converts the models of a run that the user starts, and fills in their hashes.
+ * @throws MurmurError `MODEL_MISSING` for a model that only a peer has named; see `keepModel`
+ */
+export async function fetchOwnModels(
+  given: RunSpecification,
+  { path, overrides = [], directory }: RunOrigin,
+  init: FetchInit,
+  cache = new ModelCache(),
+): Promise<RunSpecification> {
+  const specification = { ...given }
+  const models = frozenModels(given)
+  const stored = path !== undefined && isInRunDirectory(path) ? await readSources(dirname(path)) : undefined
+  const earlier: ModelSources = directory === undefined ? {} : await readSources(directory)
+  for (const { key, file } of models) {
+    const isOwn = !stored || overrides.some(override => sets(override, key, file))
+    const model = isOwn ? resumed(file, earlier[key]) : await vouchedFor(file, stored[key], cache, path!)
+    Object.assign(specification, { [key]: { ...file, ...(await keepModel(model, cache, init)) } })
+  }
+  const { data } = given
+  const tokenizer = data.kind === 'text' && data.tokenizer.kind === 'file' ? data.tokenizer.file : undefined
+  if (tokenizer && !stored && models.every(({ file }) => file.file !== tokenizer)) await locateModel(tokenizer, init)
+  return specification
+}
+
+/** That of a peer, or one that `murmur snapshot` wrote, which has no identity. */
+function isInRunDirectory(path: string): boolean {
+  const { identity, checkpoints } = runPaths(dirname(path))
+  return existsSync(identity) || globSync('checkpoint-*.safetensors', { cwd: checkpoints }).length > 0
+}
+
+const sets = ({ key, value }: Override, model: string, { file }: ModelFile): boolean =>
+  (key === model || key === `${model}.file`) && value.includes(file)
+
+/** A run keeps the commit that it began with, wherever the Hub's branch has moved since. */
+function resumed(model: ModelFile, earlier: ModelSource | undefined): ModelFile {
+  const isSame = earlier?.file === model.file && ['', earlier.sha256].includes(model.sha256)
+  return isSame && hasHubPrefix(earlier.source) ? earlier : model
+}
+
+/** A stored run.yaml may be a peer's, so only the hash counts, not the name. */
+async function vouchedFor(
+  model: ModelFile,
+  own: ModelSource | undefined,
+  cache: ModelCache,
+  path: string,
+): Promise<ModelSource> {
+  if (own?.sha256 === model.sha256 || (own?.file === model.file && model.sha256 === '')) return own
+  if (model.sha256 !== '') return { ...model, source: await keptModel(model, cache) }
+  throw new MurmurError({
+    code: 'MODEL_MISSING',
+    message: `${path} may come from another peer, so the model that it names is not opened: look at it and start a copy in another folder`,
+    details: { path },
+  })
+}
