@@ -3,6 +3,7 @@
  * fit; everything here is documented where it is defined.
  */
 
+export type { ChatMessage } from './compute/data/chat-template.ts'
 // For models of your own: docs/models.md.
 export { classifier } from './compute/models/classifier.ts'
 export { normal, ones, zeros } from './compute/models/initialize.ts'
@@ -55,3 +56,7 @@ export { parseSpecification } from './peer/specification/parse.ts'
 // The run.
 export { canonicalSpecification, runId } from './peer/specification/run-id.ts'
 export type { RunSpecification } from './peer/specification/schema.ts'
+// Generating with a pretrained or fine-tuned model: docs/models.md.
+export type { ModelProgress } from './pretrained/model-progress.ts'
+export { type GenerateInit, type Generation, generate } from './serve/generate.ts'
+export { type OpenedModel, type OpenModelInit, openModel } from './serve/open-model.ts'

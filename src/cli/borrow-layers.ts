@@ -1,5 +1,8 @@
+import { freeMemory } from '../core/free-memory.ts'
 import type { BorrowedBlocks } from '../exchange/lending/borrowed-blocks.ts'
 import type { DivisibleModel } from '../pretrained/blocks/divisible-model.ts'
+import { neededMemory } from '../pretrained/blocks/needed-memory.ts'
+import type { Offload } from '../pretrained/open-model.ts'
 import type { CommandContext } from './command.ts'
 
 /** Options of the commands whose model may be too large for this machine. */
@@ -8,12 +11,27 @@ export interface BorrowOptions {
   borrowAlways?: true
 }
 
+/** What `--borrow` asks for; undefined without it. */
+export function offloadOf(
+  context: CommandContext,
+  { borrow, borrowAlways }: BorrowOptions,
+  resources: AsyncDisposableStack,
+): Offload | undefined {
+  if (!borrow) return undefined
+  return async (model, sizes) => {
+    const needed = neededMemory(model.network, sizes.weights, { blocks: model.network.blocks, hasEnds: true })
+    if (borrowAlways || needed > freeMemory()) return await borrowLayers(context, model, borrow, sizes, resources)
+    context.output.line('The whole model fits this machine, where it is faster: --borrow-always borrows layers anyway')
+    return undefined
+  }
+}
+
 /**
  * Reaches the peers of `--borrow`, until `resources` are disposed of.
  * @param room see `borrowBlocks`
  * @throws MurmurError see `visit` and `borrowBlocks`
  */
-export async function borrowLayers(
+async function borrowLayers(
   { output, signal }: CommandContext,
   model: DivisibleModel,
   invitations: readonly string[],

@@ -1,8 +1,9 @@
-import { type OpenGeneratorInit, openGenerator } from '../compute/decoder/open-generator.ts'
-import { openLanguageModel } from '../peer/language-model/open-language-model.ts'
+import type { OpenGeneratorInit } from '../compute/decoder/open-generator.ts'
+import { openGeneratingModel } from '../peer/language-model/open-generating-model.ts'
+import type { GeneratingModel } from '../pretrained/open-model.ts'
+import { offloadOf } from './borrow-layers.ts'
 import type { CommandContext } from './command.ts'
 import { connect } from './connect.ts'
-import { openDivided, type Writer } from './open-divided.ts'
 import { openVariant } from './open-variant.ts'
 import type { WriterOptions } from './writer-options.ts'
 
@@ -14,7 +15,7 @@ interface WriterRoom extends Pick<OpenGeneratorInit, 'context' | 'sequences'> {
 /**
  * Opens a model, of a family the variant that fits, and its generator as a command's options say, until `resources` are
  * disposed of.
- * @throws MurmurError see `openVariant`, `openDivided`, `openLanguageModel` and `openGenerator`
+ * @throws MurmurError see `openVariant`, `borrowLayers` and `openGeneratingModel`
  */
 export async function openWriter(
   context: CommandContext,
@@ -22,18 +23,17 @@ export async function openWriter(
   options: WriterOptions,
   room: WriterRoom,
   resources: AsyncDisposableStack,
-): Promise<Writer> {
+): Promise<GeneratingModel> {
   const { output, signal } = context
   const { tokens, ...own } = room
   const { sequences = 1 } = own
   const tokensOf = (longest: number) => Math.min(tokens ?? Infinity, sequences * (own.context ?? longest))
   const path = await openVariant(context, place, { ...options, tokens: tokensOf })
   const onNotice = ({ message }: { message: string }) => output.warn(message)
-  const divided = await openDivided(context, path, options, own, resources)
-  if (divided) return divided
-  const opened = await openLanguageModel(path, { ...options, connect }, onNotice, signal)
   const { backend, threads, strict, weights } = options
-  const generator = await openGenerator(opened, { ...own, backend, threads, strict, weights, signal, onNotice })
+  const offload = offloadOf(context, options, resources)
+  const init = { ...own, backend, threads, strict, weights, offload, signal, onNotice }
+  const { opened, generator } = await openGeneratingModel(path, { ...options, connect }, init)
   resources.defer(() => generator.close())
   return { opened, generator }
 }

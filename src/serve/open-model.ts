@@ -1,0 +1,49 @@
+import type { WeightFormat } from '../compute/decoder/weight-format.ts'
+import { MurmurError } from '../core/errors.ts'
+import type { CheckpointPlaces } from '../peer/language-model/checkpoint-language-model.ts'
+import { openGeneratingModel } from '../peer/language-model/open-generating-model.ts'
+import { findModel } from '../peer/model-files/find-model.ts'
+import type { FetchInit } from '../pretrained/model-progress.ts'
+import { requireInteger } from './generate.ts'
+import { type ServedModel, servedModel } from './served-model.ts'
+
+/** `signal` stops the download and the opening. `from` takes run directories. */
+export interface OpenModelInit extends Partial<FetchInit>, CheckpointPlaces {
+  /** How the weights are held in memory. @default int8, or float32 for a model without a KV cache */
+  weights?: WeightFormat
+  /** @default 1 */
+  threads?: number
+  /** Longest sequence, in tokens. @default the model's */
+  context?: number
+  /** Requests that are computed in one batch; more wait their turn. @default 4 */
+  parallel?: number
+}
+
+/** A model for `generate`. Close it, or declare it with `await using`. */
+export interface OpenedModel extends Omit<ServedModel, 'escalation'>, AsyncDisposable {
+  /** Frees its thread and memory. Idempotent. */
+  close(): Promise<void>
+}
+
+/**
+ * Opens a language model.
+ * @param name a Hub name (`owner/name[@revision][:file.gguf]`), a transformers folder, a GGUF file, a run directory or a checkpoint
+ * @throws MurmurError `MODEL_MISSING`, `MODEL_GATED`, `DOWNLOAD_FAILED`, `CHECKPOINT_INVALID`, `TOKENIZER_INVALID`, `STORAGE_FAILED`,
+ *   `USAGE`; the signal's reason
+ */
+export async function openModel(name: string, init: OpenModelInit = {}): Promise<OpenedModel> {
+  const { weights, threads, context, parallel = 4, onWarning, signal = new AbortController().signal } = init
+  for (const [option, value] of Object.entries({ threads, context, parallel })) requireInteger(option, value ?? 1, 1)
+  signal.throwIfAborted()
+  const path = await findModel(name, { ...init, signal })
+  const onNotice = ({ message }: { message: string }) => onWarning?.(message)
+  const sizes = { weights, threads, context, sequences: parallel }
+  const { opened, generator } = await openGeneratingModel(path, { ...init, connect }, { ...sizes, signal, onNotice })
+  const close = () => generator.close()
+  return { ...servedModel(opened, generator), close, [Symbol.asyncDispose]: close }
+}
+
+async function connect(): Promise<never> {
+  const message = 'Expected run directories in `from`, got an invitation: `murmur snapshot` copies the model of a swarm'
+  throw new MurmurError({ code: 'USAGE', message })
+}
