@@ -1,4 +1,6 @@
 import { bytePieces } from './byte-pieces.ts'
+import { encodeText, withAddedTokens } from './encoding/added-tokens.ts'
+import { gpt2Words } from './encoding/split-text.ts'
 import { mergeBytes } from './merge-bytes.ts'
 import type { Tokenizer } from './tokenizer.ts'
 import { byteLevelJson } from './tokenizer-json.ts'
@@ -8,36 +10,28 @@ const END_OF_TEXT = '<|endoftext|>'
 const nothing = new Uint8Array(0)
 const utf8 = new TextEncoder()
 
-/** Characters. The package takes quadratic time for a word: seconds for a text without spaces. */
-const LONG_WORD = 200
-
 /**
- * The byte-pair encoding of GPT-2 (Radford et al. 2019) by the package gpt-tokenizer, 50,257 tokens. `<|endoftext|>` in
+ * The byte-pair encoding of GPT-2 (Radford et al. 2019) with the ranks of gpt-tokenizer, 50,257 tokens. `<|endoftext|>` in
  * the text is encoded as the special token, as in Hugging Face's tokenizer. The ranks are loaded on demand, because
  * they take about 0.1 s and 10 MB.
  */
 export async function gpt2Tokenizer(): Promise<Tokenizer> {
-  const { default: encoding } = await import('gpt-tokenizer/encoding/r50k_base')
   const ordinaryPieces = await readPieces()
   const endOfText = ordinaryPieces.length
   const pieces = [...ordinaryPieces, utf8.encode(END_OF_TEXT)]
-  // The package finds special tokens only at the start of a text, and its own cache keeps whole texts in memory.
-  encoding.setMergeCacheSize(0)
-  const ordinary = { disallowedSpecial: new Set<string>() }
+  // Not the package's encoder: it splits words at JavaScript's white space, and takes quadratic time for a long one.
   let ranks: ReadonlyMap<string, number> | undefined
-  const encodeLong = (word: string) => {
-    ranks ??= new Map(ordinaryPieces.map((piece, rank) => [charactersOf(piece), rank]))
-    return mergeBytes(charactersOf(utf8.encode(word)), ranks)
-  }
   const encodeWord = (word: string) => {
-    if (word === END_OF_TEXT) return [endOfText]
-    return word.length > LONG_WORD ? encodeLong(word) : encoding.encode(word, ordinary)
+    ranks ??= new Map(ordinaryPieces.map((piece, rank) => [charactersOf(piece), rank]))
+    const bytes = charactersOf(utf8.encode(word))
+    const whole = ranks.get(bytes)
+    return whole === undefined ? mergeBytes(bytes, ranks) : [whole]
   }
-  const encode = cachingWords(encodeWord, [END_OF_TEXT])
+  const encode = withAddedTokens([{ id: endOfText, content: END_OF_TEXT }], cachingWords(gpt2Words, encodeWord))
   return {
     id: 'gpt2',
     vocabulary: pieces.length,
-    encode: text => Int32Array.from(encode(text)),
+    encode: text => encodeText(encode, text),
     ...bytePieces(token => pieces[token] ?? nothing),
     json: () => byteLevelJson({ pieces: ordinaryPieces, special: [END_OF_TEXT], words: true }),
   }

@@ -1,10 +1,11 @@
-import type { Tokenizer as HuggingFace } from '@huggingface/tokenizers'
+import { Tokenizer as Native } from '@huggingface/tokenizers'
 import { MurmurError } from '../../core/errors.ts'
 import { byteAlphabet } from './byte-alphabet.ts'
 import { bytePieces } from './byte-pieces.ts'
+import { type EncodePart, encodeText } from './encoding/added-tokens.ts'
+import { textEncoder } from './encoding/text-encoder.ts'
 import type { TokenDecoder, Tokenizer } from './tokenizer.ts'
 import type { TokenizerJson } from './tokenizer-json.ts'
-import { cachingWords } from './word-cache.ts'
 
 const utf8 = new TextEncoder()
 
@@ -25,21 +26,14 @@ const MOST_GAPS = 4
  */
 export async function huggingFaceTokenizer(json: TokenizerJson, id: string): Promise<Tokenizer> {
   requireDense(json)
-  const { Tokenizer: Native } = await import('@huggingface/tokenizers')
   const native = new Native({ added_tokens: [], ...json }, { clean_up_tokenization_spaces: false })
   const vocabulary = native.model?.vocab.length ?? 0
   if (vocabulary < 1 || vocabulary > LARGEST_VOCABULARY) {
     throw new Error(`expected a vocabulary of 1 to ${LARGEST_VOCABULARY} tokens, found ${vocabulary}`)
   }
-  const encodeWhole = (text: string) => {
-    const ids = encodedBy(native, text, id)
-    // Despite the declared types, a piece outside the vocabulary has an undefined id.
-    const strange = ids.findIndex((token: number | undefined) => token === undefined)
-    if (strange >= 0) throw unknownPiece(id, text)
-    return ids
-  }
-  const encodeText = cutsWords(json) ? cachingWords(encodeWhole, contentsOf(json)) : encodeWhole
-  const encode = (text: string) => Int32Array.from(encodeText(text))
+  keepByteOrderMarks(native.decoder)
+  const encoder = textEncoder(json, native.model!, word => unknownPiece(id, word))
+  const encode = (text: string) => encodedBy(encoder, text, id)
   const common = { id, vocabulary, encode, json: () => json }
   const decode = (tokens: Iterable<number>) => {
     const list = Array.from(tokens)
@@ -59,6 +53,17 @@ export async function huggingFaceTokenizer(json: TokenizerJson, id: string): Pro
   }
 }
 
+interface NativeDecoder {
+  decoders?: NativeDecoder[]
+  text_decoder?: unknown
+}
+
+/** The package drops a U+FEFF at the start of each row of byte tokens. */
+function keepByteOrderMarks(decoder: NativeDecoder | null): void {
+  decoder?.decoders?.forEach(keepByteOrderMarks)
+  if (decoder?.text_decoder) decoder.text_decoder = new TextDecoder('utf-8', { ignoreBOM: true })
+}
+
 /** By a name such as `<0xF0>`. */
 function byteNamed(name = ''): number | undefined {
   const hex = /^<0x([\dA-F]{2})>$/.exec(name)?.[1]
@@ -74,26 +79,14 @@ function requireDense({ model, added_tokens: added = [] }: TokenizerJson): void 
 }
 
 /** The package finds some faults of a file only when it comes to a text that they concern. */
-function encodedBy(native: Pick<HuggingFace, 'encode'>, text: string, id: string): number[] {
+function encodedBy(encoder: EncodePart, text: string, id: string): Int32Array {
   try {
-    return native.encode(text, { add_special_tokens: false }).ids
+    return encodeText(encoder, text)
   } catch (cause) {
+    if (cause instanceof MurmurError) throw cause
     const message = `The tokenizer ${id} cannot read ${JSON.stringify(text.slice(0, 40))}: ${(cause as Error).message}`
     throw new MurmurError({ code: 'TOKENIZER_INVALID', message, details: { tokenizer: id }, cause })
   }
-}
-
-/**
- * Whether the tokenizer splits words like GPT-2, without normalisation and without special tokens that affect their
- * context.
- */
-function cutsWords({ normalizer, pre_tokenizer: cut, added_tokens: added = [] }: TokenizerJson): boolean {
-  if (normalizer || cut?.type !== 'ByteLevel' || cut.add_prefix_space || cut.use_regex === false) return false
-  return added.every(({ content, lstrip, rstrip, single_word }) => content && !lstrip && !rstrip && !single_word)
-}
-
-function contentsOf({ added_tokens: added = [] }: TokenizerJson): string[] {
-  return added.map(({ content }) => content)
 }
 
 /** For decoders whose output depends on neighbouring tokens: compares the text with and without the new tokens. */

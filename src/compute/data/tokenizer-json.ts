@@ -25,6 +25,8 @@ export interface TokenizerJson {
     content: string
     /** It is no text of its own, such as the end of one. */
     special?: boolean
+    /** It is looked for in the normalized text. */
+    normalized?: boolean
     lstrip?: boolean
     rstrip?: boolean
     single_word?: boolean
