@@ -11,7 +11,8 @@ const NETWORK = ['--listen', '/ip4/127.0.0.1/tcp/0', '--no-mdns', '--no-relay']
 test('peers adapt one base: a machine fetches it once, and then only adapters travel', async t => {
   const { folder, text, write } = await runFolder(t)
   const cacheOf = (machine: string) => ({ XDG_CACHE_HOME: join(folder, machine) })
-  const modelsOf = (machine: string) => readdirSync(join(folder, machine, 'murmuration', 'models'))
+  const modelsOf = (machine: string) =>
+    readdirSync(join(folder, machine, 'murmuration', 'models')).filter(name => name !== 'sources')
   const base = ggufFile(tinyLlama())
   writeFileSync(join(folder, 'base.gguf'), base)
   const settings = {

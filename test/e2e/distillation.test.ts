@@ -11,7 +11,8 @@ const NETWORK = ['--listen', '/ip4/127.0.0.1/tcp/0', '--no-mdns', '--no-relay']
 test('peers learn from a teacher together; the one that joins fetches its file', async t => {
   const { folder, text, write } = await runFolder(t)
   const cacheOf = (machine: string) => ({ XDG_CACHE_HOME: join(folder, machine) })
-  const modelsOf = (machine: string) => readdirSync(join(folder, machine, 'murmuration', 'models'))
+  const modelsOf = (machine: string) =>
+    readdirSync(join(folder, machine, 'murmuration', 'models')).filter(name => name !== 'sources')
   const content = ggufFile(tinyGpt2())
   writeFileSync(join(folder, 'teacher.gguf'), content)
   const yaml = await write('distil.yaml', { teacher: 'teacher.gguf', model: { ...sizes, layers: 1 } })

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Clock, systemClock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
@@ -40,7 +41,7 @@ export async function downloadModel(
   const cache = new HubCache(settings.cache, name.repository)
   const cached = await cachedModel(cache, name)
   if (settings.offline) {
-    if (cached) return cached
+    if (cached) return unchecked(cached, init)
     const message = `Found no model ${formatHubName(name)} as a path or complete in ${settings.cache}, and HF_HUB_OFFLINE forbids downloading it`
     throw new MurmurError({ code: 'MODEL_MISSING', message, details: { model: name.repository } })
   }
@@ -52,11 +53,21 @@ export async function downloadModel(
   } catch (error) {
     if (!cached || signal.aborted) throw error
     init.onWarning?.(`Could not check ${settings.endpoint.host} for updates: using the cached ${formatHubName(name)}`)
-    return cached
+    return unchecked(cached, init)
   }
   return await downloadListed({ ...init, repository, cache, clock }, listing).catch((error: unknown) => {
     throw storageError("write to Hugging Face's cache, which HF_HUB_CACHE sets,", settings.cache, error)
   })
+}
+
+/** Without the Hub's listing, a file that the model lacks looks the same as one that was not downloaded. */
+function unchecked(cached: DownloadedModel, { onWarning }: FetchInit): DownloadedModel {
+  if (cached.pinned.file === undefined && !existsSync(join(cached.path, 'tokenizer_config.json'))) {
+    onWarning?.(
+      `The cached ${cached.pinned.repository} has no tokenizer_config.json, so its chat template may be missing`,
+    )
+  }
+  return cached
 }
 
 /** Undefined unless the model is complete: other programs often download only a part, such as the tokenizer. */

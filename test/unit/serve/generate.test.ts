@@ -32,10 +32,13 @@ test('a Hub name, a folder, a GGUF file and a barely trained adapter give the sa
   t.is(fromHub.name, 'tiny-chat')
   const answer = await generate(fromHub, { ...greedy, messages })
   const promptTokens = fromHub.tokenizer.encode('<s>user the whale<stop>assistant').length
-  t.like(answer, { promptTokens, completionTokens: 12, finishReason: 'length' })
+  t.like(answer, { promptTokens, finishReason: 'stop' })
+  const continued = await generate(fromHub, { ...greedy, prompt: 'the' })
+  t.like(continued, { completionTokens: 12, finishReason: 'length' })
   for (const path of [base, gguf, directory]) {
     await using model = await openModel(path, exact)
     t.deepEqual(await generate(model, { ...greedy, messages }), answer, path)
+    t.deepEqual(await generate(model, { ...greedy, prompt: 'the' }), continued, path)
   }
 })
 

@@ -77,6 +77,9 @@ test('a cached model needs no Hub', async t => {
   t.is(await download('', { env: broken, onWarning }), folder)
   t.is(await download('', { env: silent, onWarning }, hurried), folder)
   t.is(warnings.length, 2)
+  rmSync(join(folder, 'tokenizer_config.json'))
+  await download('', { env: { HF_HUB_OFFLINE: '1' }, onWarning })
+  t.regex(warnings.at(-1)!, /chat template may be missing/)
 })
 
 for (const ignoresRanges of [false, true]) {
