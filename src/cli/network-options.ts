@@ -1,4 +1,5 @@
 import { type Command, Option } from 'commander'
+import { defaultListen } from '../network/interfaces.ts'
 import type { NetworkInit } from '../peer/open-transport.ts'
 import { type AdmissionOptions, addAdmissionOptions } from './admission-options.ts'
 import { peerName } from './arguments.ts'
@@ -14,7 +15,7 @@ export interface NetworkOptions extends AdmissionOptions {
 
 export function addNetworkOptions(command: Command): Command {
   return addAdmissionOptions(command.optionsGroup('Network options:'))
-    .addOption(listenOption('/ip4/0.0.0.0/tcp/0'))
+    .addOption(listenOption(0))
     .addOption(announceOption())
     .option('-b, --bootstrap <multiaddr...>', 'Peers or bootstrap nodes to find other peers through')
     .option('--no-mdns', 'Do not look for peers on the local network')
@@ -33,10 +34,11 @@ export function addPlaceOptions(command: Command): Command {
     .option('--name <name>', "This peer's name, which others see (default: this host's name)", peerName)
 }
 
-export function listenOption(address: string): Option {
+export function listenOption(port: number): Option {
+  const addresses = defaultListen(port)
   return new Option('-l, --listen <multiaddr...>', 'Addresses to listen on; tcp/0 picks a free port').default(
-    [address],
-    address,
+    addresses,
+    addresses.join(' '),
   )
 }
 

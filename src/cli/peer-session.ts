@@ -11,6 +11,7 @@ import type { PeerOptions } from './peer-options.ts'
 import { type PeerView, silentView } from './progress/peer-view.ts'
 import { privacyText } from './progress/render-peer.ts'
 import { finalMeanText } from './progress/render-plain.ts'
+import { noteReach } from './reach-note.ts'
 import { type ServeOption, serveTrained } from './serve-option.ts'
 import { continuationText, resumeText, shareText, successorText } from './start-notes.ts'
 import type { OwnPage } from './web/open-page.ts'
@@ -67,6 +68,7 @@ export async function showPeer(
         if (listening.continues) output.line(continuationText(listening.continues, invitation !== undefined))
         if (listening.continuedBy) output.line(successorText(listening.continuedBy))
         if (invitation) output.line(`To join from another machine:\n  ${commandName()} join '${invitation}'`)
+        noteReach(output, invitation)
         const joinUrl = page && (await admitPages(context, page, listening, resources, options))
         if (dashboard) dashboard.source.joinUrl = joinUrl
         view = await output.peerProgress({ shape: 'peer', specification })

@@ -10,6 +10,8 @@ export interface Transport {
   readonly id: PeerId
   /** Addresses others can dial, most specific first. Empty before `start`. */
   addresses(): string[]
+  /** Its addresses through bootstrap nodes on other machines, after waiting a few seconds for one to relay. @default none */
+  relayedAddresses?(signal: AbortSignal): Promise<string[]>
   start(): Promise<void>
   /** Closes every connection and releases everything. Idempotent. */
   stop(): Promise<void>

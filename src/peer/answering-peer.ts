@@ -12,7 +12,8 @@ import type { Status } from '../network/membership/status.ts'
 import type { PeerId, Transport } from '../network/transport.ts'
 import { answeringGroup } from './answering/answering-group.ts'
 import { openRunDirectory, type RunPaths } from './checkpoint/run-directory.ts'
-import { formatInvitation, type Invitation } from './joining/invitation.ts'
+import type { Invitation } from './joining/invitation.ts'
+import { ownInvitations } from './joining/own-invitations.ts'
 import { meshId, openRunKey, readRevocations, shownTicket } from './joining/run-key.ts'
 import { openRecords } from './open-records.ts'
 import { type NetworkInit, openTransport, signerOf, type TransportInit } from './open-transport.ts'
@@ -79,8 +80,7 @@ export async function openAnsweringPeer(
   const author = { paths, run: mesh, peer: transport.id, sign: signerOf(paths) }
   telemetry = await openRecords(author, init.sinks, resources)
   const name = init.name ?? peerNameOf(hostname())
-  const isForAll = !ticket || ticket.secret
-  const invitations = isForAll ? transport.addresses().map(each => formatInvitation(each, mesh, ticket)) : []
+  const invitations = await ownInvitations(transport, { run: mesh, ticket }, signal)
   await directory.announce(invitations)
   telemetry.record({ type: 'peer', name })
   telemetry.record({ type: 'state', state: 'serving' })

@@ -104,7 +104,11 @@ export async function joinPeer(invitation: Invitation, init: JoinInit, signal: A
   const tokenizerSource = { fetch: () => fetch('tokenizer') }
   const sign = signerOf(directory.paths)
   const role = { ...place, ticket, sign, tokenizerSource, introducer, joins: true, partition, ...hosting }
-  await runPeer({ ...role, stream: transport.id }, init, AbortSignal.any([signal, exclusion.signal]))
+  await runPeer(
+    { ...role, invitedAt: invitation.address, stream: transport.id },
+    init,
+    AbortSignal.any([signal, exclusion.signal]),
+  )
   exclusion.signal.throwIfAborted() // alone, it would go on as if nothing had happened
 }
 

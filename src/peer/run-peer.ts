@@ -26,7 +26,7 @@ import type { FirstWeights } from './first-weights.ts'
 import { ExpertAssignments } from './joining/assign-experts.ts'
 import { namedExperts } from './joining/choose-experts.ts'
 import { serveFile } from './joining/file-protocol.ts'
-import { formatInvitation } from './joining/invitation.ts'
+import { ownInvitations } from './joining/own-invitations.ts'
 import { serveJoiners } from './joining/serve-joiners.ts'
 import { openRunModels } from './model-files/run-models.ts'
 import { openRecords } from './open-records.ts'
@@ -54,6 +54,8 @@ export interface RunRole extends Omit<TrainerRole, 'tokenizer' | 'models'>, Pick
   sign?: AuditLogComponents['sign']
   tokenizerSource: TokenizerSource
   introducer?: PeerId
+  /** The address in the invitation that it came with. */
+  invitedAt?: string
   weights?: FirstWeights
   /** The earlier run that it continues for the first time. */
   continues?: Continuation
@@ -144,7 +146,7 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
   await assignments?.serve(transport)
   const own = () => ({ memory: init.compute.memory ?? ownMemory(), tokensPerSecond: speed.tokensPerSecond })
   await serveJoiners({ transport, specification, tokenizer: tokenizer?.content, own }) // before the invitation is shown
-  const invitations = invitationsOf(peer, run)
+  const invitations = peer.alone ? [] : await ownInvitations(transport, { ...peer, run }, signal)
   await directory.announce(invitations)
   await init.onListening?.({
     peer: transport.id,
@@ -211,12 +213,6 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
   )
   starting = false // from here on it records its end itself
   return await training.run(signal)
-}
-
-/** One for each address; none if this peer's own invitation is for it alone. */
-function invitationsOf({ transport, alone, ticket }: RunRole, run: string): string[] {
-  if (alone || (ticket && !ticket.secret)) return []
-  return transport.addresses().map(address => formatInvitation(address, run, ticket))
 }
 
 /** Which of some parts of the model fit into what a user allows. */

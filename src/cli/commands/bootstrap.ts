@@ -7,6 +7,7 @@ import { type AdmissionOptions, addAdmissionOptions, openGate } from '../admissi
 import { addCommand, type CommandContext, commandName, type Runner } from '../command.ts'
 import { formatCount, shortPeer } from '../format.ts'
 import { announceOption, listenOption } from '../network-options.ts'
+import { noteReach } from '../reach-note.ts'
 import { addWebOption, serveWeb, type WebOption } from '../web-option.ts'
 
 interface BootstrapOptions extends AdmissionOptions, WebOption {
@@ -28,7 +29,7 @@ export function addBootstrap(program: Command, run: Runner): void {
     ],
   })
   command
-    .addOption(listenOption('/ip4/0.0.0.0/tcp/4001'))
+    .addOption(listenOption(4001))
     .addOption(announceOption())
     .option('--identity <file>', 'Private key, which fixes the peer id; created if missing', 'bootstrap.key')
 
@@ -50,6 +51,7 @@ async function bootstrap(context: CommandContext, options: BootstrapOptions): Pr
     const addresses = node.addresses()
     output.result({ peer: node.id, addresses }, () => addresses.join('\n'))
     output.line(`To use this node, start peers with: ${commandName()} start --bootstrap <address>`)
+    noteReach(output, addresses[0], 'address')
     page?.admit({ invitation: { peer: node.id, name: peerNameOf(hostname()) } })
     node.watch(({ peer, connected }) => {
       const peers = node.connected().length

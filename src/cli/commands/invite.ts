@@ -1,6 +1,7 @@
 import type { Command } from 'commander'
 import { duration, peerId } from '../arguments.ts'
 import { addCommand, type CommandContext, commandName, type Runner } from '../command.ts'
+import { noteReach } from '../reach-note.ts'
 
 interface InviteOptions {
   expires?: number
@@ -42,6 +43,7 @@ async function invite(context: CommandContext, options: InviteOptions, directory
   output.line(
     `For ${options.for ?? 'everybody who has it'}, ${end ? `until ${end} UTC` : 'without an end'}. To exclude who came with it: ${commandName()} invite ${directory} --revoke ${made.serial}`,
   )
+  noteReach(output, made.invitation)
 }
 
 async function revoke({ output }: CommandContext, directory: string, text: string): Promise<void> {

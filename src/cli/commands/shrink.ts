@@ -1,6 +1,7 @@
 import { type Command, Option } from 'commander'
 import type { WeightFormat } from '../../compute/decoder/weight-format.ts'
 import { threadShare } from '../../core/machine-share.ts'
+import { defaultListen } from '../../network/interfaces.ts'
 import type { Family } from '../../pretrained/variants/family-file.ts'
 import { integer, numbers } from '../arguments.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
@@ -82,7 +83,7 @@ async function shrink(context: CommandContext, options: ShrinkOptions, source: s
 }
 
 /** As `murmur start` does by default. */
-const openToAll = { listen: ['/ip4/0.0.0.0/tcp/0'], announce: [], bootstrap: [], mdns: true, relay: true }
+const openToAll = { listen: defaultListen(0), announce: [], bootstrap: [], mdns: true, relay: true }
 
 function describe(folder: string, { text, variants }: Family): string {
   const rows = variants.map(({ name, parameters, memory, loss, tokensPerSecond }) => [

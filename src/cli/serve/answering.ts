@@ -13,6 +13,7 @@ import type { AnsweringPeer } from '../../peer/answering-peer.ts'
 import type { ServedModel } from '../../serve/served-model.ts'
 import { type CommandContext, commandName } from '../command.ts'
 import { formatCount, formatDuration, shortPeer } from '../format.ts'
+import { noteReach } from '../reach-note.ts'
 
 /** Milliseconds to find a first model, where this machine has none. */
 const SEARCH_MS = 20_000
@@ -65,6 +66,7 @@ export class Answering {
     const [invitation] = this.#peers.flatMap(({ invitations }) => invitations)
     if (invitation) {
       output.line(`To ask this model from another machine:\n  ${commandName()} serve [model] --larger '${invitation}'`)
+      noteReach(output, invitation)
     }
   }
 

@@ -1,7 +1,8 @@
 import { peerIdFromString } from '@libp2p/peer-id'
-import { getNetConfig, isPrivate } from '@libp2p/utils'
+import { getNetConfig } from '@libp2p/utils'
 import { CODE_P2P, CODE_P2P_CIRCUIT, CODE_WS, type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { MurmurError } from '../../core/errors.ts'
+import { byReach } from '../reach.ts'
 
 /** Addresses kept of one peer, at most, and characters of each: untrusted claims must not fill the memory. */
 export const MAX_ADDRESSES = 8
@@ -60,7 +61,7 @@ export function usableAddresses(peer: string, texts: readonly string[]): Multiad
 export function furthestFirst(addresses: readonly Multiaddr[]): Multiaddr[] {
   const kinds = Map.groupBy(addresses, kindOf)
   const turns = [...kinds.values()].flatMap(same =>
-    same.toSorted((a, b) => nearness(a) - nearness(b)).map((address, turn) => ({ address, turn })),
+    same.toSorted((a, b) => byReach(String(a), String(b))).map((address, turn) => ({ address, turn })),
   )
   const order = turns.toSorted((a, b) => a.turn - b.turn || kindOf(a.address) - kindOf(b.address))
   return order.map(({ address }) => address)
@@ -68,12 +69,6 @@ export function furthestFirst(addresses: readonly Multiaddr[]): Multiaddr[] {
 
 function kindOf(address: Multiaddr): number {
   return 2 * Number(isRelayed(address)) + Number(isWebSocket(address))
-}
-
-function nearness(address: Multiaddr): number {
-  const host = address.getComponents()[0]
-  if (host?.value?.startsWith('127.') || host?.value === '::1') return 2
-  return isPrivate(address) ? 1 : 0
 }
 
 export function isRelayed(address: Multiaddr): boolean {

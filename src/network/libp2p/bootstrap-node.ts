@@ -1,5 +1,6 @@
 import type { PrivateKey } from '@libp2p/interface'
 import type { AdmissionGate } from '../admission.ts'
+import { defaultListen } from '../interfaces.ts'
 import type { Transport } from '../transport.ts'
 import type { RelayLimits } from './carriers.ts'
 import { libp2pTransport } from './transport.ts'
@@ -9,7 +10,7 @@ export interface BootstrapNodeInit {
   /** File of the node's key, made if missing: it keeps the node's address the same from start to start. */
   identityPath?: string
   privateKey?: PrivateKey
-  /** @default ['/ip4/0.0.0.0/tcp/4001'] */
+  /** @default ['/ip4/0.0.0.0/tcp/4001'], and IPv6 too on a network without IPv4 */
   listen?: readonly string[]
   /** Addresses to announce instead of those listened on, behind a port forwarding. @default [] */
   announce?: readonly string[]
@@ -29,6 +30,6 @@ export type BootstrapNode = Pick<Transport, 'id' | 'addresses' | 'connected' | '
  * @throws MurmurError as `libp2pTransport` does
  */
 export async function createBootstrapNode(init: BootstrapNodeInit = {}): Promise<BootstrapNode> {
-  const { relay, listen = ['/ip4/0.0.0.0/tcp/4001'], ...identity } = init
+  const { relay, listen = defaultListen(4001), ...identity } = init
   return await libp2pTransport({ ...identity, listen, neighbours: 0, relay: { server: relay ?? true } })
 }

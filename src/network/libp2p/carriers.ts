@@ -1,4 +1,3 @@
-import { autoNAT } from '@libp2p/autonat'
 import { circuitRelayServer } from '@libp2p/circuit-relay-v2'
 import { dcutr } from '@libp2p/dcutr'
 import type { Libp2pEvents, TypedEventTarget } from '@libp2p/interface'
@@ -7,6 +6,7 @@ import { noise } from '@libp2p/noise'
 import type { Libp2pOptions } from 'libp2p'
 import type { Registry } from 'prom-client'
 import type { PeerId } from '../transport.ts'
+import { InterfaceAddresses } from './interface-addresses.ts'
 import { MAX_PENDING } from './open-connections.ts'
 import { Places } from './places.ts'
 import { type AcceptTls, sharedTcp } from './shared-tcp.ts'
@@ -50,6 +50,7 @@ export interface Carriers extends Pick<Libp2pOptions, 'peerDiscovery' | 'metrics
   transports: NonNullable<Libp2pOptions['transports']>
   connectionEncrypters: NonNullable<Libp2pOptions['connectionEncrypters']>
   services: NonNullable<Libp2pOptions['services']>
+  announceFilter?: InterfaceAddresses['announceFilter']
 }
 
 /** Incoming relay streams of one connection: each is a peer that reaches another through this node. */
@@ -60,14 +61,18 @@ export async function carriers(init: CarriersInit): Promise<Carriers> {
   // A swarm that starts on one machine has as many as one host may have. A handshake takes a few round trips, so whoever means to connect is
   // through long before it is the oldest, while silence keeps nobody out.
   const pending = new Places({ total: MAX_PENDING, ofHost: MAX_PENDING / 2 })
+  const { service, announceFilter } = new InterfaceAddresses()
   return {
+    announceFilter,
     transports: [sharedTcp(init.acceptTls ?? (socket => socket.destroy()), pending)],
     connectionEncrypters: [noise()],
     peerDiscovery: init.mdns ? [mdns({ serviceTag: '_murmuration._udp.local' })] : [],
     ...(init.metrics && { metrics: await nodeMetrics(init.metrics) }),
     services: {
+      interfaceAddresses: service,
       ...(init.webSockets && { webSockets: init.webSockets.serve(pending) }),
-      ...(init.relayClient && { dcutr: dcutr(), autoNAT: autoNAT() }),
+      // No AutoNAT: to test a public address, it takes the open connection to that peer and then closes it.
+      ...(init.relayClient && { dcutr: dcutr() }),
       ...(init.relayServer && { relay: relayFor(init.relayServer) }),
     },
   }

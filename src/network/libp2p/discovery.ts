@@ -3,11 +3,12 @@ import { peerIdFromString } from '@libp2p/peer-id'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { type Clock, systemClock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
+import { isErrorCode } from '../../core/errors.ts'
 import type { Random } from '../../core/random.ts'
 import { Quota } from '../quota.ts'
 import { request } from '../request.ts'
 import type { PeerId, Transport } from '../transport.ts'
-import { furthestFirst, MAX_ADDRESSES, usableAddresses } from './addresses.ts'
+import { furthestFirst, isRelayed, MAX_ADDRESSES, usableAddresses } from './addresses.ts'
 import type { MurmurNode } from './node.ts'
 import { PastPeers } from './past-peers.ts'
 import { answerWithPeers, askForPeers, type KnownPeer, MAX_PEERS, PEERS_PROTOCOL } from './peers-protocol.ts'
@@ -199,8 +200,15 @@ export class Discovery {
     if (addresses.length === 0) return
     const id = peerIdFromString(peer)
     const stored = await this.#node.peerStore.has(id)
+    const dial = (some: Multiaddr[]): Promise<unknown> =>
+      this.#within(DIAL_MS, signal, until => this.#node.dial(some, { signal: until }))
     try {
-      await this.#within(DIAL_MS, signal, until => this.#node.dial(addresses, { signal: until }))
+      await dial(addresses).catch((error: unknown) => {
+        // Addresses are tried in turn, and two behind a firewall use up the time before a relay is tried.
+        const relayed = addresses.filter(isRelayed)
+        if (relayed.length === 0 || !isErrorCode(error, 'TIMED_OUT')) throw error
+        return dial(relayed)
+      })
     } catch (error) {
       // libp2p remembers every peer it failed to reach: untrusted answers must not grow that memory.
       if (!stored) await this.#node.peerStore.delete(id)

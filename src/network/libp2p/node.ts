@@ -52,7 +52,7 @@ export async function createNode(init: NodeInit): Promise<MurmurNode> {
   if (init.relayClient) listen.push('/p2p-circuit')
   const pages = init.webSockets?.addresses.map(String) ?? []
   const announce = init.announce.map(String)
-  const { transports, services, ...platform } = await carriers(init)
+  const { transports, services, announceFilter, ...platform } = await carriers(init)
   return await createLibp2p({
     ...platform,
     start: false,
@@ -64,7 +64,10 @@ export async function createNode(init: NodeInit): Promise<MurmurNode> {
     privateKey: init.privateKey,
     peerStore: { maxAddressAge: ADDRESS_MS },
     // What is appended counts only where nothing is announced.
-    addresses: { listen, announce: announce.length > 0 ? [...announce, ...pages] : [], appendAnnounce: pages },
+    addresses: {
+      listen,
+      ...(announce.length > 0 ? { announce: [...announce, ...pages] } : { appendAnnounce: pages, announceFilter }),
+    },
     transports: [...transports, circuitRelayTransport()],
     streamMuxers: [
       yamux({
@@ -89,7 +92,8 @@ export async function createNode(init: NodeInit): Promise<MurmurNode> {
       identify: identify({ runOnLimitedConnection: true }),
       // A relay gives a peer its address after the two have met: the relay has to hear of it, or it can introduce that peer to nobody.
       identifyPush: identifyPush({ runOnLimitedConnection: true }),
-      ping: ping(),
+      // Behind a large transfer the monitor's pings overlap, and one more than is allowed ends the connection.
+      ping: ping({ maxInboundStreams: 8, maxOutboundStreams: 8 }),
       pubsub: ownTopics({
         ...GOSSIP_LIMITS,
         allowPublishToZeroTopicPeers: true,

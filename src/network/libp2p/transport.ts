@@ -1,7 +1,7 @@
 import { type Message, TopicValidatorResult } from '@libp2p/gossipsub'
 import type { Connection, PeerId as Libp2pPeerId, PrivateKey, Stream } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
-import { multiaddr } from '@multiformats/multiaddr'
+import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import type { Registry } from 'prom-client'
 import { systemClock } from '../../core/clock.ts'
 import { asError, MurmurError } from '../../core/errors.ts'
@@ -13,6 +13,7 @@ import { hostOf } from '../host.ts'
 import { Offences } from '../offences.ts'
 import { protocolMismatch } from '../protocol-mismatch.ts'
 import { Quota } from '../quota.ts'
+import { relaysOf } from '../reach.ts'
 import {
   type Channel,
   type ChannelHandler,
@@ -31,6 +32,7 @@ import { loadIdentity, temporaryIdentity } from './identity.ts'
 import { Lanes } from './lanes.ts'
 import { createNode, type MurmurNode } from './node.ts'
 import { OpenConnections } from './open-connections.ts'
+import { relayedAddresses } from './relayed-addresses.ts'
 import { libp2pByteStream } from './stream.ts'
 import type { WebSocketGate } from './web-socket-gate.ts'
 
@@ -88,7 +90,9 @@ export async function libp2pTransport(init: Libp2pTransportInit = {}): Promise<T
   const intervalMs = atLeast('discoveryMs', init.discoveryMs ?? 5000, 50)
   const listen = (init.listen ?? ['/ip4/0.0.0.0/tcp/0']).map(each => parseOwnAddress(each, 'listen'))
   const announce = (init.announce ?? []).map(each => parseOwnAddress(each, 'announce'))
-  const bootstrap = (init.bootstrap ?? []).map(each => parseInvitation(each))
+  // The relay of an invitation introduces the other peers, and outlives the inviting one.
+  const introducers = new Set(init.bootstrap?.flatMap(each => [each, ...relaysOf(each)]))
+  const bootstrap = [...introducers].map(each => parseInvitation(each))
   const privateKey =
     init.privateKey ?? (init.identityPath ? await loadIdentity(init.identityPath) : await temporaryIdentity())
   const server = init.relay?.server ?? init.webSockets !== undefined
@@ -120,7 +124,10 @@ export async function libp2pTransport(init: Libp2pTransportInit = {}): Promise<T
   const connections = new OpenConnections(isMember)
   node.addEventListener('connection:open', ({ detail }) => connections.add(detail))
   const seed = node.peerId.toString() // peers that started together must not ask in step
-  const transport = new Libp2pTransport({ node, lanes, connections, offences }, listen.map(String), inner => {
+  // Announced addresses replace all others.
+  const relays = init.relay?.client && announce.length === 0 ? bootstrap.map(({ address }) => address) : []
+  const own = { listen: listen.map(String), relays }
+  const transport = new Libp2pTransport({ node, lanes, connections, offences }, own, inner => {
     const components = { node, transport: admission.guard(inner), random: random(seed) }
     return new Discovery(components, { bootstrap, neighbours, intervalMs, isMember: init.isMember })
   })
@@ -150,6 +157,7 @@ class Libp2pTransport implements Transport {
   readonly #connections: OpenConnections
   readonly #offences: Offences
   readonly #listen: readonly string[]
+  readonly #relays: readonly Multiaddr[]
   readonly #discovery: Discovery
   /** Relayed connections whose peers were sought without a relay. */
   readonly #relayed = new WeakSet<Connection>()
@@ -158,7 +166,7 @@ class Libp2pTransport implements Transport {
 
   constructor(
     { node, lanes, connections, offences }: Libp2pComponents,
-    listen: readonly string[],
+    { listen, relays }: { listen: readonly string[]; relays: readonly Multiaddr[] },
     makeDiscovery: (transport: Transport) => Discovery,
   ) {
     this.id = node.peerId.toString()
@@ -167,11 +175,16 @@ class Libp2pTransport implements Transport {
     this.#connections = connections
     this.#offences = offences
     this.#listen = listen
+    this.#relays = relays
     this.#discovery = makeDiscovery(this)
   }
 
   addresses(): string[] {
     return furthestFirst(this.#node.getMultiaddrs()).map(String)
+  }
+
+  relayedAddresses(signal: AbortSignal): Promise<string[]> {
+    return relayedAddresses(this.#node, this.#relays, this.#until(signal))
   }
 
   async start(): Promise<void> {
@@ -308,6 +321,7 @@ class Libp2pTransport implements Transport {
       const known = addresses.map(({ multiaddr }) => multiaddr.toString())
       const direct = usableAddresses(relayed.remotePeer.toString(), known).filter(address => !isRelayed(address))
       if (direct.length > 0) await this.#node.dial(direct, { signal: this.#stopping.signal })
+      else this.#relayed.delete(relayed) // after a relayed invitation, its other addresses are yet to come
     }
     seek().catch(() => {}) // the relay stays
   }

@@ -2,6 +2,7 @@ import { systemClock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
 import { isErrorCode, MurmurError } from '../../core/errors.ts'
 import { statusTopic } from '../../network/membership/membership.ts'
+import { relaysOf } from '../../network/reach.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import type { Invitation } from './invitation.ts'
@@ -77,7 +78,7 @@ class RunSearch {
   async #dialAny(signal: AbortSignal): Promise<PeerId> {
     const { address, run } = this.#invitation
     let failure: unknown
-    for (const each of [address, ...(run === undefined ? [] : this.#others)]) {
+    for (const each of [address, ...(run === undefined ? [] : [...relaysOf(address), ...this.#others])]) {
       try {
         return await this.#transport.dial(each, signal)
       } catch (error) {

@@ -37,6 +37,9 @@ const ROUND = { pause: 1000, fruitless: 5, unreached: 30 }
 /** Attempts at a peer that cannot be reached or breaks off. A peer that sends wrong data gets no second one. */
 const MAX_ATTEMPTS = 3
 
+/** An attempt that brought this much starts the count anew: a long transfer may break many times, as at a relay's limit. */
+const PROGRESS_BYTES = 512 * 1024
+
 /** Rounds for which a peer may go on starting: it publishes its run before it has compiled or tokenised anything. */
 const STARTING_ROUNDS = 60
 
@@ -85,6 +88,7 @@ export class Sources {
   async #tryFrom(peer: PeerId, signal: AbortSignal): Promise<'taken' | 'busy' | 'failed'> {
     const { transport, clock } = this.#components
     const wanted = this.#wanted
+    const before = wanted.missing()
     let channel: Channel | undefined
     try {
       channel = await withDeadline(clock, OPEN_TIMEOUT, `opening a stream to ${peer}`, signal, inner =>
@@ -100,6 +104,7 @@ export class Sources {
       if (isErrorCode(error, 'STORAGE_FAILED')) throw error
       if (!isErrorCode(error, 'PEER_UNREACHABLE')) this.#hasReached = true
       if (isStarting(error) && this.#waitFor(peer)) return 'busy'
+      if (before - wanted.missing() >= PROGRESS_BYTES) this.#attempts.delete(peer)
       const isFinal = error instanceof MurmurError && FINAL.has(error.code)
       this.#attempts.set(peer, isFinal ? MAX_ATTEMPTS : (this.#attempts.get(peer) ?? 0) + 1)
       this.failures.push({ peer, reason: messageOf(error) })

@@ -29,7 +29,7 @@ export interface ServedFile {
 /** Joiners served at once: each takes bandwidth from the averaging. */
 const MOST_READERS = 2
 
-/** Milliseconds in which a joiner says what it wants next: it holds one of few places. */
+/** Milliseconds in which a joiner says what it wants first. Later it has longer: a piece that was sent may still be in the network's buffers. */
 const WANT_MS = 5000
 
 /** Sends models to joiners, a few joiners at a time. Memory does not depend on the size of a model. */
@@ -58,7 +58,7 @@ class ModelSource {
 
   /** From the place that is wanted first to the end of the file. */
   async #send(channel: Channel, model: ServedFile, first: Want, signal: AbortSignal): Promise<void> {
-    for (let want = first; ; want = await this.#receive(channel, signal)) {
+    for (let want = first; ; want = await this.#receive(channel, signal, transferTimeout(PIECE))) {
       const { begin, sha256 } = want
       const bytes = Math.min(PIECE, model.bytes - begin)
       if (sha256 !== first.sha256 || bytes <= 0) return await this.#refuse(channel, 'missing', signal)
@@ -66,12 +66,14 @@ class ModelSource {
         await modelMessages.send(channel, { type: 'piece', bytes }, inner)
         await channel.sendBulk(model.read(begin, begin + bytes), inner)
       })
-      if (begin + bytes === model.bytes) return
+      if (begin + bytes === model.bytes) break
     }
+    // Until the joiner hangs up: a stream that is closed here is reset soon, even with the last piece on its way.
+    await this.#receive(channel, signal, transferTimeout(PIECE)).catch(() => {})
   }
 
-  async #receive(channel: Channel, signal: AbortSignal): Promise<Want> {
-    return await this.#within(WANT_MS, signal, inner => modelMessages.receive(channel, ['want'], inner))
+  async #receive(channel: Channel, signal: AbortSignal, ms = WANT_MS): Promise<Want> {
+    return await this.#within(ms, signal, inner => modelMessages.receive(channel, ['want'], inner))
   }
 
   async #refuse(channel: Channel, reason: Refusal['reason'], signal: AbortSignal): Promise<void> {

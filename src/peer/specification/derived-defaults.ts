@@ -12,7 +12,7 @@ interface Given extends RateSettings {
   teacher?: ModelFile | undefined
 }
 
-/** Of an adapter, whatever the size of its base. docs/adapters.md has the measurements. */
+/** Of an adapter, whatever the size of its base. docs/fine-tuning.md has the measurements. */
 const ADAPTER_RATE = 0.001
 /** Seconds for an exchange of adapters: it waits for a step on both sides, which takes long with a large base. */
 const ADAPTER_TIMEOUT = 120

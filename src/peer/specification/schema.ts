@@ -90,7 +90,7 @@ export const specificationSchema = z
     }),
     teacher: teacher.optional().register(keyDocumentation, {
       description:
-        'A larger model with the same tokens, from whose predictions a `gpt` or `llama` learns (docs/distillation.md). `teacher: model.gguf` in short.',
+        'A larger model with the same tokens, from whose predictions a `gpt` or `llama` learns (docs/compression.md#distillation). `teacher: model.gguf` in short.',
     }),
     stages: z.int().min(2).max(64).optional().register(keyDocumentation, {
       description:

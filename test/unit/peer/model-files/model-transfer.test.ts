@@ -2,14 +2,14 @@ import { createHash } from 'node:crypto'
 import { mkdtempSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
-import { systemClock } from '../../../../src/core/clock.ts'
+import { type Clock, systemClock } from '../../../../src/core/clock.ts'
 import { PartialFile } from '../../../../src/core/partial-file.ts'
 import { random } from '../../../../src/core/random.ts'
 import { memoryNetwork } from '../../../../src/network/memory.ts'
 import type { Transport } from '../../../../src/network/transport.ts'
 import { fetchModel } from '../../../../src/peer/model-files/fetch-model.ts'
-import { PIECE } from '../../../../src/peer/model-files/model-protocol.ts'
-import { serveModels } from '../../../../src/peer/model-files/serve-models.ts'
+import { MODEL_PROTOCOL, modelMessages, PIECE } from '../../../../src/peer/model-files/model-protocol.ts'
+import { type ServedFile, serveModels } from '../../../../src/peer/model-files/serve-models.ts'
 import { servedFile } from '../../../../src/peer/model-files/served-file.ts'
 import { faultyTransport } from '../../../support/faulty-transport.ts'
 import { processFolder } from '../../../support/tiny-text.ts'
@@ -156,4 +156,41 @@ test('a disk without room for the file is found out before', async t => {
     code: 'STORAGE_FAILED',
     message: /needs 9\.01 PB more in .* are free/,
   })
+})
+
+/** One source that reads the model as the test says, and a joiner that knows it. */
+async function pair(read: ServedFile['read'], sourceClock: Clock = clock): Promise<Transport> {
+  const network = memoryNetwork()
+  const [source, joiner] = [network.transport('a'), network.transport('joiner')]
+  await Promise.all([source.start(), joiner.start()])
+  await serveModels({ transport: source, clock: sourceClock, find: () => ({ bytes: content.length, read }) })
+  await joiner.learn('a', ['/memory/a'])
+  return joiner
+}
+
+test('the only source may break off again and again while it makes progress', async t => {
+  const transport = await pair(async function* (begin, end) {
+    const cut = Math.min(end, begin + PIECE / 2)
+    for (let at = begin; at < cut; at += 65_536) yield content.subarray(at, Math.min(cut, at + 65_536))
+    if (cut < end) throw new Error("The relay's limit")
+  })
+  await using into = await PartialFile.open(join(folder, 'cut'))
+  await fetchModel({ transport, candidates: () => ['a'], clock }, { model, into, onProgress: () => {} }, signal)
+  t.is(await into.hash(signal), sha256)
+})
+
+test('a source waits for a joiner to whom a piece takes a minute to travel', async t => {
+  const time = virtualClock()
+  const joiner = await pair(async function* (begin, end) {
+    yield content.subarray(begin, end)
+  }, time)
+  const channel = await joiner.open('a', MODEL_PROTOCOL, signal)
+  let begin = 0
+  while (begin < content.length) {
+    await modelMessages.send(channel, { type: 'want', sha256, begin }, signal)
+    const { bytes } = await modelMessages.receive(channel, ['piece'], signal)
+    for await (const chunk of channel.receiveBulk(bytes, signal)) begin += chunk.length
+    await time.advance(60_000)
+  }
+  t.is(begin, content.length)
 })

@@ -1,0 +1,22 @@
+import { reachOf } from '../network/reach.ts'
+import type { Output } from './output.ts'
+
+const REMEDIES = {
+  invitation:
+    'start the peer with --bootstrap <a running node with a public address>, or forward a port and --announce it',
+  address: 'forward its port and pass the public address with --announce',
+}
+
+/** Says so if a printed invitation, or a bootstrap node's address, cannot work from another network. */
+export function noteReach(
+  output: Pick<Output, 'line' | 'warn'>,
+  printed: string | undefined,
+  what: keyof typeof REMEDIES = 'invitation',
+): void {
+  const reach = printed && reachOf(printed)
+  if (reach === 'machine') {
+    output.warn(`this ${what} works on this machine only (loopback): check --listen and the network connection`)
+  } else if (reach === 'network') {
+    output.line(`This ${what} works within its private network only. For other networks, ${REMEDIES[what]}.`)
+  }
+}

@@ -1,0 +1,35 @@
+import { networkInterfaces } from 'node:os'
+
+/** The IP addresses of this machine, by the name of their interface. */
+export type Interfaces = Readonly<Record<string, readonly { address: string; internal: boolean }[] | undefined>>
+
+/** Bridges to containers and virtual machines, which no other machine reaches. */
+const BRIDGE =
+  /^(docker|br-[0-9a-f]{12}|veth|virbr|lx[cd]br|incusbr|podman|cni|flannel|cali|cilium|kube|vboxnet|vmnet|bridge1\d\d|virtualbox|vmware)/i
+const VPN = /^(u?tun|tap|wg|tailscale|zt|zerotier|nebula|ipsec|cscotun|gpd|nordlynx)|vpn|wireguard/i
+
+export function ownInterfaces(): Interfaces {
+  try {
+    return networkInterfaces()
+  } catch {
+    return {} // some sandboxes do not tell
+  }
+}
+
+/** Lower for an IP address that more machines reach: physical interfaces, then VPNs, then bridges; IPv4 before IPv6. */
+export function interfaceRank(ip: string, interfaces: Interfaces): number {
+  const [name = ''] = Object.entries(interfaces).find(([, all]) => all?.some(({ address }) => address === ip)) ?? []
+  return (BRIDGE.test(name) ? 4 : VPN.test(name) ? 2 : 0) + Number(ip.includes(':'))
+}
+
+/**
+ * All IPv4 interfaces, and IPv6 too where the machine's network has nothing else. Not always: home routers block inbound IPv6, and
+ * many joiners have none, so an invitation with it would only look as if it reached further.
+ */
+export function defaultListen(port: number, interfaces: Interfaces = ownInterfaces()): string[] {
+  const [best] = Object.values(interfaces)
+    .flatMap(all => all ?? [])
+    .filter(({ address, internal }) => !internal && !/^(fe80:|169\.254\.|192\.0\.0\.)/i.test(address))
+    .toSorted((a, b) => interfaceRank(a.address, interfaces) - interfaceRank(b.address, interfaces))
+  return [`/ip4/0.0.0.0/tcp/${port}`, ...(best?.address.includes(':') ? [`/ip6/::/tcp/${port}`] : [])]
+}

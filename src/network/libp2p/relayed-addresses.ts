@@ -1,0 +1,44 @@
+import { RELAY_V2_HOP_CODEC } from '@libp2p/circuit-relay-v2'
+import type { Multiaddr } from '@multiformats/multiaddr'
+import { systemClock } from '../../core/clock.ts'
+import { withDeadline } from '../../core/deadline.ts'
+import { reachOf } from '../reach.ts'
+import { isRelayed } from './addresses.ts'
+import type { MurmurNode } from './node.ts'
+
+/** Milliseconds to reach a relay and get a reservation. */
+const RESERVATION_MS = 10_000
+const POLL_MS = 50
+
+/**
+ * Waits until one of the bootstrap nodes relays for this node, or none will.
+ * @returns this node's address through it, with the relay's address as the user gave it: a cloud machine knows only its private one
+ */
+export async function relayedAddresses(
+  node: MurmurNode,
+  bootstrap: readonly Multiaddr[],
+  signal: AbortSignal,
+): Promise<string[]> {
+  const relays = bootstrap.filter(address => !isRelayed(address) && reachOf(String(address)) !== 'machine')
+  const through = (relay: Multiaddr): Promise<string> =>
+    withDeadline(systemClock, RESERVATION_MS, 'A reservation at a relay', signal, until => reserved(node, relay, until))
+  try {
+    return [await Promise.any(relays.map(through))]
+  } catch {
+    signal.throwIfAborted()
+    return []
+  }
+}
+
+async function reserved(node: MurmurNode, relay: Multiaddr, signal: AbortSignal): Promise<string> {
+  const { remotePeer } = await node.dial(relay, { signal })
+  while (!node.getMultiaddrs().some(address => String(address).includes(`/p2p/${remotePeer}/p2p-circuit/`))) {
+    const known = await node.peerStore.get(remotePeer).catch(() => undefined)
+    // Only identify stores the agent, and with it the complete list of protocols.
+    if (known?.metadata.has('AgentVersion') && !known.protocols.includes(RELAY_V2_HOP_CODEC)) {
+      throw new Error(`${remotePeer} is no relay`)
+    }
+    await systemClock.sleep(POLL_MS, signal)
+  }
+  return `${relay}/p2p-circuit/p2p/${node.peerId}`
+}
