@@ -7,6 +7,7 @@ export const LARGEST_TOKENIZER = 64 * 1024 * 1024
 export interface TokenizerJson {
   normalizer?: object | null
   pre_tokenizer?: { type?: string; add_prefix_space?: boolean; use_regex?: boolean } | null
+  post_processor?: object | null
   decoder?: { type?: string } | null
   model?: {
     type?: string

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { invalidTokenizer } from '../../compute/data/parse-tokenizer.ts'
 import { type TokenizerJson, tokenTexts } from '../../compute/data/tokenizer-json.ts'
+import { exportedTemplate } from '../chat-of.ts'
 import type { ModelTokens } from '../language-model.ts'
 import { ggufTokens, PREFIX, tokenKinds } from './gguf-tokens.ts'
 import { prefixed, type StoredValues, valuesOf } from './header-bytes.ts'
@@ -35,11 +36,12 @@ const MOST_ENDS = 3
 export async function tokenMetadata(model: DescribedTokens, size: number): Promise<TokenMetadata> {
   const json = model.tokenizer.json()
   const tokens = tokensOf(json, size)
-  const common = { ...commonMetadata(model, tokens), ...boundaries(model, tokens) }
-  const warnings =
-    model.ends.length > MOST_ENDS
-      ? [`llama.cpp may stop at only ${MOST_ENDS} of the model's ${model.ends.length} end tokens`]
-      : []
+  const common: StoredValues = {
+    ...commonMetadata(model, tokens),
+    ...boundaries(model, tokens),
+    chat_template: { type: 'string', value: exportedTemplate(model) },
+  }
+  const warnings = boundaryWarnings(model, tokens)
   for (const encoding of encodingsOf(json, tokens)) {
     const metadata = prefixed(PREFIX, { ...common, ...encoding })
     const { tokenizer } = await ggufTokens(valuesOf(metadata), model.name)
@@ -101,6 +103,20 @@ function boundaries({ chat, begins, ends, special }: ModelTokens, tokens: readon
   const eos = special?.eos ?? idOf(chat.source?.eos_token, tokens) ?? ends[0]
   const [eot, eom] = ends.filter(id => id !== eos)
   return { 'ggml.add_bos_token': { type: 'boolean', value: begins.length > 0 }, ...tokenIds({ bos, eos, eot, eom }) }
+}
+
+function boundaryWarnings(model: ModelTokens, tokens: readonly Token[]): string[] {
+  const warnings: string[] = []
+  if (model.ends.length > MOST_ENDS) {
+    warnings.push(`llama.cpp may stop at only ${MOST_ENDS} of the model's ${model.ends.length} end tokens`)
+  }
+  const bos = tokens[model.begins[0] ?? -1]?.text
+  if (bos !== undefined && ![bos, 'bos_token'].some(text => exportedTemplate(model).includes(text))) {
+    warnings.push(
+      `llama.cpp begins chats with ${JSON.stringify(bos)}, unlike the model's template: start it with --override-kv tokenizer.ggml.add_bos_token=bool:false`,
+    )
+  }
+  return warnings
 }
 
 function tokenIds(ids: Readonly<Record<string, number | undefined>>): StoredValues {

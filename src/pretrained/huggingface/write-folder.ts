@@ -1,39 +1,31 @@
-import { type FileHandle, open, writeFile } from 'node:fs/promises'
-import { join } from 'node:path'
+import { plainChat } from '../../compute/data/chat-template.ts'
 import { type ModelConfig, mixtureOf } from '../../compute/models/registry.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { rawBytes } from '../../core/raw-bytes.ts'
-import { replaceFile } from '../../core/replace-file.ts'
-import { makeDirectory, storageError, syncDirectory } from '../../core/storage.ts'
 import { architectureOf } from '../architectures/architectures.ts'
-import { encodeHeader, type StoredTensor } from './safetensors.ts'
-
-/** Tensors whose values lie one after the other. */
-export interface FlatWeights {
-  tensors: readonly StoredTensor[]
-  parameters: Float32Array
-}
+import { type TokenRoles, tokenIdConfig, tokenizerFiles } from './tokenizer-files.ts'
+import { type FlatWeights, jsonFile, weightsFile, writeFiles } from './write-files.ts'
 
 export interface HuggingFaceModel {
   model: ModelConfig
   state: FlatWeights
   /** Content of the tokenizer.json. */
   tokenizer: Uint8Array
-  /** The token that ends a text, where the tokenizer has one. */
-  endOfText?: number
+  /** @default no template and no special tokens */
+  roles?: Partial<TokenRoles>
 }
-
-/** Files of the folder, in the order in which they are written: where the last one is, all are. */
-const FILES = { tokenizer: 'tokenizer.json', tokenizerConfig: 'tokenizer_config.json', config: 'config.json' }
-const WEIGHTS = 'model.safetensors'
 
 /**
  * Writes a folder that `AutoModelForCausalLM.from_pretrained` and `AutoTokenizer.from_pretrained` of transformers load.
  * @returns the paths written
  * @throws MurmurError `USAGE` for a model that transformers does not have, `STORAGE_FAILED`
  */
-export async function writeHuggingFace(directory: string, content: HuggingFaceModel): Promise<string[]> {
-  const { model, state, tokenizer, endOfText = null } = content
+export async function writeHuggingFace(
+  directory: string,
+  content: HuggingFaceModel,
+  signal?: AbortSignal,
+): Promise<string[]> {
+  const { model, state, tokenizer } = content
+  const roles = { chat: plainChat, begins: [], ends: [], ...content.roles }
   const architecture = architectureOf(model.kind)
   if (!architecture || !('context' in model)) {
     const message = `Expected a checkpoint of a gpt or llama, which transformers loads, got one of kind ${model.kind}`
@@ -54,45 +46,13 @@ export async function writeHuggingFace(directory: string, content: HuggingFaceMo
     vocab_size: state.tensors.find(({ name }) => name === architecture.embedding)?.shape[0],
     initializer_range: 0.02,
     tie_word_embeddings: !state.tensors.some(({ name }) => name === 'lm_head.weight'),
-    bos_token_id: endOfText,
-    eos_token_id: endOfText,
+    ...tokenIdConfig(roles),
     torch_dtype: 'float32',
   }
-  const texts = {
-    [FILES.tokenizer]: tokenizer,
-    [FILES.tokenizerConfig]: json({
-      tokenizer_class: 'PreTrainedTokenizerFast',
-      model_max_length: model.context,
-      clean_up_tokenization_spaces: false,
-    }),
-    [FILES.config]: json(config),
+  const files = {
+    ...tokenizerFiles(tokenizer, roles, model.context),
+    'config.json': jsonFile(config),
+    'model.safetensors': weightsFile(state),
   }
-  try {
-    await makeDirectory(directory)
-    for (const [name, text] of Object.entries(texts)) {
-      await replaceFile(join(directory, name), path => writeFile(path, text, { flush: true }))
-    }
-    await replaceFile(join(directory, WEIGHTS), path => writeWeights(path, state))
-    await syncDirectory(directory)
-  } catch (error) {
-    throw storageError('write the model to', directory, error)
-  }
-  return [...Object.keys(texts), WEIGHTS].map(name => join(directory, name))
-}
-
-/** A safetensors file for Hugging Face's libraries. */
-export async function writeWeights(path: string, { tensors, parameters }: FlatWeights): Promise<void> {
-  let file: FileHandle | undefined
-  try {
-    file = await open(path, 'w')
-    await file.writeFile(encodeHeader({ tensors, metadata: { format: 'pt' } }))
-    await file.writeFile(rawBytes(parameters))
-    await file.sync()
-  } finally {
-    await file?.close()
-  }
-}
-
-function json(value: object): Uint8Array {
-  return Buffer.from(`${JSON.stringify(value, null, 2)}\n`)
+  return await writeFiles(directory, files, signal)
 }

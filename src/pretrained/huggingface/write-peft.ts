@@ -1,15 +1,21 @@
-import { writeFile } from 'node:fs/promises'
-import { join } from 'node:path'
 import type { AdapterSettings } from '../../compute/models/adapter.ts'
-import { replaceFile } from '../../core/replace-file.ts'
-import { makeDirectory, storageError, syncDirectory } from '../../core/storage.ts'
-import { type FlatWeights, writeWeights } from './write-folder.ts'
+import { type FlatWeights, type FolderFiles, jsonFile, weightsFile, writeFiles } from './write-files.ts'
+
+/** What `from_pretrained` of transformers loads the base from. */
+export interface PeftBase {
+  /** A repository on the Hub, or a folder. */
+  name: string
+  revision?: string
+}
 
 export interface PeftAdapter {
   settings: AdapterSettings
   state: FlatWeights
   /** Of its base. */
   kind: 'gpt' | 'llama'
+  base?: PeftBase | undefined
+  /** Its chat template may differ from the base's. */
+  tokenizer?: FolderFiles
 }
 
 /** What PEFT puts in front of a tensor's name in transformers' GPT-2 and Llama. */
@@ -20,11 +26,13 @@ const PREFIXES = { gpt: 'base_model.model.transformer.', llama: 'base_model.mode
  * @returns the paths written
  * @throws MurmurError `STORAGE_FAILED`
  */
-export async function writePeft(directory: string, { settings, state, kind }: PeftAdapter): Promise<string[]> {
+export async function writePeft(directory: string, adapter: PeftAdapter, signal?: AbortSignal): Promise<string[]> {
+  const { settings, state, kind, base, tokenizer } = adapter
   const config = {
     peft_type: 'LORA',
     task_type: 'CAUSAL_LM',
-    base_model_name_or_path: null,
+    base_model_name_or_path: base?.name ?? null,
+    revision: base?.revision ?? null,
     r: settings.rank,
     lora_alpha: settings.alpha,
     lora_dropout: 0,
@@ -33,15 +41,10 @@ export async function writePeft(directory: string, { settings, state, kind }: Pe
     bias: 'none',
   }
   const tensors = state.tensors.map(({ name, shape }) => ({ name: PREFIXES[kind] + name, shape }))
-  const [weights, description] = ['adapter_model.safetensors', 'adapter_config.json'].map(name => join(directory, name))
-  try {
-    await makeDirectory(directory)
-    await replaceFile(weights!, path => writeWeights(path, { tensors, parameters: state.parameters }))
-    const text = `${JSON.stringify(config, null, 2)}\n`
-    await replaceFile(description!, path => writeFile(path, text, { flush: true }))
-    await syncDirectory(directory)
-  } catch (error) {
-    throw storageError('write the adapter to', directory, error)
+  const files = {
+    ...tokenizer,
+    'adapter_model.safetensors': weightsFile({ tensors, parameters: state.parameters }),
+    'adapter_config.json': jsonFile(config),
   }
-  return [weights!, description!]
+  return await writeFiles(directory, files, signal)
 }

@@ -32,7 +32,7 @@ async function written(t: ExecutionContext, model: Parameters<typeof createModel
     state: { ...layout, parameters },
     tokenizer: Buffer.from(JSON.stringify(tokenizer)),
   }
-  await writeHuggingFace(path, { ...content, endOfText: END })
+  await writeHuggingFace(path, { ...content, roles: { ends: [END] } })
   const edit = (name: string, value: unknown) => writeFile(join(path, name), JSON.stringify(value))
   return { path, parameters, settings, edit }
 }

@@ -24,7 +24,7 @@ function folder(t: ExecutionContext): string {
 
 test('writes a folder that transformers loads, and reads it back', async t => {
   const path = join(folder(t), 'new', 'model')
-  const files = await writeHuggingFace(path, { ...content, endOfText: 10 })
+  const files = await writeHuggingFace(path, { ...content, roles: { ends: [10] } })
   t.deepEqual(files.map(file => file.slice(path.length + 1)).toSorted(), readdirSync(path).toSorted())
   t.like(JSON.parse(readFileSync(join(path, 'config.json'), 'utf8')), {
     model_type: 'gpt2',

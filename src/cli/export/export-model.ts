@@ -1,0 +1,91 @@
+import { stat } from 'node:fs/promises'
+import { expertsOf } from '../../compute/models/registry.ts'
+import { MurmurError } from '../../core/errors.ts'
+import { onePath } from '../../peer/checkpoint/checkpoint-experts.ts'
+import { textModel } from '../../peer/checkpoint/checkpoint-model.ts'
+import { allParts } from '../../peer/checkpoint/checkpoint-parts.ts'
+import { type OpenedCheckpoint, openCheckpoint } from '../../peer/checkpoint/open-checkpoint.ts'
+import { runLanguageModel } from '../../peer/language-model/run-language-model.ts'
+import { describeForeignModel } from '../../pretrained/foreign-model.ts'
+import { type GgufWeightFormat, planGguf } from '../../pretrained/gguf/plan-gguf.ts'
+import { writeGguf } from '../../pretrained/gguf/write-gguf.ts'
+import type { LanguageModel } from '../../pretrained/language-model.ts'
+import { loadModel } from '../../pretrained/load-model.ts'
+import type { CommandContext } from '../command.ts'
+import { connect } from '../connect.ts'
+import { writeModelFolder } from './write-model-folder.ts'
+import { type OnnxOptions, type WrittenOnnx, writeOnnx } from './write-onnx.ts'
+
+export interface ExportOptions extends OnnxOptions {
+  onnx?: string
+  huggingface?: string
+  gguf?: string
+  weights?: GgufWeightFormat
+  expert?: string
+  prompt?: string
+  from?: string[]
+}
+
+export interface Exported {
+  checkpoint: string
+  /** Absent for a pretrained model. */
+  step?: number
+  onnx?: WrittenOnnx
+  huggingface?: string[]
+  gguf?: { path: string; bytes: number; weights: GgufWeightFormat }
+}
+
+/** Writes a checkpoint or a pretrained model in each of the formats asked for. */
+export async function exportModel(context: CommandContext, path: string, options: ExportOptions): Promise<Exported> {
+  const pretrained = await describeForeignModel(path)
+  if (pretrained) {
+    const flag = (['onnx', 'expert', 'prompt', 'from'] as const).find(name => options[name] !== undefined)
+    if (flag) throw usage(`--${flag}: expected a run or a checkpoint, got the pretrained model ${path}`)
+    return { checkpoint: path, ...(await writeLanguageModel(context, await loadModel(pretrained), options)) }
+  }
+  const opened = await wholeCheckpoint(context, path, options)
+  const onnx = options.onnx === undefined ? undefined : await writeOnnx(opened, options.onnx, options)
+  const exported = { checkpoint: opened.path, step: opened.state.step, onnx }
+  if (options.huggingface === undefined && options.gguf === undefined) return exported
+  return { ...exported, ...(await writeLanguageModel(context, await languageModelOf(opened), options, opened)) }
+}
+
+async function wholeCheckpoint(
+  { output, signal }: CommandContext,
+  path: string,
+  options: ExportOptions,
+): Promise<OpenedCheckpoint> {
+  const found = await openCheckpoint(path, ({ message }) => output.warn(message))
+  if (options.prompt !== undefined && expertsOf(found.specification.model) === undefined) {
+    throw usage(`--prompt: expected a model with experts for sequences to choose from, got ${found.path} without any`)
+  }
+  const whole = await allParts({ connect }, found, options.from, signal)
+  return await onePath({ connect }, whole, options, signal)
+}
+
+async function languageModelOf(opened: OpenedCheckpoint): Promise<LanguageModel> {
+  const { kind } = opened.specification.model
+  const text = kind === 'module' ? undefined : await textModel(opened, {})
+  if (text) return runLanguageModel(opened.specification, opened.tokenizer, text)
+  const message = `Expected a checkpoint of a gpt or llama, got one of kind ${kind}: it can be exported as ONNX`
+  throw new MurmurError({ code: 'USAGE', message, details: { kind } })
+}
+
+async function writeLanguageModel(
+  { output, signal }: CommandContext,
+  model: LanguageModel,
+  { huggingface, gguf, weights = 'float16' }: ExportOptions,
+  checkpoint?: OpenedCheckpoint,
+): Promise<Partial<Exported>> {
+  const written: Partial<Exported> = {}
+  if (huggingface !== undefined) written.huggingface = await writeModelFolder(huggingface, model, checkpoint, signal)
+  if (gguf !== undefined) {
+    const planned = await planGguf(model, weights)
+    for (const warning of planned.warnings) output.warn(warning)
+    await writeGguf(gguf, planned, signal)
+    written.gguf = { path: gguf, bytes: (await stat(gguf)).size, weights }
+  }
+  return written
+}
+
+const usage = (message: string): MurmurError => new MurmurError({ code: 'USAGE', message })

@@ -1,0 +1,50 @@
+import { dirname, join } from 'node:path'
+import { tokenizerJson } from '../../compute/data/open-tokenizer.ts'
+import type { OpenedCheckpoint } from '../../peer/checkpoint/open-checkpoint.ts'
+import { readSources } from '../../peer/model-files/model-sources.ts'
+import { modelFolderOf } from '../../pretrained/huggingface/model-folder.ts'
+import { tokenizerFiles } from '../../pretrained/huggingface/tokenizer-files.ts'
+import { writeHuggingFace } from '../../pretrained/huggingface/write-folder.ts'
+import { type PeftBase, writePeft } from '../../pretrained/huggingface/write-peft.ts'
+import type { LanguageModel } from '../../pretrained/language-model.ts'
+import { hubNameOf } from '../../pretrained/locate-model.ts'
+
+/**
+ * Writes a model for transformers. A LoRA run's adapter goes into a folder of its own as well: where transformers finds an adapter, it
+ * loads that and its base instead of the merged model.
+ * @returns the paths written
+ */
+export async function writeModelFolder(
+  folder: string,
+  model: LanguageModel,
+  checkpoint: OpenedCheckpoint | undefined,
+  signal: AbortSignal,
+): Promise<string[]> {
+  const { settings, memory } = model
+  // The very bytes of a run's own file, so that it keeps its hash.
+  const tokenizer =
+    checkpoint?.tokenizer && !checkpoint.specification.base
+      ? await tokenizerJson(checkpoint.tokenizer, process.cwd())
+      : Buffer.from(JSON.stringify(model.tokenizer.json()))
+  const state = { tensors: memory.layout.tensors, parameters: memory.parameters }
+  const files = await writeHuggingFace(folder, { model: settings, state, tokenizer, roles: model }, signal)
+  if (checkpoint?.specification.model.kind !== 'adapter') return files
+  const adapter = {
+    settings: checkpoint.specification.model,
+    state: checkpoint.state,
+    kind: settings.kind === 'gpt' ? 'gpt' : 'llama',
+    base: await baseOf(checkpoint),
+    tokenizer: tokenizerFiles(tokenizer, model, model.model.context),
+  } as const
+  return [...files, ...(await writePeft(join(folder, 'adapter'), adapter, signal))]
+}
+
+/** Undefined for a GGUF file, which PEFT cannot load by name. A joiner knows only the name in the specification, not the commit. */
+async function baseOf({ path, specification: { base } }: OpenedCheckpoint): Promise<PeftBase | undefined> {
+  const { base: known } = await readSources(join(dirname(path), '..'))
+  const source = known?.sha256 === base?.sha256 ? known?.source : undefined
+  const hub = hubNameOf(source ?? base?.file ?? '')
+  if (hub) return hub.file === undefined ? { name: hub.repository, revision: hub.revision } : undefined
+  const folder = source && (await modelFolderOf(source))
+  return folder ? { name: folder } : undefined
+}

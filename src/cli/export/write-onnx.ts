@@ -1,0 +1,41 @@
+import { writeFile } from 'node:fs/promises'
+import { exportOnnx } from '../../compute/engine/export-onnx.ts'
+import { replaceFile } from '../../core/replace-file.ts'
+import { storageError } from '../../core/storage.ts'
+import { inferenceOf, type ModelPlaces } from '../../peer/checkpoint/checkpoint-model.ts'
+import type { OpenedCheckpoint } from '../../peer/checkpoint/open-checkpoint.ts'
+import { describeTokenizer } from '../format.ts'
+import { version } from '../version.ts'
+
+export interface OnnxOptions extends ModelPlaces {
+  batch?: number
+  context?: number
+}
+
+export interface WrittenOnnx {
+  path: string
+  bytes: number
+  input: string
+  shape: (string | number)[]
+}
+
+export async function writeOnnx(opened: OpenedCheckpoint, path: string, options: OnnxOptions): Promise<WrittenOnnx> {
+  const inference = await inferenceOf(opened, options.context, options)
+  const { name, model, data } = opened.specification
+  const bytes = await exportOnnx(inference, {
+    batch: options.batch,
+    version: version(),
+    metadata: {
+      'murmuration.run': opened.state.runId,
+      'murmuration.name': name,
+      'murmuration.step': String(opened.state.step),
+      'murmuration.model': JSON.stringify(model),
+      ...(data.kind === 'text' && { 'murmuration.tokenizer': describeTokenizer(data.tokenizer) }),
+    },
+  })
+  await replaceFile(path, temporary => writeFile(temporary, bytes, { flush: true })).catch((error: unknown) => {
+    throw storageError('write', path, error)
+  })
+  const { input } = inference
+  return { path, bytes: bytes.length, input: input.name, shape: [options.batch ?? 'batch', ...input.shape.slice(1)] }
+}

@@ -1,0 +1,77 @@
+import { isDeepStrictEqual } from 'node:util'
+import { type TokenizerJson, tokenTexts } from '../../compute/data/tokenizer-json.ts'
+import { exportedTemplate } from '../chat-of.ts'
+import type { ModelTokens, SpecialTokenIds } from '../language-model.ts'
+import { type FolderFiles, jsonFile } from './write-files.ts'
+
+/** What a model knows about its tokens beyond its tokenizer.json. */
+export type TokenRoles = Omit<ModelTokens, 'tokenizer'>
+
+const specialOf = ({ special, begins, ends }: TokenRoles): SpecialTokenIds =>
+  // From scratch, one token separates texts, as in GPT-2.
+  special ? { ...special, bos: special.bos ?? begins[0], eos: special.eos ?? ends[0] } : { bos: ends[0], eos: ends[0] }
+
+/** For config.json. `null` keeps transformers from taking the architecture's defaults. */
+export function tokenIdConfig(roles: TokenRoles): Record<string, number | null> {
+  const { bos = null, eos = null, pad = null } = specialOf(roles)
+  return { bos_token_id: bos, eos_token_id: eos, pad_token_id: pad }
+}
+
+/** The files from which transformers learns how a model chats and where it stops. @param content of the tokenizer.json */
+export function tokenizerFiles(content: Uint8Array, roles: TokenRoles, context: number): FolderFiles {
+  const json: TokenizerJson = JSON.parse(new TextDecoder().decode(content))
+  const texts = tokenTexts(json)
+  const complete = completed(json, roles.begins, texts)
+  const template = exportedTemplate(roles)
+  const { bos = -1, eos = -1, pad = -1, unk = -1 } = specialOf(roles)
+  return {
+    'tokenizer.json': isDeepStrictEqual(complete, json) ? content : JSON.stringify(complete),
+    'tokenizer_config.json': jsonFile({
+      // A class such as GPT2Tokenizer would replace the file's pre-tokenizer with its own.
+      tokenizer_class: 'PreTrainedTokenizerFast',
+      model_input_names: ['input_ids', 'attention_mask'],
+      model_max_length: context,
+      clean_up_tokenization_spaces: false,
+      bos_token: texts[bos],
+      eos_token: texts[eos],
+      pad_token: texts[pad],
+      unk_token: texts[unk],
+      chat_template: template,
+    }),
+    // Left from another model, they would override tokenizer_config.json.
+    'chat_template.jinja': null,
+    'special_tokens_map.json': null,
+    'generation_config.json': jsonFile({
+      ...tokenIdConfig(roles),
+      ...(roles.ends.length > 0 && { eos_token_id: roles.ends }),
+    }),
+  }
+}
+
+/** Adds what Python requires to the tokenizer of a GGUF file. That cannot have it from the start, because stored runs pin its hash. */
+function completed(json: TokenizerJson, begins: readonly number[], texts: readonly string[]): object {
+  const { added_tokens: added, decoder, post_processor: processor } = json
+  return {
+    ...json,
+    ...(added && {
+      added_tokens: added.map(token => ({ single_word: false, lstrip: false, rstrip: false, ...token })),
+    }),
+    ...(decoder?.type === 'ByteLevel' && { decoder: { add_prefix_space: true, trim_offsets: true, ...decoder } }),
+    ...(!processor && begins.length > 0 && { post_processor: beginningWith(begins, texts) }),
+  }
+}
+
+function beginningWith(ids: readonly number[], texts: readonly string[]): object {
+  const tokens = ids.map(id => texts[id])
+  const id = tokens.join('')
+  const sequence = (name: string, type_id: number): object[] => [
+    { SpecialToken: { id, type_id } },
+    { Sequence: { id: name, type_id } },
+  ]
+  return {
+    type: 'TemplateProcessing',
+    single: sequence('A', 0),
+    pair: [...sequence('A', 0), ...sequence('B', 1)],
+    special_tokens: { [id]: { id, ids, tokens } },
+  }
+}
