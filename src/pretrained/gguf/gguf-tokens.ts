@@ -40,6 +40,7 @@ type TokenFields = z.output<typeof schema>
 export async function ggufTokens(metadata: GgufHeader['metadata'], path: string): Promise<ModelTokens> {
   const own = metadata.entries().filter(([key]) => key.startsWith(PREFIX))
   const values = Object.fromEntries(own.map(([key, value]) => [key.slice(PREFIX.length), value]))
+  if (values['murmur.has_eos_token'] === false) delete values['ggml.eos_token_id'] // a stand-in for llama.cpp
   const source = { path, prefix: PREFIX, values }
   const encoding =
     'murmur.json' in values ? undefined : encodings[readFields(encodingSchema, source)['ggml.model']](source)

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
+import { byteAlphabet } from '../../compute/data/byte-alphabet.ts'
 import { invalidTokenizer } from '../../compute/data/parse-tokenizer.ts'
 import { type TokenizerJson, tokenTexts } from '../../compute/data/tokenizer-json.ts'
 import { exportedTemplate } from '../chat-of.ts'
@@ -102,8 +103,18 @@ function boundaries({ chat, begins, ends, special }: ModelTokens, tokens: readon
   const bos = begins[0] ?? special?.bos ?? idOf(chat.source?.bos_token, tokens)
   const eos = special?.eos ?? idOf(chat.source?.eos_token, tokens) ?? ends[0]
   const [eot, eom] = ends.filter(id => id !== eos)
-  return { 'ggml.add_bos_token': { type: 'boolean', value: begins.length > 0 }, ...tokenIds({ bos, eos, eot, eom }) }
+  return {
+    'ggml.add_bos_token': { type: 'boolean', value: begins.length > 0 },
+    ...tokenIds({ bos, eos, eot, eom }),
+    ...(eos === undefined && neverEnding(tokens)),
+  }
 }
+
+/** Without an end token llama.cpp stops at token 11, often the comma. So it is given the byte 0xFF, which no UTF-8 text has. */
+const neverEnding = (tokens: readonly Token[]): StoredValues => ({
+  ...tokenIds({ eos: idOf('<0xFF>', tokens) ?? idOf(byteAlphabet()[0xff], tokens) }),
+  'murmur.has_eos_token': { type: 'boolean', value: false },
+})
 
 function boundaryWarnings(model: ModelTokens, tokens: readonly Token[]): string[] {
   const warnings: string[] = []

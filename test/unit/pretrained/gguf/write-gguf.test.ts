@@ -85,6 +85,10 @@ test('float32 comes back unchanged', async t => {
   t.deepEqual([...memory.parameters], [...model.memory.parameters])
 })
 
+test('a model without an end token gains none', async t => {
+  t.deepEqual((await reopened(t, await languageModel(kinds.gpt!), 'int8')).ends, [])
+})
+
 test('rows that are no whole blocks keep 16 bits', async t => {
   const model = await languageModel({ kind: 'gpt', ...sizes, width: 40, heads: 5 })
   const { memory } = await reopened(t, model, 'int4')
