@@ -76,9 +76,11 @@ export async function folderTokens(path: string, config: Json): Promise<ModelTok
     ),
     added.filter(({ content }) => content === eos_token).map(({ id }) => id),
   ]
+  // Git on Windows may check it out with CRLF, which Python reads as LF.
+  const ownFile = (await readText(path, 'chat_template.jinja'))?.replaceAll('\r\n', '\n')
   return {
     tokenizer,
-    chat: chatOf(path, (await readText(path, 'chat_template.jinja')) ?? template, { bos_token, eos_token }),
+    chat: chatOf(path, ownFile ?? template, { bos_token, eos_token }),
     special,
     begins: beginTokens(processor),
     ends: endTokens(

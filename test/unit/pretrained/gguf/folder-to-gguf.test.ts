@@ -1,4 +1,4 @@
-import { stat } from 'node:fs/promises'
+import { stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test from 'ava'
 import type { TokenizerJson } from '../../../../src/compute/data/tokenizer-json.ts'
@@ -53,6 +53,12 @@ test('a tokenizer that GGUF cannot name is kept, with template and special token
   t.deepEqual(model.tokenizer.json(), tokenizer)
   t.deepEqual(model.chat.source, { jinja: TEMPLATE, bos_token: '<s>', eos_token: '</s>' })
   t.deepEqual([model.special, model.begins, model.ends], [specialIds, [specialIds.bos], [specialIds.eos, STOP]])
+})
+
+test('a template that was saved on Windows is the same template', async t => {
+  const folder = await tinyModelFolder(t)
+  await writeFile(join(folder, 'chat_template.jinja'), 'user\r\nassistant')
+  t.is((await describeModelFolder(folder)).chat.source?.jinja, 'user\nassistant')
 })
 
 test('a quantized file keeps all end tokens and exact tokens, and warns where llama.cpp differs', async t => {
