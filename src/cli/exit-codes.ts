@@ -35,6 +35,10 @@ const failures: Record<ErrorCode, ExitCode> = {
   },
   MODEL_INVALID: { exit: 16, meaning: 'A custom model lacks an export, throws, or returns something unexpected.' },
   TOPOLOGY_IMPOSSIBLE: { exit: 17, meaning: 'The topology does not support this number of peers or this algorithm.' },
+  DATA_INVALID: {
+    exit: 18,
+    meaning: 'A data file is binary, damaged or not in UTF-8 or UTF-16, or has a broken record or unknown fields.',
+  },
   INVITATION_MALFORMED: {
     exit: 20,
     meaning: 'The invitation is incomplete or altered, or its address is not a multiaddr that ends in a peer id.',

@@ -26,6 +26,10 @@ export function dataOption(): Option {
   return new Option('--data <path...>', 'Data on this machine: a copy, or your own (default: what your run.yaml names)')
 }
 
+export function validationOption(): Option {
+  return new Option('--validation <path...>', 'Validation data of your own (default: a share of the data is held out)')
+}
+
 export function modelOption(): Option {
   return new Option('--model <file>', "Custom model's file on this machine (default: what your run.yaml names)")
 }

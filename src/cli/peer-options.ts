@@ -6,7 +6,7 @@ import type { NetworkInit } from '../peer/open-transport.ts'
 import { integer, label, number, peerName, privacy } from './arguments.ts'
 import { addComputeOptions, type ComputeOptions, computeInit } from './compute-options.ts'
 import { addNetworkOptions, type NetworkOptions, networkInit } from './network-options.ts'
-import { dataOption, modelOption } from './path-options.ts'
+import { dataOption, modelOption, validationOption } from './path-options.ts'
 
 /** Options of every command that trains. */
 export interface TrainingOptions extends ComputeOptions {
@@ -14,6 +14,7 @@ export interface TrainingOptions extends ComputeOptions {
   name?: string
   partition?: number
   data?: string[]
+  validation?: string[]
   model?: string
   weights?: string
   privacy?: PrivacyOptions
@@ -21,7 +22,7 @@ export interface TrainingOptions extends ComputeOptions {
 
 /** Further options of commands whose peer joins a swarm. */
 export interface PeerOptions extends TrainingOptions, NetworkOptions {
-  linger: number
+  linger?: number
   finalMean: boolean
   waitFor: number
   region?: string
@@ -35,6 +36,7 @@ export function addTrainingOptions(command: Command): Command {
     .option('--name <name>', "This peer's name, which others see (default: this host's name)", peerName)
     .option('--partition <i>', 'Partition of the data to train on, from 0', integer(0))
     .addOption(dataOption())
+    .addOption(validationOption())
     .addOption(modelOption())
     .option(
       '--privacy <settings>',
@@ -55,11 +57,15 @@ export function addPeerOptions(command: Command): Command {
   return addNetworkOptions(addTrainingOptions(command))
     .option(
       '--wait-for <n>',
-      'Peers to wait for before the first step, this one included; at most a minute',
+      'Peers to wait for before the first step, this one included; at most a minute, with a base 30',
       integer(1),
       1,
     )
-    .option('--linger <seconds>', 'Time to keep answering other peers after the last step', number(0, 86_400), 30)
+    .option(
+      '--linger <seconds>',
+      'Time to keep answering other peers after the last step (default: 30, with a base 600)',
+      number(0, 86_400),
+    )
     .option('--no-final-mean', "Keep this peer's own parameters at the end, not the mean of all peers")
     .option('--region <name>', 'Region of this peer, for the `regions` topology', label)
     .option(
@@ -72,10 +78,13 @@ export function addPeerOptions(command: Command): Command {
 export function trainingInit(
   options: TrainingOptions,
   defaultDirectory: string,
-): Pick<LaunchInit, 'directory' | 'name' | 'compute' | 'partition' | 'data' | 'model' | 'weights' | 'privacy'> {
-  const { directory = defaultDirectory, name, partition, data, model, weights, privacy } = options
+): Pick<
+  LaunchInit,
+  'directory' | 'name' | 'compute' | 'partition' | 'data' | 'validation' | 'model' | 'weights' | 'privacy'
+> {
+  const { directory = defaultDirectory, name, partition, data, validation, model, weights, privacy } = options
   const compute = computeInit(options)
-  return { directory, name, compute, partition, data, model: model && resolve(model), weights, privacy }
+  return { directory, name, compute, partition, data, validation, model: model && resolve(model), weights, privacy }
 }
 
 /** @param webSockets accepts browsers */

@@ -13,7 +13,7 @@ import { privacyText } from './progress/render-peer.ts'
 import { finalMeanText } from './progress/render-plain.ts'
 import { noteReach } from './reach-note.ts'
 import { type ServeOption, serveTrained } from './serve-option.ts'
-import { continuationText, resumeText, shareText, successorText } from './start-notes.ts'
+import { continuationText, epochsText, resumeText, shareText, successorText } from './start-notes.ts'
 import type { OwnPage } from './web/open-page.ts'
 import type { newestModel } from './web/page-model.ts'
 import { type SharedTextOption, serveWeb } from './web-option.ts'
@@ -82,8 +82,8 @@ export async function showPeer(
         if (output.json) return
         const { resumedStep } = start
         if (resumedStep !== undefined && !continues) output.line(resumeText(resumedStep, specification))
-        const share = shareText(start, specification)
-        if (share) output.line(share)
+        for (const note of [shareText(start, specification), epochsText(start, specification)])
+          if (note) output.line(note)
       },
     }
     await launch(hooks, page?.gate)

@@ -5,6 +5,7 @@ import { addBench } from './commands/bench.ts'
 import { addBootstrap } from './commands/bootstrap.ts'
 import { addChaos } from './commands/chaos.ts'
 import { addDashboard } from './commands/dashboard.ts'
+import { addData } from './commands/data.ts'
 import { addDemo } from './commands/demo.ts'
 import { addDoctor } from './commands/doctor.ts'
 import { addEvaluate } from './commands/evaluate.ts'
@@ -56,6 +57,7 @@ export function createProgram({ run, output }: ProgramComponents): Command {
   program.commandsGroup('Train:')
   addDemo(program, run)
   addInit(program, run)
+  addData(program, run)
   addStart(program, run)
   addJoin(program, run)
   addInvite(program, run)

@@ -4,6 +4,8 @@ import type { Override } from '../peer/specification/overrides.ts'
 /** Options for settings of the run. They have priority over run.yaml, whose checks apply to them too. */
 export interface SettingOptions {
   set?: Override[]
+  base?: Override
+  epochs?: Override
   steps?: Override
   tokens?: Override
   batch?: Override
@@ -15,16 +17,39 @@ export function addSettingOptions(command: Command): Command {
   return command
     .optionsGroup('Settings of the run (they have priority over run.yaml):')
     .addOption(setOption('Any key of run.yaml, such as optimizer.learningRate=0.002; repeatable'))
+    .addOption(baseOption())
+    .addOption(
+      setting('--epochs <n>', 'epochs', "Length of the run: passes over this peer's data").conflicts([
+        'steps',
+        'tokens',
+      ]),
+    )
     .addOption(setting('--steps <n>', 'steps', 'Length of the run: local steps of each peer').conflicts('tokens'))
     .addOption(setting('--tokens <n>', 'tokens', 'Length of the run: tokens of all peers together, such as 20M'))
-    .addOption(setting('--batch <n>', 'batch', 'Windows or images in a batch'))
+    .addOption(setting('--batch <n>', 'batch', 'Examples, windows of text or images in a batch'))
     .addOption(setting('--learning-rate <rate>', 'optimizer.learningRate', 'Peak learning rate'))
     .addOption(setting('--seed <n>', 'seed', 'Random seed: initial parameters, partitions, batches'))
     .optionsGroup('Options:')
 }
 
-export function overridesOf({ set = [], steps, tokens, batch, learningRate, seed }: SettingOptions): Override[] {
-  return [...set, steps, tokens, batch, learningRate, seed].filter(override => override !== undefined)
+export function overridesOf({
+  set = [],
+  base,
+  epochs,
+  steps,
+  tokens,
+  batch,
+  learningRate,
+  seed,
+}: SettingOptions): Override[] {
+  return [base, ...set, epochs, steps, tokens, batch, learningRate, seed].filter(override => override !== undefined)
+}
+
+export function baseOption(): Option {
+  return new Option(
+    '--base <model>',
+    'Pretrained model to fine-tune with LoRA: a Hub name, a folder or a GGUF file',
+  ).argParser((name): Override => ({ key: 'base', value: JSON.stringify(name), from: `--base ${name}` }))
 }
 
 export function setOption(description: string): Option {

@@ -32,3 +32,14 @@ export function shareText(
   const all = `a run started with --set data.partitions=1 uses ${formatPercent(1 - validation)}`
   return `Trains on ${formatPercent(dataShare)} of the ${kind}: ${part}; ${all}`
 }
+
+/** All peers make the same number of steps, so each has its own number of epochs. */
+export function epochsText(
+  { trainer }: Pick<TrainingStart, 'trainer'>,
+  { base, steps }: RunSpecification,
+): string | undefined {
+  const { epochSteps } = trainer.description
+  if (!base || !steps || !epochSteps) return undefined
+  const text = `${steps} steps are ${Number((steps / epochSteps).toPrecision(2))} epochs of this peer's data`
+  return steps >= epochSteps ? text : `${text}; a run with --steps ${Math.ceil(epochSteps)} would cover all of it`
+}

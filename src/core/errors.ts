@@ -6,6 +6,7 @@ export type ErrorCode =
   | 'USAGE' // an invalid command-line argument or option
   | 'SPECIFICATION_INVALID' // an unknown or wrong key in run.yaml
   | 'CORPUS_MISSING' // no file matches the data paths
+  | 'DATA_INVALID' // a data file is binary, damaged or in an unknown encoding, or has a broken record
   | 'CORPUS_TOO_SMALL' // less text than one window per partition, or too few units or classes to split
   | 'TOKENIZER_INVALID' // a tokenizer file that is missing, damaged or not the run's
   | 'MODEL_MISSING' // the file of the run's model is not on this machine

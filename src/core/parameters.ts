@@ -36,6 +36,8 @@ export interface ParameterHost {
 export interface Trial {
   before: number
   after: number
+  /** A rise of the loss that an honest partner with other data may cause. @default 0 */
+  tolerance?: number
 }
 
 /**

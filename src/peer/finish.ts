@@ -9,10 +9,13 @@ import type { SwarmMember, SwarmMemberComponents } from './swarm-member.ts'
 /** Seconds. */
 export const DEFAULT_LINGER = 30
 
+/** Steps on a pretrained base take seconds, so sites of similar speed finish minutes apart. */
+const FINE_TUNING_LINGER = 600
+
 export interface FinishInit {
   /**
    * Seconds that a peer goes on answering exchanges after its last step, at most; it leaves earlier when no other peer has
-   * steps to make. @default 30
+   * steps to make. @default 30, and 600 in a run with a base
    */
   linger?: number
   /** Ends with the mean of the parameters of all peers, if they finish together. @default true */
@@ -108,7 +111,7 @@ class CircleMean {
 async function awaitOthers(
   { clock }: SwarmMemberComponents,
   member: SwarmMember,
-  { linger = DEFAULT_LINGER, specification }: FinishSettings,
+  { specification, linger = specification.base ? FINE_TUNING_LINGER : DEFAULT_LINGER }: FinishSettings,
   signal: AbortSignal,
 ): Promise<void> {
   const end = clock.now() + linger * 1000
@@ -152,7 +155,8 @@ async function takeMeans(
   await trainer.restore(state)
   const after = await evaluate()
   telemetry.record({ type: 'final-mean', peers: largest.peers, distance: largest.distance, before, after })
-  if (before === null || after === null || after <= WORSE * before) return true
+  const { lossTolerance = 0 } = trainer.description
+  if (before === null || after === null || after <= WORSE * before + lossTolerance) return true
   state.parameters.set(own)
   await trainer.restore(state)
   const message = `Keeps its own parameters: those of all peers together have a loss of ${after.toFixed(3)} instead of ${before.toFixed(3)}`

@@ -2,6 +2,7 @@ import { identifyModels } from './model-files/identify-models.ts'
 import { ModelCache } from './model-files/model-cache.ts'
 import { requireTokens } from './model-files/require-tokens.ts'
 import { identifyTokenizer } from './run-tokenizer.ts'
+import { type OwnData, settleRun } from './settle-run.ts'
 import type { RunSpecification } from './specification/schema.ts'
 
 /**
@@ -9,7 +10,7 @@ import type { RunSpecification } from './specification/schema.ts'
  * @param directory what relative paths are relative to
  * @throws MurmurError see `identifyModels`, `identifyTokenizer`, `requireTokens`
  */
-export async function identifyFiles(
+export async function identifyContents(
   given: RunSpecification,
   directory: string,
   signal: AbortSignal,
@@ -18,4 +19,14 @@ export async function identifyFiles(
   const specification = await identifyTokenizer(await identifyModels(given, directory, cache, signal), directory)
   await requireTokens(specification, directory, cache)
   return specification
+}
+
+/** The same with all else that names a run and depends on those files. @throws MurmurError see `identifyContents`, `settleRun` */
+export async function identifyFiles(
+  given: RunSpecification,
+  directory: string,
+  signal: AbortSignal,
+  own: OwnData = {},
+): Promise<RunSpecification> {
+  return await settleRun(await identifyContents(given, directory, signal), { ...own, signal })
 }

@@ -22,6 +22,7 @@ import { allowCopies } from './model-files/allowed-copies.ts'
 import { type NetworkInit, openTransport, signerOf, type TransportInit } from './open-transport.ts'
 import { type RunPeerInit, type RunRole, runPeer } from './run-peer.ts'
 import { identifyRouter, keepRouter } from './run-router.ts'
+import { checkOwnData } from './settle-run.ts'
 import { dataFiles } from './specification/data-files.ts'
 import { frozenModels } from './specification/frozen-models.ts'
 import { runId } from './specification/run-id.ts'
@@ -94,6 +95,7 @@ export async function joinPeer(invitation: Invitation, init: JoinInit, signal: A
   const place = { specification, directory, transport }
   const shared = await choosePart({ ...place, isFirst: false, hasText }, init, signal)
   if (!shared?.part) requireOwnFiles(specification, init)
+  await checkOwnData(specification, init)
   await directory.claim(specification)
   await joinMachine(resources)
   const partition = init.partition ?? ownPartition(transport.id, specification)
@@ -162,13 +164,17 @@ type OwnRun = Pick<
 /** The run of this user's own specification, in its directory. */
 async function openOwnRun(
   given: RunSpecification,
-  init: Pick<LaunchInit, 'directory' | 'weights' | 'data'>,
+  init: Pick<LaunchInit, 'directory' | 'weights' | 'data' | 'validation'>,
   resources: AsyncDisposableStack,
   signal: AbortSignal,
 ): Promise<OwnRun> {
   const here = process.cwd()
   const place = { paths: runPaths(init.directory), data: init.data }
-  const { specification: asked, router } = await identifyRouter(await identifyFiles(given, here, signal), place, signal)
+  const { specification: asked, router } = await identifyRouter(
+    await identifyFiles(given, here, signal, init),
+    place,
+    signal,
+  )
   // Checked before anything is written.
   const weights = typeof init.weights === 'string' ? await openFirstWeights(init.weights, asked) : init.weights
   const { specification, directory: path, continues, continuedBy } = await placeRun(init.directory, asked)

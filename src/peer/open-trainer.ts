@@ -20,6 +20,8 @@ export async function openTrainer(config: TrainerConfig, telemetry: Telemetry, s
   const { backend, threads, tokensPerStep } = description
   telemetry.record({ type: 'state', state: 'starting', detail: describe(trainer, shards) })
   telemetry.record({ type: 'trainer', backend, threads, tokensPerStep, parameters: layout.length, shards })
+  for (const message of description.dataWarnings ?? [])
+    telemetry.record({ type: 'warning', reason: 'data-skipped', message })
   return trainer
 }
 

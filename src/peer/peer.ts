@@ -31,7 +31,7 @@ export interface CheckpointStore {
 
 export interface PeerInit extends SwarmMemberInit, FinishInit {
   /**
-   * Peers, this one included, that must hold the swarm's parameters before the first step; a minute later it begins without
+   * Peers, this one included, that must hold the swarm's parameters before the first step; a minute later, with a base 30, it begins without
    * them. Must be >= 1. @default 1
    */
   quorum?: number
@@ -69,6 +69,8 @@ const NAP_MS = 100
 
 /** Milliseconds to wait for a quorum. */
 const QUORUM_MS = 60_000
+/** Joiners have to fetch the base first. */
+const FINE_TUNING_QUORUM_MS = 1_800_000
 
 /** Milliseconds to wait for a host of every expert, which somebody may have to start by hand. */
 const HOSTS_MS = 3_600_000
@@ -152,7 +154,7 @@ class TrainingPeer implements Peer {
     const { clock, telemetry } = this.#c
     const { quorum = 1, specification } = this.#init
     const missing = () => quorum - 1 - this.#member.established().length
-    const end = clock.now() + QUORUM_MS
+    const end = clock.now() + (specification.base ? FINE_TUNING_QUORUM_MS : QUORUM_MS)
     while (missing() > 0 && clock.now() < end) await clock.sleep(specification.heartbeat.interval * 500, signal)
     if (missing() > 0) warn(telemetry, 'quorum-missed', new Error(`${missing()} of ${quorum} peers have not come`))
   }

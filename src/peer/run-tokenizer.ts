@@ -87,7 +87,11 @@ export async function keepTokenizer(
   return { config, content }
 }
 
-async function findTokenizer(named: TokenizerFile, source: TokenizerSource, models: RunModels): Promise<Uint8Array> {
+export async function findTokenizer(
+  named: TokenizerFile,
+  source: TokenizerSource,
+  models: RunModels,
+): Promise<Uint8Array> {
   if ('fetch' in source) return requireTokenizerHash(named, await source.fetch(), 'a peer sent it')
   const ofModel = await tokensOfModel(named.file, source.directory, models)
   return ofModel

@@ -4,12 +4,14 @@ import type { Telemetry } from '../core/telemetry.ts'
 
 /** Milliseconds between two reports. Shorter work gets none. */
 const EVERY_MS = 1000
+/** Less is done with its first report: the time went into loading the tokenizer. */
+const LEAST_BYTES = 100_000
 
 /** Records the progress of tokenising a corpus, once a second. */
 export function tokenisingReport(telemetry: Telemetry, clock: Pick<Clock, 'now'>): (progress: Tokenising) => void {
   let last = clock.now()
   return ({ done, total, process }) => {
-    if (clock.now() - last < EVERY_MS) return
+    if (clock.now() - last < EVERY_MS || (total < LEAST_BYTES && done === total)) return
     last = clock.now()
     const size = `${(total / 1e6).toFixed(1)} MB of text`
     telemetry.record(

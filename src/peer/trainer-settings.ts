@@ -32,6 +32,8 @@ export interface TrainerRole {
 export interface TrainerMachine {
   /** Where the data is. @default where the specification names it */
   data?: readonly string[]
+  /** Where the validation data is. @default a share of the data is held out */
+  validation?: readonly string[] | undefined
   /** In a browser, which has no paths: what it trains on. */
   files?: readonly File[]
   /** The file of a model that is a module: absolute. @default where the specification names it */
@@ -66,6 +68,8 @@ export function trainerConfig(role: TrainerRole, machine: TrainerMachine): Train
       stream,
       ...trainerFolders(),
       data: paths,
+      validation: machine.validation,
+      format: models?.base?.format,
       files,
       tokenizer,
       tokenizerContent,

@@ -1,16 +1,21 @@
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
 import type { ExpertData } from '../../compute/data/open-data.ts'
+import { MurmurError } from '../../core/errors.ts'
 import type { OpenedCheckpoint } from '../../peer/checkpoint/open-checkpoint.ts'
+import type { RunSpecification } from '../../peer/specification/schema.ts'
+import type { LanguageModel } from '../../pretrained/language-model.ts'
 import { integer } from '../arguments.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import { addComputeOptions, type ComputeOptions, computeInit } from '../compute-options.ts'
 import { connect } from '../connect.ts'
 import { formatCount, formatLoss, formatMetrics } from '../format.ts'
 import type { Output } from '../output.ts'
-import { dataOption, fromOption, languageModelArgument, modelOption } from '../path-options.ts'
+import { dataOption, fromOption, languageModelArgument, modelOption, validationOption } from '../path-options.ts'
+import { type SettingOptions, setOption } from '../setting-options.ts'
 
-interface EvaluateOptions extends ComputeOptions {
+interface EvaluateOptions extends ComputeOptions, Pick<SettingOptions, 'set'> {
+  validation?: string[]
   data?: string[]
   model?: string
   batches?: number
@@ -22,17 +27,20 @@ export function addEvaluate(program: Command, run: Runner): void {
     name: 'evaluate',
     summary: "Measure a model's validation loss and metrics",
     description:
-      "Uses the run's validation set, which is the same on every machine that has the same data. A model from elsewhere is measured on --data, by default Moby-Dick. To compare models with different tokenizers, compare their bits per byte.",
+      "Uses the run's validation set, which is the same on every machine that has the same data. Files of examples in --data are measured whole, with the share of exact answers. A model from elsewhere is measured on --data, by default Moby-Dick. To compare models with different tokenizers, compare their bits per byte.",
     examples: [
       ['murmur evaluate runs/murmuration', 'Evaluate the newest checkpoint of a run'],
       ['murmur evaluate runs/murmuration --batches 100', 'Evaluate on more data'],
       ['murmur evaluate runs/murmuration --data texts/', 'Read the data from another folder'],
+      ['murmur evaluate runs/murmuration --data test.csv --json', 'Measure exact match on a test set'],
       ['murmur evaluate model.gguf --data texts/', 'Measure a model from elsewhere on a text'],
     ],
   })
     .addArgument(languageModelArgument())
     .option('--batches <n>', "Batches in the validation set (default: the specification's)", integer(1))
     .addOption(dataOption())
+    .addOption(validationOption())
+    .addOption(setOption('How to read --data: data.fields or data.system; repeatable'))
     .addOption(modelOption())
     .addOption(fromOption())
   addComputeOptions(command).action(run(evaluate))
@@ -42,8 +50,9 @@ async function evaluate(context: CommandContext, options: EvaluateOptions, path:
   const { openForeignModel } = await import('../../pretrained/foreign-model.ts')
   const foreign = await openForeignModel(path)
   if (!foreign) return await evaluateCheckpoint(context, options, path)
+  if (await reportExamples(context, options, await withSettings(undefined, options), async () => foreign)) return
   const { evaluateText } = await import('../evaluate-text.ts')
-  const measured = await evaluateText(foreign, options, context.signal)
+  const measured = await evaluateText(foreign, { ...options, data: options.validation ?? options.data }, context.signal)
   report(context.output, { checkpoint: foreign.path, ...measured, metrics: {}, isText: true })
 }
 
@@ -56,12 +65,25 @@ async function evaluateCheckpoint(context: CommandContext, options: EvaluateOpti
 
   const { allParts } = await import('../../peer/checkpoint/checkpoint-parts.ts')
   const held = await openCheckpoint(path, ({ message }) => output.warn(message))
+  const specification = await withSettings(held.specification, options)
+  const { openLanguageModel } = await import('../../peer/language-model/open-language-model.ts')
+  if (
+    await reportExamples(context, options, specification, () =>
+      openLanguageModel(path, { ...options, connect }, () => {}, signal),
+    )
+  )
+    return
   const found = await allParts({ connect }, held, options.from, signal)
   const { opened, experts } = await expertsOf(found, options.from, signal)
-  const { path: checkpoint, state, specification } = opened
+  const { path: checkpoint, state } = opened
   const config = await measuringConfig(
     { specification, partition: 0, stream: undefined, tokenizer: opened.tokenizer, experts },
-    { data: options.data, model: options.model && resolve(options.model), compute: computeInit(options) },
+    {
+      data: options.data,
+      validation: options.validation,
+      model: options.model && resolve(options.model),
+      compute: computeInit(options),
+    },
   )
   const trainer = await showTokenising(output, onTokenising =>
     buildTrainer(
@@ -71,6 +93,7 @@ async function evaluateCheckpoint(context: CommandContext, options: EvaluateOpti
   )
   try {
     signal.throwIfAborted()
+    for (const warning of trainer.description.dataWarnings ?? []) output.warn(warning)
     requireParameters(opened, trainer.layout)
     await trainer.adopt(state.parameters, state.step)
     const { step, loss, metrics, tokens } = await trainer.evaluate()
@@ -90,6 +113,44 @@ async function evaluateCheckpoint(context: CommandContext, options: EvaluateOpti
   }
 }
 
+/** A run's specification, or the default one, with what `--set` says about reading records. */
+async function withSettings(
+  run: RunSpecification | undefined,
+  { set = [] }: EvaluateOptions,
+): Promise<RunSpecification> {
+  const { parseSpecification } = await import('../../peer/specification/parse.ts')
+  const other = set.find(({ key }) => !/^data\.(fields|system)(\.|$)/.test(key))
+  if (other)
+    throw new MurmurError({
+      code: 'USAGE',
+      message: `Expected data.fields or data.system after --set, got ${other.key}`,
+    })
+  const given = parseSpecification('', { overrides: set })
+  if (run?.data.kind !== 'text' || given.data.kind !== 'text') return run ?? given
+  const { fields = run.data.fields, system = run.data.system } = given.data
+  return { ...run, data: { ...run.data, fields, system } }
+}
+
+/** @returns false if the user names no files of examples */
+async function reportExamples(
+  context: CommandContext,
+  options: EvaluateOptions,
+  { data: settings }: RunSpecification,
+  open: () => Promise<LanguageModel & { path: string; step?: number }>,
+): Promise<boolean> {
+  const paths = options.validation ?? options.data
+  if (!paths || settings.kind !== 'text') return false
+  const { findTextFiles } = await import('../../compute/data/text-input.ts')
+  const found = await findTextFiles({ paths, directory: process.cwd() }, settings)
+  if (found.content !== 'examples') return false
+  if (options.batches) context.output.warn('--batches has no effect: files of examples are measured whole')
+  const { evaluateExamples } = await import('../evaluate-examples.ts')
+  const model = await open()
+  const score = await evaluateExamples(context, model, { ...options, found, settings })
+  report(context.output, { ...score, checkpoint: model.path, step: model.step, isText: true })
+  return true
+}
+
 interface Evaluation {
   checkpoint: string
   /** Of a checkpoint. */
@@ -97,19 +158,21 @@ interface Evaluation {
   loss: number
   metrics: Readonly<Record<string, number>>
   tokens: number
+  /** Of a file that was measured whole. */
+  examples?: number
   bytesPerToken: number | undefined
   isText: boolean
 }
 
 function report(output: Output, evaluation: Evaluation): void {
-  const { checkpoint, step, loss, metrics, tokens, bytesPerToken, isText } = evaluation
+  const { checkpoint, step, loss, metrics, tokens, examples, bytesPerToken, isText } = evaluation
   const derived: Record<string, number> = {
     ...(isText && { perplexity: Math.exp(loss) }),
     ...(bytesPerToken && { bitsPerByte: loss / Math.LN2 / bytesPerToken }),
   }
-  output.result({ checkpoint, step, validationLoss: loss, ...derived, metrics, tokens }, () => {
+  output.result({ checkpoint, step, validationLoss: loss, ...derived, metrics, tokens, examples }, () => {
     const { perplexity, bitsPerByte } = derived
-    const measured = `measured on ${formatCount(tokens)} ${isText ? 'tokens' : 'examples'}`
+    const measured = `measured on ${formatCount(tokens)} ${isText ? 'tokens' : 'examples'}${examples ? ` of ${examples} examples` : ''}`
     return [
       `validation loss ${formatLoss(loss)}${perplexity ? ` nats per token (perplexity ${perplexity.toFixed(2)})` : ''}${formatMetrics(metrics)}`,
       bitsPerByte && `${bitsPerByte.toFixed(4)} bits per byte of text`,

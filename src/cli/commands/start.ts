@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import { openGate } from '../admission-options.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import { addDashboardOption, type DashboardOption } from '../dashboard-option.ts'
-import { fetchModels, modelPath } from '../fetch-models.ts'
+import { modelPath } from '../fetch-models.ts'
 import { addPeerOptions, addWeightsOption, type PeerOptions, peerInit } from '../peer-options.ts'
 import { addServeOption, type ServeOption } from '../serve-option.ts'
 import { addSettingOptions, overridesOf, type SettingOptions } from '../setting-options.ts'
@@ -16,6 +16,10 @@ export function addStart(program: Command, run: Runner): void {
       'The specification is optional: every key has a default. Run the same command again to resume. Only peers with the printed invitation can join, unless the run is public.',
     examples: [
       ['murmur start', 'Train the default model on the default corpus'],
+      [
+        'murmur start --base HuggingFaceTB/SmolLM2-135M-Instruct --data support.jsonl',
+        'Fine-tune a pretrained model with LoRA',
+      ],
       ['murmur start --web', 'Print a link, by which browsers of phones and computers train with it'],
       ['murmur start run.yaml --learning-rate 0.002 --set averaging.every=10', 'Change some settings of run.yaml'],
       ['murmur start run.yaml --listen /ip4/0.0.0.0/tcp/4001', 'Start your own run on a fixed port'],
@@ -43,6 +47,7 @@ async function start(
 ): Promise<void> {
   const { loadSpecification } = await import('../../peer/specification/load.ts')
   const { startPeer } = await import('../../peer/launch.ts')
+  const { prepareRun } = await import('../prepare-run.ts')
   const { showPeer } = await import('../peer-session.ts')
   const { specification, directory, model } = await loadSpecification(path, {
     overrides: overridesOf(options),
@@ -52,7 +57,7 @@ async function start(
   })
   const admission = await openGate(options, context.signal)
   const origin = { path, overrides: overridesOf(options), directory: options.directory ?? directory }
-  const identified = await fetchModels(context, specification, origin)
+  const identified = await prepareRun(context, specification, origin, options)
   const weights = options.weights && (await modelPath(context, options.weights))
   await showPeer(
     context,

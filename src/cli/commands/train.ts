@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
-import { fetchModels, modelPath } from '../fetch-models.ts'
+import { modelPath } from '../fetch-models.ts'
 import { addTrainingOptions, addWeightsOption, type TrainingOptions, trainingInit } from '../peer-options.ts'
 import { addSettingOptions, overridesOf, type SettingOptions } from '../setting-options.ts'
 
@@ -12,6 +12,10 @@ export function addTrain(program: Command, run: Runner): void {
       'Runs the training loop of a peer on one partition of the data. The same seed, thread count and machine give bit-identical parameters.',
     examples: [
       ['murmur train', 'Train the default model on the default corpus'],
+      [
+        'murmur train --base HuggingFaceTB/SmolLM2-135M-Instruct --data support.jsonl',
+        'Fine-tune a pretrained model with LoRA',
+      ],
       ['murmur train --steps 500 --set model.width=64', 'Change some settings'],
       ['murmur train run.yaml --threads 2 --directory runs/alone', 'Train your own run with two threads'],
     ],
@@ -26,6 +30,7 @@ async function train(
 ): Promise<void> {
   const { loadSpecification } = await import('../../peer/specification/load.ts')
   const { trainAlone } = await import('../../peer/launch.ts')
+  const { prepareRun } = await import('../prepare-run.ts')
   const { showPeer } = await import('../peer-session.ts')
   const { specification, directory, model } = await loadSpecification(path, {
     overrides: overridesOf(options),
@@ -34,7 +39,7 @@ async function train(
     resumes: { directory: options.directory },
   })
   const origin = { path, overrides: overridesOf(options), directory: options.directory ?? directory }
-  const identified = await fetchModels(context, specification, origin)
+  const identified = await prepareRun(context, specification, origin, options)
   const weights = options.weights && (await modelPath(context, options.weights))
   await showPeer(context, hooks =>
     trainAlone(identified, { ...trainingInit(options, directory), model, weights, ...hooks }, context.signal),

@@ -66,7 +66,7 @@ async function wholeCheckpoint(
 async function languageModelOf(opened: OpenedCheckpoint): Promise<LanguageModel> {
   const { kind } = opened.specification.model
   const text = kind === 'module' ? undefined : await textModel(opened, {})
-  if (text) return runLanguageModel(opened.specification, opened.tokenizer, text)
+  if (text) return runLanguageModel(opened.specification, text)
   const message = `Expected a checkpoint of a gpt or llama, got one of kind ${kind}: it can be exported as ONNX`
   throw new MurmurError({ code: 'USAGE', message, details: { kind } })
 }

@@ -6,7 +6,8 @@ export interface ChatMessage {
 
 /** Writes a conversation as the text that a model continues with its answer. */
 export interface ChatTemplate {
-  (messages: readonly ChatMessage[]): string
+  /** @param options `addGenerationPrompt: false` ends the text with the last message, as in training */
+  (messages: readonly ChatMessage[], options?: { addGenerationPrompt?: boolean }): string
   /** As the model's files have it, in Jinja. Absent where they have none. */
   readonly source?: TemplateSource
 }

@@ -38,7 +38,7 @@ export function splitTextByClass(
   classes: readonly string[],
   init: ClassSplitInit,
 ): ClassSplit<Segment> {
-  const units = chunks(sizes)
+  const units = chunks(sizes, init)
   const starts = startsOf(sizes)
   const least = Math.ceil(init.least / (units[0]?.length ?? 1))
   const split = splitByClass(

@@ -1,49 +1,96 @@
-import { globSync, type Stats, statSync } from 'node:fs'
+import { globSync, readdirSync, realpathSync, type Stats, statSync } from 'node:fs'
+import { homedir } from 'node:os'
 import { basename, isAbsolute, join, relative, resolve, sep } from 'node:path'
 import { MurmurError } from '../../core/errors.ts'
-import type { CorpusDocument } from './corpus-document.ts'
+import type { CorpusDocument, SkippedFile } from './corpus-document.ts'
 import { packageDocuments } from './package-documents.ts'
 import { shippedTextFolder } from './shipped-files.ts'
 import { shippedText } from './shipped-text.ts'
 
+type OnSkip = (file: SkippedFile) => void
+
 /**
  * Finds the documents for files, folders and globs, in the order of `paths` and sorted by name within each. Machines
  * with the same files in different folders therefore see the same corpus. A folder includes all files below it except
- * hidden ones and those in `node_modules`. Empty files are skipped, and duplicates count once.
+ * hidden ones and those in `node_modules`. Links are followed, and a file that several paths lead to counts once.
  * @param paths empty: the documentation of packages, see `packageDocuments`
  * @param directory base of relative paths
+ * @param onSkip called for each file or folder that is empty, unreadable or reached twice
  * @throws MurmurError `CORPUS_MISSING` for a path that names no file with text in it
  */
-export function findDocuments(paths: readonly string[], directory: string): CorpusDocument[] {
+export function findDocuments(
+  paths: readonly string[],
+  directory: string,
+  onSkip: OnSkip = () => {},
+): CorpusDocument[] {
   if (paths.length === 0) return packageDocuments()
-  const seen = new Set<string>()
+  const seen = new Map<string, string>()
+  const isNew = ({ path }: CorpusDocument): boolean => {
+    const real = realpathSync.native(path)
+    const first = seen.get(real)
+    if (first === undefined) seen.set(real, path)
+    else if (first !== path) onSkip({ path, reason: 'reached twice through links' })
+    return first === undefined
+  }
   return paths.flatMap(path => {
-    const documents = documentsAt(path, directory)
+    const documents = documentsAt(path.replace(/^~(?=$|[\\/])/, homedir), directory, onSkip)
     if (documents.length === 0) throw missing(path, directory)
-    return documents.filter(document => !seen.has(document.path) && seen.add(document.path))
+    return documents.filter(isNew)
   })
 }
 
-function documentsAt(path: string, directory: string): CorpusDocument[] {
+function documentsAt(path: string, directory: string, onSkip: OnSkip): CorpusDocument[] {
   const absolute = path === shippedText ? shippedTextFolder : resolve(directory, path)
-  const stats = statSync(absolute, { throwIfNoEntry: false })
-  if (stats?.isFile()) return stats.size > 0 ? [{ path: absolute, name: basename(absolute), bytes: stats.size }] : []
-  if (stats?.isDirectory()) return matching('**/*', absolute)
-  const base = fixedPart(path)
-  return matching(path.slice(base.length), resolve(directory, base))
+  const stats = attempt(absolute, statOf, () => {})
+  if (stats?.isFile())
+    return stats.size > 0 ? [{ path: absolute, name: basename(absolute), bytes: stats.size, isNamed: true }] : []
+  if (stats?.isDirectory()) return described([...filesBelow(absolute, new Set(), onSkip)], absolute, onSkip)
+  const fixed = fixedPart(path)
+  const base = resolve(directory, fixed)
+  const found = globSync(path.slice(fixed.length), { cwd: base, exclude: each => basename(each) === 'node_modules' })
+  return described(
+    found.map(match => join(base, match)),
+    base,
+    onSkip,
+  )
 }
 
-function matching(pattern: string, base: string): CorpusDocument[] {
-  const found = globSync(pattern, { cwd: base, exclude: path => basename(path) === 'node_modules' })
-  return found
-    .map(match => join(base, match))
-    .flatMap(path => describe(path, relative(base, path).split(sep).join('/')))
-    .toSorted((a, b) => (a.name < b.name ? -1 : 1))
+/** @param visited real paths of folders, which links may lead back to */
+function* filesBelow(folder: string, visited: Set<string>, onSkip: OnSkip): Generator<string> {
+  const real = realpathSync.native(folder)
+  if (visited.has(real)) return onSkip({ path: folder, reason: 'reached twice through links' })
+  visited.add(real)
+  for (const name of attempt(folder, each => readdirSync(each).sort(), onSkip) ?? []) {
+    if (name.startsWith('.') || name === 'node_modules') continue
+    const path = join(folder, name)
+    if (attempt(path, statOf, () => {})?.isDirectory()) yield* filesBelow(path, visited, onSkip)
+    else yield path
+  }
 }
 
-function describe(path: string, name: string): CorpusDocument[] {
-  const stats: Stats | undefined = statSync(path, { throwIfNoEntry: false })
-  return stats?.isFile() && stats.size > 0 ? [{ path, name, bytes: stats.size }] : []
+function described(paths: readonly string[], base: string, onSkip: OnSkip): CorpusDocument[] {
+  const documents = paths.flatMap(path => {
+    const stats = attempt(path, statOf, onSkip)
+    if (!stats || stats.isDirectory()) return []
+    if (stats.isFile() && stats.size > 0)
+      return { path, name: relative(base, path).split(sep).join('/'), bytes: stats.size }
+    onSkip({ path, reason: stats.isFile() ? 'empty' : 'not a regular file' })
+    return []
+  })
+  return documents.toSorted((a, b) => (a.name < b.name ? -1 : 1))
+}
+
+const statOf = (path: string): Stats => statSync(path)
+
+function attempt<T>(path: string, read: (path: string) => T, onSkip: OnSkip): T | undefined {
+  try {
+    return read(path)
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException
+    const reason = code === 'ENOENT' || code === 'ELOOP' ? 'broken link' : `unreadable, ${code}`
+    onSkip({ path, reason: path.includes('\ufffd') ? 'name is not UTF-8' : reason })
+    return undefined
+  }
 }
 
 /** The folders of a glob before its first special character: names of documents are relative to them. */

@@ -12,8 +12,8 @@ const RENDERING_MS = 5000
  */
 export function jinjaChat(source: string, tokens: TemplateTokens): ChatTemplate {
   const template = new Template(source)
-  const write = (messages: readonly ChatMessage[]): string => {
-    const render = () => template.render({ ...tokens, messages, add_generation_prompt: true })
+  const write = (messages: readonly ChatMessage[], { addGenerationPrompt = true } = {}): string => {
+    const render = () => template.render({ ...tokens, messages, add_generation_prompt: addGenerationPrompt })
     try {
       return runWithin(RENDERING_MS, render)
     } catch (cause) {

@@ -1,6 +1,7 @@
 import type { Batch } from '../engine/engine.ts'
 import type { BatchSource } from './batches.ts'
 import type { TokenizerPlace } from './open-tokenizer.ts'
+import type { TextFormat } from './text-format.ts'
 import type { TokenCacheInit } from './token-cache.ts'
 
 /** One peer's view of a run's data, opened by the kinds of data in `registry.ts`. */
@@ -17,7 +18,20 @@ export interface OpenData {
   readonly validation: readonly Batch[]
   /** Fraction of all data in this peer's partition. */
   readonly share: number
+  /** Present where batches hold examples of any length (`examples/example-batch.ts`), not the model's inputs. */
+  readonly lengths?: ExampleLengths | undefined
+  /** Files and records that were left out, a line each. */
+  readonly warnings?: readonly string[]
   describe(): DataDescription
+}
+
+/** In input tokens, which leave out the last one of an example. */
+export interface ExampleLengths {
+  mean: number
+  longest: number
+  /** Tokens that the loss counts: the most in one example, and their share of all. */
+  mostTrained: number
+  trainedShare: number
 }
 
 /** Examples of a partition, each drawn by itself. */
@@ -30,6 +44,10 @@ export interface Examples {
 export interface OpenDataInit extends TokenizerPlace {
   /** Paths of the data on this machine. @default those in the settings */
   paths?: readonly string[]
+  /** Paths of this machine's validation data. @default a share of the data is held out */
+  validationPaths?: readonly string[] | undefined
+  /** That of the base. @default no chat template, and the tokenizer's end token */
+  format?: TextFormat | undefined
   /** In a browser, which has no paths: text in the order of the run's documents, instead of `paths`. None may be empty. */
   files?: readonly File[] | undefined
   /**
@@ -94,3 +112,6 @@ interface ImagesDescription extends CommonDescription {
   trainExamples: number
   validationExamples: number
 }
+
+/** Steps in which a peer sees its data once; 0 where a router or other peers choose it. */
+export const epochSteps = ({ examples }: OpenData, batchSize: number): number => (examples?.count ?? 0) / batchSize

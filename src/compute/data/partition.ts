@@ -15,8 +15,10 @@ export interface SplitInit {
   random: Random
   /** Number of training partitions. Must be >= 1. */
   partitions: number
-  /** Share of the whole held out for validation, in (0, 1). */
+  /** Share of the whole held out for validation, in (0, 1); 0 where the user brings a validation set. */
   validation: number
+  /** Tokens of a window of text, with its last target. @default 1 */
+  window?: number
 }
 
 export interface Split<T> {
@@ -28,9 +30,11 @@ export interface Split<T> {
   partitions: T[][]
 }
 
-/** Largest chunk of `iid`, in tokens: long enough for some hundred windows, so that few of them cross a boundary. */
+/** Largest chunk of `iid`, in tokens: long enough for some hundred windows. */
 const CHUNK = 16 * 1024
-/** Smallest number of chunks, so that partitions of a small corpus have similar sizes. */
+/** Windows stay within a chunk, so tokens near its ends are drawn less often: it should hold several. */
+const WINDOWS_IN_CHUNK = 8
+/** Number of chunks to aim for, so that partitions of a small corpus have similar sizes. */
 const FEWEST_CHUNKS = 512
 /** Largest number of chunks, which limits the memory for the split of a huge corpus. */
 const MOST_CHUNKS = 1 << 20
@@ -41,10 +45,10 @@ const MOST_CHUNKS = 1 << 20
  * @throws MurmurError `CORPUS_TOO_SMALL` when a partition would be empty
  */
 export function splitText(sizes: readonly number[], kind: EvenPartitionKind, init: SplitInit): Split<Segment> {
-  const units = kind === 'document' ? wholeDocuments(sizes) : chunks(sizes)
+  const units = kind === 'document' ? wholeDocuments(sizes) : chunks(sizes, init)
   const split = splitUnits(
     units.map(unit => unit.length),
-    kind === 'document' ? 'documents' : 'tokens',
+    kind === 'document' ? 'documents' : 'chunks of text',
     init,
   )
   const segments = (indexes: number[]) => joinAdjacent(indexes.map(index => units[index]!))
@@ -80,8 +84,10 @@ export function holdOutUnits(
   unit: string,
   init: SplitInit,
 ): { validation: number[]; rest: number[] } {
-  if (sizes.length < init.partitions + 1) throw tooFewUnits(sizes.length, unit, init.partitions)
+  if (sizes.length < init.partitions + Math.ceil(init.validation))
+    throw tooFewUnits(sizes.length, unit, init.partitions)
   const order = init.random.fork('split').shuffle(sizes.map((_, index) => index))
+  if (init.validation === 0) return { validation: [], rest: order }
   const total = sizes.reduce((sum, size) => sum + size, 0)
   const most = Math.min(Math.ceil(sizes.length * init.validation), sizes.length - init.partitions)
   const held = holdOut(order, sizes, most, total * init.validation)
@@ -117,15 +123,19 @@ function wholeDocuments(sizes: readonly number[]): Segment[] {
   })
 }
 
-/** Cuts the corpus into equal chunks, regardless of documents; the last one may be shorter. */
-export function chunks(sizes: readonly number[]): Segment[] {
+/** Cuts the corpus into equal chunks, regardless of documents; the last one takes the rest. Each holds at least a window. */
+export function chunks(sizes: readonly number[], { window = 1, partitions, validation }: SplitInit): Segment[] {
   const total = sizes.reduce((sum, size) => sum + size, 0)
   const even = Math.min(CHUNK, Math.max(1, Math.floor(total / FEWEST_CHUNKS)))
-  const length = Math.max(even, Math.ceil(total / MOST_CHUNKS))
-  const count = Math.ceil(total / length)
+  // A small corpus needs shorter ones, so that the validation set and each partition get their share.
+  const several = Math.floor(
+    Math.min(WINDOWS_IN_CHUNK * (window - 1), total * (validation || 1), total / (4 * partitions)),
+  )
+  const length = Math.max(even, several, window, Math.ceil(total / MOST_CHUNKS))
+  const count = Math.floor(total / length) + Number(total % length >= window)
   return Array.from({ length: count }, (_, i) => ({
     start: i * length,
-    length: Math.min(length, total - i * length),
+    length: i < count - 1 ? length : total - i * length,
   }))
 }
 

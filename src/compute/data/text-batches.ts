@@ -6,7 +6,7 @@ import type { Examples } from './open-data.ts'
 import type { Segment } from './partition.ts'
 import type { TokenSequence } from './token-sequence.ts'
 
-/** A part of the corpus as one sequence: the concatenation of its segments. */
+/** A part of the corpus. Its segments are unrelated to each other, so no window spans two. */
 export interface TextPart {
   tokens: TokenSequence
   segments: readonly Segment[]
@@ -21,7 +21,7 @@ export interface TextBatchShape {
 
 /**
  * Samples windows at uniformly random positions of a part, with replacement. Each batch holds `inputs` and `targets`,
- * int32 [batchSize * context]; a target is the token that follows its input. The part must have more than `context`
+ * int32 [batchSize * context]; a target is the token that follows its input. A segment must have more than `context`
  * tokens.
  */
 export function textBatches(part: TextPart, shape: TextBatchShape, random: Random): BatchSource {
@@ -53,13 +53,12 @@ export function evenTextBatches(part: TextPart, shape: TextBatchShape, batches: 
 
 /** Neighbouring windows. Each token, be it input or target, is in one of them only. */
 export function textExamples(part: TextPart, { context }: Pick<TextBatchShape, 'context'>): Examples {
-  const windows = new Windows(part, { context })
-  const length = context + 1
+  const windows = new Windows(part, { context }, context + 1)
   return {
-    count: Math.floor((windows.count + context) / length),
+    count: windows.count,
     batch: indices => {
       const batch = emptyBatch({ batchSize: indices.length, context })
-      for (const [row, index] of indices.entries()) windows.copy(index * length, batch, row)
+      for (const [row, index] of indices.entries()) windows.copy(index, batch, row)
       return batch
     },
   }
@@ -78,15 +77,19 @@ export class Windows {
   readonly #part: TextPart
   readonly #starts: Float64Array
   readonly #context: number
+  readonly #stride: number
   /** One window and the token after it. */
   readonly #window: Int32Array
 
-  constructor(part: TextPart, { context }: Pick<TextBatchShape, 'context'>) {
+  /** @param stride tokens from the start of a window to that of the next */
+  constructor(part: TextPart, { context }: Pick<TextBatchShape, 'context'>, stride = 1) {
+    const counts = part.segments.map(({ length }) => Math.max(0, Math.ceil((length - context) / stride)))
     this.#part = part
-    this.#starts = startsOf(part.segments.map(segment => segment.length))
+    this.#starts = startsOf(counts)
     this.#context = context
+    this.#stride = stride
     this.#window = new Int32Array(context + 1)
-    this.count = part.segments.reduce((sum, segment) => sum + segment.length, 0) - context
+    this.count = counts.reduce((sum, count) => sum + count, 0)
   }
 
   copy(position: number, batch: TextBatch, row: number): void {
@@ -98,18 +101,8 @@ export class Windows {
 
   /** The inputs of a window, until the next call. */
   at(position: number): Int32Array {
-    this.#read(position)
+    const i = indexAt(this.#starts, position)
+    this.#part.tokens.read(this.#part.segments[i]!.start + (position - this.#starts[i]!) * this.#stride, this.#window)
     return this.#window.subarray(0, this.#context)
-  }
-
-  #read(position: number): void {
-    let filled = 0
-    for (let i = indexAt(this.#starts, position); filled < this.#window.length; i++) {
-      const segment = this.#part.segments[i]!
-      const offset = position + filled - this.#starts[i]!
-      const length = Math.min(this.#window.length - filled, segment.length - offset)
-      this.#part.tokens.read(segment.start + offset, this.#window.subarray(filled, filled + length))
-      filled += length
-    }
   }
 }

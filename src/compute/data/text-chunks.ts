@@ -1,48 +1,31 @@
-import type { Corpus } from './corpus.ts'
-
-export interface TextChunk {
-  text: string
-  /** Number of bytes of the corpus that the text was decoded from. */
-  bytes: number
-}
-
-/** In bytes. Limits the memory, and the time that a tokenizer needs for text without white space. */
+/** In characters. Limits the memory, and the time that a tokenizer needs for text without white space. */
 const CHUNK = 64 * 1024
 
 /**
  * A document's text in chunks, cut before white space that follows another character. GPT-2's encoding always begins a
  * new word there, so the chunks give the same tokens as the whole text. Text without white space is cut between
- * characters. The chunks must be the same on every machine, because they affect the positions of tokens and so the
- * partitions.
- * @param start of the document in the corpus, in bytes
+ * characters. The chunks depend on the text alone, not on how it was read, because they affect the positions of tokens
+ * and so the partitions.
  */
-export function* textChunks(corpus: Corpus, start: number, length: number): Generator<TextChunk> {
-  const buffer = new Uint8Array(CHUNK)
-  const decoder = new TextDecoder('utf-8', { ignoreBOM: true })
-  for (let position = 0; position < length; ) {
-    const window = buffer.subarray(0, Math.min(CHUNK, length - position))
-    corpus.read(start + position, window)
-    const bytes = position + window.length === length ? window.length : lastBorder(window)
-    yield { text: decoder.decode(window.subarray(0, bytes)), bytes }
-    position += bytes
+export async function* textChunks(pieces: AsyncIterable<string> | Iterable<string>): AsyncGenerator<string> {
+  let rest = ''
+  for await (const piece of pieces) {
+    rest += piece
+    while (rest.length > CHUNK) {
+      const border = lastBorder(rest)
+      yield rest.slice(0, border)
+      rest = rest.slice(border)
+    }
   }
+  if (rest !== '') yield rest
 }
 
-/** Length of the longest prefix after which the rest begins with white space, or at least with a whole character. */
-function lastBorder(bytes: Uint8Array): number {
-  for (let at = bytes.length - 1; at > 0; at--) {
-    if (isSpace(bytes[at]!) && !isSpace(bytes[at - 1]!) && !endsInSpace(bytes.subarray(Math.max(0, at - 4), at)))
-      return at
+/** Length of the longest chunk after which the rest begins with white space, or at least with a whole character. */
+function lastBorder(text: string): number {
+  for (let at = CHUNK - 1; at > 0; at--) {
+    if (isSpace(text.charCodeAt(at)) && !/\p{White_Space}/u.test(text[at - 1]!)) return at
   }
-  let at = bytes.length - 1
-  // The bytes of a character after its first are 10xxxxxx; there are at most three.
-  while (at > bytes.length - 4 && (bytes[at]! & 0xc0) === 0x80) at--
-  return at
+  return text.codePointAt(CHUNK - 1)! > 0xffff ? CHUNK - 1 : CHUNK
 }
 
-const isSpace = (byte: number) => byte === 0x20 || (byte >= 0x09 && byte <= 0x0d)
-
-/** White space beyond ASCII, such as the no-break space. */
-function endsInSpace(bytes: Uint8Array): boolean {
-  return bytes.at(-1)! >= 0x80 && /\s$/u.test(new TextDecoder().decode(bytes))
-}
+const isSpace = (code: number): boolean => code === 0x20 || (code >= 0x09 && code <= 0x0d)

@@ -1,42 +1,31 @@
 import * as z from 'zod'
-import { MurmurError } from '../../core/errors.ts'
 import { configurable } from '../../core/settings/configurable.ts'
 import { keyDocumentation, path, settings } from '../../core/settings/setting.ts'
-import { byteTokenizer } from './byte-tokenizer.ts'
-import { type ClassSplit, splitTextByClass, textClasses } from './class-partition.ts'
-import { Corpus } from './corpus.ts'
-import type { CorpusDocument } from './corpus-document.ts'
-import { findDocuments } from './find-documents.ts'
+import { documentData } from './document-data.ts'
+import { exampleData } from './examples/example-data.ts'
+import { fieldSettings } from './files/record-schema.ts'
 import type { OpenData, OpenDataInit } from './open-data.ts'
 import { textTokenizer, tokenizer } from './open-tokenizer.ts'
-import { type Segment, type Split, splitText } from './partition.ts'
-import {
-  alpha,
-  batchOrder,
-  classSplitInit,
-  describeImbalance,
-  describePartition,
-  fingerprint,
-  partitions,
-  rejectAlpha,
-  splitInit,
-  validation,
-  withAlpha,
-} from './peer-partition.ts'
-import { expertBatches, sortBatches } from './routing/expert-batches.ts'
-import { Router } from './routing/router.ts'
+import { alpha, partitions, rejectAlpha, validation, withAlpha } from './peer-partition.ts'
 import { shippedText } from './shipped-text.ts'
-import { evenTextBatches, textBatches, textExamples } from './text-batches.ts'
-import { type TokenCacheInit, tokenisedCorpus } from './token-cache.ts'
-import { byteSequence, type TokenSequence } from './token-sequence.ts'
-import type { Tokenizer } from './tokenizer.ts'
+import { formatOfTokenizer } from './text-format.ts'
+import { findTextFiles, type TextFiles, type TextInput } from './text-input.ts'
 
 const options = settings(
-  { description: 'Text, cut into tokens by `tokenizer`.' },
+  { description: 'Documents, examples or conversations, cut into tokens by `tokenizer`.' },
   {
     paths: z.array(path()).max(1000).default([shippedText]).register(keyDocumentation, {
       description:
         'Files, folders and globs, relative to the folder murmur is started in. `builtin:moby-dick` ships with murmur; every peer has it. Empty: the documentation and declarations of the installed npm dependencies. Peers never send each other text: each joining peer names its own with `--data`, which does not change the run.',
+    }),
+    fields: fieldSettings.optional().register(keyDocumentation, {
+      description: 'Columns of records whose names are not recognised, such as `{prompt: text, completion: category}`.',
+    }),
+    system: z.string().min(1).max(16_000).optional().register(keyDocumentation, {
+      description: 'System message of every example that has none of its own.',
+    }),
+    format: z.enum(['text']).optional().register(keyDocumentation, {
+      description: '`text` reads JSON and CSV files as plain text, not as records.',
     }),
     tokenizer: tokenizer(),
     partitions: partitions(),
@@ -53,105 +42,20 @@ const options = settings(
 
 export type TextConfig = z.output<typeof options>
 
-/** A run's text, opened, and how it is split. The caller closes `tokens`. */
-export interface OpenText {
-  text: Corpus
-  tokenizer: Tokenizer
-  tokens: TokenSequence
-  split: Split<Segment> | ClassSplit<Segment>
-}
-
 export const textData = configurable(options, config => async (init: OpenDataInit): Promise<OpenData> => {
-  const { batchSize, context, paths = config.paths } = init
-  const { text, tokenizer, tokens, split } = await openText(config, init)
-  const { documents } = text
-  const own = init.experts?.ownText ? split.partitions.flat() : split.partitions[init.partition.index]!
-
-  const shape = { batchSize, context }
-  const even = evenTextBatches({ tokens, segments: split.validation }, shape, init.validationBatches)
-  const router = init.experts && new Router(init.experts.router, tokenizer)
-  const validation = router ? sortBatches(even, shape, router) : even
-  const targets = even.flatMap(batch => [...batch.targets!])
-  const batches: OpenData['reordered'] = (stream, hosted = init.experts?.hosted ?? []) => {
-    const order = batchOrder({ ...init, stream })
-    const part = { tokens, segments: own }
-    return router ? expertBatches(part, shape, order, { router, hosted }) : textBatches(part, shape, order)
-  }
-  return {
-    train: batches(init.stream),
-    reordered: batches,
-    examples: router ? undefined : textExamples({ tokens, segments: own }, shape),
-    validation,
-    share: lengthOf(own) / tokens.length,
-    describe: () => ({
-      kind: 'text',
-      vocabulary: tokenizer.vocabulary,
-      documents: documents.length,
-      bytes: text.bytes,
-      tokens: tokens.length,
-      bytesPerToken: tokenizer.byteLength(targets) / targets.length,
-      trainTokens: lengthOf(own),
-      validationTokens: lengthOf(split.validation),
-      fingerprint: fingerprint([tokenizer.id, ...documents.map(document => `${document.name}\0${document.bytes}`)]),
-      summary: `${nameOf(paths)}: ${documents.length} ${documents.length === 1 ? 'document' : 'documents'}, ${sizeOf(text, tokens)}; ${describePartition(init)} by ${config.partition}, ${lengthOf(own)} tokens${describeImbalance(split, config, init, 'chunk')}`,
-    }),
-  }
+  const { found, input } = await openText(config, init)
+  return await (found.content === 'examples' ? exampleData : documentData)(found, input, config, init)
 })
 
-/** @throws MurmurError `CORPUS_MISSING`, `CORPUS_TOO_SMALL`, `TOKENIZER_INVALID` */
-export async function openText(config: TextConfig, init: OpenDataInit): Promise<OpenText> {
-  const { batchSize, context, directory, paths = config.paths } = init
-  const documents = init.files ? documentsOf(init.files) : findDocuments(paths, directory)
+/** A run's files on this machine, and how they become tokens. @throws MurmurError `CORPUS_MISSING`, `DATA_INVALID`, `TOKENIZER_INVALID` */
+export async function openText(
+  config: TextConfig,
+  init: OpenDataInit,
+): Promise<{ found: TextFiles; input: TextInput }> {
+  const found = await findTextFiles({ ...init, paths: init.paths ?? config.paths }, config)
   const tokenizer = await textTokenizer(config.tokenizer, init)
-  const text = new Corpus(documents)
-  const { tokens, sizes } = await tokensOf(text, tokenizer, init.cache)
-  const split =
-    config.partition === 'dirichlet'
-      ? splitTextByClass(sizes, textClasses(documents), classSplitInit(config, init, batchSize * context + 1))
-      : splitText(sizes, config.partition, splitInit(config, init))
-  for (const part of [split.validation, ...split.partitions]) requireWindow(part, context, tokens.length, init)
-  return { text, tokenizer, tokens, split }
-}
-
-function documentsOf(files: readonly File[]): CorpusDocument[] {
-  return files.map(file => ({ path: file.name, name: file.name, bytes: file.size, file }))
-}
-
-function nameOf(paths: readonly string[]): string {
-  if (paths.length === 0) return 'package documentation'
-  return paths.every(path => path === shippedText) ? 'Moby-Dick' : 'text'
-}
-
-/** @returns the sequence of tokens, and the number of tokens in each document */
-async function tokensOf(
-  text: Corpus,
-  tokenizer: Tokenizer,
-  cache: TokenCacheInit,
-): Promise<{ tokens: TokenSequence; sizes: readonly number[] }> {
-  if (tokenizer === byteTokenizer)
-    return { tokens: byteSequence(text), sizes: text.documents.map(({ bytes }) => bytes) }
-  try {
-    const tokens = await tokenisedCorpus(text, tokenizer, cache)
-    return { tokens, sizes: tokens.tokens }
-  } finally {
-    text.close()
+  return {
+    found,
+    input: { tokenizer, format: init.format ?? formatOfTokenizer(tokenizer), settings: config, cache: init.cache },
   }
-}
-
-function sizeOf(text: Corpus, tokens: TokenSequence): string {
-  return tokens.length === text.bytes ? `${text.bytes} bytes` : `${text.bytes} bytes, ${tokens.length} tokens`
-}
-
-function requireWindow(part: readonly Segment[], context: number, tokens: number, init: OpenDataInit): void {
-  const length = lengthOf(part)
-  if (length > context) return
-  throw new MurmurError({
-    code: 'CORPUS_TOO_SMALL',
-    message: `The corpus has ${tokens} tokens, which leaves ${length} in one of ${init.partition.count} partitions or in the validation split: expected at least ${context + 1}, for windows of ${context} tokens`,
-    details: { tokens, partitions: init.partition.count, length, expected: context + 1 },
-  })
-}
-
-function lengthOf(segments: readonly Segment[]): number {
-  return segments.reduce((sum, segment) => sum + segment.length, 0)
 }

@@ -35,7 +35,7 @@ const LONGEST_WORD = 32
 const words = new Intl.Segmenter('und', { granularity: 'word' })
 
 /** Learns what is usual in a text. Every other piece of it shows which words are, and those between how much passages differ. */
-export function textKindOf(corpus: Corpus): TextKind {
+export function textKindOf(corpus: Pick<Corpus, 'bytes' | 'read'>): TextKind {
   const count = Math.min(MOST_PIECES, Math.max(2, Math.floor(corpus.bytes / PIECE)))
   const pieces = Array.from({ length: count }, (_, i) => {
     const bytes = new Uint8Array(Math.min(PIECE, Math.floor(corpus.bytes / count)))

@@ -7,11 +7,9 @@ import { MurmurError } from '../../core/errors.ts'
 import { madeOnce } from '../../core/made-once.ts'
 import { startSha256 } from '../../core/sha256.ts'
 import { storageError } from '../../core/storage.ts'
-import type { Corpus } from './corpus.ts'
 import { openTokenFile, type TokenFile, TokenFileWriter } from './token-file.ts'
 import type { TokenisedCorpus } from './token-sequence.ts'
-import { type TokeniseInit, tokenise } from './tokenise.ts'
-import type { Tokenizer } from './tokenizer.ts'
+import { type TokeniseInit, type TokenSource, tokenise } from './tokenise.ts'
 
 export interface TokenCacheInit extends TokeniseInit {
   /** The folder of tokenised corpora; created if it does not exist. */
@@ -30,23 +28,18 @@ const PARTIAL = '.partial'
 
 /**
  * Opens the tokens of a corpus from a file in the cache, and creates the file if it does not exist. Its name is a hash
- * of the tokenizer and of the documents' paths, sizes and modification times. If several processes need the same file,
+ * of the source's id and of the documents' paths, sizes and modification times. If several processes need the same file,
  * one creates it and the others wait. The file is renamed when it is complete; an incomplete or damaged one is created
  * again.
  * @throws MurmurError `CORPUS_MISSING`, `STORAGE_FAILED`, `TIMED_OUT` when the process that creates it is stuck; the
  *   signal's reason
  */
-export async function tokenisedCorpus(
-  corpus: Corpus,
-  tokenizer: Tokenizer,
-  init: TokenCacheInit,
-): Promise<TokenisedCorpus> {
-  return await new TokenCache(corpus, tokenizer, init).open()
+export async function tokenisedCorpus(source: TokenSource, init: TokenCacheInit): Promise<TokenisedCorpus> {
+  return await new TokenCache(source, init).open()
 }
 
 class TokenCache {
-  readonly #corpus: Corpus
-  readonly #tokenizer: Tokenizer
+  readonly #source: TokenSource
   readonly #init: TokenCacheInit
   readonly #clock: Clock
   readonly #identity: string
@@ -54,17 +47,16 @@ class TokenCache {
   readonly #series: string
   readonly #path: string
 
-  constructor(corpus: Corpus, tokenizer: Tokenizer, init: TokenCacheInit) {
-    const paths = corpus.documents.map(({ path }) => path)
-    const contents = corpus.documents.map(
+  constructor(source: TokenSource, init: TokenCacheInit) {
+    const paths = source.files.map(({ path }) => path)
+    const contents = source.files.map(
       ({ path, bytes }) => `${path}\0${bytes}\0${statSync(path, { throwIfNoEntry: false })?.mtimeMs}`,
     )
-    this.#corpus = corpus
-    this.#tokenizer = tokenizer
+    this.#source = source
     this.#init = init
     this.#clock = init.clock ?? systemClock
-    this.#series = hashOf([tokenizer.id, ...paths])
-    this.#identity = hashOf([tokenizer.id, ...contents])
+    this.#series = hashOf([source.id, ...paths])
+    this.#identity = hashOf([source.id, ...contents])
     this.#path = join(init.directory, `${this.#series}-${this.#identity}${SUFFIX}`)
   }
 
@@ -74,7 +66,8 @@ class TokenCache {
       path: this.#path,
       find: async () => this.#find(),
       make: () => this.#make(),
-      onWaiting: (process?: number) => onProgress?.({ done: 0, total: this.#corpus.bytes, process }),
+      onWaiting: (process?: number) =>
+        onProgress?.({ done: 0, total: this.#source.files.reduce((sum, { bytes }) => sum + bytes, 0), process }),
     }
     const tokens = await madeOnce(this.#clock, file, signal)
     const now = new Date(this.#clock.date())
@@ -83,7 +76,7 @@ class TokenCache {
   }
 
   #find(): TokenFile | undefined {
-    return openTokenFile(this.#path, this.#identity, this.#tokenizer.vocabulary)
+    return openTokenFile(this.#path, this.#identity, this.#source.vocabulary)
   }
 
   async #make(): Promise<TokenFile> {
@@ -117,9 +110,8 @@ class TokenCache {
   }
 
   async #tokenise(file: FileHandle): Promise<void> {
-    const writer = new TokenFileWriter(file, this.#identity, this.#tokenizer.vocabulary)
-    await tokenise(this.#corpus, this.#tokenizer, writer, this.#init)
-    await writer.finish()
+    const writer = new TokenFileWriter(file, this.#identity, this.#source.vocabulary)
+    await writer.finish(await tokenise(this.#source, writer, this.#init))
   }
 
   /** Removes the files of processes that were killed. */

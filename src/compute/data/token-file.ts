@@ -2,7 +2,7 @@ import { closeSync, fstatSync, openSync, readSync } from 'node:fs'
 import type { FileHandle } from 'node:fs/promises'
 import { MurmurError } from '../../core/errors.ts'
 import { isErrno, storageError } from '../../core/storage.ts'
-import type { TokenisedCorpus } from './token-sequence.ts'
+import type { TokenisedCorpus, TokenNotes } from './token-sequence.ts'
 import type { TokenWriter } from './tokenise.ts'
 
 /**
@@ -17,7 +17,10 @@ interface TokenFileDescription {
   vocabulary: number
   /** Number of tokens of each document, in their order. */
   tokens: number[]
+  notes?: TokenNotes | undefined
 }
+
+type Contents = Pick<TokenisedCorpus, 'tokens' | 'notes'>
 
 const FORMAT = 'murmuration-tokens-1'
 const SUFFIX_BYTES = 8
@@ -37,8 +40,8 @@ export function openTokenFile(path: string, identity: string, vocabulary: number
   let descriptor: number | undefined
   try {
     descriptor = openSync(path, 'r')
-    const tokens = readDescription(descriptor, identity, vocabulary)
-    if (tokens) return new TokenFile(path, descriptor, tokens, vocabulary)
+    const found = readDescription(descriptor, identity, vocabulary)
+    if (found) return new TokenFile(path, descriptor, found, vocabulary)
   } catch (error) {
     if (isErrno(error, 'ENOENT', 'ENOTDIR')) return undefined
     if (descriptor !== undefined) closeSync(descriptor)
@@ -79,9 +82,9 @@ export class TokenFileWriter implements TokenWriter {
   }
 
   /** Writes the buffered tokens and the description. */
-  async finish(): Promise<void> {
+  async finish(notes?: TokenNotes): Promise<void> {
     await this.#flush()
-    const json = Buffer.from(JSON.stringify(this.#description))
+    const json = Buffer.from(JSON.stringify({ ...this.#description, notes }))
     const suffix = Buffer.alloc(SUFFIX_BYTES)
     suffix.writeBigUInt64LE(BigInt(json.length))
     await this.#file.writeFile(Buffer.concat([json, suffix]))
@@ -95,7 +98,7 @@ export class TokenFileWriter implements TokenWriter {
 }
 
 /** The number of tokens of each document, if the file is complete and matches `identity`. */
-function readDescription(descriptor: number, identity: string, vocabulary: number): number[] | undefined {
+function readDescription(descriptor: number, identity: string, vocabulary: number): Contents | undefined {
   const { size } = fstatSync(descriptor)
   if (size < SUFFIX_BYTES) return undefined
   const suffix = Buffer.alloc(SUFFIX_BYTES)
@@ -109,7 +112,9 @@ function readDescription(descriptor: number, identity: string, vocabulary: numbe
   if (found?.format !== FORMAT || found.identity !== identity || found.vocabulary !== vocabulary) return undefined
   const tokens = found.tokens ?? []
   const sum = tokens.reduce((total, count) => total + count, 0)
-  return sum * bytesPerToken(vocabulary) === start ? tokens : undefined
+  return sum * bytesPerToken(vocabulary) === start
+    ? { tokens, notes: found.notes ?? { counts: tokens.map(() => 1), bytes: 0 } }
+    : undefined
 }
 
 function parse(json: string): Partial<TokenFileDescription> | undefined {
@@ -123,18 +128,20 @@ function parse(json: string): Partial<TokenFileDescription> | undefined {
 /** An open file of tokens; `openTokenFile` makes it. */
 export class TokenFile implements TokenisedCorpus {
   readonly tokens: readonly number[]
+  readonly notes: TokenNotes
   readonly length: number
   readonly #path: string
   readonly #vocabulary: number
   #descriptor: number | undefined
   #buffer: Uint16Array | Uint32Array
 
-  constructor(path: string, descriptor: number, tokens: readonly number[], vocabulary: number) {
+  constructor(path: string, descriptor: number, { tokens, notes }: Contents, vocabulary: number) {
     this.#path = path
     this.#descriptor = descriptor
     this.#vocabulary = vocabulary
     this.#buffer = bytesPerToken(vocabulary) === 4 ? new Uint32Array(0) : new Uint16Array(0)
     this.tokens = tokens
+    this.notes = notes
     this.length = tokens.reduce((sum, count) => sum + count, 0)
   }
 

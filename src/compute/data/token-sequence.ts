@@ -1,4 +1,5 @@
-import type { Corpus } from './corpus.ts'
+import { type Corpus, indexAt, startsOf } from './corpus.ts'
+import type { Segment } from './partition.ts'
 
 /** A corpus as one sequence of tokens, read from disk by position. */
 export interface TokenSequence {
@@ -12,6 +13,20 @@ export interface TokenSequence {
 export interface TokenisedCorpus extends TokenSequence {
   /** Number of tokens of each document, in their order. */
   readonly tokens: readonly number[]
+  readonly notes: TokenNotes
+}
+
+/** Why a record is not trained on, or only in part. */
+export type Omission = 'empty' | 'tooLong' | 'shortened'
+
+/** What tokenising found out. It is cached with the tokens, so that every start reports it. */
+export interface TokenNotes extends Partial<Record<Omission, { count: number; first: string; longest: number }>> {
+  /** Documents or examples from each file. */
+  counts: number[]
+  /** Of their text in UTF-8. */
+  bytes: number
+  /** Tokens of examples that the loss counts: in all, and the most in one. */
+  trained?: { total: number; most: number }
 }
 
 /** The bytes of the corpus as tokens. */
@@ -26,5 +41,22 @@ export function byteSequence(corpus: Corpus): TokenSequence {
       into.set(filled)
     },
     close: () => corpus.close(),
+  }
+}
+
+/** Some segments of a sequence, one after the other. */
+export function joinedTokens(tokens: TokenSequence, segments: readonly Segment[]): TokenSequence {
+  const starts = startsOf(segments.map(({ length }) => length))
+  return {
+    length: segments.reduce((sum, { length }) => sum + length, 0),
+    read(position, into) {
+      for (let i = indexAt(starts, position), filled = 0; filled < into.length; i++) {
+        const offset = position + filled - starts[i]!
+        const length = Math.min(into.length - filled, segments[i]!.length - offset)
+        tokens.read(segments[i]!.start + offset, into.subarray(filled, filled + length))
+        filled += length
+      }
+    },
+    close: () => tokens.close(),
   }
 }

@@ -1,7 +1,9 @@
 import { nextTurn } from '../../core/next-turn.ts'
-import type { Corpus } from './corpus.ts'
-import { textChunks } from './text-chunks.ts'
-import type { Tokenizer } from './tokenizer.ts'
+import type { DataFile } from './files/data-file.ts'
+import { describePlace, type Place, plural, withoutEscapes } from './files/invalid-data.ts'
+import type { Omission, TokenNotes } from './token-sequence.ts'
+
+const REPORT_BYTES = 16 * 1024
 
 /** Progress of tokenisation. */
 export interface Tokenising {
@@ -25,22 +27,80 @@ export interface TokenWriter {
   endDocument(): void
 }
 
-/** Cuts all documents of a corpus into tokens. @throws the signal's reason */
+/** Files, and how they become documents of tokens. */
+export interface TokenSource {
+  files: readonly DataFile[]
+  /** Sources with the same id make the same tokens of the same files. */
+  id: string
+  vocabulary: number
+  write(file: DataFile, sink: TokenSink): Promise<void>
+}
+
+export interface TokenSink {
+  /** @param text that the tokens stand for */
+  add(tokens: Int32Array, text?: string): Promise<void>
+  /** @param trained of an example: the tokens that the loss counts */
+  endDocument(trained?: number): void
+  /** @param length tokens of context that the record needs */
+  note(omission: Omission, place: Place, length?: number): Promise<void>
+  /** Takes the bytes of the current file that have been read. */
+  onRead(bytes: number): void
+}
+
+/** Cuts all files of a source into tokens. @throws MurmurError `DATA_INVALID`; the signal's reason */
 export async function tokenise(
-  corpus: Corpus,
-  tokenizer: Tokenizer,
+  source: TokenSource,
   writer: TokenWriter,
   { onProgress, signal }: TokeniseInit,
-): Promise<void> {
-  let done = 0
-  for (const document of corpus.documents) {
-    for (const { text, bytes } of textChunks(corpus, done, document.bytes)) {
-      await writer.add(tokenizer.encode(text))
-      done += bytes
-      onProgress?.({ done, total: corpus.bytes })
-      await nextTurn() // lets this thread receive a cancellation
-      signal?.throwIfAborted()
-    }
-    writer.endDocument()
+): Promise<TokenNotes> {
+  const total = source.files.reduce((sum, { bytes }) => sum + bytes, 0)
+  const notes: TokenNotes = { counts: [], bytes: 0 }
+  const utf8 = new TextEncoder()
+  let [before, done, reported] = [0, 0, 0]
+  const report = async (): Promise<void> => {
+    if (done - reported < Math.min(REPORT_BYTES, Math.max(1, total - reported))) return
+    reported = done
+    onProgress?.({ done, total })
+    await nextTurn() // lets this thread receive a cancellation
+    signal?.throwIfAborted()
   }
+  const sink: TokenSink = {
+    async add(tokens, text) {
+      if (text) notes.bytes += utf8.encode(text).length
+      await writer.add(tokens)
+      await report()
+    },
+    endDocument(trained) {
+      writer.endDocument()
+      notes.counts[notes.counts.length - 1]!++
+      const { total = 0, most = 0 } = notes.trained ?? {}
+      if (trained !== undefined) notes.trained = { total: total + trained, most: Math.max(most, trained) }
+    },
+    async note(omission, place, length = 0) {
+      const { count = 0, first = withoutEscapes(describePlace(place)), longest = 0 } = notes[omission] ?? {}
+      notes[omission] = { count: count + 1, first, longest: Math.max(longest, length) }
+      await report()
+    },
+    onRead(bytes) {
+      done = before + bytes
+    },
+  }
+  for (const file of source.files) {
+    notes.counts.push(0)
+    await source.write(file, sink)
+    before += file.bytes
+  }
+  return notes
+}
+
+/** A line for each kind of record that is not trained on in full. @param context that examples had to fit */
+export function noteWarnings({ empty, tooLong, shortened }: TokenNotes, context?: number): string[] {
+  const long = (verb: string, { count, first, longest }: NonNullable<typeof tooLong>): string =>
+    `${verb} ${plural(count, 'example')} longer than the context of ${context} tokens (first: ${first}); model.context=${longest} would fit all`
+  return [
+    empty &&
+      `Skipped ${plural(empty.count, 'record')} ${context ? 'without a prompt or answer' : 'without text'} (first: ${empty.first})`,
+    tooLong && long('Skipped', tooLong),
+    shortened && long('Dropped the last turns of', shortened),
+  ].filter(line => line !== undefined)
 }

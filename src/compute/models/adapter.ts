@@ -29,8 +29,8 @@ const options = settings(
       description: 'Last names of the matrices that get some, such as `q_proj` and `v_proj`. Empty: all in the blocks.',
       source: 'Dettmers et al. 2023, QLoRA, arXiv:2305.14314, section 4',
     }),
-    context: count(65_536).default(64).register(keyDocumentation, {
-      description: "Length of the training texts, at most the base's; longer ones take more memory.",
+    context: z.int().min(0).max(65_536).default(64).register(keyDocumentation, {
+      description: 'Longest example, or a window of text. 0, as with `--base`: 1024 and 128 at most.',
       unit: 'tokens',
     }),
   },
@@ -70,7 +70,7 @@ function adapted({ model, memory }: BaseModel, { rank, alpha, targets, context }
     tokens: batchSize => batchSize * context,
     loss: (p, batch) => model.loss(scaled(p), batch),
     evaluate: (p, batch) => model.evaluate(scaled(p), batch),
-    logits: (p, tokens) => model.logits(scaled(p), tokens),
+    logits: (p, tokens, packing) => model.logits(scaled(p), tokens, packing),
   }
 }
 

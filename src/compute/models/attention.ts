@@ -30,10 +30,10 @@ export function attentionLayer(init: AttentionInit, name: string, slice: SliceOf
   })
   return {
     parameters: layer.parameters,
-    run: (p, x) => {
+    run: (p, x, _training, packing) => {
       const [batch, time] = x.shape as [number, number]
       const shape = [batch, time, to - from, size] as const
-      return overRows(x, rows => layer.run(p, rows, qkv => causalAttention(...headsOf(qkv, shape))))
+      return overRows(x, rows => layer.run(p, rows, qkv => causalAttention(...headsOf(qkv, shape), packing?.mask)))
     },
   }
 }

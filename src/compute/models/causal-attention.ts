@@ -7,22 +7,23 @@ const BLOCKS = { leastQueries: 64, most: 4 }
  * Attention of each position to itself and earlier ones: queries [batch, heads, time, size], keys and values [batch, groups, time, size]
  * -> [batch time, heads size]. Long sequences are computed in blocks of queries, each with the keys up to its end. This leaves out most of
  * the masked scores, which are half of all.
+ * @param mask [time, time], in place of the causal one
  */
-export function causalAttention(queries: tf.Tensor, keys: tf.Tensor, values: tf.Tensor): tf.Tensor {
+export function causalAttention(queries: tf.Tensor, keys: tf.Tensor, values: tf.Tensor, mask?: tf.Tensor): tf.Tensor {
   const [batch, heads, time, size] = queries.shape as [number, number, number, number]
   const count = Math.min(BLOCKS.most, Math.floor(time / BLOCKS.leastQueries))
-  const attended = count > 1 ? inBlocks(queries, keys, values, count) : attend(queries, keys, values)
+  const attended = count > 1 ? inBlocks(queries, keys, values, count, mask) : attend(queries, keys, values, mask)
   return tf.reshape(tf.transpose(attended, [0, 2, 1, 3]), [batch * time, heads * size])
 }
 
-function inBlocks(queries: tf.Tensor, keys: tf.Tensor, values: tf.Tensor, count: number): tf.Tensor {
+function inBlocks(queries: tf.Tensor, keys: tf.Tensor, values: tf.Tensor, count: number, mask?: tf.Tensor): tf.Tensor {
   const start = (block: number) => Math.floor((block * queries.shape[2]!) / count)
   const lengths = Array.from({ length: count }, (_, block) => start(block + 1) - start(block))
   const upToEachEnd = (whole: tf.Tensor) =>
     tf.split(whole, lengths, 2).map((_, last, blocks) => tf.concat(blocks.slice(0, last + 1), 2))
   // All copies come before the first product, so that the engine can make them in one pass.
   const [seenKeys, seenValues] = [upToEachEnd(keys), upToEachEnd(values)]
-  const attended = tf.split(queries, lengths, 2).map((own, i) => attend(own, seenKeys[i]!, seenValues[i]!))
+  const attended = tf.split(queries, lengths, 2).map((own, i) => attend(own, seenKeys[i]!, seenValues[i]!, mask))
   return tf.concat(attended, 2)
 }
 
@@ -30,7 +31,7 @@ function inBlocks(queries: tf.Tensor, keys: tf.Tensor, values: tf.Tensor, count:
  * The queries are those of the last positions of the keys; the result has their shape. Each key and value serves `heads / groups` queries
  * (Ainslie et al. 2023, arXiv:2305.13245), which stand below each other in one product, so that nothing is repeated.
  */
-function attend(queries: tf.Tensor, keys: tf.Tensor, values: tf.Tensor): tf.Tensor {
+function attend(queries: tf.Tensor, keys: tf.Tensor, values: tf.Tensor, mask?: tf.Tensor): tf.Tensor {
   const [batch, heads, count, size] = queries.shape as [number, number, number, number]
   const [, groups, time] = keys.shape as [number, number, number, number]
   const rows = (heads / groups) * count
@@ -38,7 +39,8 @@ function attend(queries: tf.Tensor, keys: tf.Tensor, values: tf.Tensor): tf.Tens
     tf.matMul(tf.reshape(queries, [batch, groups, rows, size]), keys, false, true),
     1 / Math.sqrt(size),
   )
-  const weights = tf.softmax(tf.add(tf.reshape(scores, [batch, heads, count, time]), causalMask(count, time)))
+  const hidden = mask ? tf.slice(mask, [time - count, 0], [count, time]) : causalMask(count, time)
+  const weights = tf.softmax(tf.add(tf.reshape(scores, [batch, heads, count, time]), hidden))
   return tf.reshape(tf.matMul(tf.reshape(weights, [batch, groups, rows, time]), values), queries.shape)
 }
 

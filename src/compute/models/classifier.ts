@@ -1,6 +1,6 @@
 import * as tf from '@tensorflow/tfjs-core'
 import { classification, crossEntropy } from './layers.ts'
-import type { Model, ModelPart, NamedTensors, PartTraining } from './model.ts'
+import type { Model, ModelPart, NamedTensors, Packing, PartTraining } from './model.ts'
 
 export interface ClassifierInit {
   /** In data-flow order. */
@@ -14,8 +14,8 @@ export interface ClassifierInit {
  * ...input of the first part], and `targets`, int32 [batch, ...targets].
  */
 export function classifier({ parts, targets }: ClassifierInit): Model & Required<Pick<Model, 'logits'>> {
-  const logits = (parameters: NamedTensors, inputs: tf.Tensor, training?: PartTraining) =>
-    parts.reduce((x, part) => part.run(parameters, x, training), inputs)
+  const logits = (parameters: NamedTensors, inputs: tf.Tensor, training?: PartTraining, packing?: Packing) =>
+    parts.reduce((x, part) => part.run(parameters, x, training, packing), inputs)
   /** Logits [n, classes] and targets [n], one row for each prediction. */
   const predictions = (parameters: NamedTensors, batch: NamedTensors, training?: PartTraining) => {
     const all = logits(parameters, batch.inputs!, training)
@@ -35,6 +35,6 @@ export function classifier({ parts, targets }: ClassifierInit): Model & Required
       return penalties.reduce((sum, penalty) => tf.add(sum, penalty), loss)
     },
     evaluate: (parameters, batch) => classification(...predictions(parameters, batch)),
-    logits: (parameters, inputs) => logits(parameters, inputs),
+    logits: (parameters, inputs, packing?: Packing) => logits(parameters, inputs, undefined, packing),
   }
 }

@@ -1,3 +1,4 @@
+import type { TextFormat } from '../data/text-format.ts'
 import type { ModelMemory } from './model-memory.ts'
 import type { ModelConfig } from './registry.ts'
 
@@ -7,6 +8,7 @@ export interface FrozenModel {
   /** Tokens with an embedding: it may be more than the tokenizer has. */
   vocabulary: number
   memory: ModelMemory
+  format?: TextFormat
 }
 
 /** The models that a run names beside the one that it trains. */

@@ -71,7 +71,8 @@ function embedding(init: GptInit): ModelPart {
       { name: 'wpe.weight', shape: [context, width], initialize: waves(context, width, embeddingDeviation(init)) },
     ],
     input: { shape: [context], dtype: 'int32' },
-    run(p, tokens) {
+    run(p, tokens, _training, packing) {
+      if (packing) return tf.add(tf.gather(p['wte.weight']!, tokens), tf.gather(p['wpe.weight']!, packing.positions))
       const time = tokens.shape[1]!
       const positions = time === context ? p['wpe.weight']! : tf.slice(p['wpe.weight']!, [0, 0], [time, width])
       return tf.add(tf.gather(p['wte.weight']!, tokens), positions)

@@ -38,14 +38,15 @@ export function groupedAttentionLayer(init: GroupedAttentionInit, name: string, 
       cutParameter(projection(`${name}.v_proj`, [keyValueHeads * size, width], into), 0, shared),
       cutParameter(projection(`${name}.o_proj`, [width, heads * size], out), 1, queries),
     ],
-    run: (p, x) => {
+    run: (p, x, _training, packing) => {
       const [batch, time] = x.shape as [number, number]
       return overRows(x, rows => {
         const [q, k, v] = ['q', 'k', 'v'].map(letter => {
           const units = project(p, `${name}.${letter}_proj`, rows)
           return tf.transpose(tf.reshape(units, [batch, time, -1, size]), [0, 2, 1, 3])
         })
-        const attended = causalAttention(rotate(q!, rotaryBase), rotate(k!, rotaryBase), v!)
+        const { positions, mask } = packing ?? {}
+        const attended = causalAttention(rotate(q!, rotaryBase, positions), rotate(k!, rotaryBase, positions), v!, mask)
         return project(p, `${name}.o_proj`, attended)
       })
     },

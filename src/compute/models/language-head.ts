@@ -16,5 +16,8 @@ export const languageHead = ({ input, norm, weight, tied }: LanguageHeadInit): M
   parameters: [...norm.parameters, ...(tied ? [] : [weight])],
   borrowed: tied ? [weight.name] : [],
   input,
-  run: (p, x) => overRows(norm.run(p, x), rows => tf.matMul(rows, p[weight.name]!, false, true)),
+  run(p, x, _training, packing) {
+    const needed = packing ? tf.gather(tf.reshape(x, x.shape.slice(1)), packing.rows) : x
+    return overRows(norm.run(p, needed), rows => tf.matMul(rows, p[weight.name]!, false, true))
+  },
 })

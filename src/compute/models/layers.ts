@@ -99,21 +99,23 @@ export const swiglu = (gate: tf.Tensor, units: tf.Tensor): tf.Tensor =>
  * Mean of -log softmax(logits)[target], in nats: logits [n, classes], targets int32 [n]. The custom gradient, (softmax
  * - one-hot) / n, needs fewer arrays of the size of the logits than that of tfjs. With a large vocabulary, these are
  * the largest arrays of the model.
+ * @param weights [n], with the sum 1. @default equal ones
  */
-export function crossEntropy(logits: tf.Tensor, targets: tf.Tensor): tf.Scalar {
+export function crossEntropy(logits: tf.Tensor, targets: tf.Tensor, weights?: tf.Tensor): tf.Scalar {
   const [rows, classes] = logits.shape as [number, number]
   const mean = tf.customGrad((...args: unknown[]) => {
     const [input, save] = args as [tf.Tensor, tf.GradSaveFunc]
     const normalizer = tf.logSumExp(input, -1, true)
     const places = tf.add(tf.range(0, rows * classes, classes, 'int32'), targets)
     const picked = tf.gather(tf.reshape(input, [-1]), places)
-    save([input, normalizer, targets])
+    save([input, normalizer, targets, ...(weights ? [tf.reshape(weights, [rows, 1])] : [])])
     const gradFunc = (dy: tf.Tensor, saved: tf.Tensor[]) => {
-      const [x, z, at] = saved as [tf.Tensor, tf.Tensor, tf.Tensor]
+      const [x, z, at, share = 1 / rows] = saved as [tf.Tensor, tf.Tensor, tf.Tensor, tf.Tensor?]
       const marks = tf.oneHot(at, classes, 1, 0, 'float32') // first, so that the engine can fuse all that follows
       const probabilities = tf.exp(tf.sub(x, z))
-      return tf.mul(tf.sub(probabilities, marks), tf.mul(dy, 1 / rows))
+      return tf.mul(tf.sub(probabilities, marks), tf.mul(dy, share))
     }
+    if (weights) return { value: tf.sum(tf.mul(tf.sub(tf.reshape(normalizer, [rows]), picked), weights)), gradFunc }
     return { value: tf.mul(tf.sub(tf.sum(normalizer), tf.sum(picked)), 1 / rows), gradFunc }
   })
   return mean(logits) as tf.Scalar

@@ -30,8 +30,9 @@ export interface ModelPart {
    * [batch, ...input] -> [batch, ...output]. The last part returns logits.
    * @param parameters its own and the shared ones
    * @param training given in training alone
+   * @param packing given where the input is one row of several examples
    */
-  run(parameters: NamedTensors, input: Tensor, training?: PartTraining): Tensor
+  run(parameters: NamedTensors, input: Tensor, training?: PartTraining, packing?: Packing): Tensor
   /** What `run` consists of, if several peers can share each of its layers. */
   readonly layers?: readonly ResidualLayer[]
 }
@@ -49,6 +50,16 @@ interface ResidualLayer {
 export interface SliceOf {
   index: number
   count: number
+}
+
+/** Several examples in one row of tokens. */
+export interface Packing {
+  /** int32 [time]: of each token within its example. */
+  positions: Tensor
+  /** [time, time], added to the attention scores in place of the causal mask. It must hide later tokens too. */
+  mask: Tensor
+  /** int32 [n]: the places in the row whose logits are needed. */
+  rows: Tensor
 }
 
 export interface PartTraining {
@@ -108,8 +119,8 @@ export interface SequenceModel extends Model {
   /** Longest sequence, in tokens. */
   readonly context: number
   readonly vocabulary: number
-  /** [batch, time] int32 tokens -> [batch, time, vocabulary] logits. */
-  logits(parameters: NamedTensors, tokens: Tensor): Tensor
+  /** [batch, time] int32 tokens -> [batch, time, vocabulary] logits; with `packing`, which built-in models take, [n, vocabulary]. */
+  logits(parameters: NamedTensors, tokens: Tensor, packing?: Packing): Tensor
 }
 
 /** Which values of a tensor a slice has: the units [from, to) of an axis, or of each of its equal `groups`. */

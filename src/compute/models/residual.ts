@@ -15,7 +15,7 @@ export function residualBlock(
       branch: slice => ({ ...part, ...branch(slice) }),
     })),
     parameters: whole.flatMap(({ norm, branch }) => [...norm.parameters, ...branch.parameters]),
-    run: (p, input, training) =>
-      whole.reduce((x, { norm, branch }) => tf.add(x, branch.run(p, norm.run(p, x), training)), input),
+    run: (p, input, training, packing) =>
+      whole.reduce((x, { norm, branch }) => tf.add(x, branch.run(p, norm.run(p, x), training, packing)), input),
   }
 }

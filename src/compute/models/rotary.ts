@@ -6,8 +6,9 @@ import { rotaryTables } from './rotary-tables.ts'
  * Turns queries or keys, [..., time, size], by angles that grow with their position, so that their products depend on distances alone
  * (Su et al. 2021, arXiv:2104.09864). Unit i and unit i + size / 2 are a pair, as in Hugging Face's `rotate_half`.
  * @param base of the wavelengths
+ * @param positions int32 [time], each below `time`. @default 0, 1, 2, ...
  */
-export function rotate(x: tf.Tensor, base: number): tf.Tensor {
+export function rotate(x: tf.Tensor, base: number, positions?: tf.Tensor): tf.Tensor {
   const [time, size] = x.shape.slice(-2) as [number, number]
   const tables = rotaryTables(time, size / 2, base).map(table => tf.tensor2d(table, [time, size / 2]))
   const [cosines, sines] = tables as [tf.Tensor, tf.Tensor]
@@ -15,7 +16,9 @@ export function rotate(x: tf.Tensor, base: number): tf.Tensor {
     [tf.mul(turned, c!), tf.mul(swapped(turned), s!)] as const
   return linearWith(
     x,
-    [tf.concat([cosines, cosines], -1), tf.concat([tf.neg(sines), sines], -1)],
+    [tf.concat([cosines, cosines], -1), tf.concat([tf.neg(sines), sines], -1)].map(table =>
+      positions ? tf.gather(table, positions) : table,
+    ),
     (rows, factors) => tf.add(...parts(rows, factors)),
     (dy, factors) => tf.sub(...parts(dy, factors)), // back by the same angle
   )

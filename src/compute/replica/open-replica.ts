@@ -3,13 +3,13 @@ import { systemClock } from '../../core/clock.ts'
 import { MurmurError } from '../../core/errors.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
 import { threadShare } from '../../core/machine-share.ts'
-import { eagerEngine } from '../engine/eager/eager-engine.ts'
 import { type BackendName, isEager, type Precision, type TrainingMemory } from '../engine/engine.ts'
-import { onnxEngine } from '../engine/onnx-engine.ts'
 import type { Model } from '../models/model.ts'
 import { createOptimizer, type OptimizerConfig } from '../optim/registry.ts'
-import { compileClippedSums, type Protection, privateGraph } from '../privacy/private-graph.ts'
+import { type Protection, privateGraph } from '../privacy/private-graph.ts'
+import { compileGraph } from './compile-graph.ts'
 import { deviceReplica } from './device-replica.ts'
+import type { ExamplePacking } from './example-graph.ts'
 import { HostReplica } from './host-replica.ts'
 import type { Replica } from './replica.ts'
 import { SharingGraph } from './sharing-graph.ts'
@@ -35,6 +35,8 @@ export interface OpenReplicaInit {
   feedback?: boolean | undefined
   /** CPU threads. Must be >= 1. @default the machine's cores, shared with its other peers */
   threads?: number
+  /** Where batches hold examples of any length. */
+  packing?: ExamplePacking | undefined
   /** Makes the gradients private. @default they are exact */
   protection?: Protection | undefined
 }
@@ -64,17 +66,10 @@ export async function openReplica(backend: BackendName, init: OpenReplicaInit): 
     })
   }
   if (backend === 'webgpu' && !init.protection) return await deviceReplica(backend, init.parameters, init)
-  const { model, layout, parameters, arena, batchSize, microBatches, gradientClip, trains, threads, protection } = init
+  const { model, layout, parameters, arena, microBatches, gradientClip, trains, threads, protection } = init
   const compileFor = async (memory: TrainingMemory, count = 1) => {
-    if (protection) {
-      const { clip } = protection.plan
-      const sums = await compileClippedSums(model, memory, { backend, threads: count, batchSize, microBatches, clip })
-      return privateGraph(sums, memory, protection)
-    }
-    const engine = isEager(backend)
-      ? await eagerEngine(backend)
-      : onnxEngine({ backend, threads: count, precision: init.precision })
-    return await engine.compileTraining(model, batchSize / microBatches, memory)
+    const graph = await compileGraph(model, memory, { ...init, backend, threads: count, clip: protection?.plan.clip })
+    return protection ? privateGraph(graph, memory, protection) : graph
   }
   const sharesCores = backend === 'cpu' && threads === undefined
   const compile = async (memory: TrainingMemory) =>
@@ -90,7 +85,7 @@ export async function openReplica(backend: BackendName, init: OpenReplicaInit): 
   return new HostReplica(
     { graph, compile, optimizer: createOptimizer(init.optimizer), memory, arena },
     {
-      microBatches: protection ? 1 : microBatches,
+      microBatches: protection || init.packing ? 1 : microBatches,
       gradientClip,
       precision: isEager(backend) ? undefined : init.precision,
     },

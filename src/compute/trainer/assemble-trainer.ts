@@ -2,7 +2,7 @@ import type { Arena } from '../../core/arena.ts'
 import type { Clock } from '../../core/clock.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
 import { random } from '../../core/random.ts'
-import type { OpenData } from '../data/open-data.ts'
+import { epochSteps, type OpenData } from '../data/open-data.ts'
 import { batchesOf } from '../data/routing/routed-batch.ts'
 import type { Model } from '../models/model.ts'
 import { createSchedule } from '../optim/schedule.ts'
@@ -11,6 +11,12 @@ import type { Replica } from '../replica/replica.ts'
 import { LocalTrainer, type LocalTrainerComponents } from './local-trainer.ts'
 import type { Trainer } from './trainer.ts'
 import type { TrainerConfig } from './trainer-config.ts'
+
+/**
+ * A site's loss on its own answers nears zero, where ratios mean nothing: learning another site's answers multiplies it. A model that a
+ * Byzantine peer has wrecked is several nats worse.
+ */
+const EXAMPLE_TOLERANCE = 0.5
 
 export interface AssembleTrainerComponents {
   config: TrainerConfig
@@ -40,7 +46,7 @@ export function assembleTrainer(
 ): Trainer {
   const description = data.describe()
   const { experts } = config.own
-  const tokensPerStep = model.tokens(config.batch)
+  const tokensPerStep = stepTokens(config, model, data)
   // A budget of the swarm has the schedule of one peer that trains on all of it.
   const schedule = createSchedule(config.schedule)(stepsOf(config, tokensPerStep))
   return new LocalTrainer(
@@ -60,6 +66,9 @@ export function assembleTrainer(
         threads: replica.threads,
         data: description.summary,
         dataShare: data.share,
+        dataWarnings: data.warnings,
+        epochSteps: epochSteps(data, config.batch),
+        lossTolerance: data.lengths ? EXAMPLE_TOLERANCE : 0,
         tokensPerStep,
         bytesPerToken: description.kind === 'text' ? description.bytesPerToken : undefined,
         feedback: replica.feedback !== undefined,
@@ -74,6 +83,11 @@ export function assembleTrainer(
         .integer(2 ** 31),
     },
   )
+}
+
+/** A peer publishes this number, so under privacy it must not depend on the examples' lengths. */
+export function stepTokens({ batch, own }: TrainerConfig, model: Model, { lengths }: OpenData): number {
+  return lengths && !own.privacy ? Math.round(batch * lengths.mean) : model.tokens(batch)
 }
 
 /** Of a peer that trains alone, where the run's length is in tokens. */

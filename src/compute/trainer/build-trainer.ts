@@ -10,6 +10,7 @@ import { type BackendNotice, onFirstBackend } from '../engine/fallback.ts'
 import type { ModelFactory } from '../models/model-kind.ts'
 import { mixtureOf } from '../models/registry.ts'
 import { requirePlainCompute } from '../pipeline/open-stage.ts'
+import { packingOf } from '../replica/example-graph.ts'
 import { ExpertReplica } from '../replica/expert-replica.ts'
 import { type OpenReplicaInit, openReplica } from '../replica/open-replica.ts'
 import { assembleTrainer, initialParameters } from './assemble-trainer.ts'
@@ -79,6 +80,7 @@ async function buildOn(run: OpenRun, config: TrainerConfig, init: BuildTrainerIn
     feedback,
     threads,
     protection,
+    packing: packingOf(data, arena, layout.length),
   }
   const components = { config, model, data, arena, protection, clock: systemClock }
   const order = await orderBackends(backend, { threads, signal: init.signal })

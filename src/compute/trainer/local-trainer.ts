@@ -6,8 +6,8 @@ import { type Applied, type GradientReducer, type Stamp, sharedFloats, type Tria
 import type { SliceHost } from '../../core/slice-host.ts'
 import type { StageHost } from '../../core/stage-host.ts'
 import { allFinite, copyVector } from '../../core/vector.ts'
+import { batchWeight } from '../data/batch-weight.ts'
 import type { BatchSource } from '../data/batches.ts'
-import { fromBatch } from '../data/routing/routed-batch.ts'
 import type { Batch } from '../engine/engine.ts'
 import { type Measurement, meanMeasurement } from '../engine/measurement.ts'
 import type { Schedule } from '../optim/schedule.ts'
@@ -211,12 +211,13 @@ export class LocalTrainer implements Trainer {
       // An answer that depends on protected data would reveal something of it.
       const batch = this.description.privacy ? this.#c.validation[0] : this.#lastBatch
       if (!batch || this.stage || this.slice) return undefined // one part of a model alone has no loss
+      const { lossTolerance } = this.description
       const kept = new Float32Array(delta.length)
       await replica.read(offset, kept)
       const before = (await replica.evaluate(batch)).loss
       await replica.add(offset, delta, scale)
       const after = await replica.evaluate(batch).finally(() => this.#putBack(offset, kept))
-      return { before, after: after.loss }
+      return { before, after: after.loss, ...(lossTolerance ? { tolerance: Math.abs(scale) * lossTolerance } : {}) }
     })
   }
 
@@ -234,7 +235,7 @@ export class LocalTrainer implements Trainer {
   evaluate(signal?: AbortSignal): Promise<Evaluation> {
     return this.#atBoundary(async () => {
       const parts: Measurement[] = []
-      const weights = this.#c.validation.map(batch => fromBatch(batch).weight)
+      const weights = this.#c.validation.map(batch => batchWeight(batch, this.description.tokensPerStep))
       for (const batch of this.#c.validation) {
         signal?.throwIfAborted()
         parts.push(await this.#c.replica.evaluate(batch))

@@ -126,7 +126,7 @@ function textOf({ data }: TrainerConfig): TextConfig {
   return textData.settings.parse(text)
 }
 
-function dataInit(
+export function dataInit(
   { model, batch, seed, validationBatches, own }: TrainerConfig,
   index: number,
   cache: Omit<TokenCacheInit, 'directory'>,
@@ -134,6 +134,8 @@ function dataInit(
   return {
     directory: own.directory,
     paths: own.data,
+    validationPaths: own.validation,
+    format: own.format,
     files: own.files,
     tokenizer: own.tokenizer,
     tokenizerContent: own.tokenizerContent,

@@ -2,6 +2,7 @@ import type { Division } from '../../core/part-layout.ts'
 import type { ExpertData } from '../data/open-data.ts'
 import type { TokenizerConfig } from '../data/open-tokenizer.ts'
 import type { DataConfig } from '../data/registry.ts'
+import type { TextFormat } from '../data/text-format.ts'
 import type { BackendChoice, Precision } from '../engine/engine.ts'
 import type { DistillationSettings } from '../models/distillation-settings.ts'
 import type { FrozenModels } from '../models/frozen-model.ts'
@@ -41,6 +42,10 @@ export interface TrainerConfig {
     directory: string
     /** Paths of the data on this machine. @default those in the run's specification */
     data?: readonly string[]
+    /** Paths of its validation data. @default a share of the data is held out */
+    validation?: readonly string[] | undefined
+    /** The chat template and end tokens of the run's base. @default those of the tokenizer */
+    format?: TextFormat | undefined
     /** In a browser, which has no paths: text in the order of the run's documents, instead of `data`. None may be empty. */
     files?: readonly File[] | undefined
     /** The run's tokenizer, with the path of its file on this machine. @default as in the run's specification */

@@ -3,18 +3,20 @@ import { trainedShards, trunkLength } from '../../core/expert-layout.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
 import { SecretRandom } from '../../core/secret-random.ts'
 import { Semaphore } from '../../core/semaphore.ts'
+import { batchWeight } from '../data/batch-weight.ts'
 import type { OpenData } from '../data/open-data.ts'
 import { fromBatch } from '../data/routing/routed-batch.ts'
 import { gradientTensors, type TrainingGraph, type TrainingMemory } from '../engine/engine.ts'
 import { type Measurement, meanMeasurement } from '../engine/measurement.ts'
-import { onnxEngine } from '../engine/onnx-engine.ts'
 import { mixtureOf } from '../models/registry.ts'
 import { createOptimizer } from '../optim/registry.ts'
 import { checkPrivacy } from '../privacy/privacy-settings.ts'
-import { compileClippedSums, privateGraph } from '../privacy/private-graph.ts'
+import { privateGraph } from '../privacy/private-graph.ts'
+import { compileGraph } from '../replica/compile-graph.ts'
+import { packingOf } from '../replica/example-graph.ts'
 import { ExpertReplica } from '../replica/expert-replica.ts'
 import { HostReplica } from '../replica/host-replica.ts'
-import { type AssembleTrainerComponents, assembleTrainer, initialParameters } from './assemble-trainer.ts'
+import { type AssembleTrainerComponents, assembleTrainer, initialParameters, stepTokens } from './assemble-trainer.ts'
 import { type OpenRun, openPartition, openRun } from './open-run.ts'
 import { protectedData } from './protected-data.ts'
 import type { Trainer } from './trainer.ts'
@@ -68,7 +70,7 @@ export class TrainerPool {
   private constructor(config: TrainerConfig, run: OpenRun, arena: Arena, graph: SharedGraph) {
     this.layout = run.layout
     this.trunkLength = config.own.experts ? trunkLength(run.layout) : run.layout.length
-    this.tokensPerStep = run.model.tokens(config.batch)
+    this.tokensPerStep = stepTokens(config, run.model, run.data)
     this.#config = config
     this.#run = run
     this.#arena = arena
@@ -108,7 +110,10 @@ export class TrainerPool {
     const graph = await compile(memory)
     const path = new HostReplica(
       { graph, compile, optimizer: createOptimizer(config.optimizer), memory, arena },
-      { microBatches: protection ? 1 : (config.own.compute.microBatches ?? 1), gradientClip: config.gradientClip },
+      {
+        microBatches: protection || data.lengths ? 1 : (config.own.compute.microBatches ?? 1),
+        gradientClip: config.gradientClip,
+      },
     )
     const replica = config.own.experts ? await ExpertReplica.open(path, [expert], arena) : path
     const components = { config, model: this.#run.model, data, replica, arena, clock, position, protection }
@@ -158,11 +163,12 @@ export class TrainerPool {
   async evaluate(parametersOf: (expert: number) => Float32Array | undefined): Promise<Measurement> {
     const parts: Measurement[] = []
     const weights: number[] = []
-    for (const { inputs, expert, weight } of this.#run.data.validation.map(fromBatch)) {
+    for (const batch of this.#run.data.validation) {
+      const { inputs, expert } = fromBatch(batch)
       const parameters = parametersOf(expert)
       if (!parameters) continue
       parts.push(await this.#graph.evaluate(parameters, inputs))
-      weights.push(weight)
+      weights.push(batchWeight(batch, this.tokensPerStep))
     }
     return meanMeasurement(parts, weights)
   }
@@ -205,7 +211,7 @@ class SharedGraph {
    */
   static async open(
     config: TrainerConfig,
-    { layout, model }: OpenRun,
+    { layout, model, data }: OpenRun,
     arena: Arena,
     turns: Semaphore,
     { trains, clip }: { trains?: readonly string[] | undefined; clip?: number | undefined } = {},
@@ -213,9 +219,15 @@ class SharedGraph {
     const { batch, own } = config
     const memory = trainingMemory(config, layout, arena, trains)
     const { threads, microBatches = 1 } = own.compute
-    const graph = clip
-      ? await compileClippedSums(model, memory, { backend: 'cpu', threads, batchSize: batch, microBatches, clip })
-      : await onnxEngine({ threads }).compileTraining(model, batch / microBatches, memory)
+    const packing = packingOf(data, arena, layout.length)
+    const graph = await compileGraph(model, memory, {
+      backend: 'cpu',
+      threads,
+      batchSize: batch,
+      microBatches,
+      clip,
+      packing,
+    })
     return new SharedGraph(graph, memory, turns)
   }
 

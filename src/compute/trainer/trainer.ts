@@ -78,7 +78,13 @@ export interface TrainerDescription {
   data: string
   /** Fraction of all data in this peer's partition. 0 for a peer that trains on the text of others, a later stage of a model. */
   dataShare: number
-  /** Predicted symbols per step. */
+  /** Files and records that were left out, a line each. */
+  dataWarnings?: readonly string[] | undefined
+  /** Steps in which it sees its data once; 0 if that is unknown. */
+  epochSteps?: number
+  /** Nats by which honest peers with other data may raise its loss, however low that is. @default 0 */
+  lossTolerance?: number
+  /** Predicted symbols per step; of examples, the mean number of tokens. */
   tokensPerStep: number
   /** Bytes of text for each predicted symbol of the validation set; undefined for data other than text. */
   bytesPerToken?: number

@@ -122,7 +122,8 @@ export class PartnerTrust {
     if (this.#paid + TRIALS.every > step) return 'unproven'
     const trial = await tryOut?.(half, -GENTLE)
     if (!trial) return 'unproven'
-    const isAccepted = trial.after <= accepted * trial.before
+    const tolerance = accepted === ACCEPTED.related ? (trial.tolerance ?? 0) : 0
+    const isAccepted = trial.after <= accepted * trial.before + tolerance
     const isHarmless = trial.after <= trial.before
     const fits = isAccepted && (isHarmless || this.#comesCloser(name, distance, step))
     this.#paid += fits ? TRIALS.every / 4 : TRIALS.every // those that fit come closer and need no more

@@ -32,7 +32,7 @@ export async function openCheckpointModel(
   const text = await textModel(opened, places)
   if (!text) throw noText(from, specification.model.kind)
   const run = { specification, tokenizer }
-  return { ...runLanguageModel(specification, tokenizer, text), path: from, step: state.step, run }
+  return { ...runLanguageModel(specification, text), path: from, step: state.step, run }
 }
 
 function noText(path: string, kind: string): MurmurError {

@@ -1,8 +1,10 @@
-import { Corpus } from '../../compute/data/corpus.ts'
-import { findDocuments } from '../../compute/data/find-documents.ts'
+import { decodedCorpus } from '../../compute/data/decoded-corpus.ts'
+import { examplesIn } from '../../compute/data/examples/example-batch.ts'
 import { shippedText } from '../../compute/data/shipped-text.ts'
+import { formatOfModel } from '../../compute/data/text-format.ts'
 import type { Batch } from '../../compute/engine/engine.ts'
 import { openPartition } from '../../compute/trainer/open-run.ts'
+import type { TrainerConfig } from '../../compute/trainer/trainer-config.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { trainerConfig } from '../trainer-settings.ts'
 import type { OpenedLanguageModel } from './open-language-model.ts'
@@ -15,8 +17,6 @@ const LONGEST = 512
 const SHORT = 128
 /** Most that is read for a token. */
 const BYTES_PER_TOKEN = 16
-
-type Run = NonNullable<OpenedLanguageModel['run']>
 
 /** Texts to measure a model on, always the same ones. */
 export interface HeldOutText {
@@ -41,8 +41,8 @@ export async function heldOutText(
 ): Promise<HeldOutText> {
   const source = paths?.join(', ') ?? (model.run ? "the run's validation text" : 'Moby-Dick')
   const sequences = model.run
-    ? await validationText(model.run, paths)
-    : sequencesOf(model, { paths, length: LONGEST, count })
+    ? await validationText(configOf(model, paths))
+    : await sequencesOf(model, { paths, length: LONGEST, count })
   return { source, sequences, tokens: sequences.reduce((sum, { length }) => sum + length - 1, 0) }
 }
 
@@ -55,40 +55,60 @@ export async function learnedText(
   model: OpenedLanguageModel,
   paths: readonly string[] | undefined,
 ): Promise<Int32Array[]> {
-  return model.run ? await trainingText(model.run, paths) : sequencesOf(model, { paths, length: SHORT, from: 0.5 })
+  return model.run
+    ? await trainingText(configOf(model, paths))
+    : await sequencesOf(model, { paths, length: SHORT, from: 0.5 })
 }
 
-async function trainingText(run: Run, data: readonly string[] | undefined): Promise<Int32Array[]> {
-  const config = trainerConfig({ ...run, partition: 0 }, { data, compute: {} })
-  const { train } = await openPartition({ ...config, validationBatches: 1 }, 0)
+function configOf(model: OpenedLanguageModel, data: readonly string[] | undefined): TrainerConfig {
+  const config = trainerConfig({ ...model.run!, partition: 0 }, { data, compute: {} })
+  return { ...config, own: { ...config.own, format: formatOfModel(model) } }
+}
+
+async function trainingText(config: TrainerConfig): Promise<Int32Array[]> {
+  const { train, lengths } = await openPartition({ ...config, validationBatches: 1 }, 0)
   const sequences: Int32Array[] = []
   for (let tokens = 0; tokens < TOKENS; ) {
     const batch = rowsOf(train.next(), config.batch)
     sequences.push(...batch)
-    tokens += batch.length * (batch[0]!.length - 1)
+    tokens += batch.reduce((sum, { length }) => sum + length - 1, 0)
   }
   train.close()
-  return sequences
+  if (!lengths) return sequences
+  const all = Int32Array.from(sequences.flatMap(sequence => [...sequence]))
+  const length = Math.min(SHORT, lengths.longest) + 1
+  return Array.from({ length: Math.floor(all.length / length) }, (_, i) => all.slice(i * length, (i + 1) * length))
 }
 
-/** The windows of a batch, each with the token that follows it. */
-function rowsOf({ inputs, targets }: Batch, rows: number): Int32Array[] {
-  const length = inputs!.length / rows
+/** The windows of a batch, each with the token that follows it; or its examples. */
+function rowsOf(batch: Batch, rows: number): Int32Array[] {
+  const { inputs, targets } = batch
+  if (!inputs) return examplesIn(batch).map(({ tokens }) => Int32Array.from(tokens))
+  const length = inputs.length / rows
   return Array.from({ length: rows }, (_, row) => {
     const end = (row + 1) * length
-    return Int32Array.of(...inputs!.subarray(end - length, end), targets![end - 1]!)
+    return Int32Array.of(...inputs.subarray(end - length, end), targets![end - 1]!)
   })
 }
 
-async function validationText(run: Run, data: readonly string[] | undefined): Promise<Int32Array[]> {
-  const config = trainerConfig({ ...run, partition: 0 }, { data, compute: {} })
+async function validationText(config: TrainerConfig): Promise<Int32Array[]> {
   const context = 'context' in config.model ? config.model.context : TOKENS
   const rows = Math.ceil(TOKENS / context)
-  const { train, validation } = await openPartition({ ...config, validationBatches: Math.ceil(rows / config.batch) }, 0)
+  const { train, validation, lengths } = await openPartition(
+    { ...config, validationBatches: Math.ceil(rows / config.batch) },
+    0,
+  )
   train.close()
+  if (lengths) return await validationExamples(config, Math.ceil(TOKENS / lengths.mean))
   const sequences = validation.flatMap(batch => rowsOf(batch, config.batch))
   const every = Math.floor(sequences.length / rows)
   return sequences.filter((_, i) => i % every === 0)
+}
+
+async function validationExamples(config: TrainerConfig, count: number): Promise<Int32Array[]> {
+  const { train, validation } = await openPartition({ ...config, batch: count, validationBatches: 1 }, 0)
+  train.close()
+  return rowsOf(validation[0]!, count)
 }
 
 interface SpreadInit {
@@ -103,13 +123,13 @@ interface SpreadInit {
 }
 
 /** Sequences from all over a text. */
-function sequencesOf(
+async function sequencesOf(
   { model, tokenizer, begins }: OpenedLanguageModel,
   { paths = [shippedText], length: most, count: wanted, from = 0 }: SpreadInit,
-): Int32Array[] {
+): Promise<Int32Array[]> {
   const length = Math.min(most, model.context)
   const count = wanted ?? Math.ceil(TOKENS / length)
-  const corpus = new Corpus(findDocuments(paths, process.cwd()))
+  const corpus = await decodedCorpus(paths)
   const span = Math.floor(corpus.bytes / count)
   const bytes = new Uint8Array(Math.min(span, BYTES_PER_TOKEN * length))
   const sequences = Array.from({ length: count }, (_, i) => {

@@ -7,6 +7,7 @@ import { sharedFloats } from '../../core/parameters.ts'
 import { openGguf } from '../../pretrained/gguf/open-gguf.ts'
 import type { LanguageModel } from '../../pretrained/language-model.ts'
 import { GrowingAdapter } from '../adapters/growing-adapter.ts'
+import { trainedChat } from '../adapters/trained-chat.ts'
 import { textModelOf } from '../checkpoint/checkpoint-model.ts'
 import { keptModel } from '../model-files/kept-model.ts'
 import type { RunSpecification } from '../specification/schema.ts'
@@ -40,7 +41,12 @@ export async function trainedLanguageModel(init: TrainedModelInit): Promise<Trai
   if (specification.model.kind === 'adapter') {
     const base = await openGguf(await keptModel(specification.base!))
     const adapter = new GrowingAdapter(base, specification.model, trainer)
-    return { ...base, name: specification.name, read: () => adapter.update() }
+    return {
+      ...base,
+      chat: trainedChat(base.chat, specification),
+      name: specification.name,
+      read: () => adapter.update(),
+    }
   }
   const notText = () => usage(`Expected a language model to answer questions, such as gpt, got one of kind ${kind}`)
   if (!config) throw notText()
@@ -48,7 +54,7 @@ export async function trainedLanguageModel(init: TrainedModelInit): Promise<Trai
   const model = await textModelOf(specification, tokenizer)
   if (!isSequenceModel(model)) throw notText()
   const memory = { layout, parameters: sharedFloats(layout.length) }
-  const opened = runLanguageModel(specification, config, { model, memory, tokenizer })
+  const opened = runLanguageModel(specification, { model, memory, tokenizer })
   return { ...opened, read: () => trainer.snapshot(0, memory.parameters) }
 }
 

@@ -1,3 +1,4 @@
+import { formatOfModel } from '../../compute/data/text-format.ts'
 import type { FrozenModels } from '../../compute/models/frozen-model.ts'
 import { openGguf } from '../../pretrained/gguf/open-gguf.ts'
 import { frozenModels } from '../specification/frozen-models.ts'
@@ -14,8 +15,8 @@ export async function openFrozenModels(
 ): Promise<FrozenModels> {
   const opened: FrozenModels = {}
   for (const { key, file } of frozenModels(specification)) {
-    const { settings, model, memory } = await openGguf(await pathOf(file))
-    opened[key] = { settings, vocabulary: model.vocabulary, memory }
+    const { settings, model, memory, ...text } = await openGguf(await pathOf(file))
+    opened[key] = { settings, vocabulary: model.vocabulary, memory, format: formatOfModel(text) }
   }
   return opened
 }

@@ -1,7 +1,7 @@
 import { MurmurError } from '../../core/errors.ts'
 import { frozenModels } from './frozen-models.ts'
 import { canonicalSpecification } from './run-id.ts'
-import { MAXIMUM_BYTES, type RunSpecification } from './schema.ts'
+import { isSettled, MAXIMUM_BYTES, type RunSpecification } from './schema.ts'
 import { checkStored } from './stored.ts'
 
 /**
@@ -30,6 +30,7 @@ export function parseCanonical(text: string, what = 'the received run specificat
     if (file.sha256 === '' || file.bytes === 0) throw invalid(`the SHA-256 or the size of its ${key} is missing`)
   }
   if (model.kind === 'gpt' && model.router === '') throw invalid('the SHA-256 of its router is missing')
+  if (!isSettled(result.specification)) throw invalid('its number of steps or its context is missing')
   return result.specification
 }
 

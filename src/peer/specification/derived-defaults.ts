@@ -21,6 +21,9 @@ const INNER_BY_WIDTH = 3
 /** Longest warm-up, as a share of the run. With Muon, a tenth costs 0.01 nats in 500 steps. */
 const WARMUP_SHARE: Record<OptimizerConfig['kind'], number> = { muon: 0.02, adamw: 0.1, sgd: 0.1 }
 
+export const longestWarmup = ({ kind }: Pick<OptimizerConfig, 'kind'>, steps: number): number =>
+  Math.round(WARMUP_SHARE[kind] * steps)
+
 /** Defaults that depend on other settings. Other kinds of models have the schema's learning rates. */
 export function derivedDefaults(given: Given): Readonly<Record<string, unknown>> {
   const { model, optimizer, schedule, averaging, base, teacher, steps = Infinity } = given
@@ -31,7 +34,7 @@ export function derivedDefaults(given: Given): Readonly<Record<string, unknown>>
     ...(read && { data: { kind: 'text', tokenizer: { kind: 'file', file: read.file } } }),
     schedule: {
       kind: schedule.kind,
-      warmup: Math.min(schedule.warmup, Math.round(WARMUP_SHARE[optimizer.kind] * steps)),
+      warmup: Math.min(schedule.warmup, longestWarmup(optimizer, steps)),
     },
     ...(learningRate !== undefined && { optimizer: { kind: optimizer.kind, learningRate } }),
     ...(model.kind === 'adapter' &&

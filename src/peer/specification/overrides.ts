@@ -25,8 +25,8 @@ export function overridden(value: unknown, overrides: readonly Override[]): unkn
   return [withoutShorthands(value), ...given].reduce<unknown>(mergedRun, variantsOf(defaults()))
 }
 
-/** The two ways to say how long a run is: one replaces the other. */
-const LENGTHS = ['steps', 'tokens']
+/** The ways to say how long a run is: one replaces the others. */
+export const LENGTHS = ['steps', 'tokens', 'epochs']
 
 function mergedRun(base: unknown, over: unknown): unknown {
   if (!isMapping(base) || !isMapping(over) || !LENGTHS.some(key => over[key] !== undefined)) return merged(base, over)

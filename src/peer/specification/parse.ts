@@ -1,3 +1,4 @@
+import { withFineTuningDefaults } from './fine-tuning-defaults.ts'
 import { type Override, overridden, overrideError } from './overrides.ts'
 import { checkSpecification, MAXIMUM_BYTES, type RunSpecification } from './schema.ts'
 import { checkStored } from './stored.ts'
@@ -9,6 +10,8 @@ export interface ParseSpecificationInit {
   path?: string
   /** Settings with priority over the text's. @default none */
   overrides?: readonly Override[]
+  /** The files that a fine-tuning run names, unless the text names some. */
+  data?: readonly string[] | undefined
 }
 
 /**
@@ -19,7 +22,7 @@ export interface ParseSpecificationInit {
  */
 export function parseSpecification(
   text: string,
-  { path = 'run.yaml', overrides = [] }: ParseSpecificationInit = {},
+  { path = 'run.yaml', overrides = [], data }: ParseSpecificationInit = {},
 ): RunSpecification {
   const source = yamlSource(text, path, MAXIMUM_BYTES)
   let value = source.value()
@@ -28,7 +31,7 @@ export function parseSpecification(
     if ('problems' in stored) throw source.problem(stored.problems)
     if (overrides.length === 0) return stored.specification
     value = stored.specification
-  }
+  } else value = withFineTuningDefaults({ file: value, overrides, data })
   const result = checkSpecification(overridden(value, overrides))
   if ('specification' in result) return result.specification
   throw overrideError(result.problems, value, overrides) ?? source.problem(result.problems)

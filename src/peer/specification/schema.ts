@@ -107,7 +107,7 @@ export const specificationSchema = z
     data: openData.settings.prefault({}).register(keyDocumentation, { description: 'What it is trained on.' }),
     batch: count(65_536).default(8).register(keyDocumentation, {
       description: 'Size of a batch of one peer.',
-      unit: 'windows or images',
+      unit: 'examples, windows or images',
     }),
     steps: count(1_000_000_000).optional().register(keyDocumentation, {
       description: 'Length of the run, for each peer.',
@@ -119,6 +119,14 @@ export const specificationSchema = z
         'Length of the run, for all peers together, instead of `steps`: the more peers, the sooner it is over. `20M` is short for 20000000.',
       unit: 'tokens or images',
     }),
+    epochs: z
+      .union([z.literal('auto'), z.number().gt(0).max(10_000)])
+      .optional()
+      .register(keyDocumentation, {
+        description:
+          'Length of the run, instead of `steps`: passes over the data of the peer that starts it. `auto`, which `--base` implies: 3, but 100 to 2000 steps.',
+        unit: 'epochs',
+      }),
     optimizer: createOptimizer.settings
       .prefault({})
       .register(keyDocumentation, { description: 'How gradients become steps. Its state is never averaged.' }),
@@ -159,6 +167,9 @@ export const specificationSchema = z
     // `value` may be a default: it is not in what the user wrote, and the message must show it all the same.
     const refuse = (path: string[], value: unknown, expected: string) =>
       context.addIssue({ code: 'custom', path, message: expected, params: { value } })
+    if (specification.epochs !== undefined && (steps ?? tokens) !== undefined) {
+      refuse(['epochs'], specification.epochs, 'left out where `steps` or `tokens` is given: a run has one length')
+    }
     if (steps !== undefined && tokens !== undefined) {
       refuse(['tokens'], tokens, 'left out where `steps` is given: a run has one length')
     }
@@ -232,7 +243,8 @@ export function checkSpecification(given: unknown): { specification: RunSpecific
 
 /** Before the check, so that a specification has its keys in one order. */
 export function withLength(given: unknown): unknown {
-  if (!isMapping(given) || given.steps !== undefined || given.tokens !== undefined) return given
+  if (!isMapping(given) || given.steps !== undefined || given.tokens !== undefined || given.epochs !== undefined)
+    return given
   return { ...given, steps: DEFAULT_STEPS }
 }
 
@@ -287,5 +299,9 @@ function fullTokenizer(value: unknown): unknown {
   return isMapping(value) && 'file' in value && !('kind' in value) ? { kind: 'file', ...value } : value
 }
 
-/** A validated specification with every default filled in. It has either `steps` or `tokens`. */
+/** A validated specification with every default filled in. Once it is settled, it has either `steps` or `tokens`. */
 export type RunSpecification = z.output<typeof specificationSchema>
+
+/** False while something depends on the founder's base or data: see `settleRun`. */
+export const isSettled = ({ epochs, model }: RunSpecification): boolean =>
+  epochs === undefined && !(model.kind === 'adapter' && model.context === 0)

@@ -1,7 +1,6 @@
 import { readFile, rm, writeFile } from 'node:fs/promises'
 import * as z from 'zod'
-import { Corpus } from '../../compute/data/corpus.ts'
-import { findDocuments } from '../../compute/data/find-documents.ts'
+import { decodedCorpus } from '../../compute/data/decoded-corpus.ts'
 import { HASHES, type TextKind, textKindOf } from '../../compute/data/text-kind.ts'
 import { decodeBase64, encodeBase64 } from '../../core/base64.ts'
 import { replaceFile } from '../../core/replace-file.ts'
@@ -23,7 +22,7 @@ const schema = z.object({
 export async function noteTextKind(model: string, text: readonly string[] | undefined): Promise<void> {
   const path = pathFor(model)
   if (!text) return await rm(path, { force: true }) // of an earlier variant with this name
-  const corpus = new Corpus(findDocuments(text, process.cwd()))
+  const corpus = await decodedCorpus(text)
   const { costs, ...rest } = textKindOf(corpus)
   corpus.close()
   const json = `${JSON.stringify({ ...rest, costs: encodeBase64(costs) })}\n`

@@ -12,6 +12,7 @@ type StandIn<Original, Port extends Partial<Public<Original>>> = Port
 /** Each module of this folder with the one that it replaces in browsers. It does not compile where their types differ. */
 export type StandIns = [
   StandIn<typeof import('../../compute/data/document-files.ts'), typeof import('./document-files.ts')>,
+  StandIn<typeof import('../../compute/data/files/node-readers.ts'), typeof import('./node-readers.ts')>,
   StandIn<typeof import('../../compute/data/find-documents.ts'), typeof import('./find-documents.ts')>,
   StandIn<typeof import('../../compute/data/idx.ts'), typeof import('./idx.ts')>,
   StandIn<typeof import('../../compute/data/read-tokenizer.ts'), typeof import('./read-tokenizer.ts')>,

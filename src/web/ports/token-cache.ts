@@ -1,19 +1,13 @@
-import type { Corpus } from '../../compute/data/corpus.ts'
 import type { TokenCacheInit } from '../../compute/data/token-cache.ts'
-import type { TokenisedCorpus } from '../../compute/data/token-sequence.ts'
-import { type TokenWriter, tokenise } from '../../compute/data/tokenise.ts'
-import type { Tokenizer } from '../../compute/data/tokenizer.ts'
+import type { TokenisedCorpus, TokenNotes } from '../../compute/data/token-sequence.ts'
+import { type TokenSource, type TokenWriter, tokenise } from '../../compute/data/tokenise.ts'
 
 export type { TokenCacheInit }
 
 /** Keeps the tokens in memory, as a page has no folder for them: two or four bytes for each. */
-export async function tokenisedCorpus(
-  corpus: Corpus,
-  tokenizer: Tokenizer,
-  init: TokenCacheInit,
-): Promise<TokenisedCorpus> {
-  const tokens = new TokensInMemory(tokenizer.vocabulary > 0x10000 ? Uint32Array : Uint16Array)
-  await tokenise(corpus, tokenizer, tokens, init)
+export async function tokenisedCorpus(source: TokenSource, init: TokenCacheInit): Promise<TokenisedCorpus> {
+  const tokens = new TokensInMemory(source.vocabulary > 0x10000 ? Uint32Array : Uint16Array)
+  tokens.notes = await tokenise(source, tokens, init)
   return tokens
 }
 
@@ -21,6 +15,7 @@ type Numbers = Uint16Array | Uint32Array
 
 class TokensInMemory implements TokenisedCorpus, TokenWriter {
   readonly tokens: number[] = []
+  notes: TokenNotes = { counts: [], bytes: 0 }
   length = 0
   readonly #Numbers: new (
     length: number,

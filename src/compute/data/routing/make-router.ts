@@ -1,4 +1,5 @@
 import { random } from '../../../core/random.ts'
+import { splitDocuments } from '../document-data.ts'
 import type { OpenDataInit } from '../open-data.ts'
 import { evenTextBatches } from '../text-batches.ts'
 import { openText, type TextConfig } from '../text-data.ts'
@@ -36,9 +37,11 @@ async function withSample(
   init: OpenDataInit,
   make: (sequences: readonly Int32Array[], tokenizer: Tokenizer) => Uint8Array,
 ): Promise<Uint8Array> {
-  const { tokenizer, tokens, split } = await openText(config, init)
+  const { found, input } = await openText(config, init)
+  const { tokenizer } = input
+  const { tokens, split, partOf } = await splitDocuments(found, input, config, init)
   try {
-    const part = { tokens, segments: split.partitions.flat() }
+    const part = partOf(split.partitions.flat())
     const batches = evenTextBatches(part, { batchSize: 1, context: init.context }, SAMPLE)
     return make(
       batches.map(({ inputs }) => inputs as Int32Array),

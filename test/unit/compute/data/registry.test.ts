@@ -34,7 +34,8 @@ function folder(t: ExecutionContext): string {
 /** Text in which every 4-byte word occurs once, so that a window reveals its position. */
 function writeText(path: string, name: string, words: number): void {
   const bytes = Buffer.alloc(words * 4)
-  for (let i = 0; i < words; i++) bytes.writeUInt32BE(i, i * 4)
+  for (let i = 0; i < words; i++) bytes.write(i.toString(36).padStart(4, '_'), i * 4)
+  bytes.write(name) // copies would count once
   writeFileSync(join(path, name), bytes)
 }
 
@@ -296,7 +297,8 @@ test('the classes of a dirichlet partition of text are folders', async t => {
   const path = folder(t)
   for (const [i, name] of ['a', 'b', 'c', 'd'].entries()) {
     mkdirSync(join(path, name))
-    for (const document of [1, 2, 3]) writeFileSync(join(path, name, `${document}`), Buffer.alloc(20_000, 97 + i))
+    for (const document of [1, 2, 3])
+      writeFileSync(join(path, name, `${document}`), Buffer.alloc(19_998 + document, 97 + i))
   }
   const config = text(path, { partition: 'dirichlet', alpha: 0.05 })
   let trained = 0
@@ -418,7 +420,10 @@ test('with another tokenizer than bytes, windows, partitions and documents are m
     t.teardown(() => data.train.close())
     const description = data.describe()
     if (description.kind !== 'text') return t.fail()
-    const whole = ['a', 'b', 'c', 'd', 'e'].flatMap(name => [...encode(`${name} the quick brown fox\n`.repeat(200))])
+    const whole = ['a', 'b', 'c', 'd', 'e'].flatMap(name => [
+      ...encode(`${name} the quick brown fox\n`.repeat(200)),
+      50_256,
+    ])
     t.like(description, { vocabulary: 50_257, documents: 5, bytes: 22_000, tokens: whole.length })
     const parts = await Promise.all(
       [1, 2].map(index => openData(config, { ...init, cache, partition: { index, count: 3 } })),

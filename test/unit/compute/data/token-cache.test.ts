@@ -14,8 +14,8 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
-import { Corpus } from '../../../../src/compute/data/corpus.ts'
-import { findDocuments } from '../../../../src/compute/data/find-documents.ts'
+import { documentSource } from '../../../../src/compute/data/document-source.ts'
+import { findTextFiles } from '../../../../src/compute/data/text-input.ts'
 import { type TokenCacheInit, tokenisedCorpus } from '../../../../src/compute/data/token-cache.ts'
 import type { TokenisedCorpus } from '../../../../src/compute/data/token-sequence.ts'
 import type { Tokenising } from '../../../../src/compute/data/tokenise.ts'
@@ -59,10 +59,12 @@ function place(t: ExecutionContext): Place {
     texts,
     cache,
     async open(tokenizer, init = {}) {
-      const text = new Corpus(findDocuments([texts], '/'))
-      const file = await tokenisedCorpus(text, tokenizer, { directory: cache, ...init })
+      const { files } = await findTextFiles({ paths: [texts], directory: '/' }, {})
+      const file = await tokenisedCorpus(documentSource(files, tokenizer, { begins: [], ends: [] }, {}), {
+        directory: cache,
+        ...init,
+      })
       t.teardown(() => file.close())
-      text.close()
       return file
     },
     cached: suffix => (existsSync(cache) ? readdirSync(cache).filter(name => name.endsWith(suffix)) : []),

@@ -18,7 +18,8 @@ test('an adapter needs to name nothing but its base', t => {
 
 const refused = {
   'adapter: {rank: 4}': /^run\.yaml:1:1: Expected `base` to be the model that the adapter changes, got nothing$/,
-  'base: a.gguf': /^run\.yaml:1:7: Expected `base` to be left out, as only an `adapter` has one, got a mapping$/,
+  'base: a.gguf\nmodel: {kind: gpt}':
+    /^run\.yaml:1:7: Expected `base` to be left out, as only an `adapter` has one, got a mapping$/,
   'base: a.gguf\nadapter: {rank: 0}': /^run\.yaml:2:17: Expected `adapter\.rank` to be an integer >= 1 .*, got 0$/,
   'base: a.gguf\nadapter: 8': /^run\.yaml:2:10: Expected `adapter` to be .*, got 8$/,
   'base: a.gguf\nadapter: {rnk: 4}': /^run\.yaml:2:11: Unknown key `adapter\.rnk`, .* did you mean `adapter\.rank`\?/,

@@ -1,0 +1,54 @@
+import type { Command } from 'commander'
+import { integer } from '../arguments.ts'
+import { addCommand, type CommandContext, type Runner } from '../command.ts'
+import { fetchModels } from '../fetch-models.ts'
+import { baseOption, overridesOf, type SettingOptions, setOption } from '../setting-options.ts'
+
+interface DataOptions extends SettingOptions {
+  run?: string
+  show: number
+}
+
+export function addData(program: Command, run: Runner): void {
+  addCommand(program, {
+    name: 'data',
+    summary: 'Show what a run would train on',
+    description:
+      'Reads the files exactly as training does, and prints their formats, counts and lengths, what is skipped, and a few examples with the trained tokens marked. Without --base or --run, tokens are bytes and there is no chat template.',
+    examples: [
+      [
+        'murmur data support.jsonl --base HuggingFaceTB/SmolLM2-135M-Instruct',
+        "Check conversations with the base's chat template",
+      ],
+      ["murmur data train.csv --set 'data.fields={prompt: text, completion: category}'", 'Name the columns of a table'],
+      ['murmur data texts/ --run run.yaml', 'Use the tokenizer and context of a run'],
+    ],
+  })
+    .argument('<paths...>', 'Files, folders and globs')
+    .addOption(baseOption())
+    .option('--run <run.yaml>', 'Run specification whose settings apply')
+    .addOption(setOption('Any key of run.yaml, such as data.system=Classify.; repeatable'))
+    .option('--show <n>', 'Examples to print', integer(0, 1000), 3)
+    .action(run(data))
+}
+
+async function data(context: CommandContext, options: DataOptions, paths: string[]): Promise<void> {
+  const { output, signal } = context
+  const { loadSpecification } = await import('../../peer/specification/load.ts')
+  const { identifyContents } = await import('../../peer/identify-files.ts')
+  const { showTokenising } = await import('../progress/tokenising.ts')
+  const { reportData } = await import('../data/data-report.ts')
+  const { dataText } = await import('../data/data-text.ts')
+  const overrides = overridesOf(options)
+  const { specification: given } = await loadSpecification(options.run, { overrides, data: paths })
+  const specification = await identifyContents(
+    await fetchModels(context, given, { path: options.run, overrides }),
+    '.',
+    signal,
+  )
+  const hasModel = options.run !== undefined || overrides.some(({ key }) => !key.startsWith('data'))
+  const report = await showTokenising(output, onProgress =>
+    reportData(specification, { data: paths, show: options.show, hasModel, signal, onProgress }),
+  )
+  output.result(report, () => dataText(report, output.paint))
+}

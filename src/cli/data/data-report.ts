@@ -1,0 +1,114 @@
+import type { SkippedFile } from '../../compute/data/corpus-document.ts'
+import type { Example } from '../../compute/data/examples/encode-conversation.ts'
+import { ExampleSet } from '../../compute/data/examples/example-set.ts'
+import type { Columns } from '../../compute/data/files/record-schema.ts'
+import { openDocuments } from '../../compute/data/open-documents.ts'
+import { openText } from '../../compute/data/text-data.ts'
+import type { TextFiles, TextInput } from '../../compute/data/text-input.ts'
+import type { Tokenizer } from '../../compute/data/tokenizer.ts'
+import { dataInit } from '../../compute/trainer/open-run.ts'
+import { MurmurError } from '../../core/errors.ts'
+import { dataConfig, type OwnData } from '../../peer/settle-run.ts'
+import type { RunSpecification } from '../../peer/specification/schema.ts'
+
+/** Tokens that are shown of a document. */
+const SHOWN_TOKENS = 200
+
+/** The `--json` object of `murmur data`. */
+export interface DataReport {
+  content: TextFiles['content']
+  tokenizer: string
+  files: { path: string; format: string; schema?: string; fields?: Columns; count: number }[]
+  skipped: SkippedFile[]
+  /** Examples or documents, without those that are skipped. */
+  count: number
+  tokens: number
+  /** Tokens that the loss counts. */
+  trainedTokens: number
+  /** Of an example or document, in tokens. */
+  lengths: { min: number; median: number; p95: number; max: number }
+  warnings: string[]
+  /** The first ones. */
+  samples: { tokens: number[]; spans: { text: string; trained: boolean }[] }[]
+}
+
+interface ReportInit extends OwnData {
+  show: number
+  /** Else the default model's context says nothing about the user's run, and no example counts as too long. */
+  hasModel: boolean
+}
+
+interface Contents {
+  sizes: readonly number[]
+  counts: readonly number[]
+  trained: number
+  warnings: readonly string[]
+  samples: Example[]
+}
+
+/** @param specification with the hashes of its files. @throws MurmurError as training on the same files would */
+export async function reportData(specification: RunSpecification, init: ReportInit): Promise<DataReport> {
+  const { data } = specification
+  if (data.kind !== 'text')
+    throw new MurmurError({ code: 'USAGE', message: `Expected a run on text, got one on ${data.kind}` })
+  const place = dataInit(await dataConfig(specification, init), 0, init)
+  const { found, input } = await openText(data, place)
+  const { sizes, counts, trained, warnings, samples } =
+    found.content === 'examples'
+      ? await examplesOf(found, input, init.show, init.hasModel ? place.context : Infinity)
+      : await documentsOf(found, input, init.show)
+  const sorted = Float64Array.from(sizes).sort()
+  const quantile = (share: number): number => sorted[Math.round(share * (sorted.length - 1))] ?? 0
+  return {
+    content: found.content,
+    tokenizer: data.tokenizer.kind === 'file' ? data.tokenizer.file : data.tokenizer.kind,
+    files: found.files.map(({ path, format, schema }, i) => ({
+      path,
+      format,
+      schema: schema?.name,
+      fields: schema?.columns,
+      count: counts[i]!,
+    })),
+    skipped: found.skipped,
+    count: sizes.length,
+    tokens: sizes.reduce((sum, size) => sum + size, 0),
+    trainedTokens: trained,
+    lengths: { min: quantile(0), median: quantile(0.5), p95: quantile(0.95), max: quantile(1) },
+    warnings: [...found.warnings, ...warnings],
+    samples: samples.map(sample => ({ tokens: sample.tokens, spans: spansOf(sample, input.tokenizer) })),
+  }
+}
+
+async function examplesOf({ files }: TextFiles, input: TextInput, show: number, context: number): Promise<Contents> {
+  const set = await ExampleSet.open(files, input, context)
+  const { sizes, notes, warnings } = set
+  const samples = sizes.slice(0, show).map((_, i) => set.at(i))
+  set.close()
+  return { sizes, counts: notes.counts, trained: notes.trained!.total, warnings, samples }
+}
+
+async function documentsOf({ files }: TextFiles, input: TextInput, show: number): Promise<Contents> {
+  const { tokens, sizes, origins, warnings } = await openDocuments(files, input)
+  let start = 0
+  const samples = sizes.slice(0, show).map(size => {
+    const shown = new Int32Array(Math.min(size, SHOWN_TOKENS))
+    tokens.read(start, shown)
+    start += size
+    return { tokens: [...shown], trained: Array.from(shown, () => true) }
+  })
+  tokens.close()
+  const byFile = Map.groupBy(origins, file => file)
+  return { sizes, counts: files.map(file => byFile.get(file)?.length ?? 0), trained: tokens.length, warnings, samples }
+}
+
+function spansOf({ tokens, trained }: Example, tokenizer: Tokenizer): DataReport['samples'][number]['spans'] {
+  const starts = trained.flatMap((isTrained, i) => (isTrained === trained[i - 1] ? [] : i))
+  const decoder = tokenizer.decoder()
+  return starts.map((start, i) => ({
+    text: tokens
+      .slice(start, starts[i + 1])
+      .map(token => decoder.push(token))
+      .join(''),
+    trained: trained[start]!,
+  }))
+}

@@ -1,0 +1,46 @@
+import { relative } from 'node:path'
+import { withoutControls } from '../output.ts'
+import type { Paint } from '../paint.ts'
+import { pairs, table } from '../table.ts'
+import type { DataReport } from './data-report.ts'
+
+const MOST_FILES = 12
+const MOST_CHARACTERS = 400
+
+export function dataText(report: DataReport, paint: Paint): string {
+  const { content, files, lengths, warnings, samples } = report
+  const rows = files
+    .slice(0, MOST_FILES)
+    .map(({ path, format, schema, fields = {}, count }) => [
+      relative('.', path).startsWith('..') ? path : relative('.', path),
+      schema ? `${format}: ${schema}` : format,
+      Object.values(fields).join(', '),
+      count,
+    ])
+  const totals = pairs([
+    [content, `${report.count}`],
+    ['tokens', `${report.tokens}, of which ${report.trainedTokens} are trained (tokenizer: ${report.tokenizer})`],
+    ['length', `min ${lengths.min}, median ${lengths.median}, 95th percentile ${lengths.p95}, max ${lengths.max}`],
+  ])
+  const marked = samples.map(({ spans }) =>
+    spans.map(({ text, trained }) => (trained ? paint(`«${shortened(text)}»`, 'good') : shortened(text))).join(''),
+  )
+  return [
+    [
+      ...table(['file', 'format', 'fields', content], rows),
+      ...(files.length > rows.length ? [`and ${files.length - rows.length} more files`] : []),
+    ],
+    totals,
+    warnings.map(warning => paint(warning, 'bad')),
+    samples.length > 0 ? [`The first ${content}, with «trained tokens» marked:`] : [],
+    ...marked.map(text => text.split('\n').map(line => `  ${line}`)),
+  ]
+    .filter(lines => lines.length > 0)
+    .map(lines => lines.join('\n'))
+    .join('\n\n')
+}
+
+function shortened(text: string): string {
+  const half = MOST_CHARACTERS / 2
+  return withoutControls(text.length > MOST_CHARACTERS ? `${text.slice(0, half)} ... ${text.slice(-half)}` : text)
+}

@@ -1,0 +1,52 @@
+import { ExampleSet } from '../compute/data/examples/example-set.ts'
+import { formatOfModel } from '../compute/data/text-format.ts'
+import type { TextFiles, TextInput } from '../compute/data/text-input.ts'
+import { type OpenGeneratorInit, openGenerator } from '../compute/decoder/open-generator.ts'
+import { answersOf, type ExampleScore, greedyAnswer, scoreExamples } from '../compute/generate/score-examples.ts'
+import { trainerFolders } from '../peer/trainer-folders.ts'
+import type { LanguageModel } from '../pretrained/language-model.ts'
+import type { CommandContext } from './command.ts'
+import { showTokenising } from './progress/tokenising.ts'
+
+/** Tokens of a sample answer, and of room for an answer that is tokenised differently. */
+const SAMPLE_TOKENS = 16
+
+export interface EvaluateExamplesInit extends Pick<OpenGeneratorInit, 'backend' | 'threads' | 'strict'> {
+  found: TextFiles
+  settings: TextInput['settings']
+  /** Indices of the examples whose generated answers are returned. @default none */
+  samples?: readonly number[]
+}
+
+/** Measures a model on every example of some files, in float32. @throws MurmurError see `ExampleSet.open`, `openGenerator` */
+export async function evaluateExamples(
+  { output, signal }: CommandContext,
+  model: LanguageModel,
+  init: EvaluateExamplesInit,
+): Promise<ExampleScore & { answers: string[] }> {
+  const { found, settings, samples = [], backend, threads, strict } = init
+  await using resources = new AsyncDisposableStack()
+  const set = await showTokenising(output, onProgress => {
+    const cache = { directory: trainerFolders().cache, signal, onProgress }
+    return ExampleSet.open(
+      found.files,
+      { tokenizer: model.tokenizer, format: formatOfModel(model), settings, cache },
+      model.model.context - 1,
+    )
+  })
+  resources.defer(() => set.close())
+  for (const warning of [...found.warnings, ...set.warnings]) output.warn(warning)
+  const context = Math.min(model.model.context, set.sizes.reduce((a, b) => Math.max(a, b)) + SAMPLE_TOKENS)
+  const generator = await openGenerator(model, { backend, threads, strict, context, weights: 'float32', signal })
+  resources.defer(() => generator.close())
+  const view = await output.taskProgress()
+  resources.defer(() => view.stop())
+  const answering = { ...model, generator }
+  const score = await scoreExamples(answering, set, signal, done =>
+    view.show(() => [`Evaluated ${done} of ${set.sizes.length} examples`]),
+  )
+  const answers: string[] = []
+  for (const index of samples)
+    answers.push(await greedyAnswer(answering, answersOf(set.at(index))[0]!.prompt, SAMPLE_TOKENS, signal))
+  return { ...score, answers }
+}

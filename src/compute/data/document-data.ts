@@ -1,0 +1,153 @@
+import { MurmurError } from '../../core/errors.ts'
+import type { Batch } from '../engine/engine.ts'
+import { type ClassSplit, splitTextByClass, textClasses } from './class-partition.ts'
+import { plural } from './files/invalid-data.ts'
+import type { OpenData, OpenDataInit } from './open-data.ts'
+import { type Documents, openDocuments } from './open-documents.ts'
+import { type Segment, type Split, splitText } from './partition.ts'
+import {
+  batchOrder,
+  classSplitInit,
+  describeImbalance,
+  describePartition,
+  fingerprint,
+  splitInit,
+} from './peer-partition.ts'
+import { expertBatches, sortBatches } from './routing/expert-batches.ts'
+import { Router } from './routing/router.ts'
+import { shippedText } from './shipped-text.ts'
+import { evenTextBatches, type TextPart, textBatches, textExamples } from './text-batches.ts'
+import type { TextFiles, TextInput } from './text-input.ts'
+import { joinedTokens, type TokenSequence } from './token-sequence.ts'
+
+interface DocumentSettings {
+  paths: readonly string[]
+  partition: 'iid' | 'document' | 'dirichlet'
+  alpha?: number
+  validation: number
+}
+
+/** The caller closes `tokens`. */
+export interface SplitDocuments extends Documents {
+  split: Split<Segment> | ClassSplit<Segment>
+  partOf(segments: readonly Segment[]): TextPart
+}
+
+/** A peer's windows of text. @throws MurmurError as `splitDocuments` */
+export async function documentData(
+  found: TextFiles,
+  input: TextInput,
+  config: DocumentSettings,
+  init: OpenDataInit,
+): Promise<OpenData> {
+  const { batchSize, context, paths = config.paths } = init
+  const { tokenizer } = input
+  const given = found.validation && ownValidation(await openDocuments(found.validation, input), init)
+  const { tokens, sizes, bytes, warnings, split, partOf } = await splitDocuments(found, input, config, init)
+  const own = init.experts?.ownText ? split.partitions.flat() : split.partitions[init.partition.index]!
+  const part = partOf(own)
+
+  const shape = { batchSize, context }
+  const even = given?.batches ?? evenTextBatches(partOf(split.validation), shape, init.validationBatches)
+  const router = init.experts && new Router(init.experts.router, tokenizer)
+  const targets = even.flatMap(batch => [...batch.targets!])
+  const batches: OpenData['reordered'] = (stream, hosted = init.experts?.hosted ?? []) => {
+    const order = batchOrder({ ...init, stream })
+    return router ? expertBatches(part, shape, order, { router, hosted }) : textBatches(part, shape, order)
+  }
+  const size = tokens.length === bytes ? `${bytes} bytes` : `${bytes} bytes, ${tokens.length} tokens`
+  return {
+    train: batches(init.stream),
+    reordered: batches,
+    examples: router ? undefined : textExamples(part, shape),
+    validation: router ? sortBatches(even, shape, router) : even,
+    share: lengthOf(own) / tokens.length,
+    // The documentation of packages is not the user's to mend.
+    warnings: paths.length === 0 ? [] : [...found.warnings, ...warnings, ...(given?.warnings ?? [])],
+    describe: () => ({
+      kind: 'text',
+      vocabulary: tokenizer.vocabulary,
+      documents: sizes.length,
+      bytes,
+      tokens: tokens.length,
+      bytesPerToken: tokenizer.byteLength(targets) / targets.length,
+      trainTokens: lengthOf(own),
+      validationTokens: given?.tokens ?? lengthOf(split.validation),
+      fingerprint: fingerprint([tokenizer.id, ...found.files.map(file => `${file.name}\0${file.bytes}`)]),
+      summary: `${nameOf(paths)}: ${plural(sizes.length, 'document')}, ${size}; ${describePartition(init)} by ${config.partition}, ${lengthOf(own)} tokens${describeImbalance(split, config, init, 'chunk')}`,
+    }),
+  }
+}
+
+function ownValidation(
+  { tokens, warnings }: Documents,
+  init: OpenDataInit,
+): { batches: Batch[]; tokens: number; warnings: string[] } {
+  try {
+    requireWindow(tokens.length, tokens.length, init)
+    return { batches: evenTextBatches(whole(tokens), init, init.validationBatches), tokens: tokens.length, warnings }
+  } finally {
+    tokens.close()
+  }
+}
+
+/** @throws MurmurError `CORPUS_TOO_SMALL`; see `openDocuments` */
+export async function splitDocuments(
+  found: TextFiles,
+  input: TextInput,
+  given: DocumentSettings,
+  init: OpenDataInit,
+): Promise<SplitDocuments> {
+  const config = found.validation ? { ...given, validation: 0 } : given
+  const documents = await openDocuments(found.files, input)
+  const { tokens } = documents
+  try {
+    const split = splitOf(documents, config, init)
+    const parts = found.validation ? split.partitions : [split.validation, ...split.partitions]
+    for (const part of parts) requireWindow(lengthOf(part), tokens.length, init)
+    // Whole documents follow each other in any order, so that short ones can share a window.
+    const partOf = (segments: readonly Segment[]): TextPart =>
+      config.partition === 'document' ? whole(joinedTokens(tokens, segments)) : { tokens, segments }
+    return { ...documents, split, partOf }
+  } catch (error) {
+    tokens.close()
+    throw error
+  }
+}
+
+function splitOf(
+  { tokens, sizes, origins }: Documents,
+  config: DocumentSettings,
+  init: OpenDataInit,
+): SplitDocuments['split'] {
+  const even = { ...splitInit(config, init), window: init.context + 1 }
+  if (config.partition === 'document') return splitText(sizes, 'document', even)
+  const least = Math.min(config.validation || 1, (1 - config.validation) / init.partition.count)
+  requireWindow(Math.floor(least * tokens.length), tokens.length, init)
+  if (config.partition === 'iid') return splitText(sizes, 'iid', even)
+  return splitTextByClass(sizes, textClasses(origins), {
+    ...even,
+    ...classSplitInit(config, init, init.batchSize * init.context + 1),
+  })
+}
+
+const whole = (tokens: TokenSequence): TextPart => ({ tokens, segments: [{ start: 0, length: tokens.length }] })
+
+function requireWindow(length: number, tokens: number, init: OpenDataInit): void {
+  const { context } = init
+  if (length > context) return
+  throw new MurmurError({
+    code: 'CORPUS_TOO_SMALL',
+    message: `The corpus has ${tokens} tokens, which leaves ${length} in one of ${init.partition.count} partitions or in the validation split: expected at least ${context + 1}, for windows of ${context} tokens`,
+    details: { tokens, partitions: init.partition.count, length, expected: context + 1 },
+  })
+}
+
+function nameOf(paths: readonly string[]): string {
+  if (paths.length === 0) return 'package documentation'
+  return paths.every(path => path === shippedText) ? 'Moby-Dick' : 'text'
+}
+
+function lengthOf(segments: readonly Segment[]): number {
+  return segments.reduce((sum, segment) => sum + segment.length, 0)
+}

@@ -1,0 +1,103 @@
+import { type ChatMessage, type ChatTemplate, plainChat } from '../chat-template.ts'
+import type { Turn } from '../files/record-content.ts'
+import type { TextFormat } from '../text-format.ts'
+import type { Tokenizer } from '../tokenizer.ts'
+
+export interface Example {
+  tokens: number[]
+  /** For each token, whether the loss counts its prediction. */
+  trained: boolean[]
+}
+
+/** The tokens of a conversation so far, and how it was rendered. */
+interface History {
+  tokens: number[]
+  text: string
+  /** What the template puts after the last answer's end token. */
+  tail: number[]
+}
+
+/**
+ * Tokenises conversations so that each answer follows the tokens of the prompt that `murmur serve` would build for it. Few templates mark
+ * their answers, so these are found by rendering the conversation with and without them.
+ */
+export class ConversationEncoder {
+  readonly #tokenizer: Tokenizer
+  readonly #chat: ChatTemplate
+  readonly #format: TextFormat
+
+  private constructor(tokenizer: Tokenizer, chat: ChatTemplate, format: TextFormat) {
+    this.#tokenizer = tokenizer
+    this.#chat = chat
+    this.#format = format
+  }
+
+  static async open(tokenizer: Tokenizer, format: TextFormat): Promise<ConversationEncoder> {
+    if (!format.template) return new ConversationEncoder(tokenizer, plainChat, format)
+    const { jinjaChat } = await import('../jinja-chat.ts')
+    const { jinja, ...tokens } = format.template
+    return new ConversationEncoder(tokenizer, jinjaChat(jinja, tokens), { ...format, begins: [] })
+  }
+
+  /**
+   * The conversation up to its last answer that fits the context: half an answer would teach the model never to stop.
+   * @returns `needed`, the context that all of it needs, if that is more
+   * @throws Error if the template refuses the conversation, or rewrites its earlier turns
+   */
+  encode(turns: readonly Turn[], context: number): Example & { needed?: number } {
+    const messages = turns.map(({ role, content }) => ({ role, content }))
+    let history: History = { tokens: [], text: '', tail: [] }
+    let trained: boolean[] = []
+    for (const [i, { isTrained, content }] of turns.entries()) {
+      if (!isTrained) continue
+      const [before, text] = [this.#chat(messages.slice(0, i)), this.#render(messages.slice(0, i + 1))]
+      const alone = this.#tokens(before)
+      const prompt = this.#continued(history, before, alone)
+      const { answer, tail } = this.#upToEnd(this.#after({ text: before, tokens: alone }, text, content), content)
+      const tokens = [...prompt, ...answer]
+      // The last token is a target only.
+      if (tokens.length - 1 > context) {
+        const isLast = !turns.slice(i + 1).some(turn => turn.isTrained)
+        const needed = isLast ? tokens.length - 1 : this.#tokens(this.#render(messages)).length
+        return { tokens: history.tokens, trained, needed: Math.max(needed, tokens.length - 1) }
+      }
+      trained = tokens.map((_, at) => at >= Math.max(1, prompt.length) || (trained[at] ?? false))
+      history = { tokens, text, tail }
+    }
+    return { tokens: history.tokens, trained }
+  }
+
+  #render(messages: readonly ChatMessage[]): string {
+    return this.#chat(messages, { addGenerationPrompt: false })
+  }
+
+  #tokens(text: string): number[] {
+    return [...this.#format.begins, ...this.#tokenizer.encode(text)]
+  }
+
+  /** The prompt's own tokens, unless they lack an end token that was appended, or split an earlier answer differently. */
+  #continued({ tokens, text, tail }: History, prompt: string, alone: number[]): number[] {
+    if (startsWith(alone, tokens)) return alone
+    if (prompt.startsWith(text)) return [...tokens, ...tail, ...this.#tokenizer.encode(prompt.slice(text.length))]
+    throw new Error('the base\'s chat template rewrites earlier turns: give all answers but the last "weight": 0')
+  }
+
+  /** A model cannot change its prompt's last token, so an answer that would merge with it is tokenised by itself. */
+  #after(prompt: Omit<History, 'tail'>, text: string, content: string): number[] {
+    const whole = this.#tokens(text)
+    if (startsWith(whole, prompt.tokens)) return whole.slice(prompt.tokens.length)
+    return [...this.#tokenizer.encode(text.startsWith(prompt.text) ? text.slice(prompt.text.length) : content)]
+  }
+
+  #upToEnd(tokens: number[], content: string): { answer: number[]; tail: number[] } {
+    const { ends } = this.#format
+    const places = tokens.flatMap((token, i) => (ends.includes(token) ? i + 1 : []))
+    // An answer may quote an end token, such as HTML's </s>.
+    const end = places[this.#tokenizer.encode(content).filter(token => ends.includes(token)).length]
+    if (end !== undefined) return { answer: tokens.slice(0, end), tail: tokens.slice(end) }
+    return { answer: places.at(-1) === tokens.length ? tokens : [...tokens, ...ends.slice(0, 1)], tail: [] }
+  }
+}
+
+const startsWith = (tokens: readonly number[], prefix: readonly number[]): boolean =>
+  prefix.every((token, i) => tokens[i] === token)

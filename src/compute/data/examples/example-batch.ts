@@ -1,0 +1,30 @@
+import type { Batch } from '../../engine/engine.ts'
+import type { Example } from './encode-conversation.ts'
+
+/** Examples of any lengths, one after the other without padding. */
+export function exampleBatch(examples: readonly Example[]): Batch {
+  return {
+    tokens: Int32Array.from(examples.flatMap(({ tokens }) => tokens)),
+    trained: Int32Array.from(
+      examples.flatMap(({ trained }) => trained),
+      Number,
+    ),
+    sizes: Int32Array.from(examples, ({ tokens }) => tokens.length),
+  }
+}
+
+export function examplesIn({ tokens, trained, sizes }: Batch): Example[] {
+  let end = 0
+  return Array.from(sizes!, size => {
+    end += size
+    return {
+      tokens: [...tokens!.subarray(end - size, end)],
+      trained: Array.from(trained!.subarray(end - size, end), Boolean),
+    }
+  })
+}
+
+/** The tokens that the loss of a batch of examples counts; undefined for other batches. */
+export function trainedTokens({ tokens, trained }: Batch): number[] | undefined {
+  return trained && [...tokens!].filter((_, i) => trained[i])
+}

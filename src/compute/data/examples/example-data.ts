@@ -1,0 +1,153 @@
+import { MurmurError } from '../../../core/errors.ts'
+import type { Random } from '../../../core/random.ts'
+import type { BatchSource } from '../batches.ts'
+import { listSome, plural } from '../files/invalid-data.ts'
+import type { Examples, OpenData, OpenDataInit } from '../open-data.ts'
+import { batchOrder, describePartition, fingerprint, splitInit } from '../peer-partition.ts'
+import type { TextFiles, TextInput } from '../text-input.ts'
+import { exampleBatch, trainedTokens } from './example-batch.ts'
+import { ExampleSet } from './example-set.ts'
+
+interface SplitSettings {
+  partition: string
+  validation: number
+}
+
+/** Indices of examples, in random order. */
+interface ExampleSplit {
+  train: Uint32Array
+  held: Uint32Array
+  warnings: string[]
+}
+
+/** A peer's examples and conversations. @throws MurmurError `CORPUS_TOO_SMALL`, `USAGE`; see `ExampleSet.open` */
+export async function exampleData(
+  found: TextFiles,
+  input: TextInput,
+  config: SplitSettings,
+  init: OpenDataInit,
+): Promise<OpenData> {
+  if (config.partition === 'dirichlet') {
+    throw new MurmurError({
+      code: 'USAGE',
+      message: 'Expected data.partition iid for examples, got dirichlet: give each peer a file of its own instead',
+    })
+  }
+  const set = await ExampleSet.open(found.files, input, init.context)
+  let own: ExampleSet | undefined
+  try {
+    own = found.validation && (await ExampleSet.open(found.validation, input, init.context))
+    const seed = splitInit(config, init).random.integer(2 ** 31)
+    const split = own ? splitOff(set.hashes(seed), own.hashes(seed)) : holdOut(set.hashes(seed), config.validation)
+    const warnings = [...found.warnings, ...set.warnings, ...(own?.warnings ?? []), ...split.warnings]
+    return viewOf({ set, heldSet: own ?? set, ...split, warnings }, found, input, init)
+  } catch (error) {
+    set.close()
+    throw error
+  } finally {
+    own?.close()
+  }
+}
+
+const byHash = (hashes: Float64Array): Uint32Array =>
+  new Uint32Array(hashes.length).map((_, i) => i).sort((a, b) => hashes[a]! - hashes[b]!)
+
+/** Holds out the examples with the smallest hashes: copies stay together, and the order and format of the files do not matter. */
+function holdOut(hashes: Float64Array, share: number): ExampleSplit {
+  const order = byHash(hashes)
+  const isCopy = (at: number): boolean => hashes[order[at]!] === hashes[order[at - 1]!]
+  let count = Math.max(1, Math.floor(share * order.length))
+  while (count < order.length && isCopy(count)) count++
+  const copies = order.reduce((sum, _, at) => sum + Number(isCopy(at)), 0)
+  const warnings = copies > 0 ? [`Found ${plural(copies, 'duplicate example')}; each counts as often as it occurs`] : []
+  return { train: order.subarray(count), held: order.subarray(0, count), warnings }
+}
+
+function splitOff(hashes: Float64Array, held: Float64Array): ExampleSplit {
+  const isHeld = new Set(held)
+  const train = byHash(hashes).filter(index => !isHeld.has(hashes[index]!))
+  const leaked = hashes.length - train.length
+  return {
+    train,
+    held: byHash(held),
+    warnings: leaked > 0 ? [`Skipped ${plural(leaked, 'example')} that the validation data has too`] : [],
+  }
+}
+
+function viewOf(
+  { set, heldSet, train, held, warnings }: ExampleSplit & { set: ExampleSet; heldSet: ExampleSet },
+  { files }: TextFiles,
+  { tokenizer }: TextInput,
+  init: OpenDataInit,
+): OpenData {
+  const { batchSize, partition } = init
+  if (train.length < partition.count) throw tooFew(train.length, partition.count, warnings)
+  const own = train.filter((_, i) => i % partition.count === partition.index)
+  const examples: Examples = { count: own.length, batch: indices => exampleBatch(indices.map(i => set.at(own[i]!))) }
+  const validation = Array.from(
+    { length: Math.min(init.validationBatches, Math.ceil(held.length / batchSize)) },
+    (_, i) => exampleBatch(Array.from(held.subarray(i * batchSize, (i + 1) * batchSize), index => heldSet.at(index))),
+  )
+  const targets = validation.flatMap(batch => trainedTokens(batch)!)
+  const tokens = set.sizes.reduce((sum, size) => sum + size, 0)
+  const trainTokens = own.reduce((sum, index) => sum + set.sizes[index]!, 0)
+  const batches: OpenData['reordered'] = stream => ({
+    ...epochs(examples, batchSize, batchOrder({ ...init, stream })),
+    close: () => set.close(),
+  })
+  const columns = listSome([...new Set(files.flatMap(({ schema }) => Object.values(schema!.columns)))])
+  return {
+    train: batches(init.stream),
+    reordered: batches,
+    examples,
+    validation,
+    warnings,
+    share: own.length / set.sizes.length,
+    lengths: {
+      mean: trainTokens / own.length - 1,
+      longest: Math.max(...[set, heldSet].map(({ sizes }) => sizes.reduce((a, b) => Math.max(a, b)))) - 1,
+      mostTrained: Math.max(set.notes.trained!.most, heldSet.notes.trained!.most),
+      trainedShare: set.notes.trained!.total / tokens,
+    },
+    describe: () => ({
+      kind: 'text',
+      vocabulary: tokenizer.vocabulary,
+      documents: set.sizes.length,
+      bytes: set.notes.bytes,
+      tokens,
+      bytesPerToken: tokenizer.byteLength(targets) / targets.length,
+      trainTokens,
+      validationTokens: held.reduce((sum, index) => sum + heldSet.sizes[index]!, 0),
+      fingerprint: fingerprint([tokenizer.id, ...files.map(({ name, bytes }) => `${name}\0${bytes}`)]),
+      summary: `${plural(set.sizes.length, 'example')} (${columns}), ${tokens} tokens; ${partition.count > 1 ? `${describePartition(init)}, ` : ''}${own.length} for training, ${held.length} for validation`,
+    }),
+  }
+}
+
+/** Every example once in each epoch, shuffled anew. The saved state is the epoch and the position in it. */
+function epochs({ count, batch }: Examples, batchSize: number, random: Random): Omit<BatchSource, 'close'> {
+  let [epoch, position] = [0, 0]
+  let order: number[] | undefined
+  const draw = (): number => {
+    if (position >= count) [epoch, position, order] = [(epoch + 1) >>> 0, 0, undefined]
+    order ??= random.fork(epoch).shuffle(Array.from({ length: count }, (_, i) => i))
+    return order[position++]!
+  }
+  return {
+    next: () => batch(Array.from({ length: batchSize }, draw)),
+    save: () => [epoch, position, 0, 0],
+    restore(state) {
+      ;[epoch, position] = state
+      order = undefined
+    },
+  }
+}
+
+function tooFew(count: number, partitions: number, warnings: readonly string[]): MurmurError {
+  const message = `Expected at least ${plural(partitions, 'example')} to train on beside the validation set, found ${count}`
+  return new MurmurError({
+    code: 'CORPUS_TOO_SMALL',
+    message: [message, ...warnings].join('. '),
+    details: { count, partitions },
+  })
+}

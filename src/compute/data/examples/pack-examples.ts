@@ -1,0 +1,89 @@
+import type { Batch } from '../../engine/engine.ts'
+import type { ExampleLengths } from '../open-data.ts'
+import type { Example } from './encode-conversation.ts'
+
+/** Graphs have fixed shapes, so examples are packed into rows of a few sizes. */
+export interface PackShape {
+  tokens: number
+  /** Positions for which logits are computed. */
+  targets: number
+}
+
+export interface Pack {
+  shape: PackShape
+  /** The inputs of `packedModel`. */
+  batch: Batch
+  /** Tokens that the loss counts. */
+  trained: number
+}
+
+/** Each pass reads all weights, so short examples share a row of up to 256 tokens. */
+const SHORT_ROWS = [32, 64, 96, 128, 192, 256]
+
+/** Room for answers beyond their mean share of the tokens, which a shared prefix raises. */
+const TARGET_SLACK = 3
+
+const roundUp = (value: number, unit: number): number => unit * Math.ceil(value / unit)
+
+/** Ascending. Each compiled shape keeps its activations, so long rows halve: together they need twice the memory of the longest. */
+export function packShapes({ longest, mostTrained, trainedShare }: ExampleLengths): PackShape[] {
+  const halved = (tokens: number): number[] => (tokens < 48 ? [] : [...halved(tokens / 2), roundUp(tokens, 16)])
+  const rows = longest <= SHORT_ROWS.at(-1)! ? SHORT_ROWS : halved(longest)
+  return rows.map(tokens => {
+    const targets = Math.max(TARGET_SLACK * trainedShare * tokens, tokens >= longest ? mostTrained : 0)
+    return { tokens, targets: Math.min(tokens, roundUp(targets, 8)) }
+  })
+}
+
+/** First fit, longest first. @param most examples in a pack */
+export function packExamples(examples: readonly Example[], shapes: readonly PackShape[], most = Infinity): Pack[] {
+  const groups: Example[][] = []
+  const shapeOf = (group: readonly Example[]): PackShape | undefined => {
+    const tokens =
+      group.reduce((sum, each) => sum + each.tokens.length - 1, 0) - (group.length - 1) * sharedPrefix(group)
+    const targets = group.reduce((sum, each) => sum + each.trained.filter(Boolean).length, 0)
+    return shapes.find(shape => shape.tokens >= tokens && shape.targets >= targets)
+  }
+  const cost = (group: readonly Example[]): number => shapeOf(group)?.tokens ?? Infinity
+  for (const example of examples.toSorted((a, b) => b.tokens.length - a.tokens.length)) {
+    // Two long rows are cheaper than one of the next size that is mostly padding.
+    const pays = (group: Example[]): boolean =>
+      cost([...group, example]) <= Math.max(SHORT_ROWS.at(-1)!, cost(group) + cost([example]))
+    const group = groups.find(each => each.length < most && pays(each))
+    if (group) group.push(example)
+    else groups.push([example])
+  }
+  return groups.map(group => packOf(group, shapeOf(group)!))
+}
+
+/** Leading tokens that all examples have and that predict nothing, such as a system prompt. They are computed once. */
+function sharedPrefix(group: readonly Example[]): number {
+  const [{ tokens: first }] = group as [Example]
+  let length = 0
+  while (group.every(({ tokens, trained }) => tokens[length] === first[length] && trained[length + 1] === false))
+    length++
+  return length
+}
+
+function packOf(group: readonly Example[], shape: PackShape): Pack {
+  const size = shape.tokens
+  const [inputs, positions] = [new Int32Array(size), new Int32Array(size)]
+  const [rows, targets] = [new Int32Array(shape.targets), new Int32Array(shape.targets)]
+  const mask = new Float32Array(size * size).fill(-1e9)
+  const shared = sharedPrefix(group)
+  let [row, count] = [0, 0]
+  for (const { tokens, trained } of group) {
+    const [start, skipped] = [row, row === 0 ? 0 : shared]
+    for (let at = skipped; at < tokens.length - 1; at++, row++) {
+      inputs[row] = tokens[at]!
+      positions[row] = at
+      mask.fill(0, row * size, row * size + skipped).fill(0, row * size + start, row * size + row + 1)
+      if (!trained[at + 1]) continue
+      rows[count] = row
+      targets[count++] = tokens[at + 1]!
+    }
+  }
+  for (; row < size; row++) mask[row * size + row] = 0
+  const weights = new Float32Array(shape.targets).fill(1 / count, 0, count)
+  return { shape, batch: { inputs, positions, mask, rows, targets, weights }, trained: count }
+}

@@ -1,0 +1,127 @@
+import { pipeline } from 'node:stream'
+import { CsvError, type Info, parse } from 'csv-parse'
+import { parse as parseAll } from 'csv-parse/sync'
+import { invalidData, type Place, plural } from './invalid-data.ts'
+import { MAX_RECORD_CHARACTERS, type RawRecord, RECORD_TOO_LONG, type Recognises } from './raw-record.ts'
+
+/** Spreadsheets may have a title and notes above the header. */
+const MAX_HEADER_LINE = 30
+
+export interface CsvInit {
+  path: string
+  /** The start of the text, in which the header is looked for. */
+  head: string
+  recognises: Recognises
+}
+
+interface Parsed {
+  record: string[]
+  raw: string
+}
+
+interface Header {
+  names: string[]
+  delimiter: string
+  /** Its names have spaces around them, so those around cells are layout too. Elsewhere they are data. */
+  isPadded: boolean
+  /** Lines above it. */
+  above: number
+}
+
+/**
+ * The rows of a CSV or TSV file. Its header is the first row with known column names, which also settles the delimiter.
+ * @throws MurmurError `DATA_INVALID` with the line at which the broken row starts
+ */
+export async function* csvRecords(text: AsyncIterable<string>, init: CsvInit): AsyncGenerator<RawRecord> {
+  const { path } = init
+  const header = findHeader(init)
+  const first = header.above + 2
+  // Kept by the parser's callback: after an error, the stream drops the rows that it had buffered.
+  let line = first
+  const parser = parse<{ cells: string[]; line: number }, Parsed>({
+    delimiter: header.delimiter,
+    record_delimiter: '\n',
+    relax_quotes: true,
+    raw: true,
+    columns: false as never, // its types allow another kind of record only beside this option
+    relax_column_count: true,
+    trim: header.isPadded,
+    max_record_size: MAX_RECORD_CHARACTERS,
+    on_record: ({ record: cells, raw }: Parsed, { lines }: Info) => {
+      // Stray quotes are tolerated within a line. Across lines they would join rows in silence.
+      if (first + lines > line + 1) parseAll(raw, { delimiter: header.delimiter, trim: header.isPadded })
+      const row = { cells, line }
+      line = first + lines
+      return row
+    },
+  })
+  try {
+    for await (const row of pipeline(withoutLines(text, header.above + 1), parser, () => {})) {
+      const record = recordOf(row.cells, header, { path, line: row.line })
+      if (record) yield record
+    }
+  } catch (cause) {
+    if (!(cause instanceof CsvError)) throw cause
+    const problem =
+      cause.code === 'CSV_MAX_RECORD_SIZE' ? RECORD_TOO_LONG : 'the quotes of the row that starts here do not match'
+    throw invalidData({ path, line }, problem, cause)
+  }
+}
+
+/** Undefined for an empty row, and for the header again, as in concatenated files. */
+function recordOf(given: readonly string[], { names, delimiter }: Header, place: Place): RawRecord | undefined {
+  const cells = given.map(cell => cell.trim())
+  if (cells.every(cell => cell === '') || names.every((name, i) => name === cells[i])) return undefined
+  if (names.slice(cells.length).some(Boolean) || cells.slice(names.length).some(cell => cell !== '')) {
+    throw invalidData(
+      place,
+      `found ${plural(cells.length, 'cell')} where the header has ${names.length}: put a cell that contains ${JSON.stringify(delimiter)} or a line break in double quotes`,
+    )
+  }
+  return { value: Object.fromEntries(names.flatMap((name, i) => (name === '' ? [] : [[name, given[i]]]))), place }
+}
+
+function findHeader({ path, head, recognises }: CsvInit): Header {
+  const delimiters = /\.tsv(\.|$)/i.test(path) ? '\t,;|' : ',;\t|'
+  const rows = head
+    .split(/\r\n?|\n/, MAX_HEADER_LINE)
+    .map((line, above) =>
+      widest(
+        [...delimiters].map(delimiter => ({
+          names: namesIn(line, delimiter),
+          delimiter,
+          above,
+          isPadded: line.includes(`${delimiter} `),
+        })),
+      ),
+    )
+  // Without known names, the likeliest header lets the caller say which columns there are.
+  const header =
+    rows.find(({ names }) => recognises(names)) ??
+    rows.find(({ names }) => names.filter(Boolean).length > 1) ??
+    rows[0]!
+  const names = header.names.map(name => name.toLowerCase())
+  const twice = names.find((name, i) => name !== '' && names.indexOf(name) !== i)
+  if (twice && recognises(header.names))
+    throw invalidData({ path, line: header.above + 1 }, `two columns are named ${JSON.stringify(twice)}`)
+  return header
+}
+
+const widest = (headers: readonly Header[]): Header =>
+  headers.reduce((best, each) => (each.names.length > best.names.length ? each : best))
+
+function namesIn(line: string, delimiter: string): string[] {
+  try {
+    return parseAll(line, { delimiter, trim: true })[0]?.map(name => name.trim()) ?? []
+  } catch {
+    return [] // quoted for another delimiter
+  }
+}
+
+async function* withoutLines(text: AsyncIterable<string>, count: number): AsyncGenerator<string> {
+  let left = count
+  for await (let piece of text) {
+    for (; left > 0 && piece.includes('\n'); left--) piece = piece.slice(piece.indexOf('\n') + 1)
+    if (left === 0 && piece !== '') yield piece
+  }
+}

@@ -1,0 +1,149 @@
+import type { MurmurError } from '../../../core/errors.ts'
+import { isMapping } from '../../../core/settings/merge.ts'
+import { Corpus } from '../corpus.ts'
+import type { CorpusDocument } from '../corpus-document.ts'
+import { decodeText, type Encoding, encodingOf, startsWith } from './decode-text.ts'
+import { filePieces, PIECE_BYTES } from './file-pieces.ts'
+import { invalidData, listSome, type Place } from './invalid-data.ts'
+import { jsonRecords } from './json-records.ts'
+import type { RawRecord } from './raw-record.ts'
+import { expectedFields, type Fields, type RecordSchema, schemaOf } from './record-schema.ts'
+
+// The one way into a data file: decompress, decode, parse records.
+
+export interface ReadSettings {
+  fields?: Fields | undefined
+  /** `text` takes JSON and CSV files for plain text, as in a corpus of source code. */
+  format?: 'text' | undefined
+}
+
+export interface DataFile extends CorpusDocument {
+  format: 'text' | 'json' | 'csv' | 'parquet' | 'binary'
+  compression?: 'gzip' | 'zstd' | undefined
+  encoding?: Encoding | undefined
+  /** Plain text whose start needs no decoding, so that its bytes can be read in place. */
+  isVerbatim?: boolean
+}
+
+export interface DataRecord {
+  values: Readonly<Record<string, unknown>>
+  schema: RecordSchema
+  place: Place
+}
+
+type OnRead = (bytes: number) => void
+
+/** Finds out from its first bytes and its name what a file holds. @throws MurmurError `CORPUS_MISSING`, `DATA_INVALID` */
+export async function sniffFile(document: CorpusDocument, settings: ReadSettings): Promise<DataFile> {
+  const raw = await headOf(document)
+  if (startsWith(raw, 'PAR1')) return { ...document, format: 'parquet' }
+  const isZstd = startsWith(raw, '\x28\xb5\x2f\xfd') || startsWith(raw, '\x50\x2a\x4d\x18')
+  const compression = startsWith(raw, '\x1f\x8b') ? 'gzip' : isZstd ? 'zstd' : undefined
+  const head = compression ? await headOf({ ...document, compression }) : raw
+  const encoding = encodingOf(head)
+  if (!encoding) return { ...document, format: 'binary' }
+  const text = new TextDecoder(encoding, { ignoreBOM: true }).decode(head, { stream: true })
+  if (text.startsWith('version https://git-lfs')) {
+    throw invalidData({ path: document.path }, 'is a Git LFS pointer, not the data: run `git lfs pull`')
+  }
+  const format = settings.format ?? formatOf(document.name, text, settings.fields)
+  const isVerbatim = format === 'text' && !compression && encoding === 'utf-8' && !/^\ufeff|[\r\ufffd]/.test(text)
+  return { ...document, format, compression, encoding, isVerbatim }
+}
+
+function formatOf(name: string, head: string, fields: Fields | undefined): DataFile['format'] {
+  const plain = name.replace(/\.(gz|zstd?)$/i, '')
+  if (/\.(jsonl?|ndjson|jsonlines)$/i.test(plain)) return 'json'
+  if (/\.[ct]sv$/i.test(plain)) return 'csv'
+  // Notepad appends .txt to any name, and Excel's "Unicode Text" is a table in a .txt file.
+  if (/^\s*\[?\s*\{\s*"/.test(head)) {
+    const keys = Array.from(head.matchAll(/"([^"\n]{1,200})"\s*:/g), match => match[1]!)
+    return schemaOf(keys, fields) ? 'json' : 'text'
+  }
+  const cells = head
+    .split(/[\r\n]/, 1)[0]!
+    .replaceAll('"', '')
+    .split(/[\t,;]/)
+  const isHeader = cells.length > 1 && cells.every(cell => cell.length < 40 && !cell.startsWith(' '))
+  return isHeader && schemaOf(cells, fields) ? 'csv' : 'text'
+}
+
+async function headOf(file: Omit<DataFile, 'format'>): Promise<Uint8Array> {
+  const head = new Uint8Array(file.compression ? PIECE_BYTES : Math.min(PIECE_BYTES, file.bytes))
+  let filled = 0
+  for await (const piece of readBytes(file)) {
+    head.set(piece.subarray(0, head.length - filled), filled)
+    filled += piece.length
+    if (filled >= head.length) break
+  }
+  return head.subarray(0, filled)
+}
+
+async function* readBytes(file: Omit<DataFile, 'format'>, onRead?: OnRead): AsyncGenerator<Uint8Array> {
+  const { path, compression, bytes } = file
+  const source = new Corpus([file])
+  try {
+    if (compression) yield* (await import('./node-readers.ts')).decompress(source, { path, compression, onRead })
+    else yield* filePieces(source, { start: 0, end: bytes }, onRead)
+  } finally {
+    source.close()
+  }
+}
+
+/** @param onRead called with the bytes of the file that have been read. @throws MurmurError `DATA_INVALID` */
+export function readText(file: DataFile, onRead?: OnRead): AsyncGenerator<string> {
+  return decodeText(readBytes(file, onRead), file.encoding ?? 'utf-8', file.path)
+}
+
+/** Records as they stand in the file, whatever their fields. @throws MurmurError `DATA_INVALID` */
+export async function* readRawRecords(
+  file: DataFile,
+  { fields }: ReadSettings,
+  onRead?: OnRead,
+): AsyncGenerator<RawRecord> {
+  const { path, format, encoding } = file
+  const recognises = (names: readonly string[]): boolean => schemaOf(names, fields) !== undefined
+  if (format === 'json') return yield* jsonRecords(readText(file, onRead), path, recognises)
+  const { csvRecords, parquetRecords } = await import('./node-readers.ts')
+  if (format === 'csv') {
+    const head = new TextDecoder(encoding).decode(await headOf(file))
+    return yield* csvRecords(readText(file, onRead), { path, head, recognises })
+  }
+  const source = new Corpus([file])
+  try {
+    yield* parquetRecords(source, {
+      path,
+      onRead,
+      select: names => Object.values(schemaOf(names, fields)?.columns ?? {}),
+    })
+  } finally {
+    source.close()
+  }
+}
+
+/** @throws MurmurError `DATA_INVALID` for a record with unknown fields, and for documents and examples in one file */
+export async function* readRecords(
+  file: DataFile,
+  settings: ReadSettings,
+  onRead?: OnRead,
+): AsyncGenerator<DataRecord> {
+  let last: { names: string; schema: RecordSchema } | undefined
+  for await (const record of readRawRecords(file, settings, onRead)) {
+    const names = fieldNames(record).join('\0')
+    const schema = names === last?.names ? last.schema : schemaOf(fieldNames(record), settings.fields)
+    if (!schema) throw unknownFields(record, settings)
+    if (last && !last.schema.columns.text !== !schema.columns.text) {
+      throw invalidData(record.place, `expected ${last.schema.name} as in the records before, found ${schema.name}`)
+    }
+    last = { names, schema }
+    yield { values: record.value as DataRecord['values'], schema, place: record.place }
+  }
+}
+
+export const fieldNames = ({ value }: RawRecord): string[] => (isMapping(value) ? Object.keys(value) : [])
+
+export function unknownFields(record: RawRecord, { fields }: ReadSettings): MurmurError {
+  const names = fieldNames(record)
+  const found = names.length > 0 ? `the fields ${listSome(names, 8)}` : 'no fields'
+  return invalidData(record.place, `found ${found}; expected ${expectedFields(fields)}`)
+}

@@ -1,0 +1,31 @@
+import { MurmurError } from '../../../core/errors.ts'
+
+/** A file, or a record in it. Both count from 1; Parquet has rows instead of lines. */
+export interface Place {
+  path: string
+  line?: number
+  row?: number
+}
+
+export function describePlace({ path, line, row }: Place): string {
+  if (line !== undefined) return `${path}, line ${line}`
+  return row === undefined ? path : `${path}, row ${row}`
+}
+
+export function invalidData(place: Place, problem: string, cause?: unknown): MurmurError {
+  const message = withoutEscapes(`${describePlace(place)}: ${problem}`)
+  return new MurmurError({ code: 'DATA_INVALID', message, details: { ...place }, cause })
+}
+
+/** File names and quoted data end up in terminals. */
+export const withoutEscapes = (text: string): string => text.replaceAll(/\p{Cc}/gu, ' ')
+
+/** The first few names, short enough for one line. */
+export function listSome(names: readonly string[], most = 5): string {
+  const shown = names
+    .slice(0, most)
+    .map(name => (name.length > 60 ? `${name.slice(0, 28)}...${name.slice(-28)}` : name))
+  return withoutEscapes(shown.join(', ')) + (names.length > most ? ` and ${names.length - most} more` : '')
+}
+
+export const plural = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`

@@ -1,0 +1,125 @@
+import { isMapping } from '../../../core/settings/merge.ts'
+import { invalidData, type Place } from './invalid-data.ts'
+import { MAX_RECORD_CHARACTERS, type RawRecord, RECORD_TOO_LONG, type Recognises } from './raw-record.ts'
+
+const MAX_DEPTH = 100
+
+/**
+ * The objects of JSON Lines, of a JSON array, or of a wrapper such as `{"data": [...]}`. Files are often named for the wrong one of these,
+ * so the content decides.
+ * @throws MurmurError `DATA_INVALID` with the line at which the broken record starts
+ */
+export async function* jsonRecords(
+  text: AsyncIterable<string>,
+  path: string,
+  recognises: Recognises,
+): AsyncGenerator<RawRecord> {
+  const splitter = new ObjectSplitter(path)
+  let isFirst = true
+  for await (const piece of text) {
+    for (const record of splitter.push(piece)) {
+      if (isFirst) yield* unwrapped(record, recognises)
+      else yield record
+      isFirst = false
+    }
+  }
+  splitter.end()
+}
+
+function unwrapped(record: RawRecord, recognises: Recognises): RawRecord[] {
+  const { value, place } = record
+  if (!isMapping(value) || recognises(Object.keys(value))) return [record]
+  const lists = Object.values(value).filter((list): list is unknown[] => Array.isArray(list) && isMapping(list[0]))
+  return lists.length === 1
+    ? lists[0]!.map((inner, i) => ({ value: inner, place: { path: place.path, row: i + 1 } }))
+    : [record]
+}
+
+/** Finds where top-level objects end, so that `JSON.parse` sees one at a time and errors have a line. */
+class ObjectSplitter {
+  readonly #path: string
+  #line = 1
+  #startLine = 1
+  #depth = 0
+  #isInArray = false
+  #isInString = false
+  #isEscaped = false
+  /** The current object's text from earlier pieces. */
+  #held = ''
+
+  constructor(path: string) {
+    this.#path = path
+  }
+
+  *push(text: string): Generator<RawRecord> {
+    for (let at = 0; at < text.length; ) {
+      if (this.#depth === 0 && text[at] !== '{') {
+        this.#skip(text[at++]!)
+        continue
+      }
+      if (this.#depth === 0) this.#startLine = this.#line
+      const end = this.#scan(text, at)
+      this.#held += text.slice(at, end)
+      at = end
+      if (this.#held.length > MAX_RECORD_CHARACTERS) throw invalidData(this.#place, RECORD_TOO_LONG)
+      if (this.#depth === 0) yield this.#parse()
+    }
+  }
+
+  end(): void {
+    if (this.#depth > 0) throw invalidData(this.#place, 'invalid JSON: the record that starts here is never closed')
+    if (this.#isInArray) throw invalidData(this.#place, 'invalid JSON: the file ends before its array is closed')
+  }
+
+  get #place(): Place {
+    return { path: this.#path, line: this.#startLine }
+  }
+
+  #skip(character: string): void {
+    if (character === '\n') this.#line++
+    else if (character === (this.#isInArray ? ']' : '[')) this.#isInArray = !this.#isInArray
+    else if (!/[\s,]/.test(character)) {
+      throw invalidData(
+        { path: this.#path, line: this.#line },
+        `expected a JSON object, found ${JSON.stringify(character)}`,
+      )
+    }
+  }
+
+  /** @returns the position after the current object, or the end of the text */
+  #scan(text: string, from: number): number {
+    for (let at = from; at < text.length; at++) {
+      const character = text[at]!
+      if (this.#isInString) this.#readInString(character)
+      else if (character === '"') this.#isInString = true
+      else if (character === '\n') this.#line++
+      else if (character === '{' || character === '[') this.#open()
+      else if ((character === '}' || character === ']') && --this.#depth === 0) return at + 1
+    }
+    return text.length
+  }
+
+  #open(): void {
+    if (++this.#depth > MAX_DEPTH)
+      throw invalidData(this.#place, `the record is nested deeper than the limit of ${MAX_DEPTH} levels`)
+  }
+
+  #readInString(character: string): void {
+    if (character === '\n')
+      throw invalidData(this.#place, 'invalid JSON: a string is not closed at the end of its line')
+    if (this.#isEscaped) this.#isEscaped = false
+    else if (character === '\\') this.#isEscaped = true
+    else if (character === '"') this.#isInString = false
+  }
+
+  #parse(): RawRecord {
+    const text = this.#held
+    this.#held = ''
+    try {
+      return { value: JSON.parse(text), place: this.#place }
+    } catch (cause) {
+      // V8 counts lines within the record, which would contradict the file's.
+      throw invalidData(this.#place, `invalid JSON: ${(cause as Error).message.replace(/ \(line \d+.*$/, '')}`, cause)
+    }
+  }
+}

@@ -1,0 +1,15 @@
+import type { Place } from './invalid-data.ts'
+
+/** A JSON value, or a row of a table by its column names. */
+export interface RawRecord {
+  value: unknown
+  place: Place
+}
+
+/** Whether a record with these field names can be trained on. */
+export type Recognises = (names: readonly string[]) => boolean
+
+/** A record is held in memory whole. The longest novels have a few million characters. */
+export const MAX_RECORD_CHARACTERS = 64_000_000
+
+export const RECORD_TOO_LONG = `the record that starts here is longer than the limit of ${MAX_RECORD_CHARACTERS / 1e6} MB, or is never closed`

@@ -1,0 +1,97 @@
+import { MurmurError } from '../../../core/errors.ts'
+import type { CorpusDocument, SkippedFile } from '../corpus-document.ts'
+import { type DataFile, fieldNames, type ReadSettings, readRawRecords, sniffFile, unknownFields } from './data-file.ts'
+import { invalidData, listSome, plural } from './invalid-data.ts'
+import { type RecordSchema, schemaOf } from './record-schema.ts'
+
+export interface SurveyedFile extends DataFile {
+  /** Of its first record; absent for plain text. */
+  schema?: RecordSchema
+  /** Fields of that record which are not read. */
+  ignored?: string[]
+}
+
+/** Which files are trained on, and as what. */
+export interface Survey {
+  /** The loss counts every token of a document, but only the answers of an example. */
+  content: 'documents' | 'examples'
+  files: SurveyedFile[]
+  skipped: SkippedFile[]
+}
+
+/** Why a file cannot be trained on: in short where it is skipped, and as an error where the user named it. */
+interface Unusable {
+  reason: string
+  error: MurmurError
+}
+
+/**
+ * Looks at the start of each file. One that cannot be trained on is refused if the user named it, and skipped if a folder holds it.
+ * @throws MurmurError `DATA_INVALID`, `CORPUS_MISSING`
+ */
+export async function surveyFiles(documents: readonly CorpusDocument[], settings: ReadSettings): Promise<Survey> {
+  const usable: SurveyedFile[] = []
+  const skipped: (SkippedFile & Unusable)[] = []
+  const skip = ({ path, isNamed }: CorpusDocument, why: Unusable): void => {
+    if (isNamed) throw why.error
+    skipped.push({ path, ...why })
+  }
+  for (const document of documents) {
+    const found = await surveyFile(document, settings)
+    if ('error' in found) skip(document, found)
+    else usable.push(found)
+  }
+  if (usable.length === 0) throw (skipped.find(({ reason }) => reason !== 'binary') ?? skipped[0])?.error ?? noFiles()
+  const examples = usable.filter(hasExamples)
+  for (const file of examples.length > 0 ? usable.filter(each => !hasExamples(each)) : []) {
+    const problem = `holds documents, but ${examples[0]!.path} holds examples: a peer trains on one kind`
+    skip(file, { reason: 'documents beside examples', error: invalidData({ path: file.path }, problem) })
+  }
+  return {
+    content: examples.length > 0 ? 'examples' : 'documents',
+    files: examples.length > 0 ? examples : usable,
+    skipped: skipped.map(({ path, reason }) => ({ path, reason })),
+  }
+}
+
+const hasExamples = ({ schema }: SurveyedFile): boolean => schema !== undefined && !schema.columns.text
+
+const noFiles = (): MurmurError => new MurmurError({ code: 'CORPUS_MISSING', message: 'No file is left to train on' })
+
+async function surveyFile(document: CorpusDocument, settings: ReadSettings): Promise<SurveyedFile | Unusable> {
+  const { path } = document
+  const file = await sniffFile(document, settings)
+  if (file.format === 'text') return file
+  if (file.format === 'binary') {
+    const problem = 'is a binary file: expected text, JSONL, JSON, CSV or TSV, plain or in gzip or zstd, or Parquet'
+    return { reason: 'binary', error: invalidData({ path }, problem) }
+  }
+  try {
+    for await (const record of readRawRecords(file, settings)) {
+      const schema = schemaOf(fieldNames(record), settings.fields)
+      if (!schema) return { reason: 'unknown fields', error: unknownFields(record, settings) }
+      return {
+        ...file,
+        schema,
+        ignored: fieldNames(record).filter(name => !Object.values(schema.columns).includes(name)),
+      }
+    }
+  } catch (error) {
+    // Folders hold all kinds of .json files that are not data; in other formats a broken record is a fault.
+    if (error instanceof MurmurError && /\.json$/i.test(path)) return { reason: 'not JSON records', error }
+    throw error
+  }
+  return { reason: 'no records', error: invalidData({ path }, 'has no records') }
+}
+
+/** What the user should know about files and columns that are left out, a line each. */
+export function surveyWarnings({ content, files, skipped }: Survey, { fields }: ReadSettings): string[] {
+  const lines = [...Map.groupBy(skipped, ({ reason }) => reason)].map(
+    ([reason, group]) =>
+      `Skipped ${plural(group.length, 'file')} (${reason}): ${listSome(group.map(({ path }) => path))}`,
+  )
+  const ignored = [...new Set(files.flatMap(file => file.ignored ?? []))].filter(name => !/^_?id$/i.test(name))
+  if (content === 'examples' || fields || ignored.length === 0) return lines
+  const remedy = `--set 'data.fields={prompt: text, completion: COLUMN}'`
+  return [...lines, `Only the field text is read, not ${listSome(ignored)}: to train on answers, pass ${remedy}`]
+}

@@ -1,0 +1,25 @@
+import type { ChatTemplate } from './chat-template.ts'
+import { endTokens } from './end-tokens.ts'
+import type { Tokenizer } from './tokenizer.ts'
+
+/** How a model marks documents and conversations, as plain data that threads can share. */
+export interface TextFormat {
+  template?: ChatTemplate['source']
+  /** Tokens in front of a document. */
+  begins: readonly number[]
+  /** Tokens that end a document or an answer. Training appends the first. */
+  ends: readonly number[]
+}
+
+export const formatOfModel = ({ chat, begins, ends }: TextFormat & { chat: ChatTemplate }): TextFormat => ({
+  template: chat.source,
+  begins,
+  ends,
+})
+
+/** For a model that is trained from scratch. Bytes have no end token. */
+export function formatOfTokenizer(tokenizer: Tokenizer): TextFormat {
+  // The built-in tokenizer would have to derive all of its merges for `json`.
+  const ends = tokenizer.id === 'gpt2' ? [tokenizer.vocabulary - 1] : endTokens(tokenizer.json().added_tokens ?? [], [])
+  return { begins: [], ends }
+}

@@ -1,0 +1,61 @@
+import type { CorpusDocument, SkippedFile } from './corpus-document.ts'
+import type { ReadSettings } from './files/data-file.ts'
+import { invalidData } from './files/invalid-data.ts'
+import { type Survey, surveyFiles, surveyWarnings } from './files/survey-files.ts'
+import { findDocuments } from './find-documents.ts'
+import type { OpenDataInit } from './open-data.ts'
+import type { TextFormat } from './text-format.ts'
+import type { TokenCacheInit } from './token-cache.ts'
+import type { Tokenizer } from './tokenizer.ts'
+
+/** Everything that decides how files become tokens. */
+export interface TextInput {
+  tokenizer: Tokenizer
+  format: TextFormat
+  settings: ReadSettings & { system?: string | undefined }
+  cache: TokenCacheInit
+}
+
+export interface TextFiles extends Survey {
+  /** The user's own validation files, instead of a share of `files`. */
+  validation?: Survey['files'] | undefined
+  warnings: string[]
+}
+
+type TextPlaces = Pick<OpenDataInit, 'directory' | 'files' | 'validationPaths'> & { paths: readonly string[] }
+
+/** @throws MurmurError `CORPUS_MISSING`, `DATA_INVALID` */
+export async function findTextFiles(
+  { paths, files, directory, validationPaths }: TextPlaces,
+  settings: ReadSettings,
+): Promise<TextFiles> {
+  const held = validationPaths && (await findTextFiles({ paths: validationPaths, directory }, settings))
+  const passed: SkippedFile[] = []
+  const documents = files ? files.map(documentOf) : findDocuments(paths, directory, file => passed.push(file))
+  // A folder often holds its validation file too.
+  const heldPaths = new Set(held?.files.map(({ path }) => path))
+  const found = await surveyFiles(
+    documents.filter(({ path }) => !heldPaths.has(path)),
+    settings,
+  )
+  if (held && held.content !== found.content) {
+    throw invalidData(
+      { path: held.files[0]!.path },
+      `holds ${held.content}, but the training data holds ${found.content}`,
+    )
+  }
+  const survey = { ...found, skipped: [...passed, ...found.skipped] }
+  return {
+    ...survey,
+    validation: held?.files,
+    warnings: [...surveyWarnings(survey, settings), ...(held?.warnings ?? [])],
+  }
+}
+
+const documentOf = (file: File): CorpusDocument => ({
+  path: file.name,
+  name: file.name,
+  bytes: file.size,
+  file,
+  isNamed: true,
+})

@@ -1,0 +1,36 @@
+import { eagerEngine } from '../engine/eager/eager-engine.ts'
+import { type BackendName, isEager, type Precision, type TrainingGraph, type TrainingMemory } from '../engine/engine.ts'
+import { onnxEngine } from '../engine/onnx-engine.ts'
+import type { Model } from '../models/model.ts'
+import { compileClippedSums } from '../privacy/private-graph.ts'
+import { type ExamplePacking, exampleGraph } from './example-graph.ts'
+
+export interface CompileGraphInit {
+  backend: BackendName
+  threads?: number | undefined
+  precision?: Precision
+  batchSize: number
+  microBatches: number
+  /** Largest norm of each example's gradient: the graph gives their sum. @default it gives their mean */
+  clip?: number | undefined
+  /** Where batches hold examples of any length. */
+  packing?: ExamplePacking | undefined
+}
+
+/**
+ * The training graph for a run's kind of batches. With `clip` or `packing` it takes a whole batch and divides it itself; else a micro-batch.
+ * @throws MurmurError `KERNEL_UNSUPPORTED`, `BACKEND_UNAVAILABLE`, `USAGE`
+ */
+export async function compileGraph(
+  model: Model,
+  memory: TrainingMemory,
+  init: CompileGraphInit,
+): Promise<TrainingGraph> {
+  const { backend, threads, precision, batchSize, microBatches, clip, packing } = init
+  if (clip !== undefined && !packing) return await compileClippedSums(model, memory, { ...init, clip })
+  const engine = isEager(backend) ? await eagerEngine(backend) : onnxEngine({ backend, threads, precision })
+  const together = batchSize / microBatches
+  return packing
+    ? await exampleGraph(engine, model, memory, { ...packing, together, clip })
+    : await engine.compileTraining(model, together, memory)
+}

@@ -1,0 +1,83 @@
+import type { Arena } from '../../core/arena.ts'
+import { addScaled } from '../../core/vector.ts'
+import { examplesIn } from '../data/examples/example-batch.ts'
+import { type PackShape, packExamples, packShapes } from '../data/examples/pack-examples.ts'
+import type { ExampleLengths, OpenData } from '../data/open-data.ts'
+import type { Batch, Engine, TrainingGraph, TrainingMemory } from '../engine/engine.ts'
+import { type Measurement, meanMeasurement } from '../engine/measurement.ts'
+import type { Model, SequenceModel } from '../models/model.ts'
+import { packedModel } from '../models/packed-model.ts'
+import { clipping } from '../optim/clip.ts'
+
+export interface ExamplePacking {
+  lengths: ExampleLengths
+  /** Its shape is compiled at once, so that a backend that does not work fails before training. Others follow when they are needed. */
+  sample: Batch
+  /** Room for the gradient of one pass. */
+  scratch: Float32Array<SharedArrayBuffer>
+}
+
+/** Undefined for data whose batches are the model's inputs. @param values length of a gradient */
+export const packingOf = (
+  { lengths, validation }: OpenData,
+  arena: Arena,
+  values: number,
+): ExamplePacking | undefined => lengths && { lengths, sample: validation[0]!, scratch: arena.floats(values) }
+
+interface ExampleGraphInit extends ExamplePacking {
+  /** Most examples in one pass: the size of a micro-batch. */
+  together: number
+  /** For DP-SGD: the gradient is the sum of the examples' own, each clipped to this norm. @default the mean over trained tokens */
+  clip?: number | undefined
+}
+
+/** A training graph for batches of examples. Every trained token has the same weight, however the batch is divided into passes. */
+export async function exampleGraph(
+  engine: Engine,
+  model: Model,
+  memory: TrainingMemory,
+  init: ExampleGraphInit,
+): Promise<TrainingGraph> {
+  const { scratch, clip } = init
+  const shapes = packShapes(init.lengths)
+  const packsOf = (batch: Batch) => packExamples(examplesIn(batch), shapes, clip === undefined ? init.together : 1)
+  const graphs = new Map<PackShape, TrainingGraph>()
+  const graphFor = async (shape: PackShape): Promise<TrainingGraph> => {
+    const graph =
+      graphs.get(shape) ??
+      (await engine.compileTraining(packedModel(model as SequenceModel, shape), 1, { ...memory, gradients: scratch }))
+    graphs.set(shape, graph)
+    return graph
+  }
+  const first = await graphFor(packsOf(init.sample)[0]!.shape)
+  return {
+    backend: first.backend,
+    threads: first.threads,
+    activationBytes: first.activationBytes,
+    async lossAndGradients(batch, gradientInit) {
+      const packs = packsOf(batch)
+      const total = packs.reduce((sum, { trained }) => sum + trained, 0)
+      let loss = 0
+      memory.gradients.fill(0)
+      for (const pack of packs) {
+        const share = pack.trained / total
+        loss += share * (await (await graphFor(pack.shape)).lossAndGradients(pack.batch, gradientInit))
+        addScaled(memory.gradients, scratch, clip === undefined ? share : clipping(scratch, clip).scale)
+      }
+      return loss
+    },
+    async evaluate(batch) {
+      const packs = packsOf(batch)
+      const parts: Measurement[] = []
+      for (const pack of packs) parts.push(await (await graphFor(pack.shape)).evaluate(pack.batch))
+      return meanMeasurement(
+        parts,
+        packs.map(({ trained }) => trained),
+      )
+    },
+    orthogonalize: (...vector) => first.orthogonalize(...vector),
+    async release() {
+      for (const graph of graphs.values()) await graph.release()
+    },
+  }
+}

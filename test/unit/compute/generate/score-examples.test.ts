@@ -1,0 +1,27 @@
+import test from 'ava'
+import { byteTokenizer } from '../../../../src/compute/data/byte-tokenizer.ts'
+import { scoreExamples } from '../../../../src/compute/generate/score-examples.ts'
+import type { TokenGenerator } from '../../../../src/compute/generate/token-generator.ts'
+
+/** The score on the answer "yes" of a model that says this; a dot ends an answer. */
+async function scoreOf(said: string) {
+  const tokens = [...Buffer.from(said)]
+  const generator = {
+    context: 100,
+    review: async () => [0, 1, 2, 3].map(i => ({ best: tokens[i] ?? 0, logProbability: -i })),
+    async *generate() {
+      for (const token of tokens.slice(0, -1)) yield { token }
+    },
+  } as unknown as TokenGenerator
+  const set = {
+    sizes: [5],
+    at: () => ({ tokens: [...Buffer.from('?yes.')], trained: [false, true, true, true, true] }),
+  }
+  return await scoreExamples({ generator, tokenizer: byteTokenizer, ends: [46] }, set, new AbortController().signal)
+}
+
+test('an answer is exact if its text is, but for white space around it', async t => {
+  for (const said of ['yes.', ' yes.', 'yes\n.']) t.is((await scoreOf(said)).metrics.exactMatch, 1, said)
+  for (const said of ['no.', 'ye.', 'yes sir.', 'Yes.', '.']) t.is((await scoreOf(said)).metrics.exactMatch, 0, said)
+  t.like(await scoreOf('Yes.'), { loss: 1.5, tokens: 4, metrics: { accuracy: 0.75 } })
+})
