@@ -1,5 +1,5 @@
 import { join, relative } from 'node:path'
-import type { Command } from 'commander'
+import { type Command, Option } from 'commander'
 import { shippedTokenizer } from '../../compute/data/shipped-files.ts'
 import { MurmurError } from '../../core/errors.ts'
 import type { Override } from '../../peer/specification/overrides.ts'
@@ -14,6 +14,8 @@ import { PAGE_PORT } from '../web/page-port.ts'
 const STEPS = 500
 
 interface DemoOptions extends DashboardOption, SettingOptions {
+  fineTune?: boolean
+  data?: string[]
   peers: number
   averaging: boolean
   comparison: boolean
@@ -30,6 +32,7 @@ export function addDemo(program: Command, run: Runner): void {
       'Starts a bootstrap node and four peers, each in its own process on 127.0.0.1. The peers find each other through the bootstrap node, train a small GPT on Moby-Dick, and average their parameters with random peers. One more peer trains alone, for comparison; at the end both continue a sentence. Takes two to four minutes on two cores.',
     examples: [
       ['murmur demo --dashboard', 'Run the swarm and show it in the browser, as `npm start` does'],
+      ['murmur demo --fine-tune', 'Fine-tune a pretrained model with LoRA, and compare the swarm with a lone peer'],
       ['murmur demo --no-averaging', 'Train the same peers without averaging, for comparison'],
       ['murmur demo --steps 200 --learning-rate 0.002', 'Change some settings'],
       ['murmur demo my.yaml --peers 2 --json', 'Run another specification and print the results as JSON'],
@@ -39,6 +42,13 @@ export function addDemo(program: Command, run: Runner): void {
       '[run.yaml]',
       `Run specification; each peer gets one partition of its data (default: ${STEPS} steps of the default run)`,
     )
+    .addOption(
+      new Option(
+        '--fine-tune',
+        'Fine-tune SmolLM2-135M-Instruct (a download of 270 MB) at three sites with different examples',
+      ).conflicts(['peers', 'data', 'web']),
+    )
+    .option('--data <path...>', 'Files that the peers divide among themselves (default: what your run.yaml names)')
     .option('--peers <n>', 'Number of peers', integer(1, 64), 4)
     .option('--no-averaging', 'Train without averaging, as a baseline')
     .option('--no-comparison', 'Do not train another peer alone')
@@ -57,10 +67,15 @@ async function demo(context: CommandContext, options: DemoOptions, path: string 
   const { loadSpecification } = await import('../../peer/specification/load.ts')
   const { expertsOf } = await import('../../compute/models/registry.ts')
   const { identifyFiles } = await import('../../peer/identify-files.ts')
+  const { fineTuningSettings, runFineTuningDemo, SITES } = await import('../demo/fine-tuning.ts')
+  const { fineTune, data } = options
+  const asked = overridesOf(options)
+  const isStandard = path === undefined && !asked.some(({ key }) => key === 'base')
   const overrides = [
-    ...(path === undefined ? standardSettings() : []),
-    ...overridesOf(options),
-    { key: 'data.partitions', value: `${options.peers}`, from: 'murmur demo' },
+    ...(fineTune ? fineTuningSettings() : isStandard ? standardSettings() : []),
+    ...asked,
+    ...(data ? [{ key: 'data.paths', value: JSON.stringify(data), from: '--data' }] : []),
+    { key: 'data.partitions', value: `${fineTune ? 1 : options.peers}`, from: 'murmur demo' },
   ]
   const { specification: given, model } = await loadSpecification(path, { overrides })
   if (expertsOf(given.model) !== undefined) {
@@ -70,12 +85,12 @@ async function demo(context: CommandContext, options: DemoOptions, path: string 
   }
   const specification = await identifyFiles(await fetchModels(context, given, { path, overrides }), '.', context.signal)
   const time = new Date(context.clock.date()).toISOString().slice(0, 19).replaceAll(':', '-')
-  await runDemo(context, {
+  await (fineTune ? runFineTuningDemo : runDemo)(context, {
     specification: {
       ...specification,
       ...(options.averaging ? {} : { averaging: { algorithm: 'none' as const } }),
     },
-    peers: options.peers,
+    peers: fineTune ? SITES.length : options.peers,
     compare: options.averaging && options.comparison,
     dashboard: options,
     web: options.web === true ? PAGE_PORT : options.web,

@@ -9,7 +9,7 @@ import type { RunSpecification } from '../../peer/specification/schema.ts'
 import { storedYaml } from '../../peer/specification/stored-yaml.ts'
 import type { CommandContext } from '../command.ts'
 import { type DashboardOption, openDashboard } from '../dashboard-option.ts'
-import { Swarm } from '../swarm/swarm.ts'
+import { type PeerEnd, Swarm } from '../swarm/swarm.ts'
 import { trainLonePeer } from './lone-peer.ts'
 import { measureSwarm, parametersOf } from './measure.ts'
 import { outcomeOf, outcomeText } from './outcome.ts'
@@ -19,6 +19,8 @@ export interface DemoInit {
   specification: RunSpecification
   /** The file of a model that is a module: absolute. */
   model?: string
+  /** See `SwarmInit`. */
+  sites?: readonly string[]
   peers: number
   /** Also trains one more peer alone. */
   compare: boolean
@@ -29,8 +31,24 @@ export interface DemoInit {
   directory: string
 }
 
-export async function runDemo(context: CommandContext, init: DemoInit): Promise<void> {
-  const { output, interrupt, clock, signal } = context
+interface TrainedDemo {
+  finished: PeerEnd[]
+  /** Their parameters before the first step. */
+  first: Float32Array[]
+  /** Those of the lone peer after the last. */
+  alone: Float32Array | undefined
+  wallSeconds: number
+}
+
+/** @param resources keep the dashboard open */
+export async function trainDemo(
+  context: CommandContext,
+  init: DemoInit,
+  resources: AsyncDisposableStack,
+): Promise<TrainedDemo> {
+  const { output, interrupt, clock } = context
+  const failure = new AbortController()
+  const signal = AbortSignal.any([context.signal, failure.signal])
   const { specification, model, directory, compare } = init
   const run = runId(specification)
   const specificationPath = join(directory, 'run.yaml')
@@ -42,7 +60,6 @@ export async function runDemo(context: CommandContext, init: DemoInit): Promise<
     `Starting a bootstrap node and ${init.peers} peers on 127.0.0.1${lone}: run ${run}, directory ${directory}`,
   )
 
-  await using resources = new AsyncDisposableStack()
   const shown = { name: directory, run, specification }
   const dashboard = await openDashboard(context, init.dashboard, shown, resources)
   const starts = new Map<string, Promise<Float32Array>>()
@@ -53,6 +70,7 @@ export async function runDemo(context: CommandContext, init: DemoInit): Promise<
     run,
     model,
     data: dataFiles(specification),
+    sites: init.sites,
     peers: init.peers,
     web: init.web,
     partitions: specification.data.partitions,
@@ -71,7 +89,11 @@ export async function runDemo(context: CommandContext, init: DemoInit): Promise<
         if (output.json) output.result({ type: 'page', url }, () => '')
         output.line(`Join with a browser of this machine: ${url}`)
       },
-      onFailure: (name, why) => output.warn(`${name} ${why}; the other peers continue`),
+      onFailure: (name, why) => {
+        // With a base, the others would wait half an hour for a peer that never starts.
+        if (!specification.base || starts.has(name)) return output.warn(`${name} ${why}; the other peers continue`)
+        failure.abort(new MurmurError({ code: 'TRAINER_FAILED', message: `${name} ${why}` }))
+      },
       // Read now, because later checkpoints replace it.
       onFirstCheckpoint: (name, { path }) => {
         const reading = parametersOf(path)
@@ -94,8 +116,16 @@ export async function runDemo(context: CommandContext, init: DemoInit): Promise<
   }
   const alone = await trainingAlone
   if (compare && !alone) output.warn('the peer that trained alone did not finish')
-  output.line('Evaluating the averaged model ...')
   const first = await Promise.all(finished.map(({ name }) => starts.get(name)!))
+  return { finished, first, alone, wallSeconds }
+}
+
+export async function runDemo(context: CommandContext, init: DemoInit): Promise<void> {
+  const { output, signal } = context
+  const { specification, model, directory } = init
+  await using resources = new AsyncDisposableStack()
+  const { finished, first, alone, wallSeconds } = await trainDemo(context, init, resources)
+  output.line('Evaluating the averaged model ...')
   const checkpoints = finished.map(peer => runPaths(peer.directory).checkpoints)
   const last = await Promise.all(checkpoints.map(parametersOf))
   const moments = alone ? [first, last, [alone]] : [first, last]

@@ -17,6 +17,8 @@ export interface SwarmInit {
   model?: string
   /** The files that the run trains on; none for text that every peer has. */
   data: readonly string[]
+  /** A file for each peer, instead of a partition of `data`. */
+  sites?: readonly string[] | undefined
   peers: number
   /** Of the data, assigned to peers in turn. */
   partitions: number
@@ -114,7 +116,7 @@ export class Swarm {
     signal: AbortSignal,
     onListening?: (invitation: Invitation) => void,
   ): Promise<PeerEnd> {
-    const { specificationPath, peers, partitions, regions, web, finalMean = true } = this.#init
+    const { specificationPath, peers, partitions, regions, sites, web, finalMean = true } = this.#init
     const name = `peer-${index + 1}`
     const directory = join(this.#init.directory, name)
     const first = ['start', specificationPath, '--bootstrap', where]
@@ -131,7 +133,11 @@ export class Swarm {
       `${peers}`,
       ...(finalMean ? [] : ['--no-final-mean']),
       ...(regions === undefined ? [] : ['--region', `${index % regions}`]),
-      ...trainingArguments(this.#init, index % partitions, directory),
+      ...trainingArguments(
+        sites ? { ...this.#init, data: [sites[index]!] } : this.#init,
+        index % partitions,
+        directory,
+      ),
     ]
     let summary: PeerSummary | undefined
     const child = this.#spawn([...role, ...common], line => {

@@ -7,3 +7,6 @@ export const shippedTextFolder = fileURLToPath(new URL('moby-dick', texts))
 
 /** A byte-pair encoding of 2,048 tokens, made from that text. */
 export const shippedTokenizer = fileURLToPath(new URL('moby-dick-tokenizer.json', texts))
+
+/** The examples of `murmur demo --fine-tune`. */
+export const shippedExamplesFolder = fileURLToPath(new URL('help-desk', texts))
