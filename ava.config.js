@@ -1,16 +1,21 @@
 import { createHash } from 'node:crypto'
 import { join, relative } from 'node:path'
+import { bundledPackages } from './test/support/bundled-packages.ts'
 
 const root = import.meta.dirname
 /** The longest files come first: else one of them runs alone at the end. */
 const isLong = file => /[\\/](fuzz|silent-peers|swarm|swarm-endings)\.test\.ts$/.test(file)
 const mixed = file => `${isLong(file) ? 0 : 1}${createHash('sha256').update(relative(root, file)).digest('hex')}`
 
+/** AVA turns them on. Stripped types need none, and reading those of tfjs is much of a trainer's start. */
+const NO_SOURCE_MAPS = '--import=data:text/javascript,process.setSourceMapsEnabled(false)'
+
 export default {
   files: ['test/**/*.test.ts'],
   extensions: { ts: 'module' },
   require: ['./test/support/new-connections.ts'],
   workerThreads: false,
+  nodeArguments: [NO_SOURCE_MAPS, await bundledPackages()],
   // Each file is a process of its own, and most load the same modules: these are compiled once, which halves the time of many files.
   environmentVariables: { NODE_COMPILE_CACHE: join(root, 'node_modules/.cache/compiled') },
   // Only against hanging: a busy machine is slow, not broken. No test has a limit of its own.

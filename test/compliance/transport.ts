@@ -523,7 +523,8 @@ function text(data: Uint8Array): string {
 
 function bytes(length: number, seed: number): Uint8Array {
   const stream = random(`bytes ${seed}`)
-  const words = Uint32Array.from({ length: Math.ceil(length / 4) }, () => stream.integer(2 ** 32))
+  const words = new Uint32Array(Math.ceil(length / 4))
+  for (let i = 0; i < words.length; i++) words[i] = stream.integer(2 ** 32)
   return new Uint8Array(words.buffer, 0, length)
 }
 

@@ -34,10 +34,13 @@ const SENTINEL = 12345
 /** Like parameters and gradients: of many magnitudes, some zero. */
 const tame = (stream: Random) => (stream.integer(9) === 0 ? 0 : stream.normal() * 10 ** (stream.integer(8) - 4))
 
+const bits = new Uint32Array(1)
+const bitsAsFloat = new Float32Array(bits.buffer)
+
 /** Whatever bits there are that are finite: subnormal, huge, minus zero. */
 const finite = (stream: Random) => {
-  const bits = new Uint32Array([stream.integer(2 ** 32)])
-  const [value] = new Float32Array(bits.buffer)
+  bits[0] = stream.integer(2 ** 32)
+  const value = bitsAsFloat[0]
   return Number.isFinite(value) ? value! : -0
 }
 
@@ -75,7 +78,7 @@ class Workbench {
   /** Of the bits of every vector and the sentinels behind it. NaN is one number, whatever its bits. */
   digest(): string {
     const hash = createHash('sha256')
-    for (const whole of this.#whole) hash.update(Float32Array.from(whole.subarray(this.#offset), canonical))
+    for (const whole of this.#whole) hash.update(canonicalCopy(whole.subarray(this.#offset)))
     return hash.digest('hex')
   }
 
@@ -89,6 +92,12 @@ class Workbench {
 }
 
 const canonical = (value: number) => (Number.isNaN(value) ? Number.NaN : value)
+
+function canonicalCopy(values: Vector): Float32Array {
+  const copy = values.slice()
+  for (let i = 0; i < copy.length; i++) copy[i] = canonical(copy[i]!)
+  return copy
+}
 
 const layoutOf = (length: number) =>
   layoutParameters([

@@ -1,8 +1,9 @@
-import { existsSync } from 'node:fs'
-import { glob, mkdir, mkdtemp, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
+import { globSync } from 'node:fs'
+import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { build } from 'esbuild'
+import { bundledPackages } from './bundled-packages.ts'
+import { cachedBundle } from './cached-bundle.ts'
 
 /**
  * End-to-end tests start hundreds of processes, and each would spend about a second of processor time on finding and linking 1,200
@@ -10,70 +11,31 @@ import { build } from 'esbuild'
  */
 
 const root = join(import.meta.dirname, '../..')
-const CACHE = join(root, 'node_modules/.cache/bundled-source')
-
-const DAY_MS = 86_400_000
 
 /** What `bin/murmur.js` and the threads of a peer load first. */
-const ENTRIES = ['cli/main', 'compute/trainer/worker', 'compute/engine/halves/worker', 'compute/decoder/worker']
+const ENTRIES = [
+  'cli/main',
+  'compute/trainer/worker',
+  'compute/engine/halves/worker',
+  'compute/decoder/worker',
+  'compute/lending/worker',
+  'experiment/cells/worker',
+]
 
 /** The environment in which Node processes, and those they start, load the bundle when asked for one of these files of the source. */
 export async function bundledSource(): Promise<Record<string, string>> {
-  const name = String(await newestChange())
-  if (!existsSync(join(CACHE, name))) await makeBundle(name)
-  const places = ENTRIES.map(entry => [sourceUrl(`${entry}.ts`), pathToFileURL(join(CACHE, name, `${entry}.js`)).href])
-  const hook = `import { registerHooks } from 'node:module'
-    const bundled = new Map(${JSON.stringify(places)})
-    registerHooks({ resolve: (url, context, next) => next(bundled.get(url) ?? url, context) })`
-  const options = `--import=data:text/javascript,${encodeURIComponent(hook)}`
-  return { NODE_OPTIONS: [process.env.NODE_OPTIONS, options].filter(Boolean).join(' ') }
-}
-
-const sourceUrl = (path: string) => pathToFileURL(join(root, 'src', path)).href
-
-/** Of the source, of installed packages and of this file. */
-async function newestChange(): Promise<number> {
-  const changed = async (path: string) => (await stat(path)).mtimeMs
-  let newest = Math.max(
-    await changed(import.meta.filename),
-    await changed(join(root, 'node_modules/.package-lock.json')),
-  )
-  for await (const path of glob('src/**/*.ts', { cwd: root }))
-    newest = Math.max(newest, await changed(join(root, path)))
-  return newest
-}
-
-/** Several processes may do it at once: the first to end wins. */
-async function makeBundle(name: string): Promise<void> {
-  await mkdir(CACHE, { recursive: true })
-  const own = await mkdtemp(join(CACHE, 'new-'))
-  await build({
-    absWorkingDir: root,
-    entryPoints: ENTRIES.map(entry => `src/${entry}.ts`),
-    outbase: 'src',
-    outdir: own,
-    bundle: true,
-    splitting: true,
-    format: 'esm',
-    platform: 'node',
-    target: 'node24',
-    // Native code, what users' modules import too, and a CommonJS package whose names are imported as it runs.
-    external: ['esbuild', 'onnxruntime-*', '@tensorflow/*', 'prom-client'],
-    banner: { js: `const require = process.getBuiltinModule('module').createRequire(import.meta.url)` },
-    plugins: [{ name: 'own-urls', setup: ({ onLoad }) => onLoad({ filter: /[\\/]src[\\/].*\.ts$/ }, withOwnUrl) }],
+  const paths = ENTRIES.map(entry => join(root, 'src', `${entry}.ts`))
+  const source = await cachedBundle({
+    name: 'source',
+    inputs: [import.meta.filename, ...globSync('src/**/*.ts', { cwd: root }).map(path => join(root, path))],
+    entries: new Map(paths.map(path => [pathToFileURL(path).href, path])),
+    options: {
+      // Native code, what users' modules import too, and a CommonJS package whose names are imported as it runs.
+      external: ['esbuild', 'onnxruntime-*', '@tensorflow/*', 'prom-client'],
+      plugins: [{ name: 'own-urls', setup: ({ onLoad }) => onLoad({ filter: /[\\/]src[\\/].*\.ts$/ }, withOwnUrl) }],
+    },
   })
-  await writeFile(join(own, 'package.json'), '{"type": "module"}')
-  await rename(own, join(CACHE, name)).catch(() => rm(own, { recursive: true }))
-  await removeOutdated()
-}
-
-/** Not at once: tests that are still running may use an older bundle. */
-async function removeOutdated(): Promise<void> {
-  for (const name of await readdir(CACHE)) {
-    const path = join(CACHE, name)
-    const { mtimeMs } = await stat(path).catch(() => ({ mtimeMs: Date.now() }))
-    if (Date.now() - mtimeMs > DAY_MS) await rm(path, { recursive: true, force: true })
-  }
+  return { NODE_OPTIONS: [process.env.NODE_OPTIONS, source, await bundledPackages()].filter(Boolean).join(' ') }
 }
 
 /** Modules find pages, texts and threads beside their source. */

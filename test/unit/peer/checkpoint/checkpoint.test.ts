@@ -1,6 +1,7 @@
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 import test, { type ExecutionContext } from 'ava'
 import type { StateVector } from '../../../../src/compute/replica/replica.ts'
 import { isErrorCode, MurmurError } from '../../../../src/core/errors.ts'
@@ -92,8 +93,9 @@ test('NaN, infinities and negative zero survive, and so do vectors larger than a
     { keep: 1 },
   )
   const found = await readCheckpoint(path)
-  t.deepEqual(new Uint8Array(found.state.parameters.buffer), new Uint8Array(values.buffer))
-  t.deepEqual(found.state.optimizer.m!.values, found.state.parameters)
+  // t.deepEqual would sort millions of indices as strings.
+  t.true(isDeepStrictEqual(new Uint8Array(found.state.parameters.buffer), new Uint8Array(values.buffer)))
+  t.true(isDeepStrictEqual(found.state.optimizer.m!.values, found.state.parameters))
 })
 
 test('it is a safetensors file with the model’s own names', async t => {
