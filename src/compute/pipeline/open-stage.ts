@@ -1,5 +1,6 @@
 import type { Clock } from '../../core/clock.ts'
-import { MurmurError } from '../../core/errors.ts'
+import { requireCombinable } from '../../core/combinations/conflicts.ts'
+import type { Division } from '../../core/part-layout.ts'
 import type { StageHost } from '../../core/stage-host.ts'
 import { onnxEngine } from '../engine/onnx-engine.ts'
 import { Orthogonalizers } from '../engine/orthogonalize.ts'
@@ -89,14 +90,19 @@ export async function openStage(
  * Stages and slices run on the CPU in float32, and the run says how many micro-batches they have.
  * @throws MurmurError `USAGE`
  */
-export function requirePlainCompute({ backend = 'cpu', precision = 'float32', microBatches = 1 }: ComputeInit): void {
-  const wrong = [
-    { option: '--backend', expected: 'cpu', got: backend === 'auto' ? 'cpu' : backend },
+export function requirePlainCompute(
+  { kind }: Division,
+  { backend = 'cpu', precision = 'float32', microBatches = 1 }: ComputeInit,
+): void {
+  const form = { stages: kind === 'stage', slices: kind === 'slice' }
+  if (backend !== 'auto')
+    requireCombinable({ ...form, [backend]: true }, { option: '--backend', expected: 'cpu', got: backend })
+  requireCombinable(
+    { ...form, mixed: precision === 'mixed' },
     { option: '--precision', expected: 'float32', got: precision },
+  )
+  requireCombinable(
+    { ...form, microBatches: microBatches !== 1 },
     { option: '--micro-batches', expected: 1, got: microBatches },
-  ].find(({ expected, got }) => got !== expected)
-  if (!wrong) return
-  const { option, expected, got } = wrong
-  const message = `Expected ${option} ${expected} for a model in stages or slices, got ${got}`
-  throw new MurmurError({ code: 'USAGE', message, details: wrong })
+  )
 }

@@ -1,11 +1,16 @@
-import { MurmurError } from '../../core/errors.ts'
+import { requireCombinable } from '../../core/combinations/conflicts.ts'
 import type { SecretRandom } from '../../core/secret-random.ts'
 import { compileClipped } from '../engine/clipped-graph.ts'
-import { type BackendName, gradientTensors, type TrainingGraph, type TrainingMemory } from '../engine/engine.ts'
+import {
+  type BackendName,
+  gradientTensors,
+  isEager,
+  type TrainingGraph,
+  type TrainingMemory,
+} from '../engine/engine.ts'
 import { onnxEngine } from '../engine/onnx-engine.ts'
 import type { Model } from '../models/model.ts'
 import type { PrivacyPlan } from './privacy-plan.ts'
-import { unsuited } from './privacy-settings.ts'
 
 /** What makes gradients private. */
 export interface Protection {
@@ -38,11 +43,9 @@ export async function compileClippedSums(
   { backend, threads, batchSize, microBatches, clip }: ClippedSumsInit,
 ): Promise<TrainingGraph> {
   const statistic = memory.layout.tensors.find(tensor => tensor.statistic)
-  if (statistic) throw unsuited(`a model without statistics of its batches, got one that keeps ${statistic.name}`)
-  if (backend !== 'cpu' && backend !== 'cuda') {
-    const message = `--privacy needs the gradient of each example, which ${backend} does not give: pass --backend cpu`
-    throw new MurmurError({ code: 'BACKEND_UNAVAILABLE', message, details: { backend } })
-  }
+  requireCombinable({ privacy: true, statistics: statistic !== undefined }, { statistic: statistic?.name })
+  requireCombinable({ privacy: true, [backend]: true }, { backend })
+  if (isEager(backend)) throw new RangeError(`Expected a traced backend, got ${backend}`)
   const room = Math.max(1, Math.floor(MOST_VALUES / memory.layout.length))
   const most = batchSize + 2 * Math.sqrt(batchSize) // hardly any batch is larger
   const together = Math.min(Math.ceil(most / microBatches), room)

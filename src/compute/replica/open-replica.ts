@@ -1,6 +1,6 @@
 import type { Arena } from '../../core/arena.ts'
 import { systemClock } from '../../core/clock.ts'
-import { MurmurError } from '../../core/errors.ts'
+import { requireCombinable } from '../../core/combinations/conflicts.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
 import { threadShare } from '../../core/machine-share.ts'
 import { type BackendName, isEager, type Precision, type TrainingMemory } from '../engine/engine.ts'
@@ -41,30 +41,18 @@ export interface OpenReplicaInit {
   protection?: Protection | undefined
 }
 
-/** onnxruntime's CPU provider removes the casts to float16, and TensorFlow.js has no float16. */
-const halfBackends: ReadonlySet<BackendName> = new Set(['webgpu', 'cuda'])
-
 /**
  * Opens a replica on a backend: in the device's memory if ONNX Runtime can keep tensors there (`webgpu`), else in main
  * memory.
  * @throws MurmurError `KERNEL_UNSUPPORTED`, `BACKEND_UNAVAILABLE`, `USAGE`
  */
 export async function openReplica(backend: BackendName, init: OpenReplicaInit): Promise<Replica> {
-  if (init.precision === 'mixed' && !halfBackends.has(backend)) {
-    throw new MurmurError({
-      code: 'USAGE',
-      message: `Expected one of the backends ${[...halfBackends].join(', ')} for mixed precision, got ${backend}`,
-      details: { backend, precision: init.precision },
-    })
+  const used = {
+    mixed: init.precision === 'mixed',
+    someExperts: init.trains !== undefined,
+    privacy: init.protection !== undefined,
   }
-  if (backend === 'webgpu' && init.trains) {
-    throw new MurmurError({
-      code: 'BACKEND_UNAVAILABLE',
-      message:
-        'webgpu trains all experts of a model that chooses them for each token: pass --host all, or another --backend',
-      details: { backend, trains: init.trains },
-    })
-  }
+  requireCombinable({ ...used, [backend]: true }, { backend, precision: init.precision, trains: init.trains })
   if (backend === 'webgpu' && !init.protection) return await deviceReplica(backend, init.parameters, init)
   const { model, layout, parameters, arena, microBatches, gradientClip, trains, threads, protection } = init
   const compileFor = async (memory: TrainingMemory, count = 1) => {

@@ -41,7 +41,7 @@ export interface BuildTrainerInit {
  */
 export async function buildTrainer(config: TrainerConfig, init: BuildTrainerInit = {}): Promise<Trainer> {
   if (!config.division) requireDivisible(config.batch, config.own.compute.microBatches ?? 1)
-  else requirePlainCompute(config.own.compute)
+  else requirePlainCompute(config.division, config.own.compute)
   const { signal, onTokenising, model } = init
   const run = await openRun(config, { signal, onProgress: onTokenising, model })
   try {

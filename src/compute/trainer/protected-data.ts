@@ -1,3 +1,4 @@
+import { requireCombinable } from '../../core/combinations/conflicts.ts'
 import type { SecretRandom } from '../../core/secret-random.ts'
 import type { OpenData } from '../data/open-data.ts'
 import type { Model } from '../models/model.ts'
@@ -20,12 +21,15 @@ export function protectedData(
 ): { data: OpenData; protection?: Protection } {
   const { privacy, compute } = config.own
   if (!privacy) return { data }
+  requireCombinable({
+    privacy: true,
+    stages: config.division?.kind === 'stage',
+    slices: config.division?.kind === 'slice',
+    experts: config.own.experts !== undefined,
+    mixed: compute.precision === 'mixed',
+  })
   const { examples } = data
-  if (config.division || !examples) {
-    const kind = config.division ? `${config.division.kind}s` : 'experts'
-    throw unsuited(`a model that this peer trains as a whole, got one in ${kind}, whose hosts learn more of the data`)
-  }
-  if (compute.precision === 'mixed') throw unsuited('--precision float32, got mixed')
+  if (!examples) throw unsuited('data whose examples can be drawn one by one')
   const length = { batch: config.batch, steps: stepsOf(config, model.tokens(config.batch)) }
   const plan = planPrivacy(privacy, { ...length, examples: examples.count })
   const close = () => data.train.close()

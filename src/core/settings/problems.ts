@@ -120,7 +120,7 @@ function pathText(path: readonly PropertyKey[]): string {
   }, '')
 }
 
-function valueAt(value: unknown, path: readonly PropertyKey[]): unknown {
+export function valueAt(value: unknown, path: readonly PropertyKey[]): unknown {
   return path.reduce((here, part) => (here as Record<PropertyKey, unknown> | undefined)?.[part], value)
 }
 

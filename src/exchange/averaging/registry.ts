@@ -14,9 +14,6 @@ import { parameterServer } from './parameter-server.ts'
 import { pushSum } from './push-sum.ts'
 import { sparta } from './sparta.ts'
 
-/** Those that average each shard among its own hosts. The others need peers that host the same shards. */
-export const shardwiseAlgorithms: readonly string[] = ['pairwise', 'sparta', 'push-sum', 'fragments', 'easgd', 'none']
-
 /** Every algorithm, by its name in run.yaml: a new one is its file and a line here. */
 export const createAverager = oneOf(
   'algorithm',

@@ -1,23 +1,18 @@
 import * as z from 'zod'
 import { openData } from '../../compute/data/registry.ts'
 import { distillationSettings } from '../../compute/models/distillation-settings.ts'
-import {
-  createModel,
-  dataKindOf,
-  expertsOf,
-  mixtureOf,
-  mostSlices,
-  transformerOf,
-} from '../../compute/models/registry.ts'
+import { createModel, dataKindOf, mostSlices, transformerOf } from '../../compute/models/registry.ts'
 import { createOptimizer } from '../../compute/optim/registry.ts'
 import { createSchedule } from '../../compute/optim/schedule.ts'
+import { conflictsOf } from '../../core/combinations/conflicts.ts'
 import { isMapping, merged } from '../../core/settings/merge.ts'
-import { type Problem, problemsIn } from '../../core/settings/problems.ts'
+import { type Problem, problemsIn, valueAt } from '../../core/settings/problems.ts'
 import { count, keyDocumentation, seconds } from '../../core/settings/setting.ts'
-import { createAverager, shardwiseAlgorithms } from '../../exchange/averaging/registry.ts'
+import { createAverager } from '../../exchange/averaging/registry.ts'
 import { LEAST_MEMBERS } from '../../exchange/secure/secure-member.ts'
 import { derivedDefaults } from './derived-defaults.ts'
 import { modelFileSettings } from './model-file-settings.ts'
+import { runFeatures } from './run-features.ts'
 
 /** Most bytes of a specification, as a file and on the wire. */
 export const MAXIMUM_BYTES = 64 * 1024
@@ -163,7 +158,7 @@ export const specificationSchema = z
       }),
   })
   .superRefine((specification, context) => {
-    const { model, optimizer, base, teacher, stages, slices, data, averaging, heartbeat, steps, tokens } = specification
+    const { model, base, stages, slices, data, averaging, heartbeat, steps, tokens } = specification
     // `value` may be a default: it is not in what the user wrote, and the message must show it all the same.
     const refuse = (path: string[], value: unknown, expected: string) =>
       context.addIssue({ code: 'custom', path, message: expected, params: { value } })
@@ -173,28 +168,11 @@ export const specificationSchema = z
     if (steps !== undefined && tokens !== undefined) {
       refuse(['tokens'], tokens, 'left out where `steps` is given: a run has one length')
     }
+    for (const { key = 'model', message } of conflictsOf(runFeatures(specification))) {
+      const path = key.split('.')
+      refuse(path, valueAt(specification, path), message)
+    }
     const transformer = transformerOf(model)
-    const isWhole = transformer !== undefined && expertsOf(model) === undefined && !mixtureOf(model)
-    const hasOwnExperts = expertsOf(model) !== undefined || (mixtureOf(model)?.copyEvery ?? 0) > 0
-    if (hasOwnExperts && !shardwiseAlgorithms.includes(averaging.algorithm)) {
-      const expected = `one that averages each expert among its own hosts: ${shardwiseAlgorithms.join(', ')}`
-      refuse(['averaging', 'algorithm'], averaging.algorithm, expected)
-    }
-    // The length of a step by feedback follows from the learning rate, which means something else for SGD.
-    if (mixtureOf(model)?.feedback && optimizer.kind === 'sgd') {
-      refuse(['optimizer', 'kind'], optimizer.kind, 'muon or adamw, as the model has `feedback`')
-    }
-    for (const [key, count] of Object.entries({ stages, slices })) {
-      if (count === undefined) continue
-      if (!isWhole) {
-        refuse([key], count, `left out, as only a \`gpt\` or \`llama\` without \`experts\` can be cut into ${key}`)
-      }
-      if (!shardwiseAlgorithms.includes(averaging.algorithm)) {
-        const expected = `one that averages each of the ${key} among its own hosts: ${shardwiseAlgorithms.join(', ')}`
-        refuse(['averaging', 'algorithm'], averaging.algorithm, expected)
-      }
-    }
-    if (stages !== undefined && slices !== undefined) refuse(['slices'], slices, 'left out where `stages` is given')
     if (transformer) {
       const { layers } = transformer
       if (stages !== undefined && stages > layers + 1) {
@@ -206,9 +184,6 @@ export const specificationSchema = z
     }
     if (model.kind === 'adapter' && base === undefined) refuse(['base'], base, 'the model that the adapter changes')
     if (model.kind !== 'adapter' && base !== undefined) refuse(['base'], base, 'left out, as only an `adapter` has one')
-    if (teacher !== undefined && (!isWhole || stages !== undefined || slices !== undefined)) {
-      refuse(['teacher'], teacher, 'left out, as only a whole `gpt` or `llama` without `experts` can learn from one')
-    }
     const needed = dataKindOf(model.kind)
     if (needed && data.kind !== needed)
       refuse(['data', 'kind'], data.kind, `${needed}, which model.kind ${model.kind} needs`)

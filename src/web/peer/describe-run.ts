@@ -1,6 +1,8 @@
 import { textTokenizer } from '../../compute/data/open-tokenizer.ts'
-import { expertsOf, mixtureOf, transformerOf } from '../../compute/models/registry.ts'
-import { type JoinerNeeds, joinerNeeds } from '../../peer/joining/needs.ts'
+import { transformerOf } from '../../compute/models/registry.ts'
+import { conflictsOf } from '../../core/combinations/conflicts.ts'
+import { joinerNeeds } from '../../peer/joining/needs.ts'
+import { runFeatures } from '../../peer/specification/run-features.ts'
 import { runId } from '../../peer/specification/run-id.ts'
 import type { RunSpecification } from '../../peer/specification/schema.ts'
 import type { RunDescription } from '../api/page-protocol.ts'
@@ -41,7 +43,7 @@ export async function describeRun(
     memoryBytes: memory,
     microBatches,
     hourlyBytes: hourlyBytes(specification),
-    obstacle: obstacleOf(specification, needs) ?? memoryObstacle(memory),
+    obstacle: obstacleOf(specification) ?? memoryObstacle(memory),
   }
 }
 
@@ -52,20 +54,8 @@ function fewestParts(batch: number, fits: (parts: number) => boolean): number {
 }
 
 /** Why no page can take part; undefined if it can. */
-export function obstacleOf(
-  { model, averaging, stages, slices }: RunSpecification,
-  { data, models }: JoinerNeeds,
-): string | undefined {
-  if (model.kind === 'module') return 'This model is a program of its own, which a page does not run.'
-  if (data.kind === 'images') return 'This swarm trains on images, and a page can train on text only.'
-  if (stages !== undefined || slices !== undefined)
-    return 'This model is divided among computers that work closely together, and a page holds whole models only.'
-  if (expertsOf(model) !== undefined || mixtureOf(model))
-    return 'This model consists of experts, which the swarm shares out among computers, and not among pages.'
-  if (models.length > 0) return 'This swarm needs a second, larger model beside its own, which a page does not load.'
-  if ('secure' in averaging && averaging.secure)
-    return 'The peers of this swarm hide their values from each other, which a page cannot do yet.'
-  return undefined
+export function obstacleOf(specification: RunSpecification): string | undefined {
+  return conflictsOf({ ...runFeatures(specification), browser: true })[0]?.message
 }
 
 function memoryObstacle(needed: number): string | undefined {

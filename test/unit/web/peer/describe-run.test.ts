@@ -1,13 +1,12 @@
 import { readFile } from 'node:fs/promises'
 import test from 'ava'
 import { shippedTokenizer } from '../../../../src/compute/data/shipped-files.ts'
-import { joinerNeeds } from '../../../../src/peer/joining/needs.ts'
 import { parseSpecification } from '../../../../src/peer/specification/parse.ts'
 import { describeRun, obstacleOf } from '../../../../src/web/peer/describe-run.ts'
 
 const described = async (yaml: string) => {
   const specification = parseSpecification(yaml)
-  return obstacleOf(specification, await joinerNeeds(specification))
+  return obstacleOf(specification)
 }
 
 test('a page takes part in the default run, and in others on text', async t => {

@@ -1,0 +1,36 @@
+/** What does not combine with everything else: its name in docs/combinations.md, and how a user asks for it. */
+export const FEATURES = {
+  lora: { name: 'LoRA', by: '`base` with `adapter`' },
+  teacher: { name: 'Distillation', by: '`teacher`' },
+  experts: { name: 'Sequence experts', by: '`model.experts` of a `gpt`' },
+  mixture: { name: 'Token mixture', by: '`model.experts` with `route: token`' },
+  copies: { name: 'Expert copies', by: 'the default of a token mixture' },
+  someExperts: { name: 'Training only some experts', by: 'the default with expert copies' },
+  feedback: { name: 'Expert feedback', by: '`model.feedback`' },
+  stages: { name: 'Pipeline parallelism', by: '`stages`' },
+  slices: { name: 'Tensor parallelism', by: '`slices`' },
+  classifier: { name: 'Image classifier', by: '`mlp`, `cnn`' },
+  module: { name: 'Custom model', by: '`model.module`' },
+  statistics: { name: 'Batch statistics', by: 'batch normalisation in a custom model' },
+  images: { name: 'Images', by: '`data.kind: images`' },
+  sgd: { name: 'SGD', by: '`optimizer.kind: sgd`' },
+  wholeAveraging: { name: 'Whole-model averaging', by: 'the synchronous algorithms and `parameter-server`' },
+  secure: { name: 'Secure aggregation', by: '`averaging.secure`, a kind of whole-model averaging' },
+  privacy: { name: 'Differential privacy', by: '`--privacy`' },
+  browser: { name: 'Browser peers', by: '`--web`' },
+  cpu: { name: 'CPU', by: '`--backend cpu`' },
+  webgpu: { name: 'WebGPU', by: '`--backend webgpu`' },
+  cuda: { name: 'CUDA', by: '`--backend cuda`' },
+  tensorflow: { name: 'Eager TensorFlow', by: '`--backend tensorflow`' },
+  javascript: { name: 'Eager JavaScript', by: '`--backend javascript`' },
+  mixed: { name: 'Mixed precision', by: '`--precision mixed`' },
+  microBatches: { name: 'Gradient accumulation', by: '`--micro-batches`' },
+} as const
+
+export type Feature = keyof typeof FEATURES
+
+/** The features in use, as far as a caller knows. */
+export type Features = Partial<Record<Feature, boolean>>
+
+/** Algorithms that average each shard among its own hosts. All others are `wholeAveraging`. */
+export const SHARDWISE_ALGORITHMS: readonly string[] = ['pairwise', 'sparta', 'push-sum', 'fragments', 'easgd', 'none']

@@ -1,0 +1,68 @@
+import { conflictsOf } from './conflicts.ts'
+import { FEATURES, type Feature } from './features.ts'
+import { RULES } from './rules.ts'
+
+/** What is trained, and how. Rules between other features are listed below the table. */
+const ROWS: readonly Feature[] = ['lora', 'teacher', 'experts', 'mixture', 'stages', 'slices', 'classifier', 'module']
+const COLUMNS: readonly Feature[] = [
+  'teacher',
+  'stages',
+  'slices',
+  'wholeAveraging',
+  'privacy',
+  'browser',
+  'webgpu',
+  'cuda',
+]
+
+/** Features that another one brings by default, and how to do without them. */
+const BY_DEFAULT: readonly { of: Feature; feature: Feature; off: string }[] = [
+  { of: 'mixture', feature: 'copies', off: '`copyEvery: 0`' },
+  { of: 'mixture', feature: 'someExperts', off: '`--host all`' },
+]
+
+/** docs/combinations.md */
+export function combinationsReference(): string {
+  return `# Which features combine
+
+<!-- Written by combinationsReference(): change src/core/combinations/rules.ts, not this page. -->
+
+A dense \`gpt\` or \`llama\` works with every column. "No" is refused before training, with the reason; "yes" means that no rule
+refuses the pair.
+
+${table(
+  ['', ...COLUMNS.map(nameOf)],
+  ROWS.map(row => [nameOf(row), ...COLUMNS.map(column => cell(row, column))]),
+)}
+
+## All rules
+
+${table(
+  ['Feature', 'Not with', 'Reason'],
+  RULES.map(rule => [rule.any.map(nameOf).join(', '), rule.with.map(nameOf).join(', '), rule.reason]),
+)}
+
+## How each is chosen
+
+${table(
+  ['Feature', 'Setting or flag'],
+  Object.values(FEATURES).map(({ name, by }) => [name, by]),
+)}
+`
+}
+
+function cell(row: Feature, column: Feature): string {
+  const isRefused = (feature: Feature): boolean => conflictsOf({ [feature]: true, [column]: true }).length > 0
+  if (row === column) return '-'
+  if (isRefused(row)) return '**no**'
+  const obstacle = BY_DEFAULT.find(({ of, feature }) => of === row && isRefused(feature))
+  return obstacle ? `with ${obstacle.off}` : 'yes'
+}
+
+function nameOf(feature: Feature): string {
+  return FEATURES[feature].name
+}
+
+function table(head: readonly string[], rows: readonly string[][]): string {
+  return [head, head.map(() => '---'), ...rows].map(cells => `| ${cells.join(' | ')} |`).join('\n')
+}

@@ -1,0 +1,158 @@
+import type { ErrorCode } from '../errors.ts'
+import { type Feature, SHARDWISE_ALGORITHMS } from './features.ts'
+
+/** None of the features in `any` works with one in `with`. */
+export interface Rule {
+  any: readonly Feature[]
+  with: readonly Feature[]
+  /** For docs/combinations.md. */
+  reason: string
+  /** Between two features of run.yaml: the key that is refused. `message` then says what it is expected to be. */
+  key?(one: Feature): string
+  /** `--backend auto` goes on to the next backend after `BACKEND_UNAVAILABLE`. @default `USAGE` */
+  code?: ErrorCode
+  /** @param details those of the error */
+  message(one: Feature, other: Feature, details: Readonly<Record<string, unknown>>): string
+}
+
+const SHARDWISE = SHARDWISE_ALGORITHMS.join(', ')
+
+/**
+ * The one place that decides which features combine. Of several broken rules, the first is reported. A rule takes effect where a
+ * caller of `conflictsOf` or `requireCombinable` knows both of its features.
+ */
+export const RULES: readonly Rule[] = [
+  {
+    any: ['experts', 'copies', 'stages', 'slices'],
+    with: ['wholeAveraging'],
+    reason: 'These algorithms need peers that train the same parameters.',
+    key: () => 'averaging.algorithm',
+    message: one =>
+      `one that averages each ${one === 'stages' || one === 'slices' ? `of the ${one}` : 'expert'} among its own hosts: ${SHARDWISE}`,
+  },
+  {
+    any: ['feedback'],
+    with: ['sgd'],
+    reason: 'A feedback step is sized by the learning rate, which means something else for SGD.',
+    key: () => 'optimizer.kind',
+    message: () => 'muon or adamw, as the model has `feedback`',
+  },
+  {
+    any: ['stages', 'slices'],
+    with: ['lora', 'experts', 'mixture', 'classifier', 'module'],
+    reason: 'Only a dense `gpt` or `llama` can be split.',
+    key: one => one,
+    message: one => `left out, as only a \`gpt\` or \`llama\` without \`experts\` can be cut into ${one}`,
+  },
+  {
+    any: ['slices'],
+    with: ['stages'],
+    reason: 'A model is split in one way.',
+    key: () => 'slices',
+    message: () => 'left out where `stages` is given',
+  },
+  {
+    any: ['teacher'],
+    with: ['lora', 'experts', 'mixture', 'classifier', 'module', 'stages', 'slices'],
+    reason: 'The student is a dense `gpt` or `llama` on one peer.',
+    key: () => 'teacher',
+    message: () => 'left out, as only a whole `gpt` or `llama` without `experts` can learn from one',
+  },
+  {
+    any: ['stages', 'slices'],
+    with: ['webgpu', 'cuda', 'tensorflow', 'javascript'],
+    reason: 'Split models run on the CPU.',
+    message: (_, backend) => `Expected --backend cpu for a model in stages or slices, got ${backend}`,
+  },
+  {
+    any: ['stages', 'slices'],
+    with: ['mixed'],
+    reason: 'Split models compute in float32.',
+    message: () => 'Expected --precision float32 for a model in stages or slices, got mixed',
+  },
+  {
+    any: ['stages', 'slices'],
+    with: ['microBatches'],
+    reason: 'The run fixes their micro-batches.',
+    message: (_, __, { got }) => `Expected --micro-batches 1 for a model in stages or slices, got ${got}`,
+  },
+  {
+    any: ['mixed'],
+    with: ['cpu', 'tensorflow', 'javascript'],
+    reason: 'These backends do not compute in float16.',
+    message: (_, backend) => `Expected one of the backends webgpu, cuda for mixed precision, got ${backend}`,
+  },
+  {
+    any: ['someExperts'],
+    with: ['webgpu'],
+    reason: 'This backend updates all parameters.',
+    code: 'BACKEND_UNAVAILABLE',
+    message: () =>
+      'webgpu trains all experts of a model that chooses them for each token: pass --host all, or another --backend',
+  },
+  {
+    any: ['privacy'],
+    with: ['stages', 'slices', 'experts'],
+    reason: 'Activations and routing reveal data that no noise covers.',
+    message: (_, form) =>
+      `--privacy: expected a model that this peer trains as a whole, got one in ${form}, whose hosts learn more of the data`,
+  },
+  {
+    any: ['privacy'],
+    with: ['mixed'],
+    reason: 'Per-example gradients are clipped in float32.',
+    message: () => '--privacy: expected --precision float32, got mixed',
+  },
+  {
+    any: ['privacy'],
+    with: ['statistics'],
+    reason: 'No noise covers the statistics.',
+    message: (_, __, { statistic }) =>
+      `--privacy: expected a model without statistics of its batches, got one that keeps ${statistic}`,
+  },
+  {
+    any: ['privacy'],
+    with: ['webgpu', 'tensorflow', 'javascript'],
+    reason: 'These backends give no per-example gradients.',
+    code: 'BACKEND_UNAVAILABLE',
+    message: (_, backend) =>
+      `--privacy needs the gradient of each example, which ${backend} does not give: pass --backend cpu`,
+  },
+  {
+    any: ['browser'],
+    with: ['module'],
+    reason: 'A page runs no code of the run.',
+    message: () => 'This model is a program of its own, which a page does not run.',
+  },
+  {
+    any: ['browser'],
+    with: ['images', 'classifier'],
+    reason: 'A page trains on text.',
+    message: () => 'This swarm trains on images, and a page can train on text only.',
+  },
+  {
+    any: ['browser'],
+    with: ['stages', 'slices'],
+    reason: 'A page holds a whole model.',
+    message: () =>
+      'This model is divided among computers that work closely together, and a page holds whole models only.',
+  },
+  {
+    any: ['browser'],
+    with: ['experts', 'mixture'],
+    reason: 'A page hosts no experts.',
+    message: () => 'This model consists of experts, which the swarm shares out among computers, and not among pages.',
+  },
+  {
+    any: ['browser'],
+    with: ['lora', 'teacher'],
+    reason: 'A page loads no base or teacher.',
+    message: () => 'This swarm needs a second, larger model beside its own, which a page does not load.',
+  },
+  {
+    any: ['browser'],
+    with: ['secure'],
+    reason: 'A page does not mask its values.',
+    message: () => 'The peers of this swarm hide their values from each other, which a page cannot do yet.',
+  },
+]

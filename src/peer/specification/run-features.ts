@@ -1,0 +1,33 @@
+import { dataKindOf, expertsOf, type ModelConfig, mixtureOf } from '../../compute/models/registry.ts'
+import { type Features, SHARDWISE_ALGORITHMS } from '../../core/combinations/features.ts'
+
+interface Run {
+  model: ModelConfig
+  data: { kind: string }
+  optimizer: { kind: string }
+  averaging: { algorithm: string; secure?: boolean }
+  teacher?: object | undefined
+  stages?: number | undefined
+  slices?: number | undefined
+}
+
+/** The features that a run's specification asks for. */
+export function runFeatures({ model, data, optimizer, averaging, teacher, stages, slices }: Run): Features {
+  const mixture = mixtureOf(model)
+  return {
+    lora: model.kind === 'adapter',
+    module: model.kind === 'module',
+    classifier: dataKindOf(model.kind) === 'images',
+    experts: expertsOf(model) !== undefined,
+    mixture: mixture !== undefined,
+    copies: (mixture?.copyEvery ?? 0) > 0,
+    feedback: mixture?.feedback === true,
+    teacher: teacher !== undefined,
+    stages: stages !== undefined,
+    slices: slices !== undefined,
+    images: data.kind === 'images',
+    sgd: optimizer.kind === 'sgd',
+    wholeAveraging: !SHARDWISE_ALGORITHMS.includes(averaging.algorithm),
+    secure: averaging.secure === true,
+  }
+}

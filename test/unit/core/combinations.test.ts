@@ -1,0 +1,68 @@
+import { readFileSync } from 'node:fs'
+import test from 'ava'
+import { requirePlainCompute } from '../../../src/compute/pipeline/open-stage.ts'
+import { requireCombinable } from '../../../src/core/combinations/conflicts.ts'
+import { FEATURES, type Feature } from '../../../src/core/combinations/features.ts'
+import { combinationsReference } from '../../../src/core/combinations/reference.ts'
+import { checkSpecification } from '../../../src/peer/specification/schema.ts'
+import { obstacleOf } from '../../../src/web/peer/describe-run.ts'
+
+const page = readFileSync(new URL('../../../docs/combinations.md', import.meta.url), 'utf8')
+
+test('docs/combinations.md is up to date', t => {
+  const command = `node -e 'import("./src/core/combinations/reference.ts").then(d => require("fs").writeFileSync("docs/combinations.md", d.combinationsReference()))'`
+  t.is(page, combinationsReference(), `Write it again: ${command}`)
+})
+
+const SETTINGS = {
+  lora: { base: 'base.gguf', adapter: {} },
+  teacher: { teacher: 'teacher.gguf' },
+  experts: { model: { experts: 2 } },
+  mixture: { model: { experts: 2, route: 'token' } },
+  stages: { stages: 2 },
+  slices: { slices: 2 },
+  classifier: { model: { kind: 'cnn' }, data: { kind: 'images', images: 'a', labels: 'b' } },
+  module: { model: { module: 'model.ts' } },
+  wholeAveraging: { averaging: { algorithm: 'diloco' } },
+}
+
+function pageAllows(row: Feature, column: Feature): boolean {
+  const rows = page
+    .split('\n')
+    .filter(line => line.startsWith('|'))
+    .map(line => line.split('|').map(cell => cell.trim()))
+  const cell = rows.find(([, name]) => name === FEATURES[row].name)![rows[0]!.indexOf(FEATURES[column].name)]
+  return cell === 'yes' || cell === '-'
+}
+
+test('run.yaml and browsers accept exactly what the table says', t => {
+  for (const row of ['lora', 'teacher', 'experts', 'mixture', 'stages', 'slices', 'classifier', 'module'] as const) {
+    for (const column of ['teacher', 'stages', 'slices', 'wholeAveraging'] as const) {
+      const result = checkSpecification({ ...SETTINGS[row], ...SETTINGS[column] })
+      t.is('specification' in result, pageAllows(row, column), `${row} with ${column}`)
+    }
+    const alone = checkSpecification(SETTINGS[row])
+    t.is('specification' in alone ? !obstacleOf(alone.specification) : undefined, pageAllows(row, 'browser'), row)
+  }
+})
+
+test('a split model names the flag that it cannot follow', t => {
+  for (const kind of ['stage', 'slice'] as const) {
+    const division = { kind, count: 2 }
+    t.notThrows(() => requirePlainCompute(division, { backend: 'auto' }))
+    for (const [compute, message] of [
+      [{ backend: 'cuda' }, /--backend cpu .* got cuda/],
+      [{ precision: 'mixed' }, /--precision float32 .* got mixed/],
+      [{ microBatches: 4 }, /--micro-batches 1 .* got 4/],
+    ] as const) {
+      t.throws(() => requirePlainCompute(division, compute), { code: 'USAGE', message })
+    }
+  }
+})
+
+test('a backend that lacks a feature counts as unavailable, so that `auto` tries the next', t => {
+  for (const feature of ['privacy', 'someExperts']) {
+    t.throws(() => requireCombinable({ [feature]: true, webgpu: true }), { code: 'BACKEND_UNAVAILABLE' })
+    t.notThrows(() => requireCombinable({ [feature]: true, cpu: true }))
+  }
+})
