@@ -49,6 +49,7 @@ export interface OpenReplicaInit {
 export async function openReplica(backend: BackendName, init: OpenReplicaInit): Promise<Replica> {
   const used = {
     mixed: init.precision === 'mixed',
+    examples: init.packing !== undefined,
     someExperts: init.trains !== undefined,
     privacy: init.protection !== undefined,
   }

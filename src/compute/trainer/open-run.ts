@@ -1,3 +1,4 @@
+import { requireCombinable } from '../../core/combinations/conflicts.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { layoutModel, layoutPath } from '../../core/expert-layout.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
@@ -13,7 +14,7 @@ import { distilled } from '../models/distilled.ts'
 import { locateModule } from '../models/load-module.ts'
 import type { Model, SequenceModel } from '../models/model.ts'
 import type { BaseModel, ModelFactory } from '../models/model-kind.ts'
-import { createModel, expertsOf } from '../models/registry.ts'
+import { createModel, expertsOf, mixtureOf } from '../models/registry.ts'
 import { cutSlices, type Slice } from '../models/slices.ts'
 import { cutStages, type Stage } from '../models/stages.ts'
 import type { TrainerConfig } from './trainer-config.ts'
@@ -44,6 +45,7 @@ export async function openRun(config: TrainerConfig, { model: factory, ...cache 
     ? await vocabularyAlone(textOf(config), dataInit(config, 0, cache))
     : await openPartition(config, config.own.partition.index, cache)
   try {
+    if (data.lengths !== undefined) requireSuitsExamples(config)
     const create = factory ?? createModel(config.model)
     const base = await openBase(config)
     const created = await create({ data: data.describe(), seed: config.seed, file: moduleFile(config), base })
@@ -55,6 +57,19 @@ export async function openRun(config: TrainerConfig, { model: factory, ...cache 
     data.train.close()
     throw error
   }
+}
+
+/** Only the files tell that they hold examples, so the specification could not refuse them. */
+function requireSuitsExamples({ model, division, distillation }: TrainerConfig): void {
+  requireCombinable({
+    examples: true,
+    teacher: distillation !== undefined,
+    experts: expertsOf(model) !== undefined,
+    mixture: mixtureOf(model) !== undefined,
+    stages: division?.kind === 'stage',
+    slices: division?.kind === 'slice',
+    module: model.kind === 'module',
+  })
 }
 
 async function openBase({ own }: TrainerConfig): Promise<BaseModel | undefined> {

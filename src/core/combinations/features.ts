@@ -1,6 +1,7 @@
 /** What does not combine with everything else: its name in docs/combinations.md, and how a user asks for it. */
 export const FEATURES = {
   lora: { name: 'LoRA', by: '`base` with `adapter`' },
+  examples: { name: 'Examples and conversations', by: 'JSONL, JSON or CSV files with prompts and answers' },
   teacher: { name: 'Distillation', by: '`teacher`' },
   experts: { name: 'Sequence experts', by: '`model.experts` of a `gpt`' },
   mixture: { name: 'Token mixture', by: '`model.experts` with `route: token`' },

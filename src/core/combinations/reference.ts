@@ -3,7 +3,17 @@ import { FEATURES, type Feature } from './features.ts'
 import { RULES } from './rules.ts'
 
 /** What is trained, and how. Rules between other features are listed below the table. */
-const ROWS: readonly Feature[] = ['lora', 'teacher', 'experts', 'mixture', 'stages', 'slices', 'classifier', 'module']
+const ROWS: readonly Feature[] = [
+  'lora',
+  'examples',
+  'teacher',
+  'experts',
+  'mixture',
+  'stages',
+  'slices',
+  'classifier',
+  'module',
+]
 const COLUMNS: readonly Feature[] = [
   'teacher',
   'stages',

@@ -1,5 +1,5 @@
 import type { ErrorCode } from '../errors.ts'
-import { type Feature, SHARDWISE_ALGORITHMS } from './features.ts'
+import { FEATURES, type Feature, SHARDWISE_ALGORITHMS } from './features.ts'
 
 /** None of the features in `any` works with one in `with`. */
 export interface Rule {
@@ -89,6 +89,20 @@ export const RULES: readonly Rule[] = [
     code: 'BACKEND_UNAVAILABLE',
     message: () =>
       'webgpu trains all experts of a model that chooses them for each token: pass --host all, or another --backend',
+  },
+  {
+    any: ['examples'],
+    with: ['teacher', 'experts', 'mixture', 'stages', 'slices', 'module'],
+    reason: 'These need windows of one length in which every token counts.',
+    message: (_, other) =>
+      `Examples and conversations cannot be trained with ${FEATURES[other].by}: leave that out, or train on plain text`,
+  },
+  {
+    any: ['examples'],
+    with: ['webgpu'],
+    reason: 'This backend compiles a step for one sequence length.',
+    code: 'BACKEND_UNAVAILABLE',
+    message: () => 'webgpu cannot train on examples, whose lengths differ: pass --backend cpu or cuda',
   },
   {
     any: ['privacy'],

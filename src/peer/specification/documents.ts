@@ -96,7 +96,7 @@ export function specificationReference(): string {
     'are refused with the line, the column and what was expected.',
     '',
     'Every command that reads the file also takes settings, which have priority over it: `--set optimizer.learningRate=0.002`',
-    'for any key, as often as needed, and `--steps` or `--tokens`, `--batch`, `--learning-rate` and `--seed` for the frequent',
+    'for any key, as often as needed, and `--base`, `--steps`, `--tokens` or `--epochs`, `--batch`, `--learning-rate` and `--seed` for the frequent',
     'ones. The value is YAML. Another `kind`, `algorithm` or `policy` resets the other keys of its section to their defaults.',
     '',
     '## The name of a run',

@@ -7,8 +7,7 @@ const LARGEST_MODEL = 2 ** 40
 /** The keys that name the file of a model which a run reads and does not train. */
 export const modelFileSettings = {
   file: path().register(keyDocumentation, {
-    description:
-      'A Hugging Face Hub name (owner/name[@revision][:file.gguf]), a model folder or a GGUF file, relative to the folder murmur is started in. Joiners fetch a copy from the swarm.',
+    description: 'A Hub name (owner/name[@revision][:file.gguf]), model folder or GGUF file. Joiners fetch a copy.',
     form: PATH_FORM,
   }),
   sha256: fileHash('SHA-256 of the file. Empty: filled in at the start.'),

@@ -1,11 +1,18 @@
-import { readFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import test from 'ava'
 import { requirePlainCompute } from '../../../src/compute/pipeline/open-stage.ts'
+import { buildTrainer } from '../../../src/compute/trainer/build-trainer.ts'
+import { createRouter, openRun } from '../../../src/compute/trainer/open-run.ts'
+import type { TrainerConfig } from '../../../src/compute/trainer/trainer-config.ts'
 import { requireCombinable } from '../../../src/core/combinations/conflicts.ts'
 import { FEATURES, type Feature } from '../../../src/core/combinations/features.ts'
 import { combinationsReference } from '../../../src/core/combinations/reference.ts'
+import { parseSpecification } from '../../../src/peer/specification/parse.ts'
 import { checkSpecification } from '../../../src/peer/specification/schema.ts'
 import { obstacleOf } from '../../../src/web/peer/describe-run.ts'
+import { processFolder } from '../../support/tiny-text.ts'
+import { tinyTrainerConfig } from '../../support/tiny-trainer.ts'
 
 const page = readFileSync(new URL('../../../docs/combinations.md', import.meta.url), 'utf8')
 
@@ -65,4 +72,29 @@ test('a backend that lacks a feature counts as unavailable, so that `auto` tries
     t.throws(() => requireCombinable({ [feature]: true, webgpu: true }), { code: 'BACKEND_UNAVAILABLE' })
     t.notThrows(() => requireCombinable({ [feature]: true, cpu: true }))
   }
+})
+
+test('examples are refused by what needs windows of text', async t => {
+  const path = join(processFolder(), 'examples.jsonl')
+  writeFileSync(
+    path,
+    Array.from({ length: 40 }, (_, i) => JSON.stringify({ prompt: `${i}`, completion: 'a' })).join('\n'),
+  )
+  const configOf = (settings: object, changes: Partial<TrainerConfig> = {}): TrainerConfig =>
+    tinyTrainerConfig(path, { model: parseSpecification(JSON.stringify(settings)).model, ...changes })
+  const refusal = { code: 'USAGE', message: /^Examples and conversations cannot be trained with `/ }
+  for (const config of [
+    ...[SETTINGS.experts, SETTINGS.mixture, SETTINGS.module].map(settings => configOf(settings)),
+    configOf({}, { distillation: { share: 1 } }),
+    configOf({}, { division: { kind: 'stage', count: 2 } }),
+    configOf({}, { division: { kind: 'slice', count: 2 } }),
+  ]) {
+    await t.throwsAsync(openRun(config), refusal)
+  }
+  await t.throwsAsync(createRouter(configOf(SETTINGS.experts)), refusal)
+  const dense = configOf({})
+  await t.throwsAsync(buildTrainer({ ...dense, own: { ...dense.own, compute: { backend: 'webgpu' } } }), {
+    code: 'BACKEND_UNAVAILABLE',
+    message: /cannot train on examples/,
+  })
 })

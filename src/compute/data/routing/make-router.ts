@@ -1,3 +1,4 @@
+import { requireCombinable } from '../../../core/combinations/conflicts.ts'
 import { random } from '../../../core/random.ts'
 import { splitDocuments } from '../document-data.ts'
 import type { OpenDataInit } from '../open-data.ts'
@@ -38,6 +39,7 @@ async function withSample(
   make: (sequences: readonly Int32Array[], tokenizer: Tokenizer) => Uint8Array,
 ): Promise<Uint8Array> {
   const { found, input } = await openText(config, init)
+  requireCombinable({ experts: true, examples: found.content === 'examples' })
   const { tokenizer } = input
   const { tokens, split, partOf } = await splitDocuments(found, input, config, init)
   try {
