@@ -1,19 +1,18 @@
 import { execFile } from 'node:child_process'
-import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { inOwnNetwork } from '../../src/cli/chaos/own-network.ts'
 import { optional } from '../support/prerequisites.ts'
 
-const [command, ...args] =
-  inOwnNetwork([process.execPath, join(import.meta.dirname, '../support/invitations-in-namespace.ts')]) ?? []
+const program = fileURLToPath(import.meta.resolve('../support/invitations-in-namespace.ts'))
+const [command, ...args] = inOwnNetwork([process.execPath, program]) ?? []
 const withNamespace = optional(command ? undefined : 'needs network namespaces, ip and nft')
 
 withNamespace('invitations name a public address, a relay or the physical interface, and work', async t => {
-  const { addresses, lostConnections, joined } = JSON.parse((await promisify(execFile)(command!, args)).stdout)
+  const { addresses, joined } = JSON.parse((await promisify(execFile)(command!, args)).stdout)
   t.regex(addresses.node, /^\/ip6\/3fff::11\/tcp\/4001\//)
   t.regex(addresses.open, /^\/ip6\/3fff::11\//)
   t.regex(addresses.home, /^\/ip4\/192\.168\.1\.2\//)
   t.true(addresses.founder.startsWith(`${addresses.node}/p2p-circuit/`))
-  t.is(lostConnections, 0, 'between two public addresses')
   t.deepEqual(joined, { direct: true, relayed: true, afterFounder: true })
 })

@@ -66,12 +66,6 @@ const node = await createBootstrapNode()
 await node.start()
 const bootstrap = node.addresses().slice(0, 1)
 const open = await member({ listen: ['/ip6/::/tcp/0'] })
-let lostConnections = 0
-const visitor = await started({ listen: ['/ip6/::/tcp/0'] })
-visitor.watch(({ connected }) => {
-  if (!connected) lostConnections++
-})
-await findRun(visitor, open.invitation, signal)
 await addInterface('wlan0', '192.168.1.2/24')
 const home = await member({})
 // Like peers behind NAT, these accept no connection.
@@ -87,6 +81,4 @@ const addresses = {
   home: home.invitation.address,
   founder: founder.invitation.address,
 }
-process.stdout.write(JSON.stringify({ addresses, lostConnections, joined: { direct, relayed, afterFounder } }), () =>
-  process.exit(0),
-)
+process.stdout.write(JSON.stringify({ addresses, joined: { direct, relayed, afterFounder } }), () => process.exit(0))

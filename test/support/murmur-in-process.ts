@@ -5,7 +5,7 @@ import { Interrupt } from '../../src/cli/interrupt.ts'
 import { Output } from '../../src/cli/output.ts'
 import { createProgram } from '../../src/cli/program.ts'
 
-export interface Printed {
+interface Printed {
   stdout: string
   stderr: string
 }
