@@ -4,7 +4,8 @@ import { bundledPackages } from './test/support/bundled-packages.ts'
 
 const root = import.meta.dirname
 /** The longest files come first: else one of them runs alone at the end. */
-const isLong = file => /[\\/](fuzz|silent-peers|swarm|swarm-endings)\.test\.ts$/.test(file)
+const isLong = file =>
+  /[\\/](fuzz|silent-peers|models|stages|run-experiment|replica-webgpu|swarm|swarm-endings)\.test\.ts$/.test(file)
 const mixed = file => `${isLong(file) ? 0 : 1}${createHash('sha256').update(relative(root, file)).digest('hex')}`
 
 /** AVA turns them on. Stripped types need none, and reading those of tfjs is much of a trainer's start. */
