@@ -57,7 +57,7 @@ export async function reportData(specification: RunSpecification, init: ReportIn
     found.content === 'examples'
       ? await examplesOf(found, input, init.show, init.hasModel ? place.context : Infinity)
       : await documentsOf(found, input, init.show)
-  const sorted = Float64Array.from(sizes).sort()
+  const sorted = new Float64Array(sizes).sort()
   const quantile = (share: number): number => sorted[Math.round(share * (sorted.length - 1))] ?? 0
   return {
     content: found.content,
@@ -88,7 +88,7 @@ async function examplesOf({ files }: TextFiles, input: TextInput, show: number, 
 }
 
 async function documentsOf({ files }: TextFiles, input: TextInput, show: number): Promise<Contents> {
-  const { tokens, sizes, origins, warnings } = await openDocuments(files, input)
+  const { tokens, sizes, counts, warnings } = await openDocuments(files, input)
   let start = 0
   const samples = sizes.slice(0, show).map(size => {
     const shown = new Int32Array(Math.min(size, SHOWN_TOKENS))
@@ -97,8 +97,7 @@ async function documentsOf({ files }: TextFiles, input: TextInput, show: number)
     return { tokens: [...shown], trained: Array.from(shown, () => true) }
   })
   tokens.close()
-  const byFile = Map.groupBy(origins, file => file)
-  return { sizes, counts: files.map(file => byFile.get(file)?.length ?? 0), trained: tokens.length, warnings, samples }
+  return { sizes, counts, trained: tokens.length, warnings, samples }
 }
 
 function spansOf({ tokens, trained }: Example, tokenizer: Tokenizer): DataReport['samples'][number]['spans'] {

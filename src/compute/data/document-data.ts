@@ -30,6 +30,8 @@ interface DocumentSettings {
 /** The caller closes `tokens`. */
 export interface SplitDocuments extends Documents {
   split: Split<Segment> | ClassSplit<Segment>
+  /** Of the user's own validation files. */
+  validation?: { batches: Batch[]; tokens: number } | undefined
   partOf(segments: readonly Segment[]): TextPart
 }
 
@@ -42,8 +44,15 @@ export async function documentData(
 ): Promise<OpenData> {
   const { batchSize, context, paths = config.paths } = init
   const { tokenizer } = input
-  const given = found.validation && ownValidation(await openDocuments(found.validation, input), init)
-  const { tokens, sizes, bytes, warnings, split, partOf } = await splitDocuments(found, input, config, init)
+  const {
+    tokens,
+    sizes,
+    bytes,
+    warnings,
+    split,
+    partOf,
+    validation: given,
+  } = await splitDocuments(found, input, config, init)
   const own = init.experts?.ownText ? split.partitions.flat() : split.partitions[init.partition.index]!
   const part = partOf(own)
 
@@ -63,7 +72,7 @@ export async function documentData(
     validation: router ? sortBatches(even, shape, router) : even,
     share: lengthOf(own) / tokens.length,
     // The documentation of packages is not the user's to mend.
-    warnings: paths.length === 0 ? [] : [...found.warnings, ...warnings, ...(given?.warnings ?? [])],
+    warnings: paths.length === 0 ? [] : [...found.warnings, ...warnings],
     describe: () => ({
       kind: 'text',
       vocabulary: tokenizer.vocabulary,
@@ -79,13 +88,19 @@ export async function documentData(
   }
 }
 
-function ownValidation(
-  { tokens, warnings }: Documents,
+async function openWithValidation(
+  found: TextFiles,
+  input: TextInput,
   init: OpenDataInit,
-): { batches: Batch[]; tokens: number; warnings: string[] } {
+): Promise<Documents & Pick<SplitDocuments, 'validation'>> {
+  if (!found.validation) return await openDocuments(found.files, input)
+  const held = await openDocuments(found.validation, input)
+  const { tokens } = held
   try {
     requireWindow(tokens.length, tokens.length, init)
-    return { batches: evenTextBatches(whole(tokens), init, init.validationBatches), tokens: tokens.length, warnings }
+    const validation = { batches: evenTextBatches(whole(tokens), init, init.validationBatches), tokens: tokens.length }
+    const documents = await openDocuments(found.files, input, held)
+    return { ...documents, validation, warnings: [...documents.warnings, ...held.warnings] }
   } finally {
     tokens.close()
   }
@@ -99,10 +114,10 @@ export async function splitDocuments(
   init: OpenDataInit,
 ): Promise<SplitDocuments> {
   const config = found.validation ? { ...given, validation: 0 } : given
-  const documents = await openDocuments(found.files, input)
+  const documents = await openWithValidation(found, input, init)
   const { tokens } = documents
   try {
-    const split = splitOf(documents, config, init)
+    const split = splitOf(documents, found, config, init)
     const parts = found.validation ? split.partitions : [split.validation, ...split.partitions]
     for (const part of parts) requireWindow(lengthOf(part), tokens.length, init)
     // Whole documents follow each other in any order, so that short ones can share a window.
@@ -116,7 +131,8 @@ export async function splitDocuments(
 }
 
 function splitOf(
-  { tokens, sizes, origins }: Documents,
+  { tokens, sizes, counts }: Documents,
+  { files }: TextFiles,
   config: DocumentSettings,
   init: OpenDataInit,
 ): SplitDocuments['split'] {
@@ -125,6 +141,7 @@ function splitOf(
   const least = Math.min(config.validation || 1, (1 - config.validation) / init.partition.count)
   requireWindow(Math.floor(least * tokens.length), tokens.length, init)
   if (config.partition === 'iid') return splitText(sizes, 'iid', even)
+  const origins = files.flatMap((file, i) => Array<typeof file>(counts[i]!).fill(file))
   return splitTextByClass(sizes, textClasses(origins), {
     ...even,
     ...classSplitInit(config, init, init.batchSize * init.context + 1),

@@ -1,21 +1,22 @@
 import { byteTokenizer } from './byte-tokenizer.ts'
-import { Corpus, startsOf } from './corpus.ts'
+import { Corpus } from './corpus.ts'
 import { documentSource } from './document-source.ts'
 import { listSome, plural } from './files/invalid-data.ts'
 import type { SurveyedFile } from './files/survey-files.ts'
-import { joinAdjacent } from './partition.ts'
+import type { Segment } from './partition.ts'
 import type { TextInput } from './text-input.ts'
 import { tokenisedCorpus } from './token-cache.ts'
-import { hashDocuments, repeatedIndices } from './token-hashes.ts'
+import { hashDocuments, markRepeats } from './token-hashes.ts'
 import { byteSequence, joinedTokens, type TokenisedCorpus, type TokenSequence } from './token-sequence.ts'
 import { noteWarnings } from './tokenise.ts'
 
 /** The caller closes `tokens`. */
 export interface Documents {
   tokens: TokenSequence
-  /** Tokens of each document, and the file that it is in. */
+  /** Tokens of each document. */
   sizes: readonly number[]
-  origins: readonly SurveyedFile[]
+  /** Documents from each file. */
+  counts: readonly number[]
   /** Of the text in UTF-8, copies included. */
   bytes: number
   warnings: string[]
@@ -23,29 +24,43 @@ export interface Documents {
 
 /**
  * The tokens of all documents. Copies count once: else one could be held out while another is trained on.
+ * @param held validation documents, which are left out too
  * @throws MurmurError `DATA_INVALID`; see `tokenisedCorpus`
  */
-export async function openDocuments(files: readonly SurveyedFile[], input: TextInput): Promise<Documents> {
+export async function openDocuments(
+  files: readonly SurveyedFile[],
+  input: TextInput,
+  held?: Documents,
+): Promise<Documents> {
   const all = await tokensOf(files, input)
   const { tokens: sizes, notes } = all
-  const origins = files.flatMap((file, i) => Array<SurveyedFile>(notes.counts[i]!).fill(file))
-  const whole = { tokens: all, sizes, origins, bytes: notes.bytes, warnings: noteWarnings(notes) }
-  const isShared = new Map<number, boolean>()
+  const whole = { tokens: all, sizes, counts: notes.counts, bytes: notes.bytes, warnings: noteWarnings(notes) }
+  // Only documents of equal size need to be read.
+  const isShared = new Map(held?.sizes.map(size => [size, false]))
   for (const size of sizes) isShared.set(size, isShared.has(size))
-  const copies = repeatedIndices(hashDocuments(all, sizes, 0, size => isShared.get(size)!))
-  if (copies.size === 0) return whole
-  const isKept = (_: unknown, i: number): boolean => !copies.has(i)
-  const starts = startsOf(sizes)
-  const segments = joinAdjacent(sizes.map((length, i) => ({ start: starts[i]!, length })).filter(isKept))
-  const paths = new Set(Array.from(copies, i => origins[i]!.path))
-  const warning = `Skipped ${plural(copies.size, 'duplicate document')} in ${listSome([...paths])}`
-  return {
-    ...whole,
-    tokens: joinedTokens(all, segments),
-    sizes: sizes.filter(isKept),
-    origins: origins.filter(isKept),
-    warnings: [...whole.warnings, warning],
+  const isCopy = markRepeats(
+    hashDocuments(all, sizes, 0, size => isShared.get(size)!),
+    held ? hashDocuments(held.tokens, held.sizes, 0) : [],
+  )
+  return isCopy.includes(1) ? withoutCopies(whole, isCopy, files) : whole
+}
+
+function withoutCopies(all: Documents, isCopy: Uint8Array, files: readonly SurveyedFile[]): Documents {
+  const segments: Segment[] = []
+  let [start, end] = [0, 0]
+  for (const [i, length] of all.sizes.entries()) {
+    if (!isCopy[i] && isCopy[i - 1] === 0) segments.at(-1)!.length += length
+    else if (!isCopy[i]) segments.push({ start, length })
+    start += length
   }
+  const counts = all.counts.map(count => {
+    end += count
+    return isCopy.subarray(end - count, end).reduce((left, copy) => left - copy, count)
+  })
+  const sizes = all.sizes.filter((_, i) => !isCopy[i])
+  const paths = files.filter((_, i) => counts[i] !== all.counts[i]).map(({ path }) => path)
+  const warning = `Skipped ${plural(all.sizes.length - sizes.length, 'duplicate document')} in ${listSome(paths)}`
+  return { ...all, tokens: joinedTokens(all.tokens, segments), sizes, counts, warnings: [...all.warnings, warning] }
 }
 
 async function tokensOf(

@@ -1,3 +1,4 @@
+import { indexAt } from './corpus.ts'
 import type { TokenSequence } from './token-sequence.ts'
 
 const BLOCK = 1 << 16
@@ -16,7 +17,8 @@ export function hashDocuments(
 ): Float64Array {
   const buffer = new Int32Array(BLOCK)
   let start = 0
-  return Float64Array.from(sizes, (size, index) => {
+  return new Float64Array(sizes.length).map((_, index) => {
+    const size = sizes[index]!
     start += size
     if (!isWanted(size)) return -1 - index
     let [low, high] = [seed ^ 0x243f6a88, size ^ Math.imul(seed, 0x13198a2f)]
@@ -37,15 +39,15 @@ function mix(value: number, factor: number): number {
   return product ^ (product >>> 15)
 }
 
-/** Indices of the hashes that occur earlier too. Sorting needs a fraction of the memory of a set of all. */
-export function repeatedIndices(hashes: Float64Array): Set<number> {
-  const sorted = hashes.toSorted()
-  const isSeen = new Map<number, boolean>()
-  for (let i = 1; i < sorted.length; i++) if (sorted[i] === sorted[i - 1]) isSeen.set(sorted[i]!, false)
-  const repeated = new Set<number>()
-  hashes.forEach((hash, i) => {
-    if (isSeen.get(hash)) repeated.add(i)
-    else if (isSeen.has(hash)) isSeen.set(hash, true)
+/** 1 for each hash that occurs earlier too, or among `known`. Sorting needs a fraction of the memory of a set. */
+export function markRepeats(hashes: Float64Array, known: Iterable<number>): Uint8Array {
+  const sorted = hashes.slice().sort()
+  const isSeen = new Uint8Array(hashes.length)
+  for (const hash of known) if (sorted[indexAt(sorted, hash)] === hash) isSeen[indexAt(sorted, hash)] = 1
+  return new Uint8Array(hashes.length).map((_, i) => {
+    const at = indexAt(sorted, hashes[i]!)
+    const wasSeen = isSeen[at]!
+    isSeen[at] = 1
+    return wasSeen
   })
-  return repeated
 }

@@ -55,7 +55,6 @@ export async function tokenise(
 ): Promise<TokenNotes> {
   const total = source.files.reduce((sum, { bytes }) => sum + bytes, 0)
   const notes: TokenNotes = { counts: [], bytes: 0 }
-  const utf8 = new TextEncoder()
   let [before, done, reported] = [0, 0, 0]
   const report = async (): Promise<void> => {
     if (done - reported < Math.min(REPORT_BYTES, Math.max(1, total - reported))) return
@@ -66,7 +65,7 @@ export async function tokenise(
   }
   const sink: TokenSink = {
     async add(tokens, text) {
-      if (text) notes.bytes += utf8.encode(text).length
+      if (text) notes.bytes += utf8Length(text)
       await writer.add(tokens)
       await report()
     },
@@ -91,6 +90,16 @@ export async function tokenise(
     before += file.bytes
   }
   return notes
+}
+
+/** Without encoding it, which allocates for every record. */
+function utf8Length(text: string): number {
+  let bytes = text.length
+  for (let i = 0; i < text.length; i++) {
+    const code = text.charCodeAt(i)
+    if (code >= 0x80) bytes += code < 0x800 || (code & 0xf800) === 0xd800 ? 1 : 2
+  }
+  return bytes
 }
 
 /** A line for each kind of record that is not trained on in full. @param context that examples had to fit */

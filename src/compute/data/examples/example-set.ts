@@ -71,7 +71,7 @@ async function exampleSource(
     if (needed) await sink.note(tokens.length > 0 ? 'shortened' : 'tooLong', place, needed)
     if (tokens.length === 0) return
     await sink.add(
-      Int32Array.from(tokens, (token, i) => 2 * token + Number(trained[i])),
+      new Int32Array(tokens.map((token, i) => 2 * token + (trained[i] ? 1 : 0))),
       turns.map(({ content }) => content).join(''),
     )
     sink.endDocument(trained.filter(Boolean).length)
@@ -90,6 +90,6 @@ async function exampleSource(
 
 /** An empty message, or one that answers nothing, is not worth learning. */
 function answersOnly(turns: readonly Turn[]): Turn[] {
-  const first = turns.findIndex(({ content }) => content.trim() !== '')
+  const first = turns.findIndex(({ role, content }) => role !== 'system' && content.trim() !== '')
   return turns.map((turn, i) => ({ ...turn, isTrained: turn.isTrained && i > first && turn.content.trim() !== '' }))
 }

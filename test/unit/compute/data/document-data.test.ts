@@ -104,7 +104,11 @@ test('links are followed, and copies, loops and empty files are reported', async
 })
 
 test('with a validation file, all other text is trained on', async t => {
-  const folder = folderWith({ 'train.txt': 'a'.repeat(300), 'validation.txt': 'b'.repeat(40) })
+  const folder = folderWith({
+    'train.txt': 'a'.repeat(300),
+    'copy.txt': 'b'.repeat(40),
+    'validation.txt': 'b'.repeat(40),
+  })
   const data = await openFiles(folder, {}, { ...short, validationPaths: [join(folder, 'validation.txt')] })
   t.like(data.describe(), { trainTokens: 300, validationTokens: 40 })
   t.regex(text(data.validation[0]!.inputs!), /^b+$/)
