@@ -112,7 +112,7 @@ async function admitPages(
   const { followInvitation } = await import('./web/link-validity.ts')
   const holds = await followInvitation(context, invitation, directory, resources)
   const admission = invitation.slice(invitation.indexOf('#') + 1)
-  const text = runText(specification, { own: data, isShared: shareText })
+  const text = await runText(specification, { own: data, isShared: shareText })
   return page.admit({ invitation: { peer, name, admission }, text, holds })
 }
 

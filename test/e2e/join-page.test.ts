@@ -105,6 +105,12 @@ inBrowser('own files are trained on, listed, and removed; what is no text is lef
   t.deepEqual(await page.locator('#files li').allTextContents(), ['letters.txt1.70 kB'])
   await page.getByRole('button', { name: 'Start training' }).click()
   t.is((await heard('join')).settings.files.length, 1)
+  await say({ type: 'progress', progress: { ...someProgress, skipped: ['Skipped 1 duplicate document'] } })
+  await page.getByText('Skipped 1 duplicate document').waitFor()
+  await say({ type: 'failed', error: { code: 'DATA_INVALID', message: 'letters.txt: invalid UTF-8', details: {} } })
+  await say({ type: 'state', state: 'ready' })
+  await page.getByRole('button', { name: 'Start training' }).waitFor()
+  t.true(await page.getByText('letters.txt: invalid UTF-8').isVisible())
   t.deepEqual(faults, [])
 })
 

@@ -1,5 +1,5 @@
-import { findDocuments } from '../../compute/data/find-documents.ts'
 import { shippedText } from '../../compute/data/shipped-text.ts'
+import { findTextFiles } from '../../compute/data/text-input.ts'
 import type { RunSpecification } from '../../peer/specification/schema.ts'
 import type { TextFile } from '../../web/server/text-routes.ts'
 
@@ -8,12 +8,12 @@ import type { TextFile } from '../../web/server/text-routes.ts'
  * @param own where this peer's data is, if not where the run names it
  * @throws MurmurError `CORPUS_MISSING`
  */
-export function runText(
+export async function runText(
   { data }: Pick<RunSpecification, 'data'>,
   { own, isShared = false }: { own?: readonly string[]; isShared?: boolean },
-): readonly TextFile[] | undefined {
+): Promise<readonly TextFile[] | undefined> {
   if (data.kind !== 'text') return undefined
   const paths = own ?? data.paths
   if (!isShared && paths.some(path => path !== shippedText)) return undefined
-  return findDocuments(paths, process.cwd())
+  return (await findTextFiles({ paths, directory: process.cwd() }, data)).files
 }

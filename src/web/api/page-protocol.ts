@@ -58,6 +58,8 @@ export interface RunDescription {
 }
 
 export interface Progress {
+  /** Files and records that are left out, a line each. */
+  skipped?: readonly string[]
   /** That this peer made. */
   steps: number
   /** Mean training loss of the last steps; null before the first. */

@@ -61,10 +61,19 @@ export function joinPage(): { start(): void } {
     session = told(session, message, Date.now())
     if (message.type === 'failed') {
       if (isOfDevice(message.error) && settings.giveUpGpu()) void look()
+      else if (message.error.code === 'DATA_INVALID') refuseFiles(message.error.message)
       else fail(problemOf(message.error))
     }
+    if (message.type === 'progress' && message.progress.skipped) files.report(message.progress.skipped.join('. '))
     if (message.type === 'state') follow(message.state)
     show()
+  }
+
+  /** Trying again would not help: the person has to choose other files. */
+  function refuseFiles(reason: string): void {
+    files.report(reason)
+    void look()
+    attendance.want(false)
   }
 
   function follow(state: PeerState): void {

@@ -8,6 +8,8 @@ export interface OwnFiles {
   readonly files: readonly File[]
   /** Opens the browser's dialogue to choose some. */
   choose(): void
+  /** Shows what the peer found when it read them. */
+  report(problem: string): void
   /** @param shared whether the run's own text can be had too */
   show(shared: boolean): void
 }
@@ -25,7 +27,11 @@ export function ownFiles(changed: () => void): OwnFiles {
       if (await isText(file)) texts.push(file)
       else others.push(file.name)
     }
-    tell(others.length === 0 ? '' : `Not text, and left out: ${others.join(', ')}. Save it as a text file first.`)
+    tell(
+      others.length === 0
+        ? ''
+        : `Not text, and left out: ${others.join(', ')}. Save it as text or JSONL in UTF-8 first.`,
+    )
     if (texts.length > 0) replace([...files, ...texts])
     byId('text', HTMLDetailsElement).open = true // where the files are listed, wherever they were dropped
   }
@@ -55,6 +61,11 @@ export function ownFiles(changed: () => void): OwnFiles {
       return files
     },
     choose: () => input.click(),
+    report(problem) {
+      if (byId('files-problem', HTMLElement).textContent === problem) return
+      tell(problem)
+      byId('text', HTMLDetailsElement).open = true
+    },
     show(shared) {
       setText(byId('text-source', HTMLElement), sourceOf(files.length, shared))
       setText(byId('pick-label', HTMLElement), files.length === 0 ? 'Choose files' : 'Add files')

@@ -16,6 +16,7 @@ export class PageProgress implements Telemetry {
   readonly #tokens = new Map<PeerId, number>()
   /** Of live peers. */
   readonly #losses = new Map<PeerId, number>()
+  readonly #skipped = new Set<string>()
   #tokensPerStep = 0
   #ownTokens = 0
   #peers = 1
@@ -27,6 +28,7 @@ export class PageProgress implements Telemetry {
     else if (event.type === 'trainer') this.#tokensPerStep = event.tokensPerStep
     else if (event.type === 'membership') this.#onChange(event)
     else if (event.type === 'exchange') this.#onExchange(event)
+    else if (event.type === 'warning' && event.reason === 'data-skipped') this.#skipped.add(event.message)
   }
 
   receive(peer: PeerId, { tokens, loss }: Pick<Status, 'tokens' | 'loss'>): void {
@@ -49,6 +51,7 @@ export class PageProgress implements Telemetry {
       sentBytes: this.#sentBytes,
       receivedBytes: this.#receivedBytes,
       exchanges: { ...this.#exchanges },
+      ...(this.#skipped.size > 0 && { skipped: [...this.#skipped] }),
     }
   }
 

@@ -4,16 +4,17 @@ import { specificationSchema } from '../../../../src/peer/specification/schema.t
 
 const specificationOf = (...paths: string[]) => specificationSchema.parse({ data: { kind: 'text', paths } })
 
-test('pages get the text that ships with murmur, and files only if their owner says so', t => {
+test('pages get the text that ships with murmur, and files only if their owner says so', async t => {
   const shipped = specificationOf('builtin:moby-dick')
-  const files = specificationOf('package.json')
-  t.is(runText(shipped, {})?.length, 136)
-  t.is(runText(files, {}), undefined)
-  t.is(runText(shipped, { own: ['package.json'] }), undefined)
-  t.is(runText(specificationOf('builtin:moby-dick', 'package.json'), {}), undefined)
+  const files = specificationOf('LICENSE')
+  t.is((await runText(shipped, {}))?.length, 136)
+  t.is((await runText(files, {})), undefined)
+  t.is((await runText(shipped, { own: ['LICENSE'] })), undefined)
+  t.is((await runText(specificationOf('builtin:moby-dick', 'LICENSE'), {})), undefined)
   t.deepEqual(
-    runText(files, { isShared: true })?.map(({ name }) => name),
-    ['package.json'],
+    (await runText(files, { isShared: true })?.map(({ name })) => name),
+    ['LICENSE'],
   )
-  t.is(runText(files, { own: ['builtin:moby-dick'] })?.length, 136)
+  t.is((await runText(files, own: ['builtin:moby-dick'] ))?.length, 136)
+t.is((await runText(files, own: ['test/fixtures/inputs/mixed'], isShared: true ))?.length, 1)
 })
