@@ -12,7 +12,7 @@ test('pages get the text that ships with murmur, and files only if their owner s
   t.is((await runText(shipped, { own: ['LICENSE'] })), undefined)
   t.is((await runText(specificationOf('builtin:moby-dick', 'LICENSE'), {})), undefined)
   t.deepEqual(
-    (await runText(files, { isShared: true })?.map(({ name })) => name),
+    (await runText(files, { isShared: true }))?.map(({ name }) => name),
     ['LICENSE'],
   )
   t.is((await runText(files, own: ['builtin:moby-dick'] ))?.length, 136)
