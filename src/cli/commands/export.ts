@@ -12,7 +12,7 @@ export function addExport(program: Command, run: Runner): void {
     name: 'export',
     summary: 'Export a model to Hugging Face, GGUF or ONNX format',
     description:
-      'The ONNX graph contains the parameters and uses standard ai.onnx operators only. Its input is `input_ids` (int64) for text and `inputs` for images, its output `logits`. The Hugging Face folder loads in transformers, a `gpt` as GPT-2 and a `llama` as Llama; the GGUF file loads in llama.cpp and Ollama. Both have the tokenizer, chat template and end tokens, and a LoRA adapter merged into the weights. The adapter alone, for PEFT, is in the subfolder adapter/.',
+      'The ONNX graph contains the parameters and uses standard ai.onnx operators only. Its input is `input_ids` (int64) for text and `inputs` for images, its output `logits`. The Hugging Face folder loads in transformers, a `gpt` as GPT-2 and a `llama` as Llama; the GGUF file loads in llama.cpp, and with the Modelfile beside it in Ollama. Both have the tokenizer, chat template and end tokens, and a LoRA adapter merged into the weights. The adapter alone, for PEFT, is in the subfolder adapter/.',
     examples: [
       ['murmur export runs/murmuration --onnx model.onnx', 'Write a graph for batches of any size'],
       ['murmur export runs/murmuration --onnx model.onnx --batch 1 --context 32', 'Write a graph of fixed input shape'],
@@ -60,6 +60,8 @@ async function runExport(
   if (options.weights !== undefined && options.gguf === undefined) {
     throw new MurmurError({ code: 'USAGE', message: 'Expected --gguf beside --weights: the other formats are float32' })
   }
+  const { modelfileOf } = await import('../export/write-gguf-model.ts')
+  if (options.gguf !== undefined) targets.push(modelfileOf(options.gguf))
   if (!options.force) for (const target of targets) await requireNothing(target)
   const { exportModel } = await import('../export/export-model.ts')
   const view = await context.output.taskProgress()
@@ -73,6 +75,7 @@ function describe({ onnx, huggingface = [], gguf }: Exported): string {
     onnx && `Wrote ${onnx.path}, ${formatBytes(onnx.bytes)}: ${onnx.input} [${onnx.shape.join(', ')}] -> logits`,
     ...huggingface.map(file => `Wrote ${file}`),
     gguf && `Wrote ${gguf.path}, ${formatBytes(gguf.bytes)} in ${gguf.weights}`,
+    gguf?.modelfile && `Wrote ${gguf.modelfile}, for \`ollama create <name> -f\``,
   ]
     .filter(Boolean)
     .join('\n')

@@ -1,4 +1,3 @@
-import { stat } from 'node:fs/promises'
 import { expertsOf } from '../../compute/models/registry.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { onePath } from '../../peer/checkpoint/checkpoint-experts.ts'
@@ -7,12 +6,12 @@ import { allParts } from '../../peer/checkpoint/checkpoint-parts.ts'
 import { type OpenedCheckpoint, openCheckpoint } from '../../peer/checkpoint/open-checkpoint.ts'
 import { runLanguageModel } from '../../peer/language-model/run-language-model.ts'
 import { describeForeignModel } from '../../pretrained/foreign-model.ts'
-import { type GgufWeightFormat, planGguf } from '../../pretrained/gguf/plan-gguf.ts'
-import { writeGguf } from '../../pretrained/gguf/write-gguf.ts'
+import type { GgufWeightFormat } from '../../pretrained/gguf/plan-gguf.ts'
 import type { LanguageModel } from '../../pretrained/language-model.ts'
 import { loadModel } from '../../pretrained/load-model.ts'
 import type { CommandContext } from '../command.ts'
 import { connect } from '../connect.ts'
+import { type WrittenGguf, writeGgufModel } from './write-gguf-model.ts'
 import { writeModelFolder } from './write-model-folder.ts'
 import { type OnnxOptions, type WrittenOnnx, writeOnnx } from './write-onnx.ts'
 
@@ -32,7 +31,7 @@ export interface Exported {
   step?: number
   onnx?: WrittenOnnx
   huggingface?: string[]
-  gguf?: { path: string; bytes: number; weights: GgufWeightFormat }
+  gguf?: WrittenGguf
 }
 
 /** Writes a checkpoint or a pretrained model in each of the formats asked for. */
@@ -72,19 +71,15 @@ async function languageModelOf(opened: OpenedCheckpoint): Promise<LanguageModel>
 }
 
 async function writeLanguageModel(
-  { output, signal }: CommandContext,
+  context: CommandContext,
   model: LanguageModel,
   { huggingface, gguf, weights = 'float16' }: ExportOptions,
   checkpoint?: OpenedCheckpoint,
 ): Promise<Partial<Exported>> {
   const written: Partial<Exported> = {}
-  if (huggingface !== undefined) written.huggingface = await writeModelFolder(huggingface, model, checkpoint, signal)
-  if (gguf !== undefined) {
-    const planned = await planGguf(model, weights)
-    for (const warning of planned.warnings) output.warn(warning)
-    await writeGguf(gguf, planned, signal)
-    written.gguf = { path: gguf, bytes: (await stat(gguf)).size, weights }
-  }
+  if (huggingface !== undefined)
+    written.huggingface = await writeModelFolder(huggingface, model, checkpoint, context.signal)
+  if (gguf !== undefined) written.gguf = await writeGgufModel(context, gguf, model, weights)
   return written
 }
 

@@ -53,6 +53,22 @@ test('a model without a template gets one that renders chats as murmur does', t 
   }
 })
 
+test("Ollama's Modelfile has the chat template, with its texts quoted and no second <s>", async t => {
+  const folder = await tinyModelFolder(t)
+  const system = `{% if messages[0]['role'] != 'system' %}say "hi"\n{% endif %}`
+  await writeFile(join(folder, 'chat_template.jinja'), TEMPLATE.replace('{% for', `${system}{% for`))
+  await exported(folder, '--gguf', join(folder, 'out.gguf'))
+  t.is(
+    await readFile(join(folder, 'out.Modelfile'), 'utf8'),
+    String.raw`FROM ./out.gguf
+TEMPLATE """{{ if .System }}{{ "system " }}{{ .System }}{{ "<stop>user " }}{{ else }}{{ "say \U00000022hi\U00000022\nuser " }}{{ end }}
+{{- range .Messages }}{{ if eq .Role "user" }}{{ .Content }}
+{{- else if eq .Role "assistant" }}{{ "<stop>assistant " }}{{ .Content }}{{ "<stop>user " }}{{ end }}
+{{- end }}{{ "<stop>assistant" }}"""
+`,
+  )
+})
+
 test('flags that do not fit are refused', async t => {
   const folder = await tinyModelFolder(t)
   const refuses = (message: RegExp, ...flags: string[]) =>
