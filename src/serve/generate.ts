@@ -1,4 +1,4 @@
-import type { ChatMessage } from '../compute/data/chat-template.ts'
+import { type ChatMessage, plainChat } from '../compute/data/chat-template.ts'
 import type { SamplerInit } from '../compute/generate/sampler.ts'
 import { MurmurError } from '../core/errors.ts'
 import { AnswerText, type TextPart } from './answer/answer-text.ts'
@@ -71,7 +71,8 @@ function promptTokens(
   if ((typeof prompt === 'string') === Array.isArray(messages)) throw usage('Expected either `prompt` or `messages`')
   if (messages?.some(({ content }) => typeof content !== 'string'))
     throw usage('Expected a string as the `content` of each message')
-  const tokens = messages ? [...tokenizer.encode(chat(messages))] : [...begins, ...tokenizer.encode(prompt!)]
+  const first = messages && chat !== plainChat ? [] : begins // a model's own template writes them
+  const tokens = [...first, ...tokenizer.encode(messages ? chat(messages) : prompt!)]
   if (tokens.length > 0 && tokens.length < generator.context) return tokens
   throw usage(`Expected a prompt of 1 to ${generator.context - 1} tokens, got ${tokens.length}`)
 }

@@ -120,3 +120,13 @@ test.serial('a Hub model gives a run its first weights, tokenizer or teacher, an
   await succeed('train', full, '-d', 'b', '--set', `teacher=${REPOSITORY}`)
   await succeed('demo', yaml, '--peers', '2', '--steps', '6', '--no-comparison')
 })
+
+test.serial('a Hub model is exported, and a mistyped path is not looked up', async t => {
+  const { hub, machine } = await setUp(t)
+  const { spawn, succeed } = machine()
+  await succeed('export', REPOSITORY, '--huggingface', 'out')
+  const requests = hub.requests.length
+  t.regex((await spawn('generate', 'out/typo').ended).err, /no such file or folder .* write hf:\/\/out\/typo\n$/)
+  t.is((await spawn('generate', 'runs/typo').ended).code, 31)
+  t.is(hub.requests.length, requests)
+})

@@ -13,6 +13,7 @@ import { modelPath } from '../fetch-models.ts'
 import { fileName } from '../file-name.ts'
 import { shortPeer } from '../format.ts'
 import { type NetworkOptions, networkInit, type PlaceOptions } from '../network-options.ts'
+import { noteReach } from '../reach-note.ts'
 
 export interface LendOptions extends NetworkOptions, PlaceOptions {
   layers?: BlockRange
@@ -66,4 +67,5 @@ function show({ output }: CommandContext, model: string, peer: AnsweringPeer, of
   output.line(
     `Lends the layers ${layers}. To borrow them:\n  ${commandName()} serve ${model} --borrow '<the line above>'`,
   )
+  noteReach(output, invitations[0])
 }

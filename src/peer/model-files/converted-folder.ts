@@ -1,6 +1,7 @@
 import { readdir, readFile, realpath, rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { systemClock } from '../../core/clock.ts'
+import { MurmurError } from '../../core/errors.ts'
 import { hashFile } from '../../core/hash-file.ts'
 import { madeOnce } from '../../core/made-once.ts'
 import { storageError } from '../../core/storage.ts'
@@ -44,8 +45,9 @@ export async function convertedFolder(
 
 /** The SHA-256 by which runs and peers know a model: of its file, or of what its folder is converted to. */
 export async function modelHash(path: string, signal: AbortSignal): Promise<string> {
-  if (!(await isModelFolder(path))) return await hashFile(path, signal)
-  return (await convertedFolder(path, new ModelCache(), { signal })).sha256
+  if ((await stat(path)).isFile()) return await hashFile(path, signal)
+  if (await isModelFolder(path)) return (await convertedFolder(path, new ModelCache(), { signal })).sha256
+  throw new MurmurError({ code: 'USAGE', message: `Expected a GGUF file or a folder with config.json, got ${path}` })
 }
 
 /** With ctime, because `cp -p` and `rsync -a` can replace weights by others of the same size and mtime. */

@@ -1,4 +1,4 @@
-import { existsSync } from 'node:fs'
+import { existsSync, globSync } from 'node:fs'
 import { basename, dirname, resolve } from 'node:path'
 import { MurmurError } from '../../core/errors.ts'
 import { hubHint, locateModel } from '../../pretrained/locate-model.ts'
@@ -14,7 +14,8 @@ import { readSources } from './model-sources.ts'
 export async function findModel(model: string, init: FetchInit): Promise<string> {
   const { path } = await locateModel(model, init)
   const hint = existsSync(path) ? '' : hubHint(path)
-  if (hint) {
+  // Beside other runs, the checkpoint reader has the better message: it lists them.
+  if (hint && globSync('*/checkpoints', { cwd: dirname(path) }).length === 0) {
     const message = `Could not open ${path}: no such file or folder (ENOENT)${hint}`
     throw new MurmurError({ code: 'STORAGE_FAILED', message, details: { path, cause: 'ENOENT' } })
   }

@@ -1,5 +1,6 @@
 import { join } from 'node:path'
 import test from 'ava'
+import { plainChat } from '../../../src/compute/data/chat-template.ts'
 import { type GenerateInit, generate, openModel, parseSpecification, trainAlone } from '../../../src/index.ts'
 import { folderToGguf } from '../../../src/pretrained/gguf/folder-to-gguf.ts'
 import { filesIn, MockHub, REPOSITORY } from '../../support/mock-hub.ts'
@@ -48,6 +49,11 @@ test('text is streamed, ends at a stop string, and is the same in a batch', asyn
   const pieces: string[] = []
   const { text, promptTokens } = await ask('the', { onText: piece => pieces.push(piece) })
   t.is(promptTokens, model.tokenizer.encode('the').length + 1)
+  const untemplated = await generate(
+    { ...model, chat: plainChat },
+    { ...greedy, messages: [{ role: 'user', content: 'the' }] },
+  )
+  t.is(untemplated.promptTokens, promptTokens)
   t.true(pieces.length > 1)
   t.is(pieces.join(''), text)
   const stop = pieces.at(-1)!
