@@ -2,10 +2,6 @@ import { Argument, Option } from 'commander'
 
 /** Arguments and options that several commands share, each a place on this machine. */
 
-export function checkpointArgument(): Argument {
-  return new Argument('<checkpoint>', 'Run directory, folder of checkpoints or .safetensors file')
-}
-
 /** The ways to name a pretrained model, for help texts. */
 export const PRETRAINED = 'Hugging Face Hub name (owner/name[@revision][:file.gguf]), model folder or .gguf file'
 
