@@ -64,5 +64,5 @@ test('in the experiment on experts, all peers average less than half of what one
   const { run } = treatments.find(({ arm }) => arm === 'experts')!.candidates[0]!
   const path = layoutPath((await textModelOf(run, byteTokenizer)).parameters, run.shards)
   t.log(trunkLength(path), path.length, run.data)
-  t.is(Math.round((100 * trunkLength(path)) / path.length), 47, 'per cent, as docs/experts.md says')
+  t.is(Math.round((100 * trunkLength(path)) / path.length), 47, 'per cent')
 })

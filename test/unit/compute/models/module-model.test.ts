@@ -15,18 +15,16 @@ import { processFolder } from '../../../support/tiny-text.ts'
 const folder = processFolder()
 const init = { file: 'm.ts', data: images, context: 5, seed: 1 }
 
-const docs = ['docs/models.md', 'README.md']
-  .map(page => readFileSync(new URL(`../../../../${page}`, import.meta.url), 'utf8'))
-  .join('\n')
+const docs = readFileSync(new URL('../../../../docs/custom-models.md', import.meta.url), 'utf8')
 const examples = [...docs.matchAll(/<!-- test: (\S+) -->\n```ts\n(.*?)```/gs)].map(([, name, code]) => ({
   name: name!,
   code: code!,
 }))
 
-test('docs/models.md and the README contain both kinds of example', t => {
+test('docs/custom-models.md contains both kinds of example', t => {
   t.deepEqual(
     examples.map(({ name }) => name),
-    ['plain.ts', 'layers.ts', 'readme.ts'],
+    ['my-model.ts', 'plain.ts', 'layers.ts'],
   )
 })
 
