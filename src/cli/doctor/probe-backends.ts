@@ -7,9 +7,9 @@ import type { Finding, Probe } from './finding.ts'
 const remedies: Readonly<Record<BackendName, string>> = {
   cpu: 'run npm rebuild onnxruntime-node, or reinstall with npm ci',
   webgpu: 'needs a GPU with a Vulkan, Metal or Direct3D 12 driver; on Linux, install the vendor driver and libvulkan1',
-  cuda: 'on Linux x64, run ONNXRUNTIME_NODE_INSTALL=cuda12 node node_modules/onnxruntime-node/script/install.js',
+  cuda: 'on Linux x64 with CUDA 13 and cuDNN 9, run ONNXRUNTIME_NODE_INSTALL=true node node_modules/onnxruntime-node/script/install.js',
   tensorflow:
-    'run npm install --no-save @tensorflow/tfjs-node-gpu (Linux, CUDA 11 and cuDNN 8) or @tensorflow/tfjs-node (CPU); both download libtensorflow, hundreds of MB',
+    'run npm install --no-save --save-prod @tensorflow/tfjs-node-gpu (Linux, CUDA 11 and cuDNN 8) or @tensorflow/tfjs-node (CPU); both download libtensorflow, hundreds of MB',
   javascript: 'reinstall with npm ci',
 }
 
