@@ -1,0 +1,51 @@
+import test from 'ava'
+import type { Command } from 'commander'
+import { Output } from '../../src/cli/output.ts'
+import { createProgram } from '../../src/cli/program.ts'
+import { blocksOf, commandsOf, isRunnable, pages, proseOf } from './pages.ts'
+
+const output = new Output(process, { json: false, quiet: true })
+
+/** The real command line, with commands that do nothing. */
+const parser = (): Command => createProgram({ run: () => async () => {}, output })
+
+const program = parser()
+
+const flagsOf = ({ options, commands }: Command): (string | undefined)[] => [
+  '--help',
+  ...options.map(({ long }) => long),
+  ...commands.flatMap(flagsOf),
+]
+
+test('every murmur command in a code block parses, whether or not it is run', async t => {
+  for (const page of pages) {
+    for (const [name, ...args] of blocksOf(page).flatMap(({ text }) => commandsOf(text))) {
+      if (name !== 'murmur') continue
+      await t.notThrowsAsync(parser().parseAsync(args, { from: 'user' }), `${page}: murmur ${args.join(' ')}`)
+    }
+  }
+})
+
+test('commands and flags in running text exist', t => {
+  const unknown: string[] = []
+  for (const page of pages) {
+    for (const [, code = ''] of proseOf(page).matchAll(/`([^`]+)`/g)) {
+      const [, murmur, name = ''] = /^((?:npx )?murmur )?(\S*)/.exec(code)!
+      const command = name.startsWith('--') ? program : program.commands.find(each => each.name() === name)
+      // That page also documents bootstrap/main.ts, which has flags of its own.
+      if (command === program && page === 'bootstrap/README.md') continue
+      const flags: string[] = code.match(/--[a-z-]+/g) ?? []
+      if (command ? flags.some(flag => !flagsOf(command).includes(flag)) : murmur) unknown.push(`${page}: ${code}`)
+    }
+  }
+  t.deepEqual(unknown, [])
+})
+
+test('the first command of every task page is one that is run', t => {
+  const references =
+    /\/(decisions\/.*|benchmarks|combinations|dashboard-api|exit-codes|kernels|metrics|protocol|results|run-specification|simulation)\.md$/
+  for (const page of pages.filter(page => page.startsWith('docs/') && !references.test(page))) {
+    const first = blocksOf(page).find(({ language }) => language === 'bash')
+    t.true(first !== undefined && isRunnable(first), page)
+  }
+})
