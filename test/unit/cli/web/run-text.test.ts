@@ -8,13 +8,13 @@ test('pages get the text that ships with murmur, and files only if their owner s
   const shipped = specificationOf('builtin:moby-dick')
   const files = specificationOf('LICENSE')
   t.is((await runText(shipped, {}))?.length, 136)
-  t.is((await runText(files, {})), undefined)
-  t.is((await runText(shipped, { own: ['LICENSE'] })), undefined)
-  t.is((await runText(specificationOf('builtin:moby-dick', 'LICENSE'), {})), undefined)
+  t.is(await runText(files, {}), undefined)
+  t.is(await runText(shipped, { own: ['LICENSE'] }), undefined)
+  t.is(await runText(specificationOf('builtin:moby-dick', 'LICENSE'), {}), undefined)
   t.deepEqual(
     (await runText(files, { isShared: true }))?.map(({ name }) => name),
     ['LICENSE'],
   )
-  t.is((await runText(files, own: ['builtin:moby-dick'] ))?.length, 136)
-t.is((await runText(files, own: ['test/fixtures/inputs/mixed'], isShared: true ))?.length, 1)
+  t.is((await runText(files, { own: ['builtin:moby-dick'] }))?.length, 136)
+  t.is((await runText(files, { own: ['test/fixtures/inputs/mixed'], isShared: true }))?.length, 1)
 })
