@@ -124,12 +124,12 @@ class TrainingPeer implements Peer {
 
   #watch(signal: AbortSignal): void {
     const { part } = this.#member
-    const { moves, joins, specification } = this.#init
+    const { moves, joins, quorum = 1, specification } = this.#init
     const { interval, timeout } = specification.heartbeat
     const watching = [
       part?.watchText(timeout, signal),
       moves && part?.watchOthers(moves, this.#c.random.fork('move'), interval, signal),
-      joins && warnIfAlone({ ...this.#c, membership: this.#member.membership }, timeout, signal),
+      joins && quorum === 1 && warnIfAlone({ ...this.#c, membership: this.#member.membership }, timeout, signal),
     ]
     for (const each of watching) if (each) each.catch(() => {}) // training is over
   }
