@@ -13,6 +13,7 @@ import type { PrivacyBudget } from './privacy-budget.ts'
 import { ProgressMeter } from './progress-meter.ts'
 import { SwarmMember, type SwarmMemberComponents, type SwarmMemberInit } from './swarm-member.ts'
 import type { TokenCounts } from './swarm-tokens.ts'
+import { VersionWatch } from './version-watch.ts'
 import { warnIfAlone } from './warn-if-alone.ts'
 
 export interface PeerComponents extends SwarmMemberComponents {
@@ -45,7 +46,7 @@ export interface Peer {
   /**
    * Joins, trains, averages, writes checkpoints; resolves when the run is over or the signal fired, after a polite
    * leave. Resolves early with the index of the part that needs this peer more than its own, if it may move there.
-   * @throws MurmurError `STATE_UNAVAILABLE`, `TRAINER_FAILED`, `VALUES_INVALID`, `STORAGE_FAILED`
+   * @throws MurmurError `STATE_UNAVAILABLE`, `PROTOCOL_MISMATCH`, `TRAINER_FAILED`, `VALUES_INVALID`, `STORAGE_FAILED`
    */
   run(signal: AbortSignal): Promise<number | undefined>
 }
@@ -80,6 +81,7 @@ class TrainingPeer implements Peer {
   readonly #c: PeerComponents
   readonly #init: PeerInit
   readonly #member: SwarmMember
+  readonly #versions: VersionWatch
   readonly #budget: Budget
   readonly #meter = new ProgressMeter()
   readonly #evaluation: SingleFlight
@@ -92,17 +94,24 @@ class TrainingPeer implements Peer {
   constructor(components: PeerComponents, init: PeerInit) {
     this.#c = components
     this.#init = init
-    this.#member = new SwarmMember({ ...components, onStatus: (...status) => this.#onStatus(...status) }, init)
+    this.#versions = new VersionWatch({ ...components, members: () => this.#member.established() }, init)
+    const { transport } = this.#versions
+    this.#member = new SwarmMember(
+      { ...components, transport, onStatus: (...status) => this.#onStatus(...status) },
+      init,
+    )
     this.#budget = new Budget(components, this.#member, init.specification)
     this.#evaluation = new SingleFlight(() => this.#warnIfFailing('evaluation-failed', () => this.#evaluate()))
     this.#checkpoint = new SingleFlight(() => this.#warnIfFailing('checkpoint-failed', () => this.#save()))
   }
 
-  async run(signal: AbortSignal): Promise<number | undefined> {
+  async run(stop: AbortSignal): Promise<number | undefined> {
+    const { incompatible } = this.#versions
+    const signal = AbortSignal.any([stop, incompatible])
     const training = new AbortController()
     let failure: { error: unknown } | undefined
     try {
-      await this.#member.join(signal)
+      await this.#versions.follow(this.#member.join(signal))
       this.#watch(training.signal)
       await this.#train(signal).finally(async () => {
         training.abort()
@@ -111,8 +120,9 @@ class TrainingPeer implements Peer {
       if (this.#member.part?.movesTo === undefined) await this.#finish(signal)
     } catch (error) {
       if (!signal.aborted) failure = { error }
-      else if (!isErrorCode(error, 'CANCELLED')) warn(this.#c.telemetry, 'interrupted', error)
+      else if (stop.aborted && !isErrorCode(error, 'CANCELLED')) warn(this.#c.telemetry, 'interrupted', error)
     }
+    if (incompatible.aborted) failure ??= { error: incompatible.reason }
     // What fails on the way out must not hide why it was taken.
     await this.#leave(failure?.error).catch((error: unknown) => {
       if (failure) warn(this.#c.telemetry, 'leave-failed', error)

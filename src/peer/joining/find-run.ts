@@ -2,6 +2,7 @@ import { systemClock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
 import { isErrorCode, MurmurError } from '../../core/errors.ts'
 import { statusTopic } from '../../network/membership/membership.ts'
+import { isVersionConflict } from '../../network/protocol-mismatch.ts'
 import { relaysOf } from '../../network/reach.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
 import type { RunSpecification } from '../specification/schema.ts'
@@ -39,7 +40,7 @@ export async function findRun(
     signal.throwIfAborted()
     const { refusal } = search
     if (!isErrorCode(error, 'TIMED_OUT') || !refusal) throw error
-    if (refusal.code === 'NOT_ADMITTED') throw refusal
+    if (refusal.code === 'NOT_ADMITTED' || isVersionConflict(refusal)) throw refusal
     throw new MurmurError({
       code: 'PEER_UNREACHABLE',
       message: `Found no peer of run ${run} at ${address}, or through it, in ${INVITATION_DEADLINE_S} seconds: ${refusal.message}`,
@@ -93,10 +94,11 @@ class RunSearch {
     try {
       return await this.#ask(first, signal)
     } catch (error) {
+      if (isVersionConflict(error)) throw error
       const isWithoutRun = isErrorCode(error, 'PROTOCOL_MISMATCH')
       if (!isWithoutRun && !isGone(error)) throw error
       if (!this.#invitation.run) throw isWithoutRun ? withHint(error, this.#invitation.address) : error
-      this.refusal = error
+      if (!isVersionConflict(this.refusal)) this.refusal = error
       return undefined
     }
   }
@@ -114,7 +116,7 @@ class RunSearch {
     try {
       return await this.#ask(peer, signal)
     } catch (error) {
-      if (isErrorCode(error, 'NOT_ADMITTED')) this.refusal = error
+      if (isErrorCode(error, 'NOT_ADMITTED') || isVersionConflict(error)) this.refusal = error as MurmurError
       return undefined
     }
   }

@@ -1,6 +1,7 @@
 import type { Clock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
 import { asError, isErrorCode, MurmurError, messageOf } from '../../core/errors.ts'
+import { isVersionConflict } from '../../network/protocol-mismatch.ts'
 import type { Channel, PeerId, Transport } from '../../network/transport.ts'
 
 export interface SourcesComponents {
@@ -47,6 +48,8 @@ const STARTING_ROUNDS = 60
 export class Sources {
   /** In order. */
   readonly failures: SourceFailure[] = []
+  /** The error of a peer that has another version of the protocol. */
+  versionConflict: unknown
   readonly #components: SourcesComponents
   readonly #wanted: Wanted
   readonly #attempts = new Map<PeerId, number>()
@@ -107,6 +110,7 @@ export class Sources {
       if (before - wanted.missing() >= PROGRESS_BYTES) this.#attempts.delete(peer)
       const isFinal = error instanceof MurmurError && FINAL.has(error.code)
       this.#attempts.set(peer, isFinal ? MAX_ATTEMPTS : (this.#attempts.get(peer) ?? 0) + 1)
+      if (isVersionConflict(error)) this.versionConflict = error
       this.failures.push({ peer, reason: messageOf(error) })
       return 'failed'
     }

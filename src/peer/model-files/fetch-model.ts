@@ -47,6 +47,7 @@ class ModelFetch implements Wanted {
     if (into.length > 0) this.#senders.add(undefined)
     if (into.length >= model.bytes) await this.#check(signal)
     if (this.missing() === 0 || (await this.#sources.takeAll(signal))) return
+    if (this.#sources.versionConflict) throw this.#sources.versionConflict
     const reasons = this.#sources.failures.map(({ reason }) => reason).join('; ') || 'no live peers'
     throw new MurmurError({
       code: 'MODEL_MISSING',
