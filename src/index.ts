@@ -12,15 +12,14 @@ export type { Model, ModelParameter, ModelPart, NamedTensors } from './compute/m
 export type { DataShape, ModelFactory } from './compute/models/model-kind.ts'
 export type { ModelData } from './compute/models/module-data.ts'
 export type { Mode, ModuleParameter } from './compute/models/module-model.ts'
-export { buildTrainer } from './compute/trainer/build-trainer.ts'
 export type { StepReport, Trainer } from './compute/trainer/trainer.ts'
 export type { TrainerConfig } from './compute/trainer/trainer-config.ts'
-export { workerTrainer } from './compute/trainer/worker-trainer.ts'
 // Used everywhere.
 export { type Clock, systemClock } from './core/clock.ts'
 export { type ErrorCode, MurmurError } from './core/errors.ts'
 export { type Random, random } from './core/random.ts'
 export type { Recorded, Telemetry, TelemetryEvent } from './core/telemetry.ts'
+export { buildTrainer, workerTrainer, writeCheckpoint } from './deprecated-api.ts'
 // For averaging of your own: docs/averaging.md.
 export type { Averager, AveragerComponents, AveragerFactory } from './exchange/averager.ts'
 export { createAverager } from './exchange/averaging/registry.ts'
@@ -35,7 +34,7 @@ export { type Libp2pTransportInit, libp2pTransport } from './network/libp2p/tran
 export { memoryNetwork } from './network/memory.ts'
 export type { Channel, PeerId, Transport } from './network/transport.ts'
 // Checkpoints and records.
-export { latestCheckpoint, readCheckpoint, writeCheckpoint } from './peer/checkpoint/checkpoint.ts'
+export { latestCheckpoint, readCheckpoint } from './peer/checkpoint/checkpoint.ts'
 export type { CheckpointState } from './peer/checkpoint/checkpoint-file.ts'
 // A peer as the command line runs it.
 export { formatInvitation, type Invitation, parseInvitation } from './peer/joining/invitation.ts'

@@ -26,7 +26,10 @@ export function addEngineOptions(command: Command, standardThreads = '1'): Comma
   return command
     .optionsGroup('Compute options:')
     .addOption(
-      new Option('--backend <name>', 'Compute backend; auto picks the best that works (see `murmur doctor`)')
+      new Option(
+        '--backend <name>',
+        'Compute backend; auto picks the best that works (see `murmur doctor`); wasm is a deprecated name for cpu',
+      )
         .choices(backendChoices)
         .default('auto'),
     )

@@ -1,4 +1,5 @@
 import { Command } from 'commander'
+import { REMOVED_BACKEND } from '../core/deprecated.ts'
 import type { Runner } from './command.ts'
 import { addAudit } from './commands/audit.ts'
 import { addBench } from './commands/bench.ts'
@@ -51,6 +52,7 @@ export function createProgram({ run, output }: ProgramComponents): Command {
       writeErr: text => output.help(text, false),
       outputError: () => {}, // main prints the thrown error
     })
+    .hook('preAction', (_, command) => replaceRemovedBackend(command, output))
     .enablePositionalOptions()
     .showSuggestionAfterError()
     .addHelpText('after', '\nNew here? Run `murmur demo`.\nFor options and examples, run `murmur <command> --help`.')
@@ -87,4 +89,11 @@ export function createProgram({ run, output }: ProgramComponents): Command {
   addDoctor(program, run)
   program.helpCommand('help [command]', 'Print help for a command')
   return program
+}
+
+function replaceRemovedBackend(command: Command, output: Output): void {
+  const { name, replacement, notice } = REMOVED_BACKEND
+  if (command.getOptionValue('backend') !== name) return
+  command.setOptionValueWithSource('backend', replacement, 'cli')
+  output.warn(notice(replacement))
 }

@@ -1,5 +1,7 @@
+import type { Grouped } from './deprecated.ts'
+
 /** A tensor of a model: a parameter that training moves, or a statistic that a layer keeps. */
-export interface TensorSpec {
+export interface TensorSpec extends Grouped {
   name: string
   shape: readonly number[]
   /**

@@ -141,7 +141,7 @@ async function runOf(
  */
 export async function trainAlone(
   given: RunSpecification,
-  init: Omit<LaunchInit, 'network' | 'admission' | 'metrics'>,
+  init: Omit<LaunchInit, 'network' | 'admission'>,
   signal: AbortSignal,
 ): Promise<void> {
   await using resources = new AsyncDisposableStack()

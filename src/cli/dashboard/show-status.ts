@@ -1,3 +1,6 @@
+import { withFormerFields } from '../../core/deprecated.ts'
+import type { RunList } from '../../dashboard/api/runs.ts'
+import type { SwarmState } from '../../dashboard/api/state.ts'
 import type { RunsDirectory } from '../../dashboard/runs/runs-directory.ts'
 import { RunView } from '../../dashboard/view/run-view.ts'
 import type { CommandContext } from '../command.ts'
@@ -53,7 +56,7 @@ async function showRuns(directory: RunsDirectory, watch: boolean, context: Comma
 
 interface Look {
   /** For --json. */
-  value: unknown
+  value: SwarmState | RunList
   lines(columns: number, rows: number): string[]
 }
 
@@ -64,7 +67,9 @@ async function repeat(
   { output, clock, signal }: Pick<CommandContext, 'clock' | 'signal' | 'output'>,
 ): Promise<void> {
   const print = ({ value, lines }: Look) =>
-    output.result(value, () => lines(output.columns ?? PLAIN_COLUMNS, Number.POSITIVE_INFINITY).join('\n'))
+    output.result(withFormerFields(value), () =>
+      lines(output.columns ?? PLAIN_COLUMNS, Number.POSITIVE_INFINITY).join('\n'),
+    )
   if (!watch) return print(await look())
   const screen = output.json ? undefined : await output.screen()
   try {

@@ -1,4 +1,5 @@
 import type { Tensor } from '@tensorflow/tfjs-core'
+import { REMOVED_BACKEND } from '../../core/deprecated.ts'
 import type { InputSpec, Model, NamedTensors } from '../models/model.ts'
 import { chooseAccelerator } from './choose-backend.ts'
 import { eagerEngine } from './eager/eager-engine.ts'
@@ -33,6 +34,9 @@ export interface BackendOrderInit {
 export async function orderBackends(choice: BackendChoice, init: BackendOrderInit = {}): Promise<BackendOrder> {
   if (!backendChoices.includes(choice)) {
     throw new TypeError(`Expected \`backend\` to be one of ${backendChoices.join(', ')}, got ${choice}`)
+  }
+  if (choice === REMOVED_BACKEND.name) {
+    return { names: [REMOVED_BACKEND.replacement, ...eagerBackends], first: 'preferred', replaces: choice }
   }
   if (choice !== 'auto') return { names: unique([choice, ...eagerBackends]), first: 'required' }
   const accelerator = await chooseAccelerator(name => probeBackend(name, init))

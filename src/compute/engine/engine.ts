@@ -1,4 +1,5 @@
 import type { Tensor } from '@tensorflow/tfjs-core'
+import { REMOVED_BACKEND } from '../../core/deprecated.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
 import type { InputSpec, Model, NamedTensors } from '../models/model.ts'
 import type { ModelMemory } from '../models/model-memory.ts'
@@ -15,7 +16,7 @@ export type EagerBackend = (typeof eagerBackends)[number]
 export type BackendName = TracedBackend | EagerBackend
 
 /** Values of the option `backend`; `auto` selects the best backend that works on this machine. */
-export const backendChoices = ['auto', ...tracedBackends, ...eagerBackends] as const
+export const backendChoices = ['auto', ...tracedBackends, ...eagerBackends, REMOVED_BACKEND.name] as const
 export type BackendChoice = (typeof backendChoices)[number]
 
 export const isEager = (name: BackendName): name is EagerBackend => (eagerBackends as readonly string[]).includes(name)

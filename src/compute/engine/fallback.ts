@@ -1,3 +1,4 @@
+import { REMOVED_BACKEND, type RemovedBackend } from '../../core/deprecated.ts'
 import { isErrorCode, type MurmurError } from '../../core/errors.ts'
 import { type BackendName, isEager } from './engine.ts'
 
@@ -6,7 +7,7 @@ export interface BackendNotice {
   reason: 'KERNEL_UNSUPPORTED' | 'BACKEND_UNAVAILABLE'
   /** Kernels that cannot be traced; empty if the backend is unavailable. */
   kernels: readonly string[]
-  from: BackendName
+  from: BackendName | RemovedBackend
   to: BackendName
   /** One readable line. */
   message: string
@@ -18,6 +19,8 @@ export interface BackendOrder {
   names: readonly BackendName[]
   /** The first backend was requested by name and must be available. */
   first: 'required' | 'preferred'
+  /** What was requested, if it no longer exists. */
+  replaces?: RemovedBackend
 }
 
 export interface FallbackInit {
@@ -39,7 +42,7 @@ interface Fault {
  * @throws the first error if no backend succeeds
  */
 export async function onFirstBackend<T>(
-  { names, first }: BackendOrder,
+  { names, first, replaces }: BackendOrder,
   { strict = false, onNotice }: FallbackInit,
   attempt: (name: BackendName) => Promise<T>,
 ): Promise<T> {
@@ -49,6 +52,10 @@ export async function onFirstBackend<T>(
     if (!isEager(name) && faults.some(({ error }) => error.code === 'KERNEL_UNSUPPORTED')) continue
     try {
       const result = await attempt(name)
+      if (replaces) {
+        const message = REMOVED_BACKEND.notice(name)
+        onNotice?.({ reason: 'BACKEND_UNAVAILABLE', kernels: [], from: replaces, to: name, message })
+      }
       for (const fault of faults) onNotice?.(noticeOf(fault, name))
       return result
     } catch (error) {

@@ -2,6 +2,7 @@ import { readFileSync, realpathSync } from 'node:fs'
 import { registerHooks } from 'node:module'
 import { isAbsolute, relative, resolve, sep } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import { FORMER_PACKAGE } from '../../core/deprecated.ts'
 import { MurmurError, messageOf } from '../../core/errors.ts'
 import { sha256Of } from '../../core/sha256.ts'
 import { moduleError } from './module-error.ts'
@@ -74,7 +75,7 @@ export async function importModule(file: ModuleFile): Promise<ModuleExports> {
   }
 }
 
-const ownPackage = /^@tensorflow\/|^murmur-mesh$/
+const ownPackage = new RegExp(`^@tensorflow/|^(murmur-mesh|${FORMER_PACKAGE})$`)
 
 /** The specifier to resolve instead of the one in the model's file. */
 function ownCopy(specifier: string, path: string): string {
@@ -86,7 +87,7 @@ function ownCopy(specifier: string, path: string): string {
   }
   const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
   if (specifier === '@tensorflow/tfjs') return `./tfjs.${extension}`
-  return specifier === 'murmur-mesh' ? `../../index.${extension}` : specifier
+  return ['murmur-mesh', FORMER_PACKAGE].includes(specifier) ? `../../index.${extension}` : specifier
 }
 
 function readModule(path: string): Buffer {

@@ -1,5 +1,6 @@
 import { type Scalar, Tensor } from '@tensorflow/tfjs-core'
 import type { LayersModel } from '@tensorflow/tfjs-layers'
+import { groupsAsParts } from '../../core/deprecated.ts'
 import { withMathRandom } from '../../core/math-random.ts'
 import { random } from '../../core/random.ts'
 import { onBackend } from '../engine/active-backend.ts'
@@ -86,7 +87,7 @@ function readParameters(exports: ModuleExports, file: string, data: ModelData): 
     throw moduleError(file, 'expected `init` to return a list of at least one {name, shape, initialize}')
   }
   const names = new Set<string>()
-  return listed.map((parameter: Partial<ModuleParameter> | undefined, i) => {
+  return groupsAsParts<Partial<ModuleParameter>>(listed).map((parameter: Partial<ModuleParameter> | undefined, i) => {
     const { name, shape, initialize, part = `parameters-${i}`, matrices } = parameter ?? {}
     if (typeof name !== 'string' || name === '' || names.has(name)) {
       throw moduleError(file, `expected every parameter of \`init\` to have a unique name, got ${String(name)}`)

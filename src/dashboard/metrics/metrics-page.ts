@@ -1,4 +1,5 @@
 import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client'
+import { FORMER_METRICS } from '../../core/deprecated.ts'
 import type { PeerState, SwarmState } from '../api/state.ts'
 import type { RunView } from '../view/run-view.ts'
 import { meshMetrics } from './mesh-metrics.ts'
@@ -105,7 +106,9 @@ function swarmRegistry({ peers, totals, alerts, edges }: SwarmState): Registry {
 
 function peerMetrics(registers: Registry[], peers: readonly PeerState[]): void {
   const shown = peers.filter(({ presence }) => presence !== 'left').slice(0, MAX_PEERS)
-  const gauge = (name: string, help: string, value: (peer: PeerState) => number | null) => {
+  const gauge = (name: string, help: string, value: (peer: PeerState) => number | null): void => {
+    const former = FORMER_METRICS[name]
+    if (former) gauge(former, `Deprecated name of ${name}`, value)
     const metric = new Gauge({ name, help, labelNames: ['peer', 'name'], registers })
     for (const peer of shown) {
       const known = value(peer)
