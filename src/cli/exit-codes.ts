@@ -66,6 +66,7 @@ const failures: Record<ErrorCode, ExitCode> = {
   },
   DOWNLOAD_FAILED: { exit: 33, meaning: 'The Hugging Face Hub cannot be reached, or a download failed its checksum.' },
   MODEL_GATED: { exit: 34, meaning: 'The Hub model is gated: request access on its page, and set `HF_TOKEN`.' },
+  FORMAT_TOO_NEW: { exit: 35, meaning: 'A file or an invitation is from a newer release of murmur.' },
   BACKEND_UNAVAILABLE: {
     exit: 40,
     meaning: 'The compute backend does not work on this machine; `murmur doctor` says why.',

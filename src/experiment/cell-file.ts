@@ -1,7 +1,9 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { MurmurError } from '../core/errors.ts'
 import { replaceFile } from '../core/replace-file.ts'
+import { isMapping } from '../core/settings/merge.ts'
 import { storageError } from '../core/storage.ts'
+import { requireVersion } from '../core/stored-formats.ts'
 import { type CellRecord, cellRecordSchema } from './cell-record.ts'
 
 /**
@@ -21,7 +23,9 @@ export async function readCellRecord(path: string): Promise<CellRecord> {
   const text = await readFile(path, 'utf8').catch((error: unknown) => {
     throw storageError('read the record', path, error)
   })
-  const result = cellRecordSchema.safeParse(parseJson(path, text))
+  const stored = parseJson(path, text)
+  if (isMapping(stored)) requireVersion('cell', path, stored.format)
+  const result = cellRecordSchema.safeParse(isMapping(stored) ? { format: 1, ...stored } : stored)
   if (result.success) return result.data
   const [issue] = result.error.issues
   throw damaged(path, `${issue?.path.join('.') || 'the whole'}: ${issue?.message}`)

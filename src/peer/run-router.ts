@@ -6,6 +6,7 @@ import { createRouter } from '../compute/trainer/open-run.ts'
 import { MurmurError } from '../core/errors.ts'
 import { replaceFile } from '../core/replace-file.ts'
 import { isErrno, storageError } from '../core/storage.ts'
+import { checkTag } from '../core/stored-formats.ts'
 import { listCheckpoints } from './checkpoint/checkpoint.ts'
 import { type RunPaths, readRunSpecification } from './checkpoint/run-directory.ts'
 import type { RunSpecification } from './specification/schema.ts'
@@ -71,7 +72,7 @@ export async function keepRouter(
 /** Undefined where there is none, or another one. */
 async function readRouter({ router: path }: RunPaths, sha256: string | undefined): Promise<Uint8Array | undefined> {
   try {
-    const content = await readFile(path)
+    const content = checkTag('router', path, await readFile(path))
     return routerHash(content) === sha256 ? content : undefined
   } catch (error) {
     if (isErrno(error, 'ENOENT')) return undefined
@@ -80,7 +81,7 @@ async function readRouter({ router: path }: RunPaths, sha256: string | undefined
 }
 
 function requireRouter(router: Uint8Array, { experts = 1, router: expected }: ExpertSettings): void {
-  const found = routerHash(router)
+  const found = routerHash(checkTag('router', "The run's router", router))
   if (found === expected && router.length === experts * BYTES_PER_EXPERT) return
   throw new MurmurError({
     code: 'RUN_MISMATCH',

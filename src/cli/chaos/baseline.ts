@@ -1,7 +1,9 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import * as z from 'zod'
 import { MurmurError } from '../../core/errors.ts'
+import { refuseNewer } from '../../core/refuse-newer.ts'
 import { storageError } from '../../core/storage.ts'
+import { parseStored } from '../../core/stored-formats.ts'
 
 const achievementSchema = z.strictObject({
   /** The run's id. */
@@ -19,6 +21,7 @@ export type Achievement = z.output<typeof achievementSchema>
 
 /** Keeps what an undisturbed swarm has achieved, to compare others with it. */
 export async function writeBaseline(path: string, achievement: Achievement): Promise<void> {
+  await refuseNewer('baseline', path)
   await writeFile(path, `${JSON.stringify(achievement)}\n`).catch((error: unknown) => {
     throw storageError('write the baseline', path, error)
   })
@@ -32,7 +35,7 @@ export async function readBaseline(
   const text = await readFile(path, 'utf8').catch((error: unknown) => {
     throw storageError('read the baseline', path, error)
   })
-  const found = parse(text)
+  const found = achievementSchema.safeParse(parseStored('baseline', path, text)).data
   if (!found) {
     const message = `Expected ${path} to be the undisturbed.json of an earlier murmur chaos`
     throw new MurmurError({ code: 'RECORD_INVALID', message, details: { path } })
@@ -40,12 +43,4 @@ export async function readBaseline(
   if (found.run === run && found.peers === peers) return found
   const message = `Expected ${path} to be of run ${run} with ${peers} peers, got run ${found.run} with ${found.peers}`
   throw new MurmurError({ code: 'RUN_MISMATCH', message, details: { path } })
-}
-
-function parse(text: string): Achievement | undefined {
-  try {
-    return achievementSchema.parse(JSON.parse(text))
-  } catch {
-    return undefined
-  }
 }

@@ -2,6 +2,7 @@ import { closeSync, fstatSync, openSync, readSync } from 'node:fs'
 import type { FileHandle } from 'node:fs/promises'
 import { MurmurError } from '../../core/errors.ts'
 import { isErrno, storageError } from '../../core/storage.ts'
+import { checkTag, formatTag } from '../../core/stored-formats.ts'
 import type { TokenisedCorpus, TokenNotes } from './token-sequence.ts'
 import type { TokenWriter } from './tokenise.ts'
 
@@ -11,7 +12,7 @@ import type { TokenWriter } from './tokenise.ts'
  * is invalid.
  */
 interface TokenFileDescription {
-  format: typeof FORMAT
+  format: string
   /** Hash of the documents and the tokenizer: see `token-cache.ts`. */
   identity: string
   vocabulary: number
@@ -22,7 +23,7 @@ interface TokenFileDescription {
 
 type Contents = Pick<TokenisedCorpus, 'tokens' | 'notes'>
 
-const FORMAT = 'murmuration-tokens-1'
+const FORMAT = formatTag('tokens')
 const SUFFIX_BYTES = 8
 /** In bytes: enough for some ten million documents. */
 const LARGEST_DESCRIPTION = 256 * 1024 * 1024
@@ -40,7 +41,7 @@ export function openTokenFile(path: string, identity: string, vocabulary: number
   let descriptor: number | undefined
   try {
     descriptor = openSync(path, 'r')
-    const found = readDescription(descriptor, identity, vocabulary)
+    const found = readDescription(path, descriptor, identity, vocabulary)
     if (found) return new TokenFile(path, descriptor, found, vocabulary)
   } catch (error) {
     if (isErrno(error, 'ENOENT', 'ENOTDIR')) return undefined
@@ -98,7 +99,7 @@ export class TokenFileWriter implements TokenWriter {
 }
 
 /** The number of tokens of each document, if the file is complete and matches `identity`. */
-function readDescription(descriptor: number, identity: string, vocabulary: number): Contents | undefined {
+function readDescription(path: string, descriptor: number, identity: string, vocabulary: number): Contents | undefined {
   const { size } = fstatSync(descriptor)
   if (size < SUFFIX_BYTES) return undefined
   const suffix = Buffer.alloc(SUFFIX_BYTES)
@@ -109,6 +110,7 @@ function readDescription(descriptor: number, identity: string, vocabulary: numbe
   const start = size - SUFFIX_BYTES - json.length
   readSync(descriptor, json, 0, json.length, start)
   const found = parse(json.toString())
+  checkTag('tokens', path, String(found?.format))
   if (found?.format !== FORMAT || found.identity !== identity || found.vocabulary !== vocabulary) return undefined
   const tokens = found.tokens ?? []
   const sum = tokens.reduce((total, count) => total + count, 0)

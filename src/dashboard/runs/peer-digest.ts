@@ -27,11 +27,11 @@ const TAILS = [32 << 10, 256 << 10]
 /** @param size of the file in bytes. @returns undefined if it has no event. @throws MurmurError `STORAGE_FAILED` */
 export async function readPeerDigest(path: string, size: number): Promise<PeerDigest | undefined> {
   const head = (await readBytes(path, 0, HEAD)).toString()
-  const first = eventsOf(head.split('\n')).next().value
+  const first = eventsOf(head.split('\n'), path).next().value
   if (!first) return undefined
   for (const bytes of TAILS) {
     const tail = (await readBytes(path, Math.max(0, size - bytes), bytes)).toString()
-    const digest = digestOf(first, tail.split('\n').reverse())
+    const digest = digestOf(first, tail.split('\n').reverse(), path)
     const complete = digest.validationLoss !== undefined && digest.step > 0
     if (complete || bytes >= size || bytes === TAILS.at(-1))
       return { ...digest, peers: new Set([first.by, ...peersNamed(head), ...peersNamed(tail)]) }
@@ -45,11 +45,11 @@ function peersNamed(lines: string): string[] {
 }
 
 /** @param lines the latest first */
-function digestOf(first: Recorded, lines: readonly string[]): Omit<PeerDigest, 'peers'> {
+function digestOf(first: Recorded, lines: readonly string[], path: string): Omit<PeerDigest, 'peers'> {
   const latest: { [Type in Recorded['type']]?: Extract<Recorded, { type: Type }> } = {}
   let progress: Pick<StepEvent, 'step' | 'tokens' | 'swarmTokens'> | undefined
   let to = first.time
-  for (const event of eventsOf(lines)) {
+  for (const event of eventsOf(lines, path)) {
     to = Math.max(to, event.time)
     Object.assign(latest, { [event.type]: latest[event.type] ?? event })
     progress ??= event.type === 'step' ? event : event.type === 'state' ? event.resumed : undefined
@@ -67,9 +67,9 @@ function digestOf(first: Recorded, lines: readonly string[]): Omit<PeerDigest, '
   }
 }
 
-function* eventsOf(lines: readonly string[]): Generator<Recorded, undefined> {
+function* eventsOf(lines: readonly string[], path: string): Generator<Recorded, undefined> {
   for (const line of lines) {
-    const event = parseEvent(line)
+    const event = parseEvent(line, path)
     if (event) yield event
   }
 }

@@ -50,17 +50,17 @@ export async function readPart(path: string, from: FilePosition, bytes: number):
     const skipped = ended && chunk.length < MAX_LINE ? 0 : chunk.length
     return { events: [], position: { ...from, offset: from.offset + skipped }, damaged: skipped > 0 ? 1 : 0, ended }
   }
-  return { ...parseLines(chunk.subarray(0, end), from), ended }
+  return { ...parseLines(chunk.subarray(0, end), from, path), ended }
 }
 
-function parseLines(chunk: Buffer, from: FilePosition): Omit<ReadPart, 'ended'> {
+function parseLines(chunk: Buffer, from: FilePosition, path: string): Omit<ReadPart, 'ended'> {
   const events: ReadEvent[] = []
   let position = from
   let damaged = 0
   for (let start = 0; start < chunk.length; ) {
     const end = chunk.indexOf(NEWLINE, start)
     const offset = from.offset + end + 1
-    const event = end > start ? parseEvent(chunk.toString('utf8', start, end)) : undefined
+    const event = end > start ? parseEvent(chunk.toString('utf8', start, end), path) : undefined
     if (event) {
       const time = Math.max(event.time, position.time)
       position = { offset, time }

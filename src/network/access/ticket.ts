@@ -3,6 +3,7 @@ import { decodeBase64Url, encodeBase64Url } from '../../core/base64.ts'
 import { deriveKey } from '../../core/derive-key.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { sha256Of } from '../../core/sha256.ts'
+import { requireVersion } from '../../core/stored-formats.ts'
 import type { PeerId } from '../transport.ts'
 import { isSignedBy, KEY_BYTES, SIGNATURE_BYTES, SigningKey } from './signatures.ts'
 
@@ -84,6 +85,8 @@ export function encodeTicket({ runKey, expires, secret, signature }: Ticket): st
 
 /** @throws MurmurError `INVITATION_MALFORMED` if a character is missing or wrong */
 export function decodeTicket(text: string, run: string): Ticket {
+  // Later versions begin with `v2-` and so on. The first begins with `A`, so that no single typo looks like them.
+  requireVersion('ticket', 'The invitation', Number(/^v(\d+)-/.exec(text)?.[1]))
   const kind = /^[\w-]{4,}$/.test(text) ? decodeBase64Url(text.slice(0, 4))[0]! : 0
   const expected = LENGTHS[kind]
   if (expected === undefined) throw malformed('has a wrong character')

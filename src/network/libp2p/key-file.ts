@@ -2,13 +2,14 @@ import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { replaceFile } from '../../core/replace-file.ts'
 import { isErrno } from '../../core/storage.ts'
+import { checkTag } from '../../core/stored-formats.ts'
 
 // Where a peer keeps its key. Only the user that runs it can read the file.
 
 /** @returns undefined where there is none */
 export async function readKeyFile(path: string): Promise<Uint8Array | undefined> {
   try {
-    return await readFile(path)
+    return checkTag('key', path, await readFile(path))
   } catch (error) {
     if (isErrno(error, 'ENOENT')) return undefined
     throw error

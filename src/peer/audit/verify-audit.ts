@@ -1,6 +1,7 @@
 import { createReadStream } from 'node:fs'
 import { MurmurError } from '../../core/errors.ts'
 import { storageError } from '../../core/storage.ts'
+import { parseStored } from '../../core/stored-formats.ts'
 import { type AuditRecord, auditRecord, FIRST, hashOf, signedBytes } from './audit-record.ts'
 
 /** Whether a peer made a signature. */
@@ -25,7 +26,7 @@ export async function* readAudit(path: string, verify: VerifySignature): AsyncGe
   let line = 0
   for await (const text of linesOf(path)) {
     line++
-    const record = parse(text)
+    const record = parse(text, path)
     if (!record) throw invalid(path, line, 'is no record')
     if (record.previous !== previous) {
       throw invalid(path, line, 'does not follow the line before: one of them was changed, removed, added or moved')
@@ -74,12 +75,8 @@ export async function verifyAudit(path: string, verify: VerifySignature, known?:
   return { ...found, peers: [...peers] }
 }
 
-function parse(text: string): AuditRecord | undefined {
-  try {
-    return auditRecord.safeParse(JSON.parse(text)).data
-  } catch {
-    return undefined
-  }
+function parse(text: string, path: string): AuditRecord | undefined {
+  return auditRecord.safeParse(parseStored('audit', path, text)).data
 }
 
 async function* linesOf(path: string): AsyncGenerator<string> {
@@ -90,7 +87,7 @@ async function* linesOf(path: string): AsyncGenerator<string> {
       rest = lines.pop()!
       yield* lines
     }
-    if (parse(rest)) yield rest // else a crash cut it short, and the next start removes it
+    if (parse(rest, path)) yield rest // else a crash cut it short, and the next start removes it
   } catch (error) {
     throw storageError('read the audit log', path, error)
   }

@@ -9,6 +9,7 @@ import type { RandomState } from '../../core/random.ts'
 import { rawBytes } from '../../core/raw-bytes.ts'
 import { requireFreeMemory } from '../../core/require-free-memory.ts'
 import { storageError } from '../../core/storage.ts'
+import { checkTag, formatTag } from '../../core/stored-formats.ts'
 import {
   elements,
   encodeHeader,
@@ -57,7 +58,7 @@ export interface ExpectedCheckpoint {
 
 /** transformers of Hugging Face refuses a file without this. */
 const FORMAT = 'pt'
-const KIND = 'murmuration-checkpoint-2'
+const KIND = formatTag('checkpoint')
 /** In the place of the hash while it is computed: as long as the hash, so that the header keeps its length. */
 const NO_HASH = '0'.repeat(64)
 /** Bytes copied, hashed and written or read at a time: the other work of this thread waits for one of them at most. */
@@ -272,7 +273,7 @@ function firstDifference(expected: readonly StoredTensor[], found: readonly Stor
 }
 
 function readMetadata({ metadata }: SafetensorsHeader, path: string) {
-  if (metadata.checkpoint !== KIND) {
+  if (checkTag('checkpoint', path, metadata.checkpoint ?? '') !== KIND) {
     const found = metadata.checkpoint ?? metadata.format ?? 'none'
     throw invalidCheckpoint(path, `expected a ${KIND}, found ${found}; to start from other weights, use --weights`)
   }

@@ -1,6 +1,6 @@
 import { open, readdir, rename, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import { MurmurError } from '../../core/errors.ts'
+import { isErrorCode, MurmurError } from '../../core/errors.ts'
 import { partOf } from '../../core/part-layout.ts'
 import { isErrno, makeDirectory, storageError, syncDirectory } from '../../core/storage.ts'
 import { invalidCheckpoint } from '../../pretrained/huggingface/safetensors.ts'
@@ -48,6 +48,7 @@ export async function writeCheckpoint(
   const temporary = `${path}${TEMPORARY}`
   try {
     await makeDirectory(directory)
+    await refuseNewerCheckpoints(directory)
     await removeLeftovers(directory)
     const written = await writeTemporary(temporary, state)
     await rename(temporary, path)
@@ -131,6 +132,15 @@ export async function listCheckpoints(directory: string): Promise<{ name: string
     .map(name => ({ name, step: Number(/^checkpoint-(\d{10,16})\.safetensors$/.exec(name)?.[1]) }))
     .filter(({ step }) => Number.isSafeInteger(step))
     .toSorted((a, b) => b.step - a.step)
+}
+
+/** They would be replaced or pruned. */
+async function refuseNewerCheckpoints(directory: string): Promise<void> {
+  const [newest] = await listCheckpoints(directory)
+  if (!newest) return
+  await readHosts(join(directory, newest.name)).catch((error: unknown) => {
+    if (isErrorCode(error, 'FORMAT_TOO_NEW')) throw error
+  })
 }
 
 async function writeTemporary(path: string, state: CheckpointState): ReturnType<typeof writeCheckpointFile> {

@@ -11,6 +11,7 @@ import {
 import { MurmurError } from '../../core/errors.ts'
 import { replaceFile } from '../../core/replace-file.ts'
 import { isErrno, storageError, syncDirectory } from '../../core/storage.ts'
+import { parseStored } from '../../core/stored-formats.ts'
 import type { PrivacyLedger } from '../privacy-budget.ts'
 import { listCheckpoints } from './checkpoint.ts'
 import type { RunPaths } from './run-directory.ts'
@@ -55,10 +56,10 @@ export async function inheritPrivacy(from: RunPaths, to: RunPaths): Promise<void
 
 async function readPrivacy(path: string): Promise<z.output<typeof contents> | undefined> {
   try {
-    return contents.parse(JSON.parse(await readFile(path, 'utf8')))
+    return contents.parse(parseStored('privacy', path, await readFile(path, 'utf8')))
   } catch (error) {
     if (isErrno(error, 'ENOENT')) return undefined
-    if (!(error instanceof SyntaxError || error instanceof z.ZodError)) {
+    if (!(error instanceof z.ZodError)) {
       throw storageError('read what is spent of the privacy budget', path, error)
     }
     const message = `${path} does not say what is spent of the privacy budget: restore it, or choose another --directory`

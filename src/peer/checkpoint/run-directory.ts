@@ -3,7 +3,9 @@ import { open, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises
 import { dirname, join, resolve } from 'node:path'
 import { MurmurError } from '../../core/errors.ts'
 import { type FileLock, isLocked, lockHolder, tryLock } from '../../core/file-lock.ts'
+import { refuseNewer } from '../../core/refuse-newer.ts'
 import { isErrno, makeDirectory, storageError, syncDirectory } from '../../core/storage.ts'
+import { checkTag } from '../../core/stored-formats.ts'
 import { runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { storedYaml } from '../specification/stored-yaml.ts'
@@ -62,16 +64,25 @@ export function runPaths(path: string): RunPaths {
 
 /**
  * Makes the directory if need be and locks it against other processes.
- * @throws MurmurError `STORAGE_FAILED` when it cannot be written or another process is at work in it
+ * @throws MurmurError `STORAGE_FAILED` when it cannot be written or another process is at work in it; `FORMAT_TOO_NEW`
  */
 export async function openRunDirectory(path: string): Promise<RunDirectory> {
   const paths = runPaths(path)
+  await refuseNewerFiles(paths)
   try {
     await makeDirectory(paths.checkpoints)
   } catch (error) {
     throw storageError('create the run directory', paths.root, error)
   }
   return new RunDirectory(paths, await lockDirectory(paths.lock))
+}
+
+/** Before anything is written. Specification and checkpoints are always read first, and their readers check them. */
+async function refuseNewerFiles(paths: RunPaths): Promise<void> {
+  for (const format of ['events', 'audit', 'privacy', 'revocations', 'router', 'models', 'invitations'] as const) {
+    await refuseNewer(format, paths[format])
+  }
+  for (const path of [paths.identity, paths.runKey]) await refuseNewer('key', path)
 }
 
 async function lockDirectory(path: string): Promise<FileLock> {
@@ -104,7 +115,7 @@ export async function readRunSpecification(paths: RunPaths): Promise<RunSpecific
 /** An invitation to the peer that runs in a directory, for other programs on its machine; undefined if none does. */
 export async function runningPeer({ invitations, lock }: RunPaths): Promise<string | undefined> {
   if (!(await isLocked(lock))) return undefined
-  const text = await readFile(invitations, 'utf8').catch(() => '')
+  const text = checkTag('invitations', invitations, await readFile(invitations, 'utf8').catch(() => ''))
   return text.split('\n').findLast(line => line !== '' && !line.includes('/p2p-circuit/')) // the nearest one
 }
 

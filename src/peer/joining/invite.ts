@@ -1,5 +1,6 @@
 import { readFile } from 'node:fs/promises'
 import { MurmurError } from '../../core/errors.ts'
+import { refuseNewer } from '../../core/refuse-newer.ts'
 import { isErrno, storageError } from '../../core/storage.ts'
 import { revoke } from '../../network/access/revocations.ts'
 import type { SigningKey } from '../../network/access/signatures.ts'
@@ -56,6 +57,7 @@ async function ownRun(paths: RunPaths): Promise<{ key: SigningKey; run: string }
 
 /** Where the peer can be reached, or could when it last ran. */
 async function addressOf({ invitations: path, root }: RunPaths): Promise<string> {
+  await refuseNewer('invitations', path)
   try {
     const [first = ''] = (await readFile(path, 'utf8')).split('\n')
     if (first !== '') return parseInvitation(first).address

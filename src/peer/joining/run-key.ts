@@ -5,6 +5,7 @@ import { MurmurError } from '../../core/errors.ts'
 import { replaceFile } from '../../core/replace-file.ts'
 import { sha256Of } from '../../core/sha256.ts'
 import { isErrno, storageError } from '../../core/storage.ts'
+import { checkTag, withoutVersion } from '../../core/stored-formats.ts'
 import { type Revocations, revocationsSchema } from '../../network/access/revocations.ts'
 import { KEY_BYTES, SigningKey } from '../../network/access/signatures.ts'
 import { serialOf, type Ticket, ticketForAll } from '../../network/access/ticket.ts'
@@ -17,7 +18,7 @@ import type { RunPaths } from '../checkpoint/run-directory.ts'
  */
 export async function readRunKey({ runKey: path }: RunPaths): Promise<SigningKey | undefined> {
   try {
-    const seed = decodeBase64((await readFile(path, 'utf8')).trim())
+    const seed = decodeBase64(checkTag('key', path, await readFile(path, 'utf8')).trim())
     if (seed.length === KEY_BYTES) return new SigningKey(seed)
   } catch (error) {
     if (isErrno(error, 'ENOENT')) return undefined
@@ -56,7 +57,7 @@ export function shownTicket(key: SigningKey, run: string, revoked: readonly stri
 /** Whom the run in a directory no longer admits. @throws MurmurError `STORAGE_FAILED` */
 export async function readRevocations({ revocations: path }: RunPaths): Promise<Revocations | undefined> {
   try {
-    return revocationsSchema.safeParse(parseJson(await readFile(path))).data
+    return revocationsSchema.safeParse(withoutVersion('revocations', path, parseJson(await readFile(path)))).data
   } catch (error) {
     if (isErrno(error, 'ENOENT')) return undefined
     throw storageError('read', path, error)

@@ -1,5 +1,6 @@
 import { appendFile, readFile } from 'node:fs/promises'
 import { isErrno, storageError } from '../../core/storage.ts'
+import { checkTag } from '../../core/stored-formats.ts'
 import type { RunPaths } from '../checkpoint/run-directory.ts'
 
 // A machine keeps one copy of a model for all its runs. A peer passes it on only in the runs that it has it from, or in which its user
@@ -15,7 +16,9 @@ export async function allowCopies({ models: path }: RunPaths, sha256: string): P
 
 export async function allowsCopies({ models: path }: Pick<RunPaths, 'models'>, sha256: string): Promise<boolean> {
   try {
-    return (await readFile(path, 'utf8')).split('\n').includes(sha256)
+    return checkTag('models', path, await readFile(path, 'utf8'))
+      .split('\n')
+      .includes(sha256)
   } catch (error) {
     if (isErrno(error, 'ENOENT')) return false
     throw storageError('read', path, error)

@@ -5,6 +5,7 @@ import { MurmurError } from '../../core/errors.ts'
 import { hashFile } from '../../core/hash-file.ts'
 import { madeOnce } from '../../core/made-once.ts'
 import { storageError } from '../../core/storage.ts'
+import { checkTag } from '../../core/stored-formats.ts'
 import { folderToGguf } from '../../pretrained/gguf/folder-to-gguf.ts'
 import { folderName, isModelFolder } from '../../pretrained/huggingface/model-folder.ts'
 import type { FetchInit } from '../../pretrained/model-progress.ts'
@@ -23,7 +24,8 @@ export async function convertedFolder(
   const note = cache.notePath('conversions', await fingerprint(folder))
   const report = () => onProgress?.({ task: `converting ${folderName(folder)} to GGUF, once` })
   const find = async () => {
-    const [, sha256, bytes] = /^([0-9a-f]{64}) (\d+)\n$/.exec(await readFile(note, 'utf8').catch(() => '')) ?? []
+    const text = checkTag('conversion', note, await readFile(note, 'utf8').catch(() => ''))
+    const [, sha256, bytes] = /^([0-9a-f]{64}) (\d+)\n$/.exec(text) ?? []
     const content = sha256 === undefined ? undefined : { sha256, bytes: Number(bytes) }
     return content && (await cache.find(content, signal)) ? content : undefined
   }

@@ -3,6 +3,7 @@ import { dirname, join } from 'node:path'
 import * as z from 'zod'
 import { replaceFile } from '../../core/replace-file.ts'
 import { makeDirectory, storageError } from '../../core/storage.ts'
+import { checkTag, FORMAT_VERSIONS, parseStored } from '../../core/stored-formats.ts'
 import { type ModelFile, modelFileSettings } from '../specification/model-file-settings.ts'
 import type { ModelCache } from './model-cache.ts'
 
@@ -45,23 +46,22 @@ export async function keepSources(
   }
   if (JSON.stringify(sources) === JSON.stringify(kept)) return
   const path = join(directory, FILE)
-  await replaceFile(path, temporary => writeFile(temporary, `${JSON.stringify(sources, null, 2)}\n`)).catch(
-    (error: unknown) => {
-      throw storageError('write', path, error)
-    },
-  )
+  const json = JSON.stringify({ version: FORMAT_VERSIONS['model-sources'], ...sources }, null, 2)
+  await replaceFile(path, temporary => writeFile(temporary, `${json}\n`)).catch((error: unknown) => {
+    throw storageError('write', path, error)
+  })
 }
 
 /** Empty for a joiner, and if the file is damaged: the run works without it while the cache has its models. */
 export async function readSources(directory: string): Promise<ModelSources> {
-  try {
-    return sourcesSchema.parse(JSON.parse(await readFile(join(directory, FILE), 'utf8')))
-  } catch {
-    return {}
-  }
+  const path = join(directory, FILE)
+  const text = await readFile(path, 'utf8').catch(() => '')
+  return sourcesSchema.safeParse(parseStored('model-sources', path, text)).data ?? {}
 }
 
 const noteOf = (cache: ModelCache, { file, sha256 }: ModelFile): string => cache.notePath('sources', [file, sha256])
 
-const notedSource = (cache: ModelCache, model: ModelFile): Promise<string> =>
-  readFile(noteOf(cache, model), 'utf8').catch(() => '')
+async function notedSource(cache: ModelCache, model: ModelFile): Promise<string> {
+  const path = noteOf(cache, model)
+  return checkTag('source', path, await readFile(path, 'utf8').catch(() => ''))
+}

@@ -1,5 +1,6 @@
 import { createReadStream } from 'node:fs'
 import { storageError } from '../../core/storage.ts'
+import { parseStored } from '../../core/stored-formats.ts'
 import type { Recorded } from '../../core/telemetry.ts'
 import { recordedSchema } from './event-schema.ts'
 
@@ -25,7 +26,7 @@ export function readEvents(path: string, signal?: AbortSignal): EventReader {
     async *[Symbol.asyncIterator]() {
       damaged = 0
       for await (const line of lines(path, signal)) {
-        const event = line === undefined ? undefined : parseEvent(line)
+        const event = line === undefined ? undefined : parseEvent(line, path)
         if (event) yield event
         else damaged++
       }
@@ -33,15 +34,10 @@ export function readEvents(path: string, signal?: AbortSignal): EventReader {
   }
 }
 
-/** One line of events.jsonl; undefined if it is no valid event. */
-export function parseEvent(line: string): Recorded | undefined {
+/** One line of events.jsonl; undefined if it is no valid event. @throws MurmurError `FORMAT_TOO_NEW` */
+export function parseEvent(line: string, path = 'events.jsonl'): Recorded | undefined {
   if (!line.startsWith('{')) return undefined // avoids the cost of an exception: a damaged file may have many such lines
-  try {
-    const result = recordedSchema.safeParse(JSON.parse(line))
-    return result.success ? result.data : undefined
-  } catch {
-    return undefined
-  }
+  return recordedSchema.safeParse(parseStored('events', path, line)).data
 }
 
 /** Lines without their newlines; undefined for one that is too long. Empty lines are left out. */

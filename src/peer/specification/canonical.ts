@@ -1,4 +1,5 @@
 import { MurmurError } from '../../core/errors.ts'
+import { withoutVersion } from '../../core/stored-formats.ts'
 import { frozenModels } from './frozen-models.ts'
 import { canonicalSpecification } from './run-id.ts'
 import { isSettled, MAXIMUM_BYTES, type RunSpecification } from './schema.ts'
@@ -13,7 +14,7 @@ import { checkStored } from './stored.ts'
 export function parseCanonical(text: string, what = 'the received run specification'): RunSpecification {
   const invalid = (problem: string): MurmurError => unusable(what, problem)
   if (new TextEncoder().encode(text).length > MAXIMUM_BYTES) throw invalid(`it is longer than ${MAXIMUM_BYTES} bytes`)
-  const result = checkStored(parseJson(text, what))
+  const result = checkStored(withoutVersion('specification', what, parseJson(text, what)))
   if ('problems' in result)
     throw invalid(`${result.problems[0]!.message}; another version of murmur may have written it`)
   // Defaults filled in here would name another run than the sender's.

@@ -3,6 +3,7 @@ import { readFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { MurmurError } from '../../core/errors.ts'
 import { isMapping } from '../../core/settings/merge.ts'
+import { withoutVersion } from '../../core/stored-formats.ts'
 import { readRunSpecification, runPaths } from '../checkpoint/run-directory.ts'
 import { dataFiles } from './data-files.ts'
 import { isEarlierRun } from './earlier-run.ts'
@@ -49,7 +50,7 @@ function defaultDirectory(name: string): string {
 
 /** The stored form of a file whose run began under other defaults: the same command must resume it after an upgrade. */
 async function earlierText(text: string, path = 'run.yaml', directory?: string): Promise<string | undefined> {
-  const file = yamlSource(text, path, MAXIMUM_BYTES).value()
+  const file = withoutVersion('specification', path, yamlSource(text, path, MAXIMUM_BYTES).value())
   const name = isMapping(file) && typeof file.name === 'string' ? file.name : parseSpecification('').name
   // A directory that cannot be read is reported when the run is placed.
   const stored = await readRunSpecification(runPaths(directory ?? defaultDirectory(name))).catch(() => undefined)

@@ -1,3 +1,4 @@
+import { withoutVersion } from '../../core/stored-formats.ts'
 import { withFineTuningDefaults } from './fine-tuning-defaults.ts'
 import { type Override, overridden, overrideError } from './overrides.ts'
 import { checkSpecification, MAXIMUM_BYTES, type RunSpecification } from './schema.ts'
@@ -25,7 +26,7 @@ export function parseSpecification(
   { path = 'run.yaml', overrides = [], data }: ParseSpecificationInit = {},
 ): RunSpecification {
   const source = yamlSource(text, path, MAXIMUM_BYTES)
-  let value = source.value()
+  let value = withoutVersion('specification', path, source.value())
   if (isStoredYaml(text, value)) {
     const stored = checkStored(value)
     if ('problems' in stored) throw source.problem(stored.problems)

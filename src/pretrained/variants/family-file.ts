@@ -3,8 +3,10 @@ import { basename, dirname, join } from 'node:path'
 import * as z from 'zod'
 import { weightFormats } from '../../compute/decoder/weight-format.ts'
 import { MurmurError } from '../../core/errors.ts'
+import { refuseNewer } from '../../core/refuse-newer.ts'
 import { replaceFile } from '../../core/replace-file.ts'
 import { storageError } from '../../core/storage.ts'
+import { FORMAT_VERSIONS, parseStored } from '../../core/stored-formats.ts'
 
 const FILE = 'family.json'
 
@@ -51,10 +53,11 @@ const family = z.object({
 export type Family = z.output<typeof family>
 export type Variant = z.output<typeof variant>
 
-/** The folder of a family, which its `family.json` stands for; undefined for any other path. */
+/** The folder of a family, which its `family.json` stands for; undefined for any other path. @throws MurmurError `FORMAT_TOO_NEW` */
 export async function familyFolder(path: string): Promise<string | undefined> {
   const folder = basename(path) === FILE ? dirname(path) : path
   const found = await stat(join(folder, FILE)).catch(() => undefined)
+  if (found) await refuseNewer('family', join(folder, FILE)) // `shrink --force` never reads it
   return found && folder
 }
 
@@ -64,25 +67,17 @@ export async function readFamily(folder: string): Promise<Family> {
   const content = await readFile(path, 'utf8').catch((error: unknown) => {
     throw storageError('read the family', path, error)
   })
-  const result = family.safeParse(parsed(content))
+  const result = family.safeParse(parseStored('family', path, content))
   if (result.success) return result.data
   const [issue] = result.error.issues
   const place = issue?.path.join('.') || 'its content'
   throw invalidFamily(path, `${place} is not what \`murmur shrink\` writes: ${issue?.message}`)
 }
 
-function parsed(content: string): unknown {
-  try {
-    return JSON.parse(content)
-  } catch {
-    return undefined
-  }
-}
-
 /** @throws MurmurError `STORAGE_FAILED` */
 export async function writeFamily(folder: string, content: Family): Promise<void> {
   const path = join(folder, FILE)
-  const json = `${JSON.stringify(family.parse(content), null, 2)}\n`
+  const json = `${JSON.stringify({ version: FORMAT_VERSIONS.family, ...family.parse(content) }, null, 2)}\n`
   await replaceFile(path, temporary => writeFile(temporary, json, { flush: true })).catch((error: unknown) => {
     throw storageError('write the family', path, error)
   })

@@ -3,8 +3,10 @@ import * as z from 'zod'
 import { decodedCorpus } from '../../compute/data/decoded-corpus.ts'
 import { HASHES, type TextKind, textKindOf } from '../../compute/data/text-kind.ts'
 import { decodeBase64, encodeBase64 } from '../../core/base64.ts'
+import { refuseNewer } from '../../core/refuse-newer.ts'
 import { replaceFile } from '../../core/replace-file.ts'
 import { isErrno, storageError } from '../../core/storage.ts'
+import { FORMAT_VERSIONS, parseStored } from '../../core/stored-formats.ts'
 import { invalidFamily } from './family-file.ts'
 
 const schema = z.object({
@@ -21,11 +23,12 @@ const schema = z.object({
  */
 export async function noteTextKind(model: string, text: readonly string[] | undefined): Promise<void> {
   const path = pathFor(model)
+  await refuseNewer('text-kind', path)
   if (!text) return await rm(path, { force: true }) // of an earlier variant with this name
   const corpus = await decodedCorpus(text)
   const { costs, ...rest } = textKindOf(corpus)
   corpus.close()
-  const json = `${JSON.stringify({ ...rest, costs: encodeBase64(costs) })}\n`
+  const json = `${JSON.stringify({ version: FORMAT_VERSIONS['text-kind'], ...rest, costs: encodeBase64(costs) })}\n`
   await replaceFile(path, temporary => writeFile(temporary, json)).catch((error: unknown) => {
     throw storageError('write', path, error)
   })
@@ -39,8 +42,9 @@ export async function readTextKind(model: string): Promise<TextKind | undefined>
     throw storageError('read', path, error)
   })
   if (content === undefined) return undefined
+  const stored = parseStored('text-kind', path, content)
   try {
-    const { costs, ...rest } = schema.parse(JSON.parse(content))
+    const { costs, ...rest } = schema.parse(stored)
     return { ...rest, costs: decodeBase64(costs) }
   } catch {
     throw invalidFamily(path, 'it is not what `murmur shrink` writes')

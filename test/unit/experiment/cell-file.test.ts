@@ -36,7 +36,7 @@ test('names the file and the place of a damaged record', async t => {
     [whole.slice(0, 300), /cell\.json: not JSON/],
     ['', /cell\.json: not JSON/],
     [JSON.stringify({ ...cell, seed: 'one' }), /cell\.json: seed: /],
-    [JSON.stringify({ ...cell, format: 2 }), /cell\.json: format: /],
+    [JSON.stringify({ ...cell, format: 0 }), /cell\.json: format: /],
     [JSON.stringify({ ...cell, status: 'failed' }), /reason: a failed cell needs a reason/],
     [JSON.stringify({ ...cell, status: 'censored' }), /status: only a cell that missed its target loss is censored/],
     [JSON.stringify({ ...cell, samples: [] }), /samples: a finished cell needs at least one sample/],

@@ -1,0 +1,75 @@
+import { MurmurError } from './errors.ts'
+
+/**
+ * The newest version of each stored format that this release reads. Data without a version has the first.
+ *
+ * JSON and YAML state it in a top-level `version`, logs on each line; other files begin with `murmuration-<format>-<version>`. The
+ * first version is left unmarked where a mark would change a hash, or make released readers reject the file.
+ */
+export const FORMAT_VERSIONS = {
+  audit: 1,
+  baseline: 1,
+  cell: 1,
+  checkpoint: 2,
+  conversion: 1,
+  events: 1,
+  family: 1,
+  invitations: 1,
+  key: 1,
+  'model-sources': 1,
+  models: 1,
+  privacy: 1,
+  revocations: 1,
+  router: 1,
+  source: 1,
+  specification: 1,
+  'text-kind': 1,
+  ticket: 1,
+  tokens: 1,
+} as const
+
+export type StoredFormat = keyof typeof FORMAT_VERSIONS
+
+const LONGEST_TAG = 64
+
+export const formatTag = (format: StoredFormat): string => `murmuration-${format}-${FORMAT_VERSIONS[format]}`
+
+/**
+ * Call it before validating, so that newer data is not taken for damage, which may be skipped or replaced.
+ * @throws MurmurError `FORMAT_TOO_NEW`
+ */
+export function requireVersion(format: StoredFormat, path: string, version: unknown): void {
+  const supported = FORMAT_VERSIONS[format]
+  if (typeof version !== 'number' || !(version > supported)) return
+  throw new MurmurError({
+    code: 'FORMAT_TOO_NEW',
+    message: `${path} is from a newer release of murmur (${format} format ${version}; this release reads up to ${supported}): upgrade murmur`,
+    details: { path, format, version, supported },
+  })
+}
+
+/** Checks the tag that `content` may begin with. @throws MurmurError `FORMAT_TOO_NEW` */
+export function checkTag<T extends string | Uint8Array>(format: StoredFormat, path: string, content: T): T {
+  const head = typeof content === 'string' ? content : String.fromCharCode(...content.subarray(0, LONGEST_TAG))
+  const [, name, version] = /^murmuration-([a-z-]+)-(\d+)/.exec(head) ?? []
+  if (name === format) requireVersion(format, path, Number(version))
+  return content
+}
+
+/** Checks a document's `version` and returns the rest, for its schema. @throws MurmurError `FORMAT_TOO_NEW` */
+export function withoutVersion(format: StoredFormat, path: string, document: unknown): unknown {
+  if (typeof document !== 'object' || document === null || !('version' in document)) return document
+  const { version, ...rest } = document
+  requireVersion(format, path, version)
+  return Number.isInteger(version) && Number(version) >= 1 ? rest : document
+}
+
+/** The same for JSON text; undefined if it is not JSON. @throws MurmurError `FORMAT_TOO_NEW` */
+export function parseStored(format: StoredFormat, path: string, text: string): unknown {
+  try {
+    return withoutVersion(format, path, JSON.parse(text))
+  } catch (error) {
+    if (error instanceof SyntaxError) return undefined
+    throw error
+  }
+}

@@ -1,0 +1,202 @@
+import { copyFile, cp, readFile, writeFile } from 'node:fs/promises'
+import { basename, dirname, join } from 'node:path'
+import test, { type ExecutionContext } from 'ava'
+import { readBaseline } from '../../../src/cli/chaos/baseline.ts'
+import { openTokenFile } from '../../../src/compute/data/token-file.ts'
+import { FORMAT_VERSIONS, type StoredFormat } from '../../../src/core/stored-formats.ts'
+import { readCellRecord } from '../../../src/experiment/cell-file.ts'
+import { verifyAudit } from '../../../src/peer/audit/verify-audit.ts'
+import { readCheckpoint, writeCheckpoint } from '../../../src/peer/checkpoint/checkpoint.ts'
+import { openPrivacy } from '../../../src/peer/checkpoint/privacy-file.ts'
+import {
+  openRunDirectory,
+  type RunPaths,
+  readRunSpecification,
+  runPaths,
+} from '../../../src/peer/checkpoint/run-directory.ts'
+import { parseInvitation } from '../../../src/peer/joining/invitation.ts'
+import { readRevocations, readRunKey } from '../../../src/peer/joining/run-key.ts'
+import { allowsCopies } from '../../../src/peer/model-files/allowed-copies.ts'
+import { convertedFolder } from '../../../src/peer/model-files/converted-folder.ts'
+import { ModelCache } from '../../../src/peer/model-files/model-cache.ts'
+import { keepSources, readSources } from '../../../src/peer/model-files/model-sources.ts'
+import { readEvents } from '../../../src/peer/records/read-events.ts'
+import { keepRouter } from '../../../src/peer/run-router.ts'
+import { parseSpecification } from '../../../src/peer/specification/parse.ts'
+import { runId } from '../../../src/peer/specification/run-id.ts'
+import { readFamily } from '../../../src/pretrained/variants/family-file.ts'
+import { readTextKind } from '../../../src/pretrained/variants/text-kind-file.ts'
+import { murmurInProcess } from '../../support/murmur-in-process.ts'
+import { runFolder } from '../../support/run-folder.ts'
+
+const STORED = join(import.meta.dirname, '../../fixtures/stored')
+const BASE = (await readFile(join(STORED, 'formats/conversion'), 'utf8')).slice(0, 64)
+const TOO_NEW = { code: 'FORMAT_TOO_NEW', message: /^.* is from a newer release of murmur \(.* format 9; .*$/ }
+const { signal } = new AbortController()
+
+interface Case {
+  fixture: string
+  /** The same data as version 9 would mark it. */
+  newer(text: string, format: StoredFormat): string
+  /** Something of its content, which is falsy if the reader ignored the file. */
+  read(path: string, paths: RunPaths): Promise<unknown>
+}
+
+const json: Case['newer'] = text => JSON.stringify({ ...JSON.parse(text), version: 9 })
+const appended: Case['newer'] = text => `${text}{"version":9}\n`
+const tagged: Case['newer'] = (text, format) => `murmuration-${format}-9\n${text}`
+const retagged: Case['newer'] = (text, format) =>
+  text.replace(`murmuration-${format}-${FORMAT_VERSIONS[format]}`, `murmuration-${format}-9`)
+const cacheWith = (note: string): ModelCache => Object.assign(new ModelCache(dirname(note)), { notePath: () => note })
+
+/** A format without a fixture does not compile. */
+const cases: Record<StoredFormat, Case> = {
+  audit: {
+    fixture: '54f69a79/private/audit.jsonl',
+    newer: appended,
+    read: async path => (await verifyAudit(path, async () => true)).signed,
+  },
+  baseline: {
+    fixture: 'formats/undisturbed.json',
+    newer: json,
+    read: path => readBaseline(path, { run: 'run', peers: 2 }),
+  },
+  cell: { fixture: 'formats/cell.json', newer: text => text.replace('"format":1', '"format":9'), read: readCellRecord },
+  checkpoint: {
+    fixture: '46fdce2/run/checkpoints/checkpoint-0000000400.safetensors',
+    newer: retagged,
+    read: (_, { root }) => readCheckpoint(root),
+  },
+  conversion: {
+    fixture: 'formats/conversion',
+    newer: tagged,
+    async read(path, { root }) {
+      await copyFile(join(STORED, '54f69a79/base.gguf'), join(root, `${BASE}.gguf`))
+      return await convertedFolder(root, cacheWith(path), { signal })
+    },
+  },
+  events: {
+    fixture: '46fdce2/run/events.jsonl',
+    newer: appended,
+    read: async path => (await Array.fromAsync(readEvents(path))).length,
+  },
+  family: { fixture: 'formats/family.json', newer: json, read: (_, { root }) => readFamily(root) },
+  invitations: {
+    fixture: '54f69a79/private/invitations.txt',
+    newer: tagged,
+    read: async (_, { root }) => (await murmurInProcess('invite', root).ended).stdout,
+  },
+  key: { fixture: '54f69a79/private/run.key', newer: tagged, read: (_, paths) => readRunKey(paths) },
+  'model-sources': {
+    fixture: 'formats/model-sources.json',
+    newer: json,
+    read: async (_, { root }) => (await readSources(root)).base,
+  },
+  models: { fixture: '54f69a79/adapter/models.txt', newer: tagged, read: (_, paths) => allowsCopies(paths, BASE) },
+  privacy: { fixture: '54f69a79/private/privacy.json', newer: json, read: (_, paths) => openPrivacy(paths, undefined) },
+  revocations: { fixture: 'formats/revoked.json', newer: json, read: (_, paths) => readRevocations(paths) },
+  router: {
+    fixture: '54f69a79/experts/router.bin',
+    newer: tagged,
+    read: async (_, paths) =>
+      keepRouter(paths, (await readRunSpecification(paths))!, () => Promise.reject(new Error('not read'))),
+  },
+  source: {
+    fixture: 'formats/source',
+    newer: tagged,
+    async read(path, { root }) {
+      await keepSources(
+        root,
+        [{ key: 'teacher', file: { file: 'owner/name', sha256: BASE, bytes: 1 } }],
+        cacheWith(path),
+      )
+      return (await readSources(root)).teacher
+    },
+  },
+  specification: {
+    fixture: '46fdce2/run/run.yaml',
+    newer: text => `${text}version: 9\nunknown: true\n`,
+    read: (_, paths) => readRunSpecification(paths),
+  },
+  'text-kind': {
+    fixture: 'formats/whole.text-kind.json',
+    newer: json,
+    read: (_, { root }) => readTextKind(join(root, 'whole.gguf')),
+  },
+  ticket: {
+    fixture: '54f69a79/private/invitations.txt',
+    newer: text => text.replace(/#\w+\./, '$&v9-'),
+    read: async path => parseInvitation((await readFile(path, 'utf8')).split('\n')[0]!).ticket,
+  },
+  tokens: {
+    fixture: 'formats/corpus.tokens',
+    newer: retagged,
+    async read(path) {
+      const file = openTokenFile(path, 'identity', 256)
+      file?.close()
+      return file?.length
+    },
+  },
+}
+
+async function copyOf(t: ExecutionContext, format: StoredFormat): Promise<{ path: string; paths: RunPaths }> {
+  const { fixture } = cases[format]
+  const root = join((await runFolder(t)).folder, 'copy')
+  await cp(join(STORED, dirname(fixture)), root, { recursive: true })
+  return { path: join(root, basename(fixture)), paths: runPaths(root) }
+}
+
+async function makeNewer(format: StoredFormat, path: string): Promise<string> {
+  const text = cases[format].newer(await readFile(path, 'latin1'), format)
+  await writeFile(path, text, 'latin1')
+  return text
+}
+
+for (const format of Object.keys(FORMAT_VERSIONS) as StoredFormat[]) {
+  test(`${format}: the fixture opens, and a newer file says so and stays`, async t => {
+    const { path, paths } = await copyOf(t, format)
+    const { read } = cases[format]
+    t.truthy(await read(path, paths))
+    const newer = await makeNewer(format, path)
+    await t.throwsAsync(read(path, paths), TOO_NEW)
+    t.true((await readFile(path, 'latin1')) === newer)
+  })
+}
+
+test('a run directory with a newer file is not opened for writing', async t => {
+  for (const format of [
+    'audit',
+    'events',
+    'invitations',
+    'key',
+    'models',
+    'privacy',
+    'revocations',
+    'router',
+  ] as const) {
+    const { path, paths } = await copyOf(t, format)
+    await makeNewer(format, path)
+    await t.throwsAsync(openRunDirectory(paths.root), TOO_NEW, format)
+  }
+})
+
+test('a newer checkpoint is neither skipped for an older one nor replaced', async t => {
+  const { path, paths } = await copyOf(t, 'checkpoint')
+  const { state } = await readCheckpoint(path)
+  await copyFile(path, path.replace('0400.', '0300.'))
+  await makeNewer('checkpoint', path)
+  await t.throwsAsync(readCheckpoint(paths.root), TOO_NEW)
+  await t.throwsAsync(writeCheckpoint(paths.root, state, { keep: 1 }), TOO_NEW)
+})
+
+test('status reports newer events', async t => {
+  const { path, paths } = await copyOf(t, 'events')
+  await makeNewer('events', path)
+  await t.throwsAsync(murmurInProcess('status', paths.root).ended, TOO_NEW)
+})
+
+test('version: 1 in run.yaml names the same run as none', async t => {
+  for (const text of ['steps: 5\n', await readFile(join(STORED, cases.specification.fixture), 'utf8')]) {
+    t.is(runId(parseSpecification(`${text}version: 1\n`)), runId(parseSpecification(text)))
+  }
+})
