@@ -4,7 +4,7 @@
  */
 
 export type { ChatMessage } from './compute/data/chat-template.ts'
-// For models of your own: docs/models.md.
+// For models of your own: docs/custom-models.md.
 export { classifier } from './compute/models/classifier.ts'
 export { normal, ones, zeros } from './compute/models/initialize.ts'
 export { accuracy, crossEntropy, gelu, layerNorm, linear } from './compute/models/layers.ts'
