@@ -61,6 +61,8 @@ export function createPeer(components: PeerComponents, init: PeerInit): Peer {
  * large checkpoint gets more: to cut it short would lose the work since the one before.
  */
 const LAST_CHECKPOINT_MS = 2000
+/** The same at the end of a run, where nobody has asked to stop and a busy disk must not cost the result. */
+const FINAL_CHECKPOINT_MS = 60_000
 
 /** Minimum write throughput, bytes a millisecond: a slower disk counts as hung. */
 const SLOWEST_DISK = 20_000
@@ -278,7 +280,9 @@ class TrainingPeer implements Peer {
   async #finishCheckpoints(writeLast: boolean): Promise<void> {
     const { clock, trainer } = this.#c
     const bytes = trainer.layout.length * 12 // parameters and two moments
-    const ms = Math.ceil(LAST_CHECKPOINT_MS + bytes / SLOWEST_DISK)
+    const ms = Math.ceil(
+      (writeLast && !this.#interrupted?.aborted ? FINAL_CHECKPOINT_MS : LAST_CHECKPOINT_MS) + bytes / SLOWEST_DISK,
+    )
     const naps = async (ms: number, signal?: AbortSignal) => {
       for (let left = ms; left > 0; left -= NAP_MS) await clock.sleep(Math.min(left, NAP_MS), signal)
     }
