@@ -63,6 +63,8 @@ export interface Applied extends Stamp {
    * Undefined unless asked for, and where the writer cannot say.
    */
   slope?: number | undefined
+  /** The part of it that an honest partner with other data may cause. @default 0 */
+  tolerance?: number
 }
 
 /** In a page that is not isolated, which has no such buffers and one thread, an ordinary one does. */

@@ -200,7 +200,7 @@ export class LocalTrainer implements Trainer {
       }
       const slope = withSlope ? this.#c.replica.slope?.(offset, delta) : undefined
       await this.#c.replica.add(offset, delta, scale)
-      return { step: this.#step, slope: slope && scale * slope }
+      return { step: this.#step, slope: slope && scale * slope, ...this.#tolerance(scale) }
     })
   }
 
@@ -211,14 +211,18 @@ export class LocalTrainer implements Trainer {
       // An answer that depends on protected data would reveal something of it.
       const batch = this.description.privacy ? this.#c.validation[0] : this.#lastBatch
       if (!batch || this.stage || this.slice) return undefined // one part of a model alone has no loss
-      const { lossTolerance } = this.description
       const kept = new Float32Array(delta.length)
       await replica.read(offset, kept)
       const before = (await replica.evaluate(batch)).loss
       await replica.add(offset, delta, scale)
       const after = await replica.evaluate(batch).finally(() => this.#putBack(offset, kept))
-      return { before, after: after.loss, ...(lossTolerance ? { tolerance: Math.abs(scale) * lossTolerance } : {}) }
+      return { before, after: after.loss, ...this.#tolerance(scale) }
     })
+  }
+
+  #tolerance(scale: number): { tolerance?: number } {
+    const { lossTolerance } = this.description
+    return lossTolerance ? { tolerance: Math.abs(scale) * lossTolerance } : {}
   }
 
   /** To the bit: the first time may round, and what that leaves is small enough for an exact difference. */

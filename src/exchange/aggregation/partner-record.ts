@@ -28,6 +28,11 @@ interface Meeting {
   step: number
   /** What the whole correction did to the loss on this peer's own text, to first order. */
   harm: number | undefined
+  /**
+   * Harm that is no evidence. On disjoint data honest partners point uphill too, and the more so the less they are followed, so that
+   * suspicion would feed itself. @default 0
+   */
+  tolerance?: number
 }
 
 /**
@@ -72,7 +77,8 @@ export class PartnerRecord {
     const usual = median(others)
     const spread = 1.4826 * median(others.map(harm => Math.abs(harm - usual))) // the standard deviation, if normal
     const mean = own.reduce((sum, harm) => sum + harm, 0) / own.length
-    const errors = ((mean - usual) * Math.sqrt(own.length)) / spread
+    const { tolerance = 0 } = this.#meetings.findLast(({ harm }) => harm !== undefined)!
+    const errors = ((mean - usual - tolerance) * Math.sqrt(own.length)) / spread
     const { from, to } = SUSPICIOUS
     return errors > from ? Math.max(LEAST, (to - errors) / (to - from)) : 1
   }

@@ -97,6 +97,7 @@ export class PartnerTrust {
   /**
    * Takes note of a correction that was applied.
    * @param harm what all of it would have added to the loss, to first order, if that is known
+   * @param tolerance how much of that an honest partner may cause
    */
   followed(
     partner: PeerId,
@@ -104,10 +105,11 @@ export class PartnerTrust {
     { half, own, step }: Offered,
     weight: number,
     harm: number | undefined,
+    tolerance = 0,
   ): void {
     const { radius, record } = this.#of(shard)
     if (draw === undefined) radius.begin(own.values, half, -weight)
-    record.note({ partner, step, harm })
+    record.note({ partner, step, harm, tolerance })
   }
 
   /** Tries a gentle correction on this peer's own data, if there is time for a trial. */

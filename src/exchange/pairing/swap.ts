@@ -79,7 +79,7 @@ export class Swap {
     const applied = await view.apply(correction.half, -weight, this.#trust !== undefined)
     // A gradient from before the snapshot says nothing about the way: this peer has followed it already.
     const harm = applied.step > correction.step && applied.slope !== undefined ? applied.slope / weight : undefined
-    this.#trust?.followed(partner, view, correction, weight, harm)
+    this.#trust?.followed(partner, view, correction, weight, harm, (applied.tolerance ?? 0) / weight)
     return applied
   }
 

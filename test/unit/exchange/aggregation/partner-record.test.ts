@@ -69,3 +69,15 @@ test('where exchanges are seldom too, the only partner that is left counts in fu
     if (step > 1256) t.is(record.standing('a', step), 1, `${step}`)
   }
 })
+
+test('steady harm within the tolerance, as from an honest site with other data, costs no weight', t => {
+  const standing = (harm: number, tolerance: number) => {
+    const record = new PartnerRecord()
+    for (let step = 0; step < 20; step++) {
+      record.note({ partner: 'near', step, harm: step / 1000, tolerance })
+      record.note({ partner: 'other', step, harm, tolerance })
+    }
+    return record.standing('other', 20)
+  }
+  t.deepEqual([standing(0.2, 0), standing(0.2, 0.5), standing(1, 0.5)], [0.05, 1, 0.05])
+})

@@ -4,11 +4,11 @@ import { PartnerTrust } from '../../../../src/exchange/aggregation/partner-trust
 const SIZE = 1
 
 /** The weights of a partner that comes again and again from far away, whose corrections change the loss of 1 to `after`. */
-async function weights(after: number, distanceAt = (_meeting: number) => 2): Promise<number[]> {
+async function weights(after: number, distanceAt = (_meeting: number) => 2, tolerance = 0): Promise<number[]> {
   const trust = new PartnerTrust()
   const values = new Float32Array(64).fill(SIZE)
   const half = new Float32Array(new SharedArrayBuffer(4 * 64)).fill(1)
-  const subject = { shard: 'all', tryOut: async () => ({ before: 1, after }) }
+  const subject = { shard: 'all', tryOut: async () => ({ before: 1, after, tolerance }) }
   trust.begin(subject, values)
   const seen: number[] = []
   for (let step = 600; step < 1000; step += 40) {
@@ -35,4 +35,9 @@ test('a far partner that does a little harm passes once in 256 steps, and each t
   t.deepEqual(await gently(1.02, () => 0.9), [0, 7])
   t.deepEqual(await gently(1.02, meeting => 0.9 * 0.85 ** meeting), all)
   t.deepEqual(await gently(0.99, () => 0.9), all)
+})
+
+test('a tolerance excuses harm from a related model, but not from an unrelated one', async t => {
+  const first = async (distance: number, tolerance: number) => (await weights(1.1, () => distance, tolerance))[0]
+  t.deepEqual([await first(0.9, 0), await first(0.9, 0.125), await first(2, 0.125)], [0, 0.25, 0])
 })
