@@ -197,7 +197,7 @@ test('an old Node fails in one line that says what to do', async t => {
 })
 
 test('a bug is reported in one line, and with a stack trace on request', async t => {
-  const preload = "process.availableMemory = () => { throw new TypeError('surprise') }"
+  const preload = "process.constrainedMemory = () => { throw new TypeError('surprise') }"
   const { code, out, err } = await run(t, ['doctor', '--json'], { preload })
   t.is(code, 1)
   t.deepEqual(JSON.parse(out).error.code, 'UNEXPECTED')

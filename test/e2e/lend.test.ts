@@ -27,7 +27,7 @@ test('a machine with too little memory for a model writes with the layers of ano
       neededMemory(network, weights, { blocks: network.blocks.slice(0, count), hasEnds: true })
     return (needed(1) + needed(2)) / 2
   }
-  const little = `process.availableMemory = () => ${between('float32')}`
+  const little = `process.constrainedMemory = () => ${between('float32')}`
 
   const plan = await spawnMurmur(t, ['plan', model, '--memory', `${between('int8') / 1000}kB`]).ended
   t.is(plan.last.chosen, 'layers: 1-1', plan.err)

@@ -88,7 +88,7 @@ async function evaluateCheckpoint(context: CommandContext, options: EvaluateOpti
   const trainer = await showTokenising(output, onTokenising =>
     buildTrainer(
       { ...config, validationBatches: options.batches ?? config.validationBatches },
-      { signal, onTokenising, onNotice: ({ message }) => output.warn(message) },
+      { signal, evaluatesOnly: true, onTokenising, onNotice: ({ message }) => output.warn(message) },
     ),
   )
   try {

@@ -1,6 +1,7 @@
 import { access, constants, statfs } from 'node:fs/promises'
 import { availableParallelism, cpus } from 'node:os'
 import { errorToData } from '../../core/errors.ts'
+import { freeMemory } from '../../core/free-memory.ts'
 import { formatBytes } from '../format.ts'
 import type { Finding, Probe } from './finding.ts'
 
@@ -15,7 +16,7 @@ export const probeMachine: Probe = async () => {
 }
 
 function memory(): Finding {
-  const free = process.availableMemory()
+  const free = freeMemory()
   // A container's limit, not the machine's memory. Without one, 0 or astronomically large.
   const limit = process.constrainedMemory()
   const limited = limit > 0 && limit < 2 ** 50 ? `, limited to ${formatBytes(limit)}` : ''

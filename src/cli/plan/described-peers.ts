@@ -1,4 +1,5 @@
 import type { TransformerInit } from '../../compute/models/transformer.ts'
+import { freeMemory } from '../../core/free-memory.ts'
 import { median } from '../../core/median.ts'
 import { partOf } from '../../core/part-layout.ts'
 import { relativeSpeed } from '../../experiment/plan/part-work.ts'
@@ -33,7 +34,7 @@ export function plannedPeers(
   const found = swarm?.peers.map(peer => ({ speed: speedOf(peer, swarm), memory: peer.memory })) ?? []
   const { speeds, memory, peers = speeds?.length ?? (found.length || USUAL.peers) } = described
   return Array.from({ length: peers }, (_, i) => {
-    const like = found[i % found.length] ?? { speed: 1, memory: process.availableMemory() }
+    const like = found[i % found.length] ?? { speed: 1, memory: freeMemory() }
     return { speed: speeds?.[i % speeds.length] ?? like.speed, memory: memory ?? like.memory }
   })
 }

@@ -35,7 +35,7 @@ export interface TracedEngine extends Engine {
 export async function traceTraining(
   model: Model,
   batchSize: number,
-  memory: TrainingMemory,
+  memory: Pick<TrainingMemory, 'layout' | 'trains' | 'feedback'>,
   precision: Precision,
 ): Promise<Graph> {
   const read = withFrozen(memory.layout, model)

@@ -1,4 +1,5 @@
 import type { Arena } from '../../core/arena.ts'
+import { obtainableMemory } from '../../core/free-memory.ts'
 import { addScaled } from '../../core/vector.ts'
 import { examplesIn } from '../data/examples/example-batch.ts'
 import { type PackShape, packExamples, packShapes } from '../data/examples/pack-examples.ts'
@@ -42,10 +43,16 @@ export async function exampleGraph(
   const shapes = packShapes(init.lengths)
   const packsOf = (batch: Batch) => packExamples(examplesIn(batch), shapes, clip === undefined ? init.together : 1)
   const graphs = new Map<PackShape, TrainingGraph>()
+  const release = async (): Promise<void> => {
+    for (const graph of graphs.values()) await graph.release()
+    graphs.clear()
+  }
   const graphFor = async (shape: PackShape): Promise<TrainingGraph> => {
     const graph =
       graphs.get(shape) ??
       (await engine.compileTraining(packedModel(model as SequenceModel, shape), 1, { ...memory, gradients: scratch }))
+    // Each compiled shape may keep its activations, and only the largest alone is known to fit.
+    if (!graphs.has(shape) && (graph.activationBytes ?? 0) > obtainableMemory()) await release()
     graphs.set(shape, graph)
     return graph
   }
@@ -75,9 +82,7 @@ export async function exampleGraph(
         packs.map(({ trained }) => trained),
       )
     },
-    orthogonalize: (...vector) => first.orthogonalize(...vector),
-    async release() {
-      for (const graph of graphs.values()) await graph.release()
-    },
+    orthogonalize: (...vector) => [...graphs.values()][0]!.orthogonalize(...vector),
+    release,
   }
 }

@@ -14,7 +14,7 @@ import { packingOf } from '../replica/example-graph.ts'
 import { ExpertReplica } from '../replica/expert-replica.ts'
 import { type OpenReplicaInit, openReplica } from '../replica/open-replica.ts'
 import { assembleTrainer, initialParameters } from './assemble-trainer.ts'
-import { feedbackBytes, requireMemory, trainingBytes } from './memory-limit.ts'
+import { requireTrainingMemory } from './estimate-memory.ts'
 import { type OpenRun, openRun } from './open-run.ts'
 import { partTrainer } from './part-trainer.ts'
 import { protectedData } from './protected-data.ts'
@@ -26,6 +26,8 @@ export interface BuildTrainerInit {
   arena?: Arena
   /** Creates a model of the program's own. @default the model in the run's specification */
   model?: ModelFactory
+  /** No step will be taken, so no memory is needed for one. @default false */
+  evaluatesOnly?: boolean
   /** Cancels the tokenisation of a corpus, which can take long. Later stages are not interrupted. */
   signal?: AbortSignal
   /** Called after each chunk of text that was tokenised: thousands of times. */
@@ -59,10 +61,12 @@ async function buildOn(run: OpenRun, config: TrainerConfig, init: BuildTrainerIn
   const { compute } = config.own
   const { arena = createArena() } = init
   const feedback = mixtureOf(config.model)?.feedback
-  requireMemory(trainingBytes(layout, config.optimizer) + (feedback ? feedbackBytes(layout) : 0), compute.memory)
   const { backend = 'cpu', threads, precision = 'float32', microBatches = 1, strict } = compute
+  const order = stage || slice ? undefined : await orderBackends(backend, { threads, signal: init.signal })
+  const isOnGpu = ['cuda', 'webgpu', 'tensorflow'].includes(order?.names[0] ?? 'cpu')
+  await requireTrainingMemory(run, config, !isOnGpu && !init.evaluatesOnly)
   const parameters = initialParameters(slice ?? model, layout, config.seed, arena)
-  if (stage || slice) {
+  if (!order) {
     const cores = threads ?? (await threadShare())
     return await partTrainer(run, config, { arena, parameters, clock: systemClock, threads: cores })
   }
@@ -83,7 +87,6 @@ async function buildOn(run: OpenRun, config: TrainerConfig, init: BuildTrainerIn
     packing: packingOf(data, arena, layout.length),
   }
   const components = { config, model, data, arena, protection, clock: systemClock }
-  const order = await orderBackends(backend, { threads, signal: init.signal })
   const path = await onFirstBackend(order, { strict, onNotice: init.onNotice }, name => openReplica(name, replicaInit))
   const { experts, stream, partition } = config.own
   const replica = experts ? await ExpertReplica.open(path, experts.hosted, arena) : path

@@ -17,6 +17,7 @@ import { packingOf } from '../replica/example-graph.ts'
 import { ExpertReplica } from '../replica/expert-replica.ts'
 import { HostReplica } from '../replica/host-replica.ts'
 import { type AssembleTrainerComponents, assembleTrainer, initialParameters, stepTokens } from './assemble-trainer.ts'
+import { requireTrainingMemory } from './estimate-memory.ts'
 import { type OpenRun, openPartition, openRun } from './open-run.ts'
 import { protectedData } from './protected-data.ts'
 import type { Trainer } from './trainer.ts'
@@ -83,6 +84,7 @@ export class TrainerPool {
   static async open(config: TrainerConfig): Promise<TrainerPool> {
     const run = await openRun(config)
     try {
+      await requireTrainingMemory(run, config)
       const arena = createArena()
       return new TrainerPool(config, run, arena, await SharedGraph.open(config, run, arena, new Semaphore(1)))
     } catch (error) {

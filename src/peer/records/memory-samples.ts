@@ -1,5 +1,5 @@
 import type { Clock } from '../../core/clock.ts'
-import { memoryLimit } from '../../core/free-memory.ts'
+import { freeMemory, memoryLimit } from '../../core/free-memory.ts'
 import type { Telemetry } from '../../core/telemetry.ts'
 
 /** Milliseconds between two samples. */
@@ -9,7 +9,7 @@ const EVERY_MS = 5000
 export async function recordMemory(telemetry: Telemetry, clock: Clock, signal: AbortSignal): Promise<void> {
   const limit = memoryLimit()
   while (!signal.aborted) {
-    const available = Math.min(process.availableMemory(), limit)
+    const available = freeMemory()
     telemetry.record({ type: 'memory', resident: process.memoryUsage.rss(), limit, available })
     await clock.sleep(EVERY_MS, signal).catch(() => {}) // stopped
   }
@@ -17,5 +17,5 @@ export async function recordMemory(telemetry: Telemetry, clock: Clock, signal: A
 
 /** Bytes that this process uses or could still take. */
 export function ownMemory(): number {
-  return process.memoryUsage.rss() + Math.min(process.availableMemory(), memoryLimit())
+  return process.memoryUsage.rss() + freeMemory()
 }

@@ -5,3 +5,6 @@ export function freeMemory(): number {
   const { deviceMemory = 4 } = navigator as { deviceMemory?: number }
   return Math.min(4, deviceMemory / 2) * GIB
 }
+
+/** `deviceMemory` is too rough to refuse a run by. Parameters and activations each have a WebAssembly memory. */
+export const obtainableMemory = (): number => 8 * GIB
