@@ -36,6 +36,7 @@ export async function main(): Promise<void> {
         print: line => output.line(line),
         end: endBySignal,
       })
+      receiveInterrupts()
       const stop = () => interrupt.abort('stdout was closed')
       if (output.closed.aborted) stop()
       else output.closed.addEventListener('abort', stop, { once: true })
@@ -47,6 +48,15 @@ export async function main(): Promise<void> {
   await new Promise(written => process.stdout.write('', written))
   await delay(LINGER_MS, undefined, { ref: false })
   process.exit()
+}
+
+/** See `Child.interrupt`. Node keeps messages until there is a listener, so one sent during the start is not lost. */
+function receiveInterrupts(): void {
+  process.on('message', (message: { interrupt?: unknown } | null) => {
+    const signal = message?.interrupt
+    if (signal === 'SIGINT' || signal === 'SIGTERM') process.emit(signal, signal)
+  })
+  process.channel?.unref()
 }
 
 /**

@@ -1,4 +1,4 @@
-import { type FileHandle, open, statfs } from 'node:fs/promises'
+import { type FileHandle, open, statfs, truncate } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import prettyBytes from 'pretty-bytes'
 import { MurmurError } from './errors.ts'
@@ -45,7 +45,7 @@ export class PartialFile implements Received, AsyncDisposable {
   }
 
   async clear(): Promise<void> {
-    await this.#file.truncate()
+    await truncate(this.#path) // Windows cannot truncate through a handle that appends
     this.#length = 0
   }
 

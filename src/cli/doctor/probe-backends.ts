@@ -1,11 +1,12 @@
 import { type BackendProbe, chooseBackend } from '../../compute/engine/choose-backend.ts'
 import type { BackendName } from '../../compute/engine/engine.ts'
+import { runtimeRemedy } from '../../compute/engine/platforms.ts'
 import { probeBackends } from '../../compute/engine/probe.ts'
 import { isErrorCode } from '../../core/errors.ts'
 import type { Finding, Probe } from './finding.ts'
 
 const remedies: Readonly<Record<BackendName, string>> = {
-  cpu: 'run npm rebuild onnxruntime-node, or reinstall with npm ci',
+  cpu: runtimeRemedy(),
   webgpu: 'needs a GPU with a Vulkan, Metal or Direct3D 12 driver; on Linux, install the vendor driver and libvulkan1',
   cuda: 'on Linux x64 with CUDA 13 and cuDNN 9, run ONNXRUNTIME_NODE_INSTALL=true node node_modules/onnxruntime-node/script/install.js',
   tensorflow:

@@ -19,6 +19,8 @@ export interface Child {
   readonly pid: number | undefined
   readonly ended: Promise<ChildEnd>
   kill(signal: NodeJS.Signals): void
+  /** Asks it to stop as the signal would. On Windows a real signal ends a process before it can write a checkpoint. */
+  interrupt(signal: 'SIGINT' | 'SIGTERM'): void
   /** To the `companion`, if there is one. Lost if the process has ended. */
   send(message: object): void
 }
@@ -45,7 +47,8 @@ export function spawnMurmur(
   const loading = companion ? ['--import', companion.url.href] : []
   const [program, ...rest] = [...launcher, process.execPath, ...loading, MURMUR, ...args, '--json']
   const child = spawn(program!, rest, {
-    stdio: ['ignore', 'pipe', 'pipe', ...(companion ? (['ipc'] as const) : [])],
+    stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
+    windowsHide: true,
     // In its own process group, so that a Ctrl-C reaches it once, through its parent. If the parent dies, stdout closes.
     detached: true,
   })
@@ -58,13 +61,15 @@ export function spawnMurmur(
   createInterface({ input: child.stderr! }).on('line', line => {
     lastLine = line
   })
+  const send = (message: object): void => {
+    if (child.connected) child.send(message, () => {})
+  }
   return {
     pid: child.pid,
     ended: end(child, () => lastLine),
     kill: signal => void child.kill(signal),
-    send: message => {
-      if (child.connected) child.send(message, () => {})
-    },
+    interrupt: signal => send({ interrupt: signal }),
+    send,
   }
 }
 

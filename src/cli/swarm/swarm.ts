@@ -73,7 +73,7 @@ export class Swarm {
   /** Resolves when every peer has ended. Interrupts the peers when the signal fires. */
   async run(signal: AbortSignal): Promise<PeerEnd[]> {
     signal.throwIfAborted()
-    const interrupt = () => this.#kill('SIGINT')
+    const interrupt = () => this.#interrupt('SIGINT')
     signal.addEventListener('abort', interrupt, { once: true })
     try {
       const bootstrap = await this.#startBootstrap(signal)
@@ -161,16 +161,18 @@ export class Swarm {
     return child
   }
 
-  #kill(signal: NodeJS.Signals): void {
-    for (const child of this.#children) child.kill(signal)
+  #interrupt(signal: 'SIGINT' | 'SIGTERM'): void {
+    for (const child of this.#children) child.interrupt(signal)
   }
 
   async #stop(): Promise<void> {
-    this.#kill('SIGTERM')
+    this.#interrupt('SIGTERM')
     const ends = Array.from(this.#children, child => child.ended)
     await withDeadline(this.#components.clock, LEAVE_MS, 'stopping the swarm', undefined, () =>
       Promise.all(ends),
-    ).catch(() => this.#kill('SIGKILL'))
+    ).catch(() => {
+      for (const child of this.#children) child.kill('SIGKILL')
+    })
   }
 }
 

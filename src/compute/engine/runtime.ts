@@ -1,6 +1,7 @@
 import type { InferenceSession } from 'onnxruntime-node'
 import { MurmurError } from '../../core/errors.ts'
 import type { TracedBackend } from './engine.ts'
+import { runtimeRemedy } from './platforms.ts'
 
 export type Runtime = typeof import('onnxruntime-node')
 export type NativeSession = Pick<InferenceSession, 'run' | 'release'>
@@ -31,7 +32,7 @@ export async function loadRuntime(_provider?: TracedBackend): Promise<Runtime> {
   } catch (cause) {
     throw new MurmurError({
       code: 'BACKEND_UNAVAILABLE',
-      message: `onnxruntime-node does not load (${(cause as Error).message}): run \`npm ci\` on this machine, then \`murmur doctor\``,
+      message: `onnxruntime-node does not load (${(cause as Error).message}): ${runtimeRemedy()}; see \`murmur doctor\``,
       details: { backend: 'cpu' },
       cause,
     })

@@ -1,4 +1,4 @@
-import { type FileHandle, open } from 'node:fs/promises'
+import { type FileHandle, open, truncate } from 'node:fs/promises'
 import type { Clock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
 import { MurmurError, messageOf } from '../../core/errors.ts'
@@ -111,7 +111,7 @@ export class EventLog implements RecordSink {
       if (this.#size !== undefined) this.#size += bytes.length
     } catch (error) {
       this.#loseTo(events.length, error)
-      await this.#cutTornLine(file)
+      await this.#cutTornLine()
     }
   }
 
@@ -132,9 +132,9 @@ export class EventLog implements RecordSink {
   }
 
   /** Truncates the file to its last whole line: a full disk may have stored part of a write. */
-  async #cutTornLine(file: FileHandle): Promise<void> {
+  async #cutTornLine(): Promise<void> {
     if (this.#size === undefined) return
-    await file.truncate(this.#size).then(
+    await truncate(this.#path, this.#size).then(
       () => {},
       () => {
         this.#torn = true
