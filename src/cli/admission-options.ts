@@ -1,5 +1,5 @@
-import { readFile } from 'node:fs/promises'
 import type { Command } from 'commander'
+import { readEditedFile } from '../compute/data/files/read-edited-file.ts'
 import { systemClock } from '../core/clock.ts'
 import { followFile } from '../core/follow-file.ts'
 import { storageError } from '../core/storage.ts'
@@ -50,7 +50,7 @@ function isFile(entry: string): boolean {
 
 /** Comments begin with `#`. */
 async function linesOf(path: string): Promise<string[]> {
-  const text = await readFile(path, 'utf8').catch((error: unknown) => {
+  const text = await readEditedFile(path).catch((error: unknown) => {
     throw storageError('read', path, error)
   })
   return text.split('\n').flatMap(line => line.replace(/#.*/, '').trim() || [])

@@ -174,5 +174,5 @@ export function withoutControls(text: string): string {
 
 /** Messages of native libraries can have several lines; an error is printed in one. */
 function oneLine(text: string): string {
-  return text.trim().replaceAll(/\s*\n\s*/g, ' ')
+  return withoutControls(text.trim().replaceAll(/\s*\n\s*/g, ' '))
 }

@@ -36,6 +36,8 @@ export interface LaunchInit extends RunPeerInit, HostingInit, TransportInit {
   partition?: number
   /** Weights to begin with, instead of random ones: opened, or their path. */
   weights?: string | FirstWeights
+  /** What the path of the tokenizer is relative to. @default the working directory */
+  tokenizerFolder?: string | undefined
 }
 
 export interface StartInit extends LaunchInit {
@@ -164,11 +166,11 @@ type OwnRun = Pick<
 /** The run of this user's own specification, in its directory. */
 async function openOwnRun(
   given: RunSpecification,
-  init: Pick<LaunchInit, 'directory' | 'weights' | 'data' | 'validation'>,
+  init: Pick<LaunchInit, 'directory' | 'weights' | 'data' | 'validation' | 'tokenizerFolder'>,
   resources: AsyncDisposableStack,
   signal: AbortSignal,
 ): Promise<OwnRun> {
-  const here = process.cwd()
+  const here = init.tokenizerFolder ?? process.cwd()
   const place = { paths: runPaths(init.directory), data: init.data }
   const { specification: asked, router } = await identifyRouter(
     await identifyFiles(given, here, signal, init),

@@ -1,3 +1,5 @@
+import { isFolder } from '../compute/data/images/find-images.ts'
+import { surveyImages } from '../compute/data/images/survey-images.ts'
 import { epochSteps } from '../compute/data/open-data.ts'
 import { formatOfModel } from '../compute/data/text-format.ts'
 import { findTextFiles } from '../compute/data/text-input.ts'
@@ -9,6 +11,7 @@ import { describeGguf } from '../pretrained/gguf/open-gguf.ts'
 import type { DescribedModel } from '../pretrained/load-model.ts'
 import { keptModel } from './model-files/kept-model.ts'
 import { findTokenizer } from './run-tokenizer.ts'
+import { dataFiles } from './specification/data-files.ts'
 import { longestWarmup } from './specification/derived-defaults.ts'
 import { isSettled, type RunSpecification } from './specification/schema.ts'
 import { type TrainerMachine, trainerConfig } from './trainer-settings.ts'
@@ -20,15 +23,17 @@ const CONTEXT = { examples: 1024, documents: 128 }
 const AUTO = { epochs: 3, leastSteps: 100, mostSteps: 2000 }
 
 /** Where the data of the peer that starts a run is. */
-export type OwnData = Pick<TrainerMachine, 'data' | 'validation'> & TokeniseInit
+export type OwnData = Pick<TrainerMachine, 'data' | 'validation'> &
+  TokeniseInit & { tokenizerFolder?: string | undefined }
 
 /**
- * Fills in what depends on the founder's base and data: an adapter's context, and `steps` for `epochs`. All peers then share one
+ * Fills in what depends on the founder's base and data: the classes and size of images, an adapter's context, and `steps` for `epochs`. All peers then share one
  * learning-rate schedule and finish together, however much data each has.
- * @param given with the hashes of its files
+ * @param written with the hashes of its files
  * @throws MurmurError see `openPartition`
  */
-export async function settleRun(given: RunSpecification, own: OwnData): Promise<RunSpecification> {
+export async function settleRun(written: RunSpecification, own: OwnData): Promise<RunSpecification> {
+  const given = await withImageFormat(written, own)
   if (isSettled(given)) return given
   const config = await dataConfig(given, own)
   const { epochs, ...specification } = { ...given, model: config.model }
@@ -44,17 +49,26 @@ export async function settleRun(given: RunSpecification, own: OwnData): Promise<
   return { ...specification, steps, schedule: { ...schedule, warmup } }
 }
 
+async function withImageFormat(given: RunSpecification, own: OwnData): Promise<RunSpecification> {
+  const { data } = given
+  if (data.kind !== 'images' || (data.classes && data.size && data.color !== undefined)) return given
+  const paths = own.data ?? dataFiles(given)
+  const isIdx = paths.length === 2 && !isFolder(paths[0]!, '.')
+  if (isIdx) return given
+  return { ...given, data: { ...data, ...(await surveyImages(paths, '.', data, own.signal)) } }
+}
+
 /** Enough of a trainer's configuration to open the run's data, before it has a directory. No weights are read. */
 export async function dataConfig(
   specification: RunSpecification,
-  { data, validation }: OwnData,
+  { data, validation, tokenizerFolder = '.' }: OwnData,
 ): Promise<TrainerConfig> {
   const { base, data: text } = specification
   const described = base && (await describeGguf(await keptModel(base)))
   const config = trainerConfig({ specification, partition: 0 }, { data, validation, compute: {} })
   const tokenizerContent =
     text.kind === 'text' && text.tokenizer.kind === 'file'
-      ? await findTokenizer(text.tokenizer, config.own, specification)
+      ? await findTokenizer(text.tokenizer, { directory: tokenizerFolder }, specification)
       : undefined
   const format = described && formatOfModel(described)
   return {

@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
 import { basename, resolve } from 'node:path'
 import { MurmurError } from '../core/errors.ts'
+import { expandHome } from '../core/expand-home.ts'
 import { formatHubName, type HubName, hasHubPrefix, parseHubName } from './hub/hub-name.ts'
 import type { FetchInit } from './model-progress.ts'
 
@@ -49,8 +50,8 @@ export function hubHint(path: string): string {
 export async function locateModel(model: string, init: FetchInit, directory?: string): Promise<LocatedModel> {
   const name = hubNameOf(model, directory)
   if (!name) {
-    const source = resolve(directory ?? '.', model)
-    return { path: directory === undefined ? model : source, source }
+    const source = resolve(directory ?? '.', expandHome(model))
+    return { path: directory === undefined ? expandHome(model) : source, source }
   }
   const { downloadModel } = await import('./hub/download-model.ts')
   const { path, pinned } = await downloadModel(name, init)

@@ -1,5 +1,6 @@
-import { readFile, writeFile } from 'node:fs/promises'
+import { writeFile } from 'node:fs/promises'
 import * as z from 'zod'
+import { readEditedFile } from '../../compute/data/files/read-edited-file.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { refuseNewer } from '../../core/refuse-newer.ts'
 import { storageError } from '../../core/storage.ts'
@@ -32,7 +33,7 @@ export async function readBaseline(
   path: string,
   { run, peers }: Pick<Achievement, 'run' | 'peers'>,
 ): Promise<Achievement> {
-  const text = await readFile(path, 'utf8').catch((error: unknown) => {
+  const text = await readEditedFile(path).catch((error: unknown) => {
     throw storageError('read the baseline', path, error)
   })
   const found = achievementSchema.safeParse(parseStored('baseline', path, text)).data

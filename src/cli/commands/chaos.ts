@@ -44,9 +44,11 @@ export function addChaos(program: Command, run: Runner): void {
 async function chaos(context: CommandContext, options: ChaosOptions, path: string | undefined): Promise<void> {
   const { moveToOwnNetwork } = await import('../chaos/own-network.ts')
   const { loadSpecification } = await import('../../peer/specification/load.ts')
+  const { locateFiles } = await import('../../peer/specification/locate-files.ts')
   const { seed, minutes, peers, every, set = [], baseline, comparison, directory } = options
   const overrides = [...(path === undefined ? TINY : []), ...set, setting('steps', ENDLESS)]
-  const { specification: given, model } = await loadSpecification(path, { overrides })
+  const { specification: written, model } = await loadSpecification(path, { overrides })
+  const given = locateFiles(written, { path, overrides }, context.output)
   const fetched = await fetchModels(context, given, { path, overrides }) // while the Hub is in reach
   await moveToOwnNetwork(context.interrupt)
   const { runChaos } = await import('../chaos/run-chaos.ts')

@@ -35,12 +35,14 @@ export function addData(program: Command, run: Runner): void {
 async function data(context: CommandContext, options: DataOptions, paths: string[]): Promise<void> {
   const { output, signal } = context
   const { loadSpecification } = await import('../../peer/specification/load.ts')
+  const { locateFiles } = await import('../../peer/specification/locate-files.ts')
   const { identifyContents } = await import('../../peer/identify-files.ts')
   const { showTokenising } = await import('../progress/tokenising.ts')
   const { reportData } = await import('../data/data-report.ts')
   const { dataText } = await import('../data/data-text.ts')
   const overrides = overridesOf(options)
-  const { specification: given } = await loadSpecification(options.run, { overrides, data: paths })
+  const { specification: written } = await loadSpecification(options.run, { overrides, data: paths })
+  const given = locateFiles(written, { path: options.run, overrides, data: paths }, output)
   const specification = await identifyContents(
     await fetchModels(context, given, { path: options.run, overrides }),
     '.',

@@ -65,19 +65,25 @@ async function demo(context: CommandContext, options: DemoOptions, path: string 
   const { runDemo } = await import('../demo/run-demo.ts')
   const { newDirectory } = await import('../new-directory.ts')
   const { loadSpecification } = await import('../../peer/specification/load.ts')
+  const { locateFiles } = await import('../../peer/specification/locate-files.ts')
   const { expertsOf } = await import('../../compute/models/registry.ts')
   const { identifyFiles } = await import('../../peer/identify-files.ts')
   const { fineTuningSettings, runFineTuningDemo, SITES } = await import('../demo/fine-tuning.ts')
   const { fineTune, data } = options
   const asked = overridesOf(options)
-  const isStandard = path === undefined && !asked.some(({ key }) => key === 'base')
+  const isImages =
+    data && (await loadSpecification(path, { overrides: asked, data })).specification.data.kind === 'images'
+  const isStandard = path === undefined && !isImages && !asked.some(({ key }) => key === 'base')
   const overrides = [
     ...(fineTune ? fineTuningSettings() : isStandard ? standardSettings() : []),
     ...asked,
-    ...(data ? [{ key: 'data.paths', value: JSON.stringify(data), from: '--data' }] : []),
+    ...(data
+      ? [isImages ? imageSetting(data) : { key: 'data.paths', value: JSON.stringify(data), from: '--data' }]
+      : []),
     { key: 'data.partitions', value: `${fineTune ? 1 : options.peers}`, from: 'murmur demo' },
   ]
-  const { specification: given, model } = await loadSpecification(path, { overrides })
+  const { specification: written, model } = await loadSpecification(path, { overrides })
+  const given = locateFiles(written, { path, overrides }, context.output)
   if (expertsOf(given.model) !== undefined) {
     const message =
       'Expected a model without `experts`, as every peer of a demo holds the whole model: use murmur start'
@@ -97,6 +103,12 @@ async function demo(context: CommandContext, options: DemoOptions, path: string 
     model,
     directory: await newDirectory(options.directory ?? join('runs', `demo-${time}`)),
   })
+}
+
+function imageSetting([images, labels = images, ...more]: readonly string[]): Override {
+  if (more.length > 0)
+    throw new MurmurError({ code: 'USAGE', message: 'Expected a folder of images or two IDX files after --data' })
+  return { key: 'data', value: JSON.stringify({ kind: 'images', images, labels }), from: '--data' }
 }
 
 /** For a run without run.yaml: with tokens of several letters the model writes words after so few steps. */

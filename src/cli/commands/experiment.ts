@@ -59,7 +59,10 @@ async function experiment(context: CommandContext, options: ExperimentOptions, n
   const { onlyArms } = await import('../../experiment/specification/experiment.ts')
   const { realCells, requireReal } = await import('../experiment/real-cells.ts')
   const { tableWithin } = await import('../table.ts')
-  const loaded = await identifyRuns(await loadExperiment(name, options.set), context)
+  const loaded = await identifyRuns(await loadExperiment(name, options.set), context, {
+    path: name,
+    overrides: options.set,
+  })
   const wanted = options.arm === undefined ? loaded : onlyArms(loaded, options.arm)
   const plan = { ...wanted, seeds: loaded.seeds.slice(0, options.seeds ?? loaded.seeds.length) }
   if ((options.seeds ?? 0) > loaded.seeds.length) {

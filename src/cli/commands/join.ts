@@ -68,7 +68,7 @@ async function join(
 
 /** What the user must bring and what it costs, before it starts. */
 function needsText({ run, name, data, model, models, parameters }: FoundRun): string {
-  const what = data.kind === 'text' ? `text (tokenizer ${data.tokenizer})` : 'images and labels (IDX)'
+  const what = data.kind === 'text' ? `text (tokenizer ${data.tokenizer})` : 'labelled images'
   const size =
     parameters &&
     `, ${model.part ? `a ${model.part} of at most ` : ''}${formatCount(parameters.count)} parameters: ${formatBytes(parameters.fetchBytes)} to fetch`

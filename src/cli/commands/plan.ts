@@ -65,7 +65,7 @@ async function plan(context: CommandContext, options: PlanOptions, run: string |
   const { findSwarm } = await import('../plan/find-swarm.ts')
   const { plannedLinks, plannedPeers } = await import('../plan/described-peers.ts')
   const swarm = await findSwarm(run, context.signal)
-  const specification = await plannedSpecification(run, swarm, overridesOf(options))
+  const specification = await plannedSpecification(run, swarm, overridesOf(options), context)
   const { batch, optimizer, averaging } = specification
   const model = await languageModel(specification, swarm?.tokenizer)
   const { threads = availableParallelism() } = options
@@ -102,10 +102,12 @@ async function plannedSpecification(
   run: string | undefined,
   swarm: FoundSwarm | undefined,
   overrides: readonly Override[],
+  { output }: CommandContext,
 ): Promise<RunSpecification> {
   if (!swarm) {
     const { loadSpecification } = await import('../../peer/specification/load.ts')
-    return (await loadSpecification(run, { overrides })).specification
+    const { locateFiles } = await import('../../peer/specification/locate-files.ts')
+    return locateFiles((await loadSpecification(run, { overrides })).specification, { path: run, overrides }, output)
   }
   const { parseSpecification } = await import('../../peer/specification/parse.ts')
   return parseSpecification(JSON.stringify(swarm.specification), { overrides })

@@ -57,16 +57,24 @@ async function start(
   })
   const admission = await openGate(options, context.signal)
   const origin = { path, overrides: overridesOf(options), directory: options.directory ?? directory }
-  const identified = await prepareRun(context, specification, origin, options)
+  const { identified, files } = await prepareRun(context, specification, origin, options)
   const weights = options.weights && (await modelPath(context, options.weights))
   await showPeer(
     context,
     (hooks, webSockets) =>
       startPeer(
         identified,
-        { ...peerInit(options, directory, webSockets), admission, public: options.public, model, weights, ...hooks },
+        {
+          ...peerInit(options, directory, webSockets),
+          ...files,
+          admission,
+          public: options.public,
+          model,
+          weights,
+          ...hooks,
+        },
         context.signal,
       ),
-    options,
+    { ...options, ...files },
   )
 }

@@ -39,9 +39,9 @@ async function train(
     resumes: { directory: options.directory },
   })
   const origin = { path, overrides: overridesOf(options), directory: options.directory ?? directory }
-  const identified = await prepareRun(context, specification, origin, options)
+  const { identified, files } = await prepareRun(context, specification, origin, options)
   const weights = options.weights && (await modelPath(context, options.weights))
   await showPeer(context, hooks =>
-    trainAlone(identified, { ...trainingInit(options, directory), model, weights, ...hooks }, context.signal),
+    trainAlone(identified, { ...trainingInit(options, directory), ...files, model, weights, ...hooks }, context.signal),
   )
 }

@@ -62,7 +62,8 @@ export async function severalRuns(
 
 /** Multiaddrs begin with a slash, as absolute paths do: what is there on the disk is a path. */
 async function isInvitation(text: string): Promise<boolean> {
-  if (!/^\/(ip4|ip6|dns|dns4|dns6|dnsaddr|p2p|unix)\//.test(text.trim())) return false
+  const { unwrapInvitation } = await import('../../peer/joining/invitation.ts')
+  if (!/^\/(ip4|ip6|dns|dns4|dns6|dnsaddr|p2p|unix)\//.test(unwrapInvitation(text))) return false
   return await stat(text).then(
     () => false,
     () => true,

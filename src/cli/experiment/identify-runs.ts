@@ -1,19 +1,32 @@
 import type { Experiment, Treatment } from '../../experiment/specification/experiment.ts'
 import { identifyFiles } from '../../peer/identify-files.ts'
+import type { RunOrigin } from '../../peer/model-files/own-models.ts'
+import { locateFiles } from '../../peer/specification/locate-files.ts'
 import type { CommandContext } from '../command.ts'
 import { fetchModels } from '../fetch-models.ts'
 
 /**
  * The experiment with the hashes of the files that its runs name, so that a cell is computed again when one of them changes.
- * Relative paths are relative to the working directory.
  * @throws MurmurError see `identifyFiles`
  */
-export async function identifyRuns(experiment: Experiment, context: CommandContext): Promise<Experiment> {
+export async function identifyRuns(
+  experiment: Experiment,
+  context: CommandContext,
+  origin: RunOrigin,
+): Promise<Experiment> {
+  const said = new Set<string>()
+  const once =
+    (how: 'line' | 'warn') =>
+    (text: string): void => {
+      if (!said.has(text)) context.output[how](text)
+      said.add(text)
+    }
+  const report = { line: once('line'), warn: once('warn') }
   const treatments: Treatment[] = []
   for (const treatment of experiment.treatments) {
     const candidates: Treatment['candidates'][number][] = []
     for (const settings of treatment.candidates) {
-      const fetched = await fetchModels(context, settings.run, {})
+      const fetched = await fetchModels(context, locateFiles(settings.run, origin, report), {})
       candidates.push({ ...settings, run: await identifyFiles(fetched, '.', context.signal) })
     }
     treatments.push({ ...treatment, candidates })

@@ -1,6 +1,7 @@
-import { readdir, readFile } from 'node:fs/promises'
+import { readdir } from 'node:fs/promises'
 import { fileURLToPath } from 'node:url'
 import { closest, distance } from 'fastest-levenshtein'
+import { readEditedFile } from '../../compute/data/files/read-edited-file.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { type Experiment, readExperiment } from '../../experiment/specification/experiment.ts'
 import type { Override } from '../../peer/specification/overrides.ts'
@@ -21,7 +22,7 @@ export async function shippedExperiments(): Promise<string[]> {
 export async function loadExperiment(nameOrPath: string, overrides: readonly Override[] = []): Promise<Experiment> {
   const names = await shippedExperiments()
   const path = names.includes(nameOrPath) ? `${FOLDER}${nameOrPath}.yaml` : nameOrPath
-  const text = await readFile(path, 'utf8').catch((cause: NodeJS.ErrnoException) => {
+  const text = await readEditedFile(path).catch((cause: NodeJS.ErrnoException) => {
     throw new MurmurError({
       code: 'USAGE',
       message:

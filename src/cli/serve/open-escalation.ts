@@ -1,4 +1,4 @@
-import { readFile } from 'node:fs/promises'
+import { readEditedFile } from '../../compute/data/files/read-edited-file.ts'
 import { strangeness } from '../../compute/data/text-kind.ts'
 import type { LargerModels } from '../../compute/generate/larger-models.ts'
 import { storageError } from '../../core/storage.ts'
@@ -31,7 +31,7 @@ export async function openEscalation(
 
 async function namesIn(path: string | undefined): Promise<string[]> {
   if (path === undefined) return []
-  const text = await readFile(path, 'utf8').catch((error: unknown) => {
+  const text = await readEditedFile(path).catch((error: unknown) => {
     throw storageError('read the names', path, error)
   })
   return text

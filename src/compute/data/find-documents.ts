@@ -1,7 +1,7 @@
 import { globSync, readdirSync, realpathSync, type Stats, statSync } from 'node:fs'
-import { homedir } from 'node:os'
 import { basename, isAbsolute, join, relative, resolve, sep } from 'node:path'
 import { MurmurError } from '../../core/errors.ts'
+import { expandHome } from '../../core/expand-home.ts'
 import type { CorpusDocument, SkippedFile } from './corpus-document.ts'
 import { packageDocuments } from './package-documents.ts'
 import { shippedTextFolder } from './shipped-files.ts'
@@ -33,7 +33,7 @@ export function findDocuments(
     return first === undefined
   }
   return paths.flatMap(path => {
-    const documents = documentsAt(path.replace(/^~(?=$|[\\/])/, homedir), directory, onSkip)
+    const documents = documentsAt(expandHome(path), directory, onSkip)
     if (documents.length === 0) throw missing(path, directory)
     return documents.filter(isNew)
   })

@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { gunzipSync } from 'node:zlib'
 import { MurmurError } from '../../core/errors.ts'
+import { expandHome } from '../../core/expand-home.ts'
 
 /** An array of unsigned bytes in the IDX format of the MNIST files (Y. LeCun, yann.lecun.com/exdb/mnist). */
 export interface IdxArray {
@@ -19,7 +20,7 @@ const UNSIGNED_BYTE = 0x08
  * @throws MurmurError `CORPUS_MISSING` when the file is missing or invalid, `CORPUS_TOO_SMALL` when it is truncated
  */
 export function readIdx(file: string, rank: number, directory: string): IdxArray {
-  const path = resolve(directory, file)
+  const path = resolve(directory, expandHome(file))
   const bytes = readUnpacked(path)
   const headerBytes = 4 + 4 * rank
   if (bytes.length < 4 || bytes.readUInt16BE(0) !== 0 || bytes[2] !== UNSIGNED_BYTE || bytes[3] !== rank) {

@@ -17,7 +17,10 @@ export interface LabelledImages {
   /** [count * inputs], 0 to 255. */
   pixels: Uint8Array
   /** [count] */
-  labels: Uint8Array
+  labels: Uint8Array | Uint16Array
+  /** The first so many are the user's own validation set. @default 0 */
+  heldOut?: number
+  warnings?: readonly string[]
 }
 
 /**

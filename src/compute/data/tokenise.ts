@@ -12,6 +12,8 @@ export interface Tokenising {
   total: number
   /** The id of another process that tokenises the same corpus; its progress is unknown. */
   process?: number
+  /** The bytes are those of images, which are decoded instead. */
+  images?: true
 }
 
 export interface TokeniseInit {

@@ -16,6 +16,8 @@ export interface Key extends KeyDocumentation {
   variants: readonly Variant[]
   /** What stands under each name of a mapping whose names are free. */
   entry?: Key
+  /** The rule for those names. */
+  expectedName?: string
 }
 
 export interface Variant {
@@ -41,6 +43,7 @@ interface JsonSchema extends Partial<KeyDocumentation> {
   items?: JsonSchema | false
   prefixItems?: JsonSchema[]
   properties?: Record<string, JsonSchema>
+  propertyNames?: JsonSchema
   required?: string[]
   oneOf?: JsonSchema[]
   anyOf?: JsonSchema[]
@@ -87,6 +90,7 @@ function readKey(name: string, schema: JsonSchema, required: boolean): Key {
     optional: !required && schema.default === undefined,
     expected: expectation(schema, variants),
     expectedItem: item && expectation(item, []),
+    expectedName: schema.propertyNames && expectation(schema.propertyNames, []),
     variants,
     ...(typeof entry === 'object' && Object.keys(entry).length > 0 && { entry: readKey('', entry, true) }),
   }

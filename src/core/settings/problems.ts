@@ -26,6 +26,7 @@ function problemsOf(issue: z.core.$ZodIssue, root: Key, value: unknown): Problem
   if (issue.code === 'unrecognized_keys') {
     return issue.keys.map(name => unknownKey([...issue.path, name], root, value))
   }
+  if (issue.code === 'invalid_key') return [wrongName(issue.path, root, value)]
   if (issue.code === 'custom') {
     const given = issue.params ? issue.params.value : valueAt(value, issue.path)
     return [wrongValue(issue.path, given, issue.message)]
@@ -53,6 +54,13 @@ export function wrongValue(path: readonly PropertyKey[], value: unknown, expecte
     expected,
     message: `Expected ${where} to be ${expected}, got ${given}`,
   }
+}
+
+function wrongName(path: readonly PropertyKey[], root: Key, whole: unknown): Problem {
+  const [parents, value] = [path.slice(0, -1), String(path.at(-1))]
+  const expected = keyAt(root, parents, whole).expectedName ?? 'a text'
+  const message = `Expected each name in \`${pathText(parents)}\` to be ${expected}, got ${shown(value)}`
+  return { path, atKey: true, value, expected, message }
 }
 
 /** The values of a key that chooses what its neighbours mean; none if it is no such key. */

@@ -1,6 +1,6 @@
 import * as z from 'zod'
 import { privacySettings } from '../../compute/privacy/privacy-settings.ts'
-import { keyDocumentation } from '../../core/settings/setting.ts'
+import { keyDocumentation, path } from '../../core/settings/setting.ts'
 import { topologyKinds } from '../../exchange/topology/topologies.ts'
 import { churnSchema } from '../../network/simulation/churn.ts'
 import { computeTimeSchema } from '../../network/simulation/compute-time.ts'
@@ -18,6 +18,15 @@ const name = z
   .max(60)
   .regex(/^[\p{L}\p{N}]\P{Cc}*$/u)
   .register(keyDocumentation, { description: 'A name.', form: 'a letter or digit first, without control characters' })
+
+/** Printed on terminals. */
+const prose = (most: number): z.ZodString =>
+  z
+    .string()
+    .min(1)
+    .max(most)
+    .regex(/^[\P{Cc}\n\t]*$/u)
+    .register(keyDocumentation, { description: 'A text.', form: 'without control characters' })
 
 /** Measures how a topology mixes vectors, without training: rounds of exact averaging of normal random vectors. */
 const mixing = z.strictObject({
@@ -38,7 +47,7 @@ const mixing = z.strictObject({
 })
 
 /** Taken from a recorded run: the run directory of a peer or a swarm, or an events.jsonl. */
-const trace = z.strictObject({ kind: z.literal('trace'), path: z.string().min(1).max(4096) })
+const trace = z.strictObject({ kind: z.literal('trace'), path: path() })
 
 /** The settings of a cell: for all cells at the top level, changed by arms and conditions. */
 const settings = {
@@ -99,9 +108,9 @@ const arm = z.strictObject({
 export const experimentSchema = z.strictObject({
   name,
   /** In one sentence. The report begins with its answer. */
-  question: z.string().min(1).max(300),
+  question: prose(300),
   /** What is compared, and how. */
-  description: z.string().min(1).max(2000).optional(),
+  description: prose(2000).optional(),
   /** What the answer compares. By default time to target if there is a target, else loss at equal tokens. */
   measure: z.enum(measures).optional(),
   /** A condition with two of its labels. The answer then compares each arm under the second with itself under the first. */

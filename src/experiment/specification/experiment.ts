@@ -1,6 +1,7 @@
 import { dirname, resolve } from 'node:path'
 import type * as z from 'zod'
 import { MurmurError } from '../../core/errors.ts'
+import { expandHome } from '../../core/expand-home.ts'
 import { merged } from '../../core/settings/merge.ts'
 import { type Problem, problemsIn, wrongValue } from '../../core/settings/problems.ts'
 import { sha256Of } from '../../core/sha256.ts'
@@ -66,7 +67,7 @@ export async function readExperiment(
   }
   const experiment = parseExperiment(text, path, { recordings: findNames, overrides })
   if (named.size === 0) return experiment
-  for (const trace of named.keys()) named.set(trace, await readRecording(resolve(dirname(path), trace)))
+  for (const trace of named.keys()) named.set(trace, await readRecording(resolve(dirname(path), expandHome(trace))))
   return parseExperiment(text, path, { recordings: trace => named.get(trace)!, overrides })
 }
 

@@ -1,6 +1,7 @@
-import { existsSync } from 'node:fs'
+import { existsSync, globSync } from 'node:fs'
 import { open, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
+import { readEditedFile } from '../../compute/data/files/read-edited-file.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { type FileLock, isLocked, lockHolder, tryLock } from '../../core/file-lock.ts'
 import { refuseNewer } from '../../core/refuse-newer.ts'
@@ -102,7 +103,7 @@ async function lockDirectory(path: string): Promise<FileLock> {
  */
 export async function readRunSpecification(paths: RunPaths): Promise<RunSpecification | undefined> {
   try {
-    const text = await readFile(paths.specification, 'utf8')
+    const text = await readEditedFile(paths.specification)
     // The schema loads every algorithm and model, which those who only need the paths do not.
     const { parseSpecification } = await import('../specification/parse.ts')
     return parseSpecification(text, { path: paths.specification })
@@ -222,4 +223,10 @@ export class RunDirectory {
       throw storageError('write the specification', this.paths.specification, error)
     }
   }
+}
+
+/** Whether a run.yaml is that of a peer, or one that `murmur snapshot` wrote, which has no identity. Either may come from another peer. */
+export function isInRunDirectory(path: string): boolean {
+  const { identity, checkpoints } = runPaths(dirname(path))
+  return existsSync(identity) || globSync('checkpoint-*.safetensors', { cwd: checkpoints }).length > 0
 }

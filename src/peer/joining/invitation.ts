@@ -29,14 +29,21 @@ export function parseRevocable(text: string): string {
   throw new MurmurError({ code: 'USAGE', message })
 }
 
+/** Drops what mail, chats and cmd.exe add: line breaks, quote marks, invisible characters, a full stop, and the command around it. */
+export function unwrapInvitation(text: string): string {
+  return text
+    .replaceAll(/[\s\p{Cf}\p{Quotation_Mark}`<>\\]/gu, '')
+    .replace(/^(npx)?murmurjoin|(?<!#[0-9a-f]{32})[.,;]$/g, '')
+}
+
 /** Whether a text is to be read as an invitation, where a path may stand as well. */
 export function isInvitation(text: string): boolean {
-  return /^\/(ip[46]|dns(addr|[46])?)\//.test(text)
+  return /^\/(ip[46]|dns(addr|[46])?)\//.test(unwrapInvitation(text))
 }
 
 /** @throws MurmurError `INVITATION_MALFORMED`. The address itself is checked when it is dialled. */
 export function parseInvitation(text: string): Invitation {
-  const [address = '', admission, ...rest] = text.trim().split('#')
+  const [address = '', admission, ...rest] = unwrapInvitation(text).split('#')
   const [run, ticket, ...more] = admission?.split('.') ?? []
   const excess = rest.length + more.length > 0
   if (excess || !address.startsWith('/') || (run !== undefined && !/^[0-9a-f]{32}$/.test(run))) {

@@ -1,10 +1,9 @@
-import { existsSync, globSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { MurmurError } from '../../core/errors.ts'
 import { hasHubPrefix } from '../../pretrained/hub/hub-name.ts'
 import { locateModel } from '../../pretrained/locate-model.ts'
 import type { FetchInit } from '../../pretrained/model-progress.ts'
-import { runPaths } from '../checkpoint/run-directory.ts'
+import { isInRunDirectory } from '../checkpoint/run-directory.ts'
 import { frozenModels } from '../specification/frozen-models.ts'
 import type { ModelFile } from '../specification/model-file-settings.ts'
 import type { Override } from '../specification/overrides.ts'
@@ -22,6 +21,8 @@ export interface RunOrigin {
   overrides?: readonly Override[]
   /** The run directory, which an earlier start may have used. */
   directory?: string
+  /** The result of `locateFiles`. @default paths lead where they say */
+  located?: RunSpecification
 }
 
 /**
@@ -30,7 +31,7 @@ export interface RunOrigin {
  */
 export async function fetchOwnModels(
   given: RunSpecification,
-  { path, overrides = [], directory }: RunOrigin,
+  { path, overrides = [], directory, located = given }: RunOrigin,
   init: FetchInit,
   cache = new ModelCache(),
 ): Promise<RunSpecification> {
@@ -40,19 +41,15 @@ export async function fetchOwnModels(
   const earlier: ModelSources = directory === undefined ? {} : await readSources(directory)
   for (const { key, file } of models) {
     const isOwn = !stored || overrides.some(override => sets(override, key, file))
-    const model = isOwn ? resumed(file, earlier[key]) : await vouchedFor(file, stored[key], cache, path!)
+    const named = { ...file, source: located[key]?.file }
+    const model = isOwn ? resumed(named, earlier[key]) : await vouchedFor(file, stored[key], cache, path!)
     Object.assign(specification, { [key]: { ...file, ...(await keepModel(model, cache, init)) } })
   }
-  const { data } = given
+  const { data } = located
   const tokenizer = data.kind === 'text' && data.tokenizer.kind === 'file' ? data.tokenizer.file : undefined
-  if (tokenizer && !stored && models.every(({ file }) => file.file !== tokenizer)) await locateModel(tokenizer, init)
+  if (tokenizer && !stored && frozenModels(located).every(({ file }) => file.file !== tokenizer))
+    await locateModel(tokenizer, init)
   return specification
-}
-
-/** That of a peer, or one that `murmur snapshot` wrote, which has no identity. */
-function isInRunDirectory(path: string): boolean {
-  const { identity, checkpoints } = runPaths(dirname(path))
-  return existsSync(identity) || globSync('checkpoint-*.safetensors', { cwd: checkpoints }).length > 0
 }
 
 const sets = ({ key, value }: Override, model: string, { file }: ModelFile): boolean =>

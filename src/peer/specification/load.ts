@@ -1,10 +1,9 @@
-import { existsSync } from 'node:fs'
-import { readFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
+import { readEditedFile } from '../../compute/data/files/read-edited-file.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { isMapping } from '../../core/settings/merge.ts'
 import { withoutVersion } from '../../core/stored-formats.ts'
-import { readRunSpecification, runPaths } from '../checkpoint/run-directory.ts'
+import { isInRunDirectory, readRunSpecification, runPaths } from '../checkpoint/run-directory.ts'
 import { dataFiles } from './data-files.ts'
 import { isEarlierRun } from './earlier-run.ts'
 import { withModelFile } from './model-file.ts'
@@ -62,9 +61,8 @@ async function earlierText(text: string, path = 'run.yaml', directory?: string):
  * @throws MurmurError `CORPUS_MISSING`
  */
 async function requireOwnPaths(path: string, specification: RunSpecification): Promise<void> {
-  const { identity } = runPaths(dirname(path))
   const files = dataFiles(specification)
-  if (files.length === 0 || !existsSync(identity)) return
+  if (files.length === 0 || !isInRunDirectory(path)) return
   throw new MurmurError({
     code: 'CORPUS_MISSING',
     message: `${path} may come from another peer, so the files that it names are not read: pass yours with --data, or look at it and start a copy in another folder`,
@@ -74,7 +72,7 @@ async function requireOwnPaths(path: string, specification: RunSpecification): P
 
 async function read(path: string): Promise<string> {
   try {
-    return await readFile(path, 'utf8')
+    return await readEditedFile(path)
   } catch (cause) {
     const { code, message } = cause as NodeJS.ErrnoException
     throw new MurmurError({

@@ -1,5 +1,6 @@
 import { resolve } from 'node:path'
 import { locateModule, verifyModule } from '../../compute/models/load-module.ts'
+import { expandHome } from '../../core/expand-home.ts'
 import type { RunSpecification } from './schema.ts'
 
 /**
@@ -15,7 +16,7 @@ export function withModelFile(
 ): { specification: RunSpecification; model?: string } {
   const { model } = specification
   if (model.kind !== 'module') return { specification }
-  const file = path === undefined ? locateModule(model.module, folder) : resolve(path)
+  const file = path === undefined ? locateModule(model.module, folder) : resolve(expandHome(path))
   const sha256 = verifyModule({ path: file, sha256: model.sha256 })
   return { specification: { ...specification, model: { ...model, sha256 } }, model: file }
 }

@@ -1,5 +1,6 @@
 import { withoutVersion } from '../../core/stored-formats.ts'
 import { withFineTuningDefaults } from './fine-tuning-defaults.ts'
+import { withImageDefaults } from './image-defaults.ts'
 import { type Override, overridden, overrideError } from './overrides.ts'
 import { checkSpecification, MAXIMUM_BYTES, type RunSpecification } from './schema.ts'
 import { checkStored } from './stored.ts'
@@ -32,7 +33,7 @@ export function parseSpecification(
     if ('problems' in stored) throw source.problem(stored.problems)
     if (overrides.length === 0) return stored.specification
     value = stored.specification
-  } else value = withFineTuningDefaults({ file: value, overrides, data })
+  } else value = withFineTuningDefaults({ file: withImageDefaults(value, overrides, data), overrides, data })
   const result = checkSpecification(overridden(value, overrides))
   if ('specification' in result) return result.specification
   throw overrideError(result.problems, value, overrides) ?? source.problem(result.problems)

@@ -257,7 +257,7 @@ export function withoutShorthands(specification: unknown): unknown {
     ...(adapter !== undefined && {
       model: isMapping(adapter) ? { kind: 'adapter', ...(isMapping(model) && model), ...adapter } : adapter,
     }),
-    ...(isMapping(data) && 'tokenizer' in data && { data: { ...data, tokenizer: fullTokenizer(data.tokenizer) } }),
+    ...(isMapping(data) && { data: fullData(data) }),
   }
 }
 
@@ -267,6 +267,18 @@ const UNITS: Readonly<Record<string, number>> = { k: 1e3, M: 1e6, G: 1e9, B: 1e9
 function fullCount(text: string): number | string {
   const [, value, unit] = /^(\d+(?:\.\d+)?) ?([kMGBT])$/.exec(text) ?? []
   return value !== undefined && unit !== undefined ? Math.round(Number(value) * UNITS[unit]!) : text
+}
+
+/** One path stands for a list, one side for a square, and a number for the class folder of that name. */
+function fullData(data: Readonly<Record<string, unknown>>): unknown {
+  const { tokenizer, paths, size, classes } = data
+  return {
+    ...data,
+    ...('tokenizer' in data && { tokenizer: fullTokenizer(tokenizer) }),
+    ...(typeof paths === 'string' && { paths: [paths] }),
+    ...(typeof size === 'number' && { size: [size, size] }),
+    ...(Array.isArray(classes) && { classes: classes.map(name => (typeof name === 'number' ? `${name}` : name)) }),
+  }
 }
 
 function fullTokenizer(value: unknown): unknown {

@@ -1,7 +1,7 @@
-import { readFile } from 'node:fs/promises'
-import { homedir } from 'node:os'
 import { join, resolve } from 'node:path'
+import { readEditedFile } from '../../compute/data/files/read-edited-file.ts'
 import { MurmurError } from '../../core/errors.ts'
+import { expandHome } from '../../core/expand-home.ts'
 
 export interface HubSettings {
   endpoint: URL
@@ -41,12 +41,12 @@ function parseEndpoint(text: string): URL {
 async function readToken(env: NodeJS.ProcessEnv, home: string): Promise<string | undefined> {
   const given = (env.HF_TOKEN || env.HUGGING_FACE_HUB_TOKEN)?.trim()
   const path = expand(env.HF_TOKEN_PATH || join(home, 'token'))
-  const token = given || (await readFile(path, 'utf8').catch(() => '')).trim()
+  const token = given || (await readEditedFile(path).catch(() => '')).trim()
   if (/^[!-~]*$/.test(token)) return token || undefined
   const message = `Expected one access token in ${given ? 'HF_TOKEN' : path}, found spaces or characters outside ASCII`
   throw new MurmurError({ code: 'USAGE', message })
 }
 
-const expand = (path: string): string => resolve(path.replace(/^~(?=$|[\\/])/, () => homedir()))
+const expand = (path: string): string => resolve(expandHome(path))
 
 const isTrue = (value = ''): boolean => /^(1|on|yes|true)$/i.test(value)

@@ -1,6 +1,6 @@
-import { readFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import * as z from 'zod'
+import { readEditedFile } from '../../compute/data/files/read-edited-file.ts'
 import { createModel, type ModelConfig } from '../../compute/models/registry.ts'
 import { type Architecture, type Config, type Shapes, valueIn } from '../architectures/architecture.ts'
 import { architectureWith } from '../architectures/architectures.ts'
@@ -44,7 +44,7 @@ async function knownSettings(
   { fixed, read }: Architecture,
 ): Promise<Partial<ModelConfig>> {
   if (specification !== undefined) return parsed(ownSchema, specification)?.model ?? {}
-  const text = await readFile(join(dirname(path), 'config.json'), 'utf8').catch(() => undefined)
+  const text = await readEditedFile(join(dirname(path), 'config.json')).catch(() => undefined)
   const config = text && parsed(z.record(z.string(), z.unknown()), text)
   if (!config) return {}
   const problem = unsupportedSetting(fixed, config)

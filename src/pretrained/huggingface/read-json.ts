@@ -1,6 +1,6 @@
-import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import * as z from 'zod'
+import { readEditedFile } from '../../compute/data/files/read-edited-file.ts'
 import { isErrno, storageError } from '../../core/storage.ts'
 import { invalidModel } from '../invalid-model.ts'
 
@@ -10,7 +10,7 @@ const objectSchema = z.record(z.string(), z.unknown())
 export async function readText(folder: string, name: string): Promise<string | undefined> {
   const path = join(folder, name)
   try {
-    return await readFile(path, 'utf8')
+    return await readEditedFile(path)
   } catch (error) {
     if (isErrno(error, 'ENOENT', 'ENOTDIR')) return undefined
     throw storageError('read', path, error)

@@ -1,6 +1,7 @@
-import { type FileHandle, open, readdir, readFile, stat } from 'node:fs/promises'
+import { type FileHandle, open, readdir, stat } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import * as z from 'zod'
+import { readEditedFile } from '../../compute/data/files/read-edited-file.ts'
 import { invalidCheckpoint, type PlacedTensor } from './safetensors.ts'
 import { readHeader } from './safetensors-file.ts'
 
@@ -38,7 +39,9 @@ const indexSchema = z.object({ weight_map: z.record(z.string(), z.string()) })
 
 /** @throws MurmurError `CHECKPOINT_INVALID` unless an index names files beside it */
 export async function filesOf(index: string): Promise<string[]> {
-  const content = await readFile(index, 'utf8')
+  const content = await readEditedFile(index).catch((error: Error) => {
+    throw invalidCheckpoint(index, error.message)
+  })
   const { data } = indexSchema.safeParse(parsed(content))
   const names = [...new Set(Object.values(data?.weight_map ?? {}))]
   if (names.length > 0 && names.length <= MOST_FILES && names.every(name => basename(name) === name))

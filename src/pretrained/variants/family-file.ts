@@ -1,6 +1,7 @@
-import { readFile, stat, writeFile } from 'node:fs/promises'
+import { stat, writeFile } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import * as z from 'zod'
+import { readEditedFile } from '../../compute/data/files/read-edited-file.ts'
 import { weightFormats } from '../../compute/decoder/weight-format.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { refuseNewer } from '../../core/refuse-newer.ts'
@@ -64,7 +65,7 @@ export async function familyFolder(path: string): Promise<string | undefined> {
 /** @throws MurmurError `CHECKPOINT_INVALID`, `STORAGE_FAILED` */
 export async function readFamily(folder: string): Promise<Family> {
   const path = join(folder, FILE)
-  const content = await readFile(path, 'utf8').catch((error: unknown) => {
+  const content = await readEditedFile(path).catch((error: unknown) => {
     throw storageError('read the family', path, error)
   })
   const result = family.safeParse(parseStored('family', path, content))

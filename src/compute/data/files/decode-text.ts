@@ -88,3 +88,18 @@ function firstInvalid(previous: Uint8Array, piece: Uint8Array): number {
   while ((repaired[at]! & 0xc0) === 0x80) at--
   return at - carried.length
 }
+
+/**
+ * `decodeText` for a small file, such as one of settings.
+ * @throws Error for a binary file or another encoding; the caller's error names the file
+ */
+export function decodeWhole(bytes: Uint8Array): string {
+  const encoding = encodingOf(bytes.subarray(0, 4096))
+  if (!encoding) throw new Error('it is not text in UTF-8 or UTF-16')
+  try {
+    return new TextDecoder(encoding, { fatal: true }).decode(bytes).replaceAll(/\r\n?/g, '\n')
+  } catch (cause) {
+    const line = new TextDecoder(encoding).decode(bytes).split('\ufffd', 1)[0]!.split('\n').length
+    throw new Error(`invalid ${encoding.toUpperCase()} in line ${line}: save the file as UTF-8`, { cause })
+  }
+}

@@ -64,7 +64,8 @@ async function surveyFile(document: CorpusDocument, settings: ReadSettings): Pro
   if (file.format === 'text') return file
   if (file.format === 'binary') {
     const problem = 'is a binary file: expected text, JSONL, JSON, CSV or TSV, plain or in gzip or zstd, or Parquet'
-    return { reason: 'binary', error: invalidData({ path }, problem) }
+    const hint = /\.(png|jpe?g)$/i.test(path) ? '. To classify folders of images, pass --set model.kind=cnn' : ''
+    return { reason: 'binary', error: invalidData({ path }, problem + hint) }
   }
   try {
     for await (const record of readRawRecords(file, settings)) {
@@ -84,12 +85,15 @@ async function surveyFile(document: CorpusDocument, settings: ReadSettings): Pro
   return { reason: 'no records', error: invalidData({ path }, 'has no records') }
 }
 
-/** What the user should know about files and columns that are left out, a line each. */
-export function surveyWarnings({ content, files, skipped }: Survey, { fields }: ReadSettings): string[] {
-  const lines = [...Map.groupBy(skipped, ({ reason }) => reason)].map(
+export const skipWarnings = (skipped: readonly SkippedFile[]): string[] =>
+  [...Map.groupBy(skipped, ({ reason }) => reason)].map(
     ([reason, group]) =>
       `Skipped ${plural(group.length, 'file')} (${reason}): ${listSome(group.map(({ path }) => path))}`,
   )
+
+/** What the user should know about files and columns that are left out, a line each. */
+export function surveyWarnings({ content, files, skipped }: Survey, { fields }: ReadSettings): string[] {
+  const lines = skipWarnings(skipped)
   const ignored = [...new Set(files.flatMap(file => file.ignored ?? []))].filter(name => !/^_?id$/i.test(name))
   if (content === 'examples' || fields || ignored.length === 0) return lines
   const remedy = `--set 'data.fields={prompt: text, completion: COLUMN}'`

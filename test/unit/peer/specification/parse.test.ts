@@ -113,7 +113,7 @@ const wrong: [yaml: string, where: string, says: RegExp][] = [
   ],
   ['model: {kind: mlp}', '1:1', /`data.kind` to be images, which model.kind mlp needs, got "text"$/],
   ['data: {kind: images, images: a, labels: b}', '1:14', /`data.kind` to be text, .* got "images"$/],
-  ['data: {kind: images, images: a}\nmodel: {kind: mlp}', '1:1', /`data.labels` to be a text .*, got nothing$/],
+  ['data: {kind: images, labels: a}\nmodel: {kind: mlp}', '1:1', /`data.images` to be a text .*, got nothing$/],
   ['data: {alpha: 0.5}', '1:15', /`data.alpha` to be left out, as data.partition is iid and not dirichlet, got 0.5$/],
   [
     'data: {partition: document, alpha: 0.5}',

@@ -1,0 +1,95 @@
+import prettyBytes from 'pretty-bytes'
+import { MurmurError } from '../../../core/errors.ts'
+import { obtainableMemory } from '../../../core/free-memory.ts'
+import { sha256Of } from '../../../core/sha256.ts'
+import type { CorpusDocument } from '../corpus-document.ts'
+import { invalidData, listSome, plural } from '../files/invalid-data.ts'
+import { skipWarnings } from '../files/survey-files.ts'
+import type { LabelledImages } from '../image-batches.ts'
+import type { OpenDataInit } from '../open-data.ts'
+import { decodeImage } from './decode-image.ts'
+import { classOf, eachImage, findImages, noImages } from './find-images.ts'
+import type { ImageFormat } from './image-format.ts'
+import { type ImageHeader, uprightSize } from './image-header.ts'
+import type { ImageShape } from './resize.ts'
+
+/**
+ * Decodes class folders into memory. Images with the same pixels count once, so none is both trained on and held out.
+ * @throws MurmurError `CORPUS_MISSING`, `DATA_INVALID` for a class that the run lacks, `USAGE` if they do not fit
+ */
+export async function readImageFolders(
+  folders: readonly string[],
+  { classes, size, color }: ImageFormat,
+  { directory, validationPaths, cache }: Pick<OpenDataInit, 'directory' | 'validationPaths' | 'cache'>,
+): Promise<LabelledImages> {
+  const shape: ImageShape = [size[0]!, size[1]!, color ? 3 : 1]
+  const inputs = shape[0] * shape[1] * shape[2]
+  const sets = [...(validationPaths ? [validationPaths] : []), folders].map(paths => findImages(paths, directory))
+  const pixels = allocate(
+    sets.reduce((sum, { files }) => sum + files.length, 0),
+    inputs,
+  )
+  const labelOf = labeller(classes)
+  const labels: number[] = []
+  const seen = new Map<string, number>()
+  const changed = { resized: 0, greyed: 0 }
+  const decode = (header: ImageHeader, bytes: Buffer) => ({ header, image: decodeImage(bytes, header, shape) })
+  let start = 0
+  for (const set of sets) {
+    start = labels.length
+    for await (const [file, { header, image }] of eachImage(set, decode, cache)) {
+      const [label, hash] = [labelOf(file), sha256Of(image)]
+      const twin = seen.get(hash)
+      if (twin !== undefined) {
+        const reason = twin < start ? 'also in the validation set' : 'duplicate'
+        set.skipped.push({ path: file.path, reason: labels[twin] === label ? reason : 'also in another class' })
+        continue
+      }
+      changed.resized += Number(`${uprightSize(header)}` !== `${size}`)
+      changed.greyed += Number(!color && !header.isGrey)
+      seen.set(hash, labels.length)
+      pixels.set(image, labels.length * inputs)
+      labels.push(label)
+    }
+    if (labels.length === start) throw noImages(set)
+  }
+  const present = new Set(labels.slice(start))
+  const absent = classes.filter((_, label) => !present.has(label))
+  const warnings = [
+    ...skipWarnings(sets.flatMap(({ skipped }) => skipped)),
+    changed.resized > 0 && `Resized ${plural(changed.resized, 'image')} to ${size.join(' by ')} pixels (data.size)`,
+    changed.greyed > 0 && `Converted ${plural(changed.greyed, 'image')} to grey (data.color)`,
+    absent.length > 0 && `No images here of the run's classes ${listSome(absent)}`,
+  ].filter(line => line !== false)
+  const count = labels.length
+  return {
+    count,
+    shape,
+    inputs,
+    classes: classes.length,
+    pixels: pixels.subarray(0, count * inputs),
+    labels: Uint16Array.from(labels),
+    heldOut: start,
+    warnings,
+  }
+}
+
+function labeller(classes: readonly string[]): (file: CorpusDocument) => number {
+  const labels = new Map(classes.map((name, label) => [name.normalize(), label]))
+  return file => {
+    const label = labels.get(classOf(file))
+    if (label !== undefined) return label
+    const problem = `the run has no class ${classOf(file)}, only ${listSome(classes, 20)}: rename or remove the folder, or start a run with it in data.classes`
+    throw invalidData({ path: file.path }, problem)
+  }
+}
+
+function allocate(count: number, inputs: number): Uint8Array {
+  const [needed, available] = [count * inputs, obtainableMemory()]
+  if (needed <= available) return new Uint8Array(needed)
+  throw new MurmurError({
+    code: 'USAGE',
+    message: `${count} images need ${prettyBytes(needed)} of memory, and ${prettyBytes(available)} are available: lower data.size`,
+    details: { needed, available },
+  })
+}
