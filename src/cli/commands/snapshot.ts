@@ -33,6 +33,7 @@ async function snapshot(context: CommandContext, options: SnapshotOptions, place
   const { requireNew } = await import('../new-directory.ts')
   const { isInvitation } = await import('../../peer/joining/invitation.ts')
   const { writeSnapshot } = await import('../../peer/checkpoint/write-snapshot.ts')
+  const { dataFiles } = await import('../../peer/specification/data-files.ts')
   const { runId } = await import('../../peer/specification/run-id.ts')
   if (options.directory !== undefined) requireNew(options.directory)
   const [first = ''] = places
@@ -45,11 +46,12 @@ async function snapshot(context: CommandContext, options: SnapshotOptions, place
   requireNew(directory)
   const { run, bytes } = await writeSnapshot(directory, taken)
   const optimizer = Object.keys(state.optimizer).length > 0
+  const data = dataFiles(specification).length > 0 ? ' --data <your files>' : ''
   const parameters = state.parameters.length
   output.result({ directory, run, step: state.step, parameters, peers, optimizer, bytes }, () =>
     [
       `Wrote ${directory}, ${formatBytes(bytes)}: ${formatCount(parameters)} parameters of ${peers.length} peers at step ${state.step}, ${optimizer ? 'with' : 'without'} the optimizer's state`,
-      `To start a swarm from it: ${commandName()} start ${join(directory, 'run.yaml')} --directory ${directory}`,
+      `To start a swarm from it: ${commandName()} start ${join(directory, 'run.yaml')} --directory ${directory}${data}`,
     ].join('\n'),
   )
 }
