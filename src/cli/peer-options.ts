@@ -13,8 +13,8 @@ export interface TrainingOptions extends ComputeOptions {
   directory?: string
   name?: string
   partition?: number
-  data?: string[]
-  validation?: string[]
+  data?: readonly string[]
+  validation?: readonly string[]
   model?: string
   weights?: string
   privacy?: PrivacyOptions

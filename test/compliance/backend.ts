@@ -104,7 +104,7 @@ export function backendSuite(test: TestFn, probe: BackendProbe, init: BackendSui
   const { name: backend, works, found } = probe
   if (!works) {
     const declare = OPTIONAL.includes(backend) ? optional(found) : needs(found)
-    declare(`${backend}: the backend suite`, t => t.true(works))
+    declare(`${backend}: the backend suite`, t => void t.true(works))
     return
   }
   const { tolerance, models, inProcess } = init

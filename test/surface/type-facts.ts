@@ -50,7 +50,7 @@ export class TypeFacts {
     if (type.isUnion()) this.addTagged(path, type, isInput, parents)
     else if (type.isIntersection() && type.types.some(member => this.#names.has(member))) {
       for (const member of type.types) this.add(path, member, isInput, parents)
-    } else if (type.isTypeParameter()) this.#surface.add(path, 'generic')
+    } else if (type.flags & ts.TypeFlags.TypeParameter) this.#surface.add(path, 'generic')
     else if (!(type.flags & ts.TypeFlags.StructuredType)) this.#surface.add(path, checker.typeToString(type))
     else if (checker.isArrayType(type) || checker.isTupleType(type)) {
       this.#surface.add(path, 'array')

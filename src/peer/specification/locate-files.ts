@@ -20,7 +20,7 @@ interface FileOrigin {
 }
 
 /** Where a path in a settings file leads: it stays as written if the working directory has it, else it may be beside that file. */
-export function locateFile(written: string, settingsPath: string, report?: PathReport): string {
+function locateFile(written: string, settingsPath: string, report?: PathReport): string {
   const folder = resolve(dirname(settingsPath))
   if (written === shippedText || isAbsolute(expandHome(written)) || folder === process.cwd()) return written
   const [here, beside] = [firstMatch(written, '.'), firstMatch(written, folder)]

@@ -83,18 +83,16 @@ function recordOf(given: readonly string[], { names, delimiter }: Header, place:
 
 function findHeader({ path, head, recognises }: CsvInit): Header {
   const delimiters = /\.tsv(\.|$)/i.test(path) ? '\t,;|' : ',;\t|'
-  const rows = head
-    .split(/\r\n?|\n/, MAX_HEADER_LINE)
-    .map((line, above) =>
-      widest(
-        [...delimiters].map(delimiter => ({
-          names: namesIn(line, delimiter),
-          delimiter,
-          above,
-          isPadded: line.includes(`${delimiter} `),
-        })),
-      ),
-    )
+  const rows = head.split(/\r\n?|\n/, MAX_HEADER_LINE).map((line, above) =>
+    widest(
+      [...delimiters].map(delimiter => ({
+        names: namesIn(line, delimiter),
+        delimiter,
+        above,
+        isPadded: line.includes(`${delimiter} `),
+      })),
+    ),
+  )
   // Without known names, the likeliest header lets the caller say which columns there are.
   const header =
     rows.find(({ names }) => recognises(names)) ??

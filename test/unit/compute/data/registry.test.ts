@@ -210,7 +210,7 @@ test('the paths of images and labels can differ on a machine', async t => {
   const directory = folder(t)
   writeImages(directory)
   const elsewhere = { ...images, images: 'nowhere', labels: 'nowhere' }
-  const opened = await openData(elsewhere, { ...init, directory, paths: [images.images, images.labels] })
+  const opened = await openData(elsewhere, { ...init, directory, paths: [images.images, images.labels!] })
   t.deepEqual(opened.train.next(), (await openData(images, { ...init, directory })).train.next())
   await t.throwsAsync(openData(images, { ...init, directory, paths: ['images'] }), { code: 'USAGE' })
 })

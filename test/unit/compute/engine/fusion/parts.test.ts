@@ -9,12 +9,11 @@ import { optimize } from '../../../../../src/compute/engine/optimize.ts'
 import { traceTraining } from '../../../../../src/compute/engine/training-graph.ts'
 import { type GptInit, gpt } from '../../../../../src/compute/models/gpt.ts'
 import { layoutParameters } from '../../../../../src/core/layout.ts'
-import { sharedFloats } from '../../../../../src/core/parameters.ts'
 
 async function stepOf({ model: init, batch }: { model: GptInit; batch: number }): Promise<Graph> {
   const model = gpt(init)
-  const [layout, none] = [layoutParameters(model.parameters), sharedFloats(0)]
-  return optimize(await traceTraining(model, batch, { layout, parameters: none, gradients: none }, 'float32'))
+  const layout = layoutParameters(model.parameters)
+  return optimize(await traceTraining(model, batch, { layout }, 'float32'))
 }
 
 const described = (parts: readonly Part[]) =>
