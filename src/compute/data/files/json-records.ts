@@ -15,12 +15,12 @@ export async function* jsonRecords(
   recognises: Recognises,
 ): AsyncGenerator<RawRecord> {
   const splitter = new ObjectSplitter(path)
-  let isFirst = true
+  let mayWrap = !/\.jsonl\b/i.test(path)
   for await (const piece of text) {
     for (const record of splitter.push(piece)) {
-      if (isFirst) yield* unwrapped(record, recognises)
+      if (mayWrap) yield* unwrapped(record, recognises)
       else yield record
-      isFirst = false
+      mayWrap = false
     }
   }
   splitter.end()

@@ -160,6 +160,7 @@ const refusals: [name: string, content: () => string | Uint8Array, message: RegE
   ['cut.json', () => `[${good},`, /before its array is closed/],
   ['missing.jsonl', () => `${good}\n{"prompt": "a"}`, /line 3: found the fields prompt;/],
   ['mixed.jsonl', () => `${good}{"text": "a"}`, /line 2: expected prompt and completion/],
+  ['dialog.jsonl', () => jsonl([{ dialog: [{ text: 'a' }] }]), /line 1: found the fields dialog;/],
   ['role.jsonl', () => jsonl([{ messages: [{ role: 'robot', content: 'a' }] }]), /line 1: .*"robot"/],
   ['escape.jsonl', () => jsonl([{ '\x1b[31m': 1 }]), /fields {2}\[31m;/],
   ['deep.jsonl', () => `{"text": ${'['.repeat(101)}`, /deeper than the limit of 100/],
