@@ -225,8 +225,14 @@ export class RunDirectory {
   }
 }
 
-/** Whether a run.yaml is that of a peer, or one that `murmur snapshot` wrote, which has no identity. Either may come from another peer. */
+/** Whether murmur stored this run.yaml, beside a peer's identity or checkpoints. */
 export function isInRunDirectory(path: string): boolean {
   const { identity, checkpoints } = runPaths(dirname(path))
   return existsSync(identity) || globSync('checkpoint-*.safetensors', { cwd: checkpoints }).length > 0
+}
+
+/** True for a peer's run.yaml and a snapshot's. `murmur train` leaves events but no identity, and its settings are the user's own. */
+export function mayBeReceived(path: string): boolean {
+  const { identity, events } = runPaths(dirname(path))
+  return isInRunDirectory(path) && (existsSync(identity) || !existsSync(events))
 }
