@@ -31,7 +31,7 @@ export async function huggingFaceTokenizer(json: TokenizerJson, id: string): Pro
   if (vocabulary < 1 || vocabulary > LARGEST_VOCABULARY) {
     throw new Error(`expected a vocabulary of 1 to ${LARGEST_VOCABULARY} tokens, found ${vocabulary}`)
   }
-  keepByteOrderMarks(native.decoder)
+  keepByteOrderMarks(native.decoder as NativeDecoder | null)
   const encoder = textEncoder(json, native.model!, word => unknownPiece(id, word))
   const encode = (text: string) => encodedBy(encoder, text, id)
   const common = { id, vocabulary, encode, json: () => json }

@@ -1,8 +1,8 @@
-import { ReplaceNormalizer } from '@huggingface/tokenizers'
+import * as tokenizers from '@huggingface/tokenizers'
 
 // The package's declarations import without extensions, which Node's resolution does not follow.
-declare module '@huggingface/tokenizers' {
-  export const ReplaceNormalizer: new (config: object) => { pattern: RegExp | null }
+interface Untyped {
+  ReplaceNormalizer: new (config: object) => { pattern: RegExp | null }
 }
 
 /** As tokenizer.json has it: a text, or an Oniguruma expression. */
@@ -10,7 +10,11 @@ export type Pattern = { String: string } | { Regex: string }
 
 /** The same as a global regular expression. @throws Error if it cannot be translated */
 export function compilePattern(pattern: Pattern): RegExp {
-  const { pattern: translated } = new ReplaceNormalizer({ type: 'Replace', pattern, content: '' })
+  const { pattern: translated } = new (tokenizers as unknown as Untyped).ReplaceNormalizer({
+    type: 'Replace',
+    pattern,
+    content: '',
+  })
   if (!translated) throw new Error('expected a pattern with `String` or `Regex`')
   if (!('Regex' in pattern && pattern.Regex.includes('(?i:'))) return translated
   // The package spells such a group out in ASCII, but the long s and the Kelvin sign fold to these letters too.
