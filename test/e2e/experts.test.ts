@@ -57,8 +57,8 @@ test('two peers train an expert each; prompts find theirs, in the swarm and in t
   t.is(a.tokens + b.tokens, whole.tokens)
   t.is(live.tokens, whole.tokens, 'with the swarm, the sequences of both experts count')
   t.true(Math.min(a.loss, b.loss) - 0.1 < whole.loss && whole.loss < Math.max(a.loss, b.loss) + 0.1)
-  // The router sends sums to expert-1, the only one that b holds.
-  const { code, err } = await spawn('export', 'b', '--prompt', '8+8=16;9+9=18;', '--huggingface', 'model').ended
+  // The router sends sums to expert-0, the only one that a holds.
+  const { code, err } = await spawn('export', 'a', '--prompt', '8+8=16;9+9=18;', '--huggingface', 'model').ended
   t.is(code, 0, err)
 })
 
