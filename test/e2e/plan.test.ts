@@ -8,9 +8,34 @@ const NETWORK = ['--listen', '/ip4/127.0.0.1/tcp/0', '--no-mdns', '--no-relay']
 test('a plan for a running swarm takes memory, speed and links from its peers', async t => {
   const { folder, yaml, text } = await runFolder(t)
   const spawn = (...args: string[]) => spawnMurmur(t, args, { cwd: folder })
-  const first = spawn('start', yaml, '--directory', 'a', '--memory', '3GB', ...NETWORK)
+  // Exchanges every few milliseconds would compete with the measurement of the link, which has five seconds.
+  const first = spawn(
+    'start',
+    yaml,
+    '--set',
+    'averaging.every=1000',
+    '--threads',
+    '1',
+    '--directory',
+    'a',
+    '--memory',
+    '3GB',
+    ...NETWORK,
+  )
   const { invitations } = await first.listening()
-  const second = spawn('join', invitations[0]!, '--directory', 'b', '--data', text, '--memory', '5GB', ...NETWORK)
+  const second = spawn(
+    'join',
+    invitations[0]!,
+    '--directory',
+    'b',
+    '--data',
+    text,
+    '--threads',
+    '1',
+    '--memory',
+    '5GB',
+    ...NETWORK,
+  )
   for (const peer of [first, second]) await peer.event('step', ({ step }) => step >= 3)
   // Exchanges so rare that any measured link carries them.
   const { last, err } = await spawn('plan', 'a', '--set', 'averaging.every=1000000000').ended
