@@ -113,7 +113,18 @@ export class Output {
     const { liveView, plainView, silentView } = await import('./progress/peer-view.ts')
     if (this.#quiet) return silentView
     if (!this.#canDraw) return plainView(text => this.line(text), init)
-    return this.#live(canvas => liveView(canvas, init))
+    const view = await this.#live(canvas => liveView(canvas, init))
+    const said = new Set<string>()
+    return {
+      ...view,
+      write: event => {
+        view.write(event)
+        // The live view has room for the start of its last warning only.
+        if (event.type !== 'warning' || event.reason !== 'data-skipped' || said.has(event.message)) return
+        said.add(event.message)
+        this.warn(event.message)
+      },
+    }
   }
 
   /** Shows other progress on stderr: several live lines on a terminal, else the first of them now and then. */

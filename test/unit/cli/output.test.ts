@@ -94,3 +94,12 @@ test('a closed stdout is reported once, with its reason', async t => {
   t.is(output.closed.reason.code, 'EPIPE')
   t.notThrows(() => output.result(2, () => 'two'))
 })
+
+test('on a terminal, each warning about skipped data gets one whole line of its own', async t => {
+  const { output, err } = setUp({}, { isTTY: true, columns: 60, rows: 10 })
+  const view = await output.peerProgress({ shape: 'swarm' })
+  for (const message of ['one', 'two', 'one'])
+    view.write({ type: 'warning', reason: 'data-skipped', message, time: 0, by: 'peer-a' })
+  view.stop()
+  t.deepEqual(err().match(/(?<=murmur: warning: ).*/g), ['one', 'two'])
+})
