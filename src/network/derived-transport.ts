@@ -11,6 +11,7 @@ export function deriveTransport(transport: Transport, changes: Partial<Omit<Tran
     dial: (address, signal) => transport.dial(address, signal),
     learn: (peer, addresses) => transport.learn(peer, addresses),
     connected: () => transport.connected(),
+    pathTo: peer => transport.pathTo?.(peer),
     open: (peer, protocol, signal, expectedBytes) => transport.open(peer, protocol, signal, expectedBytes),
     handle: (protocol, handler) => transport.handle(protocol, handler),
     publish: (topic, data) => transport.publish(topic, data),

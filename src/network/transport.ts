@@ -6,6 +6,9 @@
 /** A peer's identity in its printable form. For libp2p: the base58 peer id. */
 export type PeerId = string
 
+/** How bytes travel to a peer: straight to its host, or through a relay. */
+export type NetworkPath = 'direct' | 'relayed'
+
 export interface Transport {
   readonly id: PeerId
   /** Addresses others can dial, most specific first. Empty before `start`. */
@@ -21,6 +24,8 @@ export interface Transport {
   learn(peer: PeerId, addresses: readonly string[]): Promise<void>
   /** Peers with an open connection. */
   connected(): PeerId[]
+  /** The path that a new stream to the peer would take; undefined without a connection. @default unknown */
+  pathTo?(peer: PeerId): NetworkPath | undefined
   /**
    * Opens a stream, connecting first if need be.
    * @param expectedBytes about how much it will carry: a network may have a faster way for much. @default 0: little

@@ -19,6 +19,7 @@ import {
   type ChannelHandler,
   type ConnectionChange,
   MAX_PUBLISH_BYTES,
+  type NetworkPath,
   type PeerId,
   type TopicValidator,
   type Transport,
@@ -232,6 +233,11 @@ class Libp2pTransport implements Transport {
     return this.#node.getPeers().map(String)
   }
 
+  pathTo(peer: PeerId): NetworkPath | undefined {
+    const connection = bestConnection(this.#node.getConnections().filter(each => each.remotePeer.toString() === peer))
+    return connection && (connection.direct ? 'direct' : 'relayed')
+  }
+
   async open(peer: PeerId, protocol: string, signal: AbortSignal, expectedBytes = 0): Promise<Channel> {
     const connection = await this.#connect(peer, signal)
     if (expectedBytes > 0) this.#connections.use(connection)
@@ -301,8 +307,7 @@ class Libp2pTransport implements Transport {
     try {
       const id = parsePeerId(peer)
       // libp2p would dial anew where a relay limits the connection.
-      const open = this.#node.getConnections(id).filter(({ status }) => status === 'open')
-      const connected = open.find(({ direct }) => direct) ?? open[0]
+      const connected = bestConnection(this.#node.getConnections(id))
       if (connected?.direct === false) this.#seekDirect(connected)
       return connected ?? (await this.#node.dial(id, { signal: this.#until(signal) }))
     } catch (error) {
@@ -359,6 +364,11 @@ class Libp2pTransport implements Transport {
     signal.throwIfAborted()
     this.#stopping.signal.throwIfAborted()
   }
+}
+
+function bestConnection(connections: readonly Connection[]): Connection | undefined {
+  const open = connections.filter(({ status }) => status === 'open')
+  return open.find(({ direct }) => direct) ?? open[0]
 }
 
 function verdict(message: Message, validate: TopicValidator): TopicValidatorResult {
