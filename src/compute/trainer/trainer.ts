@@ -8,16 +8,12 @@ import type { PrivacyPlan } from '../privacy/privacy-plan.ts'
 import type { ReplicaVectors } from '../replica/replica.ts'
 import type { SteadyParameters } from './steady-parameters.ts'
 
-/**
- * The step loop, the only writer of a peer's parameters. All other operations run between two steps, in the order of
- * their calls, but for snapshots, which need not wait where parameters are `steady`. `local-trainer.ts` implements it in the caller's
- * thread, `worker-trainer.ts` in a worker.
- */
-export interface Trainer extends ParameterHost {
+/** What a peer needs of any trainer. It does without the optional parts, which a user's own training loop may lack. */
+export interface PeerTrainer extends ParameterHost, Partial<Scheduling & Evaluating & ExpertTraining> {
   readonly layout: ParameterLayout
   readonly description: TrainerDescription
-  /** Lets another thread copy parameters during a step. Absent where they may change at any time, or are out of reach. */
-  readonly steady?: SteadyParameters | undefined
+  /** Present if the trainer, and not the run, decides how long it trains: fires after its last step. */
+  readonly finished?: AbortSignal | undefined
   /** Where the model is cut into stages: the one that this peer computes. */
   readonly stage?: StageHost | undefined
   /** Where its layers are cut into slices: the one that this peer computes. */
@@ -33,16 +29,6 @@ export interface Trainer extends ParameterHost {
     signal: AbortSignal,
     reduceGradient?: GradientReducer,
   ): Promise<void>
-  /**
-   * From the next step on, the learning rate is the schedule's for a peer that has made `lead` more steps than this one.
-   * @param lead an integer; 0 at first
-   */
-  leadSchedule(lead: number): void
-  /**
-   * Mean loss and metrics of the current parameters over the validation batches. The signal is checked before every
-   * batch.
-   */
-  evaluate(signal?: AbortSignal): Promise<Evaluation>
   /** A consistent copy of the state that a restart needs. The arrays are valid until the next `save`. */
   save(): Promise<TrainerState>
   /**
@@ -55,6 +41,25 @@ export interface Trainer extends ParameterHost {
    * Not while running.
    */
   adopt(parameters: Float32Array, step: number): Promise<void>
+}
+
+interface Scheduling {
+  /**
+   * From the next step on, the learning rate is the schedule's for a peer that has made `lead` more steps than this one.
+   * @param lead an integer; 0 at first
+   */
+  leadSchedule(lead: number): void
+}
+
+interface Evaluating {
+  /**
+   * Mean loss and metrics of the current parameters over the validation batches. The signal is checked before every
+   * batch.
+   */
+  evaluate(signal?: AbortSignal): Promise<Evaluation>
+}
+
+interface ExpertTraining {
   /** Trains these shards alone from the next step on. @throws MurmurError `USAGE` for a backend that trains all */
   train(shards: readonly string[]): Promise<void>
   /**
@@ -67,9 +72,24 @@ export interface Trainer extends ParameterHost {
    * @param weight length of the move, in steps at the current learning rate
    */
   applyFeedback(expert: string, feedback: Float32Array<SharedArrayBuffer>, weight: number): Promise<void>
+}
+
+export const trainsExperts = (trainer: PeerTrainer): trainer is PeerTrainer & ExpertTraining =>
+  Boolean(trainer.train && trainer.takeFeedback && trainer.applyFeedback)
+
+/**
+ * The step loop, the only writer of a peer's parameters. All other operations run between two steps, in the order of
+ * their calls, but for snapshots, which need not wait where parameters are `steady`. `local-trainer.ts` implements it in the caller's
+ * thread, `worker-trainer.ts` in a worker.
+ */
+export interface Trainer extends Omit<PeerTrainer, keyof BuiltIn>, BuiltIn {
+  /** Lets another thread copy parameters during a step. Absent where they may change at any time, or are out of reach. */
+  readonly steady?: SteadyParameters | undefined
   /** Frees the native sessions and ends the worker. Idempotent. */
   close(): Promise<void>
 }
+
+type BuiltIn = Scheduling & Evaluating & ExpertTraining
 
 export interface TrainerDescription {
   backend: string
@@ -99,6 +119,8 @@ export interface StepReport {
   step: number
   /** Mean loss of the batch, nats per token. */
   loss: number
+  /** Of this step. @default `tokensPerStep` of the description */
+  tokens?: number | undefined
   learningRate: number
   /** Euclidean norm of the gradient before clipping. */
   gradientNorm: number
