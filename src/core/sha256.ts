@@ -7,11 +7,15 @@ export interface Sha256 {
   hex(): string
 }
 
+/** Node refuses 2 GiB in one call. */
+const LARGEST_UPDATE = 2 ** 30
+
 export function startSha256(): Sha256 {
   const hash = createHash('sha256')
   const started: Sha256 = {
     update(data) {
-      hash.update(data)
+      if (typeof data === 'string') hash.update(data)
+      else for (let at = 0; at < data.length; at += LARGEST_UPDATE) hash.update(data.subarray(at, at + LARGEST_UPDATE))
       return started
     },
     hex: () => hash.digest('hex'),

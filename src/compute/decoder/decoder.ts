@@ -4,7 +4,7 @@ import type { AdapterChanges } from '../models/adapter-changes.ts'
 import type { ModelMemory } from '../models/model-memory.ts'
 import { BlockSession } from './block-session.ts'
 import { Embedding } from './embedding.ts'
-import type { Network } from './network.ts'
+import { type Network, weightBytes } from './network.ts'
 import type { WeightFormat } from './weight-format.ts'
 
 export interface DecoderInit {
@@ -23,6 +23,8 @@ export interface DecoderInit {
   adapters?: ReadonlyMap<string, AdapterChanges> | undefined
   /** Computes the blocks before these. @default there are none */
   before?: LentBlocks | undefined
+  /** Bytes of quantized weights in one ONNX model, which must stay below 2 GiB. @default 512 MiB */
+  sessionBytes?: number
 }
 
 /** New tokens for some sequences, as many for each. */
@@ -45,10 +47,11 @@ export class Decoder {
   readonly #width: number
   readonly #embedding: Embedding
   readonly #before: LentBlocks | undefined
-  readonly #last: BlockSession
+  /** In order. The last one has the head. */
+  readonly #sessions: readonly BlockSession[]
   readonly #adapters: DecoderInit['adapters']
 
-  private constructor(init: DecoderInit, last: BlockSession) {
+  private constructor(init: DecoderInit, sessions: readonly BlockSession[]) {
     const { network, memory, weights = 'float32', sequences = 1, context = network.context, before } = init
     this.context = context
     this.vocabulary = network.vocabulary
@@ -57,15 +60,21 @@ export class Decoder {
     this.#embedding = new Embedding(network, memory, weights === 'float32')
     this.#before = before
     this.#adapters = init.adapters
-    this.#last = last
+    this.#sessions = sessions
   }
 
   /** @throws MurmurError `BACKEND_UNAVAILABLE` */
   static async open(init: DecoderInit): Promise<Decoder> {
     const { network, weights = 'float32', threads = 1, sequences = 1, context = network.context, adapters } = init
     const ranks = Array.from(adapters?.values() ?? [], changes => [...changes.values()].map(({ rank }) => rank)).flat()
-    const own = { weights, threads, sequences, context, result: 'logits', adapterRank: Math.max(0, ...ranks) } as const
-    return new Decoder(init, await BlockSession.open({ ...init, ...own }))
+    const own = { weights, threads, sequences, context, adapterRank: Math.max(0, ...ranks) } as const
+    const parts = weights === 'float32' ? [network] : cutNetwork(network, weights, init.sessionBytes ?? 2 ** 29)
+    const sessions: BlockSession[] = []
+    for (const part of parts) {
+      const result = part === parts.at(-1) ? 'logits' : 'states'
+      sessions.push(await BlockSession.open({ ...init, ...own, network: part, result }))
+    }
+    return new Decoder(init, sessions)
   }
 
   /** @returns logits [sequences, wanted, vocabulary] */
@@ -77,8 +86,9 @@ export class Decoder {
       throw new MurmurError({ code: 'USAGE', message, details: { context: this.context, length: longest } })
     }
     const embedded = this.#embed(tokens, lengths)
-    const states = (await this.#before?.run({ first, lengths, states: embedded })) ?? embedded
-    return await this.#last.run({ first, lengths, states }, wanted ?? Int32Array.of(added - 1))
+    let states = (await this.#before?.run({ first, lengths, states: embedded })) ?? embedded
+    for (const session of this.#sessions.slice(0, -1)) states = await session.run({ first, lengths, states })
+    return await this.#sessions.at(-1)!.run({ first, lengths, states }, wanted ?? Int32Array.of(added - 1))
   }
 
   /**
@@ -86,7 +96,8 @@ export class Decoder {
    * @param name undefined for the model without one
    */
   adapt(sequence: number, name: string | undefined): void {
-    this.#last.adapt(sequence, name === undefined ? undefined : this.requireAdapter(name))
+    const changes = name === undefined ? undefined : this.requireAdapter(name)
+    for (const session of this.#sessions) session.adapt(sequence, changes)
   }
 
   /** @throws MurmurError `USAGE` if there is none of that name */
@@ -97,7 +108,7 @@ export class Decoder {
   }
 
   async close(): Promise<void> {
-    await this.#last.close()
+    for (const session of this.#sessions) await session.close()
   }
 
   #embed(tokens: Int32Array, lengths: readonly number[]): Float32Array {
@@ -110,4 +121,18 @@ export class Decoder {
     }
     return embedded
   }
+}
+
+/** The network itself if its weights fit into `bytes`; else runs of blocks that do, and then the head alone. */
+function cutNetwork(network: Network, weights: WeightFormat, bytes: number): Network[] {
+  if (weightBytes(network, weights) <= bytes) return [network]
+  const head: Network = { ...network, blocks: [] }
+  const sizes = network.blocks.map(
+    block => weightBytes({ ...network, blocks: [block] }, weights) - weightBytes(head, weights),
+  )
+  const each = Math.max(1, Math.floor(bytes / Math.max(1, ...sizes)))
+  const runs = Array.from({ length: Math.ceil(sizes.length / each) }, (_, i) =>
+    network.blocks.slice(i * each, (i + 1) * each),
+  )
+  return [...runs.map(blocks => ({ ...network, blocks })), head]
 }

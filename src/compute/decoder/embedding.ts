@@ -12,7 +12,7 @@ export class Embedding {
     const table = tensorOf(memory, tokens)
     const learned = positions === undefined ? undefined : tensorOf(memory, positions)
     this.#width = width
-    this.#tokens = isLive ? table : Float16Array.from(table)
+    this.#tokens = isLive ? table : new Float16Array(table)
     this.#positions = isLive ? learned : learned?.slice()
   }
 

@@ -2,6 +2,7 @@ import { MessagePort, parentPort, Worker } from 'node:worker_threads'
 import { abortable } from '../../core/abortable.ts'
 import { collectGarbage } from '../../core/collect-garbage.ts'
 import { type ErrorData, errorFromData, errorToData, MurmurError } from '../../core/errors.ts'
+import type { ModelMemory } from '../models/model-memory.ts'
 
 /** A thread's answer to a part of its model: null once it has taken it. */
 type Taken = ErrorData | null
@@ -54,6 +55,15 @@ export function takePart(task: Promise<unknown>): void {
     () => answer(null),
     error => answer(errorToData(error, 'BACKEND_UNAVAILABLE')),
   )
+}
+
+/** In the thread: a view that arrives in a message keeps only 32 bits of its length, which cuts off weights beyond 4 GiB. */
+export function withWholeMemory<Init extends { memory: ModelMemory }>(init: Init): Init {
+  const { layout, parameters } = init.memory
+  return {
+    ...init,
+    memory: { layout, parameters: new Float32Array(parameters.buffer, parameters.byteOffset, layout.length) },
+  }
 }
 
 /** A thread that is terminated while onnxruntime computes takes the whole process with it, so it ends by itself. */

@@ -7,7 +7,7 @@ import { BlockSession } from './block-session.ts'
 import { CachedGenerator } from './cached-generator.ts'
 import { Decoder } from './decoder.ts'
 import { PairedPasses } from './paired-passes.ts'
-import { takePart } from './thread.ts'
+import { takePart, withWholeMemory } from './thread.ts'
 import type { DecoderPart, DecoderQuestion, DecoderReply, DecoderRequest, OpenDecoder } from './worker-protocol.ts'
 
 /** Entry point of a decoder's thread. It runs nothing else, because onnxruntime blocks it in every pass. */
@@ -34,7 +34,7 @@ async function* answersTo(request: DecoderQuestion, generator: CachedGenerator, 
 }
 
 async function take(part: DecoderPart): Promise<void> {
-  if ('blocks' in part) row.add(await BlockSession.open(part.blocks))
+  if ('blocks' in part) row.add(await BlockSession.open(withWholeMemory(part.blocks)))
   else if ('elsewhere' in part) row.add(new RemoteBlocks(part.elsewhere))
   else {
     opening = open(part.open)
@@ -43,7 +43,7 @@ async function take(part: DecoderPart): Promise<void> {
 }
 
 async function open({ decoder, symbols }: OpenDecoder): Promise<CachedGenerator> {
-  const opened = await Decoder.open({ ...decoder, before: row })
+  const opened = await Decoder.open({ ...withWholeMemory(decoder), before: row })
   return new CachedGenerator(opened, symbols, new PairedPasses(opened, systemClock))
 }
 

@@ -1,6 +1,6 @@
 import { parentPort } from 'node:worker_threads'
 import { BlockSession } from '../decoder/block-session.ts'
-import { takePart } from '../decoder/thread.ts'
+import { takePart, withWholeMemory } from '../decoder/thread.ts'
 import type { BlocksPart } from '../decoder/worker-protocol.ts'
 import { answerCall, type BlockCall } from './block-calls.ts'
 import { BlockRow } from './block-row.ts'
@@ -11,6 +11,7 @@ const row = new BlockRow()
 
 parent?.on('message', async (request: BlocksPart | BlockCall | 'close') => {
   if (request === 'close') parent.close()
-  else if ('blocks' in request) takePart(BlockSession.open(request.blocks).then(blocks => row.add(blocks)))
+  else if ('blocks' in request)
+    takePart(BlockSession.open(withWholeMemory(request.blocks)).then(blocks => row.add(blocks)))
   else await answerCall(row, request)
 })

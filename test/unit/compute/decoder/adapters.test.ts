@@ -70,6 +70,18 @@ for (const [kind, settings] of Object.entries(kinds)) {
     return { init: { ...init, adapters, sequences: 3 }, merged, plain: () => Decoder.open(init) }
   }
 
+  test(`${kind}: weights that exceed one ONNX model give the same logits from several`, async t => {
+    const { init } = await open()
+    const logits = async (sessionBytes: number): Promise<Float32Array> => {
+      const decoder = await Decoder.open({ ...init, weights: 'int8', sessionBytes })
+      t.teardown(() => decoder.close())
+      decoder.adapt(0, 'large')
+      await decoder.run({ first: 0, lengths: [0], tokens: TOKENS.subarray(0, 5) })
+      return await decoder.run({ first: 0, lengths: [5], tokens: TOKENS.subarray(5, 6) })
+    }
+    t.true(distance(await logits(1), await logits(Infinity)) < 1e-4)
+  })
+
   test(`${kind}: sequences with different adapters in one pass have the logits of the merged models`, async t => {
     const { init, merged, plain } = await open()
     const together = await Decoder.open(init)
