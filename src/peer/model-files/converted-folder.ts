@@ -2,11 +2,11 @@ import { readdir, readFile, realpath, rm, stat, writeFile } from 'node:fs/promis
 import { join } from 'node:path'
 import { systemClock } from '../../core/clock.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { hashFile } from '../../core/hash-file.ts'
 import { madeOnce } from '../../core/made-once.ts'
 import { storageError } from '../../core/storage.ts'
 import { checkTag } from '../../core/stored-formats.ts'
 import { folderToGguf } from '../../pretrained/gguf/folder-to-gguf.ts'
+import { hashGguf } from '../../pretrained/gguf/gguf-file.ts'
 import { folderName, isModelFolder } from '../../pretrained/huggingface/model-folder.ts'
 import type { FetchInit } from '../../pretrained/model-progress.ts'
 import { type FileContent, ModelCache } from './model-cache.ts'
@@ -47,7 +47,7 @@ export async function convertedFolder(
 
 /** The SHA-256 by which runs and peers know a model: of its file, or of what its folder is converted to. */
 export async function modelHash(path: string, signal: AbortSignal): Promise<string> {
-  if ((await stat(path)).isFile()) return await hashFile(path, signal)
+  if ((await stat(path)).isFile()) return (await hashGguf(path, signal)).sha256
   if (await isModelFolder(path)) return (await convertedFolder(path, new ModelCache(), { signal })).sha256
   throw new MurmurError({ code: 'USAGE', message: `Expected a GGUF file or a folder with config.json, got ${path}` })
 }

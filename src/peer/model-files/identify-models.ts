@@ -1,6 +1,6 @@
 import { stat } from 'node:fs/promises'
 import { MurmurError } from '../../core/errors.ts'
-import { hashFile } from '../../core/hash-file.ts'
+import { hashGguf } from '../../pretrained/gguf/gguf-file.ts'
 import { isGguf } from '../../pretrained/gguf/is-gguf.ts'
 import { modelFolderOf } from '../../pretrained/huggingface/model-folder.ts'
 import { invalidModel } from '../../pretrained/invalid-model.ts'
@@ -70,6 +70,6 @@ async function ggufContent(path: string, given: string, signal: AbortSignal): Pr
       message: `There is no model ${path}${hubHint(given)}`,
       details: { path },
     })
-  if (stats.isFile() && (await isGguf(path))) return { sha256: await hashFile(path, signal), bytes: stats.size }
+  if (stats.isFile() && (await isGguf(path))) return await hashGguf(path, signal)
   throw invalidModel(path, 'expected a GGUF file or a folder with config.json, which `murmur export` writes of a run')
 }

@@ -1,4 +1,4 @@
-import { constants, copyFile, rename, stat } from 'node:fs/promises'
+import { constants, copyFile, rename, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { cacheDirectory } from '../../core/cache-directory.ts'
 import { type Clock, systemClock } from '../../core/clock.ts'
@@ -6,6 +6,8 @@ import { hashFile } from '../../core/hash-file.ts'
 import { madeOnce } from '../../core/made-once.ts'
 import { sha256Of } from '../../core/sha256.ts'
 import { storageError } from '../../core/storage.ts'
+import { fileChunks, withGgufFile } from '../../pretrained/gguf/gguf-file.ts'
+import { isSplit } from '../../pretrained/gguf/split-gguf.ts'
 import type { ModelFile } from '../specification/model-file-settings.ts'
 
 /** What names a file's content. */
@@ -41,11 +43,18 @@ export class ModelCache {
   }
 
   /**
-   * Keeps a copy of a file of this user, which shares its bytes on the disk where the file system can do that.
+   * Keeps a copy of a file of this user, which shares its bytes on the disk where the file system can do that. A split model is merged.
    * @throws MurmurError `STORAGE_FAILED`, `TIMED_OUT`; see `obtain`
    */
   async keep(file: string, sha256: string, signal: AbortSignal): Promise<void> {
-    const make = (partial: string) => copyFile(file, partial, constants.COPYFILE_FICLONE)
+    const merge = (partial: string): Promise<void> =>
+      withGgufFile(file, merged =>
+        writeFile(partial, fileChunks(merged, file, signal)).catch((error: unknown) => {
+          throw storageError('write the model', partial, error)
+        }),
+      )
+    const make = (partial: string) =>
+      isSplit(file) ? merge(partial) : copyFile(file, partial, constants.COPYFILE_FICLONE)
     await this.obtain({ sha256, bytes: 0 }, { make }, signal)
   }
 

@@ -82,6 +82,61 @@ const sixBitGroups: DecodeBlock = (blocks, at, into, to) => {
   }
 }
 
+/** Value `i` of 256 in 64 bytes. A byte holds four values that are 32 apart. */
+const twoBits = (blocks: DataView, at: number, i: number): number =>
+  (blocks.getUint8(at + 32 * (i >>> 7) + (i & 31)) >>> (2 * ((i >>> 5) & 3))) & 3
+
+/** 16 groups of 16 values of 2 bits. Each group has a scale and a minimum of 4 bits. */
+const twoBitGroups: DecodeBlock = (blocks, at, into, to) => {
+  const [scale, minimum] = [half(blocks, at + 80), half(blocks, at + 82)]
+  for (let i = 0; i < 256; i++) {
+    const packed = blocks.getUint8(at + (i >>> 4))
+    into[to + i] = scale * (packed & 15) * twoBits(blocks, at + 16, i) - minimum * (packed >>> 4)
+  }
+}
+
+/** 16 groups of 16 values of 3 bits: third bits, lower two bits, then each group's scale in 4 + 2 bits. */
+const threeBitGroups: DecodeBlock = (blocks, at, into, to) => {
+  const scale = half(blocks, at + 108)
+  for (let group = 0; group < 16; group++) {
+    const low = (blocks.getUint8(at + 96 + (group & 7)) >>> (4 * (group >>> 3))) & 15
+    const high = (blocks.getUint8(at + 104 + (group & 3)) >>> (2 * (group >>> 2))) & 3
+    const step = scale * ((low | (high << 4)) - 32)
+    for (let i = 16 * group; i < 16 * group + 16; i++) {
+      const third = (blocks.getUint8(at + (i & 31)) >>> (i >>> 5)) & 1
+      into[to + i] = step * ((twoBits(blocks, at + 32, i) | (third << 2)) - 4)
+    }
+  }
+}
+
+/** What the codes of the IQ4 formats stand for: denser near zero, where most weights are. */
+const LEVELS = Int8Array.of(-127, -104, -83, -65, -49, -35, -22, -10, 1, 13, 25, 38, 53, 69, 89, 113)
+
+/** A run of 32 such codes with one scale. */
+function levelRun(
+  blocks: DataView,
+  { at, to, scale }: Record<'at' | 'to' | 'scale', number>,
+  into: Float32Array,
+): void {
+  for (let i = 0; i < 16; i++) {
+    const pair = blocks.getUint8(at + i)
+    into[to + i] = scale * LEVELS[pair & 15]!
+    into[to + 16 + i] = scale * LEVELS[pair >>> 4]!
+  }
+}
+
+const levels: DecodeBlock = (blocks, at, into, to) =>
+  levelRun(blocks, { at: at + 2, to, scale: half(blocks, at) }, into)
+
+/** 8 runs, whose scales have 2 + 4 bits. */
+const levelGroups: DecodeBlock = (blocks, at, into, to) => {
+  const [common, highs, lows] = [half(blocks, at), blocks.getUint16(at + 2, true), blocks.getUint32(at + 4, true)]
+  for (let group = 0; group < 8; group++) {
+    const own = ((lows >>> (4 * group)) & 15) | (((highs >>> (2 * group)) & 3) << 4)
+    levelRun(blocks, { at: at + 8 + 16 * group, to: to + 32 * group, scale: common * (own - 32) }, into)
+  }
+}
+
 const eightBits: DecodeBlock = (blocks, at, into, to) => {
   const scale = half(blocks, at)
   for (let i = 0; i < 32; i++) into[to + i] = scale * blocks.getInt8(at + 2 + i)
@@ -161,24 +216,24 @@ export const blockFormats: Readonly<Record<number, BlockFormat>> = {
   6: nibbles('Q5_0', { fifth: true, minimum: false }),
   7: nibbles('Q5_1', { fifth: true, minimum: true }),
   8: { ...blocksOf('Q8_0', 32, 34, eightBits), encode: toEightBits },
+  10: blocksOf('Q2_K', 256, 84, twoBitGroups),
+  11: blocksOf('Q3_K', 256, 110, threeBitGroups),
   12: nibbleGroups('Q4_K', false),
   13: nibbleGroups('Q5_K', true),
   14: blocksOf('Q6_K', 256, 210, sixBitGroups),
+  20: blocksOf('IQ4_NL', 32, 18, levels),
+  23: blocksOf('IQ4_XS', 256, 136, levelGroups),
   30: { ...blocksOf('BF16', 1, 2, upperHalf), encode: toUpperHalves },
 }
 
 /** Formats that are known by name only. */
 const unsupported: Readonly<Record<number, string>> = {
-  10: 'Q2_K',
-  11: 'Q3_K',
   16: 'IQ2_XXS',
   17: 'IQ2_XS',
   18: 'IQ3_XXS',
   19: 'IQ1_S',
-  20: 'IQ4_NL',
   21: 'IQ3_S',
   22: 'IQ2_S',
-  23: 'IQ4_XS',
   29: 'IQ1_M',
   34: 'TQ1_0',
   35: 'TQ2_0',

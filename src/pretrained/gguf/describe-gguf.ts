@@ -1,4 +1,5 @@
 import type { ReadableFile } from '../../core/readable-file.ts'
+import { invalidModel } from '../invalid-model.ts'
 import type { DescribedModel } from '../load-model.ts'
 import { storedModel } from './architectures.ts'
 import { readGgufHeader } from './gguf-header.ts'
@@ -17,6 +18,11 @@ export interface GgufSource {
 /** What a GGUF file says of its model. @throws MurmurError `CHECKPOINT_INVALID`, `TOKENIZER_INVALID`; what `use` throws */
 export async function describeGgufSource({ name, path, use }: GgufSource): Promise<DescribedModel> {
   const { metadata, tensors } = await use(file => readGgufHeader(file, path))
+  if (Number(metadata.get('split.count')) > 1)
+    throw invalidModel(
+      path,
+      'it is a part of a split model: all parts must keep their names, like model-00001-of-00003.gguf',
+    )
   const stored = storedModel(metadata, name => tensors.has(name), path)
   return {
     name,

@@ -9,6 +9,11 @@ import { Cursor, type GgufValue, HeaderIncomplete, readValue } from './header-cu
 export interface GgufHeader {
   metadata: ReadonlyMap<string, GgufValue>
   tensors: ReadonlyMap<string, GgufTensor>
+  /** The entries of both as the file has them. */
+  encoded: Record<'metadata' | 'tensors', ReadonlyMap<string, Uint8Array>>
+  alignment: number
+  /** Where the tensors' data begins. */
+  start: number
   /** Bytes of the whole file, at least. */
   bytes: number
 }
@@ -71,11 +76,27 @@ function readHeader(from: Cursor): GgufHeader {
   if (!VERSIONS.includes(version))
     throw from.invalid(`expected GGUF version ${VERSIONS.join(' or ')}, found ${version}${advice}`)
   const [tensorCount, valueCount] = [from.uint64(), from.uint64()]
-  const metadata = new Map<string, GgufValue>()
-  for (let i = 0; i < valueCount; i++) metadata.set(from.string(), readValue(from, from.uint32()))
-  const described = new Map<string, Described>()
-  for (let i = 0; i < tensorCount; i++) described.set(from.string(), readTensor(from))
-  return { metadata, ...placed(from, described, metadata.get('general.alignment')) }
+  const metadata = readEntries(from, valueCount, () => readValue(from, from.uint32()))
+  const tensors = readEntries(from, tensorCount, () => readTensor(from))
+  return {
+    metadata: metadata.values,
+    encoded: { metadata: metadata.encoded, tensors: tensors.encoded },
+    ...placed(from, tensors.values, metadata.values.get('general.alignment')),
+  }
+}
+
+function readEntries<T>(
+  from: Cursor,
+  count: number,
+  read: () => T,
+): { values: Map<string, T>; encoded: Map<string, Uint8Array> } {
+  const [values, encoded] = [new Map<string, T>(), new Map<string, Uint8Array>()]
+  for (let i = 0; i < count; i++) {
+    const [begin, key] = [from.position, from.string()]
+    values.set(key, read())
+    encoded.set(key, from.since(begin))
+  }
+  return { values, encoded }
 }
 
 interface Described extends Omit<GgufTensor, 'begin'> {
@@ -99,12 +120,12 @@ function placed(
   from: Cursor,
   described: ReadonlyMap<string, Described>,
   alignment: GgufValue = ALIGNMENT,
-): Pick<GgufHeader, 'tensors' | 'bytes'> {
-  if (!Number.isInteger(alignment) || Number(alignment) < 1) {
-    throw from.invalid(`expected general.alignment to be an integer >= 1, found ${alignment}`)
+): Omit<GgufHeader, 'metadata' | 'encoded'> {
+  if (!Number.isInteger(alignment) || Number(alignment) < 1 || Number(alignment) > LARGEST_HEADER) {
+    throw from.invalid(`expected general.alignment to be an integer >= 1 and <= ${LARGEST_HEADER}, found ${alignment}`)
   }
   const start = Math.ceil(from.position / Number(alignment)) * Number(alignment)
-  let bytes = start
+  let bytes = described.size > 0 ? start : from.position
   const tensors = new Map<string, GgufTensor>()
   for (const [name, { shape, format, offset }] of described) {
     if (!Number.isSafeInteger(elements(shape)) || (shape.at(-1) ?? 1) % format.values !== 0) {
@@ -114,5 +135,5 @@ function placed(
     tensors.set(name, { shape, format, begin })
     bytes = Math.max(bytes, begin + (elements(shape) / format.values) * format.bytes)
   }
-  return { tensors, bytes }
+  return { tensors, alignment: Number(alignment), start, bytes }
 }

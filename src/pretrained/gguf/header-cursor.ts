@@ -29,6 +29,11 @@ export class Cursor {
     return begin
   }
 
+  /** The bytes that were read from `begin` on. */
+  since(begin: number): Uint8Array {
+    return this.#bytes.subarray(begin, this.position)
+  }
+
   uint32(): number {
     return this.view.getUint32(this.take(4), true)
   }

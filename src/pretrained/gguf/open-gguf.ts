@@ -1,12 +1,12 @@
-import { type FileHandle, open } from 'node:fs/promises'
 import { basename } from 'node:path'
-import { storageError } from '../../core/storage.ts'
 import type { LanguageModel } from '../language-model.ts'
 import { type DescribedModel, loadModel } from '../load-model.ts'
 import { storedModel } from './architectures.ts'
 import { describeGgufSource } from './describe-gguf.ts'
+import { withGgufFile } from './gguf-file.ts'
 import { type GgufHeader, readGgufHeader } from './gguf-header.ts'
 import { readGgufTensors } from './gguf-weights.ts'
+import { unsplitPath } from './split-gguf.ts'
 
 /**
  * Opens a GGUF file, the format of llama.cpp.
@@ -18,7 +18,11 @@ export async function openGguf(path: string): Promise<LanguageModel & { path: st
 
 /** What a GGUF file says of its model. @throws MurmurError `CHECKPOINT_INVALID`, `TOKENIZER_INVALID`, `STORAGE_FAILED` */
 export async function describeGguf(path: string): Promise<DescribedModel> {
-  return await describeGgufSource({ name: basename(path, '.gguf'), path, use: task => withFile(path, task) })
+  return await describeGgufSource({
+    name: basename(unsplitPath(path), '.gguf'),
+    path,
+    use: task => withGgufFile(path, task),
+  })
 }
 
 /**
@@ -26,7 +30,7 @@ export async function describeGguf(path: string): Promise<DescribedModel> {
  * @throws MurmurError `CHECKPOINT_INVALID`, `STORAGE_FAILED`
  */
 export async function readGgufParameters(path: string, { layout, parameters }: LanguageModel['memory']): Promise<void> {
-  await withFile(path, async file => {
+  await withGgufFile(path, async file => {
     const { tensors, metadata } = await readGgufHeader(file, path)
     const stored = storedModel(metadata, name => tensors.has(name), path)
     await readGgufTensors({ file, path, tensors, stored }, layout, parameters)
@@ -35,17 +39,5 @@ export async function readGgufParameters(path: string, { layout, parameters }: L
 
 /** What a GGUF file says of itself. @throws MurmurError `CHECKPOINT_INVALID`, `STORAGE_FAILED` */
 export async function ggufMetadata(path: string): Promise<GgufHeader['metadata']> {
-  return await withFile(path, async file => (await readGgufHeader(file, path)).metadata)
-}
-
-async function withFile<T>(path: string, task: (file: FileHandle, path: string) => Promise<T>): Promise<T> {
-  let file: FileHandle | undefined
-  try {
-    file = await open(path, 'r')
-    return await task(file, path)
-  } catch (error) {
-    throw storageError('read the model', path, error)
-  } finally {
-    await file?.close()
-  }
+  return await withGgufFile(path, async file => (await readGgufHeader(file, path)).metadata)
 }

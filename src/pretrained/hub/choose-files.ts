@@ -1,5 +1,6 @@
 import { basename, join } from 'node:path'
 import { MurmurError } from '../../core/errors.ts'
+import { splitPaths, unsplitPath } from '../gguf/split-gguf.ts'
 import { filesOf, INDEX } from '../huggingface/weight-files.ts'
 import { invalidModel } from '../invalid-model.ts'
 import { formatHubName, type HubName } from './hub-name.ts'
@@ -21,15 +22,16 @@ export const SMALL_FILES = [
 const MOST_SHOWN = 12
 
 /**
- * The GGUF file that a name means; undefined if it means a transformers model.
+ * The GGUF file that a name means, or the first of its parts; undefined if it means a transformers model.
  * @param paths of the repository's files
- * @throws MurmurError `MODEL_MISSING` or `USAGE` that lists the choices; `CHECKPOINT_INVALID` for a split file
+ * @throws MurmurError `MODEL_MISSING` or `USAGE` that lists the choices; `CHECKPOINT_INVALID` if a part is missing
  */
 export function chooseGguf(name: HubName, paths: readonly string[]): string | undefined {
   const { file } = name
-  const all = paths.filter(path => path.endsWith('.gguf'))
+  const all = [...new Set(paths.filter(path => path.endsWith('.gguf')).map(firstPart))]
   if (file === undefined && (all.length === 0 || hasSafetensors(paths))) return undefined
-  const matching = file === undefined ? all : all.filter(path => path === file || hasQuantization(path, file))
+  const matching =
+    file === undefined ? all : all.filter(path => path === firstPart(file) || hasQuantization(unsplitPath(path), file))
   const model = formatHubName({ ...name, file: undefined })
   const [first] = matching
   if (first === undefined) {
@@ -40,8 +42,9 @@ export function chooseGguf(name: HubName, paths: readonly string[]): string | un
     const message = `Expected one GGUF file of the model, as in ${model}:${first}; it has ${listed(matching)}`
     throw new MurmurError({ code: 'USAGE', message })
   }
-  if (!/-\d{5}-of-(?!00001)\d{5}\.gguf$/.test(first)) return first
-  throw invalidModel(model, `${first} is one of several parts: download them and run \`llama-gguf-split --merge\``)
+  const missing = splitPaths(first).find(part => !paths.includes(part))
+  if (missing === undefined) return first
+  throw invalidModel(model, `its part ${missing} is missing`)
 }
 
 /** @throws MurmurError `CHECKPOINT_INVALID` naming what a transformers model lacks */
@@ -67,6 +70,8 @@ export async function chooseWeights(model: string, folder: string, paths: readon
   if (missing !== undefined) throw invalidModel(model, `it lacks ${JSON.stringify(missing)}, which ${INDEX} names`)
   return shards
 }
+
+const firstPart = (path: string): string => splitPaths(path)[0]!
 
 const hasSafetensors = (paths: readonly string[]): boolean => paths.includes(WEIGHTS) || paths.includes(INDEX)
 

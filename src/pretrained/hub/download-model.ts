@@ -4,6 +4,7 @@ import { type Clock, systemClock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { storageError } from '../../core/storage.ts'
+import { splitPaths } from '../gguf/split-gguf.ts'
 import { folderTokens } from '../huggingface/folder-tokens.ts'
 import { readJson } from '../huggingface/read-json.ts'
 import { requireSupportedConfig } from '../huggingface/supported-config.ts'
@@ -98,17 +99,17 @@ async function downloadListed(download: Download, listing: Listing): Promise<Dow
     name,
     files.map(({ path }) => path),
   )
-  const file = files.find(({ path }) => path === gguf)
-  await (file ? downloadGguf(download, file) : downloadFolder(download, listing))
+  const parts = gguf && splitPaths(gguf).map(part => files.find(({ path }) => path === part)!)
+  await (parts ? downloadGguf(download, parts) : downloadFolder(download, listing))
   // Last, so that an interrupted update leaves the older commit usable.
   await cache.setCommit(name.revision, commit)
   return modelIn(cache, { ...name, revision: commit, file: gguf })
 }
 
-async function downloadGguf(download: Download, file: HubFile): Promise<void> {
-  if (await download.cache.has(file)) return
-  await requireSupportedGguf(download.repository, file, download.signal)
-  await downloadFile(download, file)
+async function downloadGguf(download: Download, parts: readonly HubFile[]): Promise<void> {
+  if ((await Promise.all(parts.map(part => download.cache.has(part)))).every(Boolean)) return
+  await requireSupportedGguf(download.repository, parts, download.signal)
+  for (const part of parts) await downloadFile(download, part)
 }
 
 async function downloadFolder(download: Download, { commit, files }: Listing): Promise<void> {

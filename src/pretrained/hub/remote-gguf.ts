@@ -1,6 +1,7 @@
 import { layoutParameters } from '../../core/layout.ts'
 import type { ReadableFile } from '../../core/readable-file.ts'
 import { describeGgufSource } from '../gguf/describe-gguf.ts'
+import { mergedGguf } from '../gguf/split-gguf.ts'
 import { createDescribed } from '../load-model.ts'
 import { formatHubName } from './hub-name.ts'
 import type { HubFile, HubRepository } from './hub-repository.ts'
@@ -11,10 +12,10 @@ import type { HubFile, HubRepository } from './hub-repository.ts'
  */
 export async function requireSupportedGguf(
   repository: HubRepository,
-  file: HubFile,
+  parts: readonly HubFile[],
   signal: AbortSignal,
 ): Promise<void> {
-  const remote: ReadableFile = {
+  const remote = (file: HubFile): ReadableFile => ({
     stat: async () => ({ size: file.bytes }),
     async read(into, offset, length, position) {
       let bytesRead = 0
@@ -24,9 +25,11 @@ export async function requireSupportedGguf(
       }
       return { bytesRead }
     },
-  }
-  const path = formatHubName({ ...repository.name, file: file.path })
-  const described = await describeGgufSource({ name: file.path, path, use: task => task(remote) })
+  })
+  const nameOf = (file: HubFile): string => formatHubName({ ...repository.name, file: file.path })
+  const path = nameOf(parts[0]!)
+  const merged = await mergedGguf(path, async name => remote(parts.find(part => nameOf(part) === name)!))
+  const described = await describeGgufSource({ name: path, path, use: task => task(merged) })
   const { model } = await createDescribed(described)
   await described.read(layoutParameters([]), new Float32Array(), layoutParameters(model.parameters))
 }

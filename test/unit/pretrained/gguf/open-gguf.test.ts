@@ -65,8 +65,8 @@ test('refuses what is no model, or one that cannot be computed, in one line that
     ],
     [{ metadata, tensors: others }, /expected embeddings of all \d+ tokens, found 0/],
     [
-      { metadata, tensors: { ...others, 'token_embd.weight': { ...embedding!, type: 10 } } },
-      /expected tensor token_embd\.weight in a format that murmur reads, found Q2_K/,
+      { metadata, tensors: { ...others, 'token_embd.weight': { ...embedding!, type: 16 } } },
+      /expected tensor token_embd\.weight in a format that murmur reads, found IQ2_XXS/,
     ],
   ]
   for (const [content, problem] of cases) {

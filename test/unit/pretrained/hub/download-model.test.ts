@@ -153,7 +153,7 @@ test('an unknown or unsupported model is refused before its weights are fetched'
     [without('tokenizer.json'), /no tokenizer.json/],
     [{ ...files, 'tokenizer.json': json({}) }, /tokenizer/],
     [{ 'adapter_config.json': json({}), 'adapter_model.safetensors': json(0) }, /PEFT adapter/],
-    [{ 'a-00001-of-00002.gguf': json(0) }, /one of several parts/],
+    [{ 'a-00001-of-00002.gguf': json(0) }, /a-00002-of-00002.gguf is missing/],
     [{ '../outside.gguf': ggufFile(tinyLlama()) }, /found no files/],
   ]
   for (const [published, message] of cases) {
