@@ -31,7 +31,7 @@ export async function bundledSource(): Promise<Record<string, string>> {
     entries: new Map(paths.map(path => [pathToFileURL(path).href, path])),
     options: {
       // Native code, what users' modules import too, and a CommonJS package whose names are imported as it runs.
-      external: ['esbuild', 'onnxruntime-*', '@tensorflow/*', 'prom-client'],
+      external: ['esbuild', 'node-datachannel', 'onnxruntime-*', '@tensorflow/*', 'prom-client'],
       plugins: [{ name: 'own-urls', setup: ({ onLoad }) => onLoad({ filter: /[\\/]src[\\/].*\.ts$/ }, withOwnUrl) }],
     },
   })

@@ -47,6 +47,8 @@ export interface SpawnInit {
   /** Code to run before murmur does, as a module. */
   preload?: string
   cwd?: string
+  /** A command that runs the rest of the command line, such as `Hosts.on`. */
+  via?: readonly string[]
   /** Added to this process's own. */
   env?: Record<string, string>
 }
@@ -79,7 +81,8 @@ export const INTERRUPT = `process.kill(process.pid, 'SIGINT')`
 
 export function spawnMurmur(t: ExecutionContext, args: readonly string[], init: SpawnInit = {}): MurmurProcess {
   const options = init.preload ? ['--import', `data:text/javascript,${encodeURIComponent(init.preload)}`] : []
-  const child = spawn(process.execPath, [...options, bin, ...args, '--json'], {
+  const [command, ...rest] = [...(init.via ?? []), process.execPath, ...options, bin, ...args, '--json']
+  const child = spawn(command!, rest, {
     stdio: ['ignore', 'pipe', 'pipe'],
     cwd: init.cwd,
     env: { ...process.env, ...bundled, ...init.env },

@@ -1,6 +1,14 @@
 import { peerIdFromString } from '@libp2p/peer-id'
 import { getNetConfig } from '@libp2p/utils'
-import { CODE_P2P, CODE_P2P_CIRCUIT, CODE_WS, type Multiaddr, multiaddr } from '@multiformats/multiaddr'
+import {
+  CODE_P2P,
+  CODE_P2P_CIRCUIT,
+  CODE_TCP,
+  CODE_WEBRTC,
+  CODE_WS,
+  type Multiaddr,
+  multiaddr,
+} from '@multiformats/multiaddr'
 import { MurmurError } from '../../core/errors.ts'
 import { byReach } from '../reach.ts'
 
@@ -77,6 +85,16 @@ export function isRelayed(address: Multiaddr): boolean {
 
 export function isWebSocket(address: Multiaddr): boolean {
   return address.getComponents().some(component => component.code === CODE_WS)
+}
+
+export function isWebRtc(address: Multiaddr): boolean {
+  return address.getComponents().some(component => component.code === CODE_WEBRTC)
+}
+
+/** Straight to the peer's own TCP port. */
+export function isPlainTcp(address: Multiaddr): boolean {
+  const isTcp = address.getComponents().some(component => component.code === CODE_TCP)
+  return isTcp && !isRelayed(address) && !isWebSocket(address)
 }
 
 /** Where a connection comes from, as an IP address. All through one relay come from there. */
