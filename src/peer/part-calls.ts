@@ -1,4 +1,4 @@
-import type { Trainer } from '../compute/trainer/trainer.ts'
+import type { PeerTrainer } from '../compute/trainer/trainer.ts'
 import type { Clock } from '../core/clock.ts'
 import { type Division, partName } from '../core/part-layout.ts'
 import type { Reputation } from '../core/reputation.ts'
@@ -15,7 +15,7 @@ interface PartCallsComponents {
   clock: Clock
   telemetry: Telemetry
   reputation: Reputation
-  trainer: Trainer
+  trainer: PeerTrainer
   run: string
   /** Fires when the peer stops. @default never */
   stopping?: AbortSignal

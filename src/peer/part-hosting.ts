@@ -1,4 +1,4 @@
-import type { Trainer } from '../compute/trainer/trainer.ts'
+import type { PeerTrainer } from '../compute/trainer/trainer.ts'
 import type { Clock } from '../core/clock.ts'
 import { layoutShards } from '../core/expert-layout.ts'
 import type { ParameterLayout } from '../core/layout.ts'
@@ -22,7 +22,7 @@ interface PartHostingComponents {
   telemetry: Telemetry
   reputation: Reputation
   membership: Membership
-  trainer: Trainer
+  trainer: PeerTrainer
   run: string
   /** Of this peer's part. */
   layout: ParameterLayout

@@ -31,6 +31,21 @@ export const RULES: readonly Rule[] = [
       `one that averages each ${one === 'stages' || one === 'slices' ? `of the ${one}` : 'expert'} among its own hosts: ${SHARDWISE}`,
   },
   {
+    any: ['stages', 'slices', 'teacher'],
+    with: ['external'],
+    reason: "The user's program computes the whole model.",
+    key: one => one,
+    message: () => 'left out, as PyTorch or another external trainer computes the whole model',
+  },
+  {
+    any: ['external'],
+    with: ['gradientAveraging'],
+    reason: 'An external trainer does not hand out gradients.',
+    key: () => 'averaging.algorithm',
+    message: () =>
+      'one that averages parameters, such as local-sgd with `every: 1`: an external trainer does not hand out gradients',
+  },
+  {
     any: ['feedback'],
     with: ['sgd'],
     reason: 'A feedback step is sized by the learning rate, which means something else for SGD.',
@@ -134,7 +149,7 @@ export const RULES: readonly Rule[] = [
   },
   {
     any: ['browser'],
-    with: ['module'],
+    with: ['module', 'external'],
     reason: 'A page runs no code of the run.',
     message: () => 'This model is a program of its own, which a page does not run.',
   },
