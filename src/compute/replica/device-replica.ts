@@ -15,6 +15,7 @@ import type { Model } from '../models/model.ts'
 import type { OptimizerConfig } from '../optim/registry.ts'
 import { DeviceVector } from './device-vector.ts'
 import { LossScale } from './loss-scale.ts'
+import { rehearse } from './rehearse.ts'
 import type { Replica, ReplicaVectors, UpdateInit, UpdateReport } from './replica.ts'
 import { StepSessions } from './step-sessions.ts'
 
@@ -52,33 +53,16 @@ export async function deviceReplica(
   try {
     await replica.settleFrozen()
     await replica.restore(parameters)
-    await rehearse(replica, backend, init)
+    const zeros = zeroBatch(init.model.inputs(init.batchSize))
+    await rehearse(backend, init.precision, async () => {
+      await replica.evaluate(zeros)
+      await replica.update(zeros, { learningRate: 0, age: 0, seed: 0 })
+    })
     await replica.restore(parameters)
     return replica
   } catch (error) {
     await replica.release()
     throw error
-  }
-}
-
-/**
- * A step and an evaluation on zeros: untraceable models and missing device features fail now, because shaders are
- * compiled when they first run.
- */
-async function rehearse(replica: Replica, backend: TracedBackend, init: DeviceReplicaInit): Promise<void> {
-  const zeros = zeroBatch(init.model.inputs(init.batchSize))
-  try {
-    await replica.evaluate(zeros)
-    await replica.update(zeros, { learningRate: 0, age: 0, seed: 0 })
-  } catch (cause) {
-    if (cause instanceof MurmurError) throw cause
-    const half = init.precision === 'mixed' ? ' or lacks float16, which mixed precision needs' : ''
-    throw new MurmurError({
-      code: 'BACKEND_UNAVAILABLE',
-      message: `The device of ${backend} cannot run this model${half}: ${(cause as Error).message.split('\n')[0]}`,
-      details: { backend, precision: init.precision },
-      cause,
-    })
   }
 }
 

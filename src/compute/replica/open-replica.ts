@@ -3,7 +3,8 @@ import { systemClock } from '../../core/clock.ts'
 import { requireCombinable } from '../../core/combinations/conflicts.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
 import { threadShare } from '../../core/machine-share.ts'
-import { type BackendName, isEager, type Precision, type TrainingMemory } from '../engine/engine.ts'
+import { type BackendName, isEager, type Precision, type TrainingGraph, type TrainingMemory } from '../engine/engine.ts'
+import { zeroBatch } from '../engine/zero-batch.ts'
 import type { Model } from '../models/model.ts'
 import { createOptimizer, type OptimizerConfig } from '../optim/registry.ts'
 import { type Protection, privateGraph } from '../privacy/private-graph.ts'
@@ -11,6 +12,7 @@ import { compileGraph } from './compile-graph.ts'
 import { deviceReplica } from './device-replica.ts'
 import type { ExamplePacking } from './example-graph.ts'
 import { HostReplica } from './host-replica.ts'
+import { rehearse } from './rehearse.ts'
 import type { Replica } from './replica.ts'
 import { SharingGraph } from './sharing-graph.ts'
 
@@ -27,6 +29,8 @@ export interface OpenReplicaInit {
   optimizer: OptimizerConfig
   /** Largest Euclidean norm of the gradient; 0 disables clipping. */
   gradientClip: number
+  /** Whether updates will be given `reduce`. @default false */
+  averagesGradients?: boolean | undefined
   /** Precision of traced graphs; tfjs's own backends compute in float32. */
   precision: Precision
   /** Names of the shards that are trained at first. @default all */
@@ -49,6 +53,7 @@ export interface OpenReplicaInit {
 export async function openReplica(backend: BackendName, init: OpenReplicaInit): Promise<Replica> {
   const used = {
     mixed: init.precision === 'mixed',
+    gradientAveraging: init.averagesGradients === true,
     examples: init.packing !== undefined,
     someExperts: init.trains !== undefined,
     privacy: init.protection !== undefined,
@@ -57,7 +62,11 @@ export async function openReplica(backend: BackendName, init: OpenReplicaInit): 
   if (backend === 'webgpu' && !init.protection) return await deviceReplica(backend, init.parameters, init)
   const { model, layout, parameters, arena, microBatches, gradientClip, trains, threads, protection } = init
   const compileFor = async (memory: TrainingMemory, count = 1) => {
-    const graph = await compileGraph(model, memory, { ...init, backend, threads: count, clip: protection?.plan.clip })
+    const open = () => compileGraph(model, memory, { ...init, backend, threads: count, clip: protection?.plan.clip })
+    const mayUseGpu = backend === 'cuda' || backend === 'tensorflow'
+    const graph = mayUseGpu
+      ? await rehearse(backend, init.precision, async () => runOnce(await open(), init))
+      : await open()
     return protection ? privateGraph(graph, memory, protection) : graph
   }
   const sharesCores = backend === 'cpu' && threads === undefined
@@ -79,4 +88,18 @@ export async function openReplica(backend: BackendName, init: OpenReplicaInit): 
       precision: isEager(backend) ? undefined : init.precision,
     },
   )
+}
+
+/** Writes only gradients, so parameters and optimizer state need no restoring. */
+async function runOnce(graph: TrainingGraph, init: OpenReplicaInit): Promise<TrainingGraph> {
+  const { model, batchSize, microBatches, packing, protection } = init
+  const batch = packing?.sample ?? zeroBatch(model.inputs(protection ? batchSize : batchSize / microBatches))
+  try {
+    await graph.lossAndGradients(batch)
+    await graph.evaluate(batch)
+    return graph
+  } catch (error) {
+    await graph.release()
+    throw error
+  }
 }
