@@ -12,6 +12,7 @@ services:
     mem_limit: 512m
     ports:
       - "4001:4001"
+      - "4001:4001/udp" # STUN
     environment:
       # The address that peers dial. By default it is the container's own, which is unreachable from outside.
       MURMUR_ANNOUNCE: ${MURMUR_ANNOUNCE:?set it to the public address, such as /dns4/murmur.example.org/tcp/4001}

@@ -9,7 +9,7 @@ import { createBootstrapNode } from '../src/network/libp2p/bootstrap-node.ts'
 
 const USAGE = `Usage: node bootstrap/main.ts [options]
 
-  --listen <multiaddr>      where to listen, may be repeated   [MURMUR_LISTEN, default /ip4/0.0.0.0/tcp/4001]
+  --listen <multiaddr>      where to listen, may be repeated   [MURMUR_LISTEN, default port 4001 of all interfaces]
   --announce <multiaddr>    announce this instead, may be repeated   [MURMUR_ANNOUNCE]
   --identity <file>         the node's key, made if missing   [MURMUR_IDENTITY, default bootstrap.key]
   --reservations <number>   peers behind NAT served at a time   [MURMUR_RESERVATIONS, default 128]
@@ -64,7 +64,7 @@ async function main(): Promise<void> {
   const { help, json, node: init } = settings(process.argv.slice(2), process.env)
   if (help) return console.log(USAGE)
   const stop = Promise.race([once(process, 'SIGINT'), once(process, 'SIGTERM')])
-  const node = await createBootstrapNode(init)
+  const node = await createBootstrapNode({ ...init, onWarning: console.error })
   await node.start()
   const addresses = node.addresses()
   console.log(json ? JSON.stringify({ peer: node.id, addresses }) : addresses.join('\n'))

@@ -22,14 +22,7 @@ export function interfaceRank(ip: string, interfaces: Interfaces): number {
   return (BRIDGE.test(name) ? 4 : VPN.test(name) ? 2 : 0) + Number(ip.includes(':'))
 }
 
-/**
- * All IPv4 interfaces, and IPv6 too where the machine's network has nothing else. Not always: home routers block inbound IPv6, and
- * many joiners have none, so an invitation with it would only look as if it reached further.
- */
-export function defaultListen(port: number, interfaces: Interfaces = ownInterfaces()): string[] {
-  const [best] = Object.values(interfaces)
-    .flatMap(all => all ?? [])
-    .filter(({ address, internal }) => !internal && !/^(fe80:|169\.254\.|192\.0\.0\.)/i.test(address))
-    .toSorted((a, b) => interfaceRank(a.address, interfaces) - interfaceRank(b.address, interfaces))
-  return [`/ip4/0.0.0.0/tcp/${port}`, ...(best?.address.includes(':') ? [`/ip6/::/tcp/${port}`] : [])]
+/** All interfaces. On a host without IPv6, libp2p goes on with IPv4 alone. */
+export function defaultListen(port: number): string[] {
+  return [`/ip4/0.0.0.0/tcp/${port}`, `/ip6/::/tcp/${port}`]
 }

@@ -44,7 +44,7 @@ export async function packPage(): Promise<PageScripts> {
 
 const PAGE = `<link rel="icon" href="data:,"><script type="module">
 import { openDirectConnection } from './direct-connection.js'
-new Worker('worker.js', { type: 'module' }).onmessage = ({ data }) => openDirectConnection(data.port)
+new Worker('worker.js', { type: 'module' }).onmessage = ({ data }) => openDirectConnection(data)
 </script>`
 
 /** Serves a page with one worker, and its WebSockets. */

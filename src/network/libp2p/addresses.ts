@@ -97,6 +97,35 @@ export function isPlainTcp(address: Multiaddr): boolean {
   return isTcp && !isRelayed(address) && !isWebSocket(address)
 }
 
+export interface Endpoint {
+  host: string
+  port: number
+}
+
+export function endpointOf(address: Multiaddr): Endpoint {
+  const { host, port = 0 } = getNetConfig(address)
+  return { host, port }
+}
+
+/** The IP address to which these listen addresses confine a peer; undefined if it may use all. */
+export function confinedTo(listen: readonly Multiaddr[]): string | undefined {
+  const direct = listen.filter(isPlainTcp).toSorted((a, b) => byReach(String(a), String(b)))
+  const hosts = direct.map(address => endpointOf(address).host)
+  return hosts.some(host => host === '0.0.0.0' || host === '::') ? undefined : hosts[0]
+}
+
+/**
+ * The order in which to dial. A silent address costs six seconds, and home routers drop inbound IPv6, so a relay precedes IPv6 of the
+ * same reach. A direct connection is then sought in the background.
+ */
+export function byDialOrder(a: Multiaddr, b: Multiaddr): number {
+  const rank = (address: Multiaddr): number => {
+    if (String(address).startsWith('/ip6/')) return isRelayed(address) ? 2 : 3
+    return Number(isRelayed(address))
+  }
+  return byReach(String(a), String(b)) || rank(a) - rank(b)
+}
+
 /** Where a connection comes from, as an IP address. All through one relay come from there. */
 export function originOf(address: Multiaddr): string {
   const [relay] = isRelayed(address) ? address.toString().split('/p2p-circuit') : []

@@ -10,7 +10,7 @@ export interface BootstrapNodeInit {
   /** File of the node's key, made if missing: it keeps the node's address the same from start to start. */
   identityPath?: string
   privateKey?: PrivateKey
-  /** @default ['/ip4/0.0.0.0/tcp/4001'], and IPv6 too on a network without IPv4 */
+  /** @default ['/ip4/0.0.0.0/tcp/4001', '/ip6/::/tcp/4001'] */
   listen?: readonly string[]
   /** Addresses to announce instead of those listened on, behind a port forwarding. @default [] */
   announce?: readonly string[]
@@ -20,9 +20,11 @@ export interface BootstrapNodeInit {
   admission?: AdmissionGate
   /** Limits of relaying for peers behind NAT. */
   relay?: RelayLimits
+  /** Told of what fails without stopping the node, such as a STUN port that is in use. */
+  onWarning?(message: string): void
 }
 
-/** An always-on node that introduces the peers of any run to each other and relays for those behind NAT. */
+/** An always-on node that introduces the peers of any run to each other and relays and answers STUN for those behind NAT. */
 export type BootstrapNode = Pick<Transport, 'id' | 'addresses' | 'connected' | 'watch' | 'start' | 'stop'>
 
 /**
@@ -31,5 +33,10 @@ export type BootstrapNode = Pick<Transport, 'id' | 'addresses' | 'connected' | '
  */
 export async function createBootstrapNode(init: BootstrapNodeInit = {}): Promise<BootstrapNode> {
   const { relay, listen = defaultListen(4001), ...identity } = init
-  return await libp2pTransport({ ...identity, listen, neighbours: 0, relay: { server: relay ?? true } })
+  return await libp2pTransport({
+    ...identity,
+    listen,
+    neighbours: 0,
+    relay: { server: relay ?? true, holePunching: false },
+  })
 }

@@ -1,11 +1,10 @@
 import { circuitRelayServer } from '@libp2p/circuit-relay-v2'
-import { dcutr } from '@libp2p/dcutr'
 import type { Libp2pEvents, TypedEventTarget } from '@libp2p/interface'
 import { mdns } from '@libp2p/mdns'
 import { noise } from '@libp2p/noise'
 import type { Libp2pOptions } from 'libp2p'
 import type { Registry } from 'prom-client'
-import type { PeerId } from '../transport.ts'
+import { stunService } from './ice/stun-service.ts'
 import { InterfaceAddresses } from './interface-addresses.ts'
 import { MAX_PENDING } from './open-connections.ts'
 import { Places } from './places.ts'
@@ -34,15 +33,12 @@ export interface CarriersInit {
   mdns: boolean
   /** Where libp2p's metrics go. */
   metrics?: Registry
-  /** Be reachable through a relay. */
-  relayClient: boolean
   /** Limits of the relay this node is for others; undefined: it is none. */
   relayServer: RelayLimits | undefined
   /** Takes connections to the listen addresses that begin with a TLS handshake. @default refuses them */
   acceptTls?: AcceptTls
   webSockets?: WebSocketGate
-  /** Whether the peer may get published messages, and connect to a page directly. @default all */
-  isMember?(peer: PeerId): boolean
+  onWarning?(message: string): void
 }
 
 /** Parts of libp2p's options. */
@@ -72,8 +68,7 @@ export async function carriers(init: CarriersInit): Promise<Carriers> {
       interfaceAddresses: service,
       ...(init.webSockets && { webSockets: init.webSockets.serve(pending) }),
       // No AutoNAT: to test a public address, it takes the open connection to that peer and then closes it.
-      ...(init.relayClient && { dcutr: dcutr() }),
-      ...(init.relayServer && { relay: relayFor(init.relayServer) }),
+      ...(init.relayServer && { relay: relayFor(init.relayServer), stun: stunService(init.onWarning) }),
     },
   }
 }

@@ -1,7 +1,8 @@
 import type { PeerId } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
+import { hostOf } from '../host.ts'
 import { interfaceRank, ownInterfaces } from '../interfaces.ts'
-import { isRelayed } from './addresses.ts'
+import { endpointOf, isPlainTcp, isRelayed } from './addresses.ts'
 
 interface Components {
   peerId: PeerId
@@ -31,6 +32,19 @@ export class InterfaceAddresses {
       .filter(address => !confirmed.some(each => each.equals(address)))
     const interfaces = ownInterfaces()
     const rank = (address: Multiaddr): number => interfaceRank(address.getComponents()[0]?.value ?? '', interfaces)
-    return [...confirmed, ...withheld].toSorted((a, b) => rank(a) - rank(b))
+    return fewPerPrefix([...confirmed, ...withheld]).toSorted((a, b) => rank(a) - rank(b))
   }
+}
+
+/**
+ * Privacy extensions give a host up to eight IPv6 addresses in one /64, which would crowd out all others. The stable one is listed first
+ * or last, depending on the system.
+ */
+function fewPerPrefix(addresses: readonly Multiaddr[]): Multiaddr[] {
+  const groups = Map.groupBy(addresses, address => {
+    if (!isPlainTcp(address)) return address
+    const { host, port } = endpointOf(address)
+    return `${hostOf(host)} ${port}`
+  })
+  return [...groups.values()].flatMap(same => same.filter((_, i) => i === 0 || i === same.length - 1))
 }

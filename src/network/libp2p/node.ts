@@ -1,13 +1,14 @@
 import { circuitRelayTransport } from '@libp2p/circuit-relay-v2'
 import { type GossipSub, type GossipSubComponents, type GossipsubOpts, gossipsub } from '@libp2p/gossipsub'
 import { type Identify, identify, identifyPush } from '@libp2p/identify'
-import type { Libp2p, PrivateKey, ServiceMap } from '@libp2p/interface'
+import type { Libp2p, MultiaddrConnection, PeerId, PrivateKey, ServiceMap, Upgrader } from '@libp2p/interface'
 import { type Ping, ping } from '@libp2p/ping'
 import { yamux } from '@libp2p/yamux'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p } from 'libp2p'
 import type { AdmissionGate } from '../admission.ts'
 import { MAX_PUBLISH_BYTES } from '../transport.ts'
+import { byDialOrder, isWebRtc } from './addresses.ts'
 import { type CarriersInit, carriers } from './carriers.ts'
 import { MAX_INBOUND, MAX_PENDING } from './open-connections.ts'
 
@@ -17,12 +18,18 @@ export interface NodeInit extends CarriersInit {
   announce: readonly Multiaddr[]
   /** Decides about inbound connections once the peer has proven its id. @default admits all */
   admission?: AdmissionGate
+  /** Be reachable through a relay. */
+  relayClient: boolean
+  /** Whether the peer may get published messages. @default all */
+  isMember?(peer: string): boolean
 }
 
 interface Services extends ServiceMap {
   identify: Identify
   ping: Ping
   pubsub: GossipSub
+  /** What libp2p gives to services only. */
+  internals: { upgrader: Upgrader }
 }
 
 export type MurmurNode = Libp2p<Services>
@@ -53,13 +60,17 @@ export async function createNode(init: NodeInit): Promise<MurmurNode> {
   const pages = init.webSockets?.addresses.map(String) ?? []
   const announce = init.announce.map(String)
   const { transports, services, announceFilter, ...platform } = await carriers(init)
+  const isRefused = (peer: PeerId, { remoteAddr }: MultiaddrConnection): boolean =>
+    init.admission?.admits({ kind: 'connection', peer: peer.toString(), address: remoteAddr.toString() }) === false
   return await createLibp2p({
     ...platform,
     start: false,
     connectionGater: {
       denyDialMultiaddr: () => false, // in browsers libp2p refuses private addresses and those without TLS
-      denyInboundEncryptedConnection: (peer, { remoteAddr }) =>
-        init.admission?.admits({ kind: 'connection', peer: peer.toString(), address: remoteAddr.toString() }) === false,
+      denyInboundEncryptedConnection: isRefused,
+      // With ICE, the peer ids decide which side counts as the dialler.
+      denyOutboundEncryptedConnection: (peer, connection) =>
+        isWebRtc(connection.remoteAddr) && isRefused(peer, connection),
     },
     privateKey: init.privateKey,
     peerStore: { maxAddressAge: ADDRESS_MS },
@@ -85,6 +96,8 @@ export async function createNode(init: NodeInit): Promise<MurmurNode> {
       inboundConnectionThreshold: 1000,
       maxIncomingPendingConnections: 2 * MAX_PENDING,
       maxConnections: 4 * MAX_INBOUND,
+      addressSorter: (a, b) =>
+        Math.sign(byDialOrder(a.multiaddr, b.multiaddr) || Number(b.isCertified) - Number(a.isCertified)) as -1 | 0 | 1,
     },
     // The monitor drops a connection at the first late ping; a busy machine answers late.
     connectionMonitor: { pingTimeout: { minTimeout: 30_000 } },
@@ -108,6 +121,7 @@ export async function createNode(init: NodeInit): Promise<MurmurNode> {
         // A peer that grafts before it has shown its credential is pruned, and must not wait for a minute.
         pruneBackoff: 5000,
       }),
+      internals: ({ upgrader }: Services['internals']) => ({ upgrader }),
       ...services,
     },
   })

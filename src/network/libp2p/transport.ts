@@ -24,11 +24,22 @@ import {
   type TopicValidator,
   type Transport,
 } from '../transport.ts'
-import { furthestFirst, isRelayed, originOf, parseInvitation, parseOwnAddress, usableAddresses } from './addresses.ts'
+import {
+  confinedTo,
+  furthestFirst,
+  isRelayed,
+  isWebRtc,
+  originOf,
+  parseInvitation,
+  parseOwnAddress,
+  usableAddresses,
+} from './addresses.ts'
+import { bestConnection } from './best-connection.ts'
 import type { RelayLimits } from './carriers.ts'
 import { Discovery } from './discovery.ts'
 import { dialFailure, listenFailure } from './failures.ts'
-import { renewGossip } from './gossip-renewal.ts'
+import { gossipDirectly, renewGossip } from './gossip-renewal.ts'
+import { DirectConnections } from './ice/direct-connections.ts'
 import { loadIdentity, temporaryIdentity } from './identity.ts'
 import { Lanes } from './lanes.ts'
 import { createNode, type MurmurNode } from './node.ts'
@@ -49,7 +60,7 @@ export interface Libp2pTransportInit {
   privateKey?: PrivateKey
   /**
    * Addresses to listen on; none for a peer that only dials.
-   * @default ['/ip4/0.0.0.0/tcp/0']: any free port
+   * @default ['/ip4/0.0.0.0/tcp/0', '/ip6/::/tcp/0']: any free port
    */
   listen?: readonly string[]
   /** Addresses to announce instead of those listened on, for a peer behind a port forwarding. @default [] */
@@ -59,9 +70,11 @@ export interface Libp2pTransportInit {
   /** Finds peers of the local network by multicast. @default false */
   mdns?: boolean
   relay?: {
-    /** Be reachable through a relay among the known peers, and hole-punch from there. @default false */
+    /** Be reachable through a relay among the known peers. @default false */
     client?: boolean
-    /** Relay for others, within limits. @default only with `webSockets`, so that peers without them and pages reach each other */
+    /** Replace relayed connections with direct ones by ICE, where the routers permit it. @default true */
+    holePunching?: boolean
+    /** Relay for others, within limits, and answer STUN. @default only with `webSockets`, so that peers without them and pages reach each other */
     server?: boolean | RelayLimits
   }
   /** Where libp2p's own metrics go: connections, streams, bytes by protocol. @default nowhere */
@@ -79,6 +92,8 @@ export interface Libp2pTransportInit {
   admission?: AdmissionGate
   /** Others get no published messages, are introduced to nobody, and do not count as neighbours. @default all are members */
   isMember?(peer: PeerId): boolean
+  /** Told of what fails without stopping the transport, such as a STUN port that is in use. */
+  onWarning?(message: string): void
 }
 
 /**
@@ -89,7 +104,7 @@ export interface Libp2pTransportInit {
 export async function libp2pTransport(init: Libp2pTransportInit = {}): Promise<Transport> {
   const neighbours = atLeast('neighbours', init.neighbours ?? 8, 0)
   const intervalMs = atLeast('discoveryMs', init.discoveryMs ?? 5000, 50)
-  const listen = (init.listen ?? ['/ip4/0.0.0.0/tcp/0']).map(each => parseOwnAddress(each, 'listen'))
+  const listen = (init.listen ?? ['/ip4/0.0.0.0/tcp/0', '/ip6/::/tcp/0']).map(each => parseOwnAddress(each, 'listen'))
   const announce = (init.announce ?? []).map(each => parseOwnAddress(each, 'announce'))
   // The relay of an invitation introduces the other peers, and outlives the inviting one.
   const introducers = new Set(init.bootstrap?.flatMap(each => [each, ...relaysOf(each)]))
@@ -120,6 +135,7 @@ export async function libp2pTransport(init: Libp2pTransportInit = {}): Promise<T
     relayServer: server === true ? {} : server || undefined,
     admission,
     isMember: init.isMember,
+    onWarning: init.onWarning,
   })
   await lanes.serve(node)
   const connections = new OpenConnections(isMember)
@@ -130,7 +146,11 @@ export async function libp2pTransport(init: Libp2pTransportInit = {}): Promise<T
   const own = { listen: listen.map(String), relays }
   const transport = new Libp2pTransport({ node, lanes, connections, offences }, own, inner => {
     const components = { node, transport: admission.guard(inner), random: random(seed) }
-    return new Discovery(components, { bootstrap, neighbours, intervalMs, isMember: init.isMember })
+    const punches = init.relay?.holePunching ?? true
+    return {
+      discovery: new Discovery(components, { bootstrap, neighbours, intervalMs, isMember: init.isMember }),
+      direct: punches ? new DirectConnections(components, { isMember, bindAddress: confinedTo(listen) }) : undefined,
+    }
   })
   return admission.guard(transport)
 }
@@ -160,6 +180,7 @@ class Libp2pTransport implements Transport {
   readonly #listen: readonly string[]
   readonly #relays: readonly Multiaddr[]
   readonly #discovery: Discovery
+  readonly #direct: DirectConnections | undefined
   /** Relayed connections whose peers were sought without a relay. */
   readonly #relayed = new WeakSet<Connection>()
   readonly #stopping = new AbortController()
@@ -168,7 +189,7 @@ class Libp2pTransport implements Transport {
   constructor(
     { node, lanes, connections, offences }: Libp2pComponents,
     { listen, relays }: { listen: readonly string[]; relays: readonly Multiaddr[] },
-    makeDiscovery: (transport: Transport) => Discovery,
+    makeServices: (transport: Transport) => { discovery: Discovery; direct?: DirectConnections },
   ) {
     this.id = node.peerId.toString()
     this.#node = node
@@ -177,7 +198,9 @@ class Libp2pTransport implements Transport {
     this.#offences = offences
     this.#listen = listen
     this.#relays = relays
-    this.#discovery = makeDiscovery(this)
+    const { discovery, direct } = makeServices(this)
+    this.#discovery = discovery
+    this.#direct = direct
   }
 
   addresses(): string[] {
@@ -197,6 +220,8 @@ class Libp2pTransport implements Transport {
     }
     for (const topic of this.#node.services.pubsub.topicValidators.keys()) this.#node.services.pubsub.subscribe(topic)
     renewGossip(this.#node, this.#stopping.signal)
+    gossipDirectly(this.#node, this.#stopping.signal)
+    await this.#direct?.start(this.#stopping.signal)
     await this.#discovery.start(this.#stopping.signal)
   }
 
@@ -209,6 +234,7 @@ class Libp2pTransport implements Transport {
   async #stop(): Promise<void> {
     await this.#discovery.stopped()
     await this.#node.stop()
+    this.#direct?.close()
   }
 
   async dial(address: string, signal: AbortSignal): Promise<PeerId> {
@@ -239,7 +265,11 @@ class Libp2pTransport implements Transport {
   }
 
   async open(peer: PeerId, protocol: string, signal: AbortSignal, expectedBytes = 0): Promise<Channel> {
-    const connection = await this.#connect(peer, signal)
+    let connection = await this.#connect(peer, signal)
+    if (expectedBytes > 0 && !connection.direct) {
+      await this.#direct?.beforeTransfer(connection, expectedBytes, signal)
+      connection = await this.#connect(peer, signal)
+    }
     if (expectedBytes > 0) this.#connections.use(connection)
     try {
       const until = this.#until(signal)
@@ -308,7 +338,7 @@ class Libp2pTransport implements Transport {
       const id = parsePeerId(peer)
       // libp2p would dial anew where a relay limits the connection.
       const connected = bestConnection(this.#node.getConnections(id))
-      if (connected?.direct === false) this.#seekDirect(connected)
+      if (connected && (!connected.direct || isWebRtc(connected.remoteAddr))) this.#seekDirect(connected)
       return connected ?? (await this.#node.dial(id, { signal: this.#until(signal) }))
     } catch (error) {
       this.#throwIfOver(signal)
@@ -317,7 +347,7 @@ class Libp2pTransport implements Transport {
     }
   }
 
-  /** Tries once for each relayed connection to reach the peer without a relay, as it may be in the same network. */
+  /** Tries once for each relayed or ICE connection to reach the peer by TCP, as it may be in the same network. */
   #seekDirect(relayed: Connection): void {
     if (this.#relayed.has(relayed)) return
     this.#relayed.add(relayed)
@@ -325,7 +355,7 @@ class Libp2pTransport implements Transport {
       const { addresses } = await this.#node.peerStore.get(relayed.remotePeer)
       const known = addresses.map(({ multiaddr }) => multiaddr.toString())
       const direct = usableAddresses(relayed.remotePeer.toString(), known).filter(address => !isRelayed(address))
-      if (direct.length > 0) await this.#node.dial(direct, { signal: this.#stopping.signal })
+      if (direct.length > 0) await this.#node.dial(direct, { signal: this.#stopping.signal, force: relayed.direct })
       else this.#relayed.delete(relayed) // after a relayed invitation, its other addresses are yet to come
     }
     seek().catch(() => {}) // the relay stays
@@ -364,11 +394,6 @@ class Libp2pTransport implements Transport {
     signal.throwIfAborted()
     this.#stopping.signal.throwIfAborted()
   }
-}
-
-function bestConnection(connections: readonly Connection[]): Connection | undefined {
-  const open = connections.filter(({ status }) => status === 'open')
-  return open.find(({ direct }) => direct) ?? open[0]
 }
 
 function verdict(message: Message, validate: TopicValidator): TopicValidatorResult {

@@ -3,12 +3,13 @@ export interface DirectMessage {
   type: 'connect'
   /** For this connection alone. */
   port: MessagePort
+  iceServers: RTCIceServer[]
 }
 
-/** What a worker tells its page over that port. Descriptions are SDP, with all candidates. */
+/** What a worker tells its page over that port. Descriptions are SDP, with the candidates gathered in time. */
 export type DirectRequest =
   /** Describe this side, as an answer if the other one has made an offer. */
-  { type: 'describe'; offer?: string } | { type: 'accept'; answer: string } | { type: 'close' }
+  { type: 'describe'; offer?: string; gatheringMs: number } | { type: 'accept'; answer: string } | { type: 'close' }
 
 export type DirectReply =
   /** Not open yet. */

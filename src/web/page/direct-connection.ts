@@ -1,11 +1,8 @@
-import type { DirectReply, DirectRequest } from '../api/direct-protocol.ts'
+import type { DirectMessage, DirectReply, DirectRequest } from '../api/direct-protocol.ts'
 
-/**
- * Browsers have WebRTC in pages only: makes one connection for the worker at the other end of the port, which gets its channel.
- * No server is asked for this device's public address, so only devices that reach each other as they are connect.
- */
-export function openDirectConnection(port: MessagePort): void {
-  const connection = new RTCPeerConnection()
+/** Browsers have WebRTC in pages only: makes one connection for the worker at the other end of the port, which gets its channel. */
+export function openDirectConnection({ port, iceServers }: DirectMessage): void {
+  const connection = new RTCPeerConnection({ iceServers })
   const tell = (reply: DirectReply, transfer: Transferable[] = []) => port.postMessage(reply, transfer)
   const end = () => {
     connection.close()
@@ -35,7 +32,7 @@ async function answer(
   if (request.type === 'accept') return await connection.setRemoteDescription({ type: 'answer', sdp: request.answer })
   if (request.offer !== undefined) await connection.setRemoteDescription({ type: 'offer', sdp: request.offer })
   await connection.setLocalDescription()
-  await allCandidates(connection)
+  await Promise.race([allCandidates(connection), new Promise(resolve => setTimeout(resolve, request.gatheringMs))])
   tell({ type: 'description', description: connection.localDescription!.sdp })
 }
 

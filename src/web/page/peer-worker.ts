@@ -11,7 +11,7 @@ export interface PeerWorker {
 export function startPeerWorker(hear: (message: PeerMessage) => void): PeerWorker {
   const worker = new Worker('/peer.js', { type: 'module', name: 'peer' })
   worker.addEventListener('message', ({ data }: MessageEvent<PeerMessage | DirectMessage>) => {
-    if (data.type === 'connect') openDirectConnection(data.port)
+    if (data.type === 'connect') openDirectConnection(data)
     else hear(data)
   })
   worker.addEventListener('error', ({ message = 'it did not load' }) => {

@@ -1,32 +1,41 @@
 import type { AbstractMultiaddrConnectionInit } from '@libp2p/utils'
+import { ChannelConnection } from '../../network/libp2p/ice/channel-connection.ts'
+import { GATHERING_MS, type IceSession, type SessionInit } from '../../network/libp2p/ice/session.ts'
 import type { DirectMessage, DirectReply, DirectRequest } from '../api/direct-protocol.ts'
-import { ChannelConnection } from './channel-connection.ts'
+
+/** A browser has room for some hundred, in all its pages. */
+export const MAX_SESSIONS = 32
+
+export async function openSession(init: SessionInit): Promise<IceSession> {
+  return new PageSession(init)
+}
 
 /** One WebRTC connection, which this worker's page holds. */
-export class PageConnection {
+class PageSession implements IceSession {
   readonly #port: MessagePort
   readonly #init: AbstractMultiaddrConnectionInit
   readonly #channel = Promise.withResolvers<ChannelConnection>()
   readonly #description = Promise.withResolvers<string>()
   readonly #ended = new AbortController()
 
-  constructor(init: AbstractMultiaddrConnectionInit) {
+  constructor({ connection, stun }: SessionInit) {
     const { port1, port2 } = new MessageChannel()
-    this.#init = init
+    this.#init = connection
     this.#port = port1
     port1.addEventListener('message', ({ data }: MessageEvent<DirectReply>) => this.#receive(data))
     port1.start()
-    postMessage({ type: 'connect', port: port2 } satisfies DirectMessage, { transfer: [port2] })
+    const iceServers = stun
+      ? [{ urls: `stun:${stun.host.includes(':') ? `[${stun.host}]` : stun.host}:${stun.port}` }]
+      : []
+    postMessage({ type: 'connect', port: port2, iceServers } satisfies DirectMessage, { transfer: [port2] })
   }
 
-  /** Fires when the page cannot connect or has lost the connection, and after `close`. */
   get ended(): AbortSignal {
     return this.#ended.signal
   }
 
-  /** @returns this side's offer, or its answer to the other one's */
   describe(offer?: string): Promise<string> {
-    this.#tell({ type: 'describe', offer })
+    this.#tell({ type: 'describe', offer, gatheringMs: GATHERING_MS })
     return this.#description.promise
   }
 
@@ -34,7 +43,6 @@ export class PageConnection {
     this.#tell({ type: 'accept', answer })
   }
 
-  /** Resolves when bytes can be sent. This one ends with what it returns. */
   async opened(signal: AbortSignal): Promise<ChannelConnection> {
     const connection = await this.#channel.promise
     await connection.opened(signal)

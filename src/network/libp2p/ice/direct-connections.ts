@@ -1,0 +1,175 @@
+import type { Connection, IdentifyResult } from '@libp2p/interface'
+import { multiaddr } from '@multiformats/multiaddr'
+import * as z from 'zod'
+import { systemClock } from '../../../core/clock.ts'
+import { withDeadline } from '../../../core/deadline.ts'
+import { receiveMessage, sendMessage } from '../../messages.ts'
+import { Quota } from '../../quota.ts'
+import { request } from '../../request.ts'
+import type { Channel, PeerId, Transport } from '../../transport.ts'
+import type { MurmurNode } from '../node.ts'
+import { MAX_SESSIONS, openSession } from './open-session.ts'
+import type { IceSession } from './session.ts'
+import { stunEndpoint } from './stun-endpoint.ts'
+
+/** Over a relayed connection: one offer, one answer, both JSON. */
+const PROTOCOL = '/murmuration/webrtc/1.0.0'
+
+const Description = z.strictObject({
+  sdp: z
+    .string()
+    .max(8192)
+    .refine(sdp => !/^m=(?!application )/m.test(sdp), 'only a data channel may be described'),
+})
+
+/** Attempts with one peer, whoever begins. */
+const MOST_ATTEMPTS = { most: 6, ms: 60_000 }
+
+const CONNECT_MS = 15_000
+
+/** The pause between attempts grows by `factor`. They never end, as a laptop may move to a better network. */
+const RETRY = { firstMs: 1_000, factor: 4, lastMs: 600_000 }
+
+/** The age of a relayed connection by which a direct one has usually been made. */
+const SETTLING_MS = 5_000
+const POLL_MS = 50
+
+export interface DirectConnectionsInit {
+  /** Only members learn this host's addresses. */
+  isMember(peer: PeerId): boolean
+  /** @default all local addresses */
+  bindAddress?: string
+}
+
+/**
+ * Connects peers and pages by ICE once a relay has connected them. The data channel gets the same Noise handshake and admission as a
+ * TCP socket. The relayed connection stays open, and takes over whenever there is no direct one.
+ */
+export class DirectConnections {
+  readonly #node: MurmurNode
+  readonly #transport: Transport
+  readonly #init: DirectConnectionsInit
+  readonly #attempts = new Quota(systemClock, MOST_ATTEMPTS)
+  readonly #sessions = new Set<IceSession>()
+  /** Peers with which an attempt is under way. */
+  readonly #connecting = new Set<PeerId>()
+  readonly #maintained = new WeakSet<Connection>()
+
+  /** @param transport the node behind its admission gate */
+  constructor({ node, transport }: { node: MurmurNode; transport: Transport }, init: DirectConnectionsInit) {
+    this.#node = node
+    this.#transport = transport
+    this.#init = init
+  }
+
+  /** Makes connections until the signal fires. */
+  async start(signal: AbortSignal): Promise<void> {
+    await this.#transport.handle(PROTOCOL, channel => this.#answer(channel, signal))
+    const onIdentify = ({ detail: { connection, protocols } }: CustomEvent<IdentifyResult>): void => {
+      const isOfferer = this.#transport.id < connection.remotePeer.toString()
+      if (!isOfferer || connection.direct || !protocols.includes(PROTOCOL) || this.#maintained.has(connection)) return
+      this.#maintained.add(connection)
+      const closed = new AbortController()
+      connection.addEventListener('close', () => closed.abort())
+      this.#maintain(connection, AbortSignal.any([signal, closed.signal])).catch(() => {}) // only the signal ends it
+    }
+    this.#node.addEventListener('peer:identify', onIdentify, { signal })
+  }
+
+  /** Ends what the stopped node could not close politely. */
+  close(): void {
+    for (const session of this.#sessions) session.close()
+  }
+
+  /**
+   * A stream stays on the path on which it began, so a transfer waits for a direct connection that may be about to open: for a
+   * second, which no caller takes for a failure, or longer if it is large.
+   */
+  async beforeTransfer(relayed: Connection, bytes: number, signal: AbortSignal): Promise<void> {
+    const end = systemClock.now() + Math.max(1_000, bytes / 4_000)
+    const isOver = (): boolean => this.#isDirect(relayed.remotePeer.toString()) || systemClock.now() > end
+    await whileSettling(relayed, isOver, signal)
+  }
+
+  async #maintain(relayed: Connection, signal: AbortSignal): Promise<void> {
+    const peer = relayed.remotePeer.toString()
+    await whileSettling(relayed, () => this.#init.isMember(peer), signal)
+    for (let pause = RETRY.firstMs; relayed.status === 'open'; ) {
+      if (!this.#isDirect(peer)) await this.#offer(peer, relayed.remoteAddr.toString(), signal).catch(() => {})
+      await systemClock.sleep(pause, signal)
+      pause = this.#isDirect(peer) ? RETRY.firstMs : Math.min(pause * RETRY.factor, RETRY.lastMs)
+    }
+  }
+
+  #isDirect(peer: PeerId): boolean {
+    return this.#transport.pathTo?.(peer) === 'direct'
+  }
+
+  #offer(peer: PeerId, address: string, signal: AbortSignal): Promise<void> {
+    return this.#connect({ peer, address }, 'outbound', signal, (session, until) =>
+      request(this.#transport.open(peer, PROTOCOL, until), async channel => {
+        await sendMessage(channel, { sdp: await session.describe() }, until)
+        session.accept((await receiveMessage(channel, Description, until)).sdp)
+      }),
+    )
+  }
+
+  #answer(channel: Channel, signal: AbortSignal): Promise<void> {
+    return this.#connect(channel, 'inbound', signal, async (session, until) => {
+      const { sdp } = await receiveMessage(channel, Description, until)
+      await sendMessage(channel, { sdp: await session.describe(sdp) }, until)
+      await channel.close()
+    })
+  }
+
+  async #connect(
+    { peer, address }: Pick<Channel, 'peer' | 'address'>,
+    direction: Connection['direction'],
+    signal: AbortSignal,
+    negotiate: (session: IceSession, signal: AbortSignal) => Promise<void>,
+  ): Promise<void> {
+    if (!this.#mayConnect(peer)) throw new Error(`No direct connection to peer ${peer} now`)
+    this.#connecting.add(peer)
+    try {
+      const session = await this.#openSession(address, direction)
+      const over = AbortSignal.any([signal, session.ended])
+      await withDeadline(systemClock, CONNECT_MS, 'A direct connection', over, async until => {
+        await negotiate(session, until)
+        const { upgrader } = this.#node.services.internals
+        const connection = await session.opened(until)
+        if (direction === 'inbound') await upgrader.upgradeInbound(connection, { signal: until })
+        else await upgrader.upgradeOutbound(connection, { signal: until })
+      }).catch((error: unknown) => {
+        session.close()
+        throw error
+      })
+    } finally {
+      this.#connecting.delete(peer)
+    }
+  }
+
+  #mayConnect(peer: PeerId): boolean {
+    const isRoom = this.#sessions.size + this.#connecting.size < MAX_SESSIONS
+    const isNeeded = !this.#isDirect(peer) && !this.#connecting.has(peer)
+    return isRoom && isNeeded && this.#init.isMember(peer) && this.#attempts.admits(peer)
+  }
+
+  async #openSession(relayed: string, direction: Connection['direction']): Promise<IceSession> {
+    const stun = await stunEndpoint(this.#node, multiaddr(relayed))
+    // The address ends with the peer's id, which the handshake then demands.
+    const remoteAddr = multiaddr(relayed.replace('/p2p-circuit/', '/p2p-circuit/webrtc/'))
+    const log = this.#node.logger.forComponent('murmuration:direct')
+    // A swarm on loopback opens no port to the network.
+    const bindAddress = this.#init.bindAddress ?? (stun?.host === '127.0.0.1' ? stun.host : undefined)
+    const session = await openSession({ connection: { remoteAddr, direction, log }, stun, bindAddress })
+    this.#sessions.add(session)
+    session.ended.addEventListener('abort', () => this.#sessions.delete(session))
+    return session
+  }
+}
+
+/** Waits for a condition, but only while the connection is new. */
+async function whileSettling(relayed: Connection, isDone: () => boolean, signal: AbortSignal): Promise<void> {
+  const end = systemClock.now() + SETTLING_MS - Math.max(0, systemClock.date() - relayed.timeline.open)
+  while (!isDone() && systemClock.now() < end) await systemClock.sleep(POLL_MS, signal)
+}
