@@ -1,9 +1,10 @@
 import { once } from 'node:events'
 import { hostname } from 'node:os'
-import type { Command } from 'commander'
+import { type Command, Option } from 'commander'
 import { peerNameOf } from '../../core/peer-name.ts'
 import type { BootstrapNode, BootstrapNodeInit } from '../../network/libp2p/bootstrap-node.ts'
 import { type AdmissionOptions, addAdmissionOptions, openGate } from '../admission-options.ts'
+import { integer } from '../arguments.ts'
 import { addCommand, type CommandContext, commandName, type Runner } from '../command.ts'
 import { formatCount, shortPeer } from '../format.ts'
 import { announceOption, listenOption } from '../network-options.ts'
@@ -14,6 +15,8 @@ interface BootstrapOptions extends AdmissionOptions, WebOption {
   listen: string[]
   announce?: string[]
   identity: string
+  reservations: number
+  relayMib: number
 }
 
 export function addBootstrap(program: Command, run: Runner): void {
@@ -21,9 +24,9 @@ export function addBootstrap(program: Command, run: Runner): void {
     name: 'bootstrap',
     summary: 'Run an always-on node that introduces peers to each other',
     description:
-      'The node serves any number of runs and trains nothing. It relays traffic for peers behind NAT, within limits.',
+      'The node serves any number of runs and trains nothing. It answers STUN, so that peers behind NAT connect directly, and relays for those that cannot.',
     examples: [
-      ['murmur bootstrap', 'Listen on TCP port 4001 of all interfaces'],
+      ['murmur bootstrap', 'Listen on TCP and UDP port 4001 of all interfaces'],
       ['murmur bootstrap --listen /ip4/127.0.0.1/tcp/0', 'Listen on any free port, for this machine only'],
       ['murmur bootstrap --announce /dns4/murmur.example.org/tcp/4001', 'Run behind port forwarding'],
     ],
@@ -31,20 +34,38 @@ export function addBootstrap(program: Command, run: Runner): void {
   command
     .addOption(listenOption(4001))
     .addOption(announceOption())
-    .option('--identity <file>', 'Private key, which fixes the peer id; created if missing', 'bootstrap.key')
+    .addOption(
+      new Option('--identity <file>', 'Private key, which fixes the peer id; created if missing')
+        .env('MURMUR_IDENTITY')
+        .default('bootstrap.key'),
+    )
+    .addOption(
+      new Option('--reservations <number>', 'Peers behind NAT to serve at once')
+        .env('MURMUR_RESERVATIONS')
+        .argParser(integer(1))
+        .default(128),
+    )
+    .addOption(
+      new Option('--relay-mib <number>', 'MiB that a relayed connection may carry')
+        .env('MURMUR_RELAY_MIB')
+        .argParser(integer(1, 2 ** 32))
+        .default(4096),
+    )
 
   addWebOption(addAdmissionOptions(command)).action(run(bootstrap))
 }
 
 async function bootstrap(context: CommandContext, options: BootstrapOptions): Promise<void> {
   const { output, interrupt, signal } = context
-  const { listen, announce, identity } = options
+  const { listen, announce, identity, reservations, relayMib } = options
   const admission = await openGate(options, signal)
   await using resources = new AsyncDisposableStack()
   const page = await serveWeb(context, options, resources)
   const node = await createNode({
     ...{ listen, announce, identityPath: identity, admission },
     webSockets: page?.gate,
+    relay: { reservations, bytes: relayMib * 2 ** 20 },
+    onWarning: message => output.warn(message),
   })
   await node.start()
   try {

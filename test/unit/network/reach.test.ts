@@ -1,6 +1,6 @@
 import test from 'ava'
 import { noteReach } from '../../../src/cli/reach-note.ts'
-import { type Interfaces, interfaceRank } from '../../../src/network/interfaces.ts'
+import { defaultListen, type Interfaces, interfaceRank } from '../../../src/network/interfaces.ts'
 import { reachOf } from '../../../src/network/reach.ts'
 import { ownInvitations } from '../../../src/peer/joining/own-invitations.ts'
 
@@ -30,6 +30,13 @@ test('physical interfaces precede VPNs and container bridges, and IPv4 precedes 
     best.toReversed().sort((a, b) => interfaceRank(a, own) - interfaceRank(b, own)),
     best,
   )
+})
+
+test('by default a peer listens on IPv6 where its network has no IPv4', t => {
+  const four = '/ip4/0.0.0.0/tcp/7'
+  t.deepEqual(defaultListen(7, machine({ eth0: '3fff::1', docker0: '172.17.0.1' })), [four, '/ip6/::/tcp/7'])
+  t.deepEqual(defaultListen(7, machine({ eth0: '3fff::1 192.168.1.2' })), [four])
+  t.deepEqual(defaultListen(7, machine({ eth0: 'fe80::1' })), [four])
 })
 
 test('the first invitation is the one that most others can use', async t => {
