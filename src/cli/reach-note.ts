@@ -18,5 +18,9 @@ export function noteReach(
     output.warn(`this ${what} works on this machine only (loopback): check --listen and the network connection`)
   } else if (reach === 'network') {
     output.line(`This ${what} works within its private network only. For other networks, ${REMEDIES[what]}.`)
+  } else if (printed?.split(',').every(address => address.startsWith('/ip6/') || reachOf(address) !== 'internet')) {
+    output.line(
+      `From other networks this ${what} needs IPv6, which many routers block. If it fails, ${REMEDIES[what]}.`,
+    )
   }
 }

@@ -67,7 +67,7 @@ await node.start()
 const bootstrap = node.addresses().slice(0, 1)
 const open = await member({ listen: ['/ip6/::/tcp/0'] })
 await addInterface('wlan0', '192.168.1.2/24')
-const home = await member({})
+const home = await member({ listen: ['/ip4/0.0.0.0/tcp/0'] })
 // Like peers behind NAT, these accept no connection.
 const founder = await member({ listen: [], bootstrap })
 const survivor = await member({ listen: [], bootstrap })

@@ -34,6 +34,16 @@ export function parseInvitation(text: string): { address: Multiaddr; peer: strin
 }
 
 /**
+ * Also accepts a bare TCP address: a scheduler knows hosts and ports before any peer has an id. Whoever answers there must still
+ * show a ticket to take part in a private run.
+ * @throws MurmurError `INVITATION_MALFORMED`
+ */
+export function parseDialAddress(text: string): { address: Multiaddr; peer?: string } {
+  const address = /^\/(ip|dns)[46]?\/[^/]+\/tcp\/\d+$/.test(text) && tryParse(text)
+  return address ? { address } : parseInvitation(text)
+}
+
+/**
  * Checks an address that this peer listens on or announces.
  * @throws MurmurError `USAGE`
  */

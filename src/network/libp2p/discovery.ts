@@ -14,7 +14,7 @@ import { PastPeers } from './past-peers.ts'
 import { answerWithPeers, askForPeers, type KnownPeer, MAX_PEERS, PEERS_PROTOCOL } from './peers-protocol.ts'
 
 export interface DiscoveryInit {
-  bootstrap: readonly { address: Multiaddr; peer: PeerId }[]
+  bootstrap: readonly { address: Multiaddr; peer?: PeerId }[]
   /** Neighbours to look for. */
   neighbours: number
   /** Milliseconds between questions, give or take a third. */
@@ -54,6 +54,8 @@ export class Discovery {
   readonly #running = new Set<Promise<void>>()
   #signal = AbortSignal.abort()
   readonly #asking = new Set<PeerId>()
+  /** Who last answered at each bootstrap address. */
+  readonly #introducers = new Map<Multiaddr, PeerId>()
 
   constructor({ node, transport, random, clock }: DiscoveryComponents, init: DiscoveryInit) {
     this.#node = node
@@ -94,7 +96,7 @@ export class Discovery {
       listening,
     )
     for (const each of this.#init.bootstrap) {
-      if (each.peer !== this.#transport.id) this.#run(this.#keepConnected(each, signal))
+      if (each.peer !== this.#transport.id) this.#run(this.#keepConnected(each.address, signal))
     }
     this.#run(this.#askNowAndThen(signal))
   }
@@ -120,11 +122,14 @@ export class Discovery {
   }
 
   /** libp2p dials a bootstrap address once: this tries until it answers, and again when the connection was lost. */
-  async #keepConnected({ address, peer }: { address: Multiaddr; peer: PeerId }, signal: AbortSignal): Promise<void> {
-    const id = peerIdFromString(peer)
+  async #keepConnected(address: Multiaddr, signal: AbortSignal): Promise<void> {
     for (let retryMs = FIRST_RETRY_MS; !signal.aborted; ) {
       try {
-        await this.#within(DIAL_MS, signal, until => this.#node.dial(address, { signal: until }))
+        const { remotePeer: id } = await this.#within(DIAL_MS, signal, until =>
+          this.#node.dial(address, { signal: until }),
+        )
+        const peer = id.toString()
+        this.#introducers.set(address, peer)
         // The tag guards the connection when others are pruned.
         await this.#node.peerStore.merge(id, { tags: { 'murmuration-bootstrap': { value: 100 } } })
         const since = this.#clock.now()
@@ -157,7 +162,7 @@ export class Discovery {
       await this.#clock.sleep(this.#init.intervalMs * (2 / 3 + (this.#random.next() * 2) / 3), signal)
       this.#run(this.#returnToKnown(signal))
       const connected = this.#transport.connected()
-      const introducers = this.#init.bootstrap.map(each => each.peer).filter(peer => connected.includes(peer))
+      const introducers = [...this.#introducers.values()].filter(peer => connected.includes(peer))
       const asked = new Set([...introducers, ...this.#random.shuffle(connected).slice(0, 1)])
       for (const peer of asked) this.#run(this.#ask(peer, signal))
     }

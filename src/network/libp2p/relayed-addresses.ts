@@ -1,5 +1,5 @@
 import { RELAY_V2_HOP_CODEC } from '@libp2p/circuit-relay-v2'
-import type { Multiaddr } from '@multiformats/multiaddr'
+import { CODE_P2P, type Multiaddr } from '@multiformats/multiaddr'
 import { systemClock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
 import { reachOf } from '../reach.ts'
@@ -40,5 +40,5 @@ async function reserved(node: MurmurNode, relay: Multiaddr, signal: AbortSignal)
     }
     await systemClock.sleep(POLL_MS, signal)
   }
-  return `${relay}/p2p-circuit/p2p/${node.peerId}`
+  return `${relay.decapsulateCode(CODE_P2P)}/p2p/${remotePeer}/p2p-circuit/p2p/${node.peerId}`
 }

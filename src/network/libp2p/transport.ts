@@ -30,7 +30,7 @@ import {
   isRelayed,
   isWebRtc,
   originOf,
-  parseInvitation,
+  parseDialAddress,
   parseOwnAddress,
   usableAddresses,
 } from './addresses.ts'
@@ -108,7 +108,7 @@ export async function libp2pTransport(init: Libp2pTransportInit = {}): Promise<T
   const announce = (init.announce ?? []).map(each => parseOwnAddress(each, 'announce'))
   // The relay of an invitation introduces the other peers, and outlives the inviting one.
   const introducers = new Set(init.bootstrap?.flatMap(each => [each, ...relaysOf(each)]))
-  const bootstrap = [...introducers].map(each => parseInvitation(each))
+  const bootstrap = [...introducers].map(each => parseDialAddress(each))
   const privateKey =
     init.privateKey ?? (init.identityPath ? await loadIdentity(init.identityPath) : await temporaryIdentity())
   const server = init.relay?.server ?? init.webSockets !== undefined
@@ -238,7 +238,7 @@ class Libp2pTransport implements Transport {
   }
 
   async dial(address: string, signal: AbortSignal): Promise<PeerId> {
-    const invitation = parseInvitation(address)
+    const invitation = parseDialAddress(address)
     try {
       const connection = await this.#node.dial(invitation.address, { signal: this.#until(signal) })
       return connection.remotePeer.toString()
