@@ -98,6 +98,13 @@ export const RULES: readonly Rule[] = [
     message: (_, backend) => `Expected one of the backends webgpu, cuda for mixed precision, got ${backend}`,
   },
   {
+    any: ['gradientAveraging'],
+    with: ['webgpu'],
+    reason: 'This backend keeps gradients on the device.',
+    code: 'BACKEND_UNAVAILABLE',
+    message: () => 'webgpu keeps gradients on the device, where all-reduce cannot reach them: pass another --backend',
+  },
+  {
     any: ['someExperts'],
     with: ['webgpu'],
     reason: 'This backend updates all parameters.',
