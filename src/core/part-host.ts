@@ -20,7 +20,7 @@ export interface PartHost<Call, Result> extends PartLink<Call, Result> {
   readonly index: number
   /** Number of parts. */
   readonly count: number
-  /** Values that a micro-batch has between any two parts. */
+  /** Values that a micro-batch has between any two parts, at most. */
   readonly activations: number
   /** Micro-batches of other peers for which it has room at once. */
   readonly places: number

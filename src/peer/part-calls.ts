@@ -4,13 +4,13 @@ import { type Division, partName } from '../core/part-layout.ts'
 import type { Reputation } from '../core/reputation.ts'
 import type { StageHost } from '../core/stage-host.ts'
 import type { Telemetry } from '../core/telemetry.ts'
-import { NextStage } from '../exchange/pipeline/next-stage.ts'
+import { NextStage, type NextStageComponents } from '../exchange/pipeline/next-stage.ts'
 import { StageServer } from '../exchange/pipeline/stage-server.ts'
 import { SliceGroup } from '../exchange/slices/slice-group.ts'
 import { SliceServer } from '../exchange/slices/slice-server.ts'
 import type { PeerId, Transport } from '../network/transport.ts'
 
-interface PartCallsComponents {
+interface PartCallsComponents extends Pick<NextStageComponents, 'format' | 'fineTunes'> {
   transport: Transport
   clock: Clock
   telemetry: Telemetry

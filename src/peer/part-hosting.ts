@@ -8,6 +8,7 @@ import type { Random } from '../core/random.ts'
 import type { Reputation } from '../core/reputation.ts'
 import type { Telemetry } from '../core/telemetry.ts'
 import { AwaitedHosts } from '../exchange/calls/awaited-hosts.ts'
+import type { ActivationFormat } from '../exchange/pipeline/protocol.ts'
 import type { Membership } from '../network/membership/membership.ts'
 import type { Member } from '../network/membership/membership-view.ts'
 import type { Transport } from '../network/transport.ts'
@@ -24,6 +25,7 @@ interface PartHostingComponents {
   membership: Membership
   trainer: PeerTrainer
   run: string
+  specification?: { activations?: ActivationFormat | undefined; base?: object | undefined }
   /** Of this peer's part. */
   layout: ParameterLayout
 }
@@ -48,7 +50,17 @@ export class PartHosting {
     const hosts = (shard: string) => membership.hosts(shard)
     const stopping = new AbortController()
     const telemetry = reportingCalls(components)
-    const calls = connectPart({ ...components, telemetry, hosts, stopping: stopping.signal })
+    const { activations, base } = components.specification ?? {}
+    // A few channels of a pretrained model are thousands of times larger than the rest, which int8 would round to zero.
+    const format = activations ?? (base ? 'float16' : 'int8')
+    const calls = connectPart({
+      ...components,
+      format,
+      fineTunes: base !== undefined,
+      telemetry,
+      hosts,
+      stopping: stopping.signal,
+    })
     return calls && new PartHosting(components, calls, stopping)
   }
 

@@ -13,11 +13,14 @@ export interface StageGraphComponents extends PartGraphComponents {
   row: StageRow
   /** Only in the first stage. */
   head: HeadGraph | undefined
+  /** Makes micro-batches whose mean loss is the batch's: `inputs`, and what the head needs. @default equal shares of the batch */
+  divide?(batch: Batch): Batch[]
 }
 
 /** A micro-batch of this peer's own text that is on its way through the other stages. */
 interface OwnMicroBatch {
-  targets: Batch[string]
+  batch: Batch
+  slot: StageSlot
   /** Once the way has led to the head. */
   measured?: Measurement
 }
@@ -68,13 +71,17 @@ export class StageGraph extends PartGraph implements TrainingGraph, StageHost {
   #sendAll(batch: Batch): void {
     const copy = Object.fromEntries(Object.entries(batch).map(([name, values]) => [name, values.slice()]))
     const { signal } = this.#stop
-    for (const part of microBatches(copy, this.#microBatches)) {
+    for (const part of this.#divide(copy)) {
       const way = this.#train(part, signal).catch((error: unknown) => {
         if (!signal.aborted) this.gathered.fail(error)
       })
       this.#onTheirWay.add(way)
       void way.finally(() => this.#onTheirWay.delete(way))
     }
+  }
+
+  #divide(batch: Batch): Batch[] {
+    return this.#c.divide?.(batch) ?? microBatches(batch, this.#microBatches)
   }
 
   #cancel(reason: unknown): void {
@@ -84,9 +91,7 @@ export class StageGraph extends PartGraph implements TrainingGraph, StageHost {
 
   async evaluate(batch: Batch): Promise<Measurement> {
     const { signal } = this.#stop
-    const parts = microBatches(batch, this.#microBatches).map(part =>
-      this.#send(part, false, signal, async (_, measured) => measured),
-    )
+    const parts = this.#divide(batch).map(part => this.#send(part, false, signal, async (_, measured) => measured))
     return meanMeasurement(await Promise.all(parts))
   }
 
@@ -96,17 +101,17 @@ export class StageGraph extends PartGraph implements TrainingGraph, StageHost {
 
   /** Sends one of this peer's own micro-batches through all stages. @param then called while the slot is still taken */
   async #send<T>(
-    { inputs, targets }: Batch,
+    batch: Batch,
     trains: boolean,
     signal: AbortSignal,
     then: (slot: StageSlot, measured: Measurement, id: string) => Promise<T>,
   ): Promise<T> {
     return await this.#inSlot(signal, async slot => {
-      const own: OwnMicroBatch = { targets: targets! }
+      const own: OwnMicroBatch = { batch, slot }
       const id = randomId()
       this.#own.set(id, own)
       try {
-        await this.#handOn({ id, trains }, inputs!, slot, signal)
+        await this.#handOn({ id, trains }, batch.inputs!, slot, signal)
         if (own.measured) return await then(slot, own.measured, id)
         throw new MurmurError({ code: 'MESSAGE_INVALID', message: 'A micro-batch came back without its loss' })
       } finally {
@@ -133,14 +138,14 @@ export class StageGraph extends PartGraph implements TrainingGraph, StageHost {
   async #measure(call: StageCall, inputs: Float32Array, gradient: Float32Array): Promise<number> {
     const { head } = this.#c
     const own = this.#own.get(call.id)
-    if (!own) {
+    if (own?.slot.output.length !== inputs.length) {
       throw new MurmurError({
         code: 'MESSAGE_INVALID',
         message: 'Expected a micro-batch of this peer, got an unknown one',
       })
     }
     return await this.queue.run('head', async () => {
-      const batch = { inputs, targets: own.targets }
+      const batch = { ...own.batch, inputs }
       if (!call.trains) {
         own.measured = await head!.evaluate(batch)
         return own.measured.loss

@@ -9,18 +9,22 @@ import type { Channel, PeerId, Transport } from '../../network/transport.ts'
 import { UsualSize } from '../aggregation/usual-size.ts'
 import { AwaitedHosts } from '../calls/awaited-hosts.ts'
 import { HostChoice } from '../calls/host-choice.ts'
-import { CallRefused } from '../calls/protocol.ts'
+import { CallRefused, LONGEST_CALL } from '../calls/protocol.ts'
 import { CallTally, type CallTallyComponents } from '../calls/tally.ts'
 import { receiveValues, sendValues } from '../compression/streaming.ts'
 import { whileThere } from '../while-there.ts'
-import { ACTIVATIONS, GRADIENTS, STAGE_PROTOCOL, stageMessages } from './protocol.ts'
+import { type ActivationFormat, STAGE_CODECS, STAGE_PROTOCOL, stageMessages } from './protocol.ts'
 
 export interface NextStageComponents extends CallTallyComponents {
   transport: Transport
   clock: Clock
   reputation: Reputation
   run: string
-  stage: Pick<StageHost, 'index' | 'count'>
+  stage: Pick<StageHost, 'index' | 'count' | 'activations'>
+  /** @default 'int8' */
+  format?: ActivationFormat | undefined
+  /** Micro-batches are single examples, some of which the model knows by heart. @default false */
+  fineTunes?: boolean
   /** Live peers that host a stage and answer for it. */
   hosts(stage: number): readonly PeerId[]
 }
@@ -48,6 +52,8 @@ export class NextStage implements StageLink {
   readonly #awaited: AwaitedHosts
   /** This peer's own micro-batches that have not come back to its text yet. */
   readonly #away = new Set<string>()
+  /** Of the micro-batches so far. A rare long one must not miss a deadline that short ones have set. */
+  #lengths = { least: Infinity, most: 0 }
 
   constructor(components: NextStageComponents) {
     this.#c = components
@@ -69,6 +75,8 @@ export class NextStage implements StageLink {
     const isOwn = call.owner === undefined
     const own = { ...call, owner: call.owner ?? transport.id }
     if (!allFinite(activations)) throw invalid('The activations of a micro-batch are not finite')
+    const { least, most } = this.#lengths
+    this.#lengths = { least: Math.min(least, activations.length), most: Math.max(most, activations.length) }
     /** Hosts that say that the values of this micro-batch are invalid. */
     const doubting = new Set<PeerId>()
     let doubts = 0
@@ -80,7 +88,7 @@ export class NextStage implements StageLink {
         const loss = await this.#timed(peer, isOwn, signal, inner =>
           this.#call(peer, own, { activations, gradient }, inner),
         )
-        if (call.trains && !this.#sizes.limit(gradient)) this.#suspect(peer)
+        if (call.trains && !this.#sizes.limit(gradient, this.#kindOf(gradient, loss))) this.#suspect(peer)
         return loss
       } catch (error) {
         signal.throwIfAborted()
@@ -98,6 +106,11 @@ export class NextStage implements StageLink {
   /** The last stage has led one of this peer's own micro-batches back to its text. */
   returned(id: string): void {
     this.#away.delete(id)
+  }
+
+  /** The gradient of a hard example can be thousands of times that of an easy one, so only similar examples are compared. */
+  #kindOf({ length }: Float32Array, loss: number): string {
+    return this.#c.fineTunes ? `${length} ${Math.floor(Math.log2(Math.min(8, Math.max(2 ** -20, loss))))}` : ''
   }
 
   /** Says once what is wrong with a peer, until it finishes a micro-batch again. */
@@ -142,8 +155,10 @@ export class NextStage implements StageLink {
   ): Promise<number> {
     const { clock, stage, hosts } = this.#c
     const host = { isThere: () => hosts((stage.index + 1) % stage.count).includes(peer) }
+    const usual = this.#choice.deadline
+    const stretched = Math.min(LONGEST_CALL, (usual * this.#lengths.most) / this.#lengths.least)
     // Longer than for the calls that follow from this one, so that the peer before a silent one finds it out.
-    const deadline = (stage.count - stage.index) * this.#choice.deadline
+    const deadline = (stage.count - stage.index) * Math.max(usual, stretched)
     const since = this.#choice.begin(peer)
     try {
       const loss = await whileThere(clock, host, signal, present =>
@@ -165,7 +180,9 @@ export class NextStage implements StageLink {
     { activations, gradient }: Record<'activations' | 'gradient', Float32Array>,
     signal: AbortSignal,
   ): Promise<number> {
-    const { transport, clock, run, stage } = this.#c
+    const { transport, clock, run, stage, format = 'int8' } = this.#c
+    const codecs = STAGE_CODECS[format]
+    const shorter = activations.length < stage.activations && { values: activations.length }
     const start = clock.now()
     const channel = await transport.open(peer, STAGE_PROTOCOL, signal)
     const finish = (ms?: number) => {
@@ -175,10 +192,10 @@ export class NextStage implements StageLink {
     if (owner === transport.id) this.#away.add(id)
     try {
       const next = stage.index + 1
-      await stageMessages.send(channel, { type: 'pass', run, id, owner, stage: next, trains }, signal)
-      await sendValues(channel, ACTIVATIONS, activations, clock, signal)
+      await stageMessages.send(channel, { type: 'pass', run, id, owner, stage: next, trains, ...shorter }, signal)
+      await sendValues(channel, codecs.activations, activations, clock, signal)
       const loss = await this.#answer(channel, signal)
-      if (trains) await receiveValues(channel, GRADIENTS, gradient, signal)
+      if (trains) await receiveValues(channel, codecs.gradients, gradient, signal)
       if (this.#away.has(id)) throw unavailable('It did not come back to its text')
       finish(clock.now() - start)
       channel.close().catch(error => channel.abort(error))

@@ -2,6 +2,7 @@ import * as z from 'zod'
 import { messages } from '../../network/messages.ts'
 import { loss, refused } from '../calls/protocol.ts'
 import { float16 } from '../compression/float16.ts'
+import { float32 } from '../compression/float32.ts'
 import { int8 } from '../compression/int8.ts'
 
 /**
@@ -10,9 +11,15 @@ import { int8 } from '../compression/int8.ts'
  */
 export const STAGE_PROTOCOL = '/murmuration/stage/1.0.0'
 
-/** Against float32 they change the loss by 1.5e-4 and the gradients by 0.6%, at 3 instead of 8 bytes a value. */
-export const ACTIVATIONS = int8
-export const GRADIENTS = float16
+/** By the run's `activations`. */
+export const STAGE_CODECS = {
+  /** Against float32 this changes the loss by 1.5e-4 and the gradients by 0.6%, at 3 instead of 8 bytes a value. */
+  int8: { activations: int8, gradients: float16 },
+  float16: { activations: float16, gradients: float16 },
+  float32: { activations: float32, gradients: float32 },
+} as const
+
+export type ActivationFormat = keyof typeof STAGE_CODECS
 
 const peer = z.string().min(1).max(128)
 
@@ -26,6 +33,8 @@ const pass = z.strictObject({
   /** The stage that is called; the number of stages for the end of the way. */
   stage: z.int().min(1).max(1024),
   trains: z.boolean(),
+  /** Of a sequence that is shorter than the run's context. */
+  values: z.int().min(1).optional(),
 })
 
 /** The gradient follows, if the call trains. */

@@ -9,11 +9,13 @@ import { RECEIVING, type Refusal } from '../calls/protocol.ts'
 import { CallServer, type CallServerComponents, refuse } from '../calls/server.ts'
 import { receiveValues, sendValues } from '../compression/streaming.ts'
 import type { NextStage } from './next-stage.ts'
-import { ACTIVATIONS, GRADIENTS, STAGE_PROTOCOL, stageMessages } from './protocol.ts'
+import { type ActivationFormat, STAGE_CODECS, STAGE_PROTOCOL, stageMessages } from './protocol.ts'
 
 export interface StageServerComponents extends CallServerComponents {
   stage: StageHost
   run: string
+  /** @default 'int8' */
+  format?: ActivationFormat | undefined
   /** Learns which micro-batches of this peer have come back to its text. */
   next: Pick<NextStage, 'returned'>
 }
@@ -44,18 +46,22 @@ export class StageServer {
   }
 
   /** @returns false if it was refused */
-  async #pass(channel: Channel, { activations, gradient }: CallBuffers, signal: AbortSignal): Promise<boolean> {
-    const { clock, run, stage, next } = this.#c
+  async #pass(channel: Channel, buffers: CallBuffers, signal: AbortSignal): Promise<boolean> {
+    const { clock, run, stage, next, format = 'int8' } = this.#c
+    const codecs = STAGE_CODECS[format]
     const call = await withDeadline(clock, RECEIVING.ms, `a call of ${channel.peer}`, signal, inner =>
       stageMessages.receive(channel, ['pass'], inner),
     )
     const here = stage.index === 0 ? stage.count : stage.index
     // The second stage is called by those whose text it is. Later ones take the word of the stage before.
     const isOwner = here !== 1 || call.owner === channel.peer
-    if (call.run !== run || call.stage !== here || !isOwner) return await refuse(channel, 'mismatch', clock, signal)
-    const ms = RECEIVING.ms + ACTIVATIONS.encodedLength(activations.length) / RECEIVING.slowest
+    const { values = stage.activations } = call
+    if (call.run !== run || call.stage !== here || !isOwner || values > stage.activations)
+      return await refuse(channel, 'mismatch', clock, signal)
+    const [activations, gradient] = [buffers.activations.subarray(0, values), buffers.gradient.subarray(0, values)]
+    const ms = RECEIVING.ms + codecs.activations.encodedLength(activations.length) / RECEIVING.slowest
     await settledDeadline(clock, ms, `activations of ${channel.peer}`, signal, inner =>
-      receiveValues(channel, ACTIVATIONS, activations, inner),
+      receiveValues(channel, codecs.activations, activations, inner),
     )
     const { id, owner, trains } = call
     let loss: number
@@ -69,7 +75,7 @@ export class StageServer {
     }
     if (stage.index === 0) next.returned(id)
     await stageMessages.send(channel, { type: 'passed', loss }, signal)
-    if (trains) await sendValues(channel, GRADIENTS, gradient, clock, signal)
+    if (trains) await sendValues(channel, codecs.gradients, gradient, clock, signal)
     return true
   }
 }

@@ -49,7 +49,7 @@ test('a peer tells observers of the calls that it makes, and not of those that i
   await part.start()
   const reputation = new Reputation(systemClock)
   const components = { transport: caller, clock: systemClock, telemetry: silentTelemetry, reputation, run: 'r' }
-  const next = new NextStage({ ...components, stage: { index: 0, count: 3 }, hosts: () => ['b'] })
+  const next = new NextStage({ ...components, stage: { index: 0, count: 3, activations: 1 }, hosts: () => ['b'] })
   const values = sharedFloats(1)
   const passed = next.pass({ id: randomUUID(), trains: false }, values, values, signal)
   await t.throwsAsync(passed, { message: /did not come back/ })

@@ -10,7 +10,7 @@ import type { TelemetryEvent } from '../../../../src/core/telemetry.ts'
 import { MOST_CALLS } from '../../../../src/exchange/calls/protocol.ts'
 import { sendValues } from '../../../../src/exchange/compression/streaming.ts'
 import { NextStage } from '../../../../src/exchange/pipeline/next-stage.ts'
-import { ACTIVATIONS, GRADIENTS, STAGE_PROTOCOL, stageMessages } from '../../../../src/exchange/pipeline/protocol.ts'
+import { STAGE_CODECS, STAGE_PROTOCOL, stageMessages } from '../../../../src/exchange/pipeline/protocol.ts'
 import { StageServer } from '../../../../src/exchange/pipeline/stage-server.ts'
 import { type MemoryNetwork, memoryNetwork } from '../../../../src/network/memory.ts'
 import { sendMessage } from '../../../../src/network/messages.ts'
@@ -200,9 +200,9 @@ for (const { lie, loss = 0, byte = 0, reason } of [
     const liar = await impostor(t, { network, of, peers })
     await liar.handle(STAGE_PROTOCOL, async (channel, signal) => {
       await stageMessages.receive(channel, ['pass'], signal)
-      for await (const _ of channel.receiveBulk(ACTIVATIONS.encodedLength(LENGTH), signal));
+      for await (const _ of channel.receiveBulk(STAGE_CODECS.int8.activations.encodedLength(LENGTH), signal));
       await sendMessage(channel, { type: 'passed', loss }, signal)
-      await channel.sendBulk([new Uint8Array(GRADIENTS.encodedLength(LENGTH)).fill(byte)], signal)
+      await channel.sendBulk([new Uint8Array(STAGE_CODECS.int8.gradients.encodedLength(LENGTH)).fill(byte)], signal)
     })
     t.is((await send(of('a'))).loss, 1.5)
     const [message] = warningsOf(of('a'))
@@ -273,7 +273,7 @@ test('the last stage calls nobody but hosts of the first one, whoever is said to
   const channel = await stranger.open('c', STAGE_PROTOCOL, forever)
   const call = { type: 'pass', run: 'r', id: randomUUID(), owner: 'victim', stage: 2, trains: false } as const
   await stageMessages.send(channel, call, forever)
-  await sendValues(channel, ACTIVATIONS, new Float32Array(LENGTH), systemClock, forever)
+  await sendValues(channel, STAGE_CODECS.int8.activations, new Float32Array(LENGTH), systemClock, forever)
   t.like(await stageMessages.receive(channel, ['refused'], forever), { reason: 'failed' })
 })
 
@@ -327,10 +327,16 @@ async function answerWith(liar: Transport, { of }: Awaited<ReturnType<typeof pip
   await liar.handle(STAGE_PROTOCOL, async (channel, signal) => {
     calls++
     const { id } = await stageMessages.receive(channel, ['pass'], signal)
-    for await (const _ of channel.receiveBulk(ACTIVATIONS.encodedLength(LENGTH), signal));
+    for await (const _ of channel.receiveBulk(STAGE_CODECS.int8.activations.encodedLength(LENGTH), signal));
     await of('b').stage.next!.pass({ id, owner: 'a', trains: true }, sharedFloats(LENGTH), sharedFloats(LENGTH), signal)
     await sendMessage(channel, { type: 'passed', loss: 1 }, signal)
-    await sendValues(channel, GRADIENTS, new Float32Array(LENGTH).fill(size * EXPECTED), systemClock, signal)
+    await sendValues(
+      channel,
+      STAGE_CODECS.int8.gradients,
+      new Float32Array(LENGTH).fill(size * EXPECTED),
+      systemClock,
+      signal,
+    )
   })
   return () => calls
 }
@@ -360,7 +366,7 @@ test('micro-batches that never end leave their places to those of others', async
     const channel = await hostile.open('b', STAGE_PROTOCOL, forever)
     const call = { type: 'pass', run: 'r', id: randomUUID(), owner: 'hostile', stage: 1, trains: true } as const
     await stageMessages.send(channel, call, forever)
-    await sendValues(channel, ACTIVATIONS, new Float32Array(LENGTH), clock, forever)
+    await sendValues(channel, STAGE_CODECS.int8.activations, new Float32Array(LENGTH), clock, forever)
   }
   await clock.advance(0)
   t.is(of('b').stage.calls.length, 4, 'all its places are taken')
