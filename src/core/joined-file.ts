@@ -1,7 +1,7 @@
 import type { ReadableFile } from './readable-file.ts'
 
 /** Bytes in memory, or a range of a file. */
-export type Segment = Uint8Array | { file: ReadableFile; begin: number; length: number }
+export type Segment = Uint8Array | { file: Pick<ReadableFile, 'read'>; begin: number; length: number }
 
 /** Reads segments as if they were one file. A read stops at the end of a segment. */
 export function joinedFile(segments: readonly Segment[]): ReadableFile {

@@ -11,6 +11,7 @@ import type { RunSpecification } from '../specification/schema.ts'
 import { convertedFolder } from './converted-folder.ts'
 import type { FileContent, ModelCache } from './model-cache.ts'
 import { noteSource } from './model-sources.ts'
+import { withIndex } from './staged-base.ts'
 
 /**
  * The specification with the hashes and sizes of the models that it names: they are part of what names the run. This machine
@@ -25,11 +26,11 @@ export async function identifyModels(
   signal: AbortSignal,
   init: Omit<FetchInit, 'signal'> = {},
 ): Promise<RunSpecification> {
-  const { base, teacher } = specification
+  const { base, teacher, stages } = specification
   const identify = (model: ModelFile) => keepModel(model, cache, { ...init, directory, signal })
   return {
     ...specification,
-    ...(base && { base: { ...base, ...(await identify(base)) } }),
+    ...(base && { base: await withIndex({ ...base, ...(await identify(base)) }, stages, cache, signal) }),
     ...(teacher && { teacher: { ...teacher, ...(await identify(teacher)) } }),
   }
 }

@@ -3,26 +3,37 @@ import { resolve } from 'node:path'
 import prettyBytes from 'pretty-bytes'
 import { MurmurError } from '../../core/errors.ts'
 import { hashFile } from '../../core/hash-file.ts'
+import { describeGguf } from '../../pretrained/gguf/open-gguf.ts'
 import { parseHubName } from '../../pretrained/hub/hub-name.ts'
-import type { ModelFile } from '../specification/model-file-settings.ts'
+import type { DescribedModel } from '../../pretrained/load-model.ts'
+import type { BaseFile, ModelFile } from '../specification/model-file-settings.ts'
 import { ModelCache } from './model-cache.ts'
 
 /**
  * Where this machine keeps a model that a run names: in its cache, or where the run found it.
  * @throws MurmurError `MODEL_MISSING` that says how to get it
  */
-export async function keptModel(model: ModelFile, cache = new ModelCache()): Promise<string> {
+export async function keptModel(model: BaseFile, cache = new ModelCache()): Promise<string> {
   const { file, sha256, bytes } = model
   const path = resolve(file)
   const found = (await cache.find(model)) ?? ((await isSame(path, model)) ? path : undefined)
   if (found) return found
   const remedy =
     file.endsWith('.gguf') && !parseHubName(file)?.file ? `put it at ${path}` : 'start a run with it on this machine'
+  const otherwise = model.index
+    ? 'use `murmur export --peft`, for which the shards of one stage suffice'
+    : 'join its run, which fetches it'
   throw new MurmurError({
     code: 'MODEL_MISSING',
-    message: `This machine has no copy of the model ${file} (${prettyBytes(bytes)}, SHA-256 ${sha256}): ${remedy}, or join its run, which fetches it`,
+    message: `This machine has no copy of the model ${file} (${prettyBytes(bytes)}, SHA-256 ${sha256}): ${remedy}, or ${otherwise}`,
     details: { file, sha256, bytes },
   })
+}
+
+/** What a base says of itself, which the host of any stage knows. @throws MurmurError see `keptModel` and `describeGguf` */
+export async function describeBase(base: BaseFile, cache = new ModelCache()): Promise<DescribedModel> {
+  const index = base.index && !(await cache.has(base)) && (await cache.indexes.find(base.index))
+  return await describeGguf(index || (await keptModel(base, cache)))
 }
 
 /** The size first: a path that another peer has named may be no file. */

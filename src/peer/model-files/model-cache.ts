@@ -7,6 +7,7 @@ import { madeOnce } from '../../core/made-once.ts'
 import { sha256Of } from '../../core/sha256.ts'
 import { storageError } from '../../core/storage.ts'
 import { fileChunks, withGgufFile } from '../../pretrained/gguf/gguf-file.ts'
+import { INDEX_EXTENSION, SHARD_EXTENSION } from '../../pretrained/gguf/gguf-shards.ts'
 import { isSplit } from '../../pretrained/gguf/split-gguf.ts'
 import type { ModelFile } from '../specification/model-file-settings.ts'
 
@@ -25,10 +26,25 @@ export interface MakeFile {
 export class ModelCache {
   readonly #directory: string
   readonly #clock: Clock
+  readonly #extension: string
 
-  constructor(directory = join(cacheDirectory(process.env), 'models'), clock: Clock = systemClock) {
+  constructor(
+    directory = join(cacheDirectory(process.env), 'models'),
+    clock: Clock = systemClock,
+    extension = '.gguf',
+  ) {
     this.#directory = directory
     this.#clock = clock
+    this.#extension = extension
+  }
+
+  /** Of models that this machine holds in part. */
+  get shards(): ModelCache {
+    return new ModelCache(join(this.#directory, 'shards'), this.#clock, SHARD_EXTENSION)
+  }
+
+  get indexes(): ModelCache {
+    return new ModelCache(join(this.#directory, 'shards'), this.#clock, INDEX_EXTENSION)
   }
 
   /** The path of a file with this content; undefined if there is none, or if it was changed. */
@@ -86,7 +102,7 @@ export class ModelCache {
   }
 
   #pathOf(sha256: string): string {
-    return join(this.#directory, `${sha256}.gguf`)
+    return join(this.#directory, sha256 + this.#extension)
   }
 }
 

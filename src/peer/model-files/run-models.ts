@@ -7,7 +7,7 @@ import type { Transport } from '../../network/transport.ts'
 import type { RunPaths } from '../checkpoint/run-directory.ts'
 import type { SourcesComponents } from '../joining/sources.ts'
 import { frozenModels } from '../specification/frozen-models.ts'
-import type { ModelFile } from '../specification/model-file-settings.ts'
+import type { BaseFile, ModelFile } from '../specification/model-file-settings.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { allowCopies, allowsCopies } from './allowed-copies.ts'
 import { fetchModel } from './fetch-model.ts'
@@ -16,6 +16,7 @@ import { keepSources } from './model-sources.ts'
 import { openFrozenModels } from './open-frozen-models.ts'
 import { type ServedFile, serveModels } from './serve-models.ts'
 import { servedFile } from './served-file.ts'
+import { obtainStage, type ShardSupply, servedShards } from './staged-base.ts'
 
 export interface RunModelsComponents {
   transport: Transport
@@ -23,6 +24,8 @@ export interface RunModelsComponents {
   candidates: SourcesComponents['candidates']
   paths: RunPaths
   telemetry: Telemetry
+  /** The stage that the peer hosts: it fetches only those blocks of the base. @default it needs all */
+  part?: number | undefined
   clock?: Clock
   cache?: ModelCache
 }
@@ -42,30 +45,61 @@ export async function openRunModels(
 ): Promise<FrozenModels | undefined> {
   const named = frozenModels(specification)
   if (named.length === 0) return undefined
-  const { transport, paths, clock = systemClock, cache = new ModelCache() } = components
+  const { transport, paths, part, clock = systemClock, cache = new ModelCache() } = components
   const shared = new Map<string, ServedFile | 'soon'>(named.map(({ file }) => [file.sha256, 'soon']))
-  await serveModels({ transport, clock, find: sha256 => shared.get(sha256) })
+  const { base, stages } = specification
+  const { index }: Partial<BaseFile> = base ?? {}
+  // Until the founder has cut its file, it cannot tell which hashes are shards of it.
+  let isCutting = index !== undefined && (await allowsCopies(paths, base!.sha256))
+  await serveModels({ transport, clock, find: sha256 => shared.get(sha256) ?? (isCutting ? 'soon' : undefined) })
   await keepSources(paths.root, named, cache)
+  const supply: ShardSupply = {
+    cache,
+    async offer({ sha256, bytes }, path) {
+      if (await allowsCopies(paths, sha256)) shared.set(sha256, servedFile(path, bytes))
+      else shared.delete(sha256)
+    },
+    async obtain(file, into) {
+      const path = await obtain({ ...components, cache: into, report }, file, signal)
+      await supply.offer(file, path)
+      return path
+    },
+  }
+  const report = progressReport(components)
   return await openFrozenModels(specification, async file => {
-    const path = await obtain(components, file, signal)
-    if (await allowsCopies(paths, file.sha256)) shared.set(file.sha256, servedFile(path, file.bytes))
-    else shared.delete(file.sha256)
-    return path
+    if (!index || stages === undefined || part === undefined) return await supply.obtain(file, cache)
+    shared.delete(file.sha256)
+    const whole = await cache.find(file, signal)
+    if (whole && isCutting) for (const served of await servedShards(whole, signal)) shared.set(...served)
+    isCutting = false
+    return whole ?? (await obtainStage(supply, { ...file, index }, { stage: part, stages }))
   })
 }
 
-async function obtain(
-  { transport, candidates, paths, telemetry, clock = systemClock, cache = new ModelCache() }: RunModelsComponents,
-  model: ModelFile,
-  signal: AbortSignal,
-): Promise<string> {
-  const what = `the model ${model.file}, ${prettyBytes(model.bytes)}`
+type Report = (detail: string, fraction?: number) => void
+
+function progressReport({ telemetry, clock = systemClock }: RunModelsComponents): Report {
   let last = clock.now()
-  const report = (detail: string, fraction?: number) => {
+  return (detail, fraction) => {
     if (clock.now() - last < EVERY_MS) return
     last = clock.now()
     telemetry.record({ type: 'state', state: 'starting', detail, fraction })
   }
+}
+
+async function obtain(
+  {
+    transport,
+    candidates,
+    paths,
+    report,
+    clock = systemClock,
+    cache,
+  }: RunModelsComponents & { cache: ModelCache; report: Report },
+  model: ModelFile,
+  signal: AbortSignal,
+): Promise<string> {
+  const what = `the model ${model.file}, ${prettyBytes(model.bytes)}`
   const make = async (path: string) => {
     await using into = await PartialFile.open(path)
     await into.requireRoom(model.bytes)

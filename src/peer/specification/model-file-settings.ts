@@ -21,3 +21,27 @@ const modelFile = z.strictObject(modelFileSettings)
 
 /** A model's file as a specification names it. */
 export type ModelFile = z.output<typeof modelFile>
+
+/** A block takes about a hundred bytes of it. */
+const LARGEST_INDEX = 2 ** 22
+
+export const baseFile = z.strictObject({
+  ...modelFileSettings,
+  index: z
+    .strictObject({
+      sha256: fileHash('SHA-256 of the index.'),
+      bytes: z
+        .int()
+        .min(0)
+        .max(LARGEST_INDEX)
+        .default(0)
+        .register(keyDocumentation, { description: 'Size of the index.', unit: 'bytes' }),
+    })
+    .optional()
+    .register(keyDocumentation, {
+      description:
+        "With `stages`: the list of hashes against which a peer verifies its stage's blocks. Filled in at the start.",
+    }),
+})
+
+export type BaseFile = z.output<typeof baseFile>

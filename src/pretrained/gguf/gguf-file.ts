@@ -1,18 +1,29 @@
-import { open } from 'node:fs/promises'
+import { open, readFile } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
 import type { ReadableFile } from '../../core/readable-file.ts'
 import { startSha256 } from '../../core/sha256.ts'
 import { isErrno, storageError } from '../../core/storage.ts'
 import { readAll } from '../huggingface/safetensors-file.ts'
 import { invalidModel } from '../invalid-model.ts'
+import { type GgufFile, readGgufHeader } from './gguf-header.ts'
+import {
+  cutShards,
+  type GgufShard,
+  INDEX_EXTENSION,
+  parseIndex,
+  SHARD_EXTENSION,
+  shardedGguf,
+  shardIn,
+} from './gguf-shards.ts'
 import { mergedGguf } from './split-gguf.ts'
 
 const CHUNK = 1 << 20
 
 /**
- * Lets a task read a GGUF file. Any part of a split model stands for the whole.
+ * Lets a task read a GGUF file. Any part of a split model stands for the whole, and so does an index of shards.
  * @throws MurmurError `STORAGE_FAILED`, `CHECKPOINT_INVALID`
  */
-export async function withGgufFile<T>(path: string, task: (file: ReadableFile) => Promise<T>): Promise<T> {
+export async function withGgufFile<T>(path: string, task: (file: GgufFile) => Promise<T>): Promise<T> {
   await using files = new AsyncDisposableStack()
   const openPart = (part: string): Promise<ReadableFile> =>
     open(part, 'r').then(
@@ -22,11 +33,17 @@ export async function withGgufFile<T>(path: string, task: (file: ReadableFile) =
       },
     )
   try {
-    return await task(await mergedGguf(path, openPart))
+    if (!path.endsWith(INDEX_EXTENSION)) return await task(await mergedGguf(path, openPart))
+    return await task(shardedGguf(await readIndex(path), shard => openPart(shardPath(path, shard))))
   } catch (error) {
     throw storageError('read the model', path, error)
   }
 }
+
+export const readIndex = async (path: string): Promise<GgufShard[]> => parseIndex(await readFile(path, 'utf8'), path)
+
+export const shardPath = (index: string, { sha256 }: GgufShard): string =>
+  join(dirname(index), sha256 + SHARD_EXTENSION)
 
 export async function* fileChunks(file: ReadableFile, path: string, signal?: AbortSignal): AsyncGenerator<Uint8Array> {
   const { size } = await file.stat()
@@ -40,9 +57,27 @@ export async function* fileChunks(file: ReadableFile, path: string, signal?: Abo
 
 /** The hash and size by which runs and peers know a GGUF model. */
 export async function hashGguf(path: string, signal?: AbortSignal): Promise<{ sha256: string; bytes: number }> {
+  return await withGgufFile(path, async file => ({
+    sha256: await hashOf(file, path, signal),
+    bytes: (await file.stat()).size,
+  }))
+}
+
+/** The shards of a whole GGUF file, and the content of their index. */
+export async function indexGguf(
+  path: string,
+  signal: AbortSignal,
+): Promise<{ shards: GgufShard[]; content: Uint8Array }> {
   return await withGgufFile(path, async file => {
-    const hash = startSha256()
-    for await (const chunk of fileChunks(file, path, signal)) hash.update(chunk)
-    return { sha256: hash.hex(), bytes: (await file.stat()).size }
+    const shards: GgufShard[] = []
+    for (const shard of cutShards(await readGgufHeader(file, path), (await file.stat()).size))
+      shards.push({ ...shard, sha256: await hashOf(shardIn(file, shard), path, signal) })
+    return { shards, content: Buffer.from(JSON.stringify(shards)) }
   })
+}
+
+async function hashOf(file: ReadableFile, path: string, signal?: AbortSignal): Promise<string> {
+  const hash = startSha256()
+  for await (const chunk of fileChunks(file, path, signal)) hash.update(chunk)
+  return hash.hex()
 }

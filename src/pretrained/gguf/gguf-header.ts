@@ -18,6 +18,11 @@ export interface GgufHeader {
   bytes: number
 }
 
+export interface GgufFile extends ReadableFile {
+  /** The header ends within so many bytes, and what follows may be absent. @default unknown */
+  headerBytes?: number
+}
+
 export interface GgufTensor {
   /** Rows first, as elsewhere in this project; the file has it the other way round. */
   shape: readonly number[]
@@ -39,11 +44,11 @@ const FIRST_READ = 4 * 1024 * 1024
 const LARGEST_HEADER = 64 * 1024 * 1024
 
 /** @throws MurmurError `CHECKPOINT_INVALID` if the file is truncated, altered or no GGUF file */
-export async function readGgufHeader(file: ReadableFile, path: string): Promise<GgufHeader> {
+export async function readGgufHeader(file: GgufFile, path: string): Promise<GgufHeader> {
   const { size } = await file.stat()
   const truncated = (expected: string) =>
     invalidModel(path, `expected ${expected}, found ${size} bytes: it is truncated, or altered`)
-  for (let length = FIRST_READ; ; length *= 4) {
+  for (let length = Math.min(file.headerBytes || FIRST_READ, LARGEST_HEADER); ; length *= 4) {
     const bytes = new Uint8Array(Math.min(size, length))
     await readAll(file, bytes, 0, path)
     const header = decodeGgufHeader(bytes, path)

@@ -1,0 +1,86 @@
+import { baseStages } from '../../compute/pipeline/base-stages.ts'
+import { sha256Of } from '../../core/sha256.ts'
+import { indexGguf, readIndex, shardPath } from '../../pretrained/gguf/gguf-file.ts'
+import { type GgufShard, HEADER_SHARD, shardBytes, shardIn, shardOfPart } from '../../pretrained/gguf/gguf-shards.ts'
+import { describeGguf } from '../../pretrained/gguf/open-gguf.ts'
+import { invalidModel } from '../../pretrained/invalid-model.ts'
+import { createDescribed } from '../../pretrained/load-model.ts'
+import type { BaseFile, ModelFile } from '../specification/model-file-settings.ts'
+import { keptModel } from './kept-model.ts'
+import type { FileContent, ModelCache } from './model-cache.ts'
+import type { ServedFile } from './serve-models.ts'
+import { servedFile } from './served-file.ts'
+
+// The base of a run with `stages`. The run's id pins the index, and the index every shard, so each travels and is verified like a model
+// file of its own.
+
+/** Fills in the index of a base that this machine has whole. @throws MurmurError see `baseStages` */
+export async function withIndex(
+  { index: _, ...base }: BaseFile,
+  stages: number | undefined,
+  cache: ModelCache,
+  signal: AbortSignal,
+): Promise<BaseFile> {
+  if (stages === undefined) return base
+  const path = await keptModel(base, cache)
+  await stageShards(path, stages)
+  const { content } = await indexGguf(path, signal)
+  return { ...base, index: { sha256: sha256Of(content), bytes: content.length } }
+}
+
+/** The index and the shards of a whole file, by their hashes. */
+export async function servedShards(path: string, signal: AbortSignal): Promise<Map<string, ServedFile>> {
+  const { shards, content } = await indexGguf(path, signal)
+  const served = new Map(
+    shards.map(shard => [shard.sha256, servedFile(path, shardBytes(shard), file => shardIn(file, shard))]),
+  )
+  return served.set(sha256Of(content), {
+    bytes: content.length,
+    async *read(begin, end) {
+      yield content.subarray(begin, end)
+    },
+  })
+}
+
+export interface ShardSupply {
+  cache: ModelCache
+  /** Verifies a file of a cache, or fetches it. @returns its path */
+  obtain(file: ModelFile, cache: ModelCache): Promise<string>
+  /** Lets other peers fetch a file, if this run may have it. */
+  offer(file: FileContent, path: string): Promise<void>
+}
+
+/**
+ * Fetches the shards of one stage that are not on disk.
+ * @returns the path of the index, which opens like the GGUF file
+ * @throws MurmurError `CHECKPOINT_INVALID` for an index that does not fit the base; whatever `obtain` throws
+ */
+export async function obtainStage(
+  { cache, obtain, offer }: ShardSupply,
+  base: Required<BaseFile>,
+  { stage, stages }: { stage: number; stages: number },
+): Promise<string> {
+  const path = await obtain({ ...base.index, file: `${base.file} (index)` }, cache.indexes)
+  const shards = await readIndex(path)
+  if (shards.reduce((sum, shard) => sum + shardBytes(shard), 0) !== base.bytes)
+    throw invalidModel(base.file, `expected an index of ${base.bytes} bytes of shards`)
+  const fileOf = (shard: GgufShard): ModelFile => ({
+    file: `${base.file} (${shard.name})`,
+    sha256: shard.sha256,
+    bytes: shardBytes(shard),
+  })
+  // Also those of a stage that it hosted earlier, which nobody else may have.
+  for (const shard of shards)
+    if (await cache.shards.has(fileOf(shard))) await offer(fileOf(shard), shardPath(path, shard))
+  const take = async (names: readonly string[]): Promise<void> => {
+    for (const shard of shards) if (names.includes(shard.name)) await obtain(fileOf(shard), cache.shards)
+  }
+  await take([HEADER_SHARD])
+  await take((await stageShards(path, stages))[stage]!)
+  return path
+}
+
+async function stageShards(path: string, stages: number): Promise<string[][]> {
+  const { model } = await createDescribed(await describeGguf(path))
+  return baseStages(model, stages).map(parts => parts.map(shardOfPart))
+}

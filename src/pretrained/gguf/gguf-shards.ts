@@ -1,0 +1,77 @@
+import * as z from 'zod'
+import { joinedFile } from '../../core/joined-file.ts'
+import type { ReadableFile } from '../../core/readable-file.ts'
+import { invalidModel } from '../invalid-model.ts'
+import type { GgufFile, GgufHeader } from './gguf-header.ts'
+
+// A peer that computes some blocks of a model holds only their bytes. So a GGUF file is cut into shards, which are stored under their
+// hashes, beside an index that says where each belongs. Runs pin the index by its hash: the cut must stay the same in later releases.
+
+export const INDEX_EXTENSION = '.gguf-index'
+export const SHARD_EXTENSION = '.gguf-shard'
+
+/** Describes the model. It includes the vectors outside the blocks, some of which are settings. */
+export const HEADER_SHARD = 'header'
+/** The embeddings and the head. */
+const ENDS_SHARD = 'ends'
+
+const shardSchema = z.object({
+  name: z.string().regex(/^[\w-]{1,32}$/),
+  sha256: z.hash('sha256'),
+  /** Of the GGUF file. The shard is their concatenation. */
+  ranges: z.array(z.object({ begin: z.int().min(0), length: z.int().min(0) })).min(1),
+})
+
+export type GgufShard = z.output<typeof shardSchema>
+
+/** The shard with the weights of a part of a model. */
+export const shardOfPart = (part: string): string => (part.startsWith('blocks-') ? part : ENDS_SHARD)
+
+export const shardBytes = ({ ranges }: GgufShard): number => ranges.reduce((sum, { length }) => sum + length, 0)
+
+/** Reads a shard out of the whole file. */
+export const shardIn = (file: ReadableFile, { ranges }: Pick<GgufShard, 'ranges'>): ReadableFile =>
+  joinedFile(ranges.map(range => ({ file, ...range })))
+
+/** Assigns every byte of a file to one shard. A block's tensors need not be adjacent. */
+export function cutShards({ tensors }: GgufHeader, size: number): Omit<GgufShard, 'sha256'>[] {
+  const starts = Array.from(tensors, ([tensor, { begin, shape }]) => {
+    const [, block] = /^blk\.(\d+)\./.exec(tensor) ?? []
+    const outside = shape.length > 1 ? ENDS_SHARD : HEADER_SHARD
+    return { name: block === undefined ? outside : `blocks-${block}`, begin }
+  })
+  const ranges = [{ name: HEADER_SHARD, begin: 0 }, ...starts.toSorted((a, b) => a.begin - b.begin)]
+    .filter(({ name }, i, all) => name !== all[i - 1]?.name)
+    .map(({ name, begin }, i, all) => ({ name, range: { begin, length: (all[i + 1]?.begin ?? size) - begin } }))
+  return Array.from(
+    Map.groupBy(ranges, ({ name }) => name),
+    ([name, own]) => ({ name, ranges: own.map(({ range }) => range) }),
+  )
+}
+
+/** @throws MurmurError `CHECKPOINT_INVALID` */
+export function parseIndex(text: string, path: string): GgufShard[] {
+  try {
+    return z.array(shardSchema).min(1).parse(JSON.parse(text))
+  } catch {
+    throw invalidModel(path, 'expected an index of its shards')
+  }
+}
+
+/** Presents shards as the file that they were cut from. Each is opened when it is first read, so the others may be absent. */
+export function shardedGguf(shards: readonly GgufShard[], open: (shard: GgufShard) => Promise<ReadableFile>): GgufFile {
+  const segments = shards.flatMap(shard => {
+    let opening: Promise<ReadableFile> | undefined
+    const read: ReadableFile['read'] = async (...range) => {
+      opening ??= open(shard)
+      return await (await opening).read(...range)
+    }
+    let end = 0
+    return shard.ranges.map(({ begin, length }) => {
+      end += length
+      return { file: { read }, begin: end - length, length, position: begin }
+    })
+  })
+  segments.sort((a, b) => a.position - b.position)
+  return { ...joinedFile(segments), headerBytes: segments[0]!.length }
+}
