@@ -63,6 +63,7 @@ function progressLine(state: PeerSummary, length: RunLength, columns: number): S
 
 /** "40/600 steps"; "swarm: 61% of 20.0M tokens" */
 export function progressText(state: PeerSummary, length: RunLength): string {
+  if (length.tokens === undefined && length.steps === undefined) return `${state.step} steps`
   if (length.tokens === undefined) return `${state.step}/${length.steps} steps`
   return `swarm: ${Math.floor(100 * (shareDone(state, length) ?? 0))}% of ${formatCount(length.tokens)} tokens`
 }

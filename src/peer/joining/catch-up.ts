@@ -1,4 +1,4 @@
-import type { Trainer } from '../../compute/trainer/trainer.ts'
+import type { PeerTrainer } from '../../compute/trainer/trainer.ts'
 import type { Clock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
 import { isErrorCode } from '../../core/errors.ts'
@@ -19,7 +19,7 @@ import { transferTimeout } from './state-protocol.ts'
 
 export interface CatchUpComponents {
   transport: Transport
-  trainer: Trainer
+  trainer: PeerTrainer
   clock: Clock
   telemetry: Telemetry
   /** Started. */
@@ -192,7 +192,7 @@ class Latecomer {
   /** The same for the parameters that the trainer has. */
   async #loss(signal: AbortSignal): Promise<number | undefined> {
     const { trainer } = this.#c
-    if (trainer.stage || trainer.slice || trainer.description.dataShare === 0) return undefined
+    if (!trainer.evaluate || trainer.stage || trainer.slice || trainer.description.dataShare === 0) return undefined
     const { loss } = await trainer.evaluate(signal)
     return Number.isFinite(loss) ? loss : Infinity
   }

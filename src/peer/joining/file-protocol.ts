@@ -12,6 +12,7 @@ const LARGEST = {
   tokenizer: LARGEST_TOKENIZER,
   router: MOST_EXPERTS * BYTES_PER_EXPERT,
   language: LARGEST_TOKENIZER,
+  tensors: 16 * 1024 * 1024,
 }
 
 type RunFile = keyof typeof LARGEST
