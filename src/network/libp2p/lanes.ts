@@ -6,11 +6,20 @@ import { asError } from '../../core/errors.ts'
 import { type ByteStream, channelBroken } from '../byte-stream.ts'
 import { FramedChannel } from '../framed-channel.ts'
 import { receiveMessage, sendMessage } from '../messages.ts'
-import { isRelayed, isWebSocket } from './addresses.ts'
+import { isPlainTcp } from './addresses.ts'
+import { IdleLanes, onNextStream } from './idle-lanes.ts'
 import type { MurmurNode } from './node.ts'
 import type { AcceptTls } from './shared-tcp.ts'
 import { libp2pByteStream } from './stream.ts'
-import { dialTls, HANDSHAKE_MS, isUnsupported, type Ticket, TlsListener, ticketSchema } from './tls-listener.ts'
+import {
+  dialTls,
+  HANDSHAKE_MS,
+  isReusable,
+  isUnsupported,
+  type Ticket,
+  TlsListener,
+  ticketSchema,
+} from './tls-listener.ts'
 import { TlsStream } from './tls-stream.ts'
 
 /** Its streams carry one ticket, from the peer that accepted the connection to the one that dialled. */
@@ -33,7 +42,7 @@ export type LaneHandler = (stream: ByteStream, connection: Connection) => void
 /**
  * Lanes are streams on TCP connections of their own, beside the libp2p connection of two peers: Node's native TLS encrypts them,
  * several times faster than libp2p does. The peer that accepted the libp2p connection sends the other a key over it, which
- * proves both identities; the peer that dialled it dials the lanes too, to the same port.
+ * proves both identities; the peer that dialled it dials the lanes too, to the same port. A lane stays open for its opener's next stream.
  */
 export class Lanes {
   readonly #handlers = new Map<string, LaneHandler>()
@@ -44,6 +53,7 @@ export class Lanes {
   readonly #failed = new WeakMap<Connection, number>()
   /** Number of lanes that the other peer has open. */
   readonly #served = new WeakMap<Connection, number>()
+  readonly #idle = new WeakMap<Connection, IdleLanes>()
 
   /** Takes over a TCP connection that begins with a TLS handshake. */
   readonly accept: AcceptTls = (socket, opened) => this.#listener.accept(socket, opened)
@@ -66,12 +76,21 @@ export class Lanes {
 
   /** A lane beside the connection; undefined if there can be none, as through relays, or if the peer does not handle the protocol. */
   async open(connection: Connection, protocol: string, signal: AbortSignal): Promise<ByteStream | undefined> {
+    signal.throwIfAborted()
+    const idle = this.#idle.get(connection) ?? new IdleLanes()
+    this.#idle.set(connection, idle)
+    const tls = idle.take(protocol) ?? (await this.#connect(connection, protocol, signal))
+    if (!tls || tls.destroyed) return undefined
+    return streamOf(connection, tls, () => idle.add(protocol, tls))
+  }
+
+  async #connect(connection: Connection, protocol: string, signal: AbortSignal): Promise<TLSSocket | undefined> {
     if (!this.#mayOpen(connection)) return undefined
     const bounded = AbortSignal.any([signal, AbortSignal.timeout(HANDSHAKE_MS)])
     try {
       if (connection.direction === 'inbound') return await this.#invite(connection, protocol, bounded)
       const ticket = await abortable(this.#ticketFor(connection), bounded)
-      return streamOf(connection, await dialTls(connection.remoteAddr, ticket, protocol, bounded))
+      return tiedTo(connection, await dialTls(connection.remoteAddr, ticket, protocol, bounded))
     } catch (error) {
       signal.throwIfAborted()
       if (!isUnsupported(error)) this.#failed.set(connection, performance.now())
@@ -82,8 +101,7 @@ export class Lanes {
   #mayOpen(connection: Connection): boolean {
     const failed = this.#failed.get(connection) ?? Number.NEGATIVE_INFINITY
     const { limits, remoteAddr } = connection
-    const isDirect = !limits && !isRelayed(remoteAddr) && !isWebSocket(remoteAddr) // browsers have no lanes
-    return isDirect && performance.now() - failed >= RETRY_MS
+    return !limits && isPlainTcp(remoteAddr) && performance.now() - failed >= RETRY_MS
   }
 
   /** Asks the peer that was dialled for a ticket, once for a connection. */
@@ -109,12 +127,12 @@ export class Lanes {
   }
 
   /** Has the peer that dialled this one open a lane, since only that peer knows a way. */
-  async #invite(connection: Connection, protocol: string, signal: AbortSignal): Promise<ByteStream | undefined> {
+  async #invite(connection: Connection, protocol: string, signal: AbortSignal): Promise<TLSSocket | undefined> {
     const bytes = bytesOf(connection, await connection.newStream(TICKET_PROTOCOL, { signal }))
-    const { promise, resolve } = Promise.withResolvers<ByteStream>()
+    const { promise, resolve } = Promise.withResolvers<TLSSocket>()
     const ticket = this.#listener.issue(tls => {
       this.#listener.revoke(ticket) // it opens one
-      resolve(streamOf(connection, tls))
+      resolve(tiedTo(connection, tls))
     })
     try {
       await sendMessage(channelOf(connection, bytes), { ...ticket, protocol }, signal)
@@ -130,7 +148,7 @@ export class Lanes {
   async #redeem(connection: Connection, bytes: ByteStream): Promise<void> {
     const signal = AbortSignal.any([bytes.broken, AbortSignal.timeout(HANDSHAKE_MS)])
     const { protocol = '', ...ticket } = await receiveMessage(channelOf(connection, bytes), laneTicket, signal)
-    if (!this.#handlers.has(protocol) || isRelayed(connection.remoteAddr)) return
+    if (!this.#handlers.has(protocol) || !isPlainTcp(connection.remoteAddr)) return
     this.#serve(connection, await dialTls(connection.remoteAddr, ticket, TICKET_PROTOCOL, signal), protocol)
     await bytes.read(signal) // until the other side has the lane
   }
@@ -145,7 +163,10 @@ export class Lanes {
     }
     count(1)
     tls.once('close', () => count(-1))
-    handler(streamOf(connection, tls), connection)
+    tiedTo(connection, tls)
+    const awaitNext = () => onNextStream(tls, serve)
+    const serve = (): void => handler(streamOf(connection, tls, awaitNext), connection)
+    serve()
   }
 }
 
@@ -160,13 +181,15 @@ async function receiveFirstTicket(connection: Connection): Promise<Ticket> {
 }
 
 /** Ends with the connection, as all of its streams do. */
-function streamOf(connection: Connection, tls: TLSSocket): ByteStream {
-  const peer = connection.remotePeer.toString()
-  const stream = new TlsStream(peer, tls)
-  const abort = () => stream.abort(channelBroken(peer, 'ended with the connection'))
-  connection.addEventListener('close', abort)
-  tls.once('close', () => connection.removeEventListener('close', abort))
-  return stream
+function tiedTo(connection: Connection, tls: TLSSocket): TLSSocket {
+  const end = () => tls.destroy(channelBroken(connection.remotePeer.toString(), 'ended with the connection'))
+  connection.addEventListener('close', end)
+  tls.once('close', () => connection.removeEventListener('close', end))
+  return tls.on('error', () => {}) // between two streams, nobody needs to know
+}
+
+function streamOf({ remotePeer }: Connection, tls: TLSSocket, reuse: () => void): ByteStream {
+  return new TlsStream(remotePeer.toString(), tls, isReusable(tls) ? reuse : undefined)
 }
 
 function bytesOf(connection: Connection, stream: Stream): ByteStream {

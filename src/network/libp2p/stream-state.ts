@@ -1,4 +1,5 @@
 import { abortable } from '../../core/abortable.ts'
+import { drainMs } from '../../core/slowest-link.ts'
 import { channelBroken } from '../byte-stream.ts'
 import { ReceivedBytes } from '../received-bytes.ts'
 import type { PeerId, TakeChunk } from '../transport.ts'
@@ -26,6 +27,7 @@ export class StreamState {
   #room: PromiseWithResolvers<void> | undefined
   #readers = 0
   #arrived = 0
+  #sent = 0
   #released = false
   #linger: ReturnType<typeof setTimeout> | undefined
 
@@ -53,6 +55,16 @@ export class StreamState {
   /** Counts bytes that came in: a stream that still gets some is not silent. */
   onArrival(bytes: number): void {
     this.#arrived += bytes
+  }
+
+  /** Counts bytes that went out: the other side cannot end the stream before it has them. */
+  onSent(bytes: number): void {
+    this.#sent += bytes
+  }
+
+  /** Bytes in both directions. */
+  get moved(): number {
+    return this.#sent + this.#arrived
   }
 
   throwIfFailed(): void {
@@ -97,7 +109,7 @@ export class StreamState {
       const used = !this.#released && (this.#readers > 0 || this.#arrived > before)
       if (used) this.resetWhenSilent()
       else this.#abort(channelBroken(this.#peer, 'was never closed by the other side'))
-    }, LINGER_MS)
+    }, LINGER_MS + drainMs(this.#sent))
   }
 
   async #reading<T>(read: Promise<T>): Promise<T> {

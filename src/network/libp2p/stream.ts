@@ -3,10 +3,14 @@ import { pipe } from 'it-pipe'
 import { systemClock } from '../../core/clock.ts'
 import { type ByteStream, channelBroken } from '../byte-stream.ts'
 import type { PeerId } from '../transport.ts'
+import { sendBudgetOf } from './muxer.ts'
 import { CLOSE_MS, StreamState } from './stream-state.ts'
 
 /** Bytes handed to libp2p at a time: smaller chunks cost throughput, larger ones defeat the bound on what is queued. */
 const CHUNK_BYTES = 64 * 1024
+
+/** A write of up to this many bytes is a control message, and does not wait for the connection's `SendBudget`. */
+const UNPACED_BYTES = 16 * 1024
 
 /**
  * Unread bytes at which the remote is asked to wait. One yamux window may still arrive after that, and one more when
@@ -79,12 +83,26 @@ class Libp2pByteStream implements ByteStream {
   }
 
   async #sendAll(chunks: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<void> {
-    for await (const chunk of chunks) {
-      signal.throwIfAborted()
-      this.#state.throwIfFailed()
-      if (this.#stream.writeStatus !== 'writable') throw channelBroken(this.#peer, 'is closed for writing')
-      if (!this.#stream.send(chunk)) await this.#untilRoom(signal)
+    const budget = sendBudgetOf(this.#stream)
+    const onRoom = () => this.#state.onRoom()
+    let written = 0
+    for await (let chunk of chunks) {
+      written += chunk.length
+      while (chunk.length > 0) {
+        const granted = budget && written > UNPACED_BYTES ? budget.take(chunk.length, onRoom) : chunk.length
+        if (granted === 0) await this.#state.untilRoom(signal)
+        else await this.#send(chunk.subarray(0, granted), signal)
+        chunk = chunk.subarray(granted)
+      }
     }
+  }
+
+  async #send(chunk: Uint8Array, signal: AbortSignal): Promise<void> {
+    signal.throwIfAborted()
+    this.#state.throwIfFailed()
+    if (this.#stream.writeStatus !== 'writable') throw channelBroken(this.#peer, 'is closed for writing')
+    this.#state.onSent(chunk.length)
+    if (!this.#stream.send(chunk)) await this.#untilRoom(signal)
   }
 
   /** `stream.onDrain()` never waits a second time, and one drain does not mean that everything has left. */

@@ -23,6 +23,16 @@ export const LANE_TLS: SecureContextOptions = {
 /** One for all dials: making it takes a millisecond. */
 const secureContext = createSecureContext(LANE_TLS)
 
+/** Suffix of an ALPN name: the connection may carry one stream after another. Earlier releases offer and select only the plain name. */
+const REUSABLE = '+reusable'
+
+const protocolOf = (name: string): string => (name.endsWith(REUSABLE) ? name.slice(0, -REUSABLE.length) : name)
+
+export const isReusable = ({ alpnProtocol }: TLSSocket): boolean => `${alpnProtocol}`.endsWith(REUSABLE)
+
+/** Milliseconds of silence before TCP probes a connection, so that routers keep an idle one mapped. */
+const KEEP_ALIVE_MS = 20_000
+
 /** What opens TLS connections to the peer that issued it. */
 export const ticketSchema = z.object({
   identity: z.uuid(),
@@ -52,7 +62,7 @@ export class TlsListener {
         this.#identities.set(tls, identity)
         return this.#issued.get(identity)?.key ?? null
       },
-      ALPNCallback: ({ protocols }) => protocols.find(supports),
+      ALPNCallback: ({ protocols }) => protocols.find(name => supports(protocolOf(name))),
     })
     this.#server.on('secureConnection', tls => this.#onSecure(tls))
     this.#server.on('tlsClientError', (_, tls) => tls.destroy())
@@ -84,7 +94,7 @@ export class TlsListener {
   #onSecure(tls: TLSSocket): void {
     this.#handshakes.get(farEnd(tls))?.()
     const issued = this.#issued.get(this.#identities.get(tls) ?? '')
-    if (issued && typeof tls.alpnProtocol === 'string') issued.onConnection(tls, tls.alpnProtocol)
+    if (issued && typeof tls.alpnProtocol === 'string') issued.onConnection(tls, protocolOf(tls.alpnProtocol))
     else tls.destroy() // revoked meanwhile, or without a protocol
   }
 }
@@ -102,8 +112,8 @@ export async function dialTls(
   const { host, port } = getNetConfig(address)
   const tls = connect({
     secureContext,
-    ...{ host, port: port!, noDelay: true, keepAlive: true },
-    ALPNProtocols: [protocol],
+    ...{ host, port: port!, noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS },
+    ALPNProtocols: [protocol + REUSABLE, protocol],
     pskCallback: () => ({ identity, psk: Buffer.from(key, 'base64') }),
   })
   try {

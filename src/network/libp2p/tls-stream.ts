@@ -15,6 +15,13 @@ const FRAME_BYTES = 256 * 1024
 /** Bytes of a frame's length, little-endian. */
 const HEADER_BYTES = 8
 
+/** In place of a length: the direction ends, in order or with a reset. Only reusable connections know the latter. */
+const END = Buffer.alloc(HEADER_BYTES)
+const RESET = Buffer.alloc(HEADER_BYTES, 0xff)
+
+/** A reset keeps the connection if the stream has carried at most this much, as after a refused offer. Closing it drops queued data. */
+const MAX_RESET_BYTES = 64 * 1024
+
 /**
  * A TLS connection of its own as a `ByteStream`. The bytes travel in frames: a length, then as many bytes; length 0 ends a
  * direction. A connection that closes before both ends were sent was reset: TCP and TLS alone do not tell.
@@ -35,14 +42,30 @@ export class TlsStream implements ByteStream {
   /** Bytes of that frame that have not come yet. */
   #missing = 0
   #ended = { here: false, there: false }
+  readonly #reuse: (() => void) | undefined
+  readonly #listeners = {
+    data: (chunk: Buffer) => this.#onData(chunk),
+    error: (error: Error) => this.#state.fail(channelBroken(this.#peer, 'was reset', error)),
+    close: () => this.#onClose(),
+  }
 
-  constructor(peer: PeerId, tls: TLSSocket) {
+  /** @param reuse takes the connection over, paused, once both directions have ended. @default it is closed then */
+  constructor(peer: PeerId, tls: TLSSocket, reuse?: () => void) {
     this.#peer = peer
     this.#tls = tls
-    this.#state = new StreamState(peer, { abort: error => this.abort(error), onRead: () => this.#resumeIfEmpty() })
-    tls.on('data', (chunk: Buffer) => this.#onData(chunk))
-    tls.on('error', error => this.#state.fail(channelBroken(peer, 'was reset', error)))
-    tls.on('close', () => this.#onClose())
+    this.#reuse = reuse
+    this.#state = new StreamState(peer, { abort: error => this.#destroy(error), onRead: () => this.#resumeIfEmpty() })
+    for (const [event, listener] of Object.entries(this.#listeners)) tls.on(event, listener)
+    tls.resume()
+  }
+
+  get #isComplete(): boolean {
+    return this.#ended.here && this.#ended.there
+  }
+
+  /** If so, the connection may belong to another stream already. */
+  get #isHandedOver(): boolean {
+    return this.#isComplete && this.#reuse !== undefined
   }
 
   get broken(): AbortSignal {
@@ -77,22 +100,42 @@ export class TlsStream implements ByteStream {
   async close(): Promise<void> {
     if (this.#ended.here || this.#tls.destroyed) return
     if (this.#waitingBytes > 0) this.#writeFrame()
-    const sent = new Promise<unknown>(resolve => this.#tls.write(new Uint8Array(HEADER_BYTES), resolve))
-    this.#ended.here = true
-    this.#finishIfEnded()
-    this.#state.resetWhenSilent()
-    await Promise.race([sent, delay(CLOSE_MS, undefined, { ref: false })])
+    await Promise.race([this.#end(END), delay(CLOSE_MS, undefined, { ref: false })])
   }
 
   async release(): Promise<void> {
     await this.close()
-    this.#state.release()
-    this.#tls.resume() // a reset now would overtake what the other side has not read yet
+    this.#discard() // a reset now would overtake what the other side has not read yet
   }
 
   abort(error: Error): void {
+    if (this.broken.aborted) return
+    this.#state.fail(error)
+    if (this.#isHandedOver || this.#tls.destroyed) return
+    if (this.#reuse && !this.#ended.here && this.#state.moved <= MAX_RESET_BYTES) {
+      this.#waitingBytes = 0
+      this.#discard()
+      void this.#end(RESET)
+    } else this.#tls.destroy()
+  }
+
+  #destroy(error: Error): void {
     this.#state.fail(error)
     this.#tls.destroy()
+  }
+
+  /** Resolves when the operating system has the marker. */
+  #end(marker: Buffer): Promise<unknown> {
+    const sent = new Promise<unknown>(resolve => this.#tls.write(marker, resolve))
+    this.#ended.here = true
+    this.#state.resetWhenSilent()
+    this.#finishIfEnded()
+    return sent
+  }
+
+  #discard(): void {
+    this.#state.release()
+    this.#resumeIfEmpty()
   }
 
   /** In one buffer with the header, which Node encrypts as it is: several it would first copy into another. */
@@ -105,6 +148,7 @@ export class TlsStream implements ByteStream {
     }
     copyBytes(this.#frame, at, chunk)
     this.#waitingBytes += chunk.length
+    this.#state.onSent(chunk.length)
   }
 
   #writeFrame(): void {
@@ -130,11 +174,8 @@ export class TlsStream implements ByteStream {
   #onData(chunk: Buffer): void {
     this.#state.onArrival(chunk.length)
     let isKept = false
-    for (let at = 0; at < chunk.length; ) {
-      if (this.#ended.there) {
-        this.abort(channelBroken(this.#peer, 'went on after its end'))
-        return
-      }
+    let at = 0
+    while (at < chunk.length && !this.#ended.there) {
       if (this.#missing === 0) {
         at += this.#readHeader(chunk, at)
         continue
@@ -144,8 +185,17 @@ export class TlsStream implements ByteStream {
       at += part.length
       if (this.#state.received.push(part)) isKept = true
     }
-    if (!isKept) freeBytes(chunk)
-    if (this.#state.received.memory >= BUFFER_BYTES) this.#tls.pause()
+    if (at < chunk.length) this.#onSurplus(chunk.subarray(at))
+    else if (!isKept) freeBytes(chunk)
+    if (this.#ended.there) return
+    if (this.broken.aborted && this.#state.moved > MAX_RESET_BYTES) this.#tls.destroy()
+    else if (this.#state.received.memory >= BUFFER_BYTES) this.#tls.pause()
+  }
+
+  /** Bytes after the other side's end can only belong to the next stream. */
+  #onSurplus(bytes: Buffer): void {
+    if (this.#isHandedOver) this.#tls.unshift(bytes)
+    else this.#destroy(channelBroken(this.#peer, 'went on after its end'))
   }
 
   /** Returns the number of bytes that belong to it. */
@@ -154,27 +204,35 @@ export class TlsStream implements ByteStream {
     this.#headerLength += copied
     if (this.#headerLength < HEADER_BYTES) return copied
     this.#headerLength = 0
-    this.#missing = Number(this.#header.readBigUInt64LE())
-    if (this.#missing === 0) this.#onEnd()
+    const isReset = this.#header.equals(RESET)
+    this.#missing = isReset ? 0 : Number(this.#header.readBigUInt64LE())
+    if (this.#missing === 0) this.#onEnd(isReset)
     return copied
   }
 
-  #onEnd(): void {
+  #onEnd(isReset: boolean): void {
     this.#ended.there = true
-    this.#state.received.end()
+    if (isReset && this.#state.moved > MAX_RESET_BYTES) this.#tls.destroy() // as the other side will
     this.#finishIfEnded()
+    if (isReset) this.abort(channelBroken(this.#peer, 'was reset'))
+    else this.#state.received.end()
   }
 
   #resumeIfEmpty(): void {
-    if (this.#state.received.length === 0 && this.#tls.isPaused()) this.#tls.resume()
+    if (!this.#isHandedOver && this.#state.received.length === 0 && this.#tls.isPaused()) this.#tls.resume()
   }
 
   #finishIfEnded(): void {
-    if (this.#ended.here && this.#ended.there) this.#tls.end()
+    if (!this.#isComplete) return
+    if (this.#reuse) {
+      this.#tls.pause()
+      for (const [event, listener] of Object.entries(this.#listeners)) this.#tls.off(event, listener)
+      this.#state.onClose(undefined)
+      this.#reuse()
+    } else this.#tls.end()
   }
 
   #onClose(): void {
-    const isComplete = this.#ended.here && this.#ended.there
-    this.#state.onClose(isComplete ? undefined : channelBroken(this.#peer, 'was reset'))
+    this.#state.onClose(this.#isComplete ? undefined : channelBroken(this.#peer, 'was reset'))
   }
 }

@@ -39,10 +39,13 @@ interface Side {
   lanes: Lanes
   /** Lanes that others opened here. */
   served: ByteStream[]
+  /** TCP connections of lanes that were accepted here. */
+  sockets: Socket[]
 }
 
 async function start(t: ExecutionContext): Promise<Side> {
   const lanes = new Lanes()
+  const sockets: Socket[] = []
   const node = await createNode({
     privateKey: await temporaryIdentity(),
     listen: [multiaddr('/ip4/127.0.0.1/tcp/0')],
@@ -50,7 +53,10 @@ async function start(t: ExecutionContext): Promise<Side> {
     mdns: false,
     relayClient: false,
     relayServer: undefined,
-    acceptTls: lanes.accept,
+    acceptTls: (socket, opened) => {
+      sockets.push(socket)
+      lanes.accept(socket, opened)
+    },
   })
   t.teardown(() => node.stop())
   await node.start()
@@ -62,7 +68,7 @@ async function start(t: ExecutionContext): Promise<Side> {
     if (chunk) await stream.write([chunk], signal)
     await stream.release()
   })
-  return { node, lanes, served }
+  return { node, lanes, served, sockets }
 }
 
 async function pair(t: ExecutionContext) {
@@ -86,6 +92,7 @@ async function echo(stream: ByteStream | undefined): Promise<string | undefined>
   if (!stream) return undefined
   await stream.write([Buffer.from('hello')], signal)
   const chunk = await stream.read(signal)
+  await stream.read(signal) // the other side's end
   await stream.release()
   return chunk && Buffer.from(chunk).toString()
 }
@@ -115,6 +122,51 @@ test.serial('either peer opens lanes, whichever dialled', async t => {
   t.is(await echo(await near.lanes.open(connection, ECHO, signal)), 'hello')
   t.is(await echo(await far.lanes.open(back, ECHO, signal)), 'hello')
   t.deepEqual([near.served.length, far.served.length], [1, 1])
+})
+
+test.serial('consecutive streams share a TCP connection, whichever peer opens them', async t => {
+  const { near, far, connection, back } = await pair(t)
+  for (let i = 0; i < 20; i++) t.is(await echo(await near.lanes.open(connection, ECHO, signal)), 'hello')
+  t.is(far.sockets.length, 1)
+  for (let i = 0; i < 20; i++) t.is(await echo(await far.lanes.open(back, ECHO, signal)), 'hello')
+  t.is(far.sockets.length, 2)
+})
+
+test.serial('a finished stream cannot disturb the next one on its lane', async t => {
+  const { near, connection } = await pair(t)
+  const first = await near.lanes.open(connection, ECHO, signal)
+  await echo(first)
+  const second = await near.lanes.open(connection, ECHO, signal)
+  first!.abort(new Error('late'))
+  await t.throwsAsync(first!.write([Buffer.from('stray')], signal))
+  t.is(await echo(second), 'hello')
+})
+
+for (const [bytes, connections] of [
+  [10, 1],
+  [1_000_000, 3],
+] as const) {
+  test.serial(`three streams that are reset after ${bytes} bytes take ${connections} connection(s)`, async t => {
+    const { near, far, connection } = await pair(t)
+    far.lanes.handle(ECHO, async stream => {
+      await stream.readEach!(bytes, () => {}, signal)
+      stream.abort(new Error('refused'))
+    })
+    for (let i = 0; i < 3; i++) {
+      const stream = (await near.lanes.open(connection, ECHO, signal))!
+      await stream.write([new Uint8Array(bytes)], signal)
+      await t.throwsAsync(stream.read(signal), { code: 'CHANNEL_BROKEN' })
+    }
+    t.is(far.sockets.length, connections)
+  })
+}
+
+test.serial('an idle lane ends with its connection', async t => {
+  const { near, far, connection } = await pair(t)
+  await echo(await near.lanes.open(connection, ECHO, signal))
+  t.false(far.sockets[0]!.destroyed)
+  await Promise.all([new Promise(resolve => far.sockets[0]!.once('close', resolve)), connection.close()])
+  t.is(await near.lanes.open(connection, ECHO, signal), undefined)
 })
 
 test.serial('there is no lane for a protocol that the other peer does not handle yet; later there is', async t => {

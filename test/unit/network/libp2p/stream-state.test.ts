@@ -44,6 +44,14 @@ test.serial('bytes that nobody will read do not keep a stream open', t => {
   t.is(resetsAfter(10_000), 1)
 })
 
+test.serial('a stream is not reset while its last bytes may still be crossing a slow link', t => {
+  const { state, resetsAfter } = closed()
+  state.onSent(3_200_000)
+  state.resetWhenSilent()
+  t.is(resetsAfter(109_999), 0)
+  t.is(resetsAfter(1), 1)
+})
+
 test.serial('a stream that ended is left alone', t => {
   const { state, resetsAfter } = closed()
   state.onClose(undefined)
