@@ -1,4 +1,5 @@
 import type { ModelWriter } from '../engine/onnx/model-writer.ts'
+import type { BlockDescription } from '../models/description.ts'
 
 type KeysAndValues = readonly [keys: string, values: string]
 
@@ -8,8 +9,7 @@ type Ends = readonly [last: string, longest: string]
 export interface AttentionInit {
   /** Queries, keys and values of the new tokens side by side. */
   input: string
-  heads: number
-  keyValueHeads: number
+  block: BlockDescription
   rotaryTables: readonly [cosines: string, sines: string] | undefined
   past: KeysAndValues
   /** Outputs over the same memory. */
@@ -19,9 +19,16 @@ export interface AttentionInit {
 
 /** Attention to all earlier tokens and the new ones. */
 export function attention(writer: ModelWriter, init: AttentionInit): string {
-  const { input, heads, keyValueHeads, rotaryTables, past, present, ends } = init
+  const { input, block, rotaryTables, past, present, ends } = init
+  const { heads, keyValueHeads, window, scale } = block
   const inputs = [input, '', '', ...past, ...ends, ...(rotaryTables ?? [])]
-  const attributes = { num_heads: heads, kv_num_heads: keyValueHeads, do_rotary: rotaryTables ? 1 : 0 }
+  const attributes = {
+    num_heads: heads,
+    kv_num_heads: keyValueHeads,
+    do_rotary: rotaryTables ? 1 : 0,
+    ...(window && { local_window_size: window }),
+    ...(scale && { scale: { float: scale } }),
+  }
   return writer.addMany('GroupQueryAttention', inputs, [`${present[0]}-attended`, ...present], attributes)[0]!
 }
 

@@ -1,9 +1,10 @@
 import { ModelWriter } from '../engine/onnx/model-writer.ts'
 import { elementType } from '../engine/onnx/schema.ts'
-import { rotaryTables } from '../models/rotary-tables.ts'
+import { type BlockDescription, qkvWidths } from '../models/description.ts'
+import { type Rotary, rotaryTables } from '../models/rotary-tables.ts'
 import { attention, attentionInTurn, type PairInit } from './attention-graph.ts'
 import type { GraphWeights } from './graph-weights.ts'
-import type { Network, NetworkBlock } from './network.ts'
+import type { Network } from './network.ts'
 
 /** Names of the graph's inputs and outputs. */
 export const names = {
@@ -50,6 +51,7 @@ class DecoderGraph {
   readonly #network: Network
   readonly #weights: GraphWeights
   readonly #capacity: number
+  readonly #tables = new Map<string, [string, string]>()
   #pair: Omit<PairInit, 'pairPresent'> | undefined
 
   constructor(network: Network, weights: GraphWeights, capacity: number) {
@@ -65,16 +67,15 @@ class DecoderGraph {
     writer.input(names.longest, 'int32', [])
     if (this.#weights.roundsAlike) this.#pair = this.#addPair()
     let sum = writer.input(names.embedded, 'float32', ['sequences', 'new', width])
-    let x = this.#norm(sum, blocks[0]?.norms[0] ?? lastNorm)
-    for (const [i, block] of blocks.entries()) {
-      ;[x, sum] = this.#addAndNorm(sum, this.#attend(x, block, i), block.norms[1])
-      const added = this.#feedForward(x, block)
-      const next = blocks[i + 1]?.norms[0] ?? (result === 'logits' ? lastNorm : undefined)
-      if (next === undefined) sum = writer.add('Add', [sum, added])
-      else [x, sum] = this.#addAndNorm(sum, added, next)
-    }
     const isLast = result === 'logits'
-    const all = [isLast ? x : sum, writer.input(names.wanted, 'int32', ['wanted'])]
+    const normBefore = (i: number) => (blocks[i] ? blocks[i].norms[0].before : isLast ? lastNorm : undefined)
+    let x = this.#norm(sum, normBefore(0))
+    for (const [i, block] of blocks.entries()) {
+      const [first, second] = block.norms
+      ;[x, sum] = this.#addAndNorm(sum, this.#norm(this.#attend(x, block, i), first.after), second.before)
+      ;[x, sum] = this.#addAndNorm(sum, this.#norm(this.#feedForward(x, block), second.after), normBefore(i + 1))
+    }
+    const all = [x, writer.input(names.wanted, 'int32', ['wanted'])]
     const wanted = writer.add('Gather', all, { axis: 1 })
     writer.addMany('Identity', [isLast ? this.#multiply(wanted, head) : wanted], [names.result])
     writer.output(names.result, ['sequences', 'wanted', isLast ? vocabulary : width])
@@ -93,48 +94,79 @@ class DecoderGraph {
     return this.#weights.multiply(this.#writer, x, matrix)
   }
 
-  #attend(x: string, { attention: [into, out], heads, keyValueHeads }: NetworkBlock, i: number): string {
+  #attend(x: string, block: BlockDescription, i: number): string {
     const writer = this.#writer
-    const { headSize, rotaryBase } = this.#network
-    const shape = ['sequences', keyValueHeads, this.#capacity, headSize]
+    const shape = ['sequences', block.keyValueHeads, this.#capacity, this.#network.headSize]
     const past = kinds.map(kind => writer.input(names.past(kind, i), 'float32', shape)) as [string, string]
     const present = (name: 'present' | 'pair') =>
       kinds.map(kind => writer.output(names[name](kind, i), shape)) as [string, string]
-    const rotaryTables = rotaryBase === undefined ? undefined : this.#rotaryTables(rotaryBase)
-    const input = this.#multiply(x, into)
+    const rotaryTables = block.rotary && this.#rotaryTables(block.rotary)
+    const input = this.#queriesKeysValues(x, block)
     const ends = [names.last, names.longest] as const
-    const init = { input, heads, keyValueHeads, rotaryTables, past, present: present('present'), ends }
+    const init = { input, block, rotaryTables, past, present: present('present'), ends }
     const attended = this.#pair
       ? attentionInTurn(writer, init, { ...this.#pair, pairPresent: present('pair') })
       : attention(writer, init)
-    return this.#multiply(attended, out)
+    return this.#multiply(attended, block.attention[1])
   }
 
-  #rotaryTables(base: number): [string, string] {
-    const pairs = this.#network.headSize / 2
-    const [cosines, sines] = rotaryTables(this.#capacity, pairs, base)
-    const table = (name: string, values: Float32Array) => this.#writer.constant(name, values, [this.#capacity, pairs])
-    return [table('cosines', cosines), table('sines', sines)]
+  #queriesKeysValues(x: string, block: BlockDescription): string {
+    const writer = this.#writer
+    const { headSize } = this.#network
+    const { attention, qkvBiases, qkNorm } = block
+    const product = this.#multiply(x, attention[0])
+    const biases = qkvBiases?.map(name => this.#weights.vector(writer, name))
+    const all = biases ? writer.add('Add', [product, writer.add('Concat', biases, { axis: 0 })]) : product
+    if (!qkNorm) return all
+    const widths = qkvWidths(block, headSize)
+    const parts = ['queries', 'keys', 'values'].map(name => `${all}-${name}`)
+    const reshaped = (y: string, ...last: number[]) => writer.add('Reshape', [y, writer.list([0, 0, ...last])])
+    const normed = writer.addMany('Split', [all, writer.list(widths)], parts, { axis: -1 }).map((part, i) => {
+      const name = qkNorm.names[i]
+      if (name === undefined || qkNorm.over === 'all') return this.#norm(part, name)
+      return reshaped(this.#norm(reshaped(part, -1, headSize), name), widths[i]!)
+    })
+    return writer.add('Concat', normed, { axis: -1 })
   }
 
-  #feedForward(x: string, { feedForward: [into, out], activation }: NetworkBlock): string {
+  /** Blocks with the same RoPE share them. */
+  #rotaryTables(rotary: Rotary): [string, string] {
+    const key = JSON.stringify(rotary)
+    if (!this.#tables.has(key)) {
+      const [cosines, sines] = rotaryTables(this.#capacity, rotary)
+      const table = (name: string, values: Float32Array) =>
+        this.#writer.constant(`${name}-${this.#tables.size}`, values, [this.#capacity, rotary.size / 2])
+      this.#tables.set(key, [table('cosines', cosines), table('sines', sines)])
+    }
+    return this.#tables.get(key)!
+  }
+
+  #feedForward(x: string, { feedForward: [into, out], activation }: BlockDescription): string {
     const writer = this.#writer
     const inner = this.#multiply(x, into)
     if (activation === 'gelu') return this.#multiply(writer.add('FastGelu', [inner]), out)
     const outputs = [`${inner}-gates`, `${inner}-values`] as const
     const [gates, values] = writer.addMany('Split', [inner], outputs, { axis: -1, num_outputs: 2 })
-    const open = writer.add('QuickGelu', [gates], { alpha: { float: 1 } }) // x sigmoid(x)
+    const open =
+      activation === 'geglu'
+        ? writer.add('FastGelu', [gates])
+        : writer.add('QuickGelu', [gates], { alpha: { float: 1 } }) // x sigmoid(x)
     return this.#multiply(writer.add('Mul', [open, values]), out)
   }
 
-  #norm(x: string, name: string): string {
+  #norm(x: string, name: string | undefined): string {
+    if (name === undefined) return x
     const { kind, epsilon } = this.#network.norm
     const op = kind === 'layer' ? 'LayerNormalization' : 'SimplifiedLayerNormalization'
     return this.#writer.add(op, [x, ...this.#normTensors(name)], { axis: -1, epsilon: { float: epsilon } })
   }
 
   /** The norm of a sum, and the sum. */
-  #addAndNorm(x: string, y: string, name: string): [norm: string, sum: string] {
+  #addAndNorm(x: string, y: string, name: string | undefined): [norm: string, sum: string] {
+    if (name === undefined) {
+      const sum = this.#writer.add('Add', [x, y])
+      return [sum, sum]
+    }
     const { kind, epsilon } = this.#network.norm
     const op = kind === 'layer' ? 'SkipLayerNormalization' : 'SkipSimplifiedLayerNormalization'
     const outputs = [`${y}-norm`, '', '', `${y}-sum`] as const

@@ -1,40 +1,9 @@
-import type { Matrix } from './matrix.ts'
+import type { Matrix, TransformerDescription } from '../models/description.ts'
 import { BLOCK } from './weight-blocks.ts'
 import type { WeightFormat } from './weight-format.ts'
 
-/** What distinguishes one decoder-only transformer from another when it continues text. */
-export interface Network {
-  readonly width: number
-  /** Units of an attention head. */
-  readonly headSize: number
-  /** Longest sequence, in tokens. */
-  readonly context: number
-  readonly vocabulary: number
-  /** Tensors whose rows are added up for each token: those of the tokens, and of the positions where they are learned. */
-  readonly embeddings: { readonly tokens: string; readonly positions?: string }
-  /** Of rotary positions. @default none */
-  readonly rotaryBase?: number
-  readonly norm: { readonly kind: 'layer' | 'rms'; readonly epsilon: number }
-  readonly blocks: readonly NetworkBlock[]
-  /** Prefix of the last norm's tensors. */
-  readonly lastNorm: string
-  /** Rounding it to 4 bits costs more than the bytes save. */
-  readonly head: Matrix
-}
-
-/** x + attention(norm(x)), then x + feedForward(norm(x)). */
-export interface NetworkBlock {
-  /** Prefixes of their tensors. */
-  readonly norms: readonly [string, string]
-  readonly heads: number
-  /** Heads of keys and values. Each serves as many query heads. */
-  readonly keyValueHeads: number
-  /** Queries, keys and values side by side. */
-  readonly attention: readonly [into: Matrix, out: Matrix]
-  /** For `swiglu` the first one has gates and values side by side. */
-  readonly feedForward: readonly [into: Matrix, out: Matrix]
-  readonly activation: 'gelu' | 'swiglu'
-}
+/** What a decoder computes: a transformer with all of its blocks, some of them or none. */
+export type Network = TransformerDescription
 
 function bytesOf({ inputs, outputs, leastBits }: Matrix, weights: WeightFormat): number {
   if (weights === 'float32') return 4 * inputs * outputs

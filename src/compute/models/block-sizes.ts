@@ -17,6 +17,7 @@ export interface BlockSizes {
 interface PrunedModel extends Omit<BlockSizes, 'size'> {
   layers: number
   width: number
+  headSize?: number | undefined
   pruned?: { heads: readonly number[]; inner: readonly number[] } | undefined
 }
 
@@ -37,14 +38,18 @@ export const prunedSetting = {
     }),
 }
 
+export const headSizeOf = ({ width, heads, headSize }: Pick<PrunedModel, 'width' | 'heads' | 'headSize'>): number =>
+  headSize ?? width / heads
+
 /** The sizes of each block. Pruning removes heads of keys and values with all that they serve. */
-export function blockSizes({ layers, width, heads, keyValueHeads, inner, pruned }: PrunedModel): BlockSizes[] {
+export function blockSizes(model: PrunedModel): BlockSizes[] {
+  const { layers, heads, keyValueHeads, inner, pruned } = model
   return Array.from({ length: layers }, (_, i) => {
     const own = pruned?.heads[i] ?? heads
     return {
       heads: own,
       keyValueHeads: (own * keyValueHeads) / heads,
-      size: width / heads,
+      size: headSizeOf(model),
       inner: pruned?.inner[i] ?? inner,
     }
   })

@@ -1,31 +1,29 @@
-import { overRows, swiglu } from './layers.ts'
+import * as tf from '@tensorflow/tfjs-core'
+import type { BlockDescription } from './description.ts'
+import { gelu, overRows, swiglu } from './layers.ts'
 import type { Layer, SliceOf } from './model.ts'
-import { project, projection } from './projection.ts'
-import { cutParameter, unitsOf } from './slices.ts'
-
-interface GatedFeedForwardInit {
-  width: number
-  /** Units between its projections. */
-  inner: number
-  /** Of the initial weights of the projections from and to the residual stream. */
-  deviations: readonly [into: number, out: number]
-}
+import { project, projections } from './projection.ts'
+import { sliceParameters } from './slices.ts'
 
 /**
  * A feed-forward layer whose units are gated, [batch, time, width] -> the same shape. A slice has some of them.
- * @param name of its tensors, such as `model.layers.3.mlp`
+ * @param deviations of the initial weights of the projections from and to the residual stream
  */
-export function gatedFeedForwardLayer(init: GatedFeedForwardInit, name: string, slice: SliceOf): Layer {
-  const { width, inner, deviations } = init
-  const [into, out] = deviations
-  const own = unitsOf(inner, slice)
-  const [gate, up, down] = ['gate', 'up', 'down'].map(each => `${name}.${each}_proj`) as [string, string, string]
+export function gatedFeedForwardLayer(
+  { feedForward: [into, out], activation }: BlockDescription,
+  deviations: readonly [into: number, out: number],
+  slice: SliceOf,
+): Layer {
+  const units = out.inputs
   return {
     parameters: [
-      cutParameter(projection(gate, [inner, width], into), 0, own),
-      cutParameter(projection(up, [inner, width], into), 0, own),
-      cutParameter(projection(down, [width, inner], out), 1, own),
+      ...sliceParameters(projections(into, deviations[0], [units, units]), 0, units, slice),
+      ...sliceParameters(projections(out, deviations[1]), 1, units, slice),
     ],
-    run: (p, x) => overRows(x, rows => project(p, down, swiglu(project(p, gate, rows), project(p, up, rows)))),
+    run: (p, x) =>
+      overRows(x, rows => {
+        const [gates, values] = project(p, into, rows, [units, units]) as [tf.Tensor, tf.Tensor]
+        return project(p, out, activation === 'geglu' ? tf.mul(gelu(gates), values) : swiglu(gates, values))[0]!
+      }),
   }
 }

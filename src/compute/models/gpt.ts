@@ -1,17 +1,14 @@
-import * as tf from '@tensorflow/tfjs-core'
 import type * as z from 'zod'
 import { settings } from '../../core/settings/setting.ts'
 import { attentionLayer } from './attention.ts'
-import { type BlockSizes, blockSizes, prunedSetting, rejectPruned } from './block-sizes.ts'
-import { classifier } from './classifier.ts'
+import { blockSizes, prunedSetting, rejectPruned } from './block-sizes.ts'
+import { headMatrix, type Matrix, type TransformerDescription } from './description.ts'
 import { expertSettings, rejectRoute, withRoute } from './expert-settings.ts'
 import { feedForwardLayer } from './feed-forward.ts'
-import { constant, embeddingDeviation, headGain, normal, residualDeviations, waves, zeros } from './initialize.ts'
-import { languageHead } from './language-head.ts'
-import { layerNorm, overRows } from './layers.ts'
-import type { Layer, ModelPart, SequenceModel } from './model.ts'
+import { residualDeviations } from './initialize.ts'
+import type { SequenceModel } from './model.ts'
 import { modelFor } from './model-kind.ts'
-import { residualBlock } from './residual.ts'
+import { transformerFrom } from './transformer-parts.ts'
 import { rejectHeads, transformerSettings } from './transformer-settings.ts'
 
 const options = settings(
@@ -40,11 +37,19 @@ export const gptModel = modelFor('text', options, (settings, { vocabulary }) => 
  * hold `inputs` and `targets`, int32 [batch, context].
  */
 export function gpt(init: GptInit): SequenceModel {
-  const { context, vocabulary } = init
-  const blocks = blockSizes(gptSizes(init)).map((sizes, i) => block(init, sizes, i))
-  const model = classifier({ parts: [embedding(init), ...blocks, head(init)], targets: [context] })
+  const description = describeGpt(init, init.vocabulary)
+  const model = transformerFrom(description, ({ heads, feedForward: [into] }, i) => {
+    const dense = {
+      ...init,
+      heads,
+      size: description.headSize,
+      inner: into.outputs,
+      deviations: residualDeviations(init),
+    }
+    return [slice => attentionLayer(dense, `h.${i}.attn`, slice), slice => feedForwardLayer(dense, `h.${i}.mlp`, slice)]
+  })
   // In a mixture, the tokens of a batch compete for room at the experts.
-  return { ...model, context, vocabulary, separable: init.route !== 'token' }
+  return { ...model, separable: init.route !== 'token' }
 }
 
 /** What its blocks have, before pruning. */
@@ -54,54 +59,35 @@ export const gptSizes = <T extends { width: number; heads: number }>(model: T) =
   inner: 4 * model.width,
 })
 
-/** The tokens' vectors, which the head also reads. */
-const tokenWeight = ({ vocabulary, width }: GptInit) => ({
-  name: 'wte.weight',
-  shape: [vocabulary, width],
-  initialize: normal(embeddingDeviation({ vocabulary, width })),
-})
-
-/** [batch, time] tokens -> [batch, time, width] */
-function embedding(init: GptInit): ModelPart {
-  const { context, width } = init
+/** Without its experts, if it has any. */
+export function describeGpt(settings: z.output<typeof options>, vocabulary: number): TransformerDescription {
+  const { width, heads, context } = settings
+  const dense = (name: string, inputs: number, outputs: number): Matrix => ({
+    tensors: [`${name}.weight`],
+    inputs,
+    outputs,
+    transposed: false,
+    bias: `${name}.bias`,
+  })
   return {
-    name: 'embedding',
-    parameters: [
-      tokenWeight(init),
-      { name: 'wpe.weight', shape: [context, width], initialize: waves(context, width, embeddingDeviation(init)) },
-    ],
-    input: { shape: [context], dtype: 'int32' },
-    run(p, tokens, _training, packing) {
-      if (packing) return tf.add(tf.gather(p['wte.weight']!, tokens), tf.gather(p['wpe.weight']!, packing.positions))
-      const time = tokens.shape[1]!
-      const positions = time === context ? p['wpe.weight']! : tf.slice(p['wpe.weight']!, [0, 0], [time, width])
-      return tf.add(tf.gather(p['wte.weight']!, tokens), positions)
-    },
+    width,
+    headSize: width / heads,
+    context,
+    vocabulary,
+    embeddings: { tokens: 'wte.weight', positions: 'wpe.weight' },
+    norm: { kind: 'layer', epsilon: 1e-5 },
+    blocks: blockSizes(gptSizes(settings)).map(({ heads, keyValueHeads, size, inner }, i) => ({
+      norms: [{ before: `h.${i}.ln_1` }, { before: `h.${i}.ln_2` }],
+      heads,
+      keyValueHeads,
+      attention: [
+        dense(`h.${i}.attn.c_attn`, width, 3 * heads * size),
+        dense(`h.${i}.attn.c_proj`, heads * size, width),
+      ],
+      feedForward: [dense(`h.${i}.mlp.c_fc`, width, inner), dense(`h.${i}.mlp.c_proj`, inner, width)],
+      activation: 'gelu',
+    })),
+    lastNorm: 'ln_f',
+    head: headMatrix('wte.weight', { width, vocabulary }),
   }
 }
-
-/** A transformer block, [batch, time, width] -> the same shape: attention and a feed-forward layer with residual connections. */
-function block(init: GptInit, sizes: BlockSizes, i: number): ModelPart {
-  const { context, width } = init
-  const dense = { ...init, ...sizes, deviations: residualDeviations(init) }
-  return residualBlock({ name: `blocks-${i}`, input: { shape: [context, width], dtype: 'float32' } }, [
-    { norm: norm(`h.${i}.ln_1`, width), branch: slice => attentionLayer(dense, `h.${i}.attn`, slice) },
-    { norm: norm(`h.${i}.ln_2`, width), branch: slice => feedForwardLayer(dense, `h.${i}.mlp`, slice) },
-  ])
-}
-
-const head = (init: GptInit): ModelPart =>
-  languageHead({
-    input: { shape: [init.context, init.width], dtype: 'float32' },
-    norm: norm('ln_f', init.width, headGain(init)),
-    weight: tokenWeight(init),
-    tied: true,
-  })
-
-const norm = (name: string, width: number, gain = 1): Layer => ({
-  parameters: [
-    { name: `${name}.weight`, shape: [width], initialize: constant(gain) },
-    { name: `${name}.bias`, shape: [width], initialize: zeros },
-  ],
-  run: (p, x) => overRows(x, rows => layerNorm(rows, p[`${name}.weight`]!, p[`${name}.bias`]!)),
-})

@@ -1,54 +1,70 @@
 import * as tf from '@tensorflow/tfjs-core'
 import { causalAttention } from './causal-attention.ts'
+import { type BlockDescription, qkvWidths, type TransformerDescription } from './description.ts'
+import { zeros } from './initialize.ts'
 import { overRows } from './layers.ts'
-import type { Layer, SliceOf } from './model.ts'
-import { project, projection } from './projection.ts'
+import type { Layer, Packing, SliceOf } from './model.ts'
+import { normLayer } from './norm-layer.ts'
+import { project, projections } from './projection.ts'
 import { rotate } from './rotary.ts'
-import { cutParameter, unitsOf } from './slices.ts'
-
-interface GroupedAttentionInit {
-  width: number
-  /** Of the queries. */
-  heads: number
-  /** Of the keys and of the values: each serves equally many heads of the queries. */
-  keyValueHeads: number
-  /** Units of a head. */
-  size: number
-  rotaryBase: number
-  /** Of the initial weights of the projections from and to the residual stream. */
-  deviations: readonly [into: number, out: number]
-}
+import { sliceParameters } from './slices.ts'
 
 /**
- * Causal self-attention with rotary positions, [batch, time, width] -> the same shape. A slice has some of the keys' heads, with the
- * queries that they serve.
- * @param name of its tensors, such as `model.layers.3.self_attn`
+ * Causal grouped-query attention, [batch, time, width] -> the same shape. A slice has some of the keys' heads, with the queries that they
+ * serve.
+ * @param deviations of the initial weights of the projections from and to the residual stream
  */
-export function groupedAttentionLayer(init: GroupedAttentionInit, name: string, slice: SliceOf): Layer {
-  const { width, heads, keyValueHeads, size, rotaryBase, deviations } = init
-  const [into, out] = deviations
-  const [from, to] = unitsOf(keyValueHeads, slice)
-  const own = (scale: number) => [from * scale, to * scale] as const
-  const shared = own(size)
-  const queries = own((heads / keyValueHeads) * size)
+export function groupedAttentionLayer(
+  { headSize, norm }: TransformerDescription,
+  block: BlockDescription,
+  deviations: readonly [into: number, out: number],
+  slice: SliceOf,
+): Layer {
+  const { keyValueHeads, qkvBiases = [], qkNorm } = block
+  const [into, out] = block.attention
+  const widths = qkvWidths(block, headSize)
+  const biases = qkvBiases.map((name, i) => ({ name, shape: [widths[i]!], initialize: zeros }))
+  const normWidth = (i: number): number => (qkNorm?.over === 'head' ? headSize : widths[i]!)
+  const norms = qkNorm?.names.map((name, i) => normLayer(name, { norm, width: normWidth(i) })) ?? []
   return {
     parameters: [
-      cutParameter(projection(`${name}.q_proj`, [heads * size, width], into), 0, queries),
-      cutParameter(projection(`${name}.k_proj`, [keyValueHeads * size, width], into), 0, shared),
-      cutParameter(projection(`${name}.v_proj`, [keyValueHeads * size, width], into), 0, shared),
-      cutParameter(projection(`${name}.o_proj`, [width, heads * size], out), 1, queries),
+      ...sliceParameters([...projections(into, deviations[0], widths), ...biases], 0, keyValueHeads, slice),
+      ...norms.flatMap(({ parameters }) => parameters),
+      ...sliceParameters(projections(out, deviations[1]), 1, keyValueHeads, slice),
     ],
     run: (p, x, _training, packing) => {
       const [batch, time] = x.shape as [number, number]
       return overRows(x, rows => {
-        const [q, k, v] = ['q', 'k', 'v'].map(letter => {
-          const units = project(p, `${name}.${letter}_proj`, rows)
-          return tf.transpose(tf.reshape(units, [batch, time, -1, size]), [0, 2, 1, 3])
+        const heads = project(p, into, rows, widths).map((product, i) => {
+          const biased = biases[i] ? tf.add(product, p[biases[i].name]!) : product
+          const units = norms[i]?.run(p, tf.reshape(biased, [-1, normWidth(i)])) ?? biased
+          return tf.transpose(tf.reshape(units, [batch, time, -1, headSize]), [0, 2, 1, 3])
         })
-        const { positions, mask } = packing ?? {}
-        const attended = causalAttention(rotate(q!, rotaryBase, positions), rotate(k!, rotaryBase, positions), v!, mask)
-        return project(p, `${name}.o_proj`, attended)
+        return project(p, out, attend(heads, block, packing))[0]!
       })
     },
   }
+}
+
+/** @param heads queries, keys and values, each [batch, heads, time, size] */
+function attend(
+  heads: readonly tf.Tensor[],
+  { rotary, scale, window }: BlockDescription,
+  packing?: Packing,
+): tf.Tensor {
+  const [queries, keys, values] = heads as [tf.Tensor, tf.Tensor, tf.Tensor]
+  const [time, size] = queries.shape.slice(2) as [number, number]
+  const placed = (x: tf.Tensor): tf.Tensor => (rotary ? rotate(x, rotary, packing?.positions) : x)
+  // `causalAttention` divides by sqrt(size).
+  const scaled = scale ? tf.mul(queries, scale * Math.sqrt(size)) : queries
+  const mask = window && window < time ? windowMask(time, window, packing) : packing?.mask
+  return causalAttention(placed(scaled), placed(keys), values, mask)
+}
+
+/** A packed example is contiguous, so distances in its row are distances in the example. */
+function windowMask(time: number, window: number, packing?: Packing): tf.Tensor {
+  const values = new Float32Array(time * time).fill(-1e9)
+  for (let row = 0; row < time; row++) values.fill(0, row * time + Math.max(0, row + 1 - window), row * time + row + 1)
+  const band = tf.tensor2d(values, [time, time])
+  return packing ? tf.add(packing.mask, band) : band
 }

@@ -33,6 +33,8 @@ export interface ModelPart {
    * @param packing given where the input is one row of several examples
    */
   run(parameters: NamedTensors, input: Tensor, training?: PartTraining, packing?: Packing): Tensor
+  /** Parts of a model with equal signatures compute the same function of their parameters, taken in order. */
+  readonly signature?: string
   /** What `run` consists of, if several peers can share each of its layers. */
   readonly layers?: readonly ResidualLayer[]
 }

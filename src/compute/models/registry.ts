@@ -5,6 +5,7 @@ import { type BlockSizes, blockSizes } from './block-sizes.ts'
 import { cnnModel } from './cnn.ts'
 import { gptModel, gptSizes } from './gpt.ts'
 import { llamaModel } from './llama.ts'
+import { obstacleToSlices } from './llama-variations.ts'
 import { mlpModel } from './mlp.ts'
 import type { DataShape } from './model-kind.ts'
 import { modelInFile } from './module-file.ts'
@@ -49,10 +50,14 @@ export const blocksOf = (model: TransformerConfig): BlockSizes[] =>
   blockSizes(model.kind === 'gpt' ? gptSizes(model) : model)
 
 /** Into how many slices the layers of a transformer can be cut, and the setting that says it: each slice has whole heads. */
-export const mostSlices = (model: TransformerConfig): { setting: string; count: number } => ({
-  setting: model.pruned ? 'pruned.heads' : model.kind === 'llama' ? 'keyValueHeads' : 'heads',
-  count: Math.min(...blocksOf(model).map(({ keyValueHeads }) => keyValueHeads)),
-})
+export function mostSlices(model: TransformerConfig): { setting: string; count: number } {
+  const obstacle = obstacleToSlices(model)
+  if (obstacle) return { setting: obstacle, count: 1 }
+  return {
+    setting: model.pruned ? 'pruned.heads' : model.kind === 'llama' ? 'keyValueHeads' : 'heads',
+    count: Math.min(...blocksOf(model).map(({ keyValueHeads }) => keyValueHeads)),
+  }
+}
 
 /** The kind of data that a model is trained on; undefined if the user's code determines it. */
 export const dataKindOf = (kind: ModelKind): DataShape['kind'] | undefined => models[kind].data

@@ -2,20 +2,28 @@ import * as tf from '@tensorflow/tfjs-core'
 import type { Layer, ModelPart, SliceOf } from './model.ts'
 import { WHOLE } from './slices.ts'
 
-/** A part that consists of such layers, one after the other: x + branch(norm(x)). */
+/** A part that consists of such layers, one after the other: x + after(branch(before(x))), with either norm or both. */
 export function residualBlock(
   part: Pick<ModelPart, 'name' | 'input'>,
-  layers: readonly { norm: Layer; branch(slice: SliceOf): Layer }[],
+  layers: readonly { before: Layer | undefined; branch(slice: SliceOf): Layer; after: Layer | undefined }[],
 ): ModelPart {
-  const whole = layers.map(({ norm, branch }) => ({ norm, branch: branch(WHOLE) }))
+  const paths = layers.map(({ before, branch, after }) =>
+    [before, branch(WHOLE), after].filter(step => step !== undefined),
+  )
+  // Behind a norm, the outputs of slices would not add up.
+  const isSliceable = layers.every(({ before, after }) => before && !after)
   return {
     ...part,
-    layers: layers.map(({ norm, branch }) => ({
-      norm: { ...part, ...norm },
-      branch: slice => ({ ...part, ...branch(slice) }),
-    })),
-    parameters: whole.flatMap(({ norm, branch }) => [...norm.parameters, ...branch.parameters]),
-    run: (p, input, training, packing) =>
-      whole.reduce((x, { norm, branch }) => tf.add(x, branch.run(p, norm.run(p, x), training, packing)), input),
+    ...(isSliceable && {
+      layers: layers.map(({ before, branch }) => ({
+        norm: { ...part, ...before! },
+        branch: slice => ({ ...part, ...branch(slice) }),
+      })),
+    }),
+    parameters: paths.flat().flatMap(({ parameters }) => parameters),
+    run(p, input, training, packing) {
+      const through = (x: tf.Tensor, step: Layer): tf.Tensor => step.run(p, x, training, packing)
+      return paths.reduce((x, path) => tf.add(x, path.reduce(through, x)), input)
+    },
   }
 }

@@ -1,16 +1,19 @@
 import * as tf from '@tensorflow/tfjs-core'
 import { linearWith } from './linear-with.ts'
-import { rotaryTables } from './rotary-tables.ts'
+import { type Rotary, rotaryTables } from './rotary-tables.ts'
 
 /**
  * Turns queries or keys, [..., time, size], by angles that grow with their position, so that their products depend on distances alone
  * (Su et al. 2021, arXiv:2104.09864). Unit i and unit i + size / 2 are a pair, as in Hugging Face's `rotate_half`.
- * @param base of the wavelengths
  * @param positions int32 [time], each below `time`. @default 0, 1, 2, ...
  */
-export function rotate(x: tf.Tensor, base: number, positions?: tf.Tensor): tf.Tensor {
+export function rotate(x: tf.Tensor, rotary: Rotary, positions?: tf.Tensor): tf.Tensor {
   const [time, size] = x.shape.slice(-2) as [number, number]
-  const tables = rotaryTables(time, size / 2, base).map(table => tf.tensor2d(table, [time, size / 2]))
+  if (rotary.size < size) {
+    const [turned, rest] = tf.split(x, [rotary.size, size - rotary.size], x.rank - 1)
+    return tf.concat([rotate(turned!, rotary, positions), rest!], x.rank - 1)
+  }
+  const tables = rotaryTables(time, rotary).map(table => tf.tensor2d(table, [time, size / 2]))
   const [cosines, sines] = tables as [tf.Tensor, tf.Tensor]
   const parts = (turned: tf.Tensor, [c, s]: readonly tf.Tensor[]) =>
     [tf.mul(turned, c!), tf.mul(swapped(turned), s!)] as const

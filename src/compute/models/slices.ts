@@ -31,6 +31,20 @@ export function cutParameter(
   }
 }
 
+/** A slice's share of parameters whose `axis` consists of `units` equal pieces. */
+export function sliceParameters(
+  parameters: readonly Omit<ModelParameter, 'part'>[],
+  axis: number,
+  units: number,
+  slice: SliceOf,
+): Omit<ModelParameter, 'part'>[] {
+  const [from, to] = unitsOf(units, slice)
+  return parameters.map(parameter => {
+    const size = parameter.shape[axis]! / units
+    return cutParameter(parameter, axis, [from * size, to * size])
+  })
+}
+
 /** Puts the values of a slice into the whole tensor. */
 export function placeSlice(whole: Float32Array, values: Float32Array, cut: Cut): void {
   for (const [place, { start, length }] of runs(cut)) whole.set(values.subarray(start, start + length), place)

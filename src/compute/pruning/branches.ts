@@ -1,3 +1,5 @@
+import { MurmurError } from '../../core/errors.ts'
+import { obstacleToPruning } from '../models/llama-variations.ts'
 import type { Cut, Model } from '../models/model.ts'
 import { blocksOf, type TransformerConfig } from '../models/registry.ts'
 
@@ -17,8 +19,13 @@ export interface Branch {
 /** Along `axis` lie `groups` rows of units one after the other, such as those for queries, keys and values. */
 export type UnitTensor = { name: string } & Pick<Cut, 'shape' | 'axis' | 'groups'>
 
-/** The branches of all blocks: attention, then the feed-forward layer. */
+/** The branches of all blocks: attention, then the feed-forward layer. @throws MurmurError `USAGE` for a model that cannot be pruned */
 export function branchesOf(settings: TransformerConfig, { parts = [] }: Model): Branch[] {
+  const setting = obstacleToPruning(settings)
+  if (setting) {
+    const message = `Expected a GPT-2 or Llama to prune, got a model with \`${setting}\`: \`murmur quantize\` makes it smaller`
+    throw new MurmurError({ code: 'USAGE', message, details: { setting } })
+  }
   const sizes = blocksOf(settings)
   return parts
     .filter(({ layers }) => layers)

@@ -75,8 +75,8 @@ test('rotate turns pairs of units by their position, and its gradient matches th
     return tf.concat([tf.sub(tf.mul(left, c), tf.mul(right, s)), tf.add(tf.mul(right, c), tf.mul(left, s))], -1)
   }
   const x = normals([2, time, size])
-  t.true(close(rotate(x, base), plain(x)))
-  sameGradients(t, [x], x => rotate(x!, base), plain)
+  t.true(close(rotate(x, { base, size: x.shape.at(-1)! }), plain(x)))
+  sameGradients(t, [x], x => rotate(x!, { base, size: x!.shape.at(-1)! }), plain)
 })
 
 test('crossEntropy is the mean of -log softmax at the targets, and does not overflow', t => {

@@ -1,11 +1,11 @@
 import test from 'ava'
-import { llamaNetwork } from '../../../../src/compute/decoder/llama-network.ts'
+import { describeLlama } from '../../../../src/compute/models/describe-llama.ts'
 import { planWriting, type WritingPlanInit } from '../../../../src/experiment/plan/plan-writing.ts'
 
 const GB = 1e9
 
 /** Of a Llama with 7 billion parameters. */
-const network = llamaNetwork(
+const network = describeLlama(
   {
     ...{ kind: 'llama', layers: 32, width: 4096, heads: 32, keyValueHeads: 32, inner: 11_008, context: 4096 },
     ...{ rotaryBase: 10_000, epsilon: 1e-5, tied: false },
