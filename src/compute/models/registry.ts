@@ -3,6 +3,7 @@ import { oneOf } from '../../core/settings/configurable.ts'
 import { adapterModel } from './adapter.ts'
 import { type BlockSizes, blockSizes } from './block-sizes.ts'
 import { cnnModel } from './cnn.ts'
+import { externalModel } from './external.ts'
 import { gptModel, gptSizes } from './gpt.ts'
 import { llamaModel } from './llama.ts'
 import { obstacleToSlices } from './llama-variations.ts'
@@ -18,6 +19,7 @@ const models = {
   cnn: cnnModel,
   module: modelInFile,
   adapter: adapterModel,
+  external: externalModel,
 }
 
 /** @throws MurmurError `SPECIFICATION_INVALID`, `MODEL_MISSING`, `MODEL_MISMATCH`, `MODEL_INVALID` */
