@@ -28,17 +28,21 @@ export const REMEDY = ': `murmur lend` lets another machine compute some of its 
 /**
  * Makes a model and reads its parameters.
  * @param isNeeded tells which: the memory holds no others. @default all
+ * @param spare is overwritten with them, if it is large enough. @default new memory
  * @throws MurmurError `CHECKPOINT_INVALID` if its sizes are impossible or its tensors do not fit; `USAGE` if it needs more memory than is free
  */
 export async function loadModel(
   described: DescribedModel,
   isNeeded: (tensor: TensorSpec) => boolean = () => true,
+  spare?: SharedArrayBuffer,
 ): Promise<LanguageModel & { path: string }> {
   const { vocabulary, read, ...rest } = described
   const { settings, model } = await createDescribed(described)
   const layout = layoutParameters(model.parameters.filter(isNeeded))
-  requireFreeMemory(described.path, layout.length * Float32Array.BYTES_PER_ELEMENT, REMEDY)
-  const parameters = sharedFloats(layout.length)
+  const bytes = layout.length * Float32Array.BYTES_PER_ELEMENT
+  const fits = spare !== undefined && spare.byteLength >= bytes
+  if (!fits) requireFreeMemory(described.path, bytes, REMEDY)
+  const parameters = fits ? new Float32Array(spare, 0, layout.length) : sharedFloats(layout.length)
   await read(layout, parameters, layoutParameters(model.parameters))
   return { ...rest, settings, model, memory: { layout, parameters } }
 }

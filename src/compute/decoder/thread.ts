@@ -34,6 +34,7 @@ export async function openThread(
       const error = await abortable(Promise.race([taken, ended]), signal)
       if (error) throw errorFromData(error)
     }
+    setImmediate(collectGarbage) // by then nothing here refers to the last part
     return worker
   } catch (error) {
     await endThread(worker)

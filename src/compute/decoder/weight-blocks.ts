@@ -34,6 +34,12 @@ export function quantize(
   const scales = new Float32Array(outputs * blocks)
   const [alongInputs, alongOutputs] = transposed ? [1, inputs] : [outputs, 1]
   const write = bits === 8 ? write8 : write4
+  const shape = [outputs, blocks, bytes] as const
+  if (transposed && inputs % BLOCK === 0) {
+    // The values lie in the order of their blocks.
+    for (let at = 0; at < scales.length; at++) scales[at] = write(values, at * BLOCK, codes, at * bytes)
+    return { codes, scales, shape }
+  }
   const block = new Float32Array(BLOCK)
   // Outputs change fastest, so that memory of both orders is read in rows.
   for (let b = 0; b < blocks; b++) {
@@ -43,31 +49,31 @@ export function quantize(
       const start = b * BLOCK * alongInputs + output * alongOutputs
       for (let i = 0; i < length; i++) block[i] = values[start + i * alongInputs]!
       const at = output * blocks + b
-      scales[at] = write(block, codes, at * bytes)
+      scales[at] = write(block, 0, codes, at * bytes)
     }
   }
-  return { codes, scales, shape: [outputs, blocks, bytes] }
+  return { codes, scales, shape }
 }
 
-/** @returns the scale */
-function write8(block: Float32Array, codes: Uint8Array, at: number): number {
-  const scale = Math.fround(Math.abs(extreme(block)) / 127)
+/** Of the block that begins at `from`. @returns the scale */
+function write8(values: Float32Array, from: number, codes: Uint8Array, at: number): number {
+  const scale = Math.fround(Math.abs(extreme(values, from)) / 127)
   const inverse = scale === 0 ? 0 : 1 / scale
-  for (let i = 0; i < BLOCK; i++) codes[at + i] = block[i]! * inverse + 128.5 // rounds: typed arrays cut fractions off
+  for (let i = 0; i < BLOCK; i++) codes[at + i] = values[from + i]! * inverse + 128.5 // rounds: typed arrays cut fractions off
   return scale
 }
 
-function write4(block: Float32Array, codes: Uint8Array, at: number): number {
-  const scale = Math.fround(extreme(block) / -8)
+function write4(values: Float32Array, from: number, codes: Uint8Array, at: number): number {
+  const scale = Math.fround(extreme(values, from) / -8)
   const inverse = scale === 0 ? 0 : 1 / scale
-  const code = (i: number) => Math.min(15, block[i]! * inverse + 8.5)
+  const code = (i: number) => Math.min(15, values[from + i]! * inverse + 8.5)
   for (let i = 0; i < BLOCK; i += 2) codes[at + i / 2] = code(i) | (code(i + 1) << 4)
   return scale
 }
 
 /** The value of largest magnitude. */
-function extreme(block: Float32Array): number {
+function extreme(values: Float32Array, from: number): number {
   let most = 0
-  for (let i = 0; i < BLOCK; i++) if (Math.abs(block[i]!) > Math.abs(most)) most = block[i]!
+  for (let i = from; i < from + BLOCK; i++) if (Math.abs(values[i]!) > Math.abs(most)) most = values[i]!
   return most
 }

@@ -1,6 +1,6 @@
 import type { BlockSessionInit } from '../../compute/decoder/block-session.ts'
 import type { BlocksPart, OpenDecoder } from '../../compute/decoder/worker-protocol.ts'
-import { collectGarbage } from '../../core/collect-garbage.ts'
+import type { ModelMemory } from '../../compute/models/model-memory.ts'
 import type { TensorSpec } from '../../core/layout.ts'
 import type { BlockRange } from '../../core/lent-blocks.ts'
 import { loadModel } from '../load-model.ts'
@@ -16,16 +16,21 @@ interface OpenPart {
 
 export type PartsInit = Pick<BlockSessionInit, 'weights' | 'threads' | 'sequences' | 'context'>
 
-/** Reads some blocks of a model part by part, each when the one before has become integers. */
-export async function* blockParts(model: ReadModel, range: BlockRange, init: PartsInit): AsyncGenerator<BlocksPart> {
+/** Reads some blocks of a model part by part, each when the one before has become integers. @param spare memory for their floats */
+export async function* blockParts(model: ReadModel, range: BlockRange, init: PartsInit, spare?: SharedArrayBuffer): AsyncGenerator<BlocksPart> {
   const { described, network } = model
+  let buffer = spare
   for (const { first, count } of cut(model, range)) {
-    const { memory } = await loadModel(described, tensor => isIn({ first, count }, tensor))
+    const { memory } = await loadModel(described, tensor => isIn({ first, count }, tensor), buffer)
+    buffer = spareOf(memory, init)
     const own = { ...network, blocks: network.blocks.slice(first, first + count) }
     yield { blocks: { ...init, network: own, memory, result: 'states' } }
-    collectGarbage()
   }
 }
+
+/** Quantizing copies a part, so the next one can have its memory. New memory would cost page faults and a garbage collection. */
+export const spareOf = ({ parameters }: ModelMemory, { weights }: PartsInit): SharedArrayBuffer | undefined =>
+  weights === 'float32' ? undefined : parameters.buffer
 
 /** Embedding, last norm and head. */
 export async function decoderPart({ described, network }: ReadModel, init: PartsInit): Promise<OpenPart> {

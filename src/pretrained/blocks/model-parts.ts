@@ -1,8 +1,7 @@
 import type { DecoderPart } from '../../compute/decoder/worker-protocol.ts'
 import { portTo } from '../../compute/lending/block-calls.ts'
-import { collectGarbage } from '../../core/collect-garbage.ts'
 import type { BlockRange, LentBlocks } from '../../core/lent-blocks.ts'
-import { blockParts, decoderPart, type PartsInit } from './block-parts.ts'
+import { blockParts, decoderPart, type PartsInit, spareOf } from './block-parts.ts'
 import type { DivisibleModel } from './divisible-model.ts'
 
 /** Reads a model for a decoder. @param lent blocks that it does not compute itself. @default none */
@@ -12,11 +11,12 @@ export async function* decoderParts(
   lent?: LentBlocks & { range: BlockRange },
 ): AsyncGenerator<DecoderPart> {
   const all = { first: 0, count: model.network.blocks.length }
-  yield await decoderPart(model, init)
-  collectGarbage()
-  if (!lent) return yield* blockParts(model, all, init)
+  const ends = await decoderPart(model, init)
+  yield ends
+  const spare = spareOf(ends.open.decoder.memory, init)
+  if (!lent) return yield* blockParts(model, all, init, spare)
   const { first, count } = lent.range
-  yield* blockParts(model, { first: 0, count: first }, init)
+  yield* blockParts(model, { first: 0, count: first }, init, spare)
   yield { elsewhere: portTo(lent) }
-  yield* blockParts(model, { first: first + count, count: all.count - first - count }, init)
+  yield* blockParts(model, { first: first + count, count: all.count - first - count }, init, spare)
 }
