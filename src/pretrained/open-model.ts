@@ -1,7 +1,9 @@
+import { defaultContext, weightBytes } from '../compute/decoder/network.ts'
 import { type OpenGeneratorInit, requireContext } from '../compute/decoder/open-generator.ts'
 import type { WeightFormat } from '../compute/decoder/weight-format.ts'
 import { WorkerGenerator } from '../compute/decoder/worker-generator.ts'
 import type { TokenGenerator } from '../compute/generate/token-generator.ts'
+import { obtainableMemory } from '../core/free-memory.ts'
 import type { BlockRange, LentBlocks } from '../core/lent-blocks.ts'
 import { requireFreeMemory } from '../core/require-free-memory.ts'
 import {
@@ -42,7 +44,8 @@ export async function openPretrained(path: string, init: OpenPretrainedInit): Pr
   const model = await (offload ? requireDivisible(path) : describeDivisible(path))
   if (!model) return undefined
   const { network, opened } = model
-  const { context = network.context } = init
+  const room = obtainableMemory() - weightBytes(network, weights)
+  const { context = defaultContext(network, room / sequences) } = init
   requireContext(context, network.context)
   const sizes = { weights, threads, sequences, context }
   const lent = await offload?.(model, sizes)

@@ -1,7 +1,7 @@
 import type { ModelWriter } from '../engine/onnx/model-writer.ts'
+import type { Matrix } from '../models/description.ts'
 import type { AdapterMemory } from './adapter-memory.ts'
 import type { GraphWeights } from './graph-weights.ts'
-import type { Matrix } from './matrix.ts'
 
 /** ONNX Runtime rounds a single row differently than several, except in products with a factor. The matrices make up for it. */
 const HALF = { alpha: { float: 0.5 }, transB: 1 }

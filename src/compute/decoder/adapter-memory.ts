@@ -1,8 +1,8 @@
 import type { ParameterLayout } from '../../core/layout.ts'
 import type { PlacedTensor } from '../engine/model-session.ts'
 import type { AdapterChanges } from '../models/adapter-changes.ts'
+import type { Matrix } from '../models/description.ts'
 import { slotOf } from '../models/model-memory.ts'
-import type { Matrix } from './matrix.ts'
 import type { Network } from './network.ts'
 
 /** The graph halves both products, see `AdaptedWeights`. */

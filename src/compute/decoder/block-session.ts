@@ -9,6 +9,7 @@ import { LiveWeights } from './graph-weights.ts'
 import { KeyValueMemory } from './key-value-memory.ts'
 import type { Network } from './network.ts'
 import { QuantizedWeights } from './quantized-weights.ts'
+import { rotaryInputs } from './rotary-inputs.ts'
 import type { WeightFormat } from './weight-format.ts'
 
 export interface BlockSessionInit {
@@ -58,7 +59,10 @@ export class BlockSession implements LentBlocks {
     this.#network = network
     this.#result = result
     this.#past = new KeyValueMemory(network, sequences, context)
-    this.#parameters = session.place(weights instanceof LiveWeights ? weights.inputs : [])
+    this.#parameters = session.place([
+      ...(weights instanceof LiveWeights ? weights.inputs : []),
+      ...rotaryInputs(network, context),
+    ])
     this.#hasPairs = weights.roundsAlike
   }
 

@@ -1,10 +1,10 @@
 import { ModelWriter } from '../engine/onnx/model-writer.ts'
 import { elementType } from '../engine/onnx/schema.ts'
 import { type BlockDescription, qkvWidths } from '../models/description.ts'
-import { type Rotary, rotaryTables } from '../models/rotary-tables.ts'
 import { attention, attentionInTurn, type PairInit } from './attention-graph.ts'
 import type { GraphWeights } from './graph-weights.ts'
 import type { Network } from './network.ts'
+import { rotaryInputs, rotaryNames } from './rotary-inputs.ts'
 
 /** Names of the graph's inputs and outputs. */
 export const names = {
@@ -51,7 +51,6 @@ class DecoderGraph {
   readonly #network: Network
   readonly #weights: GraphWeights
   readonly #capacity: number
-  readonly #tables = new Map<string, [string, string]>()
   #pair: Omit<PairInit, 'pairPresent'> | undefined
 
   constructor(network: Network, weights: GraphWeights, capacity: number) {
@@ -65,6 +64,7 @@ class DecoderGraph {
     const { width, blocks, lastNorm, head, vocabulary } = this.#network
     writer.input(names.last, 'int32', ['sequences'])
     writer.input(names.longest, 'int32', [])
+    for (const [name, { shape }] of rotaryInputs(this.#network, this.#capacity)) writer.input(name, 'float32', shape)
     if (this.#weights.roundsAlike) this.#pair = this.#addPair()
     let sum = writer.input(names.embedded, 'float32', ['sequences', 'new', width])
     const isLast = result === 'logits'
@@ -100,7 +100,7 @@ class DecoderGraph {
     const past = kinds.map(kind => writer.input(names.past(kind, i), 'float32', shape)) as [string, string]
     const present = (name: 'present' | 'pair') =>
       kinds.map(kind => writer.output(names[name](kind, i), shape)) as [string, string]
-    const rotaryTables = block.rotary && this.#rotaryTables(block.rotary)
+    const rotaryTables = block.rotary && rotaryNames(block.rotary)
     const input = this.#queriesKeysValues(x, block)
     const ends = [names.last, names.longest] as const
     const init = { input, block, rotaryTables, past, present: present('present'), ends }
@@ -127,18 +127,6 @@ class DecoderGraph {
       return reshaped(this.#norm(reshaped(part, -1, headSize), name), widths[i]!)
     })
     return writer.add('Concat', normed, { axis: -1 })
-  }
-
-  /** Blocks with the same RoPE share them. */
-  #rotaryTables(rotary: Rotary): [string, string] {
-    const key = JSON.stringify(rotary)
-    if (!this.#tables.has(key)) {
-      const [cosines, sines] = rotaryTables(this.#capacity, rotary)
-      const table = (name: string, values: Float32Array) =>
-        this.#writer.constant(`${name}-${this.#tables.size}`, values, [this.#capacity, rotary.size / 2])
-      this.#tables.set(key, [table('cosines', cosines), table('sines', sines)])
-    }
-    return this.#tables.get(key)!
   }
 
   #feedForward(x: string, { feedForward: [into, out], activation }: BlockDescription): string {

@@ -1,6 +1,6 @@
 import type { ModelWriter } from '../engine/onnx/model-writer.ts'
+import type { Matrix } from '../models/description.ts'
 import { type ModelMemory, slotOf, tensorOf } from '../models/model-memory.ts'
-import type { Matrix } from './matrix.ts'
 
 /** How a graph reads the parameters of a model. */
 export interface GraphWeights {

@@ -24,3 +24,13 @@ export function weightBytes({ blocks, head }: Network, weights: WeightFormat): n
 /** Bytes of the keys and values of a token. */
 export const keyValueBytes = ({ blocks, headSize }: Network): number =>
   blocks.reduce((sum, { keyValueHeads }) => sum + 2 * keyValueHeads * headSize * Float32Array.BYTES_PER_ELEMENT, 0)
+
+const SHORTEST_DEFAULT = 4096
+
+/** Models declare contexts whose KV cache no laptop holds, so the default is halved until it fits. @param bytes for each sequence */
+export function defaultContext(network: Network, bytes: number): number {
+  let { context } = network
+  while (context > SHORTEST_DEFAULT && context * keyValueBytes(network) > bytes)
+    context = Math.max(SHORTEST_DEFAULT, context >> 1)
+  return context
+}

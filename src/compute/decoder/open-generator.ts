@@ -1,4 +1,5 @@
 import { MurmurError } from '../../core/errors.ts'
+import { obtainableMemory } from '../../core/free-memory.ts'
 import type { Tokenizer } from '../data/tokenizer.ts'
 import { type CreateEngineInit, createEngine } from '../engine/create-engine.ts'
 import type { TokenGenerator } from '../generate/token-generator.ts'
@@ -7,6 +8,7 @@ import type { SequenceModel } from '../models/model.ts'
 import type { ModelMemory } from '../models/model-memory.ts'
 import type { ModelConfig } from '../models/registry.ts'
 import type { DecoderInit } from './decoder.ts'
+import { defaultContext } from './network.ts'
 import { networkOf } from './network-of.ts'
 import type { WeightFormat } from './weight-format.ts'
 import { WorkerGenerator } from './worker-generator.ts'
@@ -37,7 +39,8 @@ export async function openGenerator(writing: WritingModel, init: OpenGeneratorIn
   requireContext(context, model.context)
   const network = backend === 'auto' || backend === 'cpu' ? networkOf(settings, model.vocabulary) : undefined
   if (network) {
-    const decoder = { network, memory, weights: weights ?? 'int8', threads, sequences, context, adapters }
+    const fitting = init.context ?? defaultContext(network, obtainableMemory() / (sequences ?? 1))
+    const decoder = { network, memory, weights: weights ?? 'int8', threads, sequences, context: fitting, adapters }
     return await WorkerGenerator.open({ decoder, symbols }, signal)
   }
   if (weights !== undefined && weights !== 'float32') {

@@ -1,7 +1,7 @@
 import type { ModelWriter } from '../engine/onnx/model-writer.ts'
+import type { Matrix } from '../models/description.ts'
 import { type ModelMemory, tensorOf } from '../models/model-memory.ts'
 import { type GraphWeights, nameOf, valuesOf } from './graph-weights.ts'
-import type { Matrix } from './matrix.ts'
 import { BLOCK, type CodeBits, quantize } from './weight-blocks.ts'
 
 /** Writes the parameters into the graph, its matrices in blocks of integers. */

@@ -1,6 +1,6 @@
 import { type GraphWeights, nameOf, valuesOf } from '../../compute/decoder/graph-weights.ts'
-import type { Matrix } from '../../compute/decoder/matrix.ts'
 import type { ModelWriter } from '../../compute/engine/onnx/model-writer.ts'
+import type { Matrix } from '../../compute/models/description.ts'
 import { type ModelMemory, tensorOf } from '../../compute/models/model-memory.ts'
 
 /**

@@ -1,4 +1,6 @@
 import test from 'ava'
+import { defaultContext } from '../../../../src/compute/decoder/network.ts'
+import { networkOf } from '../../../../src/compute/decoder/network-of.ts'
 import { withWholeMemory } from '../../../../src/compute/decoder/thread.ts'
 import { layoutParameters } from '../../../../src/core/layout.ts'
 import { sharedFloats } from '../../../../src/core/parameters.ts'
@@ -14,4 +16,12 @@ test('weights beyond 4 GiB reach a thread whole', t => {
 
 test('weights of 2 GiB have the hash that sha256sum gives', t => {
   t.is(sha256Of(new Uint8Array(2 ** 31)), 'a7c744c13cc101ed66c29f672f92455547889cc586ce6d44fe76ae824958ea51')
+})
+
+test('the default context halves until its KV cache fits', t => {
+  const network = networkOf({ kind: 'gpt', layers: 2, width: 64, heads: 2, context: 40_960 }, 10)! // 1 KiB a token
+  t.deepEqual(
+    [Infinity, 2 ** 25, 0].map(bytes => defaultContext(network, bytes)),
+    [40_960, 20_480, 4096],
+  )
 })
