@@ -17,7 +17,12 @@ interface OpenPart {
 export type PartsInit = Pick<BlockSessionInit, 'weights' | 'threads' | 'sequences' | 'context'>
 
 /** Reads some blocks of a model part by part, each when the one before has become integers. @param spare memory for their floats */
-export async function* blockParts(model: ReadModel, range: BlockRange, init: PartsInit, spare?: SharedArrayBuffer): AsyncGenerator<BlocksPart> {
+export async function* blockParts(
+  model: ReadModel,
+  range: BlockRange,
+  init: PartsInit,
+  spare?: SharedArrayBuffer,
+): AsyncGenerator<BlocksPart> {
   const { described, network } = model
   let buffer = spare
   for (const { first, count } of cut(model, range)) {

@@ -2,9 +2,10 @@ import type { ReadableFile } from '../../core/readable-file.ts'
 import { invalidModel } from '../invalid-model.ts'
 import type { DescribedModel } from '../load-model.ts'
 import { storedModel } from './architectures.ts'
-import { readGgufHeader } from './gguf-header.ts'
+import { type GgufHeader, readGgufHeader } from './gguf-header.ts'
 import { ggufTokens } from './gguf-tokens.ts'
 import { readGgufTensors, requireTensors } from './gguf-weights.ts'
+import type { StoredModel } from './stored-model.ts'
 
 /** Where a GGUF file is read from. */
 export interface GgufSource {
@@ -17,13 +18,7 @@ export interface GgufSource {
 
 /** What a GGUF file says of its model. @throws MurmurError `CHECKPOINT_INVALID`, `TOKENIZER_INVALID`; what `use` throws */
 export async function describeGgufSource({ name, path, use }: GgufSource): Promise<DescribedModel> {
-  const { metadata, tensors } = await use(file => readGgufHeader(file, path))
-  if (Number(metadata.get('split.count')) > 1)
-    throw invalidModel(
-      path,
-      'it is a part of a split model: all parts must keep their names, like model-00001-of-00003.gguf',
-    )
-  const stored = storedModel(metadata, name => tensors.has(name), path)
+  const { metadata, tensors, stored } = await use(file => readStored(file, path))
   return {
     name,
     path,
@@ -35,4 +30,19 @@ export async function describeGgufSource({ name, path, use }: GgufSource): Promi
       await use(file => readGgufTensors({ file, path, tensors, stored }, layout, into))
     },
   }
+}
+
+/** The header, and how its tensors map to a model. @throws MurmurError `CHECKPOINT_INVALID` */
+export async function readStored(
+  file: ReadableFile,
+  path: string,
+): Promise<Pick<GgufHeader, 'metadata' | 'tensors'> & { stored: StoredModel }> {
+  const { metadata, tensors } = await readGgufHeader(file, path)
+  if (Number(metadata.get('split.count')) > 1)
+    throw invalidModel(
+      path,
+      'it is a part of a split model: all parts must keep their names, like model-00001-of-00003.gguf',
+    )
+  const stored = storedModel(metadata, name => tensors.has(name), path)
+  return { metadata, tensors, stored }
 }

@@ -1,8 +1,8 @@
+import { type BlockFormat, blockFormats, formatName } from '../../compute/weights/block-formats.ts'
 import type { ReadableFile } from '../../core/readable-file.ts'
 import { elements } from '../huggingface/safetensors.ts'
 import { readAll } from '../huggingface/safetensors-file.ts'
 import { invalidModel } from '../invalid-model.ts'
-import { type BlockFormat, blockFormats, formatName } from './block-formats.ts'
 import { Cursor, type GgufValue, HeaderIncomplete, readValue } from './header-cursor.ts'
 
 /** The beginning of a GGUF file (github.com/ggml-org/ggml, docs/gguf.md): metadata, then where each tensor is. */

@@ -75,3 +75,18 @@ export function shardedGguf(shards: readonly GgufShard[], open: (shard: GgufShar
   segments.sort((a, b) => a.position - b.position)
   return { ...joinedFile(segments), headerBytes: segments[0]!.length }
 }
+
+/** Where a byte of the whole file is. */
+export function placeInShards(
+  shards: readonly GgufShard[],
+  position: number,
+): { shard: GgufShard; offset: number } | undefined {
+  for (const shard of shards) {
+    let before = 0
+    for (const { begin, length } of shard.ranges) {
+      if (position >= begin && position < begin + length) return { shard, offset: before + position - begin }
+      before += length
+    }
+  }
+  return undefined
+}

@@ -1,10 +1,10 @@
+import { StoredRows } from '../../compute/weights/row-order.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
 import type { ReadableFile } from '../../core/readable-file.ts'
 import { allFinite } from '../../core/vector.ts'
 import { readAll } from '../huggingface/safetensors-file.ts'
 import { invalidModel } from '../invalid-model.ts'
 import type { GgufHeader, GgufTensor } from './gguf-header.ts'
-import { StoredRows } from './row-order.ts'
 import type { StoredModel } from './stored-model.ts'
 
 /** Values converted at a time, about. */

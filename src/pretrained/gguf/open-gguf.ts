@@ -1,8 +1,7 @@
 import { basename } from 'node:path'
 import type { LanguageModel } from '../language-model.ts'
 import { type DescribedModel, loadModel } from '../load-model.ts'
-import { storedModel } from './architectures.ts'
-import { describeGgufSource } from './describe-gguf.ts'
+import { describeGgufSource, readStored } from './describe-gguf.ts'
 import { withGgufFile } from './gguf-file.ts'
 import { type GgufHeader, readGgufHeader } from './gguf-header.ts'
 import { readGgufTensors } from './gguf-weights.ts'
@@ -31,8 +30,7 @@ export async function describeGguf(path: string): Promise<DescribedModel> {
  */
 export async function readGgufParameters(path: string, { layout, parameters }: LanguageModel['memory']): Promise<void> {
   await withGgufFile(path, async file => {
-    const { tensors, metadata } = await readGgufHeader(file, path)
-    const stored = storedModel(metadata, name => tensors.has(name), path)
+    const { tensors, stored } = await readStored(file, path)
     await readGgufTensors({ file, path, tensors, stored }, layout, parameters)
   })
 }

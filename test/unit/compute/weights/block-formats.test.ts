@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import test from 'ava'
-import { blockFormats } from '../../../../src/pretrained/gguf/block-formats.ts'
+import { blockFormats } from '../../../../src/compute/weights/block-formats.ts'
 
 /** With -0 as 0, the SHA-256 of what `gguf.dequantize` of the Python package gguf 0.19.0 makes of the same bytes, its first 16 digits. */
 const expected: Record<string, string> = {
