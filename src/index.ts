@@ -12,12 +12,15 @@ export type { Model, ModelParameter, ModelPart, NamedTensors } from './compute/m
 export type { DataShape, ModelFactory } from './compute/models/model-kind.ts'
 export type { ModelData } from './compute/models/module-data.ts'
 export type { Mode, ModuleParameter } from './compute/models/module-model.ts'
-export type { StepReport, Trainer } from './compute/trainer/trainer.ts'
+export type { PeerTrainer, StepReport, Trainer } from './compute/trainer/trainer.ts'
 export type { TrainerConfig } from './compute/trainer/trainer-config.ts'
 // Used everywhere.
 export { type Clock, systemClock } from './core/clock.ts'
 export { type ErrorCode, MurmurError } from './core/errors.ts'
+export { layoutParameters, type ParameterLayout } from './core/layout.ts'
+export type { ParameterHost } from './core/parameters.ts'
 export { type Random, random } from './core/random.ts'
+export { Reputation } from './core/reputation.ts'
 export type { Recorded, Telemetry, TelemetryEvent } from './core/telemetry.ts'
 export { buildTrainer, workerTrainer, writeCheckpoint } from './deprecated-api.ts'
 // For averaging of your own: docs/averaging.md.
@@ -36,6 +39,9 @@ export type { Channel, PeerId, Transport } from './network/transport.ts'
 // Checkpoints and records.
 export { latestCheckpoint, readCheckpoint } from './peer/checkpoint/checkpoint.ts'
 export type { CheckpointState } from './peer/checkpoint/checkpoint-file.ts'
+// For a training loop of your own: docs/external-trainers.md.
+export { externalSpecification } from './peer/external/external-specification.ts'
+export type { ExternalModel, ExternalStep, ExternalTensor, ExternalTrainer } from './peer/external/external-trainer.ts'
 // A peer as the command line runs it.
 export { formatInvitation, type Invitation, parseInvitation } from './peer/joining/invitation.ts'
 export {

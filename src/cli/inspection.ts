@@ -165,6 +165,12 @@ export function renderInspection(inspection: Inspection, withTensors: boolean): 
 function specificationPairs(specification: RunSpecification | undefined): [string, string | undefined][] {
   if (!specification) return []
   const { name, parent, model, data, averaging, steps, tokens, batch } = specification
+  if (model.kind === 'external')
+    return [
+      ['name', name],
+      ['model', 'external'],
+      ['averaging', averagingText(averaging)],
+    ]
   const division = divisionOf(specification)
   const paths = data.kind === 'text' ? data.paths.join(', ') || 'package documentation' : data.images
   return [

@@ -4,6 +4,7 @@ import type { Runner } from './command.ts'
 import { addAudit } from './commands/audit.ts'
 import { addBench } from './commands/bench.ts'
 import { addBootstrap } from './commands/bootstrap.ts'
+import { addBridge } from './commands/bridge.ts'
 import { addChaos } from './commands/chaos.ts'
 import { addDashboard } from './commands/dashboard.ts'
 import { addData } from './commands/data.ts'
@@ -66,6 +67,7 @@ export function createProgram({ run, output }: ProgramComponents): Command {
   addIdentity(program, run)
   addTrain(program, run)
   addBootstrap(program, run)
+  addBridge(program, run)
   program.commandsGroup('Watch a run:')
   addDashboard(program, run)
   addStatus(program, run)

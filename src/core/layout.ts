@@ -85,6 +85,23 @@ export function layoutParameters(specs: readonly TensorSpec[], shardCount: numbe
   return { tensors: slots.map(slot => ({ ...slot, shard: shardAt(slot.offset) })), shards, length: end }
 }
 
+/** Cuts inside tensors too, so that no shard is as long as a huge embedding. A tensor's `shard` is that of its first value. */
+export function layoutEvenly(specs: readonly TensorSpec[], shardCount: number | 'auto'): ParameterLayout {
+  const { tensors, length } = layoutParameters(specs)
+  const count = shardCount === 'auto' ? Math.ceil(length / AUTO_SHARD_LENGTH) : shardCount
+  const size = Math.ceil(length / Math.min(count, MAX_SHARDS))
+  const shards = Array.from({ length: Math.ceil(length / size) }, (_, i) => ({
+    name: `shard-${i}`,
+    offset: i * size,
+    length: Math.min(size, length - i * size),
+  }))
+  return {
+    tensors: tensors.map(slot => ({ ...slot, shard: shards[Math.floor(slot.offset / size)]!.name })),
+    shards,
+    length,
+  }
+}
+
 function cutShards(slots: readonly Omit<TensorSlot, 'shard'>[], length: number, count: number): Shard[] {
   const borders = slots.filter((slot, i) => i > 0 && slots[i - 1]!.part !== slot.part).map(({ offset }) => offset)
   const cuts = new Set<number>()

@@ -23,6 +23,7 @@ export const FORMAT_VERSIONS = {
   router: 1,
   source: 1,
   specification: 1,
+  tensors: 1,
   'text-kind': 1,
   ticket: 1,
   tokens: 1,

@@ -1,4 +1,4 @@
-import type { Trainer } from '../compute/trainer/trainer.ts'
+import type { PeerTrainer } from '../compute/trainer/trainer.ts'
 import type { PrivacyBudget } from './privacy-budget.ts'
 import type { RunSpecification } from './specification/schema.ts'
 import type { SwarmMember } from './swarm-member.ts'
@@ -7,7 +7,7 @@ import type { SwarmMember } from './swarm-member.ts'
 const SPENT = 'the budget is spent'
 
 export interface BudgetComponents {
-  trainer: Trainer
+  trainer: PeerTrainer
   /** Of a peer that protects its data. */
   privacy?: PrivacyBudget | undefined
 }
@@ -17,7 +17,7 @@ export interface BudgetComponents {
  * data stays private.
  */
 export class Budget {
-  readonly #trainer: Trainer
+  readonly #trainer: PeerTrainer
   readonly #member: SwarmMember
   readonly #length: Pick<RunSpecification, 'steps' | 'tokens'>
   readonly #privacy: PrivacyBudget | undefined
@@ -34,9 +34,9 @@ export class Budget {
     this.#length = length
   }
 
-  /** Fires when the swarm has trained on all tokens; at a peer without text, when those with text are done. */
+  /** Fires when the swarm has trained on all tokens; at a peer without text, when those with text are done; or when the trainer says so. */
   get spent(): AbortSignal {
-    return this.#spent.signal
+    return this.#trainer.finished ?? this.#spent.signal
   }
 
   /** The step after which this peer is done; with a budget of tokens, if the others trained no more. */
@@ -51,6 +51,7 @@ export class Budget {
   }
 
   #lastOfRun(): number {
+    if (this.#trainer.finished) return Infinity
     if (this.#member.part?.hasText === false) return Infinity // until those with text are done
     const { steps, tokens = 0 } = this.#length
     const { step } = this.#member.progress
@@ -65,12 +66,12 @@ export class Budget {
     const servesOthers = part?.hasText === false
     if (servesOthers && part.isOver()) this.#spent.abort(SPENT)
     if (tokens === undefined) {
-      if (servesOthers) this.#trainer.leadSchedule(part.step - progress.step)
+      if (servesOthers) this.#trainer.leadSchedule?.(part.step - progress.step)
       return {}
     }
     const swarmTokens = this.#swarmTokens()
     const steps = Math.floor(swarmTokens / this.#trainer.description.tokensPerStep)
-    this.#trainer.leadSchedule(steps - progress.step)
+    this.#trainer.leadSchedule?.(steps - progress.step)
     if (swarmTokens >= tokens && !servesOthers) this.#spent.abort(SPENT)
     return { swarmTokens }
   }

@@ -32,3 +32,12 @@ export function circlesOf(shards: readonly Shard[], membership: Membership): Cir
     })),
   ]
 }
+
+/** Shards in a piece of a circle. */
+const PIECE = 8
+
+/** The final mean needs several copies of what it averages, so a large model goes piece by piece. */
+export function inPieces(circle: Circle): Circle[] {
+  const pieces = Map.groupBy(circle.shards, (_, i) => Math.floor(i / PIECE))
+  return [...pieces].map(([i, shards]) => ({ ...circle, name: `${circle.name}-${i}`, shards }))
+}

@@ -1,5 +1,5 @@
 import { copyTensors } from '../compute/replica/named-tensors.ts'
-import type { Trainer, TrainerState } from '../compute/trainer/trainer.ts'
+import type { PeerTrainer, TrainerState } from '../compute/trainer/trainer.ts'
 import { isExpert, withoutExperts } from '../core/expert-layout.ts'
 import { sharedFloats } from '../core/parameters.ts'
 import { partOf } from '../core/part-layout.ts'
@@ -14,7 +14,7 @@ import type { SwarmMemberInit } from './swarm-member.ts'
 
 /** Continues from the newest checkpoint of the run, if there is one. */
 export async function resume(
-  trainer: Trainer,
+  trainer: PeerTrainer,
   directory: RunDirectory,
   run: string,
   telemetry: Telemetry,
@@ -40,7 +40,7 @@ export async function resume(
 /** What the trainer's parameters have in common with those of a checkpoint; the others keep their initial values. */
 export async function fittedState(
   state: TrainerState & Pick<CheckpointState, 'tensors' | 'hosts'>,
-  trainer: Trainer,
+  trainer: PeerTrainer,
 ): Promise<TrainerState> {
   const { tensors } = trainer.layout
   const initial = await trainer.save()
@@ -62,7 +62,7 @@ const partIn = (shards: readonly string[] = []): number | undefined => partOf(sh
 
 export async function loadWeights(
   weights: FirstWeights,
-  trainer: Trainer,
+  trainer: PeerTrainer,
   resumed: boolean,
   telemetry: Telemetry,
 ): Promise<void> {

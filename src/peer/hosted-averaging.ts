@@ -1,4 +1,4 @@
-import type { Trainer } from '../compute/trainer/trainer.ts'
+import type { PeerTrainer } from '../compute/trainer/trainer.ts'
 import type { Clock } from '../core/clock.ts'
 import { settledDeadline } from '../core/deadline.ts'
 import type { Shard } from '../core/layout.ts'
@@ -14,7 +14,7 @@ import type { Transport } from '../network/transport.ts'
 
 interface HostedAveragingComponents {
   transport: Transport
-  trainer: Trainer
+  trainer: PeerTrainer
   clock: Clock
   /** See `SwarmMemberComponents`. */
   processorTime?: (() => ProcessorTime) | undefined

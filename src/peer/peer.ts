@@ -11,6 +11,7 @@ import { Budget } from './budget.ts'
 import { DEFAULT_LINGER, type FinishInit, finishTogether } from './finish.ts'
 import type { PrivacyBudget } from './privacy-budget.ts'
 import { ProgressMeter } from './progress-meter.ts'
+import { warnIfRelayed } from './relay-warning.ts'
 import { SwarmMember, type SwarmMemberComponents, type SwarmMemberInit } from './swarm-member.ts'
 import type { TokenCounts } from './swarm-tokens.ts'
 import { VersionWatch } from './version-watch.ts'
@@ -36,6 +37,8 @@ export interface PeerInit extends SwarmMemberInit, FinishInit {
    * them. Must be >= 1. @default 1
    */
   quorum?: number
+  /** Seconds to wait for the quorum instead. */
+  waitTimeout?: number | undefined
   /** Others are there already, as far as it knows: says so if it finds none. @default false */
   joins?: boolean | undefined
   /** Whether it has room for another part of the model, and may leave a crowded one for it. @default it stays */
@@ -72,8 +75,8 @@ const NAP_MS = 100
 
 /** Milliseconds to wait for a quorum. */
 const QUORUM_MS = 60_000
-/** Joiners have to fetch the base first. */
-const FINE_TUNING_QUORUM_MS = 1_800_000
+/** Joiners have to fetch the base first, or to load a model and data of their own. */
+const LONG_QUORUM_MS = 1_800_000
 
 /** Milliseconds to wait for a host of every expert, which somebody may have to start by hand. */
 const HOSTS_MS = 3_600_000
@@ -114,6 +117,7 @@ class TrainingPeer implements Peer {
     let failure: { error: unknown } | undefined
     try {
       await this.#versions.follow(this.#member.join(signal))
+      this.#c.trainer.onJoined?.()
       this.#watch(training.signal)
       await this.#train(signal).finally(async () => {
         training.abort()
@@ -139,6 +143,7 @@ class TrainingPeer implements Peer {
     const { moves, joins, quorum = 1, specification } = this.#init
     const { interval, timeout } = specification.heartbeat
     const watching = [
+      warnIfRelayed(this.#c, signal),
       part?.watchText(timeout, signal),
       moves && part?.watchOthers(moves, this.#c.random.fork('move'), interval, signal),
       joins && quorum === 1 && warnIfAlone({ ...this.#c, membership: this.#member.membership }, timeout, signal),
@@ -164,9 +169,11 @@ class TrainingPeer implements Peer {
   /** Peers that begin together have the same steps before them, and none is done before another has begun. */
   async #awaitQuorum(signal: AbortSignal): Promise<void> {
     const { clock, telemetry } = this.#c
-    const { quorum = 1, specification } = this.#init
+    const { quorum = 1, specification, waitTimeout } = this.#init
     const missing = () => quorum - 1 - this.#member.established().length
-    const end = clock.now() + (specification.base ? FINE_TUNING_QUORUM_MS : QUORUM_MS)
+    const usualMs = specification.base || specification.model.kind === 'external' ? LONG_QUORUM_MS : QUORUM_MS
+    const end = clock.now() + (waitTimeout === undefined ? usualMs : waitTimeout * 1000)
+    if (missing() > 0) telemetry.record({ type: 'state', state: 'connecting', detail: `waiting for ${quorum} peers` })
     while (missing() > 0 && clock.now() < end) await clock.sleep(specification.heartbeat.interval * 500, signal)
     if (missing() > 0) warn(telemetry, 'quorum-missed', new Error(`${missing()} of ${quorum} peers have not come`))
   }
@@ -220,7 +227,7 @@ class TrainingPeer implements Peer {
     const { tokensPerStep } = this.#c.trainer.description
     const { step } = report
     // Those that this peer serves are counted by the peer whose text they are.
-    const own = this.#member.hasText ? tokensPerStep : 0
+    const own = this.#member.hasText ? (report.tokens ?? tokensPerStep) : 0
     const tokens = progress.tokens + own
     this.#member.progress = { step, tokens }
     this.#meter.add(report)
@@ -293,7 +300,7 @@ class TrainingPeer implements Peer {
   }
 
   async #evaluate(): Promise<void> {
-    if (!this.#member.hasText) return
+    if (!this.#member.hasText || !this.#c.trainer.evaluate) return
     const evaluation = await this.#c.trainer.evaluate(this.#interrupted)
     if (!Number.isFinite(evaluation.loss)) throw notFinite(`the validation loss of step ${evaluation.step}`)
     this.#c.telemetry.record({ type: 'evaluation', ...evaluation })

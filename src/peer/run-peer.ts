@@ -3,8 +3,9 @@ import type { TokenizerConfig } from '../compute/data/open-tokenizer.ts'
 import { expertsOf, mixtureOf } from '../compute/models/registry.ts'
 import { trainingBytes } from '../compute/trainer/memory-limit.ts'
 import { createOwnRouter } from '../compute/trainer/open-run.ts'
-import type { Trainer } from '../compute/trainer/trainer.ts'
+import type { PeerTrainer, Trainer } from '../compute/trainer/trainer.ts'
 import { systemClock } from '../core/clock.ts'
+import { MurmurError } from '../core/errors.ts'
 import { trainedShards } from '../core/expert-layout.ts'
 import { memoryLimit } from '../core/free-memory.ts'
 import { peerNameOf, requirePeerName } from '../core/peer-name.ts'
@@ -21,6 +22,8 @@ import { writeCheckpoint } from './checkpoint/checkpoint.ts'
 import type { Continuation, Successor } from './checkpoint/place-run.ts'
 import { openPrivacy } from './checkpoint/privacy-file.ts'
 import type { RunDirectory } from './checkpoint/run-directory.ts'
+import type { ExternalTrainer } from './external/external-trainer.ts'
+import { machineTime, openExternal, serveAdapterList } from './external/open-external.ts'
 import { loadWeights, resume } from './first-state.ts'
 import type { FirstWeights } from './first-weights.ts'
 import { ExpertAssignments } from './joining/assign-experts.ts'
@@ -56,6 +59,8 @@ export interface RunRole extends Omit<TrainerRole, 'tokenizer' | 'models'>, Pick
   introducer?: PeerId
   /** The address in the invitation that it came with. */
   invitedAt?: string
+  /** Further addresses that lead to the swarm, for its invitations. */
+  introducers?: readonly string[]
   weights?: FirstWeights
   /** The earlier run that it continues for the first time. */
   continues?: Continuation
@@ -72,9 +77,11 @@ export interface RunRole extends Omit<TrainerRole, 'tokenizer' | 'models'>, Pick
 export interface RunPeerInit
   extends TrainerMachine,
     Pick<SwarmMemberInit, 'hosts' | 'region'>,
-    Pick<PeerInit, 'linger' | 'finalMean' | 'quorum'> {
+    Pick<PeerInit, 'linger' | 'finalMean' | 'quorum' | 'waitTimeout'> {
   /** What others call it: letters, digits, `.`, `_`, `-` and spaces, 64 at most. @default the host's name */
   name?: string
+  /** The user's own training loop, in place of the built-in trainer. `onReady` is then not called. */
+  external?: ExternalTrainer | undefined
   /** Get every event, as the event log does. */
   sinks: readonly RecordSink[]
   /** Called with every status that another peer published. */
@@ -136,6 +143,8 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
   const run = runId(specification)
   const name = requirePeerName(init.name ?? peerNameOf(hostname()))
   const kept = await openPrivacy(directory.paths, init.privacy)
+  if (kept && init.external)
+    throw new MurmurError({ code: 'USAGE', message: 'Differential privacy needs the built-in trainer' })
   await using resources = new AsyncDisposableStack()
   const speed = new ComputingSpeed()
   const author = { paths: directory.paths, run, peer: transport.id, sign: peer.sign }
@@ -168,27 +177,19 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
   const sampling = new AbortController()
   resources.defer(() => sampling.abort())
   void recordMemory(telemetry, systemClock, sampling.signal)
-  const known = () => [...(peer.introducer ? [peer.introducer] : []), ...transport.connected()]
-  const places = { transport, candidates: known, paths: directory.paths, telemetry }
-  const models = await openRunModels(places, specification, signal)
-  const role = { ...peer, tokenizer: tokenizer?.config, models }
-  const experts = await ownExperts(role, init, signal)
-  const config = trainerConfig({ ...role, experts }, { ...init, privacy: kept?.settings })
-  const trainer = await openTrainer(config, telemetry, signal)
-  resources.defer(() => trainer.close())
-  const resumed = await resume(trainer, directory, run, telemetry)
-  if (peer.weights) await loadWeights(peer.weights, trainer, resumed !== undefined, telemetry)
-  signal.throwIfAborted()
-  const { dataShare, privacy: plan } = trainer.description
-  const start = {
-    ...{ partition: peer.partition, dataShare, resumedStep: resumed?.step, trainer, tokenizer: role.tokenizer },
-    ...{ transport, telemetry },
-  }
-  await init.onReady?.(start)
+  const { trainer, resumed, experts } = init.external
+    ? await startExternal(init.external, peer, telemetry, signal)
+    : await startBuiltIn(
+        { ...peer, tokenizer: tokenizer?.config },
+        { ...init, privacy: kept?.settings },
+        { telemetry, resources },
+        signal,
+      )
+  const { privacy: plan } = trainer.description
   const checkpoints = checkpointStore(trainer, { ...peer, experts }, telemetry)
   const { introducer, alone, joins, keeps, trains } = peer
   const moves = peer.movesTo && roomFor(trainer, specification, peer.movesTo, init.compute.memory)
-  const { linger, finalMean, quorum, region } = init
+  const { linger, finalMean, quorum, waitTimeout, region } = init
   const hosts = init.hosts ?? (trains && trainedShards(trainer.layout, trains))
   const samples = new StatusSamples({ telemetry, clock: systemClock })
   const onStatus = (from: PeerId, status: Status) => {
@@ -204,20 +205,80 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
       checkpoints,
       privacy: plan && kept && new PrivacyBudget(plan, kept.ledger),
       clock: systemClock,
-      processorTime,
+      processorTime: init.external ? machineTime : processorTime,
       random: random(transport.id),
-      telemetry: adviseForm({ telemetry, trainer }, specification, memory),
+      telemetry: init.external ? telemetry : adviseForm({ telemetry, trainer }, specification, memory),
       onStatus,
     },
-    { specification, resumed, introducer, alone, joins, linger, finalMean, quorum, region, hosts, keeps, name, moves },
+    {
+      specification,
+      resumed,
+      introducer,
+      alone,
+      joins,
+      linger,
+      finalMean,
+      quorum,
+      waitTimeout,
+      region,
+      hosts,
+      keeps,
+      name,
+      moves,
+    },
   )
   starting = false // from here on it records its end itself
   return await training.run(signal)
 }
 
+interface StartedTrainer extends Pick<SwarmMemberInit, 'resumed'>, Pick<TrainerRole, 'experts'> {
+  trainer: PeerTrainer
+}
+
+async function startBuiltIn(
+  peer: RunRole & Pick<TrainerRole, 'tokenizer'>,
+  init: RunPeerInit & Parameters<typeof trainerConfig>[1],
+  { telemetry, resources }: { telemetry: Telemetry; resources: AsyncDisposableStack },
+  signal: AbortSignal,
+): Promise<StartedTrainer> {
+  const { specification, directory, transport, partition, tokenizer } = peer
+  const known = () => [...(peer.introducer ? [peer.introducer] : []), ...transport.connected()]
+  const places = { transport, candidates: known, paths: directory.paths, telemetry }
+  const role = { ...peer, models: await openRunModels({ ...places, part: peer.part }, specification, signal) }
+  const experts = await ownExperts(role, init, signal)
+  const trainer = await openTrainer(trainerConfig({ ...role, experts }, init), telemetry, signal)
+  resources.defer(() => trainer.close())
+  await serveAdapterList(peer, trainer)
+  const resumed = await resume(trainer, directory, runId(specification), telemetry)
+  if (peer.weights) await loadWeights(peer.weights, trainer, resumed !== undefined, telemetry)
+  signal.throwIfAborted()
+  const { dataShare } = trainer.description
+  await init.onReady?.({ partition, dataShare, resumedStep: resumed?.step, trainer, tokenizer, transport, telemetry })
+  return { trainer, resumed, experts }
+}
+
+async function startExternal(
+  external: ExternalTrainer,
+  peer: RunRole,
+  telemetry: Telemetry,
+  signal: AbortSignal,
+): Promise<StartedTrainer> {
+  const trainer = await openExternal(external, peer, telemetry, signal)
+  const { progress } = external
+  if (!progress)
+    return { trainer, resumed: await resume(trainer, peer.directory, runId(peer.specification), telemetry) }
+  telemetry.record({
+    type: 'state',
+    state: 'starting',
+    detail: `continues from step ${progress.step}`,
+    resumed: progress,
+  })
+  return { trainer, resumed: progress }
+}
+
 /** Which of some parts of the model fit into what a user allows. */
 function roomFor(
-  { stage, slice }: Trainer,
+  { stage, slice }: PeerTrainer,
   { optimizer }: RunSpecification,
   parts: readonly number[],
   memory = Infinity,
@@ -248,7 +309,7 @@ async function ownExperts(
 }
 
 function checkpointStore(
-  trainer: Trainer,
+  trainer: PeerTrainer,
   { directory, specification, experts }: RunRole,
   telemetry: Telemetry,
 ): CheckpointStore {

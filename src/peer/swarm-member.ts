@@ -1,7 +1,8 @@
 import { expertsOf, mixtureOf } from '../compute/models/registry.ts'
-import type { Trainer } from '../compute/trainer/trainer.ts'
+import { type PeerTrainer, trainsExperts } from '../compute/trainer/trainer.ts'
 import type { Clock } from '../core/clock.ts'
 import { withDeadline } from '../core/deadline.ts'
+import { MurmurError } from '../core/errors.ts'
 import { isExpert, trainedShards } from '../core/expert-layout.ts'
 import type { ParameterLayout, Shard } from '../core/layout.ts'
 import type { ProcessorTime } from '../core/processor-time.ts'
@@ -13,7 +14,7 @@ import { createAverager } from '../exchange/averaging/registry.ts'
 import { Membership } from '../network/membership/membership.ts'
 import type { Status } from '../network/membership/status.ts'
 import type { PeerId, Transport } from '../network/transport.ts'
-import { type Circle, circlesOf } from './circles.ts'
+import { type Circle, circlesOf, inPieces } from './circles.ts'
 import { MixtureHosting } from './copies/mixture-hosting.ts'
 import { HostedAveraging } from './hosted-averaging.ts'
 import { hostedLayout } from './hosted-layout.ts'
@@ -31,7 +32,7 @@ export interface SwarmMemberComponents {
   /** Started. The peer leaves it running: its owner stops it. */
   transport: Transport
   /** Idle. The peer leaves it open: its owner closes it. */
-  trainer: Trainer
+  trainer: PeerTrainer
   clock: Clock
   /** What `averaging.every: auto` charges for exchanges. @default exchanges take no processor time */
   processorTime?: () => ProcessorTime
@@ -128,7 +129,7 @@ export class SwarmMember {
     }
     this.experts = experts === undefined ? undefined : new ExpertHosting(hosting, experts)
     this.mixture = this.#createMixture()
-    this.part = PartHosting.of(hosting)
+    this.part = PartHosting.of({ ...hosting, specification: init.specification })
     const { averager = createAverager(init.specification.averaging), region, lastExchange } = init
     this.averaging = new HostedAveraging(
       hosting,
@@ -231,7 +232,9 @@ export class SwarmMember {
 
   /** This peer's shards by the peers that host them too. */
   get circles(): readonly Circle[] {
-    return circlesOf(this.shards, this.membership)
+    const circles = circlesOf(this.shards, this.membership)
+    // Released peers expect the circles of built-in models whole.
+    return this.#init.specification.model.kind === 'external' ? circles.flatMap(inPieces) : circles
   }
 
   /** Those of them that have proven that they take part: nobody else is waited for. */
@@ -305,6 +308,8 @@ export class SwarmMember {
     const { copyEvery = 0 } = mixtureOf(specification.model) ?? {}
     if (copyEvery === 0 || alone) return undefined
     const { trainer, random } = this.#c
+    if (!trainsExperts(trainer))
+      throw new MurmurError({ code: 'USAGE', message: 'Expected a trainer that can train experts' })
     const { interval, timeout } = specification.heartbeat
     return new MixtureHosting(
       {
@@ -333,7 +338,7 @@ export class SwarmMember {
     const { trainer } = this.#c
     const shards = trainedShards(trainer.layout, experts)
     // First, because it takes a while, in which others would find no averager to answer them.
-    await trainer.train(shards)
+    await trainer.train?.(shards)
     this.#layout = hostedLayout(trainer.layout, shards)
     await this.averaging.replace(this.shards)
     this.membership.update({ shards: this.hosts })

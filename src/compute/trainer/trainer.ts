@@ -14,6 +14,8 @@ export interface PeerTrainer extends ParameterHost, Partial<Scheduling & Evaluat
   readonly description: TrainerDescription
   /** Present if the trainer, and not the run, decides how long it trains: fires after its last step. */
   readonly finished?: AbortSignal | undefined
+  /** Called once it holds the parameters to train from, before any wait for a quorum. */
+  onJoined?(): void
   /** Where the model is cut into stages: the one that this peer computes. */
   readonly stage?: StageHost | undefined
   /** Where its layers are cut into slices: the one that this peer computes. */

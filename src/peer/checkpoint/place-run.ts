@@ -146,7 +146,7 @@ function requireUnfinished(
   asked: RunSpecification,
 ): void {
   const unit = asked.tokens === undefined ? 'steps' : 'tokens'
-  const { [unit]: wanted = 0 } = asked
+  const { [unit]: wanted = Infinity } = asked
   const done = unit === 'steps' ? state.step : swarmTokens(state)
   if (done < wanted) return
   const run = runId(specification)

@@ -1,5 +1,6 @@
 import { resolve } from 'node:path'
 import { shippedText } from '../../compute/data/shipped-text.ts'
+import { externalModelError } from '../../compute/models/external.ts'
 import { verifyModule } from '../../compute/models/load-module.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { dataFiles } from '../specification/data-files.ts'
@@ -12,8 +13,10 @@ import type { RunSpecification } from '../specification/schema.ts'
  */
 export function requireOwnFiles(
   specification: RunSpecification,
-  { data, model }: { data?: readonly string[]; model?: string },
+  { data, model, external }: { data?: readonly string[]; model?: string; external?: object | undefined },
 ): void {
+  if (external) return
+  if (specification.model.kind === 'external') throw externalModelError()
   const files = dataFiles(specification)
   if (files.length > 0 && data === undefined) {
     throw new MurmurError({

@@ -17,6 +17,7 @@ export function runFeatures({ model, data, optimizer, averaging, teacher, stages
   return {
     lora: model.kind === 'adapter',
     module: model.kind === 'module',
+    external: model.kind === 'external',
     classifier: dataKindOf(model.kind) === 'images',
     experts: expertsOf(model) !== undefined,
     mixture: mixture !== undefined,
@@ -28,6 +29,7 @@ export function runFeatures({ model, data, optimizer, averaging, teacher, stages
     images: data.kind === 'images',
     sgd: optimizer.kind === 'sgd',
     wholeAveraging: !SHARDWISE_ALGORITHMS.includes(averaging.algorithm),
+    gradientAveraging: averaging.algorithm === 'all-reduce',
     secure: averaging.secure === true,
   }
 }

@@ -11,7 +11,7 @@ import { count, keyDocumentation, seconds } from '../../core/settings/setting.ts
 import { createAverager } from '../../exchange/averaging/registry.ts'
 import { LEAST_MEMBERS } from '../../exchange/secure/secure-member.ts'
 import { derivedDefaults } from './derived-defaults.ts'
-import { modelFileSettings } from './model-file-settings.ts'
+import { baseFile, modelFileSettings } from './model-file-settings.ts'
 import { runFeatures } from './run-features.ts'
 
 /** Most bytes of a specification, as a file and on the wire. */
@@ -55,7 +55,6 @@ const limits = z.strictObject({
   }),
 })
 
-const base = z.strictObject(modelFileSettings)
 const teacher = z.strictObject({ ...modelFileSettings, ...distillationSettings })
 
 /** Length of a run that has neither `steps` nor `tokens`. */
@@ -80,7 +79,7 @@ export const specificationSchema = z
     model: createModel.settings.prefault({}).register(keyDocumentation, {
       description: 'What is trained. `gpt` needs text, `mlp` and `cnn` need images, a `module` says what it needs.',
     }),
-    base: base.optional().register(keyDocumentation, {
+    base: baseFile.optional().register(keyDocumentation, {
       description: 'A model that all peers hold and none changes. `base: model.gguf` in short.',
     }),
     teacher: teacher.optional().register(keyDocumentation, {
@@ -89,9 +88,13 @@ export const specificationSchema = z
     }),
     stages: z.int().min(2).max(64).optional().register(keyDocumentation, {
       description:
-        'Pieces of about equal work that a `gpt` or `llama` is cut into, for models that are too large for one peer. Each peer hosts one of them, and text stays at the peers with the first. Without it, every peer has the whole model.',
+        'Pieces of about equal work that a `gpt`, a `llama` or the `base` of an adapter is cut into, for models that are too large for one peer. Each peer hosts one of them, and text stays at the peers with the first. Without it, every peer has the whole model.',
       unit: 'stages',
       source: 'Huang et al. 2019, GPipe, arXiv:1811.06965; Ryabinin et al. 2023, SWARM, arXiv:2301.11913',
+    }),
+    activations: z.enum(['int8', 'float16', 'float32']).optional().register(keyDocumentation, {
+      description:
+        'How activations travel between `stages`; float32 is exact. Without it: int8, or float16 with a `base`.',
     }),
     slices: z.int().min(2).max(64).optional().register(keyDocumentation, {
       description:
@@ -182,6 +185,8 @@ export const specificationSchema = z
       if (slices !== undefined && slices > count)
         refuse(['slices'], slices, `at most ${count}, as model.${setting} says`)
     }
+    if (specification.activations !== undefined && stages === undefined)
+      refuse(['activations'], specification.activations, 'left out without `stages`')
     if (model.kind === 'adapter' && base === undefined) refuse(['base'], base, 'the model that the adapter changes')
     if (model.kind !== 'adapter' && base !== undefined) refuse(['base'], base, 'left out, as only an `adapter` has one')
     const needed = dataKindOf(model.kind)
@@ -220,6 +225,7 @@ export function checkSpecification(given: unknown): { specification: RunSpecific
 export function withLength(given: unknown): unknown {
   if (!isMapping(given) || given.steps !== undefined || given.tokens !== undefined || given.epochs !== undefined)
     return given
+  if (isMapping(given.model) && given.model.kind === 'external') return given // each loop ends by itself
   return { ...given, steps: DEFAULT_STEPS }
 }
 
@@ -286,7 +292,7 @@ function fullTokenizer(value: unknown): unknown {
   return isMapping(value) && 'file' in value && !('kind' in value) ? { kind: 'file', ...value } : value
 }
 
-/** A validated specification with every default filled in. Once it is settled, it has either `steps` or `tokens`. */
+/** A validated specification with every default filled in. Once it is settled, it has either `steps` or `tokens`, unless its model is external. */
 export type RunSpecification = z.output<typeof specificationSchema>
 
 /** False while something depends on the founder's base or data: see `settleRun`. */

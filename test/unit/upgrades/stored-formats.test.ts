@@ -14,6 +14,7 @@ import {
   readRunSpecification,
   runPaths,
 } from '../../../src/peer/checkpoint/run-directory.ts'
+import { decodeTensorList } from '../../../src/peer/external/tensor-list.ts'
 import { parseInvitation } from '../../../src/peer/joining/invitation.ts'
 import { readRevocations, readRunKey } from '../../../src/peer/joining/run-key.ts'
 import { allowsCopies } from '../../../src/peer/model-files/allowed-copies.ts'
@@ -117,6 +118,11 @@ const cases: Record<StoredFormat, Case> = {
     fixture: '46fdce2/run/run.yaml',
     newer: text => `${text}version: 9\nunknown: true\n`,
     read: (_, paths) => readRunSpecification(paths),
+  },
+  tensors: {
+    fixture: 'formats/tensors.json',
+    newer: json,
+    read: async path => decodeTensorList(await readFile(path), path),
   },
   'text-kind': {
     fixture: 'formats/whole.text-kind.json',

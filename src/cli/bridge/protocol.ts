@@ -1,0 +1,66 @@
+import * as z from 'zod'
+import { tensorListSchema } from '../../peer/external/tensor-list.ts'
+import type { RunSpecification } from '../../peer/specification/schema.ts'
+
+// The messages between a peer and the program that started it: docs/external-trainers.md.
+
+export const BRIDGE_VERSION = 1
+
+/** Most float32 values in one message. */
+export const MAX_VALUES = 2 ** 20
+
+const count = z.int().min(0)
+/** JSON has no NaN. */
+const real = z
+  .number()
+  .nullish()
+  .transform(value => value ?? Number.NaN)
+
+const trainerSchema = tensorListSchema.extend({
+  backend: z.string().max(64).optional(),
+  base: z.string().optional(),
+  evaluates: z.boolean().default(false),
+  progress: z.object({ step: count, tokens: count }).optional(),
+})
+
+export const helloSchema = z.object({
+  type: z.literal('hello'),
+  pid: count,
+  invitation: z.string().optional(),
+  settings: z.record(z.string(), z.unknown()).optional(),
+  trainer: trainerSchema.optional(),
+})
+
+export const clientMessageSchema = z.discriminatedUnion('type', [
+  z.object({
+    type: z.literal('step'),
+    step: count,
+    loss: real,
+    tokens: count,
+    learningRate: real,
+    gradientNorm: real,
+    stepMs: z.number().min(0),
+    wallMs: z.number().gt(0),
+  }),
+  z.object({ type: z.literal('reply'), id: count, loss: real }),
+  z.object({ type: z.literal('finish') }),
+  z.object({ type: z.literal('stop') }),
+])
+
+export type Hello = z.output<typeof helloSchema>
+export type AnnouncedTrainer = z.output<typeof trainerSchema>
+
+/** Each gets an `id`, and a reply. */
+export type PeerRequest =
+  | { type: 'read'; offset: number; length: number }
+  | { type: 'add'; offset: number; scale: number }
+  | { type: 'write'; offset: number }
+  | { type: 'evaluate' }
+
+export type PeerMessage =
+  | (PeerRequest & { id: number })
+  | { type: 'specification'; specification: RunSpecification }
+  | { type: 'listening'; run: string; directory: string; invitation: string | null }
+  | { type: 'ready'; step: number }
+  | { type: 'run'; until: number | null }
+  | { type: 'status'; peers: number; exchanges: number }

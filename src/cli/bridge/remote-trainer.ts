@@ -1,0 +1,109 @@
+import { abortable } from '../../core/abortable.ts'
+import type { ExternalStep, ExternalTrainer } from '../../peer/external/external-trainer.ts'
+import type { Frames } from './frames.ts'
+import { type AnnouncedTrainer, clientMessageSchema, MAX_VALUES, type PeerRequest } from './protocol.ts'
+
+interface Running {
+  until: number
+  onStep(step: ExternalStep): void
+  end(): void
+}
+
+/** The training loop of the program that started this process. */
+export class RemoteTrainer implements ExternalTrainer {
+  readonly tensors: ExternalTrainer['tensors']
+  readonly constants: ExternalTrainer['constants']
+  readonly backend: ExternalTrainer['backend']
+  readonly base: ExternalTrainer['base']
+  readonly progress: ExternalTrainer['progress']
+  readonly evaluate: ExternalTrainer['evaluate']
+  readonly #frames: Frames
+  readonly #lost = new AbortController()
+  readonly #awaited = new Map<number, { into: Float32Array | undefined; resolve(loss: number): void }>()
+  #nextId = 0
+  #running: Running | undefined
+  #isFinished = false
+
+  /** @param onStop the program asks the peer to leave without the final mean */
+  constructor(frames: Frames, announced: AnnouncedTrainer, onStop: () => void) {
+    this.#frames = frames
+    this.tensors = announced.tensors
+    this.constants = announced.constants
+    this.backend = announced.backend
+    this.base = announced.base
+    this.progress = announced.progress
+    if (announced.evaluates) this.evaluate = (signal = this.lost) => abortable(this.#ask({ type: 'evaluate' }), signal)
+    this.#listen(onStop).catch((error: unknown) => this.#lost.abort(error))
+  }
+
+  /** Fires when the program has ended or broken the protocol. */
+  get lost(): AbortSignal {
+    return this.#lost.signal
+  }
+
+  async read(start: number, values: Float32Array): Promise<void> {
+    for (const [offset, into] of chunks(start, values))
+      await this.#ask({ type: 'read', offset, length: into.length }, { into })
+  }
+
+  async add(start: number, delta: Float32Array, scale: number): Promise<void> {
+    for (const [offset, sent] of chunks(start, delta)) await this.#ask({ type: 'add', offset, scale }, { sent })
+  }
+
+  async write(start: number, values: Float32Array): Promise<void> {
+    for (const [offset, sent] of chunks(start, values)) await this.#ask({ type: 'write', offset }, { sent })
+  }
+
+  onReady(step: number): void {
+    this.#frames.send({ type: 'ready', step })
+  }
+
+  async run({ until }: { until: number }, onStep: Running['onStep'], signal: AbortSignal): Promise<void> {
+    if (this.#isFinished || signal.aborted) return
+    const { promise, resolve } = Promise.withResolvers<void>()
+    const end = (): void => {
+      this.#running = undefined
+      signal.removeEventListener('abort', end)
+      resolve()
+    }
+    signal.addEventListener('abort', end)
+    this.#running = { until, onStep, end }
+    this.#frames.send({ type: 'run', until: until === Infinity ? null : until })
+    await abortable(promise, this.lost)
+  }
+
+  #ask(request: PeerRequest, { into, sent }: { into?: Float32Array; sent?: Float32Array } = {}): Promise<number> {
+    const id = this.#nextId++
+    const reply = new Promise<number>(resolve => this.#awaited.set(id, { into, resolve }))
+    this.#frames.send({ ...request, id }, sent)
+    return abortable(reply, this.lost)
+  }
+
+  async #listen(onStop: () => void): Promise<never> {
+    for (;;) {
+      const message = await this.#frames.receive(clientMessageSchema, message =>
+        message.type === 'reply' ? this.#awaited.get(message.id)?.into : undefined,
+      )
+      switch (message.type) {
+        case 'reply':
+          this.#awaited.get(message.id)?.resolve(message.loss)
+          this.#awaited.delete(message.id)
+          break
+        case 'step':
+          this.#running?.onStep(message)
+          if (this.#running && message.step >= this.#running.until) this.#running.end()
+          break
+        case 'finish':
+          this.#isFinished = true
+          this.#running?.end()
+          break
+        case 'stop':
+          onStop()
+      }
+    }
+  }
+}
+
+function* chunks(offset: number, values: Float32Array): Generator<[offset: number, values: Float32Array]> {
+  for (let at = 0; at < values.length; at += MAX_VALUES) yield [offset + at, values.subarray(at, at + MAX_VALUES)]
+}

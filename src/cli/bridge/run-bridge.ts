@@ -1,0 +1,105 @@
+import { fstatSync } from 'node:fs'
+import { Socket } from 'node:net'
+import * as z from 'zod'
+import { abortable } from '../../core/abortable.ts'
+import { MurmurError } from '../../core/errors.ts'
+import { externalSpecification } from '../../peer/external/external-specification.ts'
+import { findRun } from '../../peer/joining/find-run.ts'
+import { type Invitation, parseInvitation } from '../../peer/joining/invitation.ts'
+import { joinPeer, type LaunchInit, startPeer } from '../../peer/launch.ts'
+import { visit } from '../../peer/observe.ts'
+import type { RecordSink } from '../../peer/records/recorder.ts'
+import { openGate } from '../admission-options.ts'
+import type { CommandContext } from '../command.ts'
+import type { DashboardOption } from '../dashboard-option.ts'
+import { type PeerOptions, peerInit } from '../peer-options.ts'
+import { showPeer } from '../peer-session.ts'
+import { withFormerPort } from './former-port.ts'
+import { Frames, parseMessage } from './frames.ts'
+import { BRIDGE_VERSION, type Hello, helloSchema } from './protocol.ts'
+import { RemoteTrainer } from './remote-trainer.ts'
+
+const DEFAULT_DIRECTORY = 'runs/external'
+const STATUS_MS = 500
+
+/** Runs a peer for the program at the other end of standard input, until that finishes, stops or dies. */
+export async function runBridge(context: CommandContext, options: PeerOptions & DashboardOption): Promise<void> {
+  const { interrupt, signal } = context
+  const socket = inheritedSocket()
+  const frames = new Frames(socket)
+  const hello = await abortable(receiveHello(frames), signal)
+  const status = statusSink(frames)
+  using _watch = setInterval(() => {
+    // Forked workers inherit the socket, so it may stay open after the program has died.
+    if (process.ppid !== hello.pid) socket.destroy()
+    else status.send()
+  }, STATUS_MS)
+  if (!hello.trainer) return await describe(frames, parseInvitation(hello.invitation ?? ''), signal)
+
+  const external = new RemoteTrainer(frames, hello.trainer, () => interrupt.abort('the training program stops'))
+  const over = AbortSignal.any([signal, external.lost])
+  const listen = await withFormerPort(options.listen, options.directory ?? DEFAULT_DIRECTORY)
+  const admission = await openGate(options, over)
+  await showPeer(
+    context,
+    hooks => {
+      const init: LaunchInit = {
+        ...peerInit({ ...options, listen }, DEFAULT_DIRECTORY),
+        ...hooks,
+        admission,
+        external,
+        sinks: [...hooks.sinks, status],
+        async onListening(where) {
+          const { run, directory, invitations } = where
+          frames.send({ type: 'listening', run, directory, invitation: invitations[0] ?? null })
+          await hooks.onListening(where)
+        },
+      }
+      return hello.invitation === undefined
+        ? startPeer(externalSpecification(external, hello.settings), init, over)
+        : joinPeer(parseInvitation(hello.invitation), init, over)
+    },
+    options,
+  )
+  external.lost.throwIfAborted()
+}
+
+/** One end of a socket pair: it has no address, so no other process can connect to it. */
+function inheritedSocket(): Socket {
+  if (fstatSync(0).isSocket()) return new Socket({ fd: 0, readable: true, writable: true })
+  const message =
+    'Expected a socket as standard input: the Python package murmur_mesh starts this command (docs/pytorch.md)'
+  throw new MurmurError({ code: 'USAGE', message })
+}
+
+/** The version is checked first: another one may have other fields. */
+async function receiveHello(frames: Frames): Promise<Hello> {
+  const hello = await frames.receive(z.looseObject({ version: z.int() }))
+  if (hello.version === BRIDGE_VERSION) return parseMessage(helloSchema, hello)
+  const message = `The training program speaks version ${hello.version} of the bridge protocol, and this murmur version ${BRIDGE_VERSION}`
+  throw new MurmurError({ code: 'PROTOCOL_MISMATCH', message })
+}
+
+/** The status also tells the program that this process does not hang. */
+function statusSink(frames: Frames): RecordSink & { send(): void } {
+  const status = { peers: 1, exchanges: 0 }
+  return {
+    write(event) {
+      if (event.type === 'membership') status.peers = event.live
+      if (event.type === 'exchange' && event.outcome === 'ok') status.exchanges++
+    },
+    send() {
+      if (!frames.isBackedUp) frames.send({ type: 'status', ...status })
+    },
+  }
+}
+
+async function describe(frames: Frames, invitation: Invitation, signal: AbortSignal): Promise<void> {
+  const transport = await visit(invitation)
+  try {
+    const { specification } = await findRun(transport, invitation, signal)
+    frames.send({ type: 'specification', specification })
+  } finally {
+    await transport.stop()
+  }
+}

@@ -1,0 +1,20 @@
+import type { Command } from 'commander'
+import { addCommand, type CommandContext, type Runner } from '../command.ts'
+import { addDashboardOption, type DashboardOption } from '../dashboard-option.ts'
+import { addPeerOptions, type PeerOptions } from '../peer-options.ts'
+
+export function addBridge(program: Command, run: Runner): void {
+  const command = addCommand(program, {
+    name: 'bridge',
+    summary: "Run the peer of another program's training loop",
+    description:
+      'The Python package murmur_mesh starts this command, with a socket as its standard input. Its keyword arguments are the options below. See docs/pytorch.md, and docs/external-trainers.md for the protocol.',
+    examples: [['murmur bridge --directory runs/site-a --wait-for 2', 'What murmur_mesh.start(..., wait_for=2) runs']],
+  })
+  addDashboardOption(addPeerOptions(command)).action(run(bridge))
+}
+
+async function bridge(context: CommandContext, options: PeerOptions & DashboardOption): Promise<void> {
+  const { runBridge } = await import('../bridge/run-bridge.ts')
+  await runBridge(context, options)
+}

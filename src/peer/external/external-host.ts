@@ -1,0 +1,147 @@
+import type {
+  Evaluation,
+  PeerTrainer,
+  StepReport,
+  TrainerDescription,
+  TrainerState,
+} from '../../compute/trainer/trainer.ts'
+import { createArena } from '../../core/arena.ts'
+import type { Clock } from '../../core/clock.ts'
+import { collectGarbage } from '../../core/collect-garbage.ts'
+import { MurmurError } from '../../core/errors.ts'
+import type { ParameterLayout } from '../../core/layout.ts'
+import type { Stamp } from '../../core/parameters.ts'
+import { random } from '../../core/random.ts'
+import { Semaphore } from '../../core/semaphore.ts'
+import { allFinite } from '../../core/vector.ts'
+import type { ExternalStep, ExternalTrainer } from './external-trainer.ts'
+import type { Span } from './match-tensors.ts'
+
+/** Values from which a copy of the model is worth a garbage collection. */
+const LARGE = 2 ** 25
+
+/** Nats. Its validation data may have nothing in common with its partners' data, so an honest mean can be somewhat worse. */
+const LOSS_TOLERANCE = 0.5
+
+/** Presents an `ExternalTrainer` to the peer. Keeps no copy of the parameters, and lets no NaN pass in either direction. */
+export class ExternalHost implements PeerTrainer {
+  readonly layout: ParameterLayout
+  readonly description: TrainerDescription
+  readonly evaluate?: (signal?: AbortSignal) => Promise<Evaluation>
+  readonly #trainer: ExternalTrainer
+  readonly #clock: Clock
+  readonly #spans: readonly Span[]
+  readonly #arena = createArena()
+  readonly #turns = new Semaphore(1)
+  readonly #finished = new AbortController()
+  readonly #diverged = new AbortController()
+  #step: number
+  #reports = 0
+  #previousEnd: number | undefined
+
+  constructor(
+    { trainer, clock }: { trainer: ExternalTrainer; clock: Clock },
+    { layout, spans }: { layout: ParameterLayout; spans: readonly Span[] },
+  ) {
+    this.layout = layout
+    this.#trainer = trainer
+    this.#clock = clock
+    this.#spans = spans
+    this.#step = trainer.progress?.step ?? 0
+    const { backend = 'external' } = trainer
+    const data = { data: 'its own', dataShare: 1, lossTolerance: LOSS_TOLERANCE }
+    this.description = { backend, threads: 1, tokensPerStep: 0, ...data }
+    const evaluate = trainer.evaluate?.bind(trainer)
+    if (evaluate)
+      this.evaluate = async signal => ({ loss: await evaluate(signal), metrics: {}, step: this.#step, tokens: 0 })
+  }
+
+  get finished(): AbortSignal {
+    return this.#finished.signal
+  }
+
+  onJoined(): void {
+    this.#trainer.onReady?.(this.#step)
+  }
+
+  async run(until: number, onStep: (report: StepReport) => void, signal: AbortSignal): Promise<void> {
+    const over = AbortSignal.any([signal, this.#diverged.signal])
+    this.#previousEnd ??= this.#clock.now()
+    await this.#trainer.run({ from: this.#step, until }, step => onStep(this.#count(step)), over)
+    this.#diverged.signal.throwIfAborted()
+    if (this.#step < until && !over.aborted) this.#finished.abort('the loop has finished')
+  }
+
+  allocate(length: number): Float32Array<SharedArrayBuffer> {
+    return this.#arena.floats(length)
+  }
+
+  /** Stamped when it is asked for: the loop does not stop for it, so parts of it may be a step newer. */
+  async snapshot(offset: number, into: Float32Array, signal?: AbortSignal): Promise<Stamp> {
+    const step = this.#step
+    await this.#turns.run(async () => {
+      await this.#eachSpan(offset, into, (own, part) => this.#trainer.read(own, part))
+      this.#requireFinite(offset, into)
+    }, signal)
+    return { step }
+  }
+
+  async apply(offset: number, delta: Float32Array, scale: number): Promise<Stamp> {
+    if (!allFinite(delta) || !Number.isFinite(scale))
+      throw new MurmurError({ code: 'VALUES_INVALID', message: 'Expected a delta of finite values' })
+    await this.#turns.run(() => this.#eachSpan(offset, delta, (own, part) => this.#trainer.add(own, part, scale)))
+    return { step: this.#step }
+  }
+
+  /** Without optimizer and data position, which belong to the loop. Shard by shard, so that exchanges go on meanwhile. */
+  async save(): Promise<TrainerState> {
+    if (this.layout.length >= LARGE) collectGarbage()
+    const parameters = new Float32Array(this.layout.length)
+    const step = this.#step
+    for (const { offset, length } of this.layout.shards)
+      await this.snapshot(offset, parameters.subarray(offset, offset + length))
+    return { parameters, step, optimizer: {}, optimizerAge: 0, batches: random(step).save() }
+  }
+
+  restore({ parameters, step }: TrainerState): Promise<void> {
+    return this.adopt(parameters, step)
+  }
+
+  async adopt(parameters: Float32Array, step: number): Promise<void> {
+    await this.#turns.run(() => this.#eachSpan(0, parameters, (own, part) => this.#trainer.write(own, part)))
+    this.#step = step
+  }
+
+  #count(report: ExternalStep): StepReport {
+    const now = this.#clock.now()
+    const { step, loss, tokens = 0, learningRate = Number.NaN, gradientNorm = Number.NaN } = report
+    const { wallMs = now - this.#previousEnd!, stepMs = wallMs } = report
+    this.#previousEnd = now
+    this.#step = step
+    this.description.tokensPerStep += (tokens - this.description.tokensPerStep) / ++this.#reports
+    return { step, loss, tokens, learningRate, gradientNorm, stepMs, wallMs }
+  }
+
+  async #eachSpan(
+    offset: number,
+    values: Float32Array,
+    visit: (own: number, part: Float32Array) => void | Promise<void>,
+  ): Promise<void> {
+    for (const span of this.#spans) {
+      const start = Math.max(offset, span.offset)
+      const end = Math.min(offset + values.length, span.offset + span.length)
+      if (start < end) await visit(span.own + start - span.offset, values.subarray(start - offset, end - offset))
+    }
+  }
+
+  /** A diverged peer leaves the swarm, as a built-in one does. */
+  #requireFinite(offset: number, values: Float32Array): void {
+    if (!allFinite(values)) {
+      const at = offset + values.findIndex(value => !Number.isFinite(value))
+      const tensor = this.layout.tensors.findLast(slot => slot.offset <= at)!.name
+      const message = `${tensor} holds NaN or infinity at step ${this.#step}, so this peer leaves the swarm`
+      this.#diverged.abort(new MurmurError({ code: 'VALUES_INVALID', message, details: { tensor } }))
+    }
+    this.#diverged.signal.throwIfAborted()
+  }
+}

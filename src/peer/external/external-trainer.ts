@@ -1,0 +1,42 @@
+import type { StepReport } from '../../compute/trainer/trainer.ts'
+
+export interface ExternalTensor {
+  name: string
+  shape: readonly number[]
+}
+
+/** What must be equal at all peers of a run. */
+export interface ExternalModel {
+  /** The tensors that are averaged. */
+  readonly tensors: readonly ExternalTensor[]
+  /** Samples of what does not travel, such as frozen weights. Those that two peers both name must agree within 1%. @default none */
+  readonly constants?: Readonly<Record<string, readonly number[]>> | undefined
+}
+
+export type ExternalStep = Pick<StepReport, 'step' | 'loss'> & Partial<StepReport>
+
+/**
+ * A training loop of the user's own, as `external` of `startPeer` or `joinPeer`. Offsets count float32 values in its tensors, laid end to
+ * end in their order. `read`, `add` and `write` are called one at a time, also during a step or a pause. Partners wait for them, so a
+ * loop may queue a change until its step ends, as long as `read` includes it. Their arrays are valid only until they resolve.
+ */
+export interface ExternalTrainer extends ExternalModel {
+  /** Shown to others, such as `pytorch cuda`. @default 'external' */
+  readonly backend?: string | undefined
+  /** Name of the pretrained model under a LoRA adapter. */
+  readonly base?: string | undefined
+  /** Given if the loop has trained already: its parameters are then newer than the peer's checkpoint. */
+  readonly progress?: { step: number; tokens: number } | undefined
+  read(offset: number, into: Float32Array): void | Promise<void>
+  add(offset: number, delta: Float32Array, scale: number): void | Promise<void>
+  write(offset: number, values: Float32Array): void | Promise<void>
+  /**
+   * Makes the steps after `from` up to `until`, which may be Infinity, and reports each. Resolves early when the signal fires, or when
+   * the loop has finished.
+   */
+  run(steps: { from: number; until: number }, onStep: (step: ExternalStep) => void, signal: AbortSignal): Promise<void>
+  /** The validation loss. With it, the peer refuses a final mean or a catch-up that is worse than its own parameters. */
+  evaluate?: ((signal?: AbortSignal) => number | Promise<number>) | undefined
+  /** Called once the parameters are those to train from: the swarm's, a checkpoint's, or still its own. */
+  onReady?(step: number): void
+}

@@ -1,0 +1,145 @@
+import { readFile, writeFile } from 'node:fs/promises'
+import { availableParallelism } from 'node:os'
+import { basename, join } from 'node:path'
+import type { PeerTrainer } from '../../compute/trainer/trainer.ts'
+import { systemClock } from '../../core/clock.ts'
+import { requireCombinable } from '../../core/combinations/conflicts.ts'
+import { isErrorCode, MurmurError } from '../../core/errors.ts'
+import { type ProcessorTime, processorTime } from '../../core/processor-time.ts'
+import { replaceFile } from '../../core/replace-file.ts'
+import { sha256Of } from '../../core/sha256.ts'
+import { storageError } from '../../core/storage.ts'
+import type { Telemetry } from '../../core/telemetry.ts'
+import type { PeerId, Transport } from '../../network/transport.ts'
+import type { RunDirectory } from '../checkpoint/run-directory.ts'
+import { fetchFile, serveFile } from '../joining/file-protocol.ts'
+import { runFeatures } from '../specification/run-features.ts'
+import { runId } from '../specification/run-id.ts'
+import type { RunSpecification } from '../specification/schema.ts'
+import { ExternalHost } from './external-host.ts'
+import type { ExternalTrainer } from './external-trainer.ts'
+import { matchTensors, requireSameConstants, withAdapterNames } from './match-tensors.ts'
+import { adapterModelOf, decodeTensorList, encodeTensorList, layoutOfList, type TensorList } from './tensor-list.ts'
+
+interface Place {
+  specification: RunSpecification
+  directory: RunDirectory
+  transport: Transport
+  introducer?: PeerId | undefined
+}
+
+/** A built-in peer prints its invitation before it has opened its base and data, and only then knows its tensors. */
+const LIST_WAIT = { everyMs: 1000, attempts: 600 }
+
+/** More would let exchanges run back to back, and the loop has to add each of them. */
+const MOST_CORES = 8
+
+/** @throws MurmurError `USAGE` if only the built-in trainer can take part in the run */
+function requireExternalRun(specification: RunSpecification): void {
+  const { kind } = specification.model
+  if (kind !== 'external' && kind !== 'adapter') {
+    const message = `This run trains murmur's own model of kind ${kind}: join it with \`murmur join\`. Your own loop can join a LoRA run, or one that such a loop started`
+    throw new MurmurError({ code: 'USAGE', message, details: { kind } })
+  }
+  requireCombinable({ ...runFeatures(specification), external: true })
+}
+
+/** Checks a user's own trainer against the run. @throws MurmurError `MODEL_MISMATCH`, `STATE_UNAVAILABLE`, `USAGE` */
+export async function openExternal(
+  trainer: ExternalTrainer,
+  place: Place,
+  telemetry: Telemetry,
+  signal: AbortSignal,
+): Promise<PeerTrainer> {
+  const { specification, transport } = place
+  requireExternalRun(specification)
+  const list = await keepList(trainer, place, telemetry, signal)
+  const own = specification.model.kind === 'adapter' ? withAdapterNames(trainer) : trainer
+  const layout = layoutOfList(list, specification)
+  const spans = matchTensors(layout, own)
+  requireSameConstants(list, own)
+  warnOfOtherBase(trainer, specification, telemetry)
+  await serveFile({ transport, clock: systemClock }, 'tensors', encodeTensorList(list))
+  const host = new ExternalHost({ trainer, clock: systemClock }, { layout, spans })
+  const { backend, threads, tokensPerStep } = host.description
+  const shards = layout.shards.map(({ name }) => name)
+  telemetry.record({ type: 'state', state: 'starting', detail: `${layout.length} parameters on ${backend}` })
+  telemetry.record({ type: 'trainer', backend, threads, tokensPerStep, parameters: layout.length, shards })
+  return host
+}
+
+/** Lets PEFT peers join a LoRA run through this built-in peer, without fetching its base. */
+export async function serveAdapterList(
+  { specification, transport }: Place,
+  { layout, stage }: PeerTrainer,
+): Promise<void> {
+  const { model } = specification
+  if (model.kind !== 'adapter' || stage) return
+  await serveFile({ transport, clock: systemClock }, 'tensors', encodeTensorList(adapterModelOf(layout, model)))
+}
+
+/** For `every: auto`. The loop computes elsewhere, so exchanges get their share of the machine instead of this process's time. */
+export function machineTime(): ProcessorTime {
+  return { ...processorTime(), process: systemClock.now() * Math.min(MOST_CORES, availableParallelism()) }
+}
+
+/** The run's list: the trainer's own if that is the run's, else a peer's, which is kept for a restart without peers. */
+async function keepList(
+  trainer: ExternalTrainer,
+  place: Place,
+  telemetry: Telemetry,
+  signal: AbortSignal,
+): Promise<TensorList> {
+  const { specification, directory } = place
+  const { model } = specification
+  const path = join(directory.paths.root, `tensors-${runId(specification)}.json`)
+  const accept = (content: Uint8Array | undefined): TensorList | undefined =>
+    content && (model.kind !== 'external' || sha256Of(content) === model.sha256)
+      ? decodeTensorList(content, path)
+      : undefined
+  const own = model.kind === 'external' ? accept(encodeTensorList(trainer)) : undefined
+  const known = own ?? accept(await readFile(path).catch(() => undefined))
+  if (known) return known
+  telemetry.record({ type: 'state', state: 'starting', detail: "asking for the run's tensors" })
+  const list = await fetchList(place, accept, signal)
+  await replaceFile(path, temporary => writeFile(temporary, encodeTensorList(list))).catch((error: unknown) => {
+    throw storageError('write', path, error)
+  })
+  return list
+}
+
+async function fetchList(
+  { transport, introducer }: Place,
+  accept: (content: Uint8Array) => TensorList | undefined,
+  signal: AbortSignal,
+): Promise<TensorList> {
+  for (let attempt = 0, isStarting = true; isStarting && attempt < LIST_WAIT.attempts; attempt++) {
+    if (attempt > 0) await systemClock.sleep(LIST_WAIT.everyMs, signal)
+    isStarting = false
+    for (const peer of new Set([...(introducer ? [introducer] : []), ...transport.connected()])) {
+      const content = await fetchFile({ transport, clock: systemClock }, peer, 'tensors', signal).catch(
+        (error: unknown) => {
+          signal.throwIfAborted()
+          isStarting ||= peer === introducer && isErrorCode(error, 'PROTOCOL_MISMATCH')
+        },
+      )
+      const list = content && accept(content)
+      if (list) return list
+    }
+  }
+  const message =
+    "No peer sent the list of the run's tensors: is the run still going, with a current release of murmur?"
+  throw new MurmurError({ code: 'STATE_UNAVAILABLE', message })
+}
+
+/** A built-in peer may hold a quantised file of the same model, so only names can be compared. */
+function warnOfOtherBase({ base: own }: ExternalTrainer, { base }: RunSpecification, telemetry: Telemetry): void {
+  if (!own || !base) return
+  const stem = (name: string): string =>
+    basename(name.replace(/@[^:]*/, ''))
+      .toLowerCase()
+      .replace(/^.*:|([.-](i?q\d\w*|b?f\d\d))?\.gguf$/g, '')
+  if (stem(own) === stem(base.file)) return
+  const message = `The run fine-tunes ${base.file} and this peer ${own}: unless these are one model, averaging harms the adapter`
+  telemetry.record({ type: 'warning', reason: 'base-differs', message })
+}
