@@ -1,6 +1,6 @@
-import { isDeepStrictEqual } from 'node:util'
 import { createModel, type ModelConfig } from '../compute/models/registry.ts'
 import type { ParameterLayout } from '../core/layout.ts'
+import { differingSettings } from '../pretrained/architectures/compare-settings.ts'
 import { isGguf } from '../pretrained/gguf/is-gguf.ts'
 import { describeGguf } from '../pretrained/gguf/open-gguf.ts'
 import { madeWith } from '../pretrained/huggingface/described-model.ts'
@@ -38,9 +38,12 @@ export async function openFirstWeights(
 async function ggufWeights(path: string, model: ModelConfig): Promise<FirstWeights> {
   const { settings: values, read } = await describeGguf(path)
   const settings = readFields(createModel.settings, { path, values })
-  for (const [key, found] of Object.entries(settings)) {
-    const expected = model[key as keyof ModelConfig]
-    if (key === 'context' || isDeepStrictEqual(found, expected)) continue // tensors that depend on the context have other shapes
+  // Tensors that depend on the context have other shapes, and each expert starts from the same weights.
+  const matters = (key: string): boolean =>
+    !['context', 'declaredContext'].includes(key) && (key in settings || model.kind === 'llama')
+  const key = differingSettings(settings, model).find(matters)
+  if (key !== undefined) {
+    const [found, expected] = [settings, model].map(each => each[key as keyof ModelConfig])
     const { context: _, ...fitting } = settings as Extract<ModelConfig, { context: number }>
     throw invalidModel(path, `${madeWith(key, found, expected)}; it fits model: ${JSON.stringify(fitting)}`)
   }

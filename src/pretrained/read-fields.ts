@@ -23,5 +23,15 @@ export function readFields<Schema extends z.ZodType>(
   throw invalidModel(path, `expected ${expected} for ${prefix}${field}, found ${shown(values[field])}`)
 }
 
+/** @throws MurmurError `CHECKPOINT_INVALID` naming the first field that would otherwise be ignored */
+export function refuseUnknown({ path, prefix = '', values }: Fields, isKnown: (field: string) => boolean): void {
+  const field = Object.keys(values).find(name => !isKnown(name))
+  if (field === undefined) return
+  throw invalidModel(
+    path,
+    `murmur does not compute ${prefix}${shown(field).replaceAll('"', '')}, found ${shown(values[field])}`,
+  )
+}
+
 /** At most as long as a line. */
 const shown = (value: unknown): string => (value === undefined ? 'nothing' : JSON.stringify(value).slice(0, 60))

@@ -15,6 +15,8 @@ export interface TokenizerJson {
     vocab?: Readonly<Record<string, unknown>> | readonly unknown[]
     /** Pairs of tokens that become one, the first ones first; with a space between them, or apart. */
     merges?: readonly (string | readonly [string, string])[]
+    dropout?: number | null
+    continuing_subword_prefix?: string | null
     unk_token?: string | null
     /** A character that is no token is spelled out in tokens such as <0x0A>. */
     byte_fallback?: boolean

@@ -61,10 +61,10 @@ function attend(
   return causalAttention(placed(scaled), placed(keys), values, mask)
 }
 
-/** A packed example is contiguous, so distances in its row are distances in the example. */
+/** Hides later tokens and those beyond the window. Packed examples may share a prefix, so distances come from their positions. */
 function windowMask(time: number, window: number, packing?: Packing): tf.Tensor {
-  const values = new Float32Array(time * time).fill(-1e9)
-  for (let row = 0; row < time; row++) values.fill(0, row * time + Math.max(0, row + 1 - window), row * time + row + 1)
-  const band = tf.tensor2d(values, [time, time])
-  return packing ? tf.add(packing.mask, band) : band
+  const positions = packing ? tf.cast(packing.positions, 'float32') : tf.range(0, time)
+  const distances = tf.sub(tf.reshape(positions, [time, 1]), tf.reshape(positions, [1, time]))
+  const hidden = (condition: tf.Tensor): tf.Tensor => tf.mul(tf.cast(condition, 'float32'), -1e9)
+  return tf.add(packing?.mask ?? hidden(tf.less(distances, 0)), hidden(tf.greaterEqual(distances, window)))
 }

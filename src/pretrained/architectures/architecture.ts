@@ -1,4 +1,6 @@
-import type { ModelConfig } from '../../compute/models/registry.ts'
+import type { TransformerConfig } from '../../compute/models/registry.ts'
+import type { ReadStoredModel, StoredSettings } from '../gguf/stored-model.ts'
+import type { Fields } from '../read-fields.ts'
 
 /** What `config.json` says of a model. */
 export type Config = Readonly<Record<string, unknown>>
@@ -6,16 +8,27 @@ export type Config = Readonly<Record<string, unknown>>
 /** Shapes of tensors by their names. */
 export type Shapes = ReadonlyMap<string, readonly number[]>
 
-/** How Hugging Face's transformers describes and stores one kind of model. */
-export interface Architecture<Settings extends ModelConfig = ModelConfig> {
-  /** The token embedding, [vocabulary, width]: weights that have it are of this architecture. */
+/** How transformers, PEFT and llama.cpp describe and store one family of models. */
+export interface Architecture<Settings extends TransformerConfig = TransformerConfig> {
+  readonly kind: Settings['kind']
+  /** `model_type` in config.json. */
+  readonly modelType: string
+  /** Its class in transformers. */
+  readonly className: string
+  /** What transformers adds to the stored weight of a norm. Parameters here and in GGUF files hold the sum. @default 0 */
+  readonly gainOffset?: number | undefined
+  /** What PEFT puts in front of a tensor's name, and whether the base's matrices are [inputs, outputs]. */
+  readonly peft: { readonly prefix: string; readonly isInputsFirst: boolean }
+  /** `name` is the value of `general.architecture`. */
+  readonly gguf: { readonly name: string; read: ReadStoredModel; write(settings: Settings): StoredSettings }
+  /** The token embedding, [vocabulary, width]. */
   readonly embedding: string
   /** Settings that no shape shows, without which the same weights are another function. */
   readonly hidden: readonly string[]
-  /** What a `config.json` must say, where it says it: murmur computes nothing else. Keys as for `valueIn`. */
+  /** What a `config.json` must say, where it says it: murmur computes nothing else. `undefined` allows anything. */
   readonly fixed: Config
-  /** The settings that `config.json` has. */
-  read(config: Config): Partial<Settings>
+  /** The settings that `config.json` has. @throws MurmurError `CHECKPOINT_INVALID` naming one that is not computed */
+  read(config: Fields): Partial<Settings>
   /** All settings of a model with such tensors, some of which are guesses; undefined where none fit. */
   settingsOf(shapes: Shapes, known: Partial<Settings>): Settings | undefined
   /** The keys of `config.json` that not all architectures have. */
@@ -35,3 +48,6 @@ export function numberIn(config: Config, path: string): number | undefined {
 /** Blocks, of which each has such a tensor. */
 export const countMatching = (shapes: Shapes, name: RegExp): number =>
   [...shapes.keys()].filter(each => name.test(each)).length
+
+/** Whether `gainOffset` applies to a tensor. */
+export const isGain = (name: string): boolean => name.endsWith('norm.weight')

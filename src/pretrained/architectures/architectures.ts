@@ -1,13 +1,45 @@
-import type { ModelConfig } from '../../compute/models/registry.ts'
-import type { Architecture, Shapes } from './architecture.ts'
-import { gpt2 } from './gpt2.ts'
-import { llama } from './llama.ts'
+import { variationsOf } from '../../compute/models/llama-variations.ts'
+import type { TransformerConfig } from '../../compute/models/registry.ts'
+import { isErrorCode, MurmurError } from '../../core/errors.ts'
+import type { Architecture, Config, Shapes } from './architecture.ts'
+import { differingSettings } from './compare-settings.ts'
+import * as registry from './registry.ts'
 
-/** Those of transformers that a kind of model computes. */
-const architectures: Partial<Record<ModelConfig['kind'], Architecture>> = { gpt: gpt2, llama }
+/** GPT-2 and Llama come first, so that they win where several fit. */
+export const architectures: readonly Architecture[] = [
+  ...new Set<Architecture>([registry.gpt2, registry.llama, ...Object.values(registry)]),
+]
 
-export const architectureOf = (kind: ModelConfig['kind']): Architecture | undefined => architectures[kind]
+/** The architecture that a config.json names. Like transformers, it trusts `model_type` most. */
+export function architectureNamed({ model_type: type, architectures: classes }: Config): Architecture | undefined {
+  return (
+    architectures.find(({ modelType }) => modelType === type) ??
+    architectures.find(({ className }) => className === [classes].flat()[0])
+  )
+}
 
-/** The architecture that tensors are of. */
+/** A guess for bare weights: GPT-2 or Llama. */
 export const architectureWith = (shapes: Shapes): Architecture | undefined =>
-  Object.values(architectures).find(({ embedding }) => shapes.has(embedding))
+  architectures.find(({ embedding }) => shapes.has(embedding))
+
+/** The first architecture whose config.json gives these settings back, so that an export loses none. */
+export function architectureOf(settings: TransformerConfig): Architecture | undefined {
+  return architectures.find(architecture => architecture.kind === settings.kind && keeps(architecture, settings))
+}
+
+/** @throws MurmurError `USAGE` if no architecture has these settings */
+export function requireArchitecture(settings: TransformerConfig): Architecture {
+  const architecture = architectureOf(settings)
+  if (architecture) return architecture
+  const message = `Expected a model of a known architecture, but none has just these settings: ${variationsOf(settings).join(', ')}. It can be exported as ONNX`
+  throw new MurmurError({ code: 'USAGE', message })
+}
+
+function keeps({ read, write, hidden }: Architecture, settings: TransformerConfig): boolean {
+  try {
+    return !differingSettings(read({ path: '', values: write(settings) }), settings).some(key => hidden.includes(key))
+  } catch (error) {
+    if (isErrorCode(error, 'CHECKPOINT_INVALID')) return false
+    throw error
+  }
+}

@@ -1,65 +1,90 @@
-import type { ModelConfig } from '../../compute/models/registry.ts'
+import { llamaVariations } from '../../compute/models/llama-variations.ts'
+import { type ModelConfig, transformerOf } from '../../compute/models/registry.ts'
 import { MurmurError } from '../../core/errors.ts'
+import type { Config } from '../architectures/architecture.ts'
+import { architectures, requireArchitecture } from '../architectures/architectures.ts'
+import { differingSettings } from '../architectures/compare-settings.ts'
 import { invalidModel } from '../invalid-model.ts'
 import type { GgufHeader } from './gguf-header.ts'
-import { prefixed, type StoredValues } from './header-bytes.ts'
-import { gpt2Sizes, storedGpt2 } from './stored-gpt2.ts'
-import { llamaSizes, storedLlama } from './stored-llama.ts'
-import type { StoredModel } from './stored-model.ts'
+import { prefixed, type StoredValues, valuesOf } from './header-bytes.ts'
+import type { StoredModel, StoredSettings, Vectors } from './stored-model.ts'
 import { prunedSizes, storedPruned } from './stored-pruned.ts'
 
 /** llama.cpp calls a Llama `deci` whose blocks differ. It has no such GPT-2. */
-const architectures = {
-  gpt2: storedGpt2,
-  llama: storedLlama,
-  deci: storedPruned(storedLlama),
-  'gpt2-pruned': storedPruned(storedGpt2),
-}
+const PRUNED = { llama: 'deci', gpt: 'gpt2-pruned' }
+
+/** JSON with the settings that llama.cpp's keys do not give; `null` removes one. */
+const OVERRIDES = 'murmur.settings'
 
 /**
- * What a header says of a model. @param has whether the file has a tensor
- * @throws MurmurError `CHECKPOINT_INVALID` naming an architecture that is not supported
+ * What a header says of a model.
+ * @param has whether the file has a tensor
+ * @param vectors its `ROPE_TENSORS`, without which the settings lack their RoPE scaling
+ * @throws MurmurError `CHECKPOINT_INVALID` naming an architecture or a setting that is not supported
  */
 export function storedModel(
   metadata: GgufHeader['metadata'],
   has: (tensor: string) => boolean,
   path: string,
+  vectors: Vectors = {},
 ): StoredModel {
-  const architecture = String(metadata.get('general.architecture'))
-  const prefix = `${architecture}.`
-  const values = Object.fromEntries(
-    metadata
-      .entries()
-      .filter(([key]) => key.startsWith(prefix))
-      .map(([key, value]) => [key.slice(prefix.length), value]),
-  )
-  if (!Object.hasOwn(architectures, architecture)) {
-    const known = Object.keys(architectures).join(' or ')
-    throw invalidModel(path, `expected a model of architecture ${known}, found ${architecture}`)
+  const name = String(metadata.get('general.architecture'))
+  const found = architectures.find(({ gguf, kind }) => name === gguf.name || name === PRUNED[kind])?.gguf
+  if (!found) {
+    const known = [...new Set(architectures.map(({ gguf }) => gguf.name))].join(', ')
+    throw invalidModel(path, `expected one of the architectures ${known}, found ${name}`)
   }
-  return architectures[architecture as keyof typeof architectures]({ path, prefix, values }, has)
+  const prefix = `${name}.`
+  const own = metadata.entries().filter(([key]) => key.startsWith(prefix))
+  const values = Object.fromEntries(own.map(([key, value]) => [key.slice(prefix.length), value]))
+  const read = name === found.name ? found.read : storedPruned(found.read)
+  const stored = read({ path, prefix, values }, has, vectors)
+  const settings = Object.entries({ ...stored.settings, ...overridesIn(metadata, path) })
+  return { ...stored, settings: Object.fromEntries(settings.filter(([, value]) => value !== null)) }
 }
 
-/** What a header says of a model with these settings. @throws MurmurError `USAGE` for one that GGUF has no architecture for */
-export function architectureMetadata(settings: ModelConfig): StoredValues {
-  if (settings.kind === 'llama') {
-    const sizes = llamaSizes(settings)
-    return settings.pruned ? metadataOf('deci', { ...sizes, ...prunedSizes(settings) }) : metadataOf('llama', sizes)
+/** Files come from peers too: they can override nothing but these settings, least of all the kind of model. */
+const isOverridable = (key: string): boolean => key === 'context' || Object.hasOwn(llamaVariations, key)
+
+function overridesIn(metadata: GgufHeader['metadata'], path: string): Config {
+  try {
+    const overrides: Config = JSON.parse(String(metadata.get(OVERRIDES) ?? '{}'))
+    const unknown = Object.keys(overrides).find(key => !isOverridable(key))
+    if (unknown !== undefined) throw new Error(`${JSON.stringify(unknown.slice(0, 60))} is unknown`)
+    return overrides
+  } catch (cause) {
+    throw invalidModel(path, `expected settings in ${OVERRIDES}: ${(cause as Error).message}`, cause)
   }
-  if (settings.kind === 'gpt' && settings.experts === undefined) {
-    const sizes = gpt2Sizes(settings)
-    return settings.pruned
-      ? metadataOf('gpt2-pruned', { ...sizes, ...prunedSizes(settings) })
-      : metadataOf('gpt2', sizes)
-  }
-  const found = settings.kind === 'gpt' ? 'a mixture of experts' : `one of kind ${settings.kind}`
-  throw new MurmurError({
-    code: 'USAGE',
-    message: `Expected a model of kind gpt or llama for a GGUF file, got ${found}`,
-  })
 }
 
-const metadataOf = (architecture: keyof typeof architectures, sizes: StoredValues): StoredValues => ({
-  'general.architecture': { type: 'string', value: architecture },
-  ...prefixed(`${architecture}.`, sizes),
-})
+export interface StoredArchitecture extends StoredSettings {
+  /** Names and orders, as the file will be read. */
+  stored: StoredModel
+  /** Where llama.cpp will compute something else. */
+  warnings: string[]
+}
+
+/** What a file says of a model with these settings. @throws MurmurError `USAGE` for one that GGUF has no architecture for */
+export function storeArchitecture(model: ModelConfig): StoredArchitecture {
+  const settings = transformerOf(model)
+  if (!settings || (settings.kind === 'gpt' && settings.experts !== undefined)) {
+    const found = settings ? 'a mixture of experts' : `one of kind ${model.kind}`
+    throw new MurmurError({
+      code: 'USAGE',
+      message: `Expected a model of kind gpt or llama for a GGUF file, got ${found}`,
+    })
+  }
+  const { gguf } = requireArchitecture(settings)
+  const name = settings.pruned ? PRUNED[settings.kind] : gguf.name
+  const { values: sizes, vectors = {} } = gguf.write(settings)
+  const values: StoredValues = {
+    'general.architecture': { type: 'string', value: name },
+    ...prefixed(`${name}.`, { ...sizes, ...(settings.pruned && prunedSizes(settings)) }),
+  }
+  const stored = storedModel(valuesOf(values), () => false, name, vectors)
+  const lost = differingSettings(stored.settings, settings).filter(isOverridable)
+  if (lost.length === 0) return { values, vectors, stored, warnings: [] }
+  const value = JSON.stringify(Object.fromEntries(lost.toSorted().map(key => [key, (settings as Config)[key] ?? null])))
+  const warning = `llama.cpp will not apply this model's ${lost.join(', ')}, so its output may differ. murmur reads the file exactly`
+  return { values: { ...values, [OVERRIDES]: { type: 'string', value } }, vectors, stored, warnings: [warning] }
+}

@@ -8,6 +8,7 @@ import { byteLevel } from './byte-level.ts'
 import type { Encoding } from './encoding.ts'
 import type { GgufHeader } from './gguf-header.ts'
 import { sentencePieces } from './sentence-pieces.ts'
+import { stripsSpaces } from './stripped-spaces.ts'
 
 /** Of what a header says of tokens and template. */
 export const PREFIX = 'tokenizer.'
@@ -46,7 +47,7 @@ export async function ggufTokens(metadata: GgufHeader['metadata'], path: string)
     'murmur.json' in values ? undefined : encodings[readFields(encodingSchema, source)['ggml.model']](source)
   const fields = readFields(schema, source)
   const { 'ggml.tokens': tokens, 'ggml.bos_token_id': bos, 'ggml.eos_token_id': eos } = fields
-  const { json, begins, ends } = encoding ? derived(fields, encoding) : embedded(fields)
+  const { json, begins, ends } = encoding ? derived(fields, encoding, metadata) : embedded(fields)
   return {
     tokenizer: await parseTokenizer(new TextEncoder().encode(json), path),
     chat: chatOf(path, fields.chat_template, { bos_token: tokens[bos ?? -1], eos_token: tokens[eos ?? -1] }),
@@ -64,15 +65,20 @@ function embedded(fields: TokenFields): StoredTokenizer {
 }
 
 /** From llama.cpp's keys. */
-function derived(fields: TokenFields, encoding: Encoding): StoredTokenizer {
-  const special = specialTokens(fields)
+function derived(fields: TokenFields, encoding: Encoding, metadata: GgufHeader['metadata']): StoredTokenizer {
+  const special = specialTokens(fields).map(token =>
+    stripsSpaces(metadata, token.content) ? { ...token, rstrip: true } : token,
+  )
   const begin = fields['ggml.bos_token_id']
   const addsBegin = fields['ggml.add_bos_token'] ?? encoding.begins
-  const ends = [fields['ggml.eos_token_id'], fields['ggml.eot_token_id'], fields['ggml.eom_token_id']]
+  // Gemma's files do not declare the end of a turn, and their </s> is an HTML tag.
+  const turn = special.find(({ content }) => content === '<end_of_turn>')?.id
+  const ends = [fields['ggml.eos_token_id'], fields['ggml.eot_token_id'], fields['ggml.eom_token_id'], turn]
+  const candidates = special.filter(({ content }) => turn === undefined || content !== '</s>')
   return {
     json: JSON.stringify(tokenizerJson(fields, special, encoding)),
     begins: addsBegin && begin !== undefined ? [begin] : [],
-    ends: endTokens(special, [...ends.filter(token => token !== undefined), ...fields['ggml.eos_token_ids']]),
+    ends: endTokens(candidates, [...ends.filter(token => token !== undefined), ...fields['ggml.eos_token_ids']]),
   }
 }
 

@@ -1,11 +1,13 @@
 import type { WeightFormat } from '../../compute/decoder/weight-format.ts'
+import { variationsOf } from '../../compute/models/llama-variations.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
 import type { LanguageModel } from '../language-model.ts'
-import { architectureMetadata, storedModel } from './architectures.ts'
+import { type StoredArchitecture, storeArchitecture } from './architectures.ts'
 import { type BlockFormat, blockFormats, formatNumbers, losslessFormat } from './block-formats.ts'
-import { type DescribedTensor, encodeGgufHeader, type StoredValues, valuesOf } from './header-bytes.ts'
+import { type DescribedTensor, encodeGgufHeader, type StoredValues } from './header-bytes.ts'
 import { StoredRows } from './row-order.ts'
-import type { StoredModel } from './stored-model.ts'
+import type { StoredModel, Vectors } from './stored-model.ts'
+import { nameForLlamaCpp } from './stripped-spaces.ts'
 import { exactTokenMetadata, type TokenMetadata, tokenMetadata } from './token-metadata.ts'
 
 /** What a GGUF file will hold. */
@@ -44,17 +46,20 @@ export async function planGguf(
   weights: GgufWeightFormat,
   more: StoredValues = {},
 ): Promise<PlannedGguf> {
-  const architecture = architectureMetadata(model.settings)
-  const tokens = await tokenMetadata(model, model.model.vocabulary)
+  const architecture = storeArchitecture(model.settings)
+  const name = nameForLlamaCpp(model, architecture.values['general.architecture']?.value)
+  const general: StoredValues = { ...architecture.values, ...more, 'general.name': { type: 'string', value: name } }
+  const tokens = await tokenMetadata(model, model.model.vocabulary, general)
   const metadata: StoredValues = {
-    ...architecture,
-    ...more,
-    'general.name': { type: 'string', value: model.name },
+    ...general,
     'general.file_type': { type: 'uint32', value: formats[weights].fileType },
     'general.quantization_version': { type: 'uint32', value: 2 },
     ...tokens.metadata,
   }
-  return { ...planned(model, metadata, weights), warnings: tokens.warnings }
+  return {
+    ...planned(model, architecture, metadata, weights),
+    warnings: [...architecture.warnings, ...tokens.warnings],
+  }
 }
 
 /**
@@ -62,22 +67,33 @@ export async function planGguf(
  * @throws MurmurError `USAGE` for a model that is no GPT or Llama
  */
 export function planLosslessGguf(model: LanguageModel): PlannedGguf {
-  const metadata = { ...architectureMetadata(model.settings), ...exactTokenMetadata(model, model.model.vocabulary) }
-  return planned(model, metadata, 'lossless')
+  const { settings } = model
+  // Stored runs pin files of plain Llamas that declare no more than the context which murmur computes.
+  const isPlain = settings.kind === 'llama' && variationsOf(settings).every(key => key === 'declaredContext')
+  const architecture = storeArchitecture(isPlain ? { ...settings, declaredContext: undefined } : settings)
+  const metadata = { ...architecture.values, ...exactTokenMetadata(model, model.model.vocabulary) }
+  return planned(model, architecture, metadata, 'lossless')
 }
 
 type Precision = GgufWeightFormat | 'lossless'
 
-function planned(model: LanguageModel, metadata: StoredValues, weights: Precision): PlannedGguf {
-  const tensors = planTensors(model, storedAs(model, metadata), weights)
+function planned(
+  model: LanguageModel,
+  { stored, vectors = {} }: StoredArchitecture,
+  metadata: StoredValues,
+  weights: Precision,
+): PlannedGguf {
+  const tensors = [...planVectors(vectors), ...planTensors(model, stored, weights)]
   const bytes = tensors.reduce((sum, tensor) => sum + tensor.bytes, 0)
   return { header: encodeGgufHeader(metadata, tensors), tensors, bytes, warnings: [] }
 }
 
-/** Names and orders are those with which the file is read. */
-function storedAs({ settings, name }: LanguageModel, architecture: StoredValues): StoredModel {
-  const hasHead = settings.kind === 'llama' && !settings.tied
-  return storedModel(valuesOf(architecture), () => hasHead, name)
+function planVectors(vectors: Vectors): PlannedTensor[] {
+  return Object.entries(vectors).map(([name, numbers]) => {
+    const [values, shape, type] = [Float32Array.from(numbers), [numbers.length], formatNumbers.F32]
+    const rows = new StoredRows({ kind: 'same' }, shape, values)
+    return { name, shape, type, format: blockFormats[type]!, bytes: values.byteLength, rows }
+  })
 }
 
 function planTensors({ memory }: LanguageModel, stored: StoredModel, weights: Precision): PlannedTensor[] {

@@ -9,11 +9,17 @@ export function storedByteLevels({ model = {}, pre_tokenizer: own }: TokenizerJs
   const pairs = merges.map(pair => (typeof pair === 'string' ? pair : pair.join(' ')))
   const splits = Object.entries(wordSplits).filter(([, { ignoreMerges }]) => ignoreMerges === ignore_merges)
   const [same = [], others = []] = [true, false].map(isSame =>
-    splits.filter(([, { preTokenizer }]) => isDeepStrictEqual(preTokenizer, own) === isSame),
+    splits.filter(([, { preTokenizer }]) => isSameSplit(preTokenizer, own) === isSame),
   )
   return [...same, ...others].map(([name]) => ({
     'ggml.model': { type: 'string', value: 'gpt2' },
     'ggml.pre': { type: 'string', value: name },
     'ggml.merges': { type: 'string', value: pairs },
   }))
+}
+
+/** Files spell the same split with different flags, such as `invert`, so equal patterns count too. */
+function isSameSplit(known: object, own: TokenizerJson['pre_tokenizer']): boolean {
+  const patternsOf = (split: unknown) => JSON.stringify(split ?? null).match(/"Regex":"(\\.|[^"\\])*"/g) ?? split
+  return isDeepStrictEqual(patternsOf(known), patternsOf(own))
 }

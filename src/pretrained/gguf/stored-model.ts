@@ -1,4 +1,5 @@
 import type { Fields } from '../read-fields.ts'
+import type { StoredValues } from './header-bytes.ts'
 import type { RowOrder } from './row-order.ts'
 
 /** A model of this project as a GGUF file holds it. */
@@ -12,14 +13,33 @@ export interface StoredModel {
   repeated?: string
 }
 
-/** Reads the sizes of a model. @param has whether the file has a tensor @throws MurmurError `CHECKPOINT_INVALID` */
-export type ReadStoredModel = (sizes: Fields, has: (tensor: string) => boolean) => StoredModel
+/** Tensors that are settings and no parameters: the factors of RoPE's wavelengths. */
+export const ROPE_TENSORS = {
+  all: 'rope_freqs.weight',
+  short: 'rope_factors_short.weight',
+  long: 'rope_factors_long.weight',
+} as const
 
-/** Translates names by a table in which `#` stands for the number of a block. */
-export function translated(names: Readonly<Record<string, string>>): StoredModel['nameOf'] {
+/** Values of such tensors, by name. */
+export type Vectors = Readonly<Record<string, number[]>>
+
+/** How a file holds a model's settings. */
+export interface StoredSettings {
+  values: StoredValues
+  vectors?: Vectors
+}
+
+/** Reads the sizes of a model. @param has whether the file has a tensor @throws MurmurError `CHECKPOINT_INVALID` */
+export type ReadStoredModel = (sizes: Fields, has: (tensor: string) => boolean, vectors: Vectors) => StoredModel
+
+type LayerNames = Readonly<Record<string, string>>
+
+/** Translates the names of weights and biases by those of their layers. @param blocks what stands before a block's number */
+export function translated(outer: LayerNames, blocks: string, inner: LayerNames): StoredModel['nameOf'] {
+  const pattern = new RegExp(`^(?:${blocks}\\.(\\d+)\\.)?(.+)\\.(weight|bias)$`)
   return parameter => {
-    const [, block = ''] = /\.(\d+)\./.exec(parameter) ?? []
-    const found = names[parameter.replace(`.${block}.`, '.#.')]
-    return found?.replace('#', block) ?? parameter
+    const [, block, layer = '', kind] = pattern.exec(parameter) ?? []
+    const found = block === undefined ? outer[layer] : inner[layer] && `blk.${block}.${inner[layer]}`
+    return found ? `${found}.${kind}` : parameter
   }
 }

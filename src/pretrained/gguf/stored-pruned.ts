@@ -30,7 +30,7 @@ export function prunedSizes(model: TransformerConfig): StoredValues {
 /** A model of another architecture from which heads and units were removed. The whole one has at least the units of the largest block. */
 export const storedPruned =
   (whole: ReadStoredModel): ReadStoredModel =>
-  (sizes, has) => {
+  (sizes, has, vectors) => {
     const read = readFields(schema, sizes)
     const { feed_forward_length: inner, 'attention.head_count': heads, 'attention.head_count_kv': shared } = read
     const served = heads[0]! / shared[0]!
@@ -44,6 +44,6 @@ export const storedPruned =
       'attention.head_count': all,
       'attention.head_count_kv': all / served,
     }
-    const stored = whole({ ...sizes, values }, has)
+    const stored = whole({ ...sizes, values }, has, vectors)
     return { ...stored, settings: { ...stored.settings, pruned: { heads, inner } } }
   }

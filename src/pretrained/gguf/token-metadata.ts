@@ -32,11 +32,16 @@ const MOST_ENDS = 3
 /**
  * The part of a GGUF header from which murmur and llama.cpp read a model's tokenizer and template.
  * @param size tokens with an embedding, often more than the tokenizer has
+ * @param general the rest of the header
  * @throws MurmurError `TOKENIZER_INVALID` if GGUF has no name for how the tokenizer splits text
  */
-export async function tokenMetadata(model: DescribedTokens, size: number): Promise<TokenMetadata> {
+export async function tokenMetadata(
+  model: DescribedTokens,
+  size: number,
+  general: StoredValues = {},
+): Promise<TokenMetadata> {
   const json = model.tokenizer.json()
-  const tokens = tokensOf(json, size)
+  const tokens = tokensOf(json, size).map(withPlainSpaces)
   const common: StoredValues = {
     ...commonMetadata(model, tokens),
     ...boundaries(model, tokens),
@@ -45,7 +50,7 @@ export async function tokenMetadata(model: DescribedTokens, size: number): Promi
   const warnings = boundaryWarnings(model, tokens)
   for (const encoding of encodingsOf(json, tokens)) {
     const metadata = prefixed(PREFIX, { ...common, ...encoding })
-    const { tokenizer } = await ggufTokens(valuesOf(metadata), model.name)
+    const { tokenizer } = await ggufTokens(valuesOf({ ...general, ...metadata }), model.name)
     const differs = (text: string): boolean => !isDeepStrictEqual(tokenizer.encode(text), model.tokenizer.encode(text))
     if (differs(SAMPLE)) continue
     const lost = edgeCases(json).find(differs)
@@ -87,6 +92,10 @@ function tokensOf(json: TokenizerJson, size: number): Token[] {
   }
   return tokens
 }
+
+/** Gemma lists runs of SentencePiece's space among its added tokens, which llama.cpp would print as they are spelled. */
+const withPlainSpaces = (token: Token): Token =>
+  token.kind === tokenKinds.userDefined && /^▁+$/.test(token.text) ? { ...token, kind: tokenKinds.normal } : token
 
 function commonMetadata({ chat, ends, special = {} }: ModelTokens, tokens: readonly Token[]): StoredValues {
   return {

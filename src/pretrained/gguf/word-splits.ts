@@ -21,13 +21,31 @@ const laterWords = (digits: string) =>
     { ...byteLevel, use_regex: false },
   )
 
+const [UPPER, LOWER] = ['[\\p{Lu}\\p{Lt}\\p{Lm}\\p{Lo}\\p{M}]', '[\\p{Ll}\\p{Lm}\\p{Lo}\\p{M}]']
+
+/** Words that also end where their case changes. @param suffix what may follow the letters */
+function casedWords(digits: string, suffix = ''): object {
+  const words = [`${UPPER}*${LOWER}+`, `${UPPER}+${LOWER}*`].map(letters => `[^\\r\\n\\p{L}\\p{N}]?${letters}${suffix}`)
+  const pattern = `${words.join('|')}|${digits}| ?[^\\s\\p{L}\\p{N}]+[\\r\\n/]*|\\s*[\\r\\n]+|\\s+(?!\\S)|\\s+`
+  return sequence(split(pattern), { ...byteLevel, use_regex: false })
+}
+
 const gpt2: WordSplit = { preTokenizer: byteLevel, ignoreMerges: false, begins: false }
 const smollm = { ...gpt2, preTokenizer: sequence(split('\\p{N}'), byteLevel) }
 const llama3 = { preTokenizer: laterWords('\\p{N}{1,3}'), ignoreMerges: true, begins: true }
 const qwen2 = { ...gpt2, preTokenizer: laterWords('\\p{N}') }
+const cl100k = { ...gpt2, preTokenizer: llama3.preTokenizer }
 
 /** By the names in llama.cpp. */
-export const wordSplits = { 'gpt-2': gpt2, smollm, starcoder: smollm, 'llama-bpe': llama3, qwen2 } satisfies Record<
-  string,
-  WordSplit
->
+export const wordSplits = {
+  'gpt-2': gpt2,
+  smollm,
+  starcoder: smollm,
+  'llama-bpe': llama3,
+  qwen2,
+  'deepseek-r1-qwen': qwen2,
+  dbrx: cl100k, // OLMo 2, Phi-4
+  'smaug-bpe': cl100k, // SmolLM3
+  tekken: { ...llama3, preTokenizer: casedWords('\\p{N}') }, // Mistral since NeMo
+  'gpt-4o': { ...gpt2, preTokenizer: casedWords('\\p{N}{1,3}', "(?i:'s|'t|'re|'ve|'m|'ll|'d)?") }, // Phi-4-mini
+} satisfies Record<string, WordSplit>

@@ -1,9 +1,9 @@
 import { dirname, join } from 'node:path'
 import * as z from 'zod'
 import { readEditedFile } from '../../compute/data/files/read-edited-file.ts'
-import { createModel, type ModelConfig } from '../../compute/models/registry.ts'
-import { type Architecture, type Config, type Shapes, valueIn } from '../architectures/architecture.ts'
-import { architectureWith } from '../architectures/architectures.ts'
+import { createModel, type ModelConfig, transformerOf } from '../../compute/models/registry.ts'
+import { type Config, type Shapes, valueIn } from '../architectures/architecture.ts'
+import { architectureNamed, architectureWith } from '../architectures/architectures.ts'
 import { invalidCheckpoint } from './safetensors.ts'
 
 /** The model that weights are of. */
@@ -15,6 +15,8 @@ export interface DescribedModel {
   embedding: string
   /** Settings that no shape shows, as far as they are known. */
   hidden: Config
+  /** See `Architecture`. Undefined for bare weights, which do not show it. */
+  gainOffset: number | undefined
 }
 
 /**
@@ -27,36 +29,42 @@ export async function describeModel(
   metadata: Readonly<Record<string, string>>,
   shapes: Shapes,
 ): Promise<DescribedModel | undefined> {
-  const architecture = architectureWith(shapes)
-  const known: Config = architecture ? await knownSettings(path, metadata, architecture) : {}
-  const settings = architecture?.settingsOf(shapes, known)
-  if (!architecture || !settings) return undefined
-  const hidden = Object.entries(known).filter(([key]) => architecture.hidden.includes(key))
-  const { embedding } = architecture
-  return { settings, vocabulary: shapes.get(embedding)![0]!, embedding, hidden: Object.fromEntries(hidden) }
+  const { specification } = metadata
+  const guess = architectureWith(shapes)
+  if (!guess) return undefined
+  const config = specification === undefined ? await configBeside(path) : undefined
+  const named = config && architectureNamed(config)
+  const { embedding, fixed, hidden, gainOffset = 0, read, settingsOf } = named?.kind === guess.kind ? named : guess
+  const problem = config && unsupportedSetting(fixed, config)
+  if (problem) throw invalidCheckpoint(path, problem)
+  const own = parsed(ownSchema, specification ?? '')?.model
+  const known: Config =
+    (config ? read({ path, prefix: 'config.json: ', values: config }) : own && transformerOf(own)) ?? {}
+  const settings = settingsOf(shapes, known)
+  const isBare = Object.keys(known).length === 0
+  return (
+    settings && {
+      settings,
+      vocabulary: shapes.get(embedding)![0]!,
+      embedding,
+      hidden: Object.fromEntries(isBare ? [] : hidden.map(key => [key, known[key]])),
+      gainOffset: isBare ? undefined : gainOffset,
+    }
+  )
 }
 
 const ownSchema = z.object({ model: createModel.settings })
 
-async function knownSettings(
-  path: string,
-  { specification }: Readonly<Record<string, string>>,
-  { fixed, read }: Architecture,
-): Promise<Partial<ModelConfig>> {
-  if (specification !== undefined) return parsed(ownSchema, specification)?.model ?? {}
-  const text = await readEditedFile(join(dirname(path), 'config.json')).catch(() => undefined)
-  const config = text && parsed(z.record(z.string(), z.unknown()), text)
-  if (!config) return {}
-  const problem = unsupportedSetting(fixed, config)
-  if (problem) throw invalidCheckpoint(path, problem)
-  return read(config)
+async function configBeside(path: string): Promise<Config | undefined> {
+  const text = await readEditedFile(join(dirname(path), 'config.json')).catch(() => '')
+  return parsed(z.record(z.string(), z.unknown()), text)
 }
 
 /** Describes the first setting of a config.json that differs from the only value supported. */
 export function unsupportedSetting(fixed: Config, config: Config): string | undefined {
   for (const [key, expected] of Object.entries(fixed)) {
     const found = valueIn(config, key) ?? expected
-    if (found !== expected) return madeWith(key, found, expected)
+    if (expected !== undefined && found !== expected) return madeWith(key, found, expected)
   }
   return undefined
 }
@@ -72,7 +80,7 @@ function parsed<T>(schema: z.ZodType<T>, text: string): T | undefined {
 export const madeWith = (key: string, found: unknown, expected: unknown): string =>
   `it was made with ${key} ${shown(found)}, expected ${shown(expected)}`
 
-const written = (value: unknown): string => (typeof value === 'string' ? value : JSON.stringify(value))
+const written = (value: unknown): string => (typeof value === 'string' ? value : (JSON.stringify(value) ?? 'none'))
 
 const shown = (value: unknown): string => written(value).slice(0, 100)
 

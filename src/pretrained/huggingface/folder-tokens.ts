@@ -3,6 +3,7 @@ import * as z from 'zod'
 import { endTokens } from '../../compute/data/end-tokens.ts'
 import { parseTokenizer } from '../../compute/data/parse-tokenizer.ts'
 import { readTokenizer } from '../../compute/data/read-tokenizer.ts'
+import type { Tokenizer } from '../../compute/data/tokenizer.ts'
 import { tokenTexts } from '../../compute/data/tokenizer-json.ts'
 import { chatOf } from '../chat-of.ts'
 import type { ModelTokens, SpecialTokenIds } from '../language-model.ts'
@@ -48,7 +49,7 @@ const endSchema = z.object({ eos_token_id: oneOrMore })
 export async function folderTokens(path: string, config: Json): Promise<ModelTokens> {
   const file = join(path, 'tokenizer.json')
   const content = await readTokenizer(file)
-  const tokenizer = await parseTokenizer(content, file)
+  const tokenizer = await withinEmbedding(await parseTokenizer(content, file), config, file)
   const { added_tokens: added, post_processor: processor } = readFields(tokenizerSchema, {
     path: file,
     values: { ...tokenizer.json() },
@@ -88,6 +89,14 @@ export async function folderTokens(path: string, config: Json): Promise<ModelTok
       declared.find(tokens => tokens.length > 0) ?? [],
     ),
   }
+}
+
+/** Text-only Gemma 3 ships the multimodal tokenizer, whose image token has no embedding. Such special tokens become plain text. */
+async function withinEmbedding(tokenizer: Tokenizer, { vocab_size: size }: Json, file: string): Promise<Tokenizer> {
+  if (typeof size !== 'number' || tokenizer.vocabulary <= size) return tokenizer
+  const json = tokenizer.json()
+  const added_tokens = json.added_tokens?.filter(({ id, special }) => id < size || !special)
+  return await parseTokenizer(new TextEncoder().encode(JSON.stringify({ ...json, added_tokens })), file)
 }
 
 /** GPT-2's tokenizer_config.json names no tokens: config.json fills in, except where `null` says that there is none. */

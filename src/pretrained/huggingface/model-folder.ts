@@ -31,7 +31,7 @@ export async function describeModelFolder(path: string): Promise<DescribedModel>
   const config = await readJson(path, CONFIG)
   requireSupportedConfig(path, config)
   const weights = await openWeights(path)
-  if (!weights.model) throw invalidModel(path, 'expected the tensors of a GPT-2 or Llama, found others')
+  if (!weights.model) throw invalidModel(path, 'expected the tensors of the architecture in config.json, found others')
   const { settings, vocabulary } = weights.model
   return {
     name: folderName(path),

@@ -1,15 +1,11 @@
 import * as z from 'zod'
-import { type Config, numberIn } from '../architectures/architecture.ts'
-import { gpt2 } from '../architectures/gpt2.ts'
-import { llama } from '../architectures/llama.ts'
+import { type Config, valueIn } from '../architectures/architecture.ts'
+import { architectureNamed, architectures } from '../architectures/architectures.ts'
 import { invalidModel } from '../invalid-model.ts'
 import { readFields } from '../read-fields.ts'
-import { madeWith, unsupportedSetting } from './described-model.ts'
+import { unsupportedSetting } from './described-model.ts'
 
-/** By their classes in transformers. */
-const supported = { GPT2LMHeadModel: gpt2, LlamaForCausalLM: llama }
-
-const classes = Object.keys(supported) as (keyof typeof supported)[]
+const classes = architectures.map(({ className }) => className)
 const configSchema = z.object({ architectures: z.tuple([z.enum(classes)], z.unknown()) })
 
 /**
@@ -18,15 +14,19 @@ const configSchema = z.object({ architectures: z.tuple([z.enum(classes)], z.unkn
  * @throws MurmurError `CHECKPOINT_INVALID`
  */
 export function requireSupportedConfig(path: string, config: Config): void {
-  const [name] = readFields(configSchema, { path, prefix: 'config.json: ', values: config }).architectures
-  const problem = unsupportedSetting(supported[name].fixed, config) ?? unsupportedTensors(config)
-  if (problem) throw invalidModel(path, problem)
-}
-
-function unsupportedTensors(config: Config): string | undefined {
-  if (config.quantization_config || config.quantization) {
-    return 'its weights are quantized for another library: use the original model or a GGUF file of it'
+  if (architectureNamed({ model_type: valueIn(config, 'text_config.model_type') })) {
+    throw invalidModel(path, 'it is multimodal (config.json has text_config): use a GGUF file of its text model')
   }
-  const [size, width, heads] = ['head_dim', 'hidden_size', 'num_attention_heads'].map(key => numberIn(config, key))
-  return size && width && heads && size * heads !== width ? madeWith('head_dim', size, width / heads) : undefined
+  const fields = { path, prefix: 'config.json: ', values: config }
+  readFields(configSchema, fields)
+  const { fixed, read } = architectureNamed(config)!
+  const problem = unsupportedSetting(fixed, config)
+  if (problem) throw invalidModel(path, problem)
+  if (config.quantization_config || config.quantization) {
+    throw invalidModel(
+      path,
+      'its weights are quantized for another library: use the original model or a GGUF file of it',
+    )
+  }
+  read(fields)
 }

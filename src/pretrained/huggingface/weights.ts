@@ -3,6 +3,9 @@ import type { MurmurError } from '../../core/errors.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
 import { storageError } from '../../core/storage.ts'
 import { allFinite } from '../../core/vector.ts'
+import { isGain } from '../architectures/architecture.ts'
+import { architectureOf } from '../architectures/architectures.ts'
+import { differingSettings } from '../architectures/compare-settings.ts'
 import { type DescribedModel, describeModel, fittingSettings, madeWith } from './described-model.ts'
 import { elements, invalidCheckpoint, type TensorDtype } from './safetensors.ts'
 import { readAll } from './safetensors-file.ts'
@@ -45,7 +48,7 @@ export async function openWeights(path: string): Promise<Weights> {
   }
 }
 
-/** The weights of a model in a safetensors file: of Hugging Face's GPT-2 or Llama, or a checkpoint of another run. */
+/** The weights of a model in a safetensors file: of Hugging Face's transformers, or a checkpoint of another run. */
 export class Weights {
   readonly path: string
   /** What is known of the model, if it is of an architecture of transformers. */
@@ -66,9 +69,12 @@ export class Weights {
    */
   async read(layout: ParameterLayout, into: Float32Array, whole = layout): Promise<void> {
     this.#requireFitting(whole)
+    const gainOffset = this.model?.gainOffset
     try {
       for (const { name, offset, length } of layout.tensors) {
-        await this.#readTensor(this.#tensors.get(name)!, into.subarray(offset, offset + length))
+        const values = into.subarray(offset, offset + length)
+        await this.#readTensor(this.#tensors.get(name)!, values)
+        if (gainOffset && isGain(name)) values.set(values.map(value => value + gainOffset))
       }
       await this.#requireTied(layout, into, whole)
     } catch (error) {
@@ -82,12 +88,12 @@ export class Weights {
    */
   requireSameFunction(model: ModelConfig): void {
     if (this.model?.settings.kind !== model.kind) return // the check of the tensors reports it
-    for (const [key, found] of Object.entries(this.model.hidden)) {
-      const expected = model[key as keyof ModelConfig]
-      // Converters write what was a float32 with more digits.
-      const isSame = found === expected || Math.fround(Number(found)) === Math.fround(Number(expected))
-      if (!isSame) throw this.#misfit(madeWith(key, found, expected))
+    const { settings, hidden, gainOffset } = this.model
+    if (gainOffset === undefined && model.kind === 'llama' && architectureOf(model)?.gainOffset) {
+      throw invalidCheckpoint(this.path, 'expected a config.json beside it, which tells how its norms are stored')
     }
+    const key = differingSettings(settings, model).find(key => key in hidden)
+    if (key !== undefined) throw this.#misfit(madeWith(key, hidden[key], model[key as keyof ModelConfig]))
   }
 
   #misfit(problem: string): MurmurError {

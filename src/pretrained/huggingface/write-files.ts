@@ -3,7 +3,8 @@ import { join } from 'node:path'
 import { rawBytes } from '../../core/raw-bytes.ts'
 import { replaceFile } from '../../core/replace-file.ts'
 import { makeDirectory, storageError, syncDirectory } from '../../core/storage.ts'
-import { encodeHeader, type StoredTensor } from './safetensors.ts'
+import { isGain } from '../architectures/architecture.ts'
+import { elements, encodeHeader, type StoredTensor } from './safetensors.ts'
 
 /** Contents by file name, whole or in parts; `null` for a file that must not be there. */
 export type FolderFiles = Readonly<Record<string, string | Uint8Array | Uint8Array[] | null>>
@@ -16,11 +17,16 @@ export interface FlatWeights {
 
 export const jsonFile = (value: object): string => `${JSON.stringify(value, null, 2)}\n`
 
-/** A safetensors file for Hugging Face's libraries. */
-export const weightsFile = ({ tensors, parameters }: FlatWeights): Uint8Array[] => [
-  encodeHeader({ tensors, metadata: { format: 'pt' } }),
-  rawBytes(parameters),
-]
+/** A safetensors file for Hugging Face's libraries. @param gainOffset see `Architecture` */
+export function weightsFile({ tensors, parameters }: FlatWeights, gainOffset = 0): Uint8Array[] {
+  let end = 0
+  const contents = tensors.map(({ name, shape }) => {
+    const values = parameters.subarray(end, end + elements(shape))
+    end += values.length
+    return rawBytes(gainOffset && isGain(name) ? values.map(value => value - gainOffset) : values)
+  })
+  return [encodeHeader({ tensors, metadata: { format: 'pt' } }), ...contents]
+}
 
 /**
  * Writes files in order, each whole or not at all: where the last one is, all are.

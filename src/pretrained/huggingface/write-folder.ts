@@ -1,7 +1,7 @@
 import { plainChat } from '../../compute/data/chat-template.ts'
 import { type ModelConfig, mixtureOf } from '../../compute/models/registry.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { architectureOf } from '../architectures/architectures.ts'
+import { requireArchitecture } from '../architectures/architectures.ts'
 import { type TokenRoles, tokenIdConfig, tokenizerFiles } from './tokenizer-files.ts'
 import { type FlatWeights, jsonFile, weightsFile, writeFiles } from './write-files.ts'
 
@@ -26,8 +26,7 @@ export async function writeHuggingFace(
 ): Promise<string[]> {
   const { model, state, tokenizer } = content
   const roles = { chat: plainChat, begins: [], ends: [], ...content.roles }
-  const architecture = architectureOf(model.kind)
-  if (!architecture || !('context' in model)) {
+  if (model.kind !== 'gpt' && model.kind !== 'llama') {
     const message = `Expected a checkpoint of a gpt or llama, which transformers loads, got one of kind ${model.kind}`
     throw new MurmurError({ code: 'USAGE', message, details: { kind: model.kind } })
   }
@@ -36,11 +35,12 @@ export async function writeHuggingFace(
       'Expected a model whose tokens all pass the same layers, which GPT-2 has: a mixture can be exported as ONNX'
     throw new MurmurError({ code: 'USAGE', message, details: { route: 'token' } })
   }
-  if ('pruned' in model && model.pruned) {
+  if (model.pruned) {
     const message =
       'Expected a model whose blocks are alike, which transformers loads: a pruned one can be exported as ONNX'
     throw new MurmurError({ code: 'USAGE', message })
   }
+  const architecture = requireArchitecture(model)
   const config = {
     ...architecture.write(model),
     vocab_size: state.tensors.find(({ name }) => name === architecture.embedding)?.shape[0],
@@ -52,7 +52,7 @@ export async function writeHuggingFace(
   const files = {
     ...tokenizerFiles(tokenizer, roles, model.context),
     'config.json': jsonFile(config),
-    'model.safetensors': weightsFile(state),
+    'model.safetensors': weightsFile(state, architecture.gainOffset),
   }
   return await writeFiles(directory, files, signal)
 }

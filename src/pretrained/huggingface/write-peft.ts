@@ -1,4 +1,5 @@
 import type { AdapterSettings } from '../../compute/models/adapter.ts'
+import { architectures } from '../architectures/architectures.ts'
 import { type FlatWeights, type FolderFiles, jsonFile, weightsFile, writeFiles } from './write-files.ts'
 
 /** What `from_pretrained` of transformers loads the base from. */
@@ -18,9 +19,6 @@ export interface PeftAdapter {
   tokenizer?: FolderFiles
 }
 
-/** What PEFT puts in front of a tensor's name in transformers' GPT-2 and Llama. */
-const PREFIXES = { gpt: 'base_model.model.transformer.', llama: 'base_model.model.' }
-
 /**
  * Writes a folder that `PeftModel.from_pretrained(base, folder)` of Hugging Face's PEFT loads.
  * @returns the paths written
@@ -28,6 +26,8 @@ const PREFIXES = { gpt: 'base_model.model.transformer.', llama: 'base_model.mode
  */
 export async function writePeft(directory: string, adapter: PeftAdapter, signal?: AbortSignal): Promise<string[]> {
   const { settings, state, kind, base, tokenizer } = adapter
+  // Architectures of one kind name their tensors alike.
+  const { peft } = architectures.find(architecture => architecture.kind === kind)!
   const config = {
     peft_type: 'LORA',
     task_type: 'CAUSAL_LM',
@@ -37,10 +37,10 @@ export async function writePeft(directory: string, adapter: PeftAdapter, signal?
     lora_alpha: settings.alpha,
     lora_dropout: 0,
     target_modules: [...new Set(state.tensors.flatMap(({ name }) => /[^.]+(?=\.lora_A)/.exec(name) ?? []))],
-    fan_in_fan_out: kind === 'gpt',
+    fan_in_fan_out: peft.isInputsFirst,
     bias: 'none',
   }
-  const tensors = state.tensors.map(({ name, shape }) => ({ name: PREFIXES[kind] + name, shape }))
+  const tensors = state.tensors.map(({ name, shape }) => ({ name: peft.prefix + name, shape }))
   const files = {
     ...tokenizer,
     'adapter_model.safetensors': weightsFile({ tensors, parameters: state.parameters }),

@@ -42,7 +42,7 @@ export class ConversationEncoder {
   /**
    * The conversation up to its last answer that fits the context: half an answer would teach the model never to stop.
    * @returns `needed`, the context that all of it needs, if that is more
-   * @throws Error if the template refuses the conversation, or rewrites its earlier turns
+   * @throws Error if the template refuses the conversation, or rewrites its earlier turns beyond recognition
    */
   encode(turns: readonly Turn[], context: number): Example & { needed?: number } {
     const messages = turns.map(({ role, content }) => ({ role, content }))
@@ -79,6 +79,10 @@ export class ConversationEncoder {
   #continued({ tokens, text, tail }: History, prompt: string, alone: number[]): number[] {
     if (startsWith(alone, tokens)) return alone
     if (prompt.startsWith(text)) return [...tokens, ...tail, ...this.#tokenizer.encode(prompt.slice(text.length))]
+    // Qwen3 drops the reasoning of earlier answers, and Mistral moves the system message. An answer is trained as it would be generated,
+    // so the history stays, and only what follows its last end token is new.
+    const end = this.#endsIn(alone)[this.#endsIn(tokens).length - 1]
+    if (end !== undefined && startsWith(alone.slice(end - 2), tokens.slice(-2))) return [...tokens, ...alone.slice(end)]
     throw new Error('the base\'s chat template rewrites earlier turns: give all answers but the last "weight": 0')
   }
 
@@ -89,9 +93,14 @@ export class ConversationEncoder {
     return [...this.#tokenizer.encode(text.startsWith(prompt.text) ? text.slice(prompt.text.length) : content)]
   }
 
+  /** The index behind each end token. */
+  #endsIn(tokens: readonly number[]): number[] {
+    return tokens.flatMap((token, i) => (this.#format.ends.includes(token) ? i + 1 : []))
+  }
+
   #upToEnd(tokens: number[], content: string): { answer: number[]; tail: number[] } {
     const { ends } = this.#format
-    const places = tokens.flatMap((token, i) => (ends.includes(token) ? i + 1 : []))
+    const places = this.#endsIn(tokens)
     // An answer may quote an end token, such as HTML's </s>.
     const end = places[this.#tokenizer.encode(content).filter(token => ends.includes(token)).length]
     if (end !== undefined) return { answer: tokens.slice(0, end), tail: tokens.slice(end) }

@@ -81,12 +81,11 @@ test('a llama comes back with all its settings, whichever version of transformer
     }
     rmSync(join(path, 'config.json'))
     t.like((await openWeights(path)).model, { settings: { heads: 2, keyValueHeads: 1, tied }, hidden: {} })
-    for (const strange of [{ rope_scaling: { rope_type: 'llama3', factor: 8 } }, { model_type: 'granite' }]) {
+    for (const strange of [{ rope_scaling: { rope_type: 'dynamic', factor: 8 } }, { model_type: 'granite' }]) {
       writeFileSync(join(path, 'config.json'), JSON.stringify({ ...config, ...strange }))
       await t.throwsAsync(openWeights(path), {
         code: 'CHECKPOINT_INVALID',
-        message:
-          /made with (rope_scaling {"rope_type":"llama3","factor":8}, expected null|model_type granite, expected llama)$/,
+        message: /(rope_scaling.rope_type, found "dynamic"|made with model_type granite, expected llama)$/,
       })
     }
   }
