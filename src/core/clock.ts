@@ -6,8 +6,8 @@ export interface Clock {
   now(): number
   /** Milliseconds since the Unix epoch, for records and heartbeats, and to notice that the machine slept. */
   date(): number
-  /** Resolves after `ms`; rejects with the signal's reason when it fires. */
-  sleep(ms: number, signal?: AbortSignal): Promise<void>
+  /** Resolves after `ms`; rejects with the signal's reason when it fires. With `ref: false` it does not keep the process alive. */
+  sleep(ms: number, signal?: AbortSignal, options?: { ref?: boolean }): Promise<void>
   /** Yields to other tasks of this thread. Takes no virtual time. */
   turn(): Promise<void>
 }
@@ -19,10 +19,11 @@ export const systemClock: Clock = {
   turn: () => nextTurn(),
 }
 
-async function sleep(ms: number, signal?: AbortSignal): Promise<void> {
+async function sleep(ms: number, signal?: AbortSignal, options?: { ref?: boolean }): Promise<void> {
   signal?.throwIfAborted()
   const { promise, resolve, reject } = Promise.withResolvers<void>()
   const timer = setTimeout(resolve, ms)
+  if (options?.ref === false) timer.unref?.() // a number in browsers
   const stop = () => reject(signal?.reason)
   signal?.addEventListener('abort', stop, { once: true })
   try {

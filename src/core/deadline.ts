@@ -37,7 +37,7 @@ export async function withDeadline<T>(
  * ended, so that it never writes into a buffer that its owner has released.
  */
 export async function settledDeadline<T>(
-  clock: Clock,
+  clock: Pick<Clock, 'sleep'>,
   ms: number,
   what: string,
   parent: AbortSignal | undefined,

@@ -39,8 +39,9 @@ export async function stillPeer(
   parameters: number,
   codec: CodecId,
   partners: () => readonly PeerId[],
+  ip = '127.0.0.1',
 ): Promise<StillPeer> {
-  const transport = await libp2pTransport({ listen: ['/ip4/127.0.0.1/tcp/0'] })
+  const transport = await libp2pTransport({ listen: [`/ip4/${ip}/tcp/0`] })
   await transport.start()
   const { host, drift } = stillParameters(parameters, transport.id)
   const components = {

@@ -1,5 +1,6 @@
 import { settledDeadline } from '../../core/deadline.ts'
 import { asError, isErrorCode, MurmurError } from '../../core/errors.ts'
+import { progressClock } from '../../core/progress-clock.ts'
 import { SLOWEST_LINK } from '../../core/slowest-link.ts'
 import { hostOfChannel } from '../../network/host.ts'
 import { sendMessage } from '../../network/messages.ts'
@@ -37,7 +38,7 @@ export interface PartnersPart {
 }
 
 export interface IncomingExchangesInit {
-  /** Milliseconds for each exchange. */
+  /** Milliseconds for each exchange, extended while its values keep moving. */
   timeout: number
   /** Milliseconds that this peer's steps take: a partner's may take as long. */
   stepMs(): number
@@ -85,7 +86,7 @@ export class IncomingExchanges<Answer> {
     signal: AbortSignal,
     conversation: (channel: MeteredChannel, signal: AbortSignal) => Promise<void>,
   ): Promise<void> {
-    const { clock } = this.#components
+    const clock = progressClock(this.#components.clock, () => stream.bytesSent + stream.bytesReceived)
     const channel = new MeteredChannel(stream, this.#components)
     try {
       await settledDeadline(clock, this.#init.timeout, 'an exchange', signal, inner => conversation(channel, inner))

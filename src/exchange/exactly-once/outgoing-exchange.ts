@@ -1,5 +1,6 @@
 import { settledDeadline, withDeadline } from '../../core/deadline.ts'
 import { asError } from '../../core/errors.ts'
+import { progressClock } from '../../core/progress-clock.ts'
 import { uuid } from '../../core/random.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { AveragerComponents, ExchangeOutcome } from '../averager.ts'
@@ -73,16 +74,18 @@ export class OutgoingExchange {
   /** Runs a task of this exchange, and ends it when the partner is gone. */
   async whilePresent<T>(signal: AbortSignal, task: (signal: AbortSignal) => Promise<T>): Promise<T> {
     const { partner: peer, shard } = this.#subject
-    const moved = () => {
-      const { bytesSent = 0, bytesReceived = 0 } = this.#channel ?? {}
-      return this.#bytesSent + bytesSent + this.#bytesReceived + bytesReceived
-    }
-    return await whilePresent(this.#components, { peer, shard, moved }, signal, task)
+    return await whilePresent(this.#components, { peer, shard, moved: () => this.#moved() }, signal, task)
   }
 
-  /** Opens a stream, runs the conversation within `ms`, and ends the stream whatever happens. */
+  #moved(): number {
+    const { bytesSent = 0, bytesReceived = 0 } = this.#channel ?? {}
+    return this.#bytesSent + bytesSent + this.#bytesReceived + bytesReceived
+  }
+
+  /** Opens a stream, runs the conversation within `ms` or for as long as values keep moving, and ends the stream whatever happens. */
   async onStream<T>(signal: AbortSignal, conversation: Conversation<T>, ms = this.#init.timeout): Promise<T> {
-    const { clock, transport } = this.#components
+    const { transport } = this.#components
+    const clock = progressClock(this.#components.clock, () => this.#moved())
     const { partner, bytes } = this.#subject
     try {
       return await settledDeadline(clock, ms, `an exchange with ${partner}`, signal, async inner => {

@@ -112,7 +112,7 @@ export class Responder {
     }
     if (next.id !== id) return await refuse(channel, 'invalid', signal)
     part.ends()
-    report.staleness = this.#init.step() - correction.step
+    report.staleness = this.#staleness(correction)
     const { answer, applied } = this.#commit(peer, next)
     // An answer that is lost is asked for again, on a new stream.
     await sendMessage(channel, answer, signal).catch(() => {})
@@ -153,13 +153,18 @@ export class Responder {
     const isKnown = prepared?.peer === peer && prepared.id === id && this.#components.swap.holds(prepared.correction)
     if (!isKnown) return { answer: this.#unknown(peer, id) }
     this.clear()
-    const allowed = this.#init.policy(Math.max(0, this.#init.step() - prepared.correction.step))
+    const allowed = this.#init.policy(this.#staleness(prepared.correction))
     if (allowed === undefined) return { answer: { type: 'refused', reason: 'too-stale' } }
     const rest = Math.min(MOST_REST_MS, this.#init.rest())
     const granted = Math.min(weight, allowed, prepared.correction.weight)
     const answer: Committed = { type: 'committed', weight: granted, ...(rest > 0 && { rest }) }
     this.#incoming.decisions.remember(peer, id, Promise.resolve(answer))
     return { answer, applied: this.#apply(prepared, answer.weight) }
+  }
+
+  /** A joiner's snapshot has the swarm's step, while `step()` is 0 until it has finished one of its own. */
+  #staleness({ step }: Correction): number {
+    return Math.max(0, this.#init.step() - step)
   }
 
   async #apply({ peer, view, correction }: Prepared, weight: number): Promise<void> {

@@ -15,6 +15,7 @@ import type { TokenCounts } from '../swarm-tokens.ts'
 import type { ExpertHosting } from './expert-hosting.ts'
 import { LARGEST_EXPERT, oversizedExperts } from './expert-size.ts'
 import { fetchCheckedState } from './fetch-checked-state.ts'
+import { fetchProgress } from './fetch-progress.ts'
 import { transferTimeout } from './state-protocol.ts'
 
 export interface CatchUpComponents {
@@ -140,6 +141,9 @@ class Latecomer {
       layout,
       candidates: () => [...first, ...established()],
       optional: isExpert,
+      onProgress: fetchProgress(clock, (detail, fraction) =>
+        telemetry.record({ type: 'state', state: 'fetching', detail, fraction }),
+      ),
       others: () => membership.peers().filter(({ state }) => state !== 'joining'),
       measure: (values: Float32Array) => this.#measure(values, signal),
     }

@@ -6,10 +6,11 @@ import { StatusObserver } from '../../network/membership/status-observer.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
 import { fetchState } from './fetch-state.ts'
 import type { Invitation } from './invitation.ts'
+import { transferTimeout } from './state-protocol.ts'
 
 export type Connect = (invitation: Invitation) => Promise<Transport>
 
-/** Seconds to find hosts and to fetch what they host. */
+/** Seconds to find hosts, beside the time that their shards take. */
 const DEADLINE_S = 120
 
 /**
@@ -46,7 +47,8 @@ export async function fetchShards(
   )
   try {
     const names = layout.shards.map(({ name }) => name).join(', ')
-    await withDeadline(systemClock, DEADLINE_S * 1000, `fetching ${names}`, signal, async deadline => {
+    const ms = DEADLINE_S * 1000 + transferTimeout(layout.length)
+    await withDeadline(systemClock, ms, `fetching ${names}`, signal, async deadline => {
       const first = await transport.dial(address, deadline)
       await observer.start(deadline)
       const candidates = () => [...peers.hosts, first, ...peers.others]

@@ -1,18 +1,14 @@
-import { withDeadline } from '../../core/deadline.ts'
+import { settledDeadline, withDeadline } from '../../core/deadline.ts'
 import { MurmurError } from '../../core/errors.ts'
 import type { ParameterLayout, Shard } from '../../core/layout.ts'
+import { progressClock } from '../../core/progress-clock.ts'
 import { startSha256 } from '../../core/sha256.ts'
+import type { Decoder } from '../../exchange/compression/codec.ts'
 import { float32 } from '../../exchange/compression/float32.ts'
-import type { Channel, PeerId } from '../../network/transport.ts'
+import { type Channel, type PeerId, receiveChunks } from '../../network/transport.ts'
+import type { OnProgress } from './fetch-progress.ts'
 import { type SourceFailure, Sources, type SourcesComponents, type Wanted } from './sources.ts'
-import {
-  ANSWER_TIMEOUT,
-  type Manifest,
-  STATE_PROTOCOL,
-  shardDigest,
-  stateMessages,
-  transferTimeout,
-} from './state-protocol.ts'
+import { ANSWER_TIMEOUT, type Manifest, STATE_PROTOCOL, shardDigest, stateMessages } from './state-protocol.ts'
 
 export interface FetchStateComponents extends SourcesComponents {
   /** Its `shards` are those to fetch. */
@@ -20,6 +16,7 @@ export interface FetchStateComponents extends SourcesComponents {
   run: string
   /** Shards that the caller can do without. @default none */
   optional?(shard: string): boolean
+  onProgress?: OnProgress
 }
 
 export interface FetchedState {
@@ -37,8 +34,9 @@ export interface FetchedState {
 }
 
 /**
- * Fills `into` with shards of the swarm, each verified by its hash. When a source dies, the verified shards stay and the
- * rest comes from the next source. Waits for busy peers as long as the signal lets it, and a minute for those that are
+ * Fills `into` with shards of the swarm, each verified by its hash. A broken transfer resumes where it stopped. When a source dies,
+ * the verified shards stay and the rest comes from the next source.
+ * Waits for busy peers as long as the signal lets it, and a minute for those that are
  * still starting.
  * @param into the whole vector; only the layout's shards are written. After a failure they hold anything
  * @throws MurmurError `STATE_UNAVAILABLE` when there is no peer left to ask; the signal's reason
@@ -51,18 +49,33 @@ export async function fetchState(
   return await new StateFetch(components, into).run(signal)
 }
 
+/** The shard that is being received, or was when its stream broke. */
+interface PartialShard {
+  shard: Shard
+  peer: PeerId
+  snapshot: number | undefined
+  sha256: string
+  bytes: number
+  decoder: Decoder
+  hash: ReturnType<typeof startSha256>
+}
+
 class StateFetch implements Wanted {
   readonly protocol = STATE_PROTOCOL
+  readonly sticky = true
   readonly #components: FetchStateComponents
   readonly #into: Float32Array
   readonly #missing: Set<Shard>
   readonly #sources: Sources
   readonly #state: FetchedState
+  readonly #total: number
+  #partial: PartialShard | undefined
 
   constructor(components: FetchStateComponents, into: Float32Array) {
     this.#components = components
     this.#into = into
     this.#missing = new Set(components.layout.shards)
+    this.#total = this.missing()
     this.#sources = new Sources(components, this)
     const { failures } = this.#sources
     this.#state = { step: 0, tokens: 0, counts: {}, sources: [], missing: [], failures }
@@ -77,7 +90,7 @@ class StateFetch implements Wanted {
   }
 
   missing(): number {
-    return 4 * this.#missing.values().reduce((sum, { length }) => sum + length, 0)
+    return 4 * this.#missing.values().reduce((sum, { length }) => sum + length, 0) - (this.#partial?.bytes ?? 0)
   }
 
   /** Takes every missing shard that one peer hosts; nothing if it is busy. */
@@ -87,11 +100,12 @@ class StateFetch implements Wanted {
       this.#ask(channel, inner),
     )
     if (manifest === 'busy') return 'busy'
+    const progress = progressClock(clock, () => channel.bytesReceived)
     for (const shard of this.#missing) {
       const offered = manifest.shards.find(({ name }) => name === shard.name)
       if (!offered) continue
-      await withDeadline(clock, transferTimeout(shard.length), `${shard.name} of ${channel.peer}`, signal, inner =>
-        this.#takeShard(channel, shard, offered, inner),
+      await settledDeadline(progress, ANSWER_TIMEOUT, `${shard.name} of ${channel.peer}`, signal, inner =>
+        this.#takeShard(channel, this.#partialFor(channel.peer, shard, offered, manifest), inner),
       )
       this.#missing.delete(shard)
       if (!this.#state.sources.includes(channel.peer)) this.#state.sources.push(channel.peer)
@@ -105,7 +119,8 @@ class StateFetch implements Wanted {
   async #ask(channel: Channel, signal: AbortSignal): Promise<Manifest | 'busy'> {
     const { run, layout } = this.#components
     const shards = Array.from(this.#missing, shard => ({ name: shard.name, layout: shardDigest(layout, shard) }))
-    await stateMessages.send(channel, { type: 'ask', run, shards }, signal)
+    const snapshot = this.#partial?.peer === channel.peer ? this.#partial.snapshot : undefined
+    await stateMessages.send(channel, { type: 'ask', run, snapshot, shards }, signal)
     const answer = await stateMessages.receive(channel, ['manifest', 'refused'], signal)
     if (answer.type === 'manifest') return answer
     if (answer.reason === 'busy') return 'busy'
@@ -115,23 +130,36 @@ class StateFetch implements Wanted {
     })
   }
 
-  async #takeShard(
-    channel: Channel,
-    { name, offset, length }: Shard,
-    offered: Manifest['shards'][number],
-    signal: AbortSignal,
-  ): Promise<void> {
-    if (offered.length !== length) throw invalid(channel.peer, `${length} values of ${name}, got ${offered.length}`)
-    await stateMessages.send(channel, { type: 'want', shard: name }, signal)
-    const decoder = float32.decoder(this.#into.subarray(offset, offset + length))
-    const hash = startSha256()
-    for await (const chunk of channel.receiveBulk(float32.encodedLength(length), signal)) {
+  /** What has arrived of the shard if the same peer still offers the same values, and else a fresh start. */
+  #partialFor(
+    peer: PeerId,
+    shard: Shard,
+    { length, sha256 }: Manifest['shards'][number],
+    { snapshot }: Manifest,
+  ): PartialShard {
+    if (length !== shard.length) throw invalid(peer, `${shard.length} values of ${shard.name}, got ${length}`)
+    const last = this.#partial
+    if (snapshot !== undefined && last?.shard === shard && last.peer === peer && last.sha256 === sha256)
+      return { ...last, snapshot }
+    const decoder = float32.decoder(this.#into.subarray(shard.offset, shard.offset + length))
+    return { shard, peer, snapshot, sha256, bytes: 0, decoder, hash: startSha256() }
+  }
+
+  async #takeShard(channel: Channel, partial: PartialShard, signal: AbortSignal): Promise<void> {
+    const { shard, decoder, hash } = partial
+    this.#partial = partial
+    await stateMessages.send(channel, { type: 'want', shard: shard.name, begin: Math.floor(partial.bytes / 4) }, signal)
+    await receiveChunks(channel, partial.bytes % 4, () => {}, signal) // the stream may have broken within a value
+    for await (const chunk of channel.receiveBulk(float32.encodedLength(shard.length) - partial.bytes, signal)) {
       hash.update(chunk)
       decoder.write(chunk)
+      partial.bytes += chunk.length
+      this.#components.onProgress?.(this.#total - this.missing(), this.#total)
     }
+    this.#partial = undefined
     decoder.end()
-    if (hash.hex() !== offered.sha256) {
-      throw invalid(channel.peer, `${name} with the hash of its manifest, got another`)
+    if (hash.hex() !== partial.sha256) {
+      throw invalid(channel.peer, `${shard.name} with the hash of its manifest, got another`)
     }
   }
 

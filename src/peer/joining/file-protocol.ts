@@ -3,6 +3,7 @@ import { BYTES_PER_EXPERT, MOST_EXPERTS } from '../../compute/data/routing/route
 import { LARGEST_TOKENIZER } from '../../compute/data/tokenizer-json.ts'
 import type { Clock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
+import { progressClock } from '../../core/progress-clock.ts'
 import { receiveMessage, sendMessage } from '../../network/messages.ts'
 import { request } from '../../network/request.ts'
 import type { Channel, PeerId, Transport } from '../../network/transport.ts'
@@ -19,10 +20,8 @@ type RunFile = keyof typeof LARGEST
 
 const protocolOf = (file: RunFile): string => `/murmuration/${file}/1.0.0`
 
-/** Milliseconds for an answer. */
+/** Milliseconds for an answer, and for a transfer that has stalled. */
 const ANSWER_TIMEOUT = 15_000
-/** Bytes a millisecond below which a link counts as stuck. */
-const SLOWEST = 32
 /** Bytes sent at a time. */
 const CHUNK = 64 * 1024
 
@@ -39,12 +38,17 @@ export async function serveFile(
   file: RunFile,
   content: Uint8Array,
 ): Promise<void> {
-  const ms = ANSWER_TIMEOUT + content.length / SLOWEST
   await transport.handle(protocolOf(file), (channel, signal) =>
-    withDeadline(clock, ms, `sending the ${file} to ${channel.peer}`, signal, async inner => {
-      await sendMessage(channel, { bytes: content.length }, inner)
-      await channel.sendBulk(chunksOf(content), inner)
-    }),
+    withDeadline(
+      progressOf(clock, channel),
+      ANSWER_TIMEOUT,
+      `sending the ${file} to ${channel.peer}`,
+      signal,
+      async inner => {
+        await sendMessage(channel, { bytes: content.length }, inner)
+        await channel.sendBulk(chunksOf(content), inner)
+      },
+    ),
   )
 }
 
@@ -58,14 +62,17 @@ export async function fetchFile(
   file: RunFile,
   signal: AbortSignal,
 ): Promise<Uint8Array> {
-  const within = <T>(ms: number, task: (signal: AbortSignal) => Promise<T>) =>
-    withDeadline(clock, ms, `asking ${peer} for its ${file}`, signal, task)
-  const stream = within(ANSWER_TIMEOUT, inner => transport.open(peer, protocolOf(file), inner))
+  const within = <T>(timer: Pick<Clock, 'sleep'>, task: (signal: AbortSignal) => Promise<T>) =>
+    withDeadline(timer, ANSWER_TIMEOUT, `asking ${peer} for its ${file}`, signal, task)
+  const stream = within(clock, inner => transport.open(peer, protocolOf(file), inner))
   return await request(stream, async channel => {
-    const { bytes } = await within(ANSWER_TIMEOUT, inner => receiveMessage(channel, headerOf(file), inner))
-    return await within(ANSWER_TIMEOUT + bytes / SLOWEST, inner => receive(channel, bytes, inner))
+    const { bytes } = await within(clock, inner => receiveMessage(channel, headerOf(file), inner))
+    return await within(progressOf(clock, channel), inner => receive(channel, bytes, inner))
   })
 }
+
+const progressOf = (clock: Clock, channel: Channel) =>
+  progressClock(clock, () => channel.bytesSent + channel.bytesReceived)
 
 function* chunksOf(content: Uint8Array): Generator<Uint8Array> {
   for (let start = 0; start < content.length; start += CHUNK) yield content.subarray(start, start + CHUNK)

@@ -1,20 +1,15 @@
 import { withDeadline } from '../../core/deadline.ts'
-import { MurmurError } from '../../core/errors.ts'
+import { isErrorCode, MurmurError } from '../../core/errors.ts'
 import type { Shard } from '../../core/layout.ts'
+import { progressClock } from '../../core/progress-clock.ts'
 import type { Reputation } from '../../core/reputation.ts'
+import { drainMs } from '../../core/slowest-link.ts'
 import { float32 } from '../../exchange/compression/float32.ts'
 import { sendValues } from '../../exchange/compression/streaming.ts'
 import type { Channel, PeerId, Transport } from '../../network/transport.ts'
 import type { KeptShards } from './kept-shards.ts'
 import { GIVEN_UP, Readers } from './readers.ts'
-import {
-  ANSWER_TIMEOUT,
-  type Refusal,
-  STATE_PROTOCOL,
-  shardDigest,
-  stateMessages,
-  transferTimeout,
-} from './state-protocol.ts'
+import { ANSWER_TIMEOUT, type Refusal, STATE_PROTOCOL, shardDigest, stateMessages } from './state-protocol.ts'
 import { SharedSnapshot, type SnapshotComponents, type StateSnapshot } from './state-snapshot.ts'
 
 export interface ServeStateComponents extends SnapshotComponents {
@@ -35,6 +30,9 @@ export async function serveState(components: ServeStateComponents): Promise<void
 
 /** Milliseconds in which a joiner that has the manifest says what it wants: it holds one of few places. */
 const WANT_MS = 5000
+
+/** Bytes, more than a manifest's, after which a broken stream is not held against the joiner. */
+const UNDER_WAY_BYTES = 64 * 1024
 
 class StateSource {
   readonly #components: ServeStateComponents
@@ -59,7 +57,7 @@ class StateSource {
     const isBusy = !ready() || this.#snapshot.isBusy() || reputation.hasWasted(channel.peer)
     if (isBusy) return await this.#refuse(channel, 'busy', signal)
     await this.#serve(channel, signal, inner =>
-      this.#snapshot.read(snapshot => this.#send(channel, snapshot, shards, inner)),
+      this.#snapshot.read(snapshot => this.#send(channel, snapshot, shards, inner), ask.snapshot),
     )
   }
 
@@ -69,8 +67,8 @@ class StateSource {
     try {
       await this.#readers.serve(channel, signal, send)
     } catch (error) {
-      // A long transfer may just have broken.
-      if (error !== GIVEN_UP) reputation.wasted(channel.peer, Math.min(WANT_MS, clock.now() - begun))
+      const wasCut = isErrorCode(error, 'CHANNEL_BROKEN') && channel.bytesSent > UNDER_WAY_BYTES
+      if (error !== GIVEN_UP && !wasCut) reputation.wasted(channel.peer, Math.min(WANT_MS, clock.now() - begun))
       throw error
     }
   }
@@ -89,12 +87,17 @@ class StateSource {
     const isOffered = (shard: string) => shards.some(({ name }) => name === shard)
     const offered = { ...manifest, shards: manifest.shards.filter(({ name }) => isOffered(name)) }
     await this.#within(ANSWER_TIMEOUT, signal, inner => stateMessages.send(channel, offered, inner))
-    for (let served = 0; served < shards.length; served++) {
-      const want = await this.#within(WANT_MS, signal, inner => stateMessages.receive(channel, ['want'], inner))
+    const { clock } = this.#components
+    const progress = progressClock(clock, () => channel.bytesSent)
+    for (let [served, travelling] = [0, 0]; served < shards.length; served++) {
+      const ms = WANT_MS + drainMs(travelling)
+      const want = await this.#within(ms, signal, inner => stateMessages.receive(channel, ['want'], inner))
       const { offset, length } = wantedShard(want.shard, shards, channel.peer)
-      await this.#within(transferTimeout(length), signal, inner =>
-        sendValues(channel, float32, values.subarray(offset, offset + length), this.#components.clock, inner),
+      const wanted = values.subarray(offset + (want.begin ?? 0), offset + length)
+      await withDeadline(progress, ANSWER_TIMEOUT, 'sending parameters to a joiner', signal, inner =>
+        sendValues(channel, float32, wanted, clock, inner),
       )
+      travelling = wanted.byteLength
     }
   }
 

@@ -14,6 +14,8 @@ export interface SourcesComponents {
 /** Something large that several peers have. */
 export interface Wanted {
   protocol: string
+  /** Whether only the peer that began a part can complete it. @default any peer can */
+  sticky?: boolean
   /** Bytes that are still missing. */
   missing(): number
   /** Takes what one peer has of it; nothing if that peer is busy. */
@@ -41,6 +43,9 @@ const MAX_ATTEMPTS = 3
 /** An attempt that brought this much starts the count anew: a long transfer may break many times, as at a relay's limit. */
 const PROGRESS_BYTES = 512 * 1024
 
+/** Milliseconds for which such a source may then be unreachable, as while a router or relay restarts. */
+const OUTAGE_MS = 30_000
+
 /** Rounds for which a peer may go on starting: it publishes its run before it has compiled or tokenised anything. */
 const STARTING_ROUNDS = 60
 
@@ -54,6 +59,8 @@ export class Sources {
   readonly #wanted: Wanted
   readonly #attempts = new Map<PeerId, number>()
   readonly #starting = new Map<PeerId, number>()
+  /** Until when to wait for peers whose transfer broke after it had made progress. */
+  readonly #awaited = new Map<PeerId, number>()
   #hasReached = false
 
   constructor(components: SourcesComponents, wanted: Wanted) {
@@ -74,7 +81,7 @@ export class Sources {
       for (const peer of new Set(candidates())) {
         if ((this.#attempts.get(peer) ?? 0) >= MAX_ATTEMPTS) continue
         const before = this.#wanted.missing()
-        const answer = await this.#tryFrom(peer, signal)
+        const answer = await this.#takeFrom(peer, signal)
         const missing = this.#wanted.missing()
         if (missing === 0) return true
         if (missing < before || answer === 'busy') fruitless = 0
@@ -86,6 +93,17 @@ export class Sources {
 
   #patience(): number {
     return this.#attempts.size > 0 && !this.#hasReached ? ROUND.unreached : ROUND.fruitless
+  }
+
+  /** For what is `sticky`, asks the same peer again as long as its broken attempts make progress. */
+  async #takeFrom(peer: PeerId, signal: AbortSignal): Promise<'taken' | 'busy' | 'failed'> {
+    for (;;) {
+      const before = this.#wanted.missing()
+      const answer = await this.#tryFrom(peer, signal)
+      const staysOn = this.#wanted.sticky && before - this.#wanted.missing() >= PROGRESS_BYTES
+      if (answer !== 'failed' || !staysOn || this.#attempts.get(peer) === MAX_ATTEMPTS) return answer
+      await this.#components.clock.sleep(ROUND.pause, signal)
+    }
   }
 
   async #tryFrom(peer: PeerId, signal: AbortSignal): Promise<'taken' | 'busy' | 'failed'> {
@@ -106,14 +124,26 @@ export class Sources {
       signal.throwIfAborted()
       if (isErrorCode(error, 'STORAGE_FAILED')) throw error
       if (!isErrorCode(error, 'PEER_UNREACHABLE')) this.#hasReached = true
-      if (isStarting(error) && this.#waitFor(peer)) return 'busy'
-      if (before - wanted.missing() >= PROGRESS_BYTES) this.#attempts.delete(peer)
-      const isFinal = error instanceof MurmurError && FINAL.has(error.code)
-      this.#attempts.set(peer, isFinal ? MAX_ATTEMPTS : (this.#attempts.get(peer) ?? 0) + 1)
-      if (isVersionConflict(error)) this.versionConflict = error
-      this.failures.push({ peer, reason: messageOf(error) })
+      if (this.#mayAnswerLater(peer, error)) return 'busy'
+      this.#countFailure(peer, error, before - wanted.missing())
       return 'failed'
     }
+  }
+
+  #mayAnswerLater(peer: PeerId, error: unknown): boolean {
+    if (isStarting(error)) return this.#waitFor(peer)
+    return isErrorCode(error, 'PEER_UNREACHABLE') && this.#components.clock.now() < (this.#awaited.get(peer) ?? 0)
+  }
+
+  #countFailure(peer: PeerId, error: unknown, gained: number): void {
+    if (gained >= PROGRESS_BYTES) {
+      this.#attempts.delete(peer)
+      this.#awaited.set(peer, this.#components.clock.now() + OUTAGE_MS)
+    }
+    const isFinal = error instanceof MurmurError && FINAL.has(error.code)
+    this.#attempts.set(peer, isFinal ? MAX_ATTEMPTS : (this.#attempts.get(peer) ?? 0) + 1)
+    if (isVersionConflict(error)) this.versionConflict = error
+    this.failures.push({ peer, reason: messageOf(error) })
   }
 
   #waitFor(peer: PeerId): boolean {

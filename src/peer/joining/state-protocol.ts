@@ -12,7 +12,8 @@ import { messages } from '../../network/messages.ts'
  *     source             manifest | refused         [float32 values]
  *
  * An `ask` names shards, and the manifest lists those that the source hosts with the same layout. A `want` names one of
- * them. The source keeps the copy that the manifest describes until the stream ends.
+ * them. The source keeps the copy that the manifest describes until the stream ends, and a little longer if it breaks. A joiner resumes
+ * by naming the manifest's `snapshot` in its next `ask`, and the number of values that it has in its `want`. Earlier releases name no snapshot.
  */
 export const STATE_PROTOCOL = '/murmuration/state/2.0.0'
 
@@ -30,15 +31,19 @@ export const MAX_COUNTS = 512
 const sha256 = z.string().regex(/^[0-9a-f]{64}$/)
 const shardName = z.string().max(256)
 
+const snapshot = z.int().min(0).optional()
+
 const ask = z.object({
   type: z.literal('ask'),
   run: z.string().max(128),
+  snapshot,
   /** `layout` is the `shardDigest`. */
   shards: z.array(z.object({ name: shardName, layout: sha256 })).max(MAX_SHARDS),
 })
 const refused = z.object({ type: z.literal('refused'), reason: z.enum(['busy', 'mismatch', 'not-finite']) })
 const manifest = z.object({
   type: z.literal('manifest'),
+  snapshot,
   /** Local steps the source had finished, and tokens it had trained on, at the moment of the copy. */
   step: z.int().min(0),
   tokens: z.int().min(0),
@@ -46,7 +51,7 @@ const manifest = z.object({
   counts: z.record(z.string().max(128), z.int().min(0)).optional(),
   shards: z.array(z.object({ name: shardName, length: z.int().min(0), sha256 })).max(MAX_SHARDS),
 })
-const want = z.object({ type: z.literal('want'), shard: shardName })
+const want = z.object({ type: z.literal('want'), shard: shardName, begin: z.int().min(0).optional() })
 
 export type Manifest = z.infer<typeof manifest>
 export type Refusal = z.infer<typeof refused>

@@ -24,6 +24,9 @@ export interface SnapshotComponents {
 /** Milliseconds for which new joiners get the same copy: several that come together share it. */
 const FRESH = 30_000
 
+/** Milliseconds for which the copy outlives a broken transfer, so that its joiner can resume. */
+const RESUME_MS = 60_000
+
 /** Joiners served at once: each takes bandwidth from the averaging. */
 const MAX_READERS = 2
 
@@ -33,13 +36,23 @@ const ATTEMPTS = 3
 /** Values hashed between two turns of the event loop: about half a millisecond. */
 const SLICE = 128 * 1024
 
+interface Held {
+  id: number
+  made: Promise<StateSnapshot>
+  at: number
+  readers: number
+}
+
 /**
  * The one copy that all joiners share. It is made when a joiner asks and none is fresh, kept while a joiner reads it and
- * released after the last.
+ * released after the last, unless a transfer is to be resumed.
  */
 export class SharedSnapshot {
   readonly #components: SnapshotComponents
-  #current: { made: Promise<StateSnapshot>; at: number; readers: number } | undefined
+  #current: Held | undefined
+  /** Cancels the release of a copy without readers. */
+  #expiry: AbortController | undefined
+  #made = 0
 
   constructor(components: SnapshotComponents) {
     this.#components = components
@@ -47,30 +60,44 @@ export class SharedSnapshot {
 
   /** Whether another reader has to wait: there are enough already, or the copy is too old. */
   isBusy(): boolean {
-    if (!this.#current) return false
+    if (!this.#current?.readers) return false
     return this.#current.readers >= MAX_READERS || this.#components.clock.now() - this.#current.at >= FRESH
   }
 
-  /** Calls `read` with a copy that stays as it is meanwhile. Not while busy. */
-  async read<T>(read: (snapshot: StateSnapshot) => Promise<T>): Promise<T> {
-    this.#current ??= { made: this.#make(), at: this.#components.clock.now(), readers: 0 }
+  /**
+   * Calls `read` with a copy that stays as it is meanwhile. Not while busy.
+   * @param resumed the copy of a broken transfer, which is used again if it is still there
+   */
+  async read(read: (snapshot: StateSnapshot) => Promise<void>, resumed?: number): Promise<void> {
+    this.#expiry?.abort()
+    if (!this.#current || (this.#current.readers === 0 && this.#current.id !== resumed)) {
+      const id = this.#made++
+      this.#current = { id, made: this.#make(id), at: this.#components.clock.now(), readers: 0 }
+    }
     const held = this.#current
     held.readers += 1
     try {
-      return await read(await held.made)
-    } finally {
-      held.readers -= 1
-      if (held.readers === 0) this.#current = undefined
+      await read(await held.made)
+      if (--held.readers === 0) this.#current = undefined
+    } catch (error) {
+      if (--held.readers === 0) this.#releaseLater().catch(() => {}) // a reader came first
+      throw error
     }
   }
 
-  async #make(): Promise<StateSnapshot> {
+  async #releaseLater(): Promise<void> {
+    this.#expiry = new AbortController()
+    await this.#components.clock.sleep(RESUME_MS, this.#expiry.signal, { ref: false })
+    if (this.#current?.readers === 0) this.#current = undefined
+  }
+
+  async #make(snapshot: number): Promise<StateSnapshot> {
     const { layout, clock, progress } = this.#components
     const values = sharedFloats(layout.length)
     const step = await this.#copy(values)
     const { tokens, counts } = progress()
     const shards = await describeShards({ values, layout, clock })
-    return { values, manifest: shards && { type: 'manifest', step, tokens, counts, shards } }
+    return { values, manifest: shards && { type: 'manifest', snapshot, step, tokens, counts, shards } }
   }
 
   /**
