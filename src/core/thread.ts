@@ -1,3 +1,4 @@
+import { flushCompileCache } from 'node:module'
 import { parentPort, Worker, workerData } from 'node:worker_threads'
 import { messageOf } from './errors.ts'
 
@@ -22,6 +23,12 @@ export interface ThreadEnd {
   cause?: unknown
 }
 
+/**
+ * Node saves compiled modules only on a clean exit, so peers that start beside this one, or after it was killed, would compile them again.
+ * Each side has loaded its code by the time it gets its first message.
+ */
+const saveCompiled = (): void => flushCompileCache()
+
 /** False in pages that are not isolated. */
 export const threadsShareMemory: boolean = true
 
@@ -39,7 +46,7 @@ export function startThread<Sent, Received>(_name: string, caller: string, data:
   return {
     ended,
     postMessage: message => worker.postMessage(message),
-    onMessage: listener => worker.on('message', listener),
+    onMessage: listener => worker.on('message', listener).once('message', saveCompiled),
     keepingAlive(promise) {
       worker.ref()
       return promise.finally(() => worker.unref())
@@ -56,7 +63,7 @@ export function runThread<Data, Sent, Received>(
   if (!port) return
   const own: ThreadPort<Sent, Received> = {
     postMessage: message => port.postMessage(message),
-    onMessage: listener => port.on('message', listener),
+    onMessage: listener => port.on('message', listener).once('message', saveCompiled),
   }
   void task(own, workerData as Data)
 }
