@@ -3,13 +3,13 @@ import { type GossipSub, type GossipSubComponents, type GossipsubOpts, gossipsub
 import { type Identify, identify, identifyPush } from '@libp2p/identify'
 import type { Libp2p, MultiaddrConnection, PeerId, PrivateKey, ServiceMap, Upgrader } from '@libp2p/interface'
 import { type Ping, ping } from '@libp2p/ping'
-import { yamux } from '@libp2p/yamux'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p } from 'libp2p'
 import type { AdmissionGate } from '../admission.ts'
 import { MAX_PUBLISH_BYTES } from '../transport.ts'
 import { byDialOrder, isWebRtc } from './addresses.ts'
 import { type CarriersInit, carriers } from './carriers.ts'
+import { pacedYamux } from './muxer.ts'
 import { MAX_INBOUND, MAX_PENDING } from './open-connections.ts'
 
 export interface NodeInit extends CarriersInit {
@@ -80,15 +80,7 @@ export async function createNode(init: NodeInit): Promise<MurmurNode> {
       ...(announce.length > 0 ? { announce: [...announce, ...pages] } : { appendAnnounce: pages, announceFilter }),
     },
     transports: [...transports, circuitRelayTransport()],
-    streamMuxers: [
-      yamux({
-        // Streams may arrive before the other side has finished setting the connection up; the default, 10, then ends
-        // the connection.
-        maxEarlyStreams: 256,
-        // The read buffer must hold a whole window, or a paused stream is reset.
-        streamOptions: { maxStreamWindowSize: 4 << 20, maxReadBufferLength: 8 << 20 },
-      }),
-    ],
+    streamMuxers: [pacedYamux],
     // The defaults (5 new connections a second and host, 10 pending) refuse a swarm that starts on one machine. Pending ones are
     // limited by `pending`, where a silent one makes room for a new one; these are for those through relays besides. Open ones are limited by
     // `OpenConnections` long before there are so many.
