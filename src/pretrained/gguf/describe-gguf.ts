@@ -5,6 +5,7 @@ import { storedModel } from './architectures.ts'
 import { type GgufHeader, readGgufHeader } from './gguf-header.ts'
 import { ggufTokens } from './gguf-tokens.ts'
 import { readGgufTensors, requireTensors } from './gguf-weights.ts'
+import { readRopeTensors } from './rope-tensors.ts'
 import type { StoredModel } from './stored-model.ts'
 
 /** Where a GGUF file is read from. */
@@ -43,6 +44,7 @@ export async function readStored(
       path,
       'it is a part of a split model: all parts must keep their names, like model-00001-of-00003.gguf',
     )
-  const stored = storedModel(metadata, name => tensors.has(name), path)
+  const vectors = await readRopeTensors(file, tensors, path)
+  const stored = storedModel(metadata, name => tensors.has(name), path, vectors)
   return { metadata, tensors, stored }
 }

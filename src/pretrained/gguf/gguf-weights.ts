@@ -5,7 +5,7 @@ import { allFinite } from '../../core/vector.ts'
 import { readAll } from '../huggingface/safetensors-file.ts'
 import { invalidModel } from '../invalid-model.ts'
 import type { GgufHeader, GgufTensor } from './gguf-header.ts'
-import type { StoredModel } from './stored-model.ts'
+import { ROPE_TENSORS, type StoredModel } from './stored-model.ts'
 
 /** Values converted at a time, about. */
 const CHUNK = 1 << 20
@@ -20,7 +20,7 @@ export interface GgufWeights {
 
 /** @throws MurmurError `CHECKPOINT_INVALID` naming the first tensor that does not fit the model */
 export function requireTensors({ path, tensors, stored }: Omit<GgufWeights, 'file'>, layout: ParameterLayout): void {
-  const wanted = new Set([stored.repeated])
+  const wanted = new Set([stored.repeated, ...Object.values(ROPE_TENSORS)])
   for (const { name, shape } of layout.tensors) {
     const own = stored.nameOf(name)
     wanted.add(own)

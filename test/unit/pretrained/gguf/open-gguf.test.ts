@@ -51,13 +51,13 @@ test('refuses what is no model, or one that cannot be computed, in one line that
     [Buffer.alloc(0), /expected a whole header.*found 0 bytes: it is truncated/],
     [
       { metadata: { ...metadata, 'general.architecture': 'mamba' }, tensors },
-      /architecture gpt2 or llama or .*, found mamba/,
+      /architectures gpt2, llama, .*, found mamba/,
     ],
     [{ metadata: { ...metadata, 'gpt2.block_count': 1 }, tensors }, /the model has no tensor blk\.1\./],
     [{ metadata: { ...metadata, 'gpt2.attention.head_count': 3 }, tensors }, /divisible by `heads`, 3/],
     [
-      { metadata: { ...metadata, 'tokenizer.ggml.pre': 'tekken' }, tensors },
-      /for tokenizer\.ggml\.pre, found "tekken"/,
+      { metadata: { ...metadata, 'tokenizer.ggml.pre': 'viking' }, tensors },
+      /for tokenizer\.ggml\.pre, found "viking"/,
     ],
     [
       { metadata: { ...metadata, 'tokenizer.chat_template': '{% if %}' }, tensors },
