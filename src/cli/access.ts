@@ -1,5 +1,6 @@
 import { networkInterfaces } from 'node:os'
 import { MurmurError } from '../core/errors.ts'
+import { readSecret } from './secrets.ts'
 
 /** How others reach a server of a command. */
 
@@ -11,7 +12,7 @@ const TOKEN = /^[\w-]{32,128}$/
  * @param variable of the environment @throws MurmurError `USAGE`
  */
 export function ownToken(variable: string): string | undefined {
-  const token = process.env[variable]
+  const token = readSecret(variable)
   if (token === undefined || TOKEN.test(token)) return token
   throw new MurmurError({
     code: 'USAGE',

@@ -2,6 +2,8 @@ import { existsSync, realpathSync } from 'node:fs'
 import { delimiter, join, relative } from 'node:path'
 import type { Command } from 'commander'
 import { type Clock, systemClock } from '../core/clock.ts'
+import type { Probes } from '../http/probes.ts'
+import { openProbes } from './cluster-options.ts'
 import { modelPath } from './fetch-models.ts'
 import type { Interrupt } from './interrupt.ts'
 import type { Output } from './output.ts'
@@ -14,6 +16,8 @@ export interface CommandContext {
   /** Fires when the user asks the command to stop. */
   signal: AbortSignal
   clock: Clock
+  /** With --health. */
+  probes?: Pick<Probes, 'add'>
 }
 
 /** A command's body, called with parsed options and arguments. Throws failures as `MurmurError`. */
@@ -41,7 +45,10 @@ export function runner({ output, interrupt: listen, clock = systemClock }: Runne
       const command = received.at(-1) as Command
       const interrupt = listen()
       try {
-        const context = { output, interrupt, signal: interrupt.signal, clock }
+        await using resources = new AsyncDisposableStack()
+        const context: CommandContext = { output, interrupt, signal: interrupt.signal, clock }
+        const { health } = command.opts()
+        if (health) context.probes = await openProbes(context, health, resources)
         const args = [...command.processedArgs]
         const model = command.registeredArguments.findIndex(argument => argument instanceof ModelArgument)
         if (args[model] !== undefined) args[model] = await modelPath(context, args[model])

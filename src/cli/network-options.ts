@@ -1,6 +1,7 @@
-import { type Command, Option } from 'commander'
+import type { Command, Option } from 'commander'
 import { defaultListen } from '../network/interfaces.ts'
 import type { NetworkInit } from '../peer/open-transport.ts'
+import { addressOption } from './address-option.ts'
 import { type AdmissionOptions, addAdmissionOptions } from './admission-options.ts'
 import { peerName } from './arguments.ts'
 
@@ -17,7 +18,12 @@ export function addNetworkOptions(command: Command): Command {
   return addAdmissionOptions(command.optionsGroup('Network options:'))
     .addOption(listenOption(0))
     .addOption(announceOption())
-    .option('-b, --bootstrap <multiaddr...>', 'Peers or bootstrap nodes to find other peers through')
+    .addOption(
+      addressOption(
+        '-b, --bootstrap <multiaddr...>',
+        'Peers or bootstrap nodes to find other peers through; host:port is enough',
+      ).env('MURMUR_BOOTSTRAP'),
+    )
     .option('--no-mdns', 'Do not look for peers on the local network')
     .option('--no-relay', 'Do not accept connections through a relay')
 }
@@ -36,14 +42,16 @@ export function addPlaceOptions(command: Command): Command {
 
 export function listenOption(port: number): Option {
   const addresses = defaultListen(port)
-  return new Option('-l, --listen <multiaddr...>', 'Addresses to listen on; tcp/0 picks a free port').default(
-    addresses,
-    addresses.join(' '),
-  )
+  return addressOption('-l, --listen <multiaddr...>', 'Addresses to listen on; tcp/0 picks a free port')
+    .env('MURMUR_LISTEN')
+    .default(addresses, addresses.join(' '))
 }
 
 export function announceOption(): Option {
-  return new Option('--announce <multiaddr...>', 'Addresses to announce instead, for example behind port forwarding')
+  return addressOption(
+    '--announce <multiaddr...>',
+    'Addresses to announce instead, for example behind port forwarding',
+  ).env('MURMUR_ANNOUNCE')
 }
 
 export function networkInit({ listen, announce = [], bootstrap = [], mdns, relay }: NetworkOptions): NetworkInit {

@@ -1,12 +1,15 @@
+import { hostname } from 'node:os'
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
 import type { PrivacyOptions } from '../compute/privacy/privacy-settings.ts'
-import type { LaunchInit } from '../peer/launch.ts'
+import type { LaunchInit, StartInit } from '../peer/launch.ts'
 import type { NetworkInit } from '../peer/open-transport.ts'
 import { integer, label, number, peerName, privacy } from './arguments.ts'
+import { failOnInterruptOption, healthOption, waitTimeoutOption } from './cluster-options.ts'
 import { addComputeOptions, type ComputeOptions, computeInit } from './compute-options.ts'
 import { addNetworkOptions, type NetworkOptions, networkInit } from './network-options.ts'
 import { dataOption, modelOption, validationOption } from './path-options.ts'
+import { readSecret } from './secrets.ts'
 
 /** Options of every command that trains. */
 export interface TrainingOptions extends ComputeOptions {
@@ -25,6 +28,8 @@ export interface PeerOptions extends TrainingOptions, NetworkOptions {
   linger?: number
   finalMean: boolean
   waitFor: number
+  waitTimeout?: number
+  failOnInterrupt?: boolean
   region?: string
   host?: string[]
   ownText?: boolean
@@ -54,26 +59,41 @@ export function addWeightsOption(command: Command): Command {
 }
 
 export function addPeerOptions(command: Command): Command {
-  return addNetworkOptions(addTrainingOptions(command))
-    .option(
-      '--wait-for <n>',
-      'Peers to wait for before the first step, this one included; at most a minute, with a base 30',
-      integer(1),
-      1,
-    )
-    .option(
-      '--linger <seconds>',
-      'Time to keep answering other peers after the last step (default: 30, with a base 600)',
-      number(0, 86_400),
-    )
-    .option('--no-final-mean', "Keep this peer's own parameters at the end, not the mean of all peers")
-    .option('--region <name>', 'Region of this peer, for the `regions` topology', label)
+  return addSwarmOptions(addTrainingOptions(command))
     .option(
       '--host <part...>',
       'Experts to host, such as expert-2, or all; or one stage or slice, such as stage-1 (default: what the fewest peers host)',
     )
     .option('--own-text', "All text of this peer belongs to its expert, whatever the run's router says")
 }
+
+/** The options of a peer that do not depend on what trains its model. */
+export function addSwarmOptions(command: Command): Command {
+  return addNetworkOptions(command)
+    .option(
+      '--wait-for <n>',
+      'Peers to wait for before the first step, this one included; see --wait-timeout',
+      integer(1),
+      1,
+    )
+    .option(
+      '--linger <seconds>',
+      'Time to keep answering other peers after the last step (default: 30, with a base or PyTorch 600)',
+      number(0, 86_400),
+    )
+    .option('--no-final-mean', "Keep this peer's own parameters at the end, not the mean of all peers")
+    .option('--region <name>', 'Region of this peer, for the `regions` topology', label)
+    .addOption(
+      waitTimeoutOption(
+        'Longest wait for the run of an invitation (default: 20s) and for --wait-for (default: 1m, with a base or PyTorch 30m)',
+      ),
+    )
+    .addOption(healthOption())
+    .addOption(failOnInterruptOption())
+}
+
+/** The default directory where one command runs on many nodes, which often share a file system. */
+export const directoryOfHost = (directory: string): string => `${directory}-${hostname()}`
 
 export function trainingInit(
   options: TrainingOptions,
@@ -92,7 +112,7 @@ export function peerInit(
   options: PeerOptions,
   defaultDirectory: string,
   webSockets?: NetworkInit['webSockets'],
-): Omit<LaunchInit, 'sinks' | 'onListening'> {
+): Omit<StartInit, 'sinks' | 'onListening'> {
   const { linger, finalMean, waitFor, region, host, ownText } = options
   return {
     ...trainingInit(options, defaultDirectory),
@@ -100,6 +120,8 @@ export function peerInit(
     linger,
     finalMean,
     quorum: waitFor,
+    waitTimeout: options.waitTimeout,
+    runKey: readSecret('MURMUR_RUN_KEY'),
     region,
     experts: host,
     ownText,

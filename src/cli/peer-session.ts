@@ -7,6 +7,7 @@ import type { RunSpecification } from '../peer/specification/schema.ts'
 import { type CommandContext, commandName } from './command.ts'
 import { type DashboardOption, openDashboard } from './dashboard-option.ts'
 import { formatBytes, formatCount, formatLoss, formatMetrics, formatPercent } from './format.ts'
+import { PeerHealth } from './peer-health.ts'
 import type { PeerOptions } from './peer-options.ts'
 import { type PeerView, silentView } from './progress/peer-view.ts'
 import { privacyText } from './progress/render-peer.ts'
@@ -35,6 +36,8 @@ export async function showPeer(
   let view: PeerView = silentView
   let summary: PeerSummary | undefined
   let where: Listening | undefined
+  const health = new PeerHealth(context.clock)
+  context.probes?.add(health)
   await using resources = new AsyncDisposableStack()
   const dashboard = options && (await openDashboard(context, options, { name: 'this peer' }, resources))
   const page = options && (await serveWeb(context, options, resources))
@@ -43,6 +46,7 @@ export async function showPeer(
       metrics: dashboard?.mesh,
       onStatus: (peer, status) => dashboard?.source.receive(peer, status),
       sinks: [
+        health,
         {
           write(event) {
             summary = summarize(summary, event)
@@ -67,7 +71,7 @@ export async function showPeer(
         const [invitation] = listening.invitations
         if (listening.continues) output.line(continuationText(listening.continues, invitation !== undefined))
         if (listening.continuedBy) output.line(successorText(listening.continuedBy))
-        if (invitation) output.line(`To join from another machine:\n  ${commandName()} join '${invitation}'`)
+        if (invitation) output.line(`To join from another machine:\n  ${joinLine(specification, invitation)}`)
         noteReach(output, invitation)
         const joinUrl = page && (await admitPages(context, page, listening, resources, options))
         if (dashboard) dashboard.source.joinUrl = joinUrl
@@ -94,6 +98,12 @@ export async function showPeer(
     view.stop()
   }
   if (summary && where) output.result({ type: 'summary', ...outcome(summary) }, outcomeText(summary, where))
+  if (options?.failOnInterrupt) signal.throwIfAborted()
+}
+
+function joinLine({ model }: RunSpecification, invitation: string): string {
+  if (model.kind === 'external') return `murmur_mesh.join(model, optimizer, '${invitation}')`
+  return `${commandName()} join '${invitation}'`
 }
 
 /** From now on browsers join with this peer's own invitation. @returns the link; undefined if that is for this peer alone */

@@ -12,7 +12,7 @@ import type { Status } from '../network/membership/status.ts'
 import type { PeerId, Transport } from '../network/transport.ts'
 import { answeringGroup } from './answering/answering-group.ts'
 import { openRunDirectory, type RunPaths } from './checkpoint/run-directory.ts'
-import type { Invitation } from './joining/invitation.ts'
+import { type Invitation, introducersOf } from './joining/invitation.ts'
 import { ownInvitations } from './joining/own-invitations.ts'
 import { meshId, openRunKey, readRevocations, shownTicket } from './joining/run-key.ts'
 import { openRecords } from './open-records.ts'
@@ -67,7 +67,7 @@ export async function openAnsweringPeer(
     throw usage(`${paths.root} holds a run: expected a directory of its own for a peer that trains nothing`)
   }
   const { mesh, ticket, ticketOf } = await ownMesh(init.invitations, paths)
-  const bootstrap = [...init.network.bootstrap, ...init.invitations.map(({ address }) => address)]
+  const bootstrap = [...init.network.bootstrap, ...init.invitations.flatMap(introducersOf)]
   let telemetry = silentTelemetry
   const exclusion = { onExcluded: (error: MurmurError) => warn(telemetry, 'excluded', error) }
   const transport = await openTransport(

@@ -12,8 +12,9 @@ import { type HostingInit, openHosting } from './hosted-experts.ts'
 import { choosePart } from './hosted-part.ts'
 import { identifyFiles } from './identify-files.ts'
 import { fetchFile } from './joining/file-protocol.ts'
-import { type FoundRun, findRun } from './joining/find-run.ts'
-import type { Invitation } from './joining/invitation.ts'
+import { type FindRunInit, type FoundRun, findRun } from './joining/find-run.ts'
+import { type Invitation, introducersOf } from './joining/invitation.ts'
+import { KnownMembers, readKnownMembers } from './joining/known-members.ts'
 import { type JoinerNeeds, joinerNeeds } from './joining/needs.ts'
 import { requireOwnFiles } from './joining/own-files.ts'
 import { ownPartition } from './joining/own-partition.ts'
@@ -43,9 +44,11 @@ export interface LaunchInit extends RunPeerInit, HostingInit, TransportInit {
 export interface StartInit extends LaunchInit {
   /** Everybody who knows the run's id may join. @default false: only with an invitation */
   public?: boolean
+  /** 32 bytes in base64. Peers that start with the same key and settings form one swarm. @default a key of its own */
+  runKey?: string | undefined
 }
 
-export interface JoinInit extends LaunchInit {
+export interface JoinInit extends LaunchInit, Pick<FindRunInit, 'onWaiting' | 'waitTimeout'> {
   /** Called with the run and what it needs from this machine, before anything else happens. */
   onFound?(run: JoinerNeeds & { run: string; name: string }): void
 }
@@ -63,19 +66,44 @@ export async function startPeer(given: RunSpecification, init: StartInit, signal
   const { router, ...own } = await openOwnRun(given, init, resources, signal)
   const { directory, specification } = own
   const run = runId(specification)
-  const key = init.public ? undefined : await openRunKey(directory.paths)
+  const key = init.public ? undefined : await openRunKey(directory.paths, init.runKey)
   const ticketOf = (peer: PeerId) => key && ticketForOne(key, run, peer)
   const transport = await openTransport(directory.paths, { ticketOf }, init.network, init, resources)
+  const onStatus = await followMembers({ directory, transport }, init, resources, signal)
   const ticket = key && shownTicket(key, run, (await readRevocations(directory.paths))?.revoked)
   const sign = signerOf(directory.paths)
-  // With bootstrap addresses this is one more peer of a run, not its first.
-  const isFirst = init.network.bootstrap.length === 0
+  // With bootstrap addresses or a shared key this is one more peer of a run, not its first.
+  const isFirst = init.network.bootstrap.length === 0 && init.runKey === undefined
   const partition = init.partition ?? (isFirst ? 0 : ownPartition(transport.id, specification))
   const hosting =
     (await choosePart({ ...own, transport, isFirst, hasText: true }, init, signal)) ??
     (await openHosting({ ...own, router, swarm: { transport, isFirst } }, init, signal))
-  const role = { ...own, transport, ticket, sign, joins: !isFirst, partition, ...hosting }
-  await runPeer({ ...role, stream: transport.id }, init, signal)
+  const role = {
+    ...own,
+    transport,
+    ticket,
+    sign,
+    introducers: init.network.bootstrap,
+    joins: !isFirst,
+    partition,
+    ...hosting,
+  }
+  await runPeer({ ...role, stream: transport.id }, { ...init, onStatus }, signal)
+}
+
+/**
+ * Gives a run its id and key without starting it, so that `invite` can sign for it.
+ * @returns its directory @throws MurmurError see `startPeer`
+ */
+export async function createRun(
+  given: RunSpecification,
+  init: Pick<StartInit, 'directory' | 'data' | 'validation' | 'tokenizerFolder' | 'runKey'>,
+  signal: AbortSignal,
+): Promise<string> {
+  await using resources = new AsyncDisposableStack()
+  const { directory } = await openOwnRun(given, init, resources, signal)
+  await openRunKey(directory.paths, init.runKey)
+  return directory.paths.root
 }
 
 /**
@@ -86,12 +114,13 @@ export async function startPeer(given: RunSpecification, init: StartInit, signal
 export async function joinPeer(invitation: Invitation, init: JoinInit, signal: AbortSignal): Promise<void> {
   await using resources = new AsyncDisposableStack()
   const directory = await openDirectory(init.directory, resources)
-  const bootstrap = [...init.network.bootstrap, invitation.address]
+  const bootstrap = [...init.network.bootstrap, ...introducersOf(invitation)]
   const { ticket } = invitation
   const exclusion = new AbortController()
   const own = { ticketOf: () => ticket, onExcluded: (error: MurmurError) => exclusion.abort(error) }
   const transport = await openTransport(directory.paths, own, { ...init.network, bootstrap }, init, resources)
-  const { introducer, specification } = await runOf(directory, transport, invitation, init.network.bootstrap, signal)
+  const onStatus = await followMembers({ directory, transport }, init, resources, signal)
+  const { introducer, specification } = await runOf(directory, transport, invitation, init, signal)
   init.onFound?.({ run: runId(specification), name: specification.name, ...(await joinerNeeds(specification)) })
   const hasText = init.data !== undefined || dataFiles(specification).length === 0
   const place = { specification, directory, transport }
@@ -107,13 +136,38 @@ export async function joinPeer(invitation: Invitation, init: JoinInit, signal: A
   const hosting = shared ?? (await openHosting({ ...place, router, swarm }, init, signal))
   const tokenizerSource = { fetch: () => fetch('tokenizer') }
   const sign = signerOf(directory.paths)
-  const role = { ...place, ticket, sign, tokenizerSource, introducer, joins: true, partition, ...hosting }
+  const role = {
+    ...place,
+    ticket,
+    sign,
+    tokenizerSource,
+    introducer,
+    introducers: bootstrap,
+    joins: true,
+    partition,
+    ...hosting,
+  }
   await runPeer(
     { ...role, invitedAt: invitation.address, stream: transport.id },
-    init,
+    { ...init, onStatus },
     AbortSignal.any([signal, exclusion.signal]),
   )
   exclusion.signal.throwIfAborted() // alone, it would go on as if nothing had happened
+}
+
+/** Dials the members of the last session. @returns `onStatus`, extended to remember those of this one */
+async function followMembers(
+  { directory, transport }: Pick<RunRole, 'directory' | 'transport'>,
+  init: LaunchInit,
+  resources: AsyncDisposableStack,
+  signal: AbortSignal,
+): Promise<LaunchInit['onStatus']> {
+  for (const address of await readKnownMembers(directory.paths)) transport.dial(address, signal).catch(() => {}) // it may have left
+  const members = resources.use(new KnownMembers(systemClock, directory.paths))
+  return (peer, status) => {
+    members.receive(peer, status)
+    init.onStatus?.(peer, status)
+  }
 }
 
 /** A peer that was in the run before knows its specification, and can continue alone from its checkpoint. */
@@ -121,13 +175,13 @@ async function runOf(
   directory: RunDirectory,
   transport: Transport,
   invitation: Invitation,
-  others: readonly string[],
+  { network: { bootstrap }, waitTimeout, onWaiting }: JoinInit,
   signal: AbortSignal,
 ): Promise<Partial<FoundRun> & { specification: RunSpecification }> {
   const specification = await readRunSpecification(directory.paths)
   const [checkpoint] = await listCheckpoints(directory.paths.checkpoints)
   if (!specification || runId(specification) !== invitation.run || !checkpoint)
-    return await findRun(transport, invitation, signal, others)
+    return await findRun(transport, invitation, signal, { bootstrap, waitTimeout, onWaiting })
   const soon = AbortSignal.any([signal, AbortSignal.timeout(KNOWN_RUN_MS)])
   const introducer = await transport.dial(invitation.address, soon).catch((error: unknown) => {
     signal.throwIfAborted()

@@ -5,12 +5,12 @@ import { libp2pTransport } from '../network/libp2p/transport.ts'
 import type { Status } from '../network/membership/status.ts'
 import { StatusObserver } from '../network/membership/status-observer.ts'
 import type { PeerId, Transport } from '../network/transport.ts'
-import { findRun } from './joining/find-run.ts'
-import type { Invitation } from './joining/invitation.ts'
+import { type FindRunInit, findRun } from './joining/find-run.ts'
+import { type Invitation, introducersOf } from './joining/invitation.ts'
 import { runId } from './specification/run-id.ts'
 import type { RunSpecification } from './specification/schema.ts'
 
-export interface ObserveInit {
+export interface ObserveInit extends Pick<FindRunInit, 'waitTimeout'> {
   /** Where libp2p's own metrics go. */
   metrics?: Registry
   /** Called once, when the run is known. */
@@ -29,9 +29,9 @@ export interface Observing {
  * Reaches a swarm without joining it, under a new identity and without an address of its own.
  * @throws MurmurError `INVITATION_MALFORMED`, `NOT_ADMITTED` if the invitation has expired or is for one peer
  */
-export async function visit({ address, ticket }: Invitation, metrics?: Registry): Promise<Transport> {
-  const transport = await libp2pTransport({ listen: [], bootstrap: [address], metrics })
-  const guarded = await new RunAccess({ clock: systemClock }).guard(transport, ticket)
+export async function visit(invitation: Invitation, metrics?: Registry): Promise<Transport> {
+  const transport = await libp2pTransport({ listen: [], bootstrap: introducersOf(invitation), metrics })
+  const guarded = await new RunAccess({ clock: systemClock }).guard(transport, invitation.ticket)
   await guarded.start()
   return guarded
 }
@@ -45,7 +45,7 @@ export async function observeRun(invitation: Invitation, init: ObserveInit, sign
   await using resources = new AsyncDisposableStack()
   const transport = await visit(invitation, init.metrics)
   resources.defer(() => transport.stop())
-  const { specification } = await findRun(transport, invitation, signal)
+  const { specification } = await findRun(transport, invitation, signal, { waitTimeout: init.waitTimeout })
   const run = runId(specification)
   init.onRun({ run, specification })
   const observer = new StatusObserver({ transport, clock: systemClock }, { run, onStatus: init.onStatus })

@@ -1,6 +1,7 @@
 import { fileURLToPath } from 'node:url'
 import { HttpServer, type HttpServerInit } from '../http/http-server.ts'
 import { pageFiles } from '../http/page-files.ts'
+import type { Probed } from '../http/probes.ts'
 import type { GuestPlaces } from '../peer/answering/guest-places.ts'
 import { ModelService, type ModelServiceComponents, type ModelServiceInit } from './model-service.ts'
 import { errorBody } from './protocol/refusal.ts'
@@ -26,11 +27,11 @@ export class ModelServer {
   }
 
   /** @returns where to open it, with the token where one is needed, and room for other peers. @throws MurmurError `PORT_IN_USE` */
-  async start(): Promise<{ url: string; port: number; guests: GuestPlaces }> {
+  async start(): Promise<{ url: string; port: number; guests: GuestPlaces; probed: Probed }> {
     const files = await pageFiles(PAGE)
     this.#service = new ModelService({ ...this.#components, files }, this.#init)
     this.#server = new HttpServer(this.#service.routes, { ...this.#init, connections: CONNECTIONS, errorBody })
-    return { ...(await this.#server.start()), guests: this.#service.guests }
+    return { ...(await this.#server.start()), guests: this.#service.guests, probed: this.#service }
   }
 
   /** Refuses new questions, lets answers end within some seconds, and releases the port. Idempotent. */

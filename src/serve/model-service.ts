@@ -7,6 +7,7 @@ import type { Random } from '../core/random.ts'
 import type { Routes } from '../http/http-server.ts'
 import type { PageFiles } from '../http/page-files.ts'
 import { addPage } from '../http/page-route.ts'
+import type { Health, Probed } from '../http/probes.ts'
 import type { GuestPlaces } from '../peer/answering/guest-places.ts'
 import { AnswerRoute } from './answer-route.ts'
 import { ServiceMetrics } from './metrics/service-metrics.ts'
@@ -43,7 +44,7 @@ const STOP_MS = 5000
 const CUT_MS = 1000
 
 /** All that is served of a model: OpenAI's API, its health, metrics and the page. */
-export class ModelService {
+export class ModelService implements Probed {
   readonly routes: Routes = new Hono()
   /** For questions of other peers. */
   readonly guests: GuestPlaces
@@ -52,6 +53,8 @@ export class ModelService {
   /** Each resolves when a question's response is complete, or its client has left. */
   readonly #open = new Set<Promise<void>>()
   readonly #cut = new AbortController()
+  readonly #metrics: ServiceMetrics
+  #isStopping = false
 
   constructor(components: ModelServiceComponents, { places = 4, waiting = 64, longest = Infinity }: ModelServiceInit) {
     const { clock, files } = components
@@ -59,6 +62,7 @@ export class ModelService {
     this.#queue = new FairQueue(clock, { places, waiting })
     this.guests = new Guests(this.#queue, places)
     const metrics = new ServiceMetrics(clock, this.#queue)
+    this.#metrics = metrics
     const all = { ...components, queue: this.#queue, metrics }
     const chat = new AnswerRoute(all, { format: chatFormat, read: chatQuestion, longest })
     const completion = new AnswerRoute(all, { format: completionFormat, read: completionQuestion, longest })
@@ -70,16 +74,28 @@ export class ModelService {
     routes.post('/v1/completions', c => this.#answer(c, completion))
     this.#addModels()
     routes.get('/health', c => {
-      const isWhole = components.models.values().every(({ generator }) => generator.isOpen)
-      return isWhole ? c.json({ status: 'ok' }) : c.json({ status: 'broken' }, 503)
+      const { status, ready } = this.health()
+      return c.json({ status }, ready ? 200 : 503)
     })
     routes.get('/metrics', async c => c.body(await metrics.text(), 200, { 'content-type': metrics.contentType }))
     routes.all('/v1/*', c => c.notFound())
     addPage(routes, files, '/browser/chat/index.html')
   }
 
+  /** A full queue leaves it ready: otherwise a peak would take all replicas out of their load balancer. */
+  health(): Health {
+    if (this.#isStopping) return { status: 'stopping', live: true, ready: false }
+    const isOpen = this.#components.models.values().every(({ generator }) => generator.isOpen)
+    return { status: isOpen ? 'ok' : 'broken', live: isOpen, ready: isOpen }
+  }
+
+  metrics(): Promise<string> {
+    return this.#metrics.text()
+  }
+
   /** Refuses new questions, and ends the answers that take too long. Idempotent. */
   async stop(): Promise<void> {
+    this.#isStopping = true
     const reason = new Refusal({ status: 503, code: 'stopping', message: 'The service stops' })
     this.#queue.close(reason)
     await this.#complete(STOP_MS)

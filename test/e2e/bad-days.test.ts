@@ -57,7 +57,7 @@ test.serial('a missing or too small corpus', async t => {
 test.serial('an invitation that is malformed or unreachable', async t => {
   const { folder } = await runFolder(t)
   const enter = (invitation: string, name: string) =>
-    spawnMurmur(t, ['join', invitation, ...NETWORK, '--directory', join(folder, name)])
+    spawnMurmur(t, ['join', invitation, ...NETWORK, '--wait-timeout', '1s', '--directory', join(folder, name)])
   await fails(t, enter('hello', 'a'), 'INVITATION_MALFORMED', /hello/)
   await fails(t, enter('/ip4/127.0.0.1/tcp/1/p2p/nobody', 'b'), 'INVITATION_MALFORMED', /nobody/)
   await fails(t, enter('/ip4/127.0.0.1/tcp/1', 'c'), 'INVITATION_MALFORMED', /127\.0\.0\.1/)

@@ -6,7 +6,8 @@ import { openGate } from '../admission-options.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import { addDashboardOption, type DashboardOption } from '../dashboard-option.ts'
 import { formatBytes, formatCount } from '../format.ts'
-import { addPeerOptions, type PeerOptions, peerInit } from '../peer-options.ts'
+import { addPeerOptions, directoryOfHost, type PeerOptions, peerInit } from '../peer-options.ts'
+import { invitationFromEnvironment } from '../secrets.ts'
 import { addServeOption, type ServeOption } from '../serve-option.ts'
 import { pairs } from '../table.ts'
 import { addSharedTextOption, type SharedTextOption } from '../web-option.ts'
@@ -31,8 +32,8 @@ export function addJoin(program: Command, run: Runner): void {
       ],
     ],
   }).argument(
-    '<invitation>',
-    'What `murmur start` printed: the address of a peer or bootstrap node, #, the run id and a ticket',
+    '[invitation]',
+    'What `murmur start` printed (default: MURMUR_INVITATION, or the file that MURMUR_INVITATION_FILE names)',
   )
   addSharedTextOption(addServeOption(addDashboardOption(addPeerOptions(command)))).action(run(join))
 }
@@ -40,8 +41,14 @@ export function addJoin(program: Command, run: Runner): void {
 async function join(
   context: CommandContext,
   options: PeerOptions & DashboardOption & ServeOption & SharedTextOption,
-  text: string,
+  argument: string | undefined,
 ): Promise<void> {
+  const text = argument ?? invitationFromEnvironment()
+  if (text === undefined) {
+    const message =
+      'Expected an invitation: as the argument, in MURMUR_INVITATION, or in the file that MURMUR_INVITATION_FILE names'
+    throw new MurmurError({ code: 'USAGE', message })
+  }
   if (options.shareText && !options.data) {
     const message = 'Expected `--data` beside `--share-text`: a peer that joins shares only text that it names'
     throw new MurmurError({ code: 'USAGE', message })
@@ -54,12 +61,14 @@ async function join(
     if (context.output.json) context.output.result({ type: 'needs', ...found }, () => '')
     context.output.line(needsText(found))
   }
-  const directory = joinPath('runs', invitation.run ?? `joined-${invitation.address.slice(-12)}`)
+  const onWaiting = (message: string): void => context.output.line(message)
+  const usual = joinPath('runs', invitation.run ?? `joined-${invitation.address.slice(-12)}`)
+  const directory = argument === undefined ? directoryOfHost(usual) : usual
   const admission = await openGate(options, context.signal)
   await showPeer(
     context,
     (hooks, webSockets) => {
-      const init = { ...peerInit(options, directory, webSockets), admission, ...hooks, onFound }
+      const init = { ...peerInit(options, directory, webSockets), admission, ...hooks, onFound, onWaiting }
       return joinPeer(invitation, init, context.signal)
     },
     options,

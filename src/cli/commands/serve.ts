@@ -2,6 +2,7 @@ import { type Command, Option } from 'commander'
 import { threadShare } from '../../core/machine-share.ts'
 import { addAnsweringOptions } from '../answering-options.ts'
 import { integer, repeated } from '../arguments.ts'
+import { healthOption } from '../cluster-options.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import { addEscalationOptions } from '../escalation-options.ts'
 import { writingModelArgument } from '../path-options.ts'
@@ -48,9 +49,9 @@ export function addServe(program: Command, run: Runner): void {
         .conflicts('borrow'),
     )
     .option('--max-tokens <n>', 'Longest answer (default: what the context has room for)', integer(1))
-  addEscalationOptions(
-    addAnsweringOptions(addWriterOptions(command, `this machine's cores, at most ${MOST_CORES}`)),
-  ).action(run(serve))
+  addEscalationOptions(addAnsweringOptions(addWriterOptions(command, `this machine's cores, at most ${MOST_CORES}`)))
+    .addOption(healthOption())
+    .action(run(serve))
 }
 
 async function serve(context: CommandContext, options: ServeOptions, path: string | undefined): Promise<void> {

@@ -5,7 +5,7 @@ import { addDashboardOption, type DashboardOption } from '../dashboard-option.ts
 import { modelPath } from '../fetch-models.ts'
 import { addPeerOptions, addWeightsOption, type PeerOptions, peerInit } from '../peer-options.ts'
 import { addServeOption, type ServeOption } from '../serve-option.ts'
-import { addSettingOptions, overridesOf, type SettingOptions } from '../setting-options.ts'
+import { addSettingOptions, type SettingOptions } from '../setting-options.ts'
 import { addSharedTextOption, type SharedTextOption } from '../web-option.ts'
 
 export function addStart(program: Command, run: Runner): void {
@@ -13,7 +13,7 @@ export function addStart(program: Command, run: Runner): void {
     name: 'start',
     summary: 'Start a run, print an invitation, and train',
     description:
-      'The specification is optional: every key has a default. Run the same command again to resume. Only peers with the printed invitation can join, unless the run is public.',
+      'The specification is optional: every key has a default. Run the same command again to resume. Only peers with the printed invitation can join, unless the run is public. On a cluster, run the same command on all nodes with the same key in MURMUR_RUN_KEY, or in the file that MURMUR_RUN_KEY_FILE names.',
     examples: [
       ['murmur start', 'Train the default model on the default corpus'],
       [
@@ -26,6 +26,10 @@ export function addStart(program: Command, run: Runner): void {
       [
         'murmur start run.yaml --weights gpt2/model.safetensors',
         'Fine-tune GPT-2; joiners fetch the weights from the swarm',
+      ],
+      [
+        'MURMUR_RUN_KEY_FILE=run.key murmur start run.yaml -l 0.0.0.0:4001 -b node1:4001 --wait-for 4',
+        'Form one swarm of four nodes, started in any order',
       ],
       ['murmur start run.yaml --public', 'Let everybody join who reaches a peer of the run'],
       [
@@ -45,19 +49,11 @@ async function start(
   options: PeerOptions & DashboardOption & ServeOption & SharedTextOption & SettingOptions & { public?: boolean },
   path: string | undefined,
 ): Promise<void> {
-  const { loadSpecification } = await import('../../peer/specification/load.ts')
   const { startPeer } = await import('../../peer/launch.ts')
-  const { prepareRun } = await import('../prepare-run.ts')
+  const { prepareStart } = await import('../prepare-run.ts')
   const { showPeer } = await import('../peer-session.ts')
-  const { specification, directory, model } = await loadSpecification(path, {
-    overrides: overridesOf(options),
-    data: options.data,
-    model: options.model,
-    resumes: { directory: options.directory },
-  })
   const admission = await openGate(options, context.signal)
-  const origin = { path, overrides: overridesOf(options), directory: options.directory ?? directory }
-  const { identified, files } = await prepareRun(context, specification, origin, options)
+  const { identified, own } = await prepareStart(context, path, options)
   const weights = options.weights && (await modelPath(context, options.weights))
   await showPeer(
     context,
@@ -65,16 +61,15 @@ async function start(
       startPeer(
         identified,
         {
-          ...peerInit(options, directory, webSockets),
-          ...files,
+          ...peerInit(options, own.directory, webSockets),
+          ...own,
           admission,
           public: options.public,
-          model,
           weights,
           ...hooks,
         },
         context.signal,
       ),
-    { ...options, ...files },
+    { ...options, data: own.data },
   )
 }

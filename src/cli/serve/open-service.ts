@@ -19,7 +19,7 @@ interface OpenService {
 
 /** Answers with models until `resources` are disposed of or the user stops the command. @throws MurmurError `PORT_IN_USE`, `USAGE` for an invalid key */
 export async function openService(
-  { clock, signal }: Pick<CommandContext, 'clock' | 'signal'>,
+  { clock, signal, probes }: Pick<CommandContext, 'clock' | 'signal' | 'probes'>,
   models: ServedModels,
   init: Omit<ModelServerInit, 'token'> & { host: string },
   resources: AsyncDisposableStack,
@@ -28,6 +28,7 @@ export async function openService(
   const server = new ModelServer(components, { ...init, token: ownToken('MURMUR_API_KEY') })
   resources.defer(() => server.stop())
   signal.addEventListener('abort', () => void server.stop(), { once: true }) // a peer that trains has more to finish
-  const served = await server.start()
+  const { probed, ...served } = await server.start()
+  probes?.add(probed)
   return { ...served, remoteUrl: remoteUrl(init.host, served.url), model: models.keys().next().value! }
 }

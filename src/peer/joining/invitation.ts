@@ -3,18 +3,33 @@ import { PEER_ID } from '../../core/peer-name.ts'
 import { decodeTicket, encodeTicket, serialOf, type Ticket } from '../../network/access/ticket.ts'
 
 /**
- * What a person passes on so that others can join a run: a peer's address and, behind `#`, the run's id. The id is optional
+ * What a person passes on so that others can join a run: addresses, separated by commas, and, behind `#`, the run's id. The id is optional
  * when typed by hand; it guarantees that the joiner gets that run and no other. Behind a dot follows the ticket of a private run.
  */
 export interface Invitation {
   address: string
+  /** Further ways into the swarm, for when `address` does not answer. */
+  alternates?: readonly string[]
   run: string | undefined
   /** Undefined for a public run. */
   ticket?: Ticket
 }
 
-export function formatInvitation(address: string, run: string, ticket?: Ticket): string {
-  return `${address}#${run}${ticket ? `.${encodeTicket(ticket)}` : ''}`
+/** In one invitation. Each adds about 80 characters. */
+export const MAX_ADDRESSES = 4
+
+export function addressesOf({ address, alternates = [] }: Invitation): string[] {
+  return [address, ...alternates]
+}
+
+/** One address of each peer, to stay connected to. libp2p dials those of one peer in turn, so a blocked one would delay the best. */
+export function introducersOf(invitation: Invitation): string[] {
+  const byPeer = Map.groupBy(addressesOf(invitation), address => address.split('/p2p/').at(-1))
+  return Array.from(byPeer.values(), ([first]) => first!)
+}
+
+export function formatInvitation(address: string | readonly string[], run: string, ticket?: Ticket): string {
+  return `${[address].flat().join(',')}#${run}${ticket ? `.${encodeTicket(ticket)}` : ''}`
 }
 
 /**
@@ -29,11 +44,14 @@ export function parseRevocable(text: string): string {
   throw new MurmurError({ code: 'USAGE', message })
 }
 
-/** Drops what mail, chats and cmd.exe add: line breaks, quote marks, invisible characters, a full stop, and the command around it. */
+/** Drops what mail, chats and cmd.exe add: line breaks, quoting, Markdown, invisible characters, punctuation, and the command around it. */
 export function unwrapInvitation(text: string): string {
   return text
-    .replaceAll(/[\s\p{Cf}\p{Quotation_Mark}`<>\\]/gu, '')
-    .replace(/^(npx)?murmurjoin|(?<!#[0-9a-f]{32})[.,;]$/g, '')
+    .replaceAll(/```(bash|sh|shell|console|text)\b|&(gt|lt|quot|#39);/g, '')
+    .replaceAll(/[\s\p{Cf}\p{Quotation_Mark}`<>\\|*()]/gu, '')
+    .replace(/^[^#]{0,300}?murmur(-mesh|\.js)?join(?=\/)|(?<!#[0-9a-f]{32})[.,;!?]$/g, '')
+    .replaceAll(/[\u2010\u2011]/g, '-')
+    .replaceAll('\u2014', '--') // "smart" dashes: one ticket in 27 has two hyphens in a row
 }
 
 /** Whether a text is to be read as an invitation, where a path may stand as well. */
@@ -43,15 +61,27 @@ export function isInvitation(text: string): boolean {
 
 /** @throws MurmurError `INVITATION_MALFORMED`. The address itself is checked when it is dialled. */
 export function parseInvitation(text: string): Invitation {
-  const [address = '', admission, ...rest] = unwrapInvitation(text).split('#')
+  const [list = '', admission, ...rest] = unwrapInvitation(text).split('#')
+  const addresses = list.split(',')
+  const [address = '', ...alternates] = addresses
   const [run, ticket, ...more] = admission?.split('.') ?? []
-  const excess = rest.length + more.length > 0
-  if (excess || !address.startsWith('/') || (run !== undefined && !/^[0-9a-f]{32}$/.test(run))) {
-    throw new MurmurError({
-      code: 'INVITATION_MALFORMED',
-      message: `Expected an invitation such as /ip4/192.0.2.1/tcp/4001/p2p/12D3Koo...#<run id>.<ticket>, got ${JSON.stringify(text.slice(0, 300))}`,
-      details: { invitation: text.slice(0, 300) },
-    })
+  const excess = rest.length + more.length > 0 || addresses.length > MAX_ADDRESSES
+  // With neither a run id nor a peer id, nothing would say whether the right peer has answered.
+  const isPinned = run === undefined ? !/\/tcp\/\d+$/.test(address) : /^[0-9a-f]{32}$/.test(run)
+  if (excess || !isPinned || !addresses.every(each => each.startsWith('/'))) throw malformed(text)
+  return {
+    address,
+    ...(alternates.length > 0 && { alternates }),
+    run,
+    ...(run !== undefined && ticket !== undefined && { ticket: decodeTicket(ticket, run) }),
   }
-  return { address, run, ...(run !== undefined && ticket !== undefined && { ticket: decodeTicket(ticket, run) }) }
+}
+
+function malformed(text: string): MurmurError {
+  const invitation = text.slice(0, 300).replace(/(#[^.]*\.).+/s, '$1<ticket>') // errors end up in logs
+  return new MurmurError({
+    code: 'INVITATION_MALFORMED',
+    message: `Expected an invitation such as /ip4/192.0.2.1/tcp/4001/p2p/12D3Koo...#<run id>.<ticket>, got ${JSON.stringify(invitation)}`,
+    details: { invitation },
+  })
 }

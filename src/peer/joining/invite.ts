@@ -8,7 +8,9 @@ import { serialOf, ticketForAll, ticketForOne } from '../../network/access/ticke
 import type { PeerId } from '../../network/transport.ts'
 import { type RunPaths, readRunSpecification, runPaths } from '../checkpoint/run-directory.ts'
 import { runId } from '../specification/run-id.ts'
-import { formatInvitation, parseInvitation } from './invitation.ts'
+import { addressesOf, formatInvitation, type Invitation, MAX_ADDRESSES, parseInvitation } from './invitation.ts'
+import { readKnownMembers } from './known-members.ts'
+import { withAlternates } from './own-invitations.ts'
 import { meshId, readRevocations, readRunKey, saveRevocations } from './run-key.ts'
 
 export interface InviteInit {
@@ -16,6 +18,8 @@ export interface InviteInit {
   expires?: number
   /** The one peer that it is for. @default everybody who has it */
   peer?: PeerId
+  /** Where peers or bootstrap nodes listen, or will. @default this peer's last addresses and those of some members */
+  addresses?: readonly string[]
 }
 
 export interface OwnInvitation {
@@ -28,11 +32,20 @@ export interface OwnInvitation {
  * Makes an invitation to the run in a directory, or to the mesh of a service, whether its peer runs now or not.
  * @throws MurmurError `USAGE` if this is not the directory of the peer that started the run; `STORAGE_FAILED`
  */
-export async function invite(directory: string, { expires, peer }: InviteInit): Promise<OwnInvitation> {
+export async function invite(directory: string, { expires, peer, addresses }: InviteInit): Promise<OwnInvitation> {
+  if (addresses && addresses.length > MAX_ADDRESSES) {
+    throw new MurmurError({
+      code: 'USAGE',
+      message: `Expected at most ${MAX_ADDRESSES} addresses, got ${addresses.length}`,
+    })
+  }
   const paths = runPaths(directory)
   const { key, run } = await ownRun(paths)
   const ticket = peer === undefined ? ticketForAll(key, run, expires) : ticketForOne(key, run, peer, expires)
-  return { invitation: formatInvitation(await addressOf(paths), run, ticket), serial: serialOf(ticket) }
+  return {
+    invitation: formatInvitation(addresses ?? (await knownAddresses(paths)), run, ticket),
+    serial: serialOf(ticket),
+  }
 }
 
 /**
@@ -51,19 +64,25 @@ async function ownRun(paths: RunPaths): Promise<{ key: SigningKey; run: string }
   if (key) return { key, run: specification ? runId(specification) : meshId(key) }
   const message = specification
     ? `${paths.root} lacks the key of its run: only the peer that started a private run can invite and revoke`
-    : `${paths.root} holds no run: pass the directory of the peer that started it`
+    : `${paths.root} holds no run: pass the directory of the peer that started it, or before the first start its run.yaml and --address`
   throw new MurmurError({ code: 'USAGE', message, details: { path: paths.root } })
 }
 
+async function knownAddresses(paths: RunPaths): Promise<string[]> {
+  const own = await lastInvitation(paths)
+  const members = await readKnownMembers(paths)
+  return withAlternates(own.address, [...members.slice(0, 1), ...addressesOf(own), ...members])
+}
+
 /** Where the peer can be reached, or could when it last ran. */
-async function addressOf({ invitations: path, root }: RunPaths): Promise<string> {
+async function lastInvitation({ invitations: path, root }: RunPaths): Promise<Invitation> {
   await refuseNewer('invitations', path)
   try {
     const [first = ''] = (await readFile(path, 'utf8')).split('\n')
-    if (first !== '') return parseInvitation(first).address
+    if (first !== '') return parseInvitation(first)
   } catch (error) {
     if (!isErrno(error, 'ENOENT')) throw storageError('read', path, error)
   }
-  const message = `The run in ${root} has not been reachable yet: start it first`
+  const message = `The run in ${root} has not been reachable yet: start it first, or say with --address where it will listen`
   throw new MurmurError({ code: 'USAGE', message, details: { path } })
 }

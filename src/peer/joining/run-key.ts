@@ -1,5 +1,5 @@
 import { readFile, writeFile } from 'node:fs/promises'
-import { decodeBase64, encodeBase64 } from '../../core/base64.ts'
+import { decodeBase64, decodeBase64Url, encodeBase64 } from '../../core/base64.ts'
 import { deriveKey } from '../../core/derive-key.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { replaceFile } from '../../core/replace-file.ts'
@@ -13,7 +13,7 @@ import { parseJson } from '../../network/messages.ts'
 import type { RunPaths } from '../checkpoint/run-directory.ts'
 
 /**
- * The key of a private run. Only the peer that started the run has it, and only its owner may read the file.
+ * The key of a private run. Only peers that started the run have it, and only its owner may read the file.
  * @throws MurmurError `STORAGE_FAILED`
  */
 export async function readRunKey({ runKey: path }: RunPaths): Promise<SigningKey | undefined> {
@@ -27,17 +27,31 @@ export async function readRunKey({ runKey: path }: RunPaths): Promise<SigningKey
   throw new MurmurError({ code: 'STORAGE_FAILED', message: `Expected the key of a run in ${path}`, details: { path } })
 }
 
-/** The run's key, made at the first start. @throws MurmurError `STORAGE_FAILED` */
-export async function openRunKey(paths: RunPaths): Promise<SigningKey> {
+/**
+ * The run's key, stored at the first start.
+ * @param shared the key that all peers of a cluster were given, in base64. @default a random one
+ * @throws MurmurError `STORAGE_FAILED`, `USAGE`
+ */
+export async function openRunKey(paths: RunPaths, shared?: string): Promise<SigningKey> {
+  const key = new SigningKey(shared === undefined ? undefined : parseRunKey(shared))
   const known = await readRunKey(paths)
+  if (known && shared !== undefined && encodeBase64(known.seed) !== encodeBase64(key.seed)) {
+    const message = `The given run key differs from ${paths.runKey}: use that key, or delete the file, which voids its invitations`
+    throw new MurmurError({ code: 'USAGE', message, details: { path: paths.runKey } })
+  }
   if (known) return known
-  const key = new SigningKey()
   try {
     await writeFile(paths.runKey, `${encodeBase64(key.seed)}\n`, { mode: 0o600, flag: 'wx' })
   } catch (error) {
     throw storageError('write the key of the run', paths.runKey, error)
   }
   return key
+}
+
+function parseRunKey(text: string): Uint8Array {
+  if (/^[\w+/-]{43}=?$/.test(text)) return decodeBase64Url(text)
+  const message = `Expected a run key of ${KEY_BYTES} bytes in base64, as \`openssl rand -base64 32\` prints, got ${text.length} characters`
+  throw new MurmurError({ code: 'USAGE', message })
 }
 
 /** Names peers that answer each other's questions, and train nothing together: no specification does. */

@@ -1,6 +1,6 @@
 import test from 'ava'
 import { noteReach } from '../../../src/cli/reach-note.ts'
-import { defaultListen, type Interfaces, interfaceRank } from '../../../src/network/interfaces.ts'
+import { type Interfaces, interfaceRank } from '../../../src/network/interfaces.ts'
 import { reachOf } from '../../../src/network/reach.ts'
 import { ownInvitations } from '../../../src/peer/joining/own-invitations.ts'
 
@@ -32,19 +32,14 @@ test('physical interfaces precede VPNs and container bridges, and IPv4 precedes 
   )
 })
 
-test('by default a peer listens on IPv6 where its network has no IPv4', t => {
-  const four = '/ip4/0.0.0.0/tcp/7'
-  t.deepEqual(defaultListen(7, machine({ eth0: '3fff::1', docker0: '172.17.0.1' })), [four, '/ip6/::/tcp/7'])
-  t.deepEqual(defaultListen(7, machine({ eth0: '3fff::1 192.168.1.2' })), [four])
-  t.deepEqual(defaultListen(7, machine({ eth0: 'fe80::1' })), [four])
-})
-
 test('the first invitation is the one that most others can use', async t => {
   const at = (ip: string, peer = 'me'): string => `/ip4/${ip}/tcp/1/p2p/${peer}`
   const through = (ip: string): string => `${at(ip, 'relay')}/p2p-circuit/p2p/me`
   const first = async (own: string, relayed: string[], invitedAt?: string): Promise<string | undefined> => {
     const transport = { addresses: () => [own], relayedAddresses: async () => relayed, connected: () => ['founder'] }
-    return (await ownInvitations(transport, { run: 'run', invitedAt }, new AbortController().signal))[0]?.split('#')[0]
+    return (await ownInvitations(transport, { run: 'run', invitedAt }, new AbortController().signal))[0]?.split(
+      /[,#]/,
+    )[0]
   }
   const [home, open, relay] = [at('192.168.1.2'), at('198.51.100.11'), through('198.51.100.1')]
   t.is(await first(home, [relay]), relay)

@@ -1,0 +1,23 @@
+import { isIP } from 'node:net'
+import { Option } from 'commander'
+import { address } from './arguments.ts'
+
+/** An option for a list of multiaddrs or `host:port` pairs. Commas separate them too, as a variable needs. */
+export function addressOption(flags: string, description: string): Option {
+  const option = new Option(flags, description)
+  return option.argParser((text, before: string[] | undefined) => {
+    const added = text
+      .split(/[\s,]+/)
+      .filter(Boolean)
+      .map(toMultiaddr)
+    if (added.length === 0) return before ?? []
+    return before === undefined || before === option.defaultValue ? added : [...before, ...added]
+  })
+}
+
+/** Anything but `host:port` is left for the transport to check. */
+function toMultiaddr(text: string): string {
+  if (!/^[^/]+:\d+$/.test(text)) return text
+  const { host = '', port } = address(text)
+  return `/${isIP(host) ? `ip${isIP(host)}` : 'dns'}/${host}/tcp/${port}`
+}

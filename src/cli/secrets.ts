@@ -1,0 +1,32 @@
+import { readFileSync } from 'node:fs'
+import { decodeWhole } from '../compute/data/files/decode-text.ts'
+import { MurmurError, messageOf } from '../core/errors.ts'
+import { expandHome } from '../core/expand-home.ts'
+
+/**
+ * Reads a secret from a variable, or from the file that `<variable>_FILE` names. Arguments would show in `ps`.
+ * @returns undefined if neither is set @throws MurmurError `USAGE`
+ */
+export function readSecret(variable: string, env: NodeJS.ProcessEnv = process.env): string | undefined {
+  const { [variable]: value, [`${variable}_FILE`]: path } = env
+  if (value && path) throw usage(`Expected either ${variable} or ${variable}_FILE, got both`)
+  const secret = (path ? readSecretFile(variable, path) : value)?.trim()
+  // Most likely a failed substitution. Ignoring it would give each node a random key.
+  if (secret === '') throw usage(path ? `${variable}_FILE: ${path} is empty` : `${variable} is set, but empty`)
+  return secret
+}
+
+function readSecretFile(variable: string, path: string): string {
+  try {
+    return decodeWhole(readFileSync(expandHome(path)))
+  } catch (error) {
+    throw usage(`Could not read ${variable}_FILE: ${messageOf(error)}`)
+  }
+}
+
+/** The first one, if the file is a run directory's invitations.txt. */
+export function invitationFromEnvironment(env: NodeJS.ProcessEnv = process.env): string | undefined {
+  return readSecret('MURMUR_INVITATION', env)?.replace(/(#.*)\n\/[\s\S]*/, '$1')
+}
+
+const usage = (message: string): MurmurError => new MurmurError({ code: 'USAGE', message })

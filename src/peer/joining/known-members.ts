@@ -1,0 +1,67 @@
+import { readFile, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { Clock } from '../../core/clock.ts'
+import { replaceFile } from '../../core/replace-file.ts'
+import type { Status } from '../../network/membership/status.ts'
+import { byReach } from '../../network/reach.ts'
+import type { PeerId } from '../../network/transport.ts'
+import type { RunPaths } from '../checkpoint/run-directory.ts'
+
+const MAX_MEMBERS = 8
+
+/** A member that was silent for this long makes room for another. */
+const SILENT_MS = 60_000
+
+/** Members choose their addresses, and users paste invitations into a shell. */
+const PLAIN_ADDRESS = /^\/(ip|dns)[46]?\/[\w.:-]+\/tcp\/\d+\/p2p\/\w+(\/p2p-circuit\/p2p\/\w+)?$/
+
+const fileOf = ({ root }: RunPaths): string => join(root, 'members.txt')
+
+/** Addresses of some members, the latest to join first. Only hints: a missing or damaged file is no error. */
+export async function readKnownMembers(paths: RunPaths): Promise<string[]> {
+  const text = await readFile(fileOf(paths), 'utf8').catch(() => '')
+  return text.split('\n', MAX_MEMBERS).filter(line => PLAIN_ADDRESS.test(line))
+}
+
+/** Stores the addresses of a few members, so that later invitations and restarts do not depend on the founder. */
+export class KnownMembers implements AsyncDisposable {
+  readonly #clock: Pick<Clock, 'now'>
+  readonly #path: string
+  readonly #members = new Map<PeerId, { address: string; heardAt: number }>()
+  #saving = Promise.resolve()
+  #isQueued = false
+
+  constructor(clock: Pick<Clock, 'now'>, paths: RunPaths) {
+    this.#clock = clock
+    this.#path = fileOf(paths)
+  }
+
+  receive(peer: PeerId, { addresses }: Pick<Status, 'addresses'>): void {
+    const now = this.#clock.now()
+    for (const [id, { heardAt }] of this.#members) {
+      if (now - heardAt <= SILENT_MS) continue
+      this.#members.delete(id)
+      this.#save()
+    }
+    const known = this.#members.get(peer)
+    if (!known && this.#members.size >= MAX_MEMBERS) return
+    const [address] = addresses.filter(each => PLAIN_ADDRESS.test(each) && each.endsWith(`/${peer}`)).toSorted(byReach)
+    if (address === undefined) return
+    this.#members.set(peer, { address, heardAt: now })
+    if (address !== known?.address) this.#save()
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#saving
+  }
+
+  #save(): void {
+    if (this.#isQueued) return
+    this.#isQueued = true
+    this.#saving = this.#saving.then(async () => {
+      this.#isQueued = false
+      const lines = Array.from(this.#members.values(), ({ address }) => `${address}\n`).reverse()
+      await replaceFile(this.#path, temporary => writeFile(temporary, lines)).catch(() => {}) // training goes on without hints
+    })
+  }
+}
