@@ -1,0 +1,39 @@
+#!/bin/bash
+# Trains one swarm as a job array. Each task is a peer that Slurm starts, preempts and requeues on its own.
+#
+#   sbatch [--array=0-7] [--gpus=1] murmur.sbatch <shared directory> [run.yaml] [options of `murmur start`]
+#
+# Submit the same line again to resume. MURMUR names the program if `murmur` is not on the PATH.
+#
+#SBATCH --job-name=murmur
+#SBATCH --array=0-3
+#SBATCH --cpus-per-task=4
+#SBATCH --requeue
+#SBATCH --open-mode=append
+set -euo pipefail
+
+shared=${1:?Expected a directory that all nodes share}
+shift
+rank=$((SLURM_ARRAY_TASK_ID - SLURM_ARRAY_TASK_MIN))
+port=$((20000 + SLURM_JOB_ID % 10000)) # each task has a job id of its own, so several fit on one node
+mkdir -p "$shared/addresses"
+
+if [ -z "${MURMUR_RUN_KEY:-}${MURMUR_RUN_KEY_FILE:-}" ]; then
+  export MURMUR_RUN_KEY_FILE=$shared/swarm.key
+  # The first task's key wins: a link is atomic, also on NFS, and never replaces a file.
+  key=$(mktemp "$shared/.key-XXXXXX")
+  head -c 32 /dev/urandom | base64 > "$key"
+  ln "$key" "$MURMUR_RUN_KEY_FILE" 2> /dev/null || true
+  rm "$key"
+fi
+
+# Every task writes before it reads, so of any two at least one finds the other.
+echo "$(hostname):$port" > "$shared/addresses/$rank"
+others=$(find "$shared/addresses" -type f ! -name "$rank" -exec cat {} +)
+
+# With exec, Slurm's SIGTERM reaches the peer once, and it writes a checkpoint.
+exec "${MURMUR:-murmur}" start "$@" \
+  --directory "$shared/task$rank" --name "task$rank" \
+  --set "data.partitions=$SLURM_ARRAY_TASK_COUNT" --partition "$rank" \
+  --listen "0.0.0.0:$port" --bootstrap "$others" --no-mdns \
+  --threads "${SLURM_CPUS_PER_TASK:-1}" --fail-on-interrupt
