@@ -52,7 +52,11 @@ export function addComputeOptions(command: Command): Command {
         .default('float32'),
     )
     .option('--micro-batches <n>', 'Split each batch into n parts to save memory', integer(1), 1)
-    .option('--memory <size>', 'Most that parameters, gradients and optimizer state may take, such as 8GB', bytes)
+    .option(
+      '--memory <size>',
+      'Memory limit, such as 8GB: of the whole process when fine-tuning, else of parameters, gradients and optimizer state',
+      bytes,
+    )
 }
 
 export function computeInit({

@@ -4,6 +4,7 @@ import type { FrozenModels } from '../compute/models/frozen-model.ts'
 import type { PrivacyOptions } from '../compute/privacy/privacy-settings.ts'
 import type { ComputeInit, TrainerConfig } from '../compute/trainer/trainer-config.ts'
 import { divisionOf } from './specification/division.ts'
+import { runFeatures } from './specification/run-features.ts'
 import type { RunSpecification } from './specification/schema.ts'
 import { trainerFolders } from './trainer-folders.ts'
 
@@ -61,6 +62,7 @@ export function trainerConfig(role: TrainerRole, machine: TrainerMachine): Train
     seed,
     shards,
     division: part === undefined ? undefined : divisionOf(specification),
+    averagesGradients: runFeatures(specification).gradientAveraging,
     validationBatches: evaluation.batches,
     distillation: teacher && { share: teacher.share },
     own: {

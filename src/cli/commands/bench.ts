@@ -1,7 +1,10 @@
+import { availableParallelism } from 'node:os'
 import { type Command, Option } from 'commander'
 import type { BenchmarkPreset } from '../../compute/engine/benchmark.ts'
-import { integer, number } from '../arguments.ts'
+import { tracedBackends } from '../../compute/engine/engine.ts'
+import { bytes, integer, number } from '../arguments.ts'
 import type { ExchangeTimes } from '../bench/benchmark-exchange.ts'
+import type { FinetuneBenchmarkInit } from '../bench/benchmark-finetune.ts'
 import type { GenerateBenchmarkInit } from '../bench/benchmark-generate.ts'
 import type { PartsBenchmarkInit } from '../bench/benchmark-parts.ts'
 import { generatePresets } from '../bench/generate-presets.ts'
@@ -18,6 +21,7 @@ export function addBench(program: Command, run: Runner): void {
     .summary('Measure the speed of this machine')
     .description('Each benchmark also measures its own reference in the same run and prints the ratio.')
   addBenchStep(bench, run)
+  addBenchFinetune(bench, run)
   addBenchGenerate(bench, run)
   addBenchExchange(bench, run)
   addBenchParts(bench, run)
@@ -64,6 +68,42 @@ async function benchStep({ output, signal }: CommandContext, options: StepOption
       `${gflops.toFixed(1)} GFLOP/s, ${formatPercent(fraction)} of a matrix product's ${matmulGflops.toFixed(1)}`,
       `compiled in ${compileMs.toFixed(0)} ms; ${formatBytes(peakMemoryBytes)} peak memory, including ${formatBytes(parameterBytes)} of parameters and ${formatBytes(activationBytes)} of activations`,
     ].join('\n')
+  })
+}
+
+function addBenchFinetune(bench: Command, run: Runner): void {
+  addCommand(bench, {
+    name: 'finetune',
+    summary: 'Measure the speed and memory of a LoRA step',
+    description:
+      'Trains an adapter on all linear layers with one row of random tokens, and compares the peak memory with the prediction.',
+    examples: [
+      ['murmur bench finetune --base HuggingFaceTB/SmolLM2-135M-Instruct', 'Measure steps of 512 tokens'],
+      ['murmur bench finetune --base model.gguf --context 2048 --memory 2GB', 'Measure long steps in little memory'],
+    ],
+  })
+    .requiredOption('--base <model>', 'Hub name, model folder or GGUF file')
+    .option('--context <n>', 'Tokens in a step', integer(1, 65_536), 512)
+    .option('--rank <n>', 'Rank of the adapter', integer(1, 1024), 8)
+    .option('--steps <n>', 'Steps; the first of several is not timed', integer(1, 1000), 4)
+    .option('--memory <size>', 'Memory limit of the process, such as 8GB (default: from the free memory)', bytes)
+    .option('--threads <n>', "Threads that compute (default: this machine's cores)", integer(1, MOST_THREADS))
+    .addOption(new Option('--backend <name>', 'Compute backend').choices(tracedBackends).default('cpu'))
+    .action(run(benchFinetune))
+}
+
+type FinetuneOptions = Omit<FinetuneBenchmarkInit, 'threads'> & { base: string; threads?: number }
+
+async function benchFinetune(context: CommandContext, options: FinetuneOptions): Promise<void> {
+  const { baseFile, benchmarkFinetune } = await import('../bench/benchmark-finetune.ts')
+  const { showFetching } = await import('../progress/fetching.ts')
+  const { output, signal } = context
+  const { base, threads = availableParallelism() } = options
+  const path = await showFetching(context, init => baseFile(base, init))
+  const result = await benchmarkFinetune(path, { ...options, threads }, { signal, report: line => output.line(line) })
+  output.result(result, () => {
+    const { tokensPerSecond, peakBytes, predictedBytes } = result
+    return `${tokensPerSecond.toFixed(1)} tokens/s; ${formatBytes(peakBytes)} peak memory, ${formatBytes(predictedBytes)} predicted`
   })
 }
 

@@ -4,7 +4,7 @@ import { hostTensor } from './host-tensor.ts'
 import { serialize } from './onnx/serialize.ts'
 import { COPY_BARRIER, runInPlace } from './run-in-place.ts'
 import { loadRuntime, type Runtime } from './runtime.ts'
-import { type Bindings, type Elements, requireInputs, type Session, type SessionInit } from './session.ts'
+import { type BindableSession, type Bindings, type Elements, requireInputs, type SessionInit } from './session.ts'
 import { leaseSession, type SessionLease } from './session-cache.ts'
 import { zerosOf } from './typed-array.ts'
 
@@ -12,7 +12,7 @@ import { zerosOf } from './typed-array.ts'
  * Opens a graph as one model in onnxruntime.
  * @throws MurmurError `BACKEND_UNAVAILABLE` if its native library does not load
  */
-export async function openOnnxSession(graph: Graph, bound: Bindings, init: SessionInit): Promise<Session> {
+export async function openOnnxSession(graph: Graph, bound: Bindings, init: SessionInit): Promise<BindableSession> {
   const runtime = await loadRuntime(init.provider)
   const inPlace = [...graph.outputs.keys()].some(name => bound[name])
   const model = serialize(graph, { ordered: init.provider === 'cpu', ...(inPlace && { sequence: COPY_BARRIER }) })
@@ -20,15 +20,16 @@ export async function openOnnxSession(graph: Graph, bound: Bindings, init: Sessi
   return new OnnxSession(runtime, lease, { graph, bound, inPlace })
 }
 
-class OnnxSession implements Session {
+class OnnxSession implements BindableSession {
   readonly #runtime: Runtime
   readonly #lease: SessionLease
   readonly #inPlace: boolean
   /** Those that are not bound. */
   readonly #inputs: ReadonlyMap<string, Value>
   readonly #outputs: ReadonlyMap<string, Value>
-  readonly #feeds: Readonly<Record<string, Tensor>>
-  readonly #fetches: Readonly<Record<string, Tensor>>
+  readonly #ports: Record<'inputs' | 'outputs', ReadonlyMap<string, Value>>
+  #feeds: Readonly<Record<string, Tensor>> = {}
+  #fetches: Readonly<Record<string, Tensor>> = {}
 
   constructor(
     runtime: Runtime,
@@ -42,8 +43,13 @@ class OnnxSession implements Session {
     const free = (values: ReadonlyMap<string, Value>) => new Map([...values].filter(([name]) => !bound[name]))
     this.#inputs = free(inputs)
     this.#outputs = free(graph.outputs)
-    this.#feeds = this.#tensors(inputs, bound)
-    this.#fetches = this.#tensors(graph.outputs, bound)
+    this.#ports = { inputs, outputs: graph.outputs }
+    this.bind(bound)
+  }
+
+  bind(bound: Bindings): void {
+    this.#feeds = this.#tensors(this.#ports.inputs, bound)
+    this.#fetches = this.#tensors(this.#ports.outputs, bound)
   }
 
   async run(feeds: Bindings): Promise<Readonly<Record<string, Elements>>> {

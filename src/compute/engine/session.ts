@@ -17,6 +17,11 @@ export interface Session {
   release(): Promise<void>
 }
 
+export interface BindableSession extends Session {
+  /** Replaces the memory of all bound inputs and outputs, so that equal layers share a session. */
+  bind(bound: Bindings): void
+}
+
 /** @throws TypeError if one is missing */
 export function requireInputs(names: Iterable<string>, feeds: Bindings): void {
   const missing = [...names].find(name => !feeds[name])

@@ -5,7 +5,7 @@ import { configurable } from '../../core/settings/configurable.ts'
 import { count, keyDocumentation, settings } from '../../core/settings/setting.ts'
 import { normal, zeros } from './initialize.ts'
 import { adapterNames } from './low-rank.ts'
-import type { ModelParameter, NamedTensors, SequenceModel } from './model.ts'
+import type { ModelParameter, ModelPart, NamedTensors, SequenceModel } from './model.ts'
 import type { BaseModel, ModelInit } from './model-kind.ts'
 
 const HU = 'Hu et al. 2021, LoRA, arXiv:2106.09685'
@@ -38,9 +38,18 @@ const options = settings(
 
 export type AdapterSettings = z.output<typeof options>
 
+/** Its `parameters` are the adapter's. `run` also reads those of `base`, which are frozen. */
+export interface AdaptedPart extends ModelPart {
+  readonly base: ModelPart
+}
+
+export interface AdaptedModel extends SequenceModel {
+  readonly parts: readonly AdaptedPart[]
+}
+
 /** A model of text that is a small change of another one. */
 export const adapterModel = Object.assign(
-  configurable(options, given => ({ base }: ModelInit): SequenceModel => {
+  configurable(options, given => ({ base }: ModelInit): AdaptedModel => {
     if (base) return adapted(base, given)
     throw new MurmurError({ code: 'SPECIFICATION_INVALID', message: 'Expected a `base` for the adapter, got none' })
   }),
@@ -51,21 +60,30 @@ export const adapterModel = Object.assign(
  * The model of `base` with low-rank matrices beside its own, which are all that is trained (Hu et al. 2021, arXiv:2106.09685). B is zero
  * at first: training starts from the base.
  */
-function adapted({ model, memory }: BaseModel, { rank, alpha, targets, context }: AdapterSettings): SequenceModel {
+function adapted({ model, memory }: BaseModel, { rank, alpha, targets, context }: AdapterSettings): AdaptedModel {
   if (context > model.context) throw unfit(`\`context\` to be at most ${model.context}`, context)
   const layers = adaptedLayers(model, targets)
   const scaled = (p: NamedTensors): NamedTensors => ({
     ...p,
-    ...Object.fromEntries(layers.map(({ b }) => [b, tf.mul(p[b]!, alpha / rank)])),
+    ...Object.fromEntries(layers.filter(({ b }) => b in p).map(({ b }) => [b, tf.mul(p[b]!, alpha / rank)])),
   })
+  const parameters = layers.flatMap(({ a, b, inputs, outputs, part }) => [
+    { name: a, part, shape: [rank, inputs], initialize: normal(1 / Math.sqrt(inputs)) },
+    { name: b, part, shape: [outputs, rank], initialize: zeros },
+  ])
   return {
     context,
     vocabulary: model.vocabulary,
     frozen: memory,
-    parameters: layers.flatMap(({ a, b, inputs, outputs, part }) => [
-      { name: a, part, shape: [rank, inputs], initialize: normal(1 / Math.sqrt(inputs)) },
-      { name: b, part, shape: [outputs, rank], initialize: zeros },
-    ]),
+    parameters,
+    parts: (model.parts ?? []).map(base => ({
+      base,
+      name: base.name,
+      signature: base.signature,
+      parameters: parameters.filter(({ part }) => part === base.name),
+      input: { ...base.input, shape: base.input.shape.with(0, context) },
+      run: (p, ...rest) => base.run(scaled(p), ...rest),
+    })),
     inputs: batchSize => model.inputs(batchSize).map(input => ({ ...input, shape: [batchSize, context] })),
     tokens: batchSize => batchSize * context,
     loss: (p, batch) => model.loss(scaled(p), batch),

@@ -1,7 +1,12 @@
 import * as tf from '@tensorflow/tfjs-core'
+import { maskRows } from './attention-mask.ts'
+import { tiledAttention } from './tiled-attention.ts'
 
 /** Fewer queries make small, slow products; more blocks save little and copy keys and values more often. */
 const BLOCKS = { leastQueries: 64, most: 4 }
+
+/** From this many tokens on, the attention weights would be a large share of a block's activations. */
+const LEAST_TILED = 512
 
 /**
  * Attention of each position to itself and earlier ones: queries [batch, heads, time, size], keys and values [batch, groups, time, size]
@@ -11,12 +16,13 @@ const BLOCKS = { leastQueries: 64, most: 4 }
  */
 export function causalAttention(queries: tf.Tensor, keys: tf.Tensor, values: tf.Tensor, mask?: tf.Tensor): tf.Tensor {
   const [batch, heads, time, size] = queries.shape as [number, number, number, number]
-  const count = Math.min(BLOCKS.most, Math.floor(time / BLOCKS.leastQueries))
-  const attended = count > 1 ? inBlocks(queries, keys, values, count, mask) : attend(queries, keys, values, mask)
+  const attended = (time < LEAST_TILED ? inBlocks : tiledAttention)(queries, keys, values, mask)
   return tf.reshape(tf.transpose(attended, [0, 2, 1, 3]), [batch * time, heads * size])
 }
 
-function inBlocks(queries: tf.Tensor, keys: tf.Tensor, values: tf.Tensor, count: number, mask?: tf.Tensor): tf.Tensor {
+function inBlocks(queries: tf.Tensor, keys: tf.Tensor, values: tf.Tensor, mask?: tf.Tensor): tf.Tensor {
+  const count = Math.min(BLOCKS.most, Math.floor(queries.shape[2]! / BLOCKS.leastQueries))
+  if (count <= 1) return attend(queries, keys, values, mask)
   const start = (block: number) => Math.floor((block * queries.shape[2]!) / count)
   const lengths = Array.from({ length: count }, (_, block) => start(block + 1) - start(block))
   const upToEachEnd = (whole: tf.Tensor) =>
@@ -39,14 +45,7 @@ function attend(queries: tf.Tensor, keys: tf.Tensor, values: tf.Tensor, mask?: t
     tf.matMul(tf.reshape(queries, [batch, groups, rows, size]), keys, false, true),
     1 / Math.sqrt(size),
   )
-  const hidden = mask ? tf.slice(mask, [time - count, 0], [count, time]) : causalMask(count, time)
+  const hidden = maskRows(count, time, mask)
   const weights = tf.softmax(tf.add(tf.reshape(scores, [batch, heads, count, time]), hidden))
   return tf.reshape(tf.matMul(tf.reshape(weights, [batch, groups, rows, time]), values), queries.shape)
-}
-
-/** The last rows of the causal mask: 0 for a row's own and earlier positions, a large negative number for later ones. */
-function causalMask(rows: number, time: number): tf.Tensor {
-  const values = new Float32Array(rows * time)
-  for (let row = 0; row < rows; row++) values.fill(-1e9, (row + 1) * time - (rows - 1 - row), (row + 1) * time)
-  return tf.tensor2d(values, [rows, time])
 }

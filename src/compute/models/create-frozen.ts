@@ -1,9 +1,17 @@
-import type { FrozenModel } from './frozen-model.ts'
+import { layoutParameters } from '../../core/layout.ts'
+import { BaseWeights } from '../weights/base-weights.ts'
+import type { FrozenModel, StoredBase } from './frozen-model.ts'
 import type { SequenceModel } from './model.ts'
+import type { BaseModel } from './model-kind.ts'
 import { createModel } from './registry.ts'
 
 /** The functions of a frozen model, which continues text. */
 export async function createFrozen({ settings, vocabulary }: Omit<FrozenModel, 'memory'>): Promise<SequenceModel> {
   const model = await createModel(settings)({ data: { kind: 'text', vocabulary }, seed: 0, file: '' })
   return model as SequenceModel // it was opened as one
+}
+
+export async function createBase(base: FrozenModel | StoredBase): Promise<BaseModel> {
+  const model = await createFrozen(base)
+  return { model, memory: base.memory ?? new BaseWeights(layoutParameters(model.parameters), base.tensors) }
 }

@@ -1,4 +1,5 @@
 import type { TextFormat } from '../data/text-format.ts'
+import type { StoredTensor } from '../weights/stored-tensor.ts'
 import type { ModelMemory } from './model-memory.ts'
 import type { ModelConfig } from './registry.ts'
 
@@ -11,10 +12,17 @@ export interface FrozenModel {
   format?: TextFormat
 }
 
+/** The same with its weights still in their file, from which the trainer reads what it needs. */
+export interface StoredBase extends Omit<FrozenModel, 'memory'> {
+  memory?: undefined
+  /** By the names of the model's parameters. */
+  tensors: Readonly<Record<string, StoredTensor>>
+}
+
 /** The models that a run names beside the one that it trains. */
 export interface FrozenModels {
   /** All peers hold it, and none changes it. */
-  base?: FrozenModel
+  base?: FrozenModel | StoredBase
   /** The trained model learns from it. */
   teacher?: FrozenModel
 }

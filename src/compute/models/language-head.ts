@@ -10,12 +10,19 @@ interface LanguageHeadInit extends Pick<ModelPart, 'input'> {
   tied: boolean
 }
 
+/** Computes norm(x) weight^T and nothing else: block-wise training relies on that to take the vocabulary in chunks. */
+export type LanguageHead = ModelPart & Pick<LanguageHeadInit, 'norm' | 'weight'>
+
+export const isLanguageHead = (part: ModelPart): part is LanguageHead => 'weight' in part
+
 /** The last part of a language model, [batch, time, width] -> logits [batch, time, vocabulary]. */
-export const languageHead = ({ input, norm, weight, tied }: LanguageHeadInit): ModelPart => ({
+export const languageHead = ({ input, norm, weight, tied }: LanguageHeadInit): LanguageHead => ({
   name: 'head',
   parameters: [...norm.parameters, ...(tied ? [] : [weight])],
   borrowed: tied ? [weight.name] : [],
   input,
+  norm,
+  weight,
   run(p, x, _training, packing) {
     const needed = packing ? tf.gather(tf.reshape(x, x.shape.slice(1)), packing.rows) : x
     return overRows(norm.run(p, needed), rows => tf.matMul(rows, p[weight.name]!, false, true))

@@ -1,3 +1,7 @@
+import type { BlockwiseComponents } from '../blockwise/block-row.ts'
+import { blockwiseGraph } from '../blockwise/blockwise-graph.ts'
+import { clippedWindows } from '../blockwise/clipped-windows.ts'
+import { isBlockwise } from '../blockwise/prepare-base.ts'
 import { eagerEngine } from '../engine/eager/eager-engine.ts'
 import { type BackendName, isEager, type Precision, type TrainingGraph, type TrainingMemory } from '../engine/engine.ts'
 import { onnxEngine } from '../engine/onnx-engine.ts'
@@ -15,6 +19,8 @@ export interface CompileGraphInit {
   clip?: number | undefined
   /** Where batches hold examples of any length. */
   packing?: ExamplePacking | undefined
+  /** Computes a LoRA model block by block. @default as one graph */
+  plan?: BlockwiseComponents['plan'] | undefined
 }
 
 /**
@@ -26,10 +32,18 @@ export async function compileGraph(
   memory: TrainingMemory,
   init: CompileGraphInit,
 ): Promise<TrainingGraph> {
-  const { backend, threads, precision, batchSize, microBatches, clip, packing } = init
+  const { backend, threads, precision, batchSize, microBatches, clip, packing, plan } = init
+  const together = batchSize / microBatches
+  if (plan && isBlockwise(model) && !isEager(backend)) {
+    const engine = onnxEngine({ backend, threads, precision })
+    const gradients = packing?.scratch ?? memory.gradients
+    const graph = await blockwiseGraph({ engine, plan, memory: { ...memory, gradients } }, model)
+    if (!packing) return clip === undefined ? graph : clippedWindows(graph, memory, { context: model.context, clip })
+    // One graph serves all shapes.
+    return await exampleGraph({ compileTraining: async () => graph }, model, memory, { ...packing, together, clip })
+  }
   if (clip !== undefined && !packing) return await compileClippedSums(model, memory, { ...init, clip })
   const engine = isEager(backend) ? await eagerEngine(backend) : onnxEngine({ backend, threads, precision })
-  const together = batchSize / microBatches
   return packing
     ? await exampleGraph(engine, model, memory, { ...packing, together, clip })
     : await engine.compileTraining(model, together, memory)

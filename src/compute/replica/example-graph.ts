@@ -34,7 +34,7 @@ interface ExampleGraphInit extends ExamplePacking {
 
 /** A training graph for batches of examples. Every trained token has the same weight, however the batch is divided into passes. */
 export async function exampleGraph(
-  engine: Engine,
+  engine: Pick<Engine, 'compileTraining'>,
   model: Model,
   memory: TrainingMemory,
   init: ExampleGraphInit,

@@ -8,7 +8,7 @@ import { zeroBatch } from '../engine/zero-batch.ts'
 import type { Model } from '../models/model.ts'
 import { createOptimizer, type OptimizerConfig } from '../optim/registry.ts'
 import { type Protection, privateGraph } from '../privacy/private-graph.ts'
-import { compileGraph } from './compile-graph.ts'
+import { type CompileGraphInit, compileGraph } from './compile-graph.ts'
 import { deviceReplica } from './device-replica.ts'
 import type { ExamplePacking } from './example-graph.ts'
 import { HostReplica } from './host-replica.ts'
@@ -16,7 +16,7 @@ import { rehearse } from './rehearse.ts'
 import type { Replica } from './replica.ts'
 import { SharingGraph } from './sharing-graph.ts'
 
-export interface OpenReplicaInit {
+export interface OpenReplicaInit extends Pick<CompileGraphInit, 'plan'> {
   model: Model
   layout: ParameterLayout
   /** Initial parameters, in the arena. */
@@ -46,7 +46,7 @@ export interface OpenReplicaInit {
 }
 
 /**
- * Opens a replica on a backend: in the device's memory if ONNX Runtime can keep tensors there (`webgpu`), else in main
+ * Opens a replica on a backend: in the device's memory if ONNX Runtime can keep tensors there (`webgpu`, as one graph), else in main
  * memory.
  * @throws MurmurError `KERNEL_UNSUPPORTED`, `BACKEND_UNAVAILABLE`, `USAGE`
  */
@@ -54,16 +54,16 @@ export async function openReplica(backend: BackendName, init: OpenReplicaInit): 
   const used = {
     mixed: init.precision === 'mixed',
     gradientAveraging: init.averagesGradients === true,
-    examples: init.packing !== undefined,
+    examples: init.packing !== undefined && !init.plan,
     someExperts: init.trains !== undefined,
     privacy: init.protection !== undefined,
   }
   requireCombinable({ ...used, [backend]: true }, { backend, precision: init.precision, trains: init.trains })
-  if (backend === 'webgpu' && !init.protection) return await deviceReplica(backend, init.parameters, init)
+  if (backend === 'webgpu' && !init.protection && !init.plan) return await deviceReplica(backend, init.parameters, init)
   const { model, layout, parameters, arena, microBatches, gradientClip, trains, threads, protection } = init
   const compileFor = async (memory: TrainingMemory, count = 1) => {
     const open = () => compileGraph(model, memory, { ...init, backend, threads: count, clip: protection?.plan.clip })
-    const mayUseGpu = backend === 'cuda' || backend === 'tensorflow'
+    const mayUseGpu = backend !== 'cpu' && backend !== 'javascript'
     const graph = mayUseGpu
       ? await rehearse(backend, init.precision, async () => runOnce(await open(), init))
       : await open()

@@ -2,6 +2,7 @@ import type { Arena } from '../../core/arena.ts'
 import type { Clock } from '../../core/clock.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
 import { random } from '../../core/random.ts'
+import type { BasePlan } from '../blockwise/prepare-base.ts'
 import { epochSteps, type OpenData } from '../data/open-data.ts'
 import { batchesOf } from '../data/routing/routed-batch.ts'
 import type { Model } from '../models/model.ts'
@@ -32,6 +33,7 @@ export interface AssembleTrainerComponents {
   position?: () => number
   /** What makes the replica's gradients private. */
   protection?: Protection | undefined
+  plan?: BasePlan | undefined
   stage?: LocalTrainerComponents['stage']
   slice?: LocalTrainerComponents['slice']
 }
@@ -41,7 +43,7 @@ export interface AssembleTrainerComponents {
  * @param stream distinguishes peers that share a partition
  */
 export function assembleTrainer(
-  { config, model, data, replica, arena, clock, position, protection, stage, slice }: AssembleTrainerComponents,
+  { config, model, data, replica, arena, clock, position, protection, plan, stage, slice }: AssembleTrainerComponents,
   stream: string | number,
 ): Trainer {
   const description = data.describe()
@@ -72,6 +74,7 @@ export function assembleTrainer(
         tokensPerStep,
         bytesPerToken: description.kind === 'text' ? description.bytesPerToken : undefined,
         feedback: replica.feedback !== undefined,
+        ...(plan && { memory: { summary: plan.summary, warning: plan.warning } }),
         privacy: protection?.plan,
       },
       learningRate: config.optimizer.learningRate,

@@ -4,6 +4,7 @@ import { MurmurError } from '../../core/errors.ts'
 import { trainedShards } from '../../core/expert-layout.ts'
 import { threadShare } from '../../core/machine-share.ts'
 import { SecretRandom } from '../../core/secret-random.ts'
+import { isBlockwise } from '../blockwise/prepare-base.ts'
 import type { Tokenising } from '../data/tokenise.ts'
 import { orderBackends } from '../engine/create-engine.ts'
 import { type BackendNotice, onFirstBackend } from '../engine/fallback.ts'
@@ -17,6 +18,7 @@ import { assembleTrainer, initialParameters } from './assemble-trainer.ts'
 import { requireTrainingMemory } from './estimate-memory.ts'
 import { type OpenRun, openRun } from './open-run.ts'
 import { partTrainer } from './part-trainer.ts'
+import { planBase } from './plan-base.ts'
 import { protectedData } from './protected-data.ts'
 import type { Trainer } from './trainer.ts'
 import type { TrainerConfig } from './trainer-config.ts'
@@ -64,7 +66,7 @@ async function buildOn(run: OpenRun, config: TrainerConfig, init: BuildTrainerIn
   const { backend = 'cpu', threads, precision = 'float32', microBatches = 1, strict } = compute
   const order = stage || slice ? undefined : await orderBackends(backend, { threads, signal: init.signal })
   const isOnGpu = ['cuda', 'webgpu', 'tensorflow'].includes(order?.names[0] ?? 'cpu')
-  await requireTrainingMemory(run, config, !isOnGpu && !init.evaluatesOnly)
+  await requireTrainingMemory(run, config, !isOnGpu && !init.evaluatesOnly && !isBlockwise(model))
   const parameters = initialParameters(slice ?? model, layout, config.seed, arena)
   if (!order) {
     const cores = threads ?? (await threadShare())
@@ -79,6 +81,7 @@ async function buildOn(run: OpenRun, config: TrainerConfig, init: BuildTrainerIn
     microBatches,
     optimizer: config.optimizer,
     gradientClip: config.gradientClip,
+    averagesGradients: config.averagesGradients,
     precision,
     trains: config.own.trains && trainedShards(layout, config.own.trains),
     feedback,
@@ -87,10 +90,13 @@ async function buildOn(run: OpenRun, config: TrainerConfig, init: BuildTrainerIn
     packing: packingOf(data, arena, layout.length),
   }
   const components = { config, model, data, arena, protection, clock: systemClock }
-  const path = await onFirstBackend(order, { strict, onNotice: init.onNotice }, name => openReplica(name, replicaInit))
+  const { path, plan } = await onFirstBackend(order, { strict, onNotice: init.onNotice }, async name => {
+    const plan = await planBase(run, config, { ...init, backend: name })
+    return { plan, path: await openReplica(name, { ...replicaInit, plan }) }
+  })
   const { experts, stream, partition } = config.own
   const replica = experts ? await ExpertReplica.open(path, experts.hosted, arena) : path
-  return assembleTrainer({ ...components, replica }, stream ?? partition.index)
+  return assembleTrainer({ ...components, replica, plan }, stream ?? partition.index)
 }
 
 function requireDivisible(batch: number, microBatches: number): void {

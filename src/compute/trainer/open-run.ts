@@ -9,11 +9,11 @@ import { makeOwnRouter, makeRouter } from '../data/routing/make-router.ts'
 import { type TextConfig, textData } from '../data/text-data.ts'
 import type { TokenCacheInit } from '../data/token-cache.ts'
 import { vocabularyAlone } from '../data/vocabulary-alone.ts'
-import { createFrozen } from '../models/create-frozen.ts'
+import { createBase } from '../models/create-frozen.ts'
 import { distilled } from '../models/distilled.ts'
 import { locateModule } from '../models/load-module.ts'
 import type { Model, SequenceModel } from '../models/model.ts'
-import type { BaseModel, ModelFactory } from '../models/model-kind.ts'
+import type { ModelFactory } from '../models/model-kind.ts'
 import { createModel, expertsOf, mixtureOf } from '../models/registry.ts'
 import { cutSlices, type Slice } from '../models/slices.ts'
 import { cutStages, type Stage } from '../models/stages.ts'
@@ -47,7 +47,7 @@ export async function openRun(config: TrainerConfig, { model: factory, ...cache 
   try {
     if (data.lengths !== undefined) requireSuitsExamples(config)
     const create = factory ?? createModel(config.model)
-    const base = await openBase(config)
+    const base = config.own.models?.base && (await createBase(config.own.models.base))
     const created = await create({ data: data.describe(), seed: config.seed, file: moduleFile(config), base })
     const model = await taught(created, config)
     if (config.division) return { data, model, ...hostedPart(model, config.division, config) }
@@ -70,11 +70,6 @@ function requireSuitsExamples({ model, division, distillation }: TrainerConfig):
     slices: division?.kind === 'slice',
     module: model.kind === 'module',
   })
-}
-
-async function openBase({ own }: TrainerConfig): Promise<BaseModel | undefined> {
-  const base = own.models?.base
-  return base && { model: await createFrozen(base), memory: base.memory }
 }
 
 /** The model as it is trained. @throws MurmurError `MODEL_MISSING` where the run's teacher was not opened */

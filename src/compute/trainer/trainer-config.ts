@@ -31,6 +31,8 @@ export interface TrainerConfig {
   division?: Division | undefined
   /** How the model learns from the teacher in `own.models`. @default it learns from the data alone */
   distillation?: DistillationSettings | undefined
+  /** Whether peers average their gradients, which the backend must then hand out. @default false */
+  averagesGradients?: boolean | undefined
   /** Batches of one evaluation. */
   validationBatches: number
   /** Settings of this peer alone. */
@@ -84,7 +86,7 @@ export interface ComputeInit {
    * @default 1
    */
   microBatches?: number
-  /** Bytes that parameters, gradients and optimizer state may take. @default no limit */
+  /** Bytes that parameters, gradients and optimizer state may take; when fine-tuning, the whole process. @default no limit */
   memory?: number | undefined
   /** Precision of traced graphs. @default 'float32' */
   precision?: Precision

@@ -1,11 +1,12 @@
 import { formatOfModel } from '../../compute/data/text-format.ts'
-import type { FrozenModels } from '../../compute/models/frozen-model.ts'
+import type { FrozenModel, FrozenModels } from '../../compute/models/frozen-model.ts'
+import { storedBase } from '../../pretrained/gguf/locate-tensors.ts'
 import { openGguf } from '../../pretrained/gguf/open-gguf.ts'
 import { frozenModels } from '../specification/frozen-models.ts'
 import type { ModelFile } from '../specification/model-file-settings.ts'
 
 /**
- * Opens the models that a run names and does not train, in memory that threads share.
+ * Opens the models that a run names and does not train. A teacher is loaded into memory that threads share; the trainer reads the base.
  * @param pathOf where this machine keeps a file, checked by its hash
  * @throws MurmurError see `openGguf`; whatever `pathOf` throws
  */
@@ -15,8 +16,14 @@ export async function openFrozenModels(
 ): Promise<FrozenModels> {
   const opened: FrozenModels = {}
   for (const { key, file } of frozenModels(specification)) {
-    const { settings, model, memory, ...text } = await openGguf(await pathOf(file))
-    opened[key] = { settings, vocabulary: model.vocabulary, memory, format: formatOfModel(text) }
+    const path = await pathOf(file)
+    if (key === 'base') opened.base = await storedBase(path)
+    else opened.teacher = await openTeacher(path)
   }
   return opened
+}
+
+async function openTeacher(path: string): Promise<FrozenModel> {
+  const { settings, model, memory, ...text } = await openGguf(path)
+  return { settings, vocabulary: model.vocabulary, memory, format: formatOfModel(text) }
 }

@@ -1,26 +1,29 @@
-import type { RowOrder } from '../../compute/weights/row-order.ts'
+import { formatOfModel } from '../../compute/data/text-format.ts'
+import type { StoredBase } from '../../compute/models/frozen-model.ts'
+import type { StoredTensor } from '../../compute/weights/stored-tensor.ts'
 import { layoutParameters, type TensorSpec } from '../../core/layout.ts'
 import { invalidModel } from '../invalid-model.ts'
+import { createDescribed } from '../load-model.ts'
 import { readStored } from './describe-gguf.ts'
 import { readIndex, shardPath, withGgufFile } from './gguf-file.ts'
 import { INDEX_EXTENSION, placeInShards } from './gguf-shards.ts'
 import { requireTensors } from './gguf-weights.ts'
-
-interface StoredTensor {
-  path: string
-  offset: number
-  format: string
-  shape: readonly number[]
-  order: RowOrder
-}
+import { describeGguf } from './open-gguf.ts'
 
 /**
- * Where each parameter of a model is on disk, for a thread that reads weights itself.
+ * A base model without its weights, for a thread that reads them itself.
  * @param path a single GGUF file or an index of shards, as the model cache keeps them
- * @param parameters all of the model's
- * @throws MurmurError `CHECKPOINT_INVALID`, `STORAGE_FAILED`
+ * @throws MurmurError `CHECKPOINT_INVALID`, `TOKENIZER_INVALID`, `STORAGE_FAILED`
  */
-export async function locateGgufTensors(
+export async function storedBase(path: string): Promise<StoredBase> {
+  const described = await describeGguf(path)
+  const { settings, model } = await createDescribed(described)
+  const locate = await locateGgufTensors(path, model.parameters)
+  const tensors = Object.fromEntries(model.parameters.map(({ name }) => [name, locate(name)]))
+  return { settings, vocabulary: model.vocabulary, tensors, format: formatOfModel(described) }
+}
+
+async function locateGgufTensors(
   path: string,
   parameters: readonly TensorSpec[],
 ): Promise<(parameter: string) => StoredTensor> {

@@ -1,6 +1,6 @@
 import { nextTurn } from '../../../core/next-turn.ts'
 import type { Graph } from '../graph.ts'
-import { allOrNone, type Bindings, releaseAll, type Session } from '../session.ts'
+import { allOrNone, type BindableSession, type Bindings, releaseAll } from '../session.ts'
 import { compileLoops } from './compile-loops.ts'
 import { GraphMemory } from './graph-memory.ts'
 import { planMemory } from './memory-plan.ts'
@@ -18,37 +18,50 @@ export async function openFusedSession(
   graph: Graph,
   bound: Bindings,
   leastSaved = LEAST_SAVED,
-): Promise<Session | undefined> {
+): Promise<BindableSession | undefined> {
   if (graph.nodes.some(({ outputs }) => outputs[0]!.dtype === 'float16')) return undefined
   const parts = partsOf(graph, leastSaved)
   if (!parts.some(({ loop }) => loop)) return undefined
   const plan = planMemory(graph, parts)
   const workspace = workspaceOf(plan.bytes)
   if (!workspace) return undefined
-  const memory = new GraphMemory(graph, bound, plan, workspace.buffer)
   const loops = compileLoops(parts, plan, workspace)
   const others = parts.filter(({ loop }) => !loop)
-  const models = await allOrNone(others.map(part => openPartModel(part, value => memory.of(value))))
-  const steps = parts.flatMap((part, at) => [
-    ...memory.loads(part.reads.filter(value => plan.firstUses.get(value) === at)),
-    loops.get(part) ?? models[others.indexOf(part)]!.run,
-    ...memory.stores(part.writes),
-  ])
-  return new FusedSession({ memory, steps, models })
+  const models = await allOrNone(others.map(openPartModel))
+  const programFor = (bindings: Bindings): Program => {
+    const memory = new GraphMemory(graph, bindings, plan, workspace.buffer)
+    const steps = parts.flatMap((part, at) => [
+      ...memory.loads(part.reads.filter(value => plan.firstUses.get(value) === at)),
+      loops.get(part) ?? models[others.indexOf(part)]!.bind(value => memory.of(value)),
+      ...memory.stores(part.writes),
+    ])
+    return { memory, steps, models, rebound: programFor }
+  }
+  try {
+    return new FusedSession(programFor(bound))
+  } catch (error) {
+    await releaseAll(models)
+    throw error
+  }
 }
 
 interface Program {
   memory: GraphMemory
   steps: readonly (() => void)[]
   models: readonly PartModel[]
+  rebound(bound: Bindings): Program
 }
 
-class FusedSession implements Session {
+class FusedSession implements BindableSession {
   /** Undefined after the release: it refers to the workspace, which only the garbage collector frees. */
   #program: Program | undefined
 
   constructor(program: Program) {
     this.#program = program
+  }
+
+  bind(bound: Bindings): void {
+    this.#program = this.#program?.rebound(bound)
   }
 
   async run(feeds: Bindings): Promise<Bindings> {

@@ -11,8 +11,8 @@ import type { Part } from './parts.ts'
 
 /** A part of a graph in onnxruntime. */
 export interface PartModel {
-  /** Returns when the part's results are in their memory. */
-  run(): void
+  /** The function returns when the part's results are in their memory. */
+  bind(memoryOf: (value: Value) => ConstantData): () => void
   release(): Promise<void>
 }
 
@@ -23,29 +23,30 @@ const models = new Leases<Binding.InferenceSession>(native => native.dispose())
  * would check the arguments of each again, and wait for a turn of the event loop.
  * @throws MurmurError `BACKEND_UNAVAILABLE` if the native library does not load
  */
-export async function openPartModel(part: Part, memoryOf: (value: Value) => ConstantData): Promise<PartModel> {
+export async function openPartModel(part: Part): Promise<PartModel> {
   const model = serialize(graphOf(part), { ordered: true, sequence: COPY_BARRIER })
   const { native, release } = await models.lease(sha256Of(model), () => compile(model))
+  return { bind: memoryOf => runner(native, part, memoryOf), release }
+}
+
+function runner(native: Binding.InferenceSession, part: Part, memoryOf: (value: Value) => ConstantData): () => void {
   // What the native module reads of a tensor. In the package's class these are getters, which take longer.
   const tensor = (value: Value) => ({ location: 'cpu', type: value.dtype, dims: value.shape, data: memoryOf(value) })
   const named = (values: readonly Value[], nameOf: (index: number) => string) =>
     Object.fromEntries(values.map((value, i) => [nameOf(i), tensor(value) as Tensor]))
   const feeds = named(part.reads, readName)
   const fetches = { [COPY_BARRIER]: null, ...named(part.writes, writtenName) }
-  return {
-    run() {
-      // The stack trace of the barrier's error would take a quarter of the time of a call.
-      const { stackTraceLimit } = Error
-      Error.stackTraceLimit = 0
-      try {
-        native.run(feeds, fetches, {})
-      } catch (error) {
-        if (!isAtBarrier(error)) throw error
-      } finally {
-        Error.stackTraceLimit = stackTraceLimit
-      }
-    },
-    release,
+  return () => {
+    // The stack trace of the barrier's error would take a quarter of the time of a call.
+    const { stackTraceLimit } = Error
+    Error.stackTraceLimit = 0
+    try {
+      native.run(feeds, fetches, {})
+    } catch (error) {
+      if (!isAtBarrier(error)) throw error
+    } finally {
+      Error.stackTraceLimit = stackTraceLimit
+    }
   }
 }
 

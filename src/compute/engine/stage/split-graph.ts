@@ -53,6 +53,10 @@ function dependents(graph: Graph, input: string): Set<Value> {
   return found
 }
 
+/** As in a layer with a LoRA adapter. To compute it again, both products would have to be kept. */
+const isSumOfProducts = ({ op, inputs }: Node): boolean =>
+  op === 'Add' && inputs.every(({ node }) => node.op === 'MatMul')
+
 /** What has to be kept for the values that the backward pass reads. The others are computed again. */
 function keptValues(read: readonly Value[], after: ReadonlySet<Value>): ReadonlySet<Value> {
   const kept = new Set<Value>()
@@ -62,7 +66,7 @@ function keptValues(read: readonly Value[], after: ReadonlySet<Value>): Readonly
     const { node, dtype } = value
     const isFree = node.op === 'Constant' || node.op === 'Input'
     if (isFree || after.has(value) || kept.has(value) || repeated.has(node)) continue
-    if (dtype === 'float32' && !cheap.has(node.op)) kept.add(value)
+    if (dtype === 'float32' && (!cheap.has(node.op) || isSumOfProducts(node))) kept.add(value)
     else {
       repeated.add(node)
       open.push(...node.inputs)

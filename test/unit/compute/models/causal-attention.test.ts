@@ -20,17 +20,21 @@ const reference: typeof causalAttention = (queries, keys, values) => {
   return tf.reshape(tf.transpose(attended, [0, 2, 1, 3]), [BATCH * time, HEADS * SIZE])
 }
 
-test('blocks of unequal length have the result and the gradients of the whole sequence', async t => {
-  await registerGradients()
-  const time = 197
-  const inputs = [HEADS, GROUPS, GROUPS].map((heads, i) =>
-    tf.randomNormal([BATCH, heads, time, SIZE], 0, 1, 'float32', i + 1),
-  )
-  const dy = tf.randomNormal([BATCH * time, HEADS * SIZE], 0, 1, 'float32', 4)
-  const [found, expected] = [causalAttention, reference].map(attention => {
-    const { value, grads } = tf.valueAndGrads((q, k, v) => attention(q!, k!, v!))(inputs, dy)
-    return [value, ...grads]
+for (const [kind, time] of [
+  ['blocks', 197],
+  ['tiles', 523],
+] as const) {
+  test(`${kind} of unequal length have the result and the gradients of the whole sequence`, async t => {
+    await registerGradients()
+    const inputs = [HEADS, GROUPS, GROUPS].map((heads, i) =>
+      tf.randomNormal([BATCH, heads, time, SIZE], 0, 1, 'float32', i + 1),
+    )
+    const dy = tf.randomNormal([BATCH * time, HEADS * SIZE], 0, 1, 'float32', 4)
+    const [found, expected] = [causalAttention, reference].map(attention => {
+      const { value, grads } = tf.valueAndGrads((q, k, v) => attention(q!, k!, v!))(inputs, dy)
+      return [value, ...grads]
+    })
+    for (const [i, tensor] of found!.entries())
+      t.true(tf.max(tf.abs(tf.sub(tensor, expected![i]!))).dataSync()[0]! < 1e-4)
   })
-  for (const [i, tensor] of found!.entries())
-    t.true(tf.max(tf.abs(tf.sub(tensor, expected![i]!))).dataSync()[0]! < 1e-4)
-})
+}

@@ -1,0 +1,147 @@
+import type { ParameterLayout } from '../../core/layout.ts'
+import type { Batch, TrainingMemory } from '../engine/engine.ts'
+import type { Bindings } from '../engine/session.ts'
+import { feedsOf, parameterName, views } from '../engine/signature.ts'
+import { sumsIn } from '../engine/stage/accumulate.ts'
+import { INPUT_GRADIENT, OUTPUT, OUTPUT_GRADIENT } from '../engine/stage/joint-graph.ts'
+import type { TracedEngine } from '../engine/training-graph.ts'
+import type { AdaptedPart } from '../models/adapter.ts'
+import { slotOf } from '../models/model-memory.ts'
+import type { BaseWeights, WeightRange } from '../weights/base-weights.ts'
+import { Scratch } from '../weights/scratch.ts'
+import { Programs } from './programs.ts'
+import {
+  denseWeights,
+  isEmbedding,
+  type PassShape,
+  signatureOf,
+  type TracedPart,
+  tracePart,
+  widthOf,
+} from './trace-part.ts'
+
+export interface BlockwiseComponents {
+  engine: TracedEngine
+  /** Of the adapter. */
+  memory: TrainingMemory
+  plan: {
+    weights: BaseWeights
+    /** Gradient checkpointing (Chen et al. 2016, arXiv:1604.06174): only each block's input is kept for the backward pass. */
+    recomputes: boolean
+  }
+}
+
+interface Step {
+  part: AdaptedPart
+  traced: TracedPart
+  inputs: Batch
+  /** Absent if they are recomputed. */
+  kept: Bindings | undefined
+}
+
+/** What a forward pass leaves for its backward pass. It can be used again afterwards. */
+export class Tape {
+  readonly scratch = new Scratch()
+  steps: Step[] = []
+}
+
+/**
+ * Adjacent parts of an adapted model, computed one at a time, so that only one has its weights in float32. Equal blocks share their
+ * compiled graphs. Calls must not overlap, and a result is valid until the next call.
+ */
+export class BlockRow {
+  readonly #c: BlockwiseComponents
+  readonly #parts: readonly AdaptedPart[]
+  readonly #programs: Programs
+  readonly #traced = new Map<string, TracedPart>()
+  readonly #streams = new Scratch()
+  readonly #activations = new Scratch()
+
+  constructor(components: BlockwiseComponents, parts: readonly AdaptedPart[]) {
+    this.#c = components
+    this.#parts = parts
+    this.#programs = new Programs(components.engine)
+  }
+
+  /**
+   * @param batch `inputs`, which are tokens or activations. Packed examples add `positions` and `mask`, which a tape refers to.
+   * @param tape for a backward pass
+   */
+  async forward({ inputs, positions, mask }: Batch, rows: number, tape?: Tape): Promise<Float32Array> {
+    const { weights, recomputes } = this.#c.plan
+    const first = this.#parts[0]!
+    const length = inputs!.length * (isEmbedding(first) ? widthOf(first) : 1)
+    const traced = await this.#trace({ rows, time: length / widthOf(first) / rows, packed: mask !== undefined })
+    const saved = tape?.scratch.floats(traced.flatMap(({ kept }) => [length, ...(recomputes ? [] : kept.values())]))
+    const streams = this.#streams.floats([length, length])
+    const steps = this.#parts.map(
+      (part, i): Step => ({
+        part,
+        traced: traced[i]!,
+        inputs: { inputs: saved?.shift() ?? streams[i % 2]!, ...(mask && { positions: positions!, mask }) },
+        kept: saved && !recomputes ? named(traced[i]!.kept.keys(), saved.splice(0, traced[i]!.kept.size)) : undefined,
+      }),
+    )
+    const start = steps[0]!.inputs.inputs as Float32Array
+    if (isEmbedding(first)) weights.gather(first.base.parameters[0]!.name, inputs!, start)
+    else start.set(inputs!)
+    const output = streams[steps.length % 2]!
+    for (const [i, step] of steps.entries()) {
+      const next = steps[i + 1]
+      await this.#programs.run(step.traced.forward, {
+        ...(await this.#bind(step, next)),
+        [OUTPUT]: next?.inputs.inputs ?? output,
+      })
+    }
+    if (tape) tape.steps = steps
+    return output
+  }
+
+  /** Adds the adapter's gradients to those in memory. @returns the gradient of the first block's input */
+  async backward(tape: Tape, outputGradient: Float32Array): Promise<Float32Array> {
+    const steps = tape.steps.filter(({ traced }) => traced.backward).reverse()
+    const streams = this.#streams.floats([outputGradient.length, outputGradient.length])
+    streams[0]!.set(outputGradient)
+    for (const [i, step] of steps.entries()) {
+      const [from, to] = [streams[i % 2]!, streams[(i + 1) % 2]!]
+      const bound = await this.#bind(step, steps[i + 1])
+      if (!step.kept) await this.#programs.run(step.traced.forward, { ...bound, [OUTPUT]: to })
+      await this.#programs.run(step.traced.backward!, { ...bound, [OUTPUT_GRADIENT]: from, [INPUT_GRADIENT]: to })
+    }
+    return streams[steps.length % 2]!
+  }
+
+  async release(): Promise<void> {
+    await this.#programs.release()
+  }
+
+  async #trace(shape: PassShape): Promise<TracedPart[]> {
+    const keyOf = (part: AdaptedPart): string => JSON.stringify(shape) + signatureOf(part)
+    for (const part of this.#parts) {
+      if (!this.#traced.has(keyOf(part))) this.#traced.set(keyOf(part), await tracePart(part, shape, this.#c.engine))
+    }
+    return this.#parts.map(part => this.#traced.get(keyOf(part))!)
+  }
+
+  async #bind({ part, traced, inputs, kept }: Step, next: Step | undefined): Promise<Bindings> {
+    const { memory, plan } = this.#c
+    const rangesOf = (of: AdaptedPart): WeightRange[] => denseWeights(of).map(({ name }) => plan.weights.rangeOf(name))
+    const weights = await plan.weights.load(rangesOf(part), next && rangesOf(next.part))
+    const adapter: ParameterLayout = {
+      ...memory.layout,
+      tensors: traced.adapter.tensors.map(({ name }, i) => ({
+        ...slotOf(memory.layout, part.parameters[i]!.name),
+        name,
+      })),
+    }
+    return {
+      ...feedsOf({ ...inputs, ...named(traced.weights, weights) }),
+      ...views(adapter, memory.parameters, parameterName),
+      ...sumsIn(adapter, memory.gradients),
+      ...(kept ?? named(traced.kept.keys(), this.#activations.floats([...traced.kept.values()]))),
+    }
+  }
+}
+
+const named = (names: Iterable<string>, vectors: readonly Float32Array[]): Bindings =>
+  Object.fromEntries(Array.from(names, (name, i) => [name, vectors[i]!]))

@@ -1,0 +1,68 @@
+import type { Batch, TrainingGraph } from '../engine/engine.ts'
+import { type Measurement, meanMeasurement } from '../engine/measurement.ts'
+import { microBatches } from '../engine/micro-batches.ts'
+import { Orthogonalizers } from '../engine/orthogonalize.ts'
+import { loadRuntime } from '../engine/runtime.ts'
+import { releaseAll } from '../engine/session.ts'
+import type { AdaptedModel } from '../models/adapter.ts'
+import { BlockRow, type BlockwiseComponents, Tape } from './block-row.ts'
+import { ChunkedHead } from './chunked-head.ts'
+
+/** More tokens in a pass need more memory, and are no faster. */
+const MOST_TOKENS = 1024
+
+/** Windows of text that are computed together: a divisor of `batchSize`. */
+export function rowsPerPass(batchSize: number, context: number): number {
+  let rows = Math.max(1, Math.min(batchSize, Math.floor(MOST_TOKENS / context)))
+  while (batchSize % rows !== 0) rows--
+  return rows
+}
+
+/**
+ * A training graph that computes an adapted model block by block. A batch has any number of windows of text, or is one row of packed
+ * examples of any length.
+ * @throws MurmurError `BACKEND_UNAVAILABLE`
+ */
+export async function blockwiseGraph(
+  components: BlockwiseComponents,
+  { parts, context }: AdaptedModel,
+): Promise<TrainingGraph> {
+  const { engine, memory } = components
+  await loadRuntime(engine.backend)
+  const row = new BlockRow(components, parts.slice(0, -1))
+  const head = new ChunkedHead(components, parts.at(-1)!)
+  const orthogonalizers = new Orthogonalizers(engine)
+  const tape = new Tape()
+  const divide = (batch: Batch): { rows: number; passes: Batch[] } => {
+    const count = batch.mask ? 1 : batch.inputs!.length / context
+    const rows = rowsPerPass(count, context)
+    return { rows, passes: microBatches(batch, count / rows) }
+  }
+  return {
+    backend: engine.backend,
+    threads: engine.threads,
+    activationBytes: undefined,
+    async lossAndGradients(batch, { lossScale = 1 } = {}) {
+      const { rows, passes } = divide(batch)
+      const { gradients } = memory
+      let mean = 0
+      gradients.fill(0)
+      for (const pass of passes) {
+        const inputs = await row.forward(pass, rows, tape)
+        const { loss, gradient } = await head.lossAndGradients({ ...pass, inputs }, lossScale / passes.length)
+        await row.backward(tape, gradient)
+        mean += loss / passes.length
+      }
+      if (lossScale !== 1) for (let i = 0; i < gradients.length; i++) gradients[i]! /= lossScale
+      return mean
+    },
+    async evaluate(batch) {
+      const { rows, passes } = divide(batch)
+      const measured: Measurement[] = []
+      for (const pass of passes) measured.push(await head.evaluate({ ...pass, inputs: await row.forward(pass, rows) }))
+      return meanMeasurement(measured)
+    },
+    orthogonalize: (vector, layout = memory.layout) => orthogonalizers.run(vector, layout),
+    release: () => releaseAll([row, head, orthogonalizers]),
+  }
+}

@@ -1,0 +1,27 @@
+import { addScaled } from '../../core/vector.ts'
+import type { TrainingGraph, TrainingMemory } from '../engine/engine.ts'
+import { microBatches } from '../engine/micro-batches.ts'
+import { clipping } from '../optim/clip.ts'
+
+/** For DP-SGD on text: the gradient is the sum of the windows' own, each clipped to the norm `clip`. The loss is their mean. */
+export function clippedWindows(
+  graph: TrainingGraph,
+  { gradients }: TrainingMemory,
+  { context, clip }: { context: number; clip: number },
+): TrainingGraph {
+  const sum = new Float32Array(gradients.length)
+  return {
+    ...graph,
+    async lossAndGradients(batch, init) {
+      const windows = microBatches(batch, batch.inputs!.length / context)
+      let loss = 0
+      sum.fill(0)
+      for (const window of windows) {
+        loss += (await graph.lossAndGradients(window, init)) / windows.length
+        addScaled(sum, gradients, clipping(gradients, clip).scale)
+      }
+      gradients.set(sum)
+      return loss
+    },
+  }
+}

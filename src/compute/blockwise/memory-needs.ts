@@ -1,0 +1,99 @@
+import { bytesOf, type Graph } from '../engine/graph.ts'
+import { activationBytes } from '../engine/liveness.ts'
+import type { AdaptedPart } from '../models/adapter.ts'
+import { isLanguageHead } from '../models/language-head.ts'
+import type { BaseWeights, WeightRange } from '../weights/base-weights.ts'
+import { traceChunk, VOCABULARY_CHUNK } from './softmax-chunk.ts'
+import { denseWeights, isEmbedding, type PassShape, signatureOf, tracePart, widthOf } from './trace-part.ts'
+
+const FLOAT = Float32Array.BYTES_PER_ELEMENT
+
+/** ONNX Runtime's arenas over the live values of their graphs. Measured, as are the next two. */
+const ARENA_FACTOR = 1.75
+/** A constant lies in the traced graph, in the serialised one and in the runtime. */
+const CONSTANT_COPIES = 3
+/** The runtime's library, its threads and generated code. */
+const RUNTIME_BYTES = 90e6
+/** Buffers of the residual stream's size that `BlockRow` and `ChunkedHead` work in. */
+const STREAMS = 12
+
+export interface Workload {
+  /** Those that this peer computes. */
+  parts: readonly AdaptedPart[]
+  /** Of all passes that may occur. */
+  shapes: readonly PassShape[]
+  /** Passes between their forward and backward halves, at most; 0 for evaluation alone. */
+  tapes: number
+}
+
+/** In bytes. */
+export interface MemoryNeeds {
+  /** Needed under every plan. */
+  working: number
+  /** What keeping all activations adds. */
+  activations: number
+  /** Room for the largest part in float32, and for reading it from disk. */
+  expanded: number
+  readAhead: number
+  /** Those that every pass reads whole come first. */
+  tensors: readonly { name: string; format: string; float32: number; stored: number }[]
+}
+
+export const total = (values: Iterable<number>): number => [...values].reduce((sum, value) => sum + value, 0)
+
+/** Traces one block of each kind, for the largest shape. */
+export async function memoryNeeds(weights: BaseWeights, workload: Workload): Promise<MemoryNeeds> {
+  const { parts } = workload
+  const loads = parts.map(part => loadedAtOnce(weights, part))
+  const largest = (bytes: (range: WeightRange) => number): number =>
+    Math.max(...loads.map(ranges => total(ranges.map(bytes))))
+  const names = parts
+    .toSorted((a, b) => Number(isEmbedding(a)) - Number(isEmbedding(b)))
+    .flatMap(({ base }) => [...base.parameters.map(({ name }) => name), ...(base.borrowed ?? [])])
+  return {
+    ...(await activationNeeds(workload)),
+    expanded: largest(({ length }) => FLOAT * length),
+    readAhead: largest(range => weights.storedBytes(range)),
+    tensors: [...new Set(names)].map(name => {
+      const range = weights.rangeOf(name)
+      return { name, format: weights.formatOf(name), float32: FLOAT * range.length, stored: weights.storedBytes(range) }
+    }),
+  }
+}
+
+function loadedAtOnce(weights: BaseWeights, part: AdaptedPart): WeightRange[] {
+  if (!isLanguageHead(part.base)) return denseWeights(part).map(({ name }) => weights.rangeOf(name))
+  const table = weights.rangeOf(part.base.weight.name)
+  return [{ ...table, length: Math.min(table.length, VOCABULARY_CHUNK * widthOf(part)) }]
+}
+
+async function activationNeeds({
+  parts,
+  shapes,
+  tapes,
+}: Workload): Promise<Pick<MemoryNeeds, 'working' | 'activations'>> {
+  const tokens = shapes.map(({ rows, time }) => rows * time)
+  const count = Math.max(...tokens)
+  const shape = shapes[tokens.indexOf(count)]!
+  const width = widthOf(parts[0]!)
+  const graphs: Graph[] = []
+  const kept: number[] = []
+  for (const equal of Map.groupBy(parts, signatureOf).values()) {
+    if (isLanguageHead(equal[0]!.base)) {
+      for (const tracks of ['mix', 'best'] as const)
+        graphs.push(await traceChunk({ count, width, tokens: VOCABULARY_CHUNK, tracks }, {}))
+      continue
+    }
+    const traced = await tracePart(equal[0]!, shape, {})
+    graphs.push(traced.forward, ...(traced.backward && tapes > 0 ? [traced.backward] : []))
+    kept.push(...equal.map(() => FLOAT * total(traced.kept.values())))
+  }
+  // Each shape has sessions of its own.
+  const sessions = (total(graphs.map(sessionBytes)) * total(tokens)) / count
+  const streams = FLOAT * count * width * (STREAMS + tapes * parts.length)
+  return { working: RUNTIME_BYTES + sessions + streams + Math.max(0, ...kept), activations: tapes * total(kept) }
+}
+
+const sessionBytes = (graph: Graph): number =>
+  ARENA_FACTOR * activationBytes(graph) +
+  CONSTANT_COPIES * total(graph.nodes.map(({ data, outputs }) => (data ? bytesOf(outputs[0]!) : 0)))

@@ -1,0 +1,87 @@
+import prettyBytes from 'pretty-bytes'
+import { collectGarbage } from '../../core/collect-garbage.ts'
+import { MurmurError } from '../../core/errors.ts'
+import { freeMemory, obtainableMemory } from '../../core/free-memory.ts'
+import type { AdaptedModel } from '../models/adapter.ts'
+import type { Model } from '../models/model.ts'
+import { BaseWeights } from '../weights/base-weights.ts'
+import { chooseStrategy, describeStrategy } from './choose-strategy.ts'
+import { memoryNeeds, type Workload } from './memory-needs.ts'
+
+/** Of the free memory, without `--memory`: other programs and peers need some too. */
+const FREE_SHARE = 0.6
+/** Of the limit. The rest covers the error of the prediction. */
+const PLANNED_SHARE = 0.9
+
+export type BlockwiseModel = AdaptedModel & { frozen: BaseWeights }
+
+/** Whether it is a LoRA adapter whose base is read from a file as needed. */
+export const isBlockwise = (model: Model): model is BlockwiseModel =>
+  model.frozen instanceof BaseWeights && model.parts?.every(part => 'base' in part) === true
+
+export interface PrepareBaseInit extends Workload {
+  /** What the caller will allocate later, such as optimizer state. */
+  reservedBytes: number
+  /** Limit of the process's resident bytes. @default a share of the free memory */
+  memory?: number | undefined
+  signal?: AbortSignal | undefined
+}
+
+export interface BasePlan {
+  weights: BaseWeights
+  recomputes: boolean
+  /** Peak resident memory of the process. */
+  predictedBytes: number
+  /** One line on what was chosen. */
+  summary: string
+  /** Set if even the smallest plan exceeds `memory`. */
+  warning?: string | undefined
+}
+
+/**
+ * Chooses how to hold a base and its activations, and loads the weights that stay in memory.
+ * @throws MurmurError `USAGE` if this machine cannot hold one block; `STORAGE_FAILED`, `CHECKPOINT_INVALID`
+ */
+export async function prepareBase({ frozen: weights }: BlockwiseModel, init: PrepareBaseInit): Promise<BasePlan> {
+  const { memory, reservedBytes, signal } = init
+  await weights.hold([], 'stored') // a backend that failed may have loaded some
+  // Tracing allocates attention masks.
+  requireObtainable(4 * Math.max(...init.shapes.map(({ time }) => time)) ** 2, memory)
+  const needs = await memoryNeeds(weights, init)
+  collectGarbage()
+  const resident = process.memoryUsage.rss()
+  const limit =
+    memory === undefined ? resident + FREE_SHARE * freeMemory() : Math.min(memory, resident + obtainableMemory())
+  const strategy = chooseStrategy(needs, PLANNED_SHARE * limit - resident - reservedBytes)
+  requireObtainable(reservedBytes + strategy.bytes, memory)
+  await weights.hold(
+    strategy.held.map(({ name }) => name),
+    strategy.residency,
+    signal,
+  )
+  collectGarbage()
+  const predictedBytes = Math.round(resident + reservedBytes + strategy.bytes)
+  const about = `about ${prettyBytes(predictedBytes)} of memory`
+  return {
+    weights,
+    recomputes: strategy.recomputes,
+    predictedBytes,
+    summary: `${describeStrategy(strategy, needs)}, loss in chunks: ${about}`,
+    warning:
+      memory !== undefined && predictedBytes > memory
+        ? `Even with the base on disk, fine-tuning takes ${about}, more than --memory ${prettyBytes(memory)}: ${REMEDY}`
+        : undefined,
+  }
+}
+
+const REMEDY = 'lower adapter.context or adapter.rank, or choose a smaller base'
+
+function requireObtainable(needed: number, memory = 0): void {
+  const available = Math.max(obtainableMemory(), memory)
+  if (needed <= available) return
+  throw new MurmurError({
+    code: 'USAGE',
+    message: `Fine-tuning needs at least ${prettyBytes(needed)} of memory with the base on disk, and ${prettyBytes(available)} are available: ${REMEDY}. To count on swap, pass a larger --memory`,
+    details: { needed, available },
+  })
+}

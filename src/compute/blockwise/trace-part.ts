@@ -1,0 +1,81 @@
+import { range, reshape } from '@tensorflow/tfjs-core'
+import { layoutParameters, type ParameterLayout } from '../../core/layout.ts'
+import { type Graph, sizeOf } from '../engine/graph.ts'
+import { type OptimizeInit, optimize } from '../engine/optimize.ts'
+import { batchInput, batchOf } from '../engine/signature.ts'
+import { accumulate } from '../engine/stage/accumulate.ts'
+import { jointGraph, OUTPUT, OUTPUT_GRADIENT } from '../engine/stage/joint-graph.ts'
+import { splitGraph } from '../engine/stage/split-graph.ts'
+import { traceOrSurvey } from '../engine/survey.ts'
+import type { AdaptedPart } from '../models/adapter.ts'
+import type { InputSpec, NamedTensors, Packing } from '../models/model.ts'
+
+/** The tokens of one pass. */
+export interface PassShape {
+  rows: number
+  time: number
+  /** One row of several examples, with `positions` and a `mask`. */
+  packed: boolean
+}
+
+/** The graphs of a part, which also serve all others of its signature. Frozen weights are inputs, like those of a batch. */
+export interface TracedPart {
+  forward: Graph
+  /** Adds to the adapter's gradients. The embedding has none. */
+  backward?: Graph
+  /** Lengths of the activations that the backward pass reads, by name. */
+  kept: ReadonlyMap<string, number>
+  /** The graphs' names for the frozen weights and the adapter's, in a part's order. */
+  weights: readonly string[]
+  adapter: ParameterLayout
+}
+
+export const isEmbedding = ({ input }: AdaptedPart): boolean => input.dtype === 'int32'
+
+export const signatureOf = ({ signature, name }: AdaptedPart): string => signature ?? name
+
+/** Of the residual stream. */
+export const widthOf = (part: AdaptedPart): number =>
+  (isEmbedding(part) ? part.base.parameters[0]! : part.input).shape.at(-1)!
+
+/** The frozen weights that are expanded whole: all but the token table, of which a pass needs only some rows. */
+export const denseWeights = (part: AdaptedPart): AdaptedPart['parameters'] =>
+  part.base.parameters.slice(isEmbedding(part) ? 1 : 0)
+
+/** `inputs` is [rows, time, width]; for the embedding, these are the tokens' rows of its table. */
+export async function tracePart(part: AdaptedPart, shape: PassShape, init: OptimizeInit): Promise<TracedPart> {
+  const { rows, time, packed } = shape
+  const stream = [rows, time, widthOf(part)]
+  const weights = denseWeights(part).map(({ name, shape }): InputSpec => ({ name, shape, dtype: 'float32' }))
+  const packing: InputSpec[] = [
+    { name: 'positions', shape: [time], dtype: 'int32' },
+    { name: 'mask', shape: [time, time], dtype: 'float32' },
+  ]
+  const inputs: InputSpec[] = [
+    { name: 'inputs', shape: stream, dtype: 'float32' },
+    ...weights,
+    ...(packed ? packing : []),
+  ]
+  const packingOf = ({ positions, mask }: NamedTensors): Packing | undefined =>
+    mask && { positions: positions!, mask, rows: range(0, time, 1, 'int32') }
+  const adapter = layoutParameters(part.parameters.map(parameter => ({ ...parameter, part: part.name })))
+  const names = { weights: weights.map(({ name }) => name), adapter }
+  if (isEmbedding(part)) {
+    const forward = await traceOrSurvey(inputs.map(batchInput), tensors => {
+      const batch = batchOf(tensors, inputs)
+      const table = { [part.base.parameters[0]!.name]: reshape(batch.inputs!, [rows * time, -1]) }
+      const tokens = reshape(range(0, rows * time, 1, 'int32'), [rows, time])
+      return { [OUTPUT]: part.run({ ...batch, ...table }, tokens, undefined, packingOf(batch)) }
+    })
+    return { ...names, forward: optimize(forward, init), kept: new Map() }
+  }
+  const joint = await jointGraph({
+    layout: adapter,
+    inputs,
+    outputShape: stream,
+    run: (trained, batch) => part.run({ ...batch, ...trained }, batch.inputs!, undefined, packingOf(batch)),
+  })
+  const { forward, backward, kept } = splitGraph(optimize(joint, init), OUTPUT, OUTPUT_GRADIENT)
+  const lengths = new Map([...kept].map(([name, value]) => [name, sizeOf(value.shape)]))
+  return { ...names, forward, backward: accumulate(backward, adapter), kept: lengths }
+}

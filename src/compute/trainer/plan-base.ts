@@ -1,0 +1,49 @@
+import { freeMemory } from '../../core/free-memory.ts'
+import { rowsPerPass } from '../blockwise/blockwise-graph.ts'
+import { type BasePlan, isBlockwise, prepareBase } from '../blockwise/prepare-base.ts'
+import { packShapes } from '../data/examples/pack-examples.ts'
+import { type BackendName, isEager } from '../engine/engine.ts'
+import { trainingBytes } from './memory-limit.ts'
+import type { OpenRun } from './open-run.ts'
+import type { TrainerConfig } from './trainer-config.ts'
+
+const FLOAT = Float32Array.BYTES_PER_ELEMENT
+
+/** Vectors of the adapter's size that a peer holds for exchanges, checkpoints and sums of gradients. */
+const ADAPTER_COPIES = 10
+
+/** ONNX Runtime does not tell a GPU's memory. Nearly all hold a base of this size, in float32 and with its activations. */
+const SMALL_ON_GPU = { bytes: 2e9, tokens: 512 }
+
+/**
+ * Prepares the base of a LoRA run for block-wise training on a backend.
+ * @returns undefined where the model runs as one graph
+ * @throws MurmurError see `prepareBase`
+ */
+export async function planBase(
+  { model, layout, data }: OpenRun,
+  { batch, optimizer, own }: TrainerConfig,
+  { backend, evaluatesOnly, signal }: { backend: BackendName; evaluatesOnly?: boolean; signal?: AbortSignal },
+): Promise<BasePlan | undefined> {
+  if (!isBlockwise(model) || isEager(backend)) return undefined
+  const { memory, microBatches = 1 } = own.compute
+  const together = batch / microBatches
+  const isSmall =
+    FLOAT * model.frozen.layout.length <= Math.min(SMALL_ON_GPU.bytes, freeMemory() / 2) &&
+    model.tokens(together) <= SMALL_ON_GPU.tokens
+  // As one graph, nothing is copied to and from the device between blocks.
+  if (backend !== 'cpu' && memory === undefined && !data.lengths && isSmall) return undefined
+  const shapes = data.lengths
+    ? packShapes(data.lengths).map(({ tokens }) => ({ rows: 1, time: tokens, packed: true }))
+    : [{ rows: rowsPerPass(own.privacy ? batch : together, model.context), time: model.context, packed: false }]
+  const masks = data.lengths ? batch * shapes.at(-1)!.time ** 2 : 0
+  const reservedBytes = trainingBytes(layout, optimizer) + FLOAT * (ADAPTER_COPIES * layout.length + masks)
+  return await prepareBase(model, {
+    parts: model.parts,
+    shapes,
+    tapes: evaluatesOnly ? 0 : 1,
+    reservedBytes,
+    memory,
+    signal,
+  })
+}
