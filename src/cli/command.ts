@@ -2,6 +2,7 @@ import { existsSync, realpathSync } from 'node:fs'
 import { delimiter, join, relative } from 'node:path'
 import type { Command } from 'commander'
 import { type Clock, systemClock } from '../core/clock.ts'
+import { isWheel, requireEngine } from '../core/distribution.ts'
 import type { Probes } from '../http/probes.ts'
 import { openProbes } from './cluster-options.ts'
 import { modelPath } from './fetch-models.ts'
@@ -39,10 +40,14 @@ export interface RunnerComponents {
   clock?: Clock
 }
 
+/** Without the built-in engine these are refused at once, before they download a model or start peers. */
+const ENGINE_COMMANDS = ['chaos', 'demo', 'evaluate', 'generate', 'join', 'lend', 'serve', 'shrink', 'start', 'train']
+
 export function runner({ output, interrupt: listen, clock = systemClock }: RunnerComponents): Runner {
   return run =>
     async (...received) => {
       const command = received.at(-1) as Command
+      if (ENGINE_COMMANDS.includes(command.name())) requireEngine(`\`${command.name()}\``)
       const interrupt = listen()
       try {
         await using resources = new AsyncDisposableStack()
@@ -87,6 +92,7 @@ export function addCommand(parent: Command, { name, summary, description, exampl
  * @param script the started file
  */
 export function commandName(environment: NodeJS.ProcessEnv = process.env, script = startedScript()): string {
+  if (isWheel) return 'murmur'
   if (/[\\/]_npx[\\/]/.test(script)) return 'npx murmur-mesh'
   if (environment.npm_command !== undefined) return 'npx murmur'
   const folders = (environment.PATH ?? '').split(delimiter)

@@ -1,4 +1,5 @@
 import type { Command } from 'commander'
+import { requireEngine } from '../../core/distribution.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import type { Finding } from '../doctor/finding.ts'
@@ -9,28 +10,39 @@ export function addDoctor(program: Command, run: Runner): void {
     name: 'doctor',
     summary: 'Check what this machine can train with',
     description:
-      'Checks Node, compute backends, memory, disk and network, and prints a remedy for each problem. Exits with 0 unless training is impossible on this machine.',
+      'Checks Node, compute backends, memory, disk and network, and prints a remedy for each problem. Exits with 0 unless training is impossible on this machine or a requested check fails.',
     examples: [
       ['murmur doctor', 'Check this machine'],
+      ['murmur doctor --verify', 'Check that a GPU trains correctly, and how fast'],
       ['murmur doctor --json | jq .findings', 'Print the findings as JSON'],
     ],
-  }).action(run(doctor))
+  })
+    .option('--verify', "Compare a training step on each working backend with the CPU's, and print its speed")
+    .action(run(doctor))
 }
 
-async function doctor({ output, signal }: CommandContext): Promise<void> {
-  const probes = await Promise.all([
+async function doctor(context: CommandContext, { verify }: { verify?: boolean }): Promise<void> {
+  const { output, signal } = context
+  if (verify) requireEngine('--verify')
+  const [node, compute, machine, network] = await Promise.all([
     import('../doctor/probe-node.ts').then(({ probeNode }) => probeNode(signal)),
     import('../doctor/probe-backends.ts').then(({ probeCompute }) => probeCompute(signal)),
     import('../doctor/probe-machine.ts').then(({ probeMachine }) => probeMachine(signal)),
     import('../doctor/probe-network.ts').then(({ probeNetwork }) => probeNetwork(signal)),
   ])
-  const findings = probes.flat()
+  const { verifyBackends } = await import('../doctor/verify-backends.ts')
+  const steps = verify ? await verifyBackends(compute.probes, context) : []
+  const findings = [...node, ...compute.findings, ...steps, ...machine, ...network]
   const broken = findings.filter(({ status, essential }) => essential && status !== 'ok')
   output.result({ trainingPossible: broken.length === 0, findings }, () => render(findings, output.paint))
-  if (broken.length > 0) {
-    const names = broken.map(({ name }) => name).join(', ')
-    throw new MurmurError({ code: 'BACKEND_UNAVAILABLE', message: `Training is impossible on this machine: ${names}` })
-  }
+  requireOk(broken, 'Training is impossible on this machine')
+  requireOk(steps, 'Verification failed')
+}
+
+function requireOk(findings: readonly Finding[], summary: string): void {
+  const names = findings.filter(({ status }) => status !== 'ok').map(({ name }) => name)
+  if (names.length > 0)
+    throw new MurmurError({ code: 'BACKEND_UNAVAILABLE', message: `${summary}: ${names.join(', ')}` })
 }
 
 const marks: Record<Finding['status'], { mark: string; style: Style }> = {
@@ -44,8 +56,8 @@ function render(findings: readonly Finding[], paint: Paint): string {
   return findings
     .flatMap(({ name, status, found, remedy }) => {
       const { mark, style } = marks[status]
-      const line = `${paint(mark.padEnd(8), style)} ${paint(name.padEnd(14), 'strong')} ${found}`
-      return remedy ? [line, `${' '.repeat(24)}${paint(`-> ${remedy}`, 'accent')}`] : [line]
+      const line = `${paint(mark.padEnd(8), style)} ${paint(name.padEnd(15), 'strong')} ${found}`
+      return remedy ? [line, `${' '.repeat(25)}${paint(`-> ${remedy}`, 'accent')}`] : [line]
     })
     .join('\n')
 }

@@ -1,5 +1,6 @@
 import type { Tensor } from '@tensorflow/tfjs-core'
 import { REMOVED_BACKEND } from '../../core/deprecated.ts'
+import { requireEngine } from '../../core/distribution.ts'
 import type { InputSpec, Model, NamedTensors } from '../models/model.ts'
 import { chooseAccelerator } from './choose-backend.ts'
 import { eagerEngine } from './eager/eager-engine.ts'
@@ -32,6 +33,7 @@ export interface BackendOrderInit {
  * Its search takes a second.
  */
 export async function orderBackends(choice: BackendChoice, init: BackendOrderInit = {}): Promise<BackendOrder> {
+  requireEngine()
   if (!backendChoices.includes(choice)) {
     throw new TypeError(`Expected \`backend\` to be one of ${backendChoices.join(', ')}, got ${choice}`)
   }

@@ -1,4 +1,5 @@
 import { registerHooks } from 'node:module'
+import { requireEngine } from '../../core/distribution.ts'
 
 /**
  * Imports a module from tfjs-core's folder `dist`. These modules import one another without file extensions, which only
@@ -7,6 +8,7 @@ import { registerHooks } from 'node:module'
  * class are global, so the copies share them.
  */
 export async function importTfjs(path: string): Promise<void> {
+  requireEngine()
   const hooks = registerHooks({
     resolve: (specifier, context, next) => {
       const { parentURL } = context

@@ -1,19 +1,26 @@
 import { spawn } from 'node:child_process'
+import { extname } from 'node:path'
 import { errorToData } from '../../core/errors.ts'
-import { type BackendName, isEager } from './engine.ts'
-import type { Working } from './probe-tasks.ts'
 
-type Answer = { value: Working } | { reason: string }
+export type Answer<T> = { value: T } | { reason: string }
+
+/** A call of an exported function. Its arguments and result must survive JSON. */
+interface Call {
+  /** URL without the extension, which differs between source and build. */
+  module: URL | string
+  name: string
+  args: readonly unknown[]
+}
 
 /**
  * Entry point of the child process. Prints its answer as the last line of stdout.
  * @public called by the text of the child's script
  */
-export async function answerProbe(name: BackendName, threads: number): Promise<void> {
-  let answer: Answer
+export async function answerProbe({ module, name, args }: Call): Promise<void> {
+  let answer: Answer<unknown>
   try {
-    const { tryEager, tryTraced } = await import('./probe-tasks.ts')
-    answer = { value: isEager(name) ? await tryEager(name) : await tryTraced(name, threads) }
+    const exported = await import(`${module}${extname(import.meta.url)}`)
+    answer = { value: await exported[name](...args) }
   } catch (error) {
     const { message } = errorToData(error, 'BACKEND_UNAVAILABLE')
     answer = { reason: firstLine(message.replace(/: see `murmur doctor`$/, '')) }
@@ -22,17 +29,10 @@ export async function answerProbe(name: BackendName, threads: number): Promise<v
   process.stdout.write(`\n${JSON.stringify(answer)}\n`, () => process.kill(process.pid, 'SIGKILL'))
 }
 
-export interface ProbeInit {
-  /** CPU threads to compare a GPU with. @default 1 */
-  threads?: number
-  signal?: AbortSignal
-}
-
-/** Probes a backend in a new process, for at most `deadlineMs` milliseconds. */
-export async function inChild(name: BackendName, deadlineMs: number, init: ProbeInit): Promise<Answer> {
-  const { threads = 1, signal } = init
+/** Makes a call in a new process, which a GPU driver may crash or hang, for at most `deadlineMs` milliseconds. */
+export async function inChild<T>(call: Call, deadlineMs: number, signal?: AbortSignal): Promise<Answer<T>> {
   signal?.throwIfAborted()
-  const script = `import(${JSON.stringify(import.meta.url)}).then(m => m.answerProbe(...${JSON.stringify([name, threads])}))`
+  const script = `import(${JSON.stringify(import.meta.url)}).then(m => m.answerProbe(${JSON.stringify(call)}))`
   const child = spawn(process.execPath, ['--input-type=module', '--eval', script], {
     stdio: ['ignore', 'pipe', 'pipe'],
     timeout: deadlineMs,
@@ -56,15 +56,15 @@ export async function inChild(name: BackendName, deadlineMs: number, init: Probe
   })
   const end = await ended
   signal?.throwIfAborted()
-  return parseAnswer(out) ?? { reason: [end, firstLine(errors)].filter(Boolean).join(': ') }
+  return parseAnswer<T>(out) ?? { reason: [end, firstLine(errors)].filter(Boolean).join(': ') }
 }
 
 const MAX_OUTPUT = 64 * 1024
 
 /** Native libraries also write to stdout, so the answer is the last line. */
-function parseAnswer(output: string): Answer | undefined {
+function parseAnswer<T>(output: string): Answer<T> | undefined {
   try {
-    return JSON.parse(output.trim().split('\n').at(-1) ?? '') as Answer
+    return JSON.parse(output.trim().split('\n').at(-1) ?? '') as Answer<T>
   } catch {
     return undefined
   }

@@ -3,7 +3,7 @@ import { onBackend } from './active-backend.ts'
 import { GraphBuilder } from './builder.ts'
 import type { BackendProbe } from './choose-backend.ts'
 import { loadBackend } from './eager/load-backend.ts'
-import type { EagerBackend, TracedBackend } from './engine.ts'
+import { type BackendName, type EagerBackend, isEager, type TracedBackend } from './engine.ts'
 import type { Value } from './graph.ts'
 import { openSession } from './open-session.ts'
 
@@ -12,20 +12,35 @@ export type Working = Pick<BackendProbe, 'accelerated' | 'found'>
 
 const matrix = { values: [1, 2, 3, 4], squared: '7,10,15,22' }
 
+/** @public called in a child process by `probeBackend` */
+export function tryBackend(name: BackendName, threads: number): Promise<Working> {
+  return isEager(name) ? tryEager(name) : tryTraced(name, threads)
+}
+
 /** Squares a matrix on a provider of onnxruntime. Also measures the speed of WebGPU. */
-export async function tryTraced(provider: TracedBackend, threads: number): Promise<Working> {
+async function tryTraced(provider: TracedBackend, threads: number): Promise<Working> {
   const build = new GraphBuilder()
   const x = build.input('x', { shape: [2, 2], dtype: 'float32' })
   const square = build.finish(new Map([['y', product(build, x, x)]]))
   const session = await openSession(square, {}, { provider, threads: 1 })
   expectSquare((await session.run({ x: Float32Array.from(matrix.values) })).y!)
   if (provider === 'webgpu') return await measureWebgpu(threads)
+  await convolve(provider)
   const { env } = await import('onnxruntime-node')
   return { accelerated: provider === 'cuda', found: `computes, onnxruntime-node ${env.versions.node ?? ''}`.trim() }
 }
 
-/** The same on a backend of tfjs. */
-export async function tryEager(backend: EagerBackend): Promise<Working> {
+/** CUDA multiplies matrices without cuDNN, which models need. A convolution loads it. */
+async function convolve(provider: TracedBackend): Promise<void> {
+  const build = new GraphBuilder()
+  const x = build.input('x', { shape: [1, 1, 2, 2], dtype: 'float32' })
+  const y = build.add('Conv', [x, x], { strides: [1, 1], dilations: [1, 1], before: [0, 0], after: [0, 0], group: 1 })
+  const session = await openSession(build.finish(new Map([['y', y]])), {}, { provider, threads: 1 })
+  await session.run({ x: Float32Array.from(matrix.values) })
+}
+
+/** Squares a matrix on a backend of tfjs. */
+async function tryEager(backend: EagerBackend): Promise<Working> {
   const { registered, device } = await loadBackend(backend)
   expectSquare(
     onBackend(registered, () => {

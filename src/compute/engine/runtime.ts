@@ -1,4 +1,5 @@
 import type { InferenceSession } from 'onnxruntime-node'
+import { requireEngine } from '../../core/distribution.ts'
 import { MurmurError } from '../../core/errors.ts'
 import type { TracedBackend } from './engine.ts'
 import { runtimeRemedy } from './platforms.ts'
@@ -24,6 +25,7 @@ export const readsInPlace: boolean = true
  * @throws MurmurError `BACKEND_UNAVAILABLE` if it does not load
  */
 export async function loadRuntime(_provider?: TracedBackend): Promise<Runtime> {
+  requireEngine()
   try {
     const module = await import('onnxruntime-node')
     const runtime = 'default' in module ? (module.default as Runtime) : module
