@@ -14,6 +14,8 @@ export interface PartTrainerInit extends Pick<AssembleTrainerComponents, 'arena'
   compute?: Compute | undefined
   /** Trains exactly like a peer with the whole model, but idles at the end of each step. @default false */
   lockstep?: boolean
+  /** Cancels the loading of a base. */
+  signal?: AbortSignal | undefined
 }
 
 /** The trainer of a peer that hosts one stage or slice of a model, in this thread. */

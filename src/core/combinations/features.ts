@@ -9,6 +9,7 @@ export const FEATURES = {
   someExperts: { name: 'Training only some experts', by: 'the default with expert copies' },
   feedback: { name: 'Expert feedback', by: '`model.feedback`' },
   stages: { name: 'Pipeline parallelism', by: '`stages`' },
+  denseStages: { name: 'Pipeline parallelism without LoRA', by: '`stages` without a `base`' },
   slices: { name: 'Tensor parallelism', by: '`slices`' },
   classifier: { name: 'Image classifier', by: '`mlp`, `cnn`' },
   module: { name: 'Custom model', by: '`model.module`' },

@@ -114,7 +114,7 @@ export const RULES: readonly Rule[] = [
   },
   {
     any: ['examples'],
-    with: ['teacher', 'experts', 'mixture', 'stages', 'slices', 'module'],
+    with: ['teacher', 'experts', 'mixture', 'stages', 'denseStages', 'slices', 'module'],
     reason: 'These need windows of one length in which every token counts.',
     message: (_, other) =>
       `Examples and conversations cannot be trained with ${FEATURES[other].by}: leave that out, or train on plain text`,
