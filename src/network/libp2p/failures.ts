@@ -43,8 +43,9 @@ function dialReason(error: unknown): string {
     return 'another peer answered'
   }
   if (name === 'NoValidAddressesError' || /no valid addresses/i.test(text)) return 'its address is unknown'
+  if (/NO_RESERVATION/.test(text)) return 'it is not connected to that relay'
   if (/ECONNREFUSED/.test(text)) return 'connection refused'
-  if (/EHOSTUNREACH|ENETUNREACH/.test(text)) return 'no route to that host'
+  if (/EHOSTUNREACH|ENETUNREACH|EADDRNOTAVAIL|EAFNOSUPPORT/.test(text)) return 'no route to that host'
   if (/ENOTFOUND|EAI_AGAIN/.test(text)) return 'no such host'
   if (/self/.test(text)) return 'it is this peer'
   if (name === 'TimeoutError' || name === 'AbortError' || /ETIMEDOUT|aborted|timed out/i.test(text)) {

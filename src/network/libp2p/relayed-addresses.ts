@@ -3,7 +3,7 @@ import { CODE_P2P, type Multiaddr } from '@multiformats/multiaddr'
 import { systemClock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
 import { reachOf } from '../reach.ts'
-import { isRelayed } from './addresses.ts'
+import { isRelayed, isWebSocket } from './addresses.ts'
 import type { MurmurNode } from './node.ts'
 
 /** Milliseconds to reach a relay and get a reservation. */
@@ -23,7 +23,14 @@ export async function relayedAddresses(
   const through = (relay: Multiaddr): Promise<string> =>
     withDeadline(systemClock, RESERVATION_MS, 'A reservation at a relay', signal, until => reserved(node, relay, until))
   try {
-    return [await Promise.any(relays.map(through))]
+    const address = await Promise.any(relays.map(through))
+    // Most joiners have no IPv6, while the relay may well have IPv4 too.
+    const byIpv4 = node
+      .getMultiaddrs()
+      .filter(each => isRelayed(each) && !isWebSocket(each))
+      .map(String)
+      .find(each => each.startsWith('/ip4/') && reachOf(each) === 'internet')
+    return address.startsWith('/ip6/') && byIpv4 ? [byIpv4, address] : [address]
   } catch {
     signal.throwIfAborted()
     return []
