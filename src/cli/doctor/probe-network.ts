@@ -2,12 +2,24 @@ import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { createServer } from 'node:net'
 import { errorToData } from '../../core/errors.ts'
+import { iceProblem } from '../../network/libp2p/ice/ice-problem.ts'
 import type { Finding, Probe } from './finding.ts'
 
 const MDNS = { address: '224.0.0.251', port: 5353 }
 
 /** Whether peers can listen, and can discover each other on the local network. */
-export const probeNetwork: Probe = async signal => [await tcp(signal), await multicast(signal)]
+export const probeNetwork: Probe = async signal => [await tcp(signal), await multicast(signal), await ice()]
+
+async function ice(): Promise<Finding> {
+  const found = await iceProblem()
+  if (found === undefined) return { name: 'ice', status: 'ok', found: 'can try direct connections through NAT' }
+  return {
+    name: 'ice',
+    status: 'missing',
+    found,
+    remedy: 'reinstall with optional dependencies, or traffic through NAT stays relayed',
+  }
+}
 
 async function tcp(signal: AbortSignal): Promise<Finding> {
   const server = createServer()
