@@ -653,3 +653,110 @@ export function topK(values: usize, count: i32, k: i32, into: usize, counts: usi
     }
   }
 }
+
+// The commonest formats of GGUF to float32: see src/compute/weights/block-formats.ts.
+
+/** Four float16 values, from the low halves of the lanes. Subnormals go through integers, which is faster on Intel's processors. */
+function fromHalves(halves: v128): v128 {
+  const magnitude = v128.and(halves, i32x4.splat(halfMagnitudes))
+  const special = v128.and(i32x4.gt_s(magnitude, i32x4.splat(0x7bff)), i32x4.splat(INFINITY_BITS))
+  const normal = v128.or(i32x4.add(i32x4.shl(magnitude, 13), i32x4.splat(112 << 23)), special)
+  const subnormal = f32x4.mul(f32x4.convert_i32x4_s(magnitude), f32x4.splat(1.0 / 16777216))
+  const value = v128.bitselect(normal, subnormal, i32x4.gt_s(magnitude, i32x4.splat(0x3ff)))
+  return v128.or(value, i32x4.shl(v128.xor(halves, magnitude), 16))
+}
+
+function halfAt(at: usize): f32 {
+  return f32x4.extract_lane(inline.always(fromHalves(i32x4.splat(load<u16>(at)))), 0)
+}
+
+/** Stores scale * code + least for 16 signed bytes. */
+function storeCodes(into: usize, codes: v128, scale: f32, least: f32): void {
+  const low = i16x8.extend_low_i8x16_s(codes)
+  const high = i16x8.extend_high_i8x16_s(codes)
+  const scales = f32x4.splat(scale)
+  const leasts = f32x4.splat(least)
+  v128.store(into, f32x4.add(f32x4.mul(f32x4.convert_i32x4_s(i32x4.extend_low_i16x8_s(low)), scales), leasts))
+  v128.store(into, f32x4.add(f32x4.mul(f32x4.convert_i32x4_s(i32x4.extend_high_i16x8_s(low)), scales), leasts), 16)
+  v128.store(into, f32x4.add(f32x4.mul(f32x4.convert_i32x4_s(i32x4.extend_low_i16x8_s(high)), scales), leasts), 32)
+  v128.store(into, f32x4.add(f32x4.mul(f32x4.convert_i32x4_s(i32x4.extend_high_i16x8_s(high)), scales), leasts), 48)
+}
+
+/** The same bits of each of 16 bytes. */
+function bitsAt(at: usize, shift: i32, mask: i8): v128 {
+  return v128.and(i16x8.shr_u(v128.load(at), shift), i8x16.splat(mask))
+}
+
+/** F16 or BF16. `count` is rounded up to four. */
+export function expandHalves(bytes: usize, into: usize, count: i32, isBrain: bool): void {
+  for (let i = 0; i < count; i += 4) {
+    const halves = v128.load16x4_u(bytes + 2 * i)
+    v128.store(into + 4 * i, isBrain ? i32x4.shl(halves, 16) : inline.always(fromHalves(halves)))
+  }
+}
+
+/** Q8_0. Adding -0 changes no value. */
+export function expandBytes(bytes: usize, into: usize, count: i32): void {
+  for (let i = 0; i < count; i += 32, bytes += 34) {
+    const scale = halfAt(bytes)
+    for (let at = 0; at < 32; at += 16) storeCodes(into + 4 * (i + at), v128.load(bytes + 2 + at), scale, -0.0)
+  }
+}
+
+/** Q4_0, Q4_1, Q5_0 and Q5_1. */
+export function expandNibbles(bytes: usize, into: usize, count: i32, fifth: bool, minimum: bool): void {
+  const high = minimum ? 4 : 2
+  const low = high + (fifth ? 4 : 0)
+  const byteOfLane = i8x16(0, 0, 0, 0, 0, 0, 0, 0, 1, 1, 1, 1, 1, 1, 1, 1)
+  const bitOfLane = i8x16(1, 2, 4, 8, 16, 32, 64, -128, 1, 2, 4, 8, 16, 32, 64, -128)
+  for (let i = 0; i < count; i += 32, bytes += low + 16) {
+    const scale = halfAt(bytes)
+    const least = minimum ? halfAt(bytes + 2) : scale * (fifth ? -16 : -8)
+    for (let side = 0; side < 2; side++) {
+      let codes = bitsAt(bytes + low, 4 * side, 15)
+      if (fifth) {
+        const bits = v128.and(i8x16.swizzle(v128.load16_splat(bytes + high + 2 * side), byteOfLane), bitOfLane)
+        codes = v128.or(codes, v128.and(i8x16.eq(bits, bitOfLane), i8x16.splat(16)))
+      }
+      storeCodes(into + 4 * i + 64 * side, codes, scale, least)
+    }
+  }
+}
+
+/** One of the eight scales of a Q4_K or Q5_K block, or with `shift` 4 one of its minima. */
+function sixBits(packed: usize, group: i32, shift: i32): f32 {
+  const first: i32 = load<u8>(packed + shift + (group & 3))
+  return f32(group < 4 ? first & 63 : ((i32(load<u8>(packed + 4 + group)) >> shift) & 15) | ((first >> 6) << 4))
+}
+
+/** Q4_K and Q5_K. */
+export function expandNibbleGroups(bytes: usize, into: usize, count: i32, fifth: bool): void {
+  const low = fifth ? 48 : 16
+  for (let i = 0; i < count; i += 256, bytes += low + 128) {
+    const scale = halfAt(bytes)
+    const minimum = halfAt(bytes + 2)
+    for (let group = 0; group < 8; group++) {
+      const step = scale * sixBits(bytes + 4, group, 0)
+      const least = -minimum * sixBits(bytes + 4, group, 4)
+      for (let at = 0; at < 32; at += 16) {
+        let codes = bitsAt(bytes + low + 32 * (group >> 1) + at, 4 * (group & 1), 15)
+        if (fifth) codes = v128.or(codes, i16x8.shl(bitsAt(bytes + 16 + at, group, 1), 4))
+        storeCodes(into + 4 * (i + 32 * group + at), codes, step, least)
+      }
+    }
+  }
+}
+
+/** Q6_K. */
+export function expandSixBitGroups(bytes: usize, into: usize, count: i32): void {
+  for (let i = 0; i < count; i += 256, bytes += 210) {
+    const scale = halfAt(bytes + 208)
+    for (let at = 0; at < 256; at += 16) {
+      const quarter = (at >> 5) & 3
+      const lower = bitsAt(bytes + 64 * (at >> 7) + (at & 63), 4 * (quarter >> 1), 15)
+      const upper = bitsAt(bytes + 128 + 32 * (at >> 7) + (at & 31), 2 * quarter, 3)
+      const codes = i8x16.sub(v128.or(lower, i16x8.shl(upper, 4)), i8x16.splat(32))
+      storeCodes(into + 4 * (i + at), codes, scale * f32(load<i8>(bytes + 192 + (at >> 4))), -0.0)
+    }
+  }
+}

@@ -67,7 +67,12 @@ export class BlockRow {
    * @param batch `inputs`, which are tokens or activations. Packed examples add `positions` and `mask`, which a tape refers to.
    * @param tape for a backward pass
    */
-  async forward({ inputs, positions, mask }: Batch, rows: number, tape?: Tape): Promise<Float32Array> {
+  async forward(
+    { inputs, positions, mask }: Batch,
+    rows: number,
+    tape?: Tape,
+    signal?: AbortSignal,
+  ): Promise<Float32Array> {
     const { weights, recomputes } = this.#c.plan
     const first = this.#parts[0]!
     const length = inputs!.length * (isEmbedding(first) ? widthOf(first) : 1)
@@ -87,6 +92,7 @@ export class BlockRow {
     else start.set(inputs!)
     const output = streams[steps.length % 2]!
     for (const [i, step] of steps.entries()) {
+      signal?.throwIfAborted()
       const next = steps[i + 1]
       await this.#programs.run(step.traced.forward, {
         ...(await this.#bind(step, next)),
@@ -98,11 +104,12 @@ export class BlockRow {
   }
 
   /** Adds the adapter's gradients to those in memory. @returns the gradient of the first block's input */
-  async backward(tape: Tape, outputGradient: Float32Array): Promise<Float32Array> {
+  async backward(tape: Tape, outputGradient: Float32Array, signal?: AbortSignal): Promise<Float32Array> {
     const steps = tape.steps.filter(({ traced }) => traced.backward).reverse()
     const streams = this.#streams.floats([outputGradient.length, outputGradient.length])
     streams[0]!.set(outputGradient)
     for (const [i, step] of steps.entries()) {
+      signal?.throwIfAborted()
       const [from, to] = [streams[i % 2]!, streams[(i + 1) % 2]!]
       const bound = await this.#bind(step, steps[i + 1])
       if (!step.kept) await this.#programs.run(step.traced.forward, { ...bound, [OUTPUT]: to })

@@ -42,15 +42,15 @@ export async function blockwiseGraph(
     backend: engine.backend,
     threads: engine.threads,
     activationBytes: undefined,
-    async lossAndGradients(batch, { lossScale = 1 } = {}) {
+    async lossAndGradients(batch, { lossScale = 1, signal } = {}) {
       const { rows, passes } = divide(batch)
       const { gradients } = memory
       let mean = 0
       gradients.fill(0)
       for (const pass of passes) {
-        const inputs = await row.forward(pass, rows, tape)
+        const inputs = await row.forward(pass, rows, tape, signal)
         const { loss, gradient } = await head.lossAndGradients({ ...pass, inputs }, lossScale / passes.length)
-        await row.backward(tape, gradient)
+        await row.backward(tape, gradient, signal)
         mean += loss / passes.length
       }
       if (lossScale !== 1) for (let i = 0; i < gradients.length; i++) gradients[i]! /= lossScale

@@ -81,7 +81,7 @@ export interface GradientInit {
    * @default 1
    */
   lossScale?: number
-  /** Ends a wait for other peers. @default it never fires */
+  /** Ends a wait for other peers, or a block-wise pass, which can take minutes. @default it never fires */
   signal?: AbortSignal | undefined
 }
 

@@ -143,6 +143,7 @@ export class LocalTrainer implements Trainer {
     const rewarm = Math.min(1, (this.#optimizerAge + 1) / Math.max(1, this.#init.warmup))
     const learningRate = this.#init.learningRate * Math.min(schedule(this.#step + this.#lead), rewarm)
     const seed = (this.#init.seed + this.#step) | 0
+    const position = batches.save()
     this.#lastBatch = batches.next()
     this.steady?.hold(this.#step)
     const beforeChange = () => this.steady?.release()
@@ -154,7 +155,10 @@ export class LocalTrainer implements Trainer {
       if (signal.aborted && error === signal.reason) return undefined
       throw error
     })
-    if (!updated) return undefined
+    if (!updated) {
+      batches.restore(position) // a resumed run takes the same batch again
+      return undefined
+    }
     const { loss, gradientNorm } = updated
     if (!Number.isFinite(loss) || !Number.isFinite(gradientNorm)) {
       throw new MurmurError({

@@ -1,7 +1,8 @@
-import { createArena } from '../../core/arena.ts'
+import { createArena, simdFor } from '../../core/arena.ts'
 import { copyBytes } from '../../core/copy-bytes.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { rawBytes } from '../../core/raw-bytes.ts'
+import type { Loops } from '../../core/simd/loops.ts'
 import { allFinite } from '../../core/vector.ts'
 import { StoredRows } from './row-order.ts'
 import { formatOf, type StoredTensor, storedBytes } from './stored-tensor.ts'
@@ -9,13 +10,32 @@ import { formatOf, type StoredTensor, storedBytes } from './stored-tensor.ts'
 /** Values converted at a time, about: they stay in the processor's cache. */
 const CHUNK = 1 << 14
 
+/** Several times as fast as `BlockFormat.decode`, with the same bits. Training converts each weight twice in a pass. */
+const simdDecoders: Readonly<
+  Record<string, (loops: Loops, ...at: [bytes: number, into: number, count: number]) => void>
+> = {
+  F32: (loops, bytes, into, count) => loops.copy(into, bytes, count),
+  F16: (loops, ...at) => loops.expandHalves(...at, false),
+  BF16: (loops, ...at) => loops.expandHalves(...at, true),
+  Q8_0: (loops, ...at) => loops.expandBytes(...at),
+  Q4_0: (loops, ...at) => loops.expandNibbles(...at, false, false),
+  Q4_1: (loops, ...at) => loops.expandNibbles(...at, false, true),
+  Q5_0: (loops, ...at) => loops.expandNibbles(...at, true, false),
+  Q5_1: (loops, ...at) => loops.expandNibbles(...at, true, true),
+  Q4_K: (loops, ...at) => loops.expandNibbleGroups(...at, false),
+  Q5_K: (loops, ...at) => loops.expandNibbleGroups(...at, true),
+  Q6_K: (loops, ...at) => loops.expandSixBitGroups(...at),
+}
+
 /** Converts stored tensors to float32. */
 export class Dequantizer {
   readonly #values: Float32Array
+  readonly #bytes: Uint8Array
 
   constructor(longestRow: number) {
     const arena = createArena()
     this.#values = arena.floats(CHUNK + longestRow)
+    this.#bytes = rawBytes(arena.floats(CHUNK + longestRow))
   }
 
   /**
@@ -38,6 +58,10 @@ export class Dequantizer {
   }
 
   #decode(tensor: StoredTensor, bytes: Uint8Array, into: Float32Array): void {
-    formatOf(tensor).decode!(new DataView(bytes.buffer, bytes.byteOffset, bytes.length), into)
+    const [simd, decode] = [simdFor(0, this.#bytes, into), simdDecoders[tensor.format]]
+    if (simd && decode) {
+      copyBytes(this.#bytes, 0, bytes)
+      decode(simd.loops, this.#bytes.byteOffset, into.byteOffset, into.length)
+    } else formatOf(tensor).decode!(new DataView(bytes.buffer, bytes.byteOffset, bytes.length), into)
   }
 }
