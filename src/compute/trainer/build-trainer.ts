@@ -70,7 +70,7 @@ async function buildOn(run: OpenRun, config: TrainerConfig, init: BuildTrainerIn
   const parameters = initialParameters(slice ?? model, layout, config.seed, arena)
   if (!order) {
     const cores = threads ?? (await threadShare())
-    return await partTrainer(run, config, { arena, parameters, clock: systemClock, threads: cores })
+    return await partTrainer(run, config, { arena, parameters, clock: systemClock, threads: cores, signal: init.signal })
   }
   const replicaInit: OpenReplicaInit = {
     model,

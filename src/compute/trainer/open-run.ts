@@ -66,7 +66,7 @@ function requireSuitsExamples({ model, division, distillation }: TrainerConfig):
     teacher: distillation !== undefined,
     experts: expertsOf(model) !== undefined,
     mixture: mixtureOf(model) !== undefined,
-    stages: division?.kind === 'stage',
+    denseStages: division?.kind === 'stage' && model.kind !== 'adapter',
     slices: division?.kind === 'slice',
     module: model.kind === 'module',
   })

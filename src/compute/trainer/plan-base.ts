@@ -10,7 +10,7 @@ import type { TrainerConfig } from './trainer-config.ts'
 const FLOAT = Float32Array.BYTES_PER_ELEMENT
 
 /** Vectors of the adapter's size that a peer holds for exchanges, checkpoints and sums of gradients. */
-const ADAPTER_COPIES = 10
+export const ADAPTER_COPIES = 10
 
 /** ONNX Runtime does not tell a GPU's memory. Nearly all hold a base of this size, in float32 and with its activations. */
 const SMALL_ON_GPU = { bytes: 2e9, tokens: 512 }
