@@ -1,5 +1,6 @@
 import { dirname, join } from 'node:path'
 import { tokenizerJson } from '../../compute/data/open-tokenizer.ts'
+import { MurmurError } from '../../core/errors.ts'
 import type { OpenedCheckpoint } from '../../peer/checkpoint/open-checkpoint.ts'
 import { readSources } from '../../peer/model-files/model-sources.ts'
 import { modelFolderOf } from '../../pretrained/huggingface/model-folder.ts'
@@ -29,14 +30,29 @@ export async function writeModelFolder(
   const state = { tensors: memory.layout.tensors, parameters: memory.parameters }
   const files = await writeHuggingFace(folder, { model: settings, state, tokenizer, roles: model }, signal)
   if (checkpoint?.specification.model.kind !== 'adapter') return files
+  return [...files, ...(await writeAdapterFolder(join(folder, 'adapter'), model, checkpoint, signal))]
+}
+
+/** Writes a LoRA run's adapter for PEFT. @returns the paths written @throws MurmurError `USAGE` for another run */
+export async function writeAdapterFolder(
+  folder: string,
+  model: Omit<LanguageModel, 'memory'>,
+  checkpoint: OpenedCheckpoint,
+  signal: AbortSignal,
+): Promise<string[]> {
+  const { model: settings } = checkpoint.specification
+  if (settings.kind !== 'adapter') {
+    throw new MurmurError({ code: 'USAGE', message: `Expected a LoRA run, got a model of kind ${settings.kind}` })
+  }
+  const tokenizer = Buffer.from(JSON.stringify(model.tokenizer.json()))
   const adapter = {
-    settings: checkpoint.specification.model,
+    settings,
     state: checkpoint.state,
-    kind: settings.kind === 'gpt' ? 'gpt' : 'llama',
+    kind: model.settings.kind === 'gpt' ? 'gpt' : 'llama',
     base: await baseOf(checkpoint),
     tokenizer: tokenizerFiles(tokenizer, model, model.model.context),
   } as const
-  return [...files, ...(await writePeft(join(folder, 'adapter'), adapter, signal))]
+  return await writePeft(folder, adapter, signal)
 }
 
 /** Undefined for a GGUF file, which PEFT cannot load by name. A joiner knows only the name in the specification, not the commit. */

@@ -19,14 +19,14 @@ const OVERRIDES = 'murmur.settings'
 /**
  * What a header says of a model.
  * @param has whether the file has a tensor
- * @param vectors its `ROPE_TENSORS`, without which the settings lack their RoPE scaling
+ * @param vectors its `ROPE_TENSORS`
  * @throws MurmurError `CHECKPOINT_INVALID` naming an architecture or a setting that is not supported
  */
 export function storedModel(
   metadata: GgufHeader['metadata'],
   has: (tensor: string) => boolean,
   path: string,
-  vectors: Vectors = {},
+  vectors: Vectors,
 ): StoredModel {
   const name = String(metadata.get('general.architecture'))
   const found = architectures.find(({ gguf, kind }) => name === gguf.name || name === PRUNED[kind])?.gguf

@@ -1,11 +1,11 @@
 import type { WeightFormat } from '../../compute/decoder/weight-format.ts'
 import { variationsOf } from '../../compute/models/llama-variations.ts'
+import { type BlockFormat, blockFormats, formatNumbers, losslessFormat } from '../../compute/weights/block-formats.ts'
+import { StoredRows } from '../../compute/weights/row-order.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
 import type { LanguageModel } from '../language-model.ts'
 import { type StoredArchitecture, storeArchitecture } from './architectures.ts'
-import { type BlockFormat, blockFormats, formatNumbers, losslessFormat } from './block-formats.ts'
 import { type DescribedTensor, encodeGgufHeader, type StoredValues } from './header-bytes.ts'
-import { StoredRows } from './row-order.ts'
 import type { StoredModel, Vectors } from './stored-model.ts'
 import { nameForLlamaCpp } from './stripped-spaces.ts'
 import { exactTokenMetadata, type TokenMetadata, tokenMetadata } from './token-metadata.ts'
@@ -22,6 +22,8 @@ export interface PlannedGguf {
 export interface PlannedTensor extends DescribedTensor {
   format: BlockFormat
   rows: StoredRows
+  /** Fills `rows`, if tensors take turns in one buffer. */
+  load?(): Promise<unknown>
 }
 
 /** Of the matrices between layers, of the embedding and the head, and the file's number for a model that has mostly such matrices. */
@@ -67,12 +69,30 @@ export async function planGguf(
  * @throws MurmurError `USAGE` for a model that is no GPT or Llama
  */
 export function planLosslessGguf(model: LanguageModel): PlannedGguf {
+  return planned(model, ...losslessHeader(model), 'lossless')
+}
+
+/** The same file for a model that need not fit into memory. @param loaders each reads one tensor, always to the same place */
+export async function planStreamedGguf(
+  model: Omit<LanguageModel, 'memory'>,
+  loaders: readonly (() => Promise<LanguageModel['memory']>)[],
+): Promise<PlannedGguf> {
+  const [{ stored, vectors = {} }, metadata] = losslessHeader(model)
+  const tensors = planVectors(vectors)
+  for (const load of loaders) {
+    const [tensor] = planTensors({ ...model, memory: await load() }, stored, 'lossless')
+    tensors.push({ ...tensor!, load })
+  }
+  return withHeader(metadata, tensors)
+}
+
+function losslessHeader(model: Omit<LanguageModel, 'memory'>): [StoredArchitecture, StoredValues] {
   const { settings } = model
   // Stored runs pin files of plain Llamas that declare no more than the context which murmur computes.
   const isPlain = settings.kind === 'llama' && variationsOf(settings).every(key => key === 'declaredContext')
   const architecture = storeArchitecture(isPlain ? { ...settings, declaredContext: undefined } : settings)
   const metadata = { ...architecture.values, ...exactTokenMetadata(model, model.model.vocabulary) }
-  return planned(model, architecture, metadata, 'lossless')
+  return [architecture, metadata]
 }
 
 type Precision = GgufWeightFormat | 'lossless'
@@ -83,7 +103,10 @@ function planned(
   metadata: StoredValues,
   weights: Precision,
 ): PlannedGguf {
-  const tensors = [...planVectors(vectors), ...planTensors(model, stored, weights)]
+  return withHeader(metadata, [...planVectors(vectors), ...planTensors(model, stored, weights)])
+}
+
+function withHeader(metadata: StoredValues, tensors: readonly PlannedTensor[]): PlannedGguf {
   const bytes = tensors.reduce((sum, tensor) => sum + tensor.bytes, 0)
   return { header: encodeGgufHeader(metadata, tensors), tensors, bytes, warnings: [] }
 }

@@ -1,6 +1,6 @@
+import type { RowOrder } from '../../compute/weights/row-order.ts'
 import type { Fields } from '../read-fields.ts'
 import type { StoredValues } from './header-bytes.ts'
-import type { RowOrder } from './row-order.ts'
 
 /** A model of this project as a GGUF file holds it. */
 export interface StoredModel {

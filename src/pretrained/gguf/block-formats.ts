@@ -1,1 +1,0 @@
-export { type BlockFormat, blockFormats, formatNumbers, losslessFormat } from '../../compute/weights/block-formats.ts'

@@ -1,1 +1,0 @@
-export { type RowOrder, StoredRows } from '../../compute/weights/row-order.ts'
