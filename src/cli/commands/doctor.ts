@@ -8,20 +8,34 @@ import type { Paint, Style } from '../paint.ts'
 export function addDoctor(program: Command, run: Runner): void {
   addCommand(program, {
     name: 'doctor',
-    summary: 'Check what this machine can train with',
+    summary: 'Check what this machine can train with, or whether an invitation works',
     description:
-      'Checks Node, compute backends, memory, disk and network, and prints a remedy for each problem. Exits with 0 unless training is impossible on this machine or a requested check fails.',
+      'Checks Node, compute backends, memory, disk and network, and prints a remedy for each problem. Exits with 0 unless training is impossible on this machine or a requested check fails. With an invitation, checks its addresses, whether the path is direct or relayed, its round trip and its rate, and exits with 0 if a member accepts it.',
     examples: [
       ['murmur doctor', 'Check this machine'],
       ['murmur doctor --verify', 'Check that a GPU trains correctly, and how fast'],
+      ["murmur doctor '<invitation>'", 'Check the connection to a run'],
       ['murmur doctor --json | jq .findings', 'Print the findings as JSON'],
     ],
   })
     .option('--verify', "Compare a training step on each working backend with the CPU's, and print its speed")
+    .argument('[invitation]', 'Invitation to check instead of this machine')
     .action(run(doctor))
 }
 
-async function doctor(context: CommandContext, { verify }: { verify?: boolean }): Promise<void> {
+async function doctor(
+  context: CommandContext,
+  options: { verify?: boolean },
+  invitation: string | undefined,
+): Promise<void> {
+  if (invitation === undefined) return await checkMachine(context, options)
+  if (options.verify)
+    throw new MurmurError({ code: 'USAGE', message: 'Expected either --verify or an invitation, got both' })
+  const { checkInvitation } = await import('../doctor/check-invitation.ts')
+  await checkInvitation(context, invitation, findings => render(findings, context.output.paint))
+}
+
+async function checkMachine(context: CommandContext, { verify }: { verify?: boolean }): Promise<void> {
   const { output, signal } = context
   if (verify) requireEngine('--verify')
   const [node, compute, machine, network] = await Promise.all([
