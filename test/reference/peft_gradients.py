@@ -30,12 +30,8 @@ def padded(rows: list[list[int]], value: int) -> torch.Tensor:
     return torch.tensor([row + [value] * (max(map(len, rows)) - len(row)) for row in rows])
 
 
-def main() -> None:
-    request = json.load(sys.stdin)
-    tokenizer = AutoTokenizer.from_pretrained(request["base"])
-    base = AutoModelForCausalLM.from_pretrained(request["base"], dtype=torch.float32)
-    model = PeftModel.from_pretrained(base, request["adapter"], is_trainable=True).eval()
-    examples = [encode(tokenizer, messages) for messages in request["conversations"]]
+def masked_gradients(model: Any, tokenizer: Any, conversations: list[list[dict[str, str]]]) -> dict[str, Any]:
+    examples = [encode(tokenizer, messages) for messages in conversations]
     loss = model(
         input_ids=padded([ids for ids, _ in examples], 0),
         attention_mask=padded([[1] * len(ids) for ids, _ in examples], 0),
@@ -47,7 +43,15 @@ def main() -> None:
         for name, parameter in model.named_parameters()
         if parameter.grad is not None
     }
-    json.dump({"examples": examples, "loss": loss.item(), "gradients": gradients}, sys.stdout)
+    return {"examples": examples, "loss": loss.item(), "gradients": gradients}
+
+
+def main() -> None:
+    request = json.load(sys.stdin)
+    tokenizer = AutoTokenizer.from_pretrained(request["base"])
+    base = AutoModelForCausalLM.from_pretrained(request["base"], dtype=torch.float32)
+    model = PeftModel.from_pretrained(base, request["adapter"], is_trainable=True).eval()
+    json.dump(masked_gradients(model, tokenizer, request["conversations"]), sys.stdout)
 
 
 if __name__ == "__main__":

@@ -1,0 +1,81 @@
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { examplesIn } from '../../src/compute/data/examples/example-batch.ts'
+import { buildTrainer } from '../../src/compute/trainer/build-trainer.ts'
+import { openPartition } from '../../src/compute/trainer/open-run.ts'
+import type { TrainerConfig } from '../../src/compute/trainer/trainer-config.ts'
+import { random } from '../../src/core/random.ts'
+import { identifyFiles } from '../../src/peer/identify-files.ts'
+import { measuringConfig } from '../../src/peer/measuring-config.ts'
+import { dataConfig } from '../../src/peer/settle-run.ts'
+import { parseSpecification } from '../../src/peer/specification/parse.ts'
+import type { PeftAdapter } from '../../src/pretrained/huggingface/write-peft.ts'
+import { relativeError } from './relative-error.ts'
+
+const { signal } = new AbortController()
+
+export const chat = (...texts: string[]): object[] =>
+  texts.map((content, i) => ({ role: i % 2 ? 'assistant' : 'user', content }))
+
+/** What `masked_gradients` of peft_gradients.py returns. */
+export interface PeftStep {
+  examples: [ids: number[], labels: number[]][]
+  loss: number
+  gradients: Record<string, number[]>
+}
+
+export interface AdapterStep extends Omit<PeftStep, 'gradients'>, Pick<PeftAdapter, 'settings' | 'state'> {
+  gradient: Float32Array
+}
+
+/** One training step of a random adapter on four conversations, as a run makes it. @param folder for its data files */
+export async function adapterStep(
+  base: string,
+  conversations: readonly object[],
+  folder: string,
+  compute: TrainerConfig['own']['compute'],
+): Promise<AdapterStep> {
+  const files = { data: [join(folder, 'train.jsonl')], validation: [join(folder, 'validation.jsonl')] }
+  writeFileSync(files.data[0]!, conversations.map(messages => JSON.stringify({ messages })).join('\n'))
+  writeFileSync(files.validation[0]!, JSON.stringify({ messages: conversations[0] }).replace('?', ' today?'))
+  const given = parseSpecification(JSON.stringify({ base, adapter: { rank: 2 }, steps: 1 }))
+  const specification = await identifyFiles(given, '.', signal, files)
+  const forData = await dataConfig(specification, files)
+  const run = { specification, partition: 0, tokenizerContent: forData.own.tokenizerContent }
+  const config = await measuringConfig(run, { ...files, compute: {} })
+  const trainer = await buildTrainer({ ...config, own: { ...config.own, compute } })
+  const { tensors, length } = trainer.layout
+  const stream = random('adapter')
+  const parameters = Float32Array.from({ length }, () => 0.01 * stream.normal())
+  await trainer.adopt(parameters, 0)
+  const found = { loss: 0, gradient: new Float32Array(length) }
+  await trainer.run(
+    1,
+    ({ loss }) => Object.assign(found, { loss }),
+    signal,
+    async gradient => found.gradient.set(gradient),
+  )
+  await trainer.close()
+  const { train } = await openPartition(forData, 0)
+  const examples: PeftStep['examples'] = examplesIn(train.next()).map(({ tokens, trained }) => [
+    tokens,
+    tokens.map((token, i) => (trained[i] ? token : -100)),
+  ])
+  train.close()
+  return {
+    ...found,
+    examples,
+    settings: { rank: 2, alpha: 16, targets: [], context: 1 },
+    state: { tensors, parameters },
+  }
+}
+
+/** Relative errors. */
+export function errorsAgainst(
+  expected: PeftStep,
+  { loss, gradient, state }: AdapterStep,
+): { loss: number; gradient: number } {
+  const theirs = Object.entries(expected.gradients)
+  const ordered = state.tensors.flatMap(({ name }) => theirs.find(([key]) => key.endsWith(`.${name}`))![1])
+  return { loss: Math.abs(loss / expected.loss - 1), gradient: relativeError(gradient, Float32Array.from(ordered)) }
+}
