@@ -108,4 +108,5 @@ export const families: Record<string, Family> = {
     template: 'HuggingFaceTB/SmolLM3-3B',
     eos: '<|im_end|>',
   },
+  'OLMo 2': { config: { model_type: 'olmo2' }, template: 'allenai/OLMo-2-0425-1B-Instruct', eos: '<|endoftext|>' },
 }
