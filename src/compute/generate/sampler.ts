@@ -61,9 +61,21 @@ export function relativeProbabilities(logits: Float32Array, greatest: number, te
   const weights = new Float32Array(logits.length)
   for (let i = 0; i < weights.length; i++) {
     const logit = logits[i]!
-    if (logit <= greatest) weights[i] = Math.exp((logit - greatest) / temperature)
+    if (logit <= greatest) weights[i] = decay((greatest - logit) / temperature)
   }
   return weights
+}
+
+const STEPS = 32
+/** exp(-x) in steps, as far as float32 can tell it from zero. */
+const DECAYS = Float64Array.from({ length: 104 * STEPS }, (_, i) => Math.exp(-i / STEPS))
+
+/** exp(-x) for x >= 0, to 3e-10. Over a whole vocabulary, `Math.exp` takes a tenth of the time of a small model's token. */
+function decay(x: number): number {
+  if (x * STEPS >= DECAYS.length) return 0
+  const step = (x * STEPS) | 0
+  const rest = step / STEPS - x
+  return DECAYS[step]! * (1 + rest * (1 + rest * (1 / 2 + rest * (1 / 6 + rest * (1 / 24)))))
 }
 
 /** Sets all but the k largest weights to 0. @returns the indices of these, in ascending order */

@@ -1,5 +1,5 @@
 import test from 'ava'
-import { sampler } from '../../../../src/compute/generate/sampler.ts'
+import { relativeProbabilities, sampler } from '../../../../src/compute/generate/sampler.ts'
 import { random } from '../../../../src/core/random.ts'
 
 const logits = Float32Array.from([0, 2, -1, 1, 2])
@@ -63,4 +63,10 @@ test('options are validated', t => {
   t.is(sampler({ temperature: 1, topP: 0 })(logits, random(0)), 1)
   t.throws(() => sampler({ topP: 2 }), { message: 'Expected `topP` to be a number in [0, 1], got 2' })
   t.throws(() => sampler({ topK: 1.5 }), { message: 'Expected `topK` to be an integer >= 0, got 1.5' })
+})
+
+test("probabilities are those of Math.exp to float32's precision, down to zero", t => {
+  const all = Float32Array.of(-Infinity, ...Array.from({ length: 9000 }, (_, i) => -0.0131 * i))
+  const isClose = (found: number, i: number): boolean => Math.abs(found - Math.exp(all[i]!)) <= 1e-7 * found + 1e-45
+  t.true(relativeProbabilities(all, 0).every(isClose))
 })
