@@ -29,6 +29,7 @@ export function addExport(program: Command, run: Runner): void {
     .option('--batch <n>', 'Fix the batch size of the ONNX graph (default: any)', integer(1))
     .option('--context <n>', "Set the sequence length of the ONNX graph (default: the model's context)", integer(1))
     .option('--huggingface <folder>', 'Write a model for Hugging Face transformers')
+    .option('--peft <folder>', "Write only the LoRA adapter, for PEFT; needs none of the base's weights")
     .option('--gguf <file>', 'Write a model for llama.cpp and Ollama')
     .addOption(
       new Option('--weights <format>', 'Precision of the GGUF file (default: float16)').choices([
@@ -52,7 +53,7 @@ async function runExport(
   options: ExportOptions & { force?: boolean },
   path: string,
 ): Promise<void> {
-  const targets = [options.onnx, options.huggingface, options.gguf].filter(target => target !== undefined)
+  const targets = [options.onnx, options.huggingface, options.peft, options.gguf].filter(target => target !== undefined)
   if (targets.length === 0) {
     const message = 'Expected --huggingface <folder>, --gguf <file> or --onnx <file>, got none of them'
     throw new MurmurError({ code: 'USAGE', message })
@@ -70,10 +71,10 @@ async function runExport(
   context.output.result(exported, () => describe(exported))
 }
 
-function describe({ onnx, huggingface = [], gguf }: Exported): string {
+function describe({ onnx, huggingface = [], peft = [], gguf }: Exported): string {
   return [
     onnx && `Wrote ${onnx.path}, ${formatBytes(onnx.bytes)}: ${onnx.input} [${onnx.shape.join(', ')}] -> logits`,
-    ...huggingface.map(file => `Wrote ${file}`),
+    ...[...huggingface, ...peft].map(file => `Wrote ${file}`),
     gguf && `Wrote ${gguf.path}, ${formatBytes(gguf.bytes)} in ${gguf.weights}`,
     gguf?.modelfile && `Wrote ${gguf.modelfile}, for \`ollama create <name> -f\``,
   ]

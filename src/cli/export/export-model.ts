@@ -1,23 +1,26 @@
 import { expertsOf } from '../../compute/models/registry.ts'
 import { MurmurError } from '../../core/errors.ts'
+import { trainedChat } from '../../peer/adapters/trained-chat.ts'
 import { onePath } from '../../peer/checkpoint/checkpoint-experts.ts'
 import { textModel } from '../../peer/checkpoint/checkpoint-model.ts'
 import { allParts } from '../../peer/checkpoint/checkpoint-parts.ts'
 import { type OpenedCheckpoint, openCheckpoint } from '../../peer/checkpoint/open-checkpoint.ts'
 import { runLanguageModel } from '../../peer/language-model/run-language-model.ts'
+import { describeBase } from '../../peer/model-files/kept-model.ts'
 import { describeForeignModel } from '../../pretrained/foreign-model.ts'
 import type { GgufWeightFormat } from '../../pretrained/gguf/plan-gguf.ts'
 import type { LanguageModel } from '../../pretrained/language-model.ts'
-import { loadModel } from '../../pretrained/load-model.ts'
+import { createDescribed, loadModel } from '../../pretrained/load-model.ts'
 import type { CommandContext } from '../command.ts'
 import { connect } from '../connect.ts'
 import { type WrittenGguf, writeGgufModel } from './write-gguf-model.ts'
-import { writeModelFolder } from './write-model-folder.ts'
+import { writeAdapterFolder, writeModelFolder } from './write-model-folder.ts'
 import { type OnnxOptions, type WrittenOnnx, writeOnnx } from './write-onnx.ts'
 
 export interface ExportOptions extends OnnxOptions {
   onnx?: string
   huggingface?: string
+  peft?: string
   gguf?: string
   weights?: GgufWeightFormat
   expert?: string
@@ -31,6 +34,7 @@ export interface Exported {
   step?: number
   onnx?: WrittenOnnx
   huggingface?: string[]
+  peft?: string[]
   gguf?: WrittenGguf
 }
 
@@ -38,13 +42,14 @@ export interface Exported {
 export async function exportModel(context: CommandContext, path: string, options: ExportOptions): Promise<Exported> {
   const pretrained = await describeForeignModel(path)
   if (pretrained) {
-    const flag = (['onnx', 'expert', 'prompt', 'from'] as const).find(name => options[name] !== undefined)
+    const flag = (['onnx', 'peft', 'expert', 'prompt', 'from'] as const).find(name => options[name] !== undefined)
     if (flag) throw usage(`--${flag}: expected a run or a checkpoint, got the pretrained model ${path}`)
     return { checkpoint: path, ...(await writeLanguageModel(context, await loadModel(pretrained), options)) }
   }
   const opened = await wholeCheckpoint(context, path, options)
+  const peft = options.peft === undefined ? undefined : await writeAdapter(opened, options.peft, context.signal)
   const onnx = options.onnx === undefined ? undefined : await writeOnnx(opened, options.onnx, options)
-  const exported = { checkpoint: opened.path, step: opened.state.step, onnx }
+  const exported = { checkpoint: opened.path, step: opened.state.step, onnx, peft }
   if (options.huggingface === undefined && options.gguf === undefined) return exported
   return { ...exported, ...(await writeLanguageModel(context, await languageModelOf(opened), options, opened)) }
 }
@@ -60,6 +65,15 @@ async function wholeCheckpoint(
   }
   const whole = await allParts({ connect }, found, options.from, signal)
   return await onePath({ connect }, whole, options, signal)
+}
+
+async function writeAdapter(opened: OpenedCheckpoint, folder: string, signal: AbortSignal): Promise<string[]> {
+  const { specification } = opened
+  if (!specification.base)
+    throw usage(`--peft: expected a run that fine-tunes a base, got one of a ${specification.model.kind}`)
+  const base = await describeBase(specification.base)
+  const model = { ...base, ...(await createDescribed(base)), chat: trainedChat(base.chat, specification) }
+  return await writeAdapterFolder(folder, model, opened, signal)
 }
 
 async function languageModelOf(opened: OpenedCheckpoint): Promise<LanguageModel> {

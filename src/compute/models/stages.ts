@@ -1,3 +1,5 @@
+import { MurmurError } from '../../core/errors.ts'
+import type { AdaptedPart } from './adapter.ts'
 import { classifier } from './classifier.ts'
 import type { InputSpec, Model, ModelParameter, ModelPart } from './model.ts'
 
@@ -23,11 +25,13 @@ export interface Stage {
  */
 export function cutStages(model: Model, count: number): Stage[] {
   const { parts = [] } = model
+  const bases = parts.flatMap(part => (part as Partial<AdaptedPart>).base ?? [])
+  const adaptedEnds = bases.length > 0 ? baseEnds(bases, count) : undefined
   if (parts.length < count + 1) {
     throw new RangeError(`Expected at least ${count + 1} parts for ${count} stages, got ${parts.length}`)
   }
   const last = parts.length - 1
-  const borders = [...stageEnds(parts, model.parameters, count), last]
+  const borders = adaptedEnds ?? [...stageEnds(parts, model.parameters, count), last]
   const targets = model
     .inputs(1)
     .find(({ name }) => name === 'targets')!
@@ -43,6 +47,27 @@ export function cutStages(model: Model, count: number): Stage[] {
       parameters: model.parameters.filter(({ part }) => names.has(part)),
     }
   })
+}
+
+/**
+ * The parts of a base that each stage of a LoRA run reads.
+ * @throws MurmurError `SPECIFICATION_INVALID` if it has too few blocks
+ */
+export function baseStages({ parts = [] }: Model, count: number): ModelPart[][] {
+  return baseEnds(parts, count).map((end, i, ends) =>
+    i === 0 ? [...parts.slice(0, end), parts.at(-1)!] : parts.slice(ends[i - 1], end),
+  )
+}
+
+/** The base's weights determine the work. Each stage gets a block, because only blocks have an adapter to train. */
+function baseEnds(parts: readonly ModelPart[], count: number): number[] {
+  const layers = parts.length - 2
+  if (count > layers) {
+    const message = `Expected \`stages\` to be at most ${layers}, the layers of the base, got ${count}`
+    throw new MurmurError({ code: 'SPECIFICATION_INVALID', message, details: { stages: count, layers } })
+  }
+  const parameters = parts.flatMap(({ name, parameters }) => parameters.map(each => ({ ...each, part: name })))
+  return [...stageEnds(parts, parameters, count).map((end, i) => Math.max(end, i + 2)), parts.length - 1]
 }
 
 /** For each stage but the last, the index of the part after its row. */

@@ -2,6 +2,7 @@ import type { Clock } from '../../core/clock.ts'
 import { requireCombinable } from '../../core/combinations/conflicts.ts'
 import type { Division } from '../../core/part-layout.ts'
 import type { StageHost } from '../../core/stage-host.ts'
+import type { TrainingMemory } from '../engine/engine.ts'
 import { onnxEngine } from '../engine/onnx-engine.ts'
 import { Orthogonalizers } from '../engine/orthogonalize.ts'
 import { openHead } from '../engine/stage/head-graph.ts'
@@ -12,7 +13,7 @@ import { HostReplica } from '../replica/host-replica.ts'
 import type { OpenReplicaInit } from '../replica/open-replica.ts'
 import type { ComputeInit } from '../trainer/trainer-config.ts'
 import type { Compute } from './computing-queue.ts'
-import { StageGraph } from './stage-graph.ts'
+import { StageGraph, type StageGraphComponents } from './stage-graph.ts'
 import { ownRow } from './stage-row.ts'
 
 export interface OpenStageInit
@@ -26,6 +27,11 @@ export interface OpenStageInit
   compute?: Compute | undefined
   /** Trains exactly like a peer with the whole model, but idles at the end of each step. @default false */
   lockstep?: boolean
+}
+
+export interface OpenedStage {
+  replica: HostReplica
+  host: StageGraph
 }
 
 /**
@@ -51,31 +57,34 @@ export function microBatchesOf(batchSize: number, most = MOST_MICRO_BATCHES): nu
  * Opens the replica of a peer that hosts one stage of a model.
  * @throws MurmurError `KERNEL_UNSUPPORTED`
  */
-export async function openStage(
-  stage: Stage & Pick<StageHost, 'layouts'>,
-  init: OpenStageInit,
-): Promise<{ replica: HostReplica; host: StageGraph }> {
-  const { layout, parameters, arena, threads, clock, index, count } = init
+export async function openStage(stage: Stage & Pick<StageHost, 'layouts'>, init: OpenStageInit): Promise<OpenedStage> {
+  const { layout, parameters, arena, threads, count } = init
   const microBatches = microBatchesOf(init.batchSize)
   const slots = Math.min(inFlight(count), microBatches)
   const batchSize = init.batchSize / microBatches
   const memory = { layout, parameters, gradients: arena.floats(layout.length) }
+  const row = ownRow(await openRow(stage, memory, { batchSize, slots, threads, arena }))
+  const head = stage.head && (await openHead(stage.head, memory, { batchSize, threads }))
+  return assembleStage(stage, { memory, row, head }, { ...init, microBatches })
+}
+
+/** The replica around a stage's graphs. */
+export function assembleStage(
+  stage: Stage & Pick<StageHost, 'layouts'>,
+  graphs: Pick<StageGraphComponents, 'row' | 'head' | 'divide'> & { memory: TrainingMemory },
+  init: OpenStageInit & { microBatches: number },
+): OpenedStage {
+  const { arena, threads, clock, compute, index, count, microBatches } = init
+  const { memory, row } = graphs
   const host = new StageGraph(
-    {
-      clock,
-      compute: init.compute,
-      row: ownRow(await openRow(stage, memory, { batchSize, slots, threads, arena })),
-      head: stage.head && (await openHead(stage.head, memory, { batchSize, threads })),
-      orthogonalizers: new Orthogonalizers(onnxEngine({ threads })),
-      memory,
-    },
+    { ...graphs, clock, compute, orthogonalizers: new Orthogonalizers(onnxEngine({ threads })) },
     {
       index,
       count,
       layouts: stage.layouts,
-      activations: stage.output.shape.reduce((product, size) => product * size, batchSize),
+      activations: stage.output.shape.reduce((product, size) => product * size, init.batchSize / microBatches),
       microBatches,
-      overlap: init.lockstep ? 0 : Math.min(slots, microBatches - 1),
+      overlap: init.lockstep ? 0 : Math.min(row.slots.length, microBatches - 1),
       threads,
     },
   )

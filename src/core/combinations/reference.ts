@@ -64,6 +64,7 @@ ${table(
 function cell(row: Feature, column: Feature): string {
   const isRefused = (feature: Feature): boolean => conflictsOf({ [feature]: true, [column]: true }).length > 0
   if (row === column) return '-'
+  if (row === 'examples' && (column === 'stages' || column === 'webgpu')) return 'with LoRA'
   if (isRefused(row)) return '**no**'
   const obstacle = BY_DEFAULT.find(({ of, feature }) => of === row && isRefused(feature))
   return obstacle ? `with ${obstacle.off}` : 'yes'

@@ -54,10 +54,17 @@ export const RULES: readonly Rule[] = [
   },
   {
     any: ['stages', 'slices'],
-    with: ['lora', 'experts', 'mixture', 'classifier', 'module'],
+    with: ['experts', 'mixture', 'classifier', 'module'],
     reason: 'Only a dense `gpt` or `llama` can be split.',
     key: one => one,
     message: one => `left out, as only a \`gpt\` or \`llama\` without \`experts\` can be cut into ${one}`,
+  },
+  {
+    any: ['slices'],
+    with: ['lora'],
+    reason: 'A base is split between its blocks.',
+    key: () => 'slices',
+    message: () => 'left out, as a `base` can only be cut into `stages`',
   },
   {
     any: ['slices'],
@@ -114,7 +121,7 @@ export const RULES: readonly Rule[] = [
   },
   {
     any: ['examples'],
-    with: ['teacher', 'experts', 'mixture', 'stages', 'denseStages', 'slices', 'module'],
+    with: ['teacher', 'experts', 'mixture', 'denseStages', 'slices', 'module'],
     reason: 'These need windows of one length in which every token counts.',
     message: (_, other) =>
       `Examples and conversations cannot be trained with ${FEATURES[other].by}: leave that out, or train on plain text`,
@@ -122,7 +129,7 @@ export const RULES: readonly Rule[] = [
   {
     any: ['examples'],
     with: ['webgpu'],
-    reason: 'This backend compiles a step for one sequence length.',
+    reason: 'Unless it fine-tunes a base, this backend compiles a step for one sequence length.',
     code: 'BACKEND_UNAVAILABLE',
     message: () => 'webgpu cannot train on examples, whose lengths differ: pass --backend cpu or cuda',
   },

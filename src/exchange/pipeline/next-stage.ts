@@ -23,7 +23,7 @@ export interface NextStageComponents extends CallTallyComponents {
   stage: Pick<StageHost, 'index' | 'count' | 'activations'>
   /** @default 'int8' */
   format?: ActivationFormat | undefined
-  /** Micro-batches are single examples, some of which the model knows by heart. @default false */
+  /** Micro-batches are single examples, which differ in length and difficulty. @default false */
   fineTunes?: boolean
   /** Live peers that host a stage and answer for it. */
   hosts(stage: number): readonly PeerId[]

@@ -8,14 +8,12 @@ import { FairPlaces, PlaceTaken } from '../calls/fair-places.ts'
 import { RECEIVING, type Refusal } from '../calls/protocol.ts'
 import { CallServer, type CallServerComponents, refuse } from '../calls/server.ts'
 import { receiveValues, sendValues } from '../compression/streaming.ts'
-import type { NextStage } from './next-stage.ts'
-import { type ActivationFormat, STAGE_CODECS, STAGE_PROTOCOL, stageMessages } from './protocol.ts'
+import type { NextStage, NextStageComponents } from './next-stage.ts'
+import { STAGE_CODECS, STAGE_PROTOCOL, stageMessages } from './protocol.ts'
 
-export interface StageServerComponents extends CallServerComponents {
+export interface StageServerComponents extends CallServerComponents, Pick<NextStageComponents, 'format' | 'fineTunes'> {
   stage: StageHost
   run: string
-  /** @default 'int8' */
-  format?: ActivationFormat | undefined
   /** Learns which micro-batches of this peer have come back to its text. */
   next: Pick<NextStage, 'returned'>
 }
@@ -56,7 +54,8 @@ export class StageServer {
     // The second stage is called by those whose text it is. Later ones take the word of the stage before.
     const isOwner = here !== 1 || call.owner === channel.peer
     const { values = stage.activations } = call
-    if (call.run !== run || call.stage !== here || !isOwner || values > stage.activations)
+    const fits = this.#c.fineTunes ? values <= stage.activations : values === stage.activations
+    if (call.run !== run || call.stage !== here || !isOwner || !fits)
       return await refuse(channel, 'mismatch', clock, signal)
     const [activations, gradient] = [buffers.activations.subarray(0, values), buffers.gradient.subarray(0, values)]
     const ms = RECEIVING.ms + codecs.activations.encodedLength(activations.length) / RECEIVING.slowest

@@ -2,6 +2,10 @@ import { openTokenizer } from '../../compute/data/open-tokenizer.ts'
 import type { Model } from '../../compute/models/model.ts'
 import { createModel } from '../../compute/models/registry.ts'
 import { MurmurError } from '../../core/errors.ts'
+import { layoutParameters } from '../../core/layout.ts'
+import { sharedFloats } from '../../core/parameters.ts'
+import { createDescribed } from '../../pretrained/load-model.ts'
+import { describeBase } from '../model-files/kept-model.ts'
 import { type OpenedCheckpoint, openCheckpoint } from './open-checkpoint.ts'
 
 // What completes a checkpoint that holds only a part of its run's model.
@@ -9,8 +13,12 @@ import { type OpenedCheckpoint, openCheckpoint } from './open-checkpoint.ts'
 /** The whole language model of a checkpoint's run, without its parameters' values. */
 export async function wholeModel({ specification, tokenizer }: OpenedCheckpoint): Promise<Model> {
   const { vocabulary } = await openTokenizer(tokenizer ?? { kind: 'bytes' }, process.cwd())
-  const { model, seed } = specification
-  return await createModel(model)({ data: { kind: 'text', vocabulary }, seed, file: '' })
+  const { model, seed, base: file } = specification
+  const base = file && {
+    ...(await createDescribed(await describeBase(file))),
+    memory: { layout: layoutParameters([]), parameters: sharedFloats(0) },
+  }
+  return await createModel(model)({ data: { kind: 'text', vocabulary }, seed, file: '', base })
 }
 
 /** Opens the checkpoint of another peer of the run. @throws MurmurError `RUN_MISMATCH`; see `openCheckpoint` */

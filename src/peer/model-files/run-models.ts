@@ -5,6 +5,7 @@ import { PartialFile } from '../../core/partial-file.ts'
 import type { Telemetry } from '../../core/telemetry.ts'
 import type { Transport } from '../../network/transport.ts'
 import type { RunPaths } from '../checkpoint/run-directory.ts'
+import { fetchProgress, type OnProgress } from '../joining/fetch-progress.ts'
 import type { SourcesComponents } from '../joining/sources.ts'
 import { frozenModels } from '../specification/frozen-models.ts'
 import type { BaseFile, ModelFile } from '../specification/model-file-settings.ts'
@@ -59,8 +60,9 @@ export async function openRunModels(
       if (await allowsCopies(paths, sha256)) shared.set(sha256, servedFile(path, bytes))
       else shared.delete(sha256)
     },
-    async obtain(file, into) {
-      const path = await obtain({ ...components, cache: into, report }, file, signal)
+    progress: name => fetchProgress(clock, (text, fraction) => report(`fetching the model ${name}: ${text}`, fraction)),
+    async obtain(file, into, progress = supply.progress(file.file)) {
+      const path = await obtain({ ...components, cache: into, report, progress }, file, signal)
       await supply.offer(file, path)
       return path
     },
@@ -93,9 +95,10 @@ async function obtain(
     candidates,
     paths,
     report,
+    progress,
     clock = systemClock,
     cache,
-  }: RunModelsComponents & { cache: ModelCache; report: Report },
+  }: RunModelsComponents & { cache: ModelCache; report: Report; progress: OnProgress },
   model: ModelFile,
   signal: AbortSignal,
 ): Promise<string> {
@@ -103,7 +106,7 @@ async function obtain(
   const make = async (path: string) => {
     await using into = await PartialFile.open(path)
     await into.requireRoom(model.bytes)
-    const onProgress = (done: number) => report(`fetching ${what}`, done / model.bytes)
+    const onProgress = (done: number) => progress(done, model.bytes)
     await fetchModel({ transport, candidates, clock }, { model, into, onProgress }, signal)
     await allowCopies(paths, model.sha256)
   }

@@ -1,10 +1,11 @@
-import { baseStages } from '../../compute/pipeline/base-stages.ts'
+import { baseStages } from '../../compute/models/stages.ts'
 import { sha256Of } from '../../core/sha256.ts'
 import { indexGguf, readIndex, shardPath } from '../../pretrained/gguf/gguf-file.ts'
 import { type GgufShard, HEADER_SHARD, shardBytes, shardIn, shardOfPart } from '../../pretrained/gguf/gguf-shards.ts'
 import { describeGguf } from '../../pretrained/gguf/open-gguf.ts'
 import { invalidModel } from '../../pretrained/invalid-model.ts'
 import { createDescribed } from '../../pretrained/load-model.ts'
+import type { OnProgress } from '../joining/fetch-progress.ts'
 import type { BaseFile, ModelFile } from '../specification/model-file-settings.ts'
 import { keptModel } from './kept-model.ts'
 import type { FileContent, ModelCache } from './model-cache.ts'
@@ -45,7 +46,8 @@ export async function servedShards(path: string, signal: AbortSignal): Promise<M
 export interface ShardSupply {
   cache: ModelCache
   /** Verifies a file of a cache, or fetches it. @returns its path */
-  obtain(file: ModelFile, cache: ModelCache): Promise<string>
+  obtain(file: ModelFile, cache: ModelCache, onProgress?: OnProgress): Promise<string>
+  progress(name: string): OnProgress
   /** Lets other peers fetch a file, if this run may have it. */
   offer(file: FileContent, path: string): Promise<void>
 }
@@ -56,13 +58,13 @@ export interface ShardSupply {
  * @throws MurmurError `CHECKPOINT_INVALID` for an index that does not fit the base; whatever `obtain` throws
  */
 export async function obtainStage(
-  { cache, obtain, offer }: ShardSupply,
+  { cache, obtain, offer, progress }: ShardSupply,
   base: Required<BaseFile>,
   { stage, stages }: { stage: number; stages: number },
 ): Promise<string> {
   const path = await obtain({ ...base.index, file: `${base.file} (index)` }, cache.indexes)
   const shards = await readIndex(path)
-  if (shards.reduce((sum, shard) => sum + shardBytes(shard), 0) !== base.bytes)
+  if (bytesOf(shards) !== base.bytes)
     throw invalidModel(base.file, `expected an index of ${base.bytes} bytes of shards`)
   const fileOf = (shard: GgufShard): ModelFile => ({
     file: `${base.file} (${shard.name})`,
@@ -73,14 +75,21 @@ export async function obtainStage(
   for (const shard of shards)
     if (await cache.shards.has(fileOf(shard))) await offer(fileOf(shard), shardPath(path, shard))
   const take = async (names: readonly string[]): Promise<void> => {
-    for (const shard of shards) if (names.includes(shard.name)) await obtain(fileOf(shard), cache.shards)
+    const wanted = shards.filter(({ name }) => names.includes(name))
+    const report = progress(`${base.file} (stage-${stage})`)
+    for (const [i, shard] of wanted.entries()) {
+      const [before, total] = [bytesOf(wanted.slice(0, i)), bytesOf(wanted)]
+      await obtain(fileOf(shard), cache.shards, done => report(before + done, total))
+    }
   }
   await take([HEADER_SHARD])
   await take((await stageShards(path, stages))[stage]!)
   return path
 }
 
+const bytesOf = (shards: readonly GgufShard[]): number => shards.reduce((sum, shard) => sum + shardBytes(shard), 0)
+
 async function stageShards(path: string, stages: number): Promise<string[][]> {
   const { model } = await createDescribed(await describeGguf(path))
-  return baseStages(model, stages).map(parts => parts.map(shardOfPart))
+  return baseStages(model, stages).map(parts => parts.map(({ name }) => shardOfPart(name)))
 }

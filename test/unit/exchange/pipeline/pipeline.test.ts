@@ -141,6 +141,15 @@ test('activations pass through all stages and back to their owner, and the gradi
   )
 })
 
+test('a micro-batch of another length never reaches a stage of fixed length', async t => {
+  const { of } = await pipeline(t, ['a', 'b', 'c'])
+  const short = sharedFloats(LENGTH - 1)
+  await t.throwsAsync(of('a').stage.next!.pass({ id: randomUUID(), trains: false }, short, short, forever), {
+    message: /mismatch/,
+  })
+  t.is(of('b').stage.calls.length, 0)
+})
+
 test('a peer that dies in mid-batch costs one call more, and the stage before it notices nothing', async t => {
   const { network, of } = await pipeline(t, ['a', 'b', 'c', 'c2'])
   network.kill('c', 3000) // while it receives

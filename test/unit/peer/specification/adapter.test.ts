@@ -25,7 +25,7 @@ const refused = {
   'base: a.gguf\nadapter: {rnk: 4}': /^run\.yaml:2:11: Unknown key `adapter\.rnk`, .* did you mean `adapter\.rank`\?/,
   'base: a.gguf\nadapter: {rank: 4}\nmodel: {layers: 3}':
     /^run\.yaml:3:9: Unknown key `model\.layers`, with the value 3: only kind gpt or llama has it, not adapter\./,
-  'base: a.gguf\nadapter: {rank: 4}\nstages: 2': /^run\.yaml:3:9: Expected `stages` to be left out/,
+  'base: a.gguf\nadapter: {rank: 4}\nslices: 2': /^run\.yaml:3:9: Expected `slices` to be left out/,
 }
 
 for (const [text, message] of Object.entries(refused)) {
