@@ -1,4 +1,5 @@
 import { isExpert } from '../core/expert-layout.ts'
+import { runPaths } from '../peer/checkpoint/run-directory.ts'
 import type { LaunchInit } from '../peer/launch.ts'
 import { servesOthers } from '../peer/records/run-length.ts'
 import { type PeerSummary, summarize, tokensPerSecond, trainingShare } from '../peer/records/summary.ts'
@@ -13,6 +14,7 @@ import { type PeerView, silentView } from './progress/peer-view.ts'
 import { privacyText } from './progress/render-peer.ts'
 import { finalMeanText } from './progress/render-plain.ts'
 import { noteReach } from './reach-note.ts'
+import { hasSecretAccess } from './secrets.ts'
 import { type ServeOption, serveTrained } from './serve-option.ts'
 import { continuationText, epochsText, resumeText, shareText, successorText } from './start-notes.ts'
 import type { OwnPage } from './web/open-page.ts'
@@ -71,7 +73,7 @@ export async function showPeer(
         const [invitation] = listening.invitations
         if (listening.continues) output.line(continuationText(listening.continues, invitation !== undefined))
         if (listening.continuedBy) output.line(successorText(listening.continuedBy))
-        if (invitation) output.line(`To join from another machine:\n  ${joinLine(specification, invitation)}`)
+        if (invitation) output.line(invitationText(listening, invitation))
         noteReach(output, invitation)
         const joinUrl = page && (await admitPages(context, page, listening, resources, options))
         if (dashboard) dashboard.source.joinUrl = joinUrl
@@ -101,9 +103,13 @@ export async function showPeer(
   if (options?.failOnInterrupt) signal.throwIfAborted()
 }
 
-function joinLine({ model }: RunSpecification, invitation: string): string {
-  if (model.kind === 'external') return `murmur_mesh.join(model, optimizer, '${invitation}')`
-  return `${commandName()} join '${invitation}'`
+function invitationText({ specification, directory }: Listening, invitation: string): string {
+  if (hasSecretAccess()) return `The invitation is in ${runPaths(directory).invitations}`
+  const line =
+    specification.model.kind === 'external'
+      ? `murmur_mesh.join(model, optimizer, '${invitation}')`
+      : `${commandName()} join '${invitation}'`
+  return `To join from another machine:\n  ${line}`
 }
 
 /** From now on browsers join with this peer's own invitation. @returns the link; undefined if that is for this peer alone */

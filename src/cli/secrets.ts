@@ -29,4 +29,9 @@ export function invitationFromEnvironment(env: NodeJS.ProcessEnv = process.env):
   return readSecret('MURMUR_INVITATION', env)?.replace(/(#.*)\n\/[\s\S]*/, '$1')
 }
 
+/** Whoever keeps these out of `ps` wants no invitation in a scheduler's logs either. */
+export function hasSecretAccess(): boolean {
+  return Object.keys(process.env).some(name => /^MURMUR_(RUN_KEY|INVITATION)(_FILE)?$/.test(name))
+}
+
 const usage = (message: string): MurmurError => new MurmurError({ code: 'USAGE', message })

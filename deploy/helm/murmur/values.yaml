@@ -27,6 +27,8 @@ training:
   peers: 2
   # The content of run.yaml. data.partitions defaults to the number of peers.
   run: {}
+  # After changing `run` or `peers`: the id of the run that the volumes hold, which the dashboard and new peers cannot know.
+  parent: ""
   # Join the run of the Secret's `invitation` instead of starting `run`. Name your files in args: [--data, /srv/data].
   join: false
   # Further options of `murmur start` or `murmur join`. Settings of the run belong in `run`.

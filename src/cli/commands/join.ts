@@ -85,7 +85,11 @@ function needsText({ run, name, data, model, models, parameters }: FoundRun): st
     ['data', data.files.length > 0 ? `your own files of ${what}: --data` : `${what} that ships with murmur`],
     ['model', model.file === undefined ? `${model.kind}${size ?? ''}` : `your copy of ${model.file}: --model`],
     ...models.map(
-      ({ key, file, bytes }) => [key, `${file}: ${formatBytes(bytes)} to fetch, unless it is here`] as const,
+      ({ key, file, bytes }) =>
+        [
+          key,
+          `${file}: ${model.part ? "your stage's share of " : ''}${formatBytes(bytes)} to fetch, unless it is here`,
+        ] as const,
     ),
     ['memory', parameters && `${formatBytes(parameters.memoryBytes)}, and activations`],
   ])

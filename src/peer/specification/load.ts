@@ -37,7 +37,9 @@ export async function loadSpecification(
   const mayResume = resumes !== undefined && !overrides?.some(({ key }) => key === 'name')
   const text = (mayResume ? await earlierText(own, path, resumes.directory) : undefined) ?? own
   // Another run than the one whose file this may be: it begins with other parameters.
-  const { parent: _, ...parsed } = parseSpecification(text, { path, overrides, data })
+  const { parent, ...fresh } = parseSpecification(text, { path, overrides, data })
+  // By naming the parent, a new node of a cluster gets the id of the run that the others continue.
+  const parsed = overrides?.some(({ key }) => key === 'parent') ? { ...fresh, parent } : fresh
   if (path !== undefined && data === undefined) await requireOwnPaths(path, parsed)
   const { specification, model } = withModelFile(parsed, modelPath, path === undefined ? '.' : dirname(path))
   return { specification, model, directory: defaultDirectory(specification.name) }

@@ -11,7 +11,12 @@ export async function fetchInvitation(): Promise<PageInvitation> {
 
 /** What stands behind `#` in a link, or in an invitation that a person pasted; undefined if it is none. */
 export function admissionIn(text: string): string | undefined {
-  const found = text.trim().split('#').at(-1) ?? ''
+  // Whatever an admission cannot contain was added by a chat or a mail program.
+  const found =
+    text
+      .replaceAll(/[^\w.#-]|\.\s*$/g, '')
+      .split('#')
+      .at(-1) ?? ''
   return /^[0-9a-f]{32}(\.\S+)?$/.test(found) ? found : undefined
 }
 

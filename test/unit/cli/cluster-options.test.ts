@@ -7,6 +7,7 @@ import type { TelemetryEvent } from '../../../src/core/telemetry.ts'
 import { Probes } from '../../../src/http/probes.ts'
 import { runPaths } from '../../../src/peer/checkpoint/run-directory.ts'
 import { openRunKey } from '../../../src/peer/joining/run-key.ts'
+import { loadSpecification } from '../../../src/peer/specification/load.ts'
 import { fileWith, folderWith } from '../../support/data-files.ts'
 
 test('a secret comes from a variable or a file, however that was saved', t => {
@@ -68,4 +69,11 @@ test('probes follow a peer from its start through a stall to its stop', async t 
   t.deepEqual(await probed(), ['stalled', 503, 503])
   stopping.abort()
   t.deepEqual(await probed(), ['stopping', 200, 503])
+})
+
+test('a parent counts on the command line, but not in a copied run.yaml', async t => {
+  const parent = 'a'.repeat(32)
+  const overrides = [{ key: 'parent', value: parent, from: '--set' }]
+  t.is((await loadSpecification(undefined, { overrides })).specification.parent, parent)
+  t.is((await loadSpecification(fileWith('run.yaml', `parent: ${parent}`))).specification.parent, undefined)
 })

@@ -24,7 +24,9 @@ spec:
           command:
             - sh
             - -c
-            - murmur invite /srv/config/run.yaml --address={{ .Release.Name }}-bootstrap:{{ .Values.bootstrap.port }} > "$MURMUR_INVITATION_FILE"
+            - >-
+              murmur invite /srv/config/run.yaml {{- with .Values.training.parent }} --set=parent={{ . }}{{ end }}
+              --address={{ .Release.Name }}-bootstrap:{{ .Values.bootstrap.port }} > "$MURMUR_INVITATION_FILE"
           {{- include "murmur.container" $pod | nindent 10 }}
       {{- end }}
       containers:

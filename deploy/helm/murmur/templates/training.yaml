@@ -44,6 +44,9 @@ spec:
             - /srv/config/run.yaml
             - --partition={{ mod $rank $run.data.partitions }}
             - --wait-for={{ $training.peers }}
+            {{- with $training.parent }}
+            - --set=parent={{ . }}
+            {{- end }}
             {{- end }}
             - --wait-timeout={{ $training.waitTimeout }}
             - --directory=/srv/state/run

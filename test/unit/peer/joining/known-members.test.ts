@@ -14,6 +14,6 @@ test('a few live members are remembered, each by a plain address of its own', as
   t.is((await saved()).length, 8)
   now += 61_000
   members.receive('a', { addresses: [at('a', '10.0.0.1'), at('a')] })
-  members.receive('b', { addresses: [at('b', "it's"), at('other')] })
-  t.deepEqual(await saved(), [at('a')])
+  members.receive('b', { addresses: [at('other'), at('b', "it's"), at('b')] })
+  t.deepEqual(await saved(), [at('b'), at('a')])
 })

@@ -21,5 +21,6 @@ test('an admission is found in a link, in an invitation and by itself, and nowhe
     t.is(admissionIn(text), run)
   }
   t.is(admissionIn(`#${run}.ticket`), `${run}.ticket`)
+  t.is(admissionIn(`> murmur join '/ip4/192.0.2.1/tcp/1#${run}.tic\n> ket'`), `${run}.ticket`)
   for (const text of ['', '#', '#heading', `${run}0`, 'https://192.0.2.1/']) t.is(admissionIn(text), undefined)
 })
