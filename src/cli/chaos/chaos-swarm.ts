@@ -164,7 +164,7 @@ export class ChaosSwarm {
     const other = living[this.#components.random.integer(Math.max(1, living.length))]
     const known = [this.#bootstrap!.process, ...(other ? [other.process] : [])]
     const found = await Promise.all(known.map(({ invitations }) => invitations.promise.catch(() => [])))
-    return found.flatMap(([address]) => address?.split('#')[0] ?? [])
+    return found.flatMap(([address]) => address?.split(/[,#]/)[0] ?? [])
   }
 
   async #openProxy(name: string): Promise<LinkProxy> {

@@ -5,6 +5,7 @@ import type { ParameterLayout } from '../../core/layout.ts'
 import { StatusObserver } from '../../network/membership/status-observer.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
 import { fetchState } from './fetch-state.ts'
+import { findRun } from './find-run.ts'
 import type { Invitation } from './invitation.ts'
 import { transferTimeout } from './state-protocol.ts'
 
@@ -27,7 +28,7 @@ export async function fetchShards(
   { run, layout, into }: { run: string; layout: ParameterLayout; into: Float32Array },
   signal: AbortSignal,
 ): Promise<void> {
-  const { address, run: invited } = invitation
+  const { run: invited } = invitation
   if (invited !== undefined && invited !== run) {
     const message = `Expected an invitation to run ${run}, to which the checkpoint belongs, got one to ${invited}`
     throw new MurmurError({ code: 'RUN_MISMATCH', message, details: { expected: run, found: invited } })
@@ -49,7 +50,7 @@ export async function fetchShards(
     const names = layout.shards.map(({ name }) => name).join(', ')
     const ms = DEADLINE_S * 1000 + transferTimeout(layout.length)
     await withDeadline(systemClock, ms, `fetching ${names}`, signal, async deadline => {
-      const first = await transport.dial(address, deadline)
+      const { introducer: first } = await findRun(transport, invitation, deadline)
       await observer.start(deadline)
       const candidates = () => [...peers.hosts, first, ...peers.others]
       await fetchState({ transport, candidates, layout, run, clock: systemClock }, into, deadline)
