@@ -1,16 +1,16 @@
 import type { Stream } from '@libp2p/interface'
 import { yamux } from '@libp2p/yamux'
-import { SendBudget } from './send-budget.ts'
+import { SendWindow } from './send-window.ts'
 
 type Factory = ReturnType<ReturnType<typeof yamux>>
 type Muxer = ReturnType<Factory['createStreamMuxer']>
 
-const budgets = new WeakMap<Stream, SendBudget>()
+const windows = new WeakMap<Stream, SendWindow>()
 
-/** The budget that a stream shares with all others of its connection; undefined under another muxer. */
-export const sendBudgetOf = (stream: Stream): SendBudget | undefined => budgets.get(stream)
+/** The window that a stream shares with all others of its connection; undefined under another muxer. */
+export const sendWindowOf = (stream: Stream): SendWindow | undefined => windows.get(stream)
 
-/** yamux with a `SendBudget` for each connection. Its own flow control opens every window to the maximum, however slow the path. */
+/** yamux with a `SendWindow` for each connection. Its own flow control opens every window to the maximum, however slow the path. */
 export function pacedYamux(): Factory {
   const factory = yamux({
     // Streams may arrive before the other side has finished setting the connection up; the default, 10, then ends the connection.
@@ -19,15 +19,36 @@ export function pacedYamux(): Factory {
     streamOptions: { maxStreamWindowSize: 4 << 20, maxReadBufferLength: 8 << 20 },
   })()
   const create = factory.createStreamMuxer.bind(factory)
-  factory.createStreamMuxer = connection => withBudget(create(connection))
+  factory.createStreamMuxer = connection => withWindow(create(connection))
   return factory
 }
 
+/** Private in yamux, whose public `ping` allows only one at a time. */
+interface Pings {
+  sendPing(id: number): void
+  handlePingResponse(id: number): void
+}
+
+/** yamux counts its own pings from 0. Pongs arrive in order, so one id serves for all of ours. */
+const PING_ID = 0x7fff_ffff
+
+function sendWindowFor(muxer: Muxer): SendWindow {
+  const pings = muxer as unknown as Pings
+  const window = new SendWindow({
+    now: () => performance.now(),
+    ping: () => muxer.status === 'open' && pings.sendPing(PING_ID),
+    keepAliveRtt: () => muxer.getRTT(),
+  })
+  const onOwnPong = pings.handlePingResponse.bind(pings)
+  pings.handlePingResponse = id => (id === PING_ID ? window.onPong() : onOwnPong(id))
+  return window
+}
+
 /** libp2p offers no way from a stream to its muxer, so streams are registered as they are made. */
-function withBudget(muxer: Muxer): Muxer {
-  const budget = new SendBudget(() => muxer.ping())
+function withWindow(muxer: Muxer): Muxer {
+  const window = sendWindowFor(muxer)
   const register = <S extends Stream>(stream: S): S => {
-    budgets.set(stream, budget)
+    windows.set(stream, window)
     return stream
   }
   const [create, accept] = [muxer.onCreateStream.bind(muxer), muxer.onRemoteStream.bind(muxer)]

@@ -3,13 +3,14 @@ import { pipe } from 'it-pipe'
 import { systemClock } from '../../core/clock.ts'
 import { type ByteStream, channelBroken } from '../byte-stream.ts'
 import type { PeerId } from '../transport.ts'
-import { sendBudgetOf } from './muxer.ts'
+import { sendWindowOf } from './muxer.ts'
+import type { SendWindow } from './send-window.ts'
 import { CLOSE_MS, StreamState } from './stream-state.ts'
 
 /** Bytes handed to libp2p at a time: smaller chunks cost throughput, larger ones defeat the bound on what is queued. */
 const CHUNK_BYTES = 64 * 1024
 
-/** A write of up to this many bytes is a control message, and does not wait for the connection's `SendBudget`. */
+/** A write of up to this many bytes is a control message, and does not wait for the connection's `SendWindow`. */
 const UNPACED_BYTES = 16 * 1024
 
 /**
@@ -83,16 +84,24 @@ class Libp2pByteStream implements ByteStream {
   }
 
   async #sendAll(chunks: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<void> {
-    const budget = sendBudgetOf(this.#stream)
-    const onRoom = () => this.#state.onRoom()
+    const window = sendWindowOf(this.#stream)
     let written = 0
-    for await (let chunk of chunks) {
+    for await (const chunk of chunks) {
       written += chunk.length
-      while (chunk.length > 0) {
-        const granted = budget && written > UNPACED_BYTES ? budget.take(chunk.length, onRoom) : chunk.length
-        if (granted === 0) await this.#state.untilRoom(signal)
-        else await this.#send(chunk.subarray(0, granted), signal)
-        chunk = chunk.subarray(granted)
+      if (window && written > UNPACED_BYTES) await this.#sendPaced(chunk, window, signal)
+      else await this.#send(chunk, signal)
+    }
+  }
+
+  async #sendPaced(chunk: Uint8Array, window: SendWindow, signal: AbortSignal): Promise<void> {
+    const onRoom = () => this.#state.onRoom()
+    for (let at = 0; at < chunk.length; ) {
+      const part = chunk.subarray(at, at + window.room(onRoom))
+      at += part.length
+      if (part.length === 0) await this.#state.untilRoom(signal)
+      else {
+        await this.#send(part, signal)
+        window.onSent(part.length) // only now, so that a stream whose reader has paused holds none of the window
       }
     }
   }
