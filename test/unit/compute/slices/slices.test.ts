@@ -18,6 +18,18 @@ const sizes = { layers: 2, width: 24, context: 16, vocabulary: 64 }
 const models = {
   gpt: gpt({ ...sizes, heads: 3 }),
   llama: llama({ ...sizes, heads: 6, keyValueHeads: 3, inner: 32, rotaryBase: 100, epsilon: 1e-5, tied: false }),
+  qwen2: llama({
+    ...sizes,
+    heads: 6,
+    keyValueHeads: 3,
+    inner: 32,
+    rotaryBase: 100,
+    epsilon: 1e-5,
+    tied: false,
+    qkvBias: true,
+    headSize: 8,
+    window: 5,
+  }),
 }
 const stream = random('slices')
 const tokens = () => Int32Array.from({ length: 64 }, () => stream.integer(64))
@@ -90,6 +102,7 @@ for (const [kind, count] of [
   ['gpt', 2],
   ['gpt', 3],
   ['llama', 2],
+  ['qwen2', 2],
 ] as const) {
   test(`${count} slices train like the whole ${kind}`, async t => {
     const model = models[kind]
