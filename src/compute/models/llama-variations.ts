@@ -19,10 +19,10 @@ export const llamaVariations = {
   }),
   qkvBias: optional(z.boolean(), { description: 'Queries, keys and values have biases, as in Qwen2.' }),
   qkNorm: optional(z.enum(['head', 'all']), {
-    description: 'Normalises queries and keys: each head as in Qwen3, or all heads together as in OLMo 2.',
+    description: 'Normalises queries and keys by head (Qwen3) or over all heads (OLMo 2).',
   }),
   norms: optional(z.enum(['after', 'both']), {
-    description: 'Norms stand after each layer instead of before it, as in OLMo 2, or on both sides, as in Gemma.',
+    description: 'Norms stand after each layer (OLMo 2) or on both sides (Gemma), not just before.',
   }),
   fused: optional(z.boolean(), { description: 'Has the tensors `qkv_proj` and `gate_up_proj`, as in Phi-3.' }),
   geglu: optional(z.boolean(), { description: 'Gates pass GELU instead of SiLU, as in Gemma.' }),
@@ -42,7 +42,7 @@ export const llamaVariations = {
   rotaryScaling: optional(rotaryScalingSetting, { description: 'RoPE scaling for a longer context.' }),
   nopeLayers: optional(blocks(), { description: 'Blocks without RoPE, counted from 0, as in SmolLM3.' }),
   declaredContext: optional(count(2 ** 30), {
-    description: 'The context that exports declare, if a pretrained model has a longer one than murmur computes.',
+    description: 'The context that exports declare, if longer than murmur computes.',
     unit: 'tokens',
   }),
 }

@@ -74,11 +74,13 @@ function yamlLine(key: Key, value: unknown): string {
 /** Another variant, commented out; what the default one has said already is not said again. */
 function alternativeLines(variant: Variant, chosen?: Variant): string[] {
   const said = new Set(chosen?.keys.map(key => key.description))
-  return variant.keys.map(key => {
+  return variant.keys.flatMap(key => {
     const chooses = key.name === variant.discriminator?.key
     const given = chooses ? variant.discriminator?.value : key.default === undefined ? '...' : yamlValue(key.default)
     const line = `# ${key.name}: ${given}`
-    return said.has(key.description) ? line : `${line.padEnd(24)} # ${sentences({ ...key, source: undefined })}`
+    if (said.has(key.description)) return line
+    const below = key.variants.flatMap(each => alternativeLines(each)).map(text => `  ${text}`)
+    return [`${line.padEnd(24)} # ${sentences({ ...key, source: undefined })}`, ...below]
   })
 }
 
@@ -139,7 +141,7 @@ function groupSections(key: Key, path: string): string[] {
     `## \`${path}\``,
     '',
     key.description,
-    ...key.variants.flatMap((variant, i) => variantSection(variant, i === 0, path)),
+    ...key.variants.flatMap((variant, i) => variantSection(variant, i === 0 && !key.optional, path)),
     // What several variants share is said once.
     ...new Set(
       key.variants.flatMap(variant =>
