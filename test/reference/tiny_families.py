@@ -10,9 +10,10 @@ from typing import Any
 import torch
 from huggingface_hub import snapshot_download
 from peft import PeftModel
-from peft_gradients import masked_gradients
 from tokenizers import ByteLevelBPETokenizer, Tokenizer
 from transformers import AutoConfig, AutoModelForCausalLM, AutoTokenizer, PreTrainedTokenizerFast
+
+from peft_gradients import masked_gradients
 
 SIZES = {
     "vocab_size": 384,  # more than the tokenizer has, as in most released models

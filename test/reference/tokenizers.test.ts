@@ -76,11 +76,19 @@ const revealing = (steps: Parameters<typeof revealingTokenizer>[0]): Case => ({
   json: revealingTokenizer(steps),
 })
 
-for (const [name, pre] of Object.entries({ [SMOL_LM]: 'smollm', 'distilbert/distilgpt2': 'gpt-2' })) {
+const splitNames = {
+  [SMOL_LM]: 'smollm',
+  'distilbert/distilgpt2': 'gpt-2',
+  'HuggingFaceTB/SmolLM3-3B': 'llama-bpe',
+  'allenai/OLMo-2-0425-1B-Instruct': 'dbrx',
+}
+
+for (const [name, pre] of Object.entries(splitNames)) {
   withPython(`${name} has Python's tokens, from its folder and as GGUF`, async t => {
     const model = await folderTokens(await hubFolder(name, { weights: false }), {})
     const { metadata, warnings } = await tokenMetadata({ ...model, name }, model.tokenizer.vocabulary)
-    t.deepEqual([metadata['tokenizer.ggml.pre']?.value, warnings], [pre, []])
+    const aboutTokens = warnings.filter(warning => !warning.includes('end tokens')) // SmolLM3 has four
+    t.deepEqual([metadata['tokenizer.ggml.pre']?.value, aboutTokens], [pre, []])
     const tokenizers = {
       folder: model.tokenizer,
       gguf: (await ggufTokens(valuesOf(metadata), name)).tokenizer,
