@@ -1,4 +1,5 @@
-import type { Connection, IdentifyResult, PeerId } from '@libp2p/interface'
+import type { Connection, IdentifyResult, PeerId, Stream } from '@libp2p/interface'
+import { peerIdFromString } from '@libp2p/peer-id'
 import { systemClock } from '../../core/clock.ts'
 import { bestConnection } from './best-connection.ts'
 import type { MurmurNode } from './node.ts'
@@ -20,11 +21,18 @@ export function renewGossip(node: MurmurNode, signal: AbortSignal): void {
   }
   const onClose = ({ detail }: CustomEvent<Connection>) => void renew(detail.remotePeer).catch(() => {}) // it has ended too
   node.addEventListener('connection:close', onClose, { signal })
-}
-
-/** gossipsub's class has this field, but its interface does not. */
-interface GossipStreams {
-  streamsOutbound: Map<string, { close(): Promise<void> }>
+  // gossipsub keeps writing to a stream that was reset as it opened, or whose reader has dropped this peer and its subscriptions.
+  const sweep = async (): Promise<never> => {
+    for (;;) {
+      await systemClock.sleep(NOTICED_MS, signal)
+      for (const [peer, { rawStream }] of outboundStreams(node)) {
+        if (rawStream.status === 'open' && rawStream.remoteWriteStatus !== 'closed') continue
+        retire(node, peer)
+        renew(peerIdFromString(peer)).catch(() => {})
+      }
+    }
+  }
+  sweep().catch(() => {}) // only the signal ends it
 }
 
 /**
@@ -32,16 +40,22 @@ interface GossipStreams {
  * one on the identified connection. A reset would instead make the peer forget this one's subscriptions.
  */
 export function gossipDirectly(node: MurmurNode, signal: AbortSignal): void {
-  const { streamsOutbound } = node.services.pubsub as unknown as GossipStreams
-  const relaysGossip = ({ direct, streams }: Connection): boolean =>
-    !direct &&
-    streams.some(
-      each => each.direction === 'outbound' && each.writeStatus === 'writable' && each.protocol.startsWith('/meshsub/'),
-    )
   const onIdentify = ({ detail: { peerId, connection } }: CustomEvent<IdentifyResult>): void => {
-    if (!connection.direct || !node.getConnections(peerId).some(relaysGossip)) return
-    void streamsOutbound.get(peerId.toString())?.close()
-    streamsOutbound.delete(peerId.toString())
+    const gossip = outboundStreams(node).get(peerId.toString())?.rawStream
+    const carrier = gossip && node.getConnections(peerId).find(({ streams }) => streams.includes(gossip))
+    if (connection.direct && carrier?.direct === false) retire(node, peerId.toString())
   }
   node.addEventListener('peer:identify', onIdentify, { signal })
+}
+
+type OutboundStreams = Map<string, { rawStream: Stream; close(): Promise<void> }>
+
+/** gossipsub's class has this field, but its interface does not. */
+function outboundStreams(node: MurmurNode): OutboundStreams {
+  return (node.services.pubsub as unknown as { streamsOutbound: OutboundStreams }).streamsOutbound
+}
+
+function retire(node: MurmurNode, peer: string): void {
+  void outboundStreams(node).get(peer)?.close()
+  outboundStreams(node).delete(peer)
 }
