@@ -145,18 +145,30 @@ inBrowser('two pages go on directly, and then need no peer between them', async 
     t.is(exchanged.received, BYTES)
     ms[exchanged.address.includes('/webrtc/') ? 'direct' : 'relayed'].push(Math.round(exchanged.ms))
   }
-  t.true(ms.relayed.length > 0)
   t.log('Milliseconds for 1 MB there and back:', ms)
   await stop()
   const back = await pages[1]!.evaluate(exchange, { to: one!.id, addresses: one!.addresses })
   t.is(back.received, BYTES)
 })
 
+inBrowser('a page and a peer without WebSockets go on directly', async t => {
+  const { transport: serving, url, address, stop } = await servingPeer(t)
+  const { id } = await startIn(await openPage(t, url), address)
+  const plain = await libp2pTransport({ listen: [], neighbours: 0 })
+  t.teardown(() => plain.stop())
+  await plain.start()
+  await plain.dial(`${serving.addresses()[0]}/p2p-circuit/p2p/${id}`, signal)
+  await until(async () => plain.pathTo?.(id) === 'direct')
+  await stop()
+  Object.assign(globalThis, { peers: { plain } })
+  t.is((await exchange({ from: 'plain', to: id })).received, BYTES)
+})
+
 inBrowser('offers that make no sense cost a page nothing', async t => {
   const { transport: serving, url, address } = await servingPeer(t)
   const page = await openPage(t, url)
   const { id, addresses } = await startIn(page, address)
-  const stranger = await libp2pTransport({ listen: [], neighbours: 0 })
+  const stranger = await libp2pTransport({ listen: [], neighbours: 0, relay: { holePunching: false } })
   t.teardown(() => stranger.stop())
   await stranger.start()
   await stranger.dial(`${serving.addresses()[0]}/p2p-circuit/p2p/${id}`, signal)

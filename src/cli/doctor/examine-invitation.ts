@@ -49,16 +49,22 @@ export async function examineInvitation(invitation: Invitation, signal: AbortSig
   for (const address of all) parseDialAddress(address)
   const addresses = await Promise.all(Array.from(all, address => examineAddress(address, signal)))
   if (addresses.every(({ problem }) => problem)) {
-    const message = 'No address of the invitation answers'
-    return { addresses, member: new MurmurError({ code: 'PEER_UNREACHABLE', message }) }
+    return { addresses, member: unreachable('No address of the invitation answers') }
   }
   try {
     return { addresses, member: await examineMember(invitation, signal) }
   } catch (error) {
     signal.throwIfAborted()
+    if (isErrorCode(error, 'PEER_UNREACHABLE'))
+      return { addresses, member: unreachable('Reached no member of the run', error) }
     if (error instanceof MurmurError) return { addresses, member: error }
     throw error
   }
+}
+
+/** The findings give the details and remedies. */
+function unreachable(message: string, cause?: unknown): MurmurError {
+  return new MurmurError({ code: 'PEER_UNREACHABLE', message, cause })
 }
 
 /** With a transport of its own: a shared one would reuse its connection to the same peer. */

@@ -4,7 +4,7 @@ import { GATHERING_MS, type IceSession, type SessionInit } from '../../network/l
 import type { DirectMessage, DirectReply, DirectRequest } from '../api/direct-protocol.ts'
 
 /** A browser has room for some hundred, in all its pages. */
-export const MAX_SESSIONS = 32
+export const MAX_SESSIONS: number = 32
 
 export async function openSession(init: SessionInit): Promise<IceSession> {
   return new PageSession(init)

@@ -38,6 +38,7 @@ export type StandIns = [
   StandIn<typeof import('../../exchange/secure/key-stream.ts'), typeof import('./key-stream.ts')>,
   StandIn<typeof import('../../network/access/signatures.ts'), typeof import('./signatures.ts')>,
   StandIn<typeof import('../../network/libp2p/carriers.ts'), typeof import('./carriers.ts')>,
+  StandIn<typeof import('../../network/libp2p/ice/open-session.ts'), typeof import('./open-session.ts')>,
   StandIn<typeof import('../../network/libp2p/key-file.ts'), typeof import('./key-file.ts')>,
   StandIn<typeof import('../../network/libp2p/lanes.ts'), typeof import('./lanes.ts')>,
   StandIn<typeof import('../../core/free-memory.ts'), typeof import('./free-memory.ts')>,

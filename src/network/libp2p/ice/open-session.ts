@@ -6,7 +6,7 @@ import { ChannelConnection, type DataChannel } from './channel-connection.ts'
 import { GATHERING_MS, type IceSession, type SessionInit } from './session.ts'
 
 /** Each has a UDP socket and up to 2 MiB of SCTP buffers. */
-export const MAX_SESSIONS = 128
+export const MAX_SESSIONS: number = 128
 
 /** A session on libdatachannel, which is loaded on first use. Rejects on platforms for which it has no binary. */
 export async function openSession({ connection, stun, bindAddress }: SessionInit): Promise<IceSession> {

@@ -12,7 +12,12 @@ const { signal } = new AbortController()
 const topic = 'murmuration/run/status'
 
 async function peer(t: ExecutionContext, init: Libp2pTransportInit = {}): Promise<Transport> {
-  const transport = await libp2pTransport({ listen, discoveryMs: 100, ...init })
+  const transport = await libp2pTransport({
+    listen,
+    discoveryMs: 100,
+    ...init,
+    relay: { holePunching: false, ...init.relay },
+  })
   t.teardown(() => transport.stop())
   await transport.start()
   await transport.subscribe(topic, () => 'accept')

@@ -47,7 +47,7 @@ test('announced addresses replace the listen addresses', async t => {
 test('malformed settings are refused before anything is started', async t => {
   await t.throwsAsync(libp2pTransport({ listen: ['here'] }), { code: 'USAGE', message: /`listen`.*"here"/ })
   await t.throwsAsync(libp2pTransport({ announce: ['here'] }), { code: 'USAGE', message: /`announce`/ })
-  await t.throwsAsync(libp2pTransport({ bootstrap: ['/ip4/192.0.2.1/tcp/1'] }), { code: 'INVITATION_MALFORMED' })
+  await t.throwsAsync(libp2pTransport({ bootstrap: ['/ip4/192.0.2.1/udp/1'] }), { code: 'INVITATION_MALFORMED' })
   await t.throwsAsync(libp2pTransport({ neighbours: -1 }), { code: 'USAGE', message: /`neighbours`.*>= 0, got -1/ })
   await t.throwsAsync(libp2pTransport({ discoveryMs: 1 }), { code: 'USAGE', message: /`discoveryMs`.*>= 50, got 1/ })
 })
