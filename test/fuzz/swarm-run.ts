@@ -8,8 +8,10 @@ import { deriveTransport } from '../../src/network/derived-transport.ts'
 import { createLinks } from '../../src/network/simulation/links.ts'
 import { type SimulatedNetwork, simulatedNetwork } from '../../src/network/simulation/simulated-network.ts'
 import type { PeerId, Transport } from '../../src/network/transport.ts'
+import { takePartition } from '../../src/peer/joining/take-partition.ts'
 import { createPeer } from '../../src/peer/peer.ts'
 import { recordedSchema } from '../../src/peer/records/event-schema.ts'
+import { runId } from '../../src/peer/specification/run-id.ts'
 import type { Corpus } from './corpus.ts'
 import { askAsJoiner, serveJoiners } from './joiner.ts'
 import { Mutator } from './mutator.ts'
@@ -129,13 +131,18 @@ class SwarmRun {
     const introducer = index === JOINER ? PEERS[0] : undefined
     if (introducer) await askAsJoiner(components, introducer, specification, this.#over.signal)
     const events: TelemetryEvent[] = []
+    const telemetry = { record: (event: TelemetryEvent) => this.#record(id, events, event) }
+    const partitions = { run: runId(specification), count: PEERS.length, fixed: introducer ? undefined : index }
+    takePartition({ ...components, telemetry }, partitions, this.#over.signal).catch(error => {
+      if (!this.#over.signal.aborted) throw error
+    })
     const peer = createPeer(
       {
         ...components,
         trainer,
         checkpoints: { write: async ({ step }) => ({ path: `${id}-${step}`, bytes: 1 }) },
         random: this.#random.fork(id),
-        telemetry: { record: event => this.#record(id, events, event) },
+        telemetry,
       },
       {
         specification,

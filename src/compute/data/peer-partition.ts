@@ -15,7 +15,7 @@ const DEFAULT_ALPHA = 0.1
 export const partitions = () =>
   count(65_536).default(4).register(keyDocumentation, {
     description:
-      'Number of partitions of the training data. Each peer trains on one, which `--partition` or else its id chooses, so several peers may have the same. 1 if every peer brings text of its own.',
+      'Number of partitions of the training data. Each peer trains on one: that of `--partition`, or else the least used. 1 if every peer brings text of its own.',
     unit: 'partitions',
   })
 

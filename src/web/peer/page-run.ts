@@ -6,10 +6,11 @@ import type { Telemetry } from '../../core/telemetry.ts'
 import type { Status } from '../../network/membership/status.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { Invitation } from '../../peer/joining/invitation.ts'
-import { ownPartition } from '../../peer/joining/own-partition.ts'
 import { serveJoiners } from '../../peer/joining/serve-joiners.ts'
+import { takePartition } from '../../peer/joining/take-partition.ts'
 import { openTrainer } from '../../peer/open-trainer.ts'
 import { type CheckpointStore, createPeer } from '../../peer/peer.ts'
+import { runId } from '../../peer/specification/run-id.ts'
 import type { SwarmMemberInit } from '../../peer/swarm-member.ts'
 import { trainerConfig } from '../../peer/trainer-settings.ts'
 import type { JoinSettings } from '../api/page-protocol.ts'
@@ -34,6 +35,7 @@ export interface PageRunInit {
  */
 export class PageRun {
   readonly #init: PageRunInit
+  #partition: number | undefined
   #trainer: Trainer | undefined
   #writer: Promise<SampleWriter | undefined> | undefined
   /** How far the last stay came. */
@@ -70,7 +72,14 @@ export class PageRun {
     const { invitation, identity, settings, telemetry, onStatus } = this.#init
     const place = await reachSwarm(invitation, identity, resources, signal)
     const { transport, introducer, specification, tokenizer, excluded } = place
-    this.#trainer ??= await this.#openTrainer(place, signal)
+    const over = new AbortController()
+    resources.defer(() => over.abort())
+    this.#partition = await takePartition(
+      { transport, clock: systemClock, telemetry },
+      { run: runId(specification), count: specification.data.partitions, fixed: this.#partition },
+      AbortSignal.any([signal, over.signal]),
+    )
+    this.#trainer ??= await this.#openTrainer(place, this.#partition, signal)
     this.#writer ??= SampleWriter.open(specification, this.#trainer, tokenizer).catch(() => undefined) // a sample is not worth a failure
     await serveJoiners({
       transport,
@@ -78,8 +87,6 @@ export class PageRun {
       tokenizer,
       own: () => ({ memory: 0, tokensPerSecond: null }),
     })
-    const over = new AbortController()
-    resources.defer(() => over.abort())
     const slept = new AbortController()
     const watching = awakened(systemClock, 1000 * specification.heartbeat.timeout, over.signal)
     watching.then(
@@ -105,10 +112,13 @@ export class PageRun {
     return slept.signal.aborted && !signal.aborted
   }
 
-  async #openTrainer({ specification, transport, tokenizer }: SwarmPlace, signal: AbortSignal): Promise<Trainer> {
+  async #openTrainer(
+    { specification, transport, tokenizer }: SwarmPlace,
+    partition: number,
+    signal: AbortSignal,
+  ): Promise<Trainer> {
     const { settings, files, telemetry } = this.#init
     const { backend, threads, microBatches } = settings
-    const partition = ownPartition(transport.id, specification)
     const role = { specification, partition, stream: transport.id, tokenizerContent: tokenizer }
     const compute = { backend, threads, microBatches }
     const trainer = await openTrainer(trainerConfig(role, { files, compute }), telemetry, signal)
