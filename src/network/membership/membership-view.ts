@@ -53,6 +53,8 @@ export class MembershipView {
   /** Cached by shard until a change invalidates them: an exchange must not search a thousand peers. */
   readonly #hosts = new Map<string, readonly PeerId[]>()
   readonly #training = new Map<string, readonly PeerId[]>()
+  /** Until when no entry can give way: beyond `maxPeers`, most statuses would otherwise search the whole view. */
+  #fullUntil = 0
 
   constructor(init: MembershipViewInit) {
     this.#init = init
@@ -170,11 +172,14 @@ export class MembershipView {
   /** Forgets a peer that does not answer, or has been of no use for long. */
   #makeRoom(newcomer: PeerId, now: number): boolean {
     const { reputation, timeoutMs } = this.#init
-    if (reputation?.isResting(newcomer)) return false
+    if (now < this.#fullUntil || reputation?.isResting(newcomer)) return false
+    let next = now + timeoutMs
     for (const [peer, { answers, joinedAt }] of this.#entries) {
       const trialMs = answers === false ? 0 : (answers ? TRIAL_TIMEOUTS : 1) * timeoutMs
       if (now - joinedAt >= trialMs && !reputation?.isProven(peer)) return this.#entries.delete(peer)
+      if (joinedAt + trialMs > now) next = Math.min(next, joinedAt + trialMs)
     }
+    this.#fullUntil = next
     return false
   }
 
@@ -190,6 +195,7 @@ export class MembershipView {
   }
 
   #invalidate(): void {
+    this.#fullUntil = 0
     this.#hosts.clear()
     this.#training.clear()
   }

@@ -43,6 +43,11 @@ export interface MembershipInit {
   timeoutMs?: number
   /** Peers tracked at most. Must be >= 1. @default 256 */
   maxPeers?: number
+  /**
+   * With `neighbours` no status is relayed, so a peer knows only those that it is connected to, and its traffic does not grow with the
+   * swarm. @default 'swarm'
+   */
+  scope?: 'swarm' | 'neighbours' | undefined
 }
 
 /** The topic on which a run's peers publish their statuses. Its subscribers are introduced to each other. */
@@ -83,6 +88,7 @@ export class Membership {
   readonly #onStatus: MembershipComponents['onStatus']
   readonly #topic: string
   readonly #heartbeatMs: number
+  readonly #relays: boolean
   readonly #view: MembershipView
   readonly #reputation: Reputation
   readonly #probes: Probes
@@ -114,6 +120,7 @@ export class Membership {
     this.#probes = new Probes({ ...components, reputation: this.#reputation }, PROBE_PROTOCOL)
     this.#topic = statusTopic(init.run)
     this.#heartbeatMs = heartbeatMs
+    this.#relays = init.scope !== 'neighbours'
     this.#quota = new Quota(components.clock, { most: MOST_STATUSES, ms: heartbeatMs })
     this.#changes = new ChangeLog(components.clock, this.#telemetry)
     this.#own = new OwnStatus(components.clock)
@@ -294,13 +301,14 @@ export class Membership {
     if (this.#view.get(from) && !(before && sameItems(before, status.addresses))) {
       this.#transport.learn(from, status.addresses).catch(() => {}) // without it the peer is harder to reach, no more
     }
-    return 'accept'
+    return this.#relays ? 'accept' : 'ignore'
   }
 
   #onConnection(peer: PeerId, connected: boolean): void {
     if (connected) {
       this.#view.trust(peer)
-      this.#advanceHeartbeat()
+      // Most new connections of a large swarm are exchanges between members, which know each other.
+      if (!this.#view.get(peer)) this.#advanceHeartbeat()
     } else {
       this.#view.doubt(peer, this.#clock.now())
       this.#alarm.abort(WOKEN)

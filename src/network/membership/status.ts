@@ -1,6 +1,7 @@
 import * as z from 'zod'
 import { MAX_SHARDS } from '../../core/layout.ts'
 import { PEER_NAME } from '../../core/peer-name.ts'
+import type { NetworkPath } from '../transport.ts'
 
 /** Version of the status, which every peer publishes at each heartbeat. */
 export const STATUS_VERSION = 1
@@ -45,6 +46,14 @@ const ReportedExchange = z.strictObject({
 })
 
 export type ReportedExchange = z.infer<typeof ReportedExchange>
+
+/** The path of a reported exchange travels as a suffix of its id, because released peers reject a status with a new field. */
+export const idWithPath = (id: string, path: NetworkPath | undefined): string => (path ? `${id}@${path}` : id)
+
+export function splitPath(id: string): { id: string; path?: NetworkPath } {
+  const path = (['direct', 'relayed'] as const).find(each => id.endsWith(`@${each}`))
+  return path ? { id: id.slice(0, -path.length - 1), path } : { id }
+}
 
 /** Micro-batches that the peer sent to the next stage of the model in about a second, for observers. */
 const ReportedCalls = z.strictObject({

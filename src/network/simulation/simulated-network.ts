@@ -22,6 +22,10 @@ export interface SimulatedNetworkInit {
    * reach only those that they dial or learn of. An integer >= 0. @default 4
    */
   neighbours?: number
+  /** A publisher sends to all its connections, as gossipsub does, not only to its mesh. @default false */
+  floodPublish?: boolean
+  /** Bytes that each copy of a published message takes besides its content. @default 0 */
+  envelopeBytes?: number
 }
 
 /**
@@ -58,7 +62,7 @@ export function simulatedNetwork(
       details: { neighbours },
     })
   }
-  return new Network(components, neighbours)
+  return new Network(components, { floodPublish: false, envelopeBytes: 0, ...init, neighbours })
 }
 
 /** Milliseconds after which an attempt to connect over a cut link is given up. */
@@ -84,6 +88,7 @@ class Network implements SimulatedNetwork, Medium {
   readonly #random: Random
   readonly #links: Links
   readonly #neighbours: number
+  readonly #gossip: Omit<Required<SimulatedNetworkInit>, 'neighbours'>
   readonly #flows: Flows
   readonly #mesh = new Mesh()
   readonly #ledger = new TrafficLedger()
@@ -98,11 +103,15 @@ class Network implements SimulatedNetwork, Medium {
   readonly #allowances = new Map<PeerId, number>()
   readonly #always = new AbortController().signal
 
-  constructor({ time, random, links }: SimulatedNetworkComponents, neighbours: number) {
+  constructor(
+    { time, random, links }: SimulatedNetworkComponents,
+    { neighbours, ...gossip }: Required<SimulatedNetworkInit>,
+  ) {
     this.#time = time
     this.#random = random
     this.#links = links
     this.#neighbours = neighbours
+    this.#gossip = gossip
     this.#flows = new Flows(time, links)
   }
 
@@ -289,8 +298,9 @@ class Network implements SimulatedNetwork, Medium {
   /** Sends a message to the neighbours of a peer that has it. A neighbour that gets it sooner from elsewhere costs no event. */
   #spread(via: PeerId, source: PeerId, spreading: Spreading): void {
     const { message, reached } = spreading
-    const bytes = message.data.byteLength
-    for (const to of this.#mesh.of(via)) {
+    const bytes = message.data.byteLength + this.#gossip.envelopeBytes
+    const floods = this.#gossip.floodPublish && via === message.from
+    for (const to of floods ? this.#transports.get(via)!.connected() : this.#mesh.of(via)) {
       if (to === source || to === message.from || this.#isParted(via, to)) continue
       this.#ledger.sent('published', via, to, bytes)
       // A lost copy is not sent again: another neighbour sends one.

@@ -1,0 +1,30 @@
+import * as z from 'zod'
+import { keyDocumentation } from '../../core/settings/setting.ts'
+import { runFeatures } from './run-features.ts'
+
+export const heartbeatScope = () =>
+  z.enum(['swarm', 'neighbours']).optional().register(keyDocumentation, {
+    description:
+      'Who hears a heartbeat. `neighbours` keeps control traffic constant in a swarm of any size, and skips the final mean. If left out, the whole `swarm`.',
+  })
+
+type Run = Parameters<typeof runFeatures>[0] & {
+  tokens?: number | undefined
+  averaging: { topology?: object }
+  heartbeat: { scope?: string | undefined }
+}
+
+/** What `heartbeat.scope` has to be instead, if the run needs every peer to know every other. */
+export function expectedScope(run: Run): string | undefined {
+  if (run.heartbeat.scope !== 'neighbours') return undefined
+  const { stages, slices, experts, copies } = runFeatures(run)
+  const { algorithm, topology = {} } = run.averaging
+  const needs = {
+    'a budget in `tokens`': run.tokens !== undefined,
+    'a model in stages, slices or experts': stages || slices || experts || copies,
+    [`\`${algorithm}\` averaging`]: algorithm !== 'pairwise' && algorithm !== 'sparta',
+    'a topology other than `random-pairs`': 'kind' in topology && topology.kind !== 'random-pairs',
+  }
+  const need = Object.keys(needs).find(name => needs[name])
+  return need && `swarm, as ${need} needs every peer to know all others`
+}
