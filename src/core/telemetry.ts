@@ -44,7 +44,13 @@ export interface StepEvent {
   privacy?: { spent: number; of: number } | undefined
 }
 
-export interface ExchangeEvent {
+/** Of an event between two peers. */
+interface Routed {
+  /** How they were connected when it ended; absent if unknown. */
+  path?: 'direct' | 'relayed' | undefined
+}
+
+export interface ExchangeEvent extends Routed {
   type: 'exchange'
   role: 'initiator' | 'responder'
   /** The same on both sides. */
@@ -85,7 +91,7 @@ interface FeedbackEvent extends Omit<CopyEvent, 'type' | 'age'> {
 }
 
 /** Micro-batches that a peer with one stage of a model sent to a peer with the next one, in about a second. Both record them. */
-export interface CallsEvent {
+export interface CallsEvent extends Routed {
   type: 'calls'
   role: 'initiator' | 'responder'
   partner: string
@@ -99,7 +105,7 @@ export interface CallsEvent {
 }
 
 /** A peer let the model of another one continue or review a text. Both record it. */
-export interface AnswerEvent {
+export interface AnswerEvent extends Routed {
   type: 'answer'
   role: 'initiator' | 'responder'
   partner: string
@@ -223,6 +229,8 @@ export interface TrainerEvent {
   /** Such as `onnx-cpu`. */
   backend: string
   threads: number
+  /** How a LoRA base and its activations are held. */
+  memory?: string | undefined
   /** Of the model. */
   parameters: number
   tokensPerStep: number

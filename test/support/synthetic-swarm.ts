@@ -99,7 +99,7 @@ export function syntheticSwarm(init: SyntheticSwarmInit): SyntheticSwarm {
     const bytes = Math.round(80_000 * ok)
     const last = { lastAt: at - 5000 * noise(k, 10), roundTripMs: 8 + 30 * noise(k, 11), staleness: k % 5 }
     const averaging = { ok, failed: 0, initiatedByA: ok, ...last, consensusDistance: 0.004 + 0.01 * noise(k, 12) }
-    return { a, b, bytes, ...averaging, calls: 0, callMs: null, answers: 0 }
+    return { a, b, bytes, ...averaging, calls: 0, callMs: null, path: null, answers: 0 }
   }
 
   function totals(peers: readonly PeerState[]): Totals {

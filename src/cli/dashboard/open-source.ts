@@ -5,9 +5,12 @@ import { LiveSource } from '../../dashboard/sources/live-source.ts'
 import { RunDirectorySource } from '../../dashboard/sources/run-directory-source.ts'
 import type { Source } from '../../dashboard/sources/source.ts'
 import type { CommandContext } from '../command.ts'
+import { invitationFromEnvironment } from '../secrets.ts'
 
 /** Where runs are written by default. */
 const DEFAULT_DIRECTORY = 'runs/murmuration'
+
+const defaultPlace = (): string => invitationFromEnvironment() ?? DEFAULT_DIRECTORY
 
 export interface OpenedSource {
   source: Source
@@ -21,8 +24,9 @@ export interface OpenedSource {
  */
 export async function openSource(
   { clock, signal }: Pick<CommandContext, 'clock' | 'signal'>,
-  where = DEFAULT_DIRECTORY,
+  where = defaultPlace(),
   resources: AsyncDisposableStack,
+  waitTimeout?: number,
 ): Promise<OpenedSource> {
   if (await isInvitation(where)) {
     const { parseInvitation } = await import('../../peer/joining/invitation.ts')
@@ -36,6 +40,7 @@ export async function openSource(
       invitation,
       {
         metrics: mesh,
+        waitTimeout,
         onRun: run => source.describe(run),
         onStatus: (peer, status) => source.receive(peer, status),
       },
@@ -53,7 +58,7 @@ export async function openSource(
 /** The runs of a directory that has more than one; undefined for anything else. @throws MurmurError `STORAGE_FAILED` */
 export async function severalRuns(
   { clock }: Pick<CommandContext, 'clock'>,
-  where = DEFAULT_DIRECTORY,
+  where = defaultPlace(),
 ): Promise<RunsDirectory | undefined> {
   if (await isInvitation(where)) return undefined
   const directory = new RunsDirectory({ clock }, where)

@@ -41,6 +41,7 @@ export function renderStatus(
     ...failedLines(run),
     ...alertLines(state),
     ...curveLines(state, curves, columns),
+    ...pathLines(state),
     [],
     ...peerTable(state, columns),
   ]
@@ -115,6 +116,16 @@ function alertLines({ alerts }: SwarmState): Span[][] {
       .map(({ level, message }) => [span(level === 'critical' ? 'CRITICAL ' : 'alert    ', 'bad'), span(message)]),
     ...(hidden > 0 ? [[span(`… and ${hidden} more alerts`, 'bad')]] : []),
   ]
+}
+
+/** How many pairs are connected directly, and which through a relay. */
+function pathLines({ edges, peers }: SwarmState): Span[][] {
+  const { direct = [], relayed = [] } = Object.groupBy(edges, ({ path }) => path ?? 'unknown')
+  if (direct.length + relayed.length === 0) return []
+  const names = new Map(peers.map(({ id, name }) => [id, name]))
+  const pairs = relayed.map(({ a, b }) => `${names.get(a) ?? a} ↔ ${names.get(b) ?? b}`).join(', ')
+  const counts = `${direct.length} direct, ${relayed.length} relayed`
+  return [[span(pad('paths', LABEL), 'faint'), span(' '), span(counts, 'strong'), span(pairs && `: ${pairs}`)]]
 }
 
 function curveLines({ totals }: SwarmState, { swarm }: Curves, columns: number): Span[][] {

@@ -58,7 +58,7 @@ export interface PeerState {
   consensusDistance: number | null
   /** Share of the wall time after warm-up that went into steps, in [0, 1]. */
   trainingShare: number | null
-  /** Those that it initiated. */
+  /** Those that it initiated. Without its records or heartbeats: those that its partners recorded. */
   exchanges: ExchangeCounts
   bytesSent: number
   bytesReceived: number
@@ -86,6 +86,8 @@ export interface EdgeState {
   /** Both ways, micro-batches included. */
   bytes: number
   lastAt: number
+  /** Whether their latest traffic crossed a relay; null if unknown. */
+  path: 'direct' | 'relayed' | null
   /** Micro-batches that one of them took from the other, and the milliseconds that the latest ones took; null before the first. */
   calls: number
   callMs: number | null

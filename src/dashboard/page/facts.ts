@@ -20,7 +20,7 @@ export function peerFacts(peer: PeerState, at: Moment): Facts {
     ['Tokens per second', whole(peer.tokensPerSecond)],
     ['Staleness', quantity(peer.staleness)],
     ['Consensus distance', quantity(peer.consensusDistance)],
-    ['Exchanges', `${whole(exchanges.ok)} of ${whole(exchanges.tried)}`],
+    ['Exchanges', exchanges.tried === 0 ? NONE : `${whole(exchanges.ok)} of ${whole(exchanges.tried)}`],
     ['Steps between exchanges', quantity(peer.exchangePeriod)],
     ['Steps between copies of an expert', quantity(peer.copyAge)],
     ['Time training', percent(peer.trainingShare)],
@@ -41,6 +41,7 @@ function shardsText(shards: readonly string[]): string {
 /** The facts of a connection: its latest exchange where the page received it, and all of them together. */
 export function connectionFacts(edge: EdgeState, latest: Exchange | undefined, now: number): Facts {
   const lines: [string, string][] = [
+    ...(edge.path ? [['Path', edge.path] as [string, string]] : []),
     ['Round trip', duration(edge.roundTripMs)],
     ['Staleness', edge.staleness === null ? '–' : plural(edge.staleness, 'step')],
     ['Consensus distance', quantity(edge.consensusDistance)],

@@ -6,6 +6,7 @@ import type { PeerStatus, Picture } from './graph/picture.ts'
 import type { Domain } from './graph/scales.ts'
 
 const STATUSES: readonly PeerStatus[] = ['live', 'finished', 'warning', 'critical', 'lost', 'left']
+const PATHS = ['direct', 'relayed'] as const
 
 /** What the graph's colours, letters and rings mean: of those, what there is to see. */
 export function legend(root: HTMLElement): (colourBy: ColourBy, domain: Domain | undefined, picture: Picture) => void {
@@ -45,6 +46,7 @@ function marks({ peers, shards, connections, omitted }: Picture): HTMLElement[] 
     ...(part
       ? [mark('columns', `${part.kind}s of the model, from left to right`), mark('call', 'micro-batches passed on')]
       : []),
+    ...PATHS.filter(path => connections.some(each => each.path === path)).map(path => mark(path, path)),
     ...(connections.some(({ answers }) => answers) ? [mark('answer', "questions to another peer's model")] : []),
     ...(!part && peers.some(({ shards: own }) => apart(own).others.length < apart(shards).others.length)
       ? [mark('ring', 'shards hosted')]

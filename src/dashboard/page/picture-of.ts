@@ -29,8 +29,8 @@ export function pictureOf(model: SwarmModel, attention: Attention, colourBy: Col
       shards: peer.shards,
       backend: peer.backend ?? '',
     })),
-    connections: edges.map(([key, { a, b, bytes, answers }]) => ({
-      ...{ key, a, b, answers: answers > 0 },
+    connections: edges.map(([key, { a, b, bytes, answers, path }]) => ({
+      ...{ key, a, b, path, answers: answers > 0 },
       weight: most === 0 ? 0 : bytes / most,
     })),
     omitted: all.length - edges.length,

@@ -1,4 +1,10 @@
-import { ALL_PEERS, type CallsEvent, type ExchangeEvent, type Recorded } from '../../core/telemetry.ts'
+import {
+  ALL_PEERS,
+  type CallsEvent,
+  type ExchangeEvent,
+  type Recorded,
+  type StatusEvent,
+} from '../../core/telemetry.ts'
 import type { CurveName, Curves, Series } from '../api/curves.ts'
 import { addLoss, addTo, type Bucket, emptyBucket, joinBuckets, MAX_COUNTED, MAX_CURVES, meanOf } from './bucket.ts'
 import { consensusEstimate } from './consensus-estimate.ts'
@@ -47,8 +53,7 @@ export class CurveBuckets {
     this.#reporters.note(observation)
     this.#latest = Math.max(this.#latest, time)
     const bucket = this.#bucketAt(time)
-    const index = this.#indexOf(by)
-    bucket.peers[index >> 5]! |= 1 << (index & 31)
+    const index = this.#markPresent(bucket, by)
     switch (observation.type) {
       case 'step': {
         bucket.stepMs += observation.stepMs
@@ -60,18 +65,20 @@ export class CurveBuckets {
       }
       case 'heartbeat': {
         if (this.#reporters.records(by)) return // its own records are more exact
-        const { loss, tokens, step } = observation.status
-        bucket.step = Math.max(bucket.step, step)
-        if (loss !== null) addLoss(bucket, index, loss)
         for (const exchange of reportedExchanges(observation)) this.#addExchange(bucket, exchange)
         for (const calls of reportedCalls(observation)) this.#addBytes(bucket, calls)
-        this.#addTokens(by, tokens, time, time - (this.#tokens.get(by)?.time ?? time))
+        this.#addStatus(bucket, by, observation.status, time)
         return
       }
+      case 'status':
+        if (this.#isUnheard(observation.peer)) this.#addStatus(bucket, observation.peer, observation, time)
+        return
       case 'evaluation':
         addTo(bucket.validation, observation.loss)
         return
       case 'exchange':
+        if (observation.outcome === 'ok' && this.#isUnheard(observation.partner))
+          this.#markPresent(bucket, observation.partner)
         this.#addExchange(bucket, observation)
         return
       case 'calls':
@@ -147,10 +154,29 @@ export class CurveBuckets {
     })
   }
 
+  /** Whether a peer is known only from the records of others. */
+  #isUnheard(peer: string): boolean {
+    return peer !== ALL_PEERS && !this.#reporters.hears(peer)
+  }
+
+  /** @returns the peer's index */
+  #markPresent(bucket: Bucket, peer: string): number {
+    const index = this.#indexOf(peer)
+    bucket.peers[index >> 5]! |= 1 << (index & 31)
+    return index
+  }
+
+  #addStatus(bucket: Bucket, peer: string, status: Pick<StatusEvent, 'loss' | 'tokens' | 'step'>, time: number): void {
+    const index = this.#markPresent(bucket, peer)
+    bucket.step = Math.max(bucket.step, status.step)
+    if (status.loss !== null) addLoss(bucket, index, status.loss)
+    this.#addTokens(peer, status.tokens, time, time - (this.#tokens.get(peer)?.time ?? time))
+  }
+
   #addBytes(bucket: Bucket, { role, partner, bytesSent, bytesReceived }: CallsEvent | ExchangeEvent): void {
     // The partner's own records count what it sent back; its heartbeats do not.
     const both = role === 'initiator' && this.#reporters.reports(partner) && !this.#reporters.records(partner)
-    bucket.bytes += bytesSent + (both ? bytesReceived : 0)
+    bucket.bytes += bytesSent + (both || this.#isUnheard(partner) ? bytesReceived : 0)
   }
 
   #addExchange(bucket: Bucket, event: Recorded<ExchangeEvent>): void {

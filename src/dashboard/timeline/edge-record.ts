@@ -30,6 +30,8 @@ export interface EdgeRecord {
   readonly calls: CallReports
   /** Answers that the model of one peer gave to the other, in the same way. */
   readonly answers: CallReports
+  /** The latest that either reported. */
+  readonly route?: { readonly path: NonNullable<EdgeState['path']>; readonly time: number }
 }
 
 type CallReports = Readonly<Partial<Record<CallReporter, CallReport>>>
@@ -52,7 +54,7 @@ export function edgeId(one: string, other: string): string {
 
 /** The record after one more exchange. Pure. */
 export function addExchange(edge: EdgeRecord | undefined, event: Recorded<ExchangeEvent>): EdgeRecord {
-  const before = edge ?? newEdge(event)
+  const before = withRoute(edge ?? newEdge(event), event)
   const { a } = before
   const initiator = event.role === 'initiator' ? event.by : event.partner
   const direction = initiator === a ? 'fromA' : 'fromB'
@@ -62,7 +64,7 @@ export function addExchange(edge: EdgeRecord | undefined, event: Recorded<Exchan
 
 /** The record after calls. Pure. */
 export function addCalls(edge: EdgeRecord | undefined, event: Recorded<CallsEvent>): EdgeRecord {
-  const before = edge ?? newEdge(event)
+  const before = withRoute(edge ?? newEdge(event), event)
   const { failed, ms, bytesSent, bytesReceived } = event
   return {
     ...before,
@@ -72,7 +74,7 @@ export function addCalls(edge: EdgeRecord | undefined, event: Recorded<CallsEven
 
 /** The record after an answer. Pure. */
 export function addAnswer(edge: EdgeRecord | undefined, event: Recorded<AnswerEvent>): EdgeRecord {
-  const before = edge ?? newEdge(event)
+  const before = withRoute(edge ?? newEdge(event), event)
   const isOk = event.outcome === 'ok'
   const latest = { failed: isOk ? 0 : 1, ms: isOk ? [event.ms] : [], bytes: 0 }
   return { ...before, answers: addToReports(before, before.answers, event, latest) }
@@ -94,6 +96,12 @@ function addToReports(
     ms: latest.ms.length > 0 ? latest.ms.reduce((sum, each) => sum + each, 0) / latest.ms.length : ms,
   }
   return { ...reports, [reporter]: report }
+}
+
+function withRoute(edge: EdgeRecord, { path, time }: Recorded<ExchangeEvent | CallsEvent | AnswerEvent>): EdgeRecord {
+  const known = edge.route?.time ?? -Infinity
+  // A tie must not depend on the order of reading.
+  return path && (time > known || (time === known && path === 'relayed')) ? { ...edge, route: { path, time } } : edge
 }
 
 function newEdge({ by, partner }: { by: string; partner: string }): EdgeRecord {
@@ -156,6 +164,7 @@ export function edgeState(edge: EdgeRecord): EdgeState {
     initiatedByA: fromA?.counts.tried ?? 0,
     bytes: [...both, ...calls].reduce((sum, { bytes }) => sum + bytes, 0),
     lastAt: Math.max(lastExchangeAt(edge), ...[...calls, ...answers].map(({ lastAt }) => lastAt)),
+    path: edge.route?.path ?? null,
     calls: calls.reduce((sum, { ok }) => sum + ok, 0),
     callMs: finite(lastCalls?.ms),
     answers: answers.reduce((sum, { ok }) => sum + ok, 0),

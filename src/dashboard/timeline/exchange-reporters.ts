@@ -25,6 +25,11 @@ export class ExchangeReporters {
     return this.#recording.has(peer)
   }
 
+  /** Whether the dashboard has a peer's records or heartbeats, not only what others recorded of it. */
+  hears(peer: string): boolean {
+    return this.#seen.has(peer)
+  }
+
   /** Whether a peer publishes to all. */
   publishes(peer: string): boolean {
     return this.#publishing.has(peer)

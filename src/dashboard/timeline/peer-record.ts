@@ -1,3 +1,4 @@
+import { addOutcome, type ExchangeCounts, noExchanges } from '../../core/exchange-counts.ts'
 import {
   ALL_PEERS,
   type CallsEvent,
@@ -26,6 +27,14 @@ interface Traffic {
 interface ReportedTotals extends ExchangeTotals {
   /** Tokens it had trained on before. */
   readonly tokensBefore: number
+}
+
+/** A peer's exchanges as its partners recorded them: all that is known of those, given only other peers' directories. */
+interface Witnessed extends Traffic {
+  /** Those that it initiated. */
+  readonly exchanges: ExchangeCounts
+  /** Of the latest successful one. */
+  readonly last?: { readonly time: number; readonly distance: number }
 }
 
 /** What a peer published about itself. */
@@ -60,6 +69,7 @@ export interface PeerRecord {
   readonly reported: ReportedTotals | undefined
   /** Of the exchanges that other peers initiated with it, as they report them. */
   readonly answered: Traffic
+  readonly witnessed: Witnessed
   /** Of the other peers that recorded something about it last, one each, the latest first. */
   readonly sightings: readonly Sighting[]
   /** When another peer last reported a successful exchange with it. */
@@ -99,6 +109,7 @@ export function newPeer(id: string, time: number): PeerRecord {
     heartbeat: undefined,
     reported: undefined,
     answered: { sent: 0, received: 0 },
+    witnessed: { sent: 0, received: 0, exchanges: noExchanges },
     sightings: [],
     partnerSeenAt: 0,
     shards: [],
@@ -212,6 +223,20 @@ export function addPartnerReport(record: PeerRecord, exchange: Recorded<Exchange
     ...(counted &&
       role === 'initiator' && { answered: { sent: sent + bytesReceived, received: received + bytesSent } }),
   }
+}
+
+/** The record after a partner recorded an exchange or calls with it. Pure. */
+export function addWitnessed(record: PeerRecord, event: Recorded<ExchangeEvent | CallsEvent>): PeerRecord {
+  let { exchanges, last, sent, received } = record.witnessed
+  if (event.type === 'exchange') {
+    const { role, outcome, time, distance } = event
+    if (role === 'responder') exchanges = addOutcome(exchanges, outcome)
+    const isLatest = !last || (time - last.time || distance - last.distance) > 0
+    if (outcome === 'ok' && isLatest) last = { time, distance }
+  }
+  sent += event.bytesReceived
+  received += event.bytesSent
+  return { ...record, witnessed: { exchanges, last, sent, received } }
 }
 
 /** The record after another peer's heartbeat told of calls that this one answered. Pure. */

@@ -1,4 +1,5 @@
 import { ALL_PEERS, type ExchangeEvent, type Recorded } from '../../core/telemetry.ts'
+import { splitPath } from '../../network/membership/status.ts'
 import { isOutcome } from '../../peer/records/event-schema.ts'
 import type { Observation } from './observation.ts'
 
@@ -16,6 +17,7 @@ export function reportedExchanges(observation: Observation): Recorded<ExchangeEv
     if (!isOutcome(outcome)) return [] // of a later version
     return {
       ...reported,
+      ...splitPath(reported.id),
       type: 'exchange' as const,
       role: 'initiator' as const,
       outcome,

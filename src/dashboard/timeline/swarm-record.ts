@@ -7,6 +7,7 @@ import {
   addPartnerReport,
   addSighting,
   addStatus,
+  addWitnessed,
   newPeer,
   type PeerRecord,
 } from './peer-record.ts'
@@ -93,6 +94,7 @@ export function observe(
     const known = observation.type === 'heartbeat' && swarm.peers.get(by)?.summary !== undefined
     change(exchange.partner, record => addPartnerReport(record, exchange, !known))
     if (known) continue
+    if (observation.type === 'exchange') change(exchange.partner, record => addWitnessed(record, exchange))
     changeEdge(exchange.partner, edge => addExchange(edge, exchange))
   }
   if (observation.type === 'answer' && observation.partner !== by) {
@@ -102,7 +104,7 @@ export function observe(
     if (observation.type === 'heartbeat') {
       if (swarm.peers.get(by)?.summary !== undefined || !swarm.peers.has(calls.partner)) continue
       change(calls.partner, record => addAnswered(record, calls))
-    }
+    } else if (swarm.peers.has(calls.partner)) change(calls.partner, record => addWitnessed(record, calls))
     changeEdge(calls.partner, edge => addCalls(edge, calls))
   }
 }

@@ -24,7 +24,7 @@ export interface ViewContext {
 
 /** A peer at a moment. Its own records have more than its heartbeats; the newer one counts where both have a value. Pure. */
 export function peerState(swarm: Swarm, record: PeerRecord, at: number, context: ViewContext): PeerState {
-  const { id, summary, heartbeat, trainer, reported, answered } = record
+  const { id, summary, heartbeat, trainer, reported, answered, witnessed } = record
   const { presence, since } = presenceAt(swarm, record, at, context.timeoutMs)
   const status = heartbeat?.status
   return {
@@ -47,11 +47,12 @@ export function peerState(swarm: Swarm, record: PeerRecord, at: number, context:
     staleness: finite(medianStaleness(record)),
     exchangePeriod: finite(exchangePeriod(record)),
     copyAge: summary?.copies?.age ?? null,
-    consensusDistance: finite(record.recentDistance),
+    consensusDistance: finite(record.recentDistance ?? (summary ? undefined : witnessed.last?.distance)),
     trainingShare: finite(summary && trainingShare(summary)),
-    exchanges: summary?.exchanges ?? reported?.exchanges ?? noExchanges,
-    bytesSent: summary?.bytesSent ?? (reported ? reported.bytesSent + answered.sent : 0),
-    bytesReceived: summary?.bytesReceived ?? (reported ? reported.bytesReceived + answered.received : 0),
+    exchanges: summary?.exchanges ?? reported?.exchanges ?? witnessed.exchanges,
+    bytesSent: summary?.bytesSent ?? (reported ? reported.bytesSent + answered.sent : witnessed.sent),
+    bytesReceived:
+      summary?.bytesReceived ?? (reported ? reported.bytesReceived + answered.received : witnessed.received),
     memory: memoryState(record),
     warnings: summary?.warnings.total ?? 0,
     lastWarning: summary?.warnings.last ? shortened(summary.warnings.last.message) : null,

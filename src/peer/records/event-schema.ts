@@ -28,6 +28,7 @@ export function isOutcome(text: string): text is 'ok' | ExchangeFailure {
 }
 
 const expertTransfer = { shard: text, partner: text, outcome: z.enum(['ok', ...failures]), ms: real }
+const path = z.enum(['direct', 'relayed']).optional()
 const stamp = { time: z.number(), by: text }
 
 /**
@@ -51,6 +52,7 @@ export const recordedSchema = z.discriminatedUnion('type', [
   z.object({
     ...stamp,
     type: z.literal('exchange'),
+    path,
     role: z.enum(['initiator', 'responder']),
     id: text,
     partner: text,
@@ -124,6 +126,7 @@ export const recordedSchema = z.discriminatedUnion('type', [
   z.object({
     ...stamp,
     type: z.literal('calls'),
+    path,
     role: z.enum(['initiator', 'responder']),
     partner: text,
     shard: text,
@@ -135,6 +138,7 @@ export const recordedSchema = z.discriminatedUnion('type', [
   z.object({
     ...stamp,
     type: z.literal('answer'),
+    path,
     role: z.enum(['initiator', 'responder']),
     partner: text,
     model: text,
@@ -149,6 +153,7 @@ export const recordedSchema = z.discriminatedUnion('type', [
     type: z.literal('trainer'),
     backend: text,
     threads: count,
+    memory: text.optional(),
     parameters: count,
     tokensPerStep: count,
     shards: z.array(text),

@@ -1,3 +1,4 @@
+import type { Tie } from './force-layout.ts'
 import type { Palette } from './palette.ts'
 import { nodeScale } from './scales.ts'
 import type { Node, Scene } from './scene.ts'
@@ -26,6 +27,7 @@ export interface SwarmPainting {
 }
 
 export const GHOST_MS = 900
+const DASHES = [6, 5]
 const FAINT = 0.16
 /** So few lines are drawn wider. */
 const FEW_TIES = 300
@@ -49,20 +51,16 @@ function paintTies(painting: SwarmPainting, scene: Scene, emphasis: Emphasis): v
   context.lineWidth = few ? 1.2 : 1 / pixelRatio
   context.globalAlpha = (picked || emphasis.found ? 0.5 : 1) * thinning(scene.layout.ties.length)
   context.strokeStyle = palette.edge
-  strokeTies(painting, scene, false)
+  strokeTies(painting, scene, tie => !scene.isBusy(tie))
   context.strokeStyle = palette.busyEdge
   if (few) context.lineWidth = 1.7
-  strokeTies(painting, scene, true)
+  strokeTies(painting, scene, tie => scene.isBusy(tie))
   context.globalAlpha = 1
   context.strokeStyle = palette.accent
   context.lineWidth = 1.5
-  context.beginPath()
-  for (const tie of scene.layout.ties) {
-    if (tie.key === emphasis.tie || (!emphasis.tie && (tie.source.id === picked || tie.target.id === picked))) {
-      line(painting, tie.source.x, tie.source.y, tie.target.x, tie.target.y)
-    }
-  }
-  context.stroke()
+  strokeTies(painting, scene, tie =>
+    emphasis.tie ? tie.key === emphasis.tie : tie.source.id === picked || tie.target.id === picked,
+  )
 }
 
 /** Many lines are drawn fainter, so that the peers stay in front of them. */
@@ -70,12 +68,20 @@ function thinning(ties: number): number {
   return Math.min(1, Math.max(0.15, Math.sqrt(150 / Math.max(1, ties))))
 }
 
-function strokeTies(painting: SwarmPainting, scene: Scene, busy: boolean): void {
+/** Relayed connections are dashed. */
+function strokeTies(painting: SwarmPainting, scene: Scene, includes: (tie: Tie) => boolean): void {
+  painting.context.setLineDash(DASHES)
+  strokeBatches(painting, scene, tie => scene.isRelayed(tie) && includes(tie))
+  painting.context.setLineDash([])
+  strokeBatches(painting, scene, tie => !scene.isRelayed(tie) && includes(tie))
+}
+
+function strokeBatches(painting: SwarmPainting, scene: Scene, includes: (tie: Tie) => boolean): void {
   const { context } = painting
   context.beginPath()
   let pending = 0
   for (const tie of scene.layout.ties) {
-    if (scene.isBusy(tie) !== busy) continue
+    if (!includes(tie)) continue
     if (!line(painting, tie.source.x, tie.source.y, tie.target.x, tie.target.y)) continue
     if (++pending < BATCH) continue
     context.stroke()

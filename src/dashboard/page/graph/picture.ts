@@ -40,6 +40,7 @@ export interface PicturedConnection {
   readonly weight: number
   /** Whether a model of one peer answered the other. */
   readonly answers: boolean
+  readonly path?: 'direct' | 'relayed' | null
 }
 
 /** A connection's key, the same from both ends. The server names dropped connections by it. */

@@ -35,6 +35,7 @@ export class Scene {
   /** Looks that are equal are one object, so that their sprites are found without making a key. */
   readonly #looks = new Map<string, Look>()
   #busy = new Set<string>()
+  #relayed = new Set<string>()
 
   node(id: string): Node | undefined {
     return this.#byId.get(id)
@@ -42,6 +43,10 @@ export class Scene {
 
   isBusy(tie: Tie): boolean {
     return this.#busy.has(tie.key)
+  }
+
+  isRelayed(tie: Tie): boolean {
+    return this.#relayed.has(tie.key)
   }
 
   show(picture: Picture, now: number): void {
@@ -81,6 +86,7 @@ export class Scene {
     })
     for (const node of before.values()) this.ghosts.push({ node, goneAt: now })
     if (this.ghosts.length > MAX_GHOSTS) this.ghosts.splice(0, this.ghosts.length - MAX_GHOSTS)
+    this.#relayed = new Set(picture.connections.filter(({ path }) => path === 'relayed').map(({ key }) => key))
     this.#busy = new Set(picture.connections.filter(isBusy).map(({ key }) => key))
   }
 

@@ -1,4 +1,4 @@
-import { ago, bytes, loss, percent, quantity, whole } from '../../../browser/format.ts'
+import { ago, bytes, loss, NONE, percent, quantity, whole } from '../../../browser/format.ts'
 import type { PeerState } from '../../api/state.ts'
 import type { TableColumn } from './table-column.ts'
 
@@ -32,7 +32,7 @@ export const columns: readonly Column[] = [
     title: 'Exchanges that it initiated: succeeded, of all tried',
     room: 'medium',
     sortBy: peer => peer.exchanges.tried,
-    text: ({ exchanges }) => `${whole(exchanges.ok)}/${whole(exchanges.tried)}`,
+    text: ({ exchanges }) => (exchanges.tried === 0 ? NONE : `${whole(exchanges.ok)}/${whole(exchanges.tried)}`),
   },
   numeric('staleness', 'Staleness', peer => peer.staleness, quantity, {
     title: 'Median staleness, local steps',

@@ -3,6 +3,9 @@ import { percent, whole } from '../../../browser/format.ts'
 import type { RunInfo } from '../../api/run.ts'
 import { flatSettings, isTable } from '../flat-settings.ts'
 
+/** An external training loop decides these itself. */
+const ENGINE_SETTINGS = ['data', 'batch', 'optimizer', 'schedule', 'gradientClip', 'seed']
+
 /** What is being looked at: the specification, with its defaults, and where the records come from. */
 export function runPanel(pane: HTMLElement): (run: RunInfo | undefined) => void {
   const nothing = element('p', {}, 'The run is not known yet.')
@@ -36,7 +39,9 @@ function sections(run: RunInfo): HTMLElement[] {
     made.push(section('Specification', [['', 'Not known yet.']]))
     return made
   }
-  const entries = Object.entries(run.specification)
+  const { model } = run.specification
+  const unused = isTable(model) && model.kind === 'external' ? ENGINE_SETTINGS : []
+  const entries = Object.entries(run.specification).filter(([key]) => !unused.includes(key))
   const plain = flatSettings(Object.fromEntries(entries.filter(([, value]) => !isTable(value))))
   made.push(section('Specification', plain))
   for (const [key, value] of entries) if (isTable(value)) made.push(section(key, flatSettings(value)))
