@@ -1,4 +1,6 @@
 import { warn } from '../core/telemetry.ts'
+import { rootMeanSquare } from '../core/vector.ts'
+import type { RefusedPartners } from '../exchange/aggregation/refused-partners.ts'
 import { HostedValues } from '../exchange/averaging/hosted-values.ts'
 import { FinalMean, type FinalMeanOutcome } from '../exchange/rounds/final-mean.ts'
 import type { Circle } from './circles.ts'
@@ -20,10 +22,19 @@ export interface FinishInit {
   linger?: number
   /** Ends with the mean of the parameters of all peers, if they finish together. @default true */
   finalMean?: boolean
+  /** Ends with all stages, slices or experts of the model in its run directory. @default true for the hosts of the first one */
+  collect?: boolean | undefined
+}
+
+export function lingerMs({ specification, linger }: FinishInit & { specification: RunSpecification }): number {
+  return 1000 * (linger ?? (specification.base ? FINE_TUNING_LINGER : DEFAULT_LINGER))
 }
 
 /** A final mean whose loss is this many times one's own is not taken: somebody has lied, and a ring does not say who. */
 const WORSE = 1.1
+
+/** Without a validation loss, the mean may be this share of the parameters' size away: that of two unrelated models is 0.7. */
+const FURTHEST_UNCHECKED = 0.5
 
 interface FinishSettings extends FinishInit {
   specification: RunSpecification
@@ -96,12 +107,19 @@ class CircleMean {
     this.#mean.stop()
   }
 
-  /** Puts the mean in place of this peer's own values in `parameters`. */
-  async take(parameters: Float32Array, signal: AbortSignal): Promise<FinalMeanOutcome> {
+  exclude(refused: RefusedPartners, signal: AbortSignal): Promise<void> {
+    const peers = this.#circle.finished().filter(peer => refused.has(peer))
+    return this.#mean.exclude(peers, signal)
+  }
+
+  /** Puts the mean in place of this peer's own values in `parameters`. @param furthest as a share of their size */
+  async take(parameters: Float32Array, furthest: number, signal: AbortSignal): Promise<FinalMeanOutcome> {
     if (this.#circle.finished().length === 0) return { outcome: 'no-partner', peers: 1, distance: 0 }
     const values = new Float32Array(this.#hosted.length)
     this.#hosted.read(parameters, values)
+    const size = rootMeanSquare(values)
     const taken = await this.#mean.take(values, signal)
+    if (size > 0 && taken.distance > furthest * size) return { ...taken, outcome: 'too-far' }
     if (taken.outcome === 'ok') this.#hosted.write(values, parameters)
     return taken
   }
@@ -111,12 +129,12 @@ class CircleMean {
 async function awaitOthers(
   { clock }: SwarmMemberComponents,
   member: SwarmMember,
-  { specification, linger = specification.base ? FINE_TUNING_LINGER : DEFAULT_LINGER }: FinishSettings,
+  init: FinishSettings,
   signal: AbortSignal,
 ): Promise<void> {
-  const end = clock.now() + linger * 1000
+  const end = clock.now() + lingerMs(init)
   while (clock.now() < end && member.unfinished() > 0) {
-    await clock.sleep(specification.heartbeat.interval * 500, signal)
+    await clock.sleep(init.specification.heartbeat.interval * 500, signal)
   }
 }
 
@@ -140,11 +158,13 @@ async function takeMeans(
   signal: AbortSignal,
 ): Promise<boolean> {
   await member.averaging.stop()
+  await Promise.all(means.map(mean => mean.exclude(member.averaging.refused, signal)))
   const before = await evaluate()
   const state = await trainer.save()
-  const own = state.parameters.slice()
+  const own = before === null ? undefined : state.parameters.slice()
+  const furthest = own ? Infinity : FURTHEST_UNCHECKED
   const taken: FinalMeanOutcome[] = []
-  for (const mean of means) taken.push(await mean.take(state.parameters, signal))
+  for (const mean of means) taken.push(await mean.take(state.parameters, furthest, signal))
   signal.throwIfAborted()
   for (const { outcome } of taken) {
     if (outcome === 'ok' || outcome === 'no-partner') continue
@@ -156,7 +176,7 @@ async function takeMeans(
   const after = await evaluate()
   telemetry.record({ type: 'final-mean', peers: largest.peers, distance: largest.distance, before, after })
   const { lossTolerance = 0 } = trainer.description
-  if (before === null || after === null || after <= WORSE * before + lossTolerance) return true
+  if (!own || before === null || after === null || after <= WORSE * before + lossTolerance) return true
   state.parameters.set(own)
   await trainer.restore(state)
   const message = `Keeps its own parameters: those of all peers together have a loss of ${after.toFixed(3)} instead of ${before.toFixed(3)}`

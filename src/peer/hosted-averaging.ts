@@ -6,11 +6,14 @@ import type { ProcessorTime } from '../core/processor-time.ts'
 import type { Random } from '../core/random.ts'
 import type { Reputation } from '../core/reputation.ts'
 import { type ReusedVectors, reusedVectors } from '../core/reused-vectors.ts'
-import { type Telemetry, type TelemetryEvent, warn } from '../core/telemetry.ts'
+import { ALL_PEERS, type Telemetry, type TelemetryEvent, warn } from '../core/telemetry.ts'
+import { RefusedPartners } from '../exchange/aggregation/refused-partners.ts'
 import type { Averager, AveragerFactory } from '../exchange/averager.ts'
 import type { Membership } from '../network/membership/membership.ts'
+import { idWithPath } from '../network/membership/status.ts'
 import { withReplaceableHandlers } from '../network/replaceable-handlers.ts'
 import type { Transport } from '../network/transport.ts'
+import { withPaths } from './records/with-paths.ts'
 
 interface HostedAveragingComponents {
   transport: Transport
@@ -38,6 +41,7 @@ interface HostedAveragingInit {
 /** Averages the shards that this peer hosts. When those change, another averager follows. */
 export class HostedAveraging {
   averager: Averager
+  readonly refused: RefusedPartners
   readonly #c: HostedAveragingComponents
   readonly #init: HostedAveragingInit
   readonly #transport: Transport
@@ -49,6 +53,10 @@ export class HostedAveraging {
     this.#init = init
     this.#transport = withReplaceableHandlers(components.transport)
     this.#vectors = reusedVectors(components.trainer)
+    this.refused = new RefusedPartners(components.telemetry, peer => {
+      const name = components.membership.get(peer)?.name
+      return name ? `${name} (${peer})` : peer
+    })
     this.averager = this.#create(shards)
   }
 
@@ -89,16 +97,29 @@ export class HostedAveraging {
       clock,
       processorTime,
       random: count === 0 ? random : random.fork(count), // exchanges must not repeat the ids of former ones
-      telemetry: { record: event => this.#onEvent(event) },
+      telemetry: withPaths({ record: event => this.#onEvent(event) }, transport),
     })
   }
 
   /** Reports the exchanges that this peer initiated to observers too. */
   #onEvent(event: TelemetryEvent): void {
     this.#c.telemetry.record(event)
-    if (event.type !== 'exchange' || event.role !== 'initiator') return
+    if (event.type !== 'exchange') return
+    // Not rounds, which name no shard: they fail for all members, whoever is to blame.
+    if (event.partner !== ALL_PEERS && this.averager.hosts.includes(event.shard)) this.refused.note(event)
+    if (event.role !== 'initiator') return
     const { id, partner, shard, outcome, ms, staleness, distance, bytesSent, bytesReceived } = event
-    const exchange = { id, partner, shard, outcome, ms, staleness, distance, bytesSent, bytesReceived }
+    const exchange = {
+      id: idWithPath(id, event.path),
+      partner,
+      shard,
+      outcome,
+      ms,
+      staleness,
+      distance,
+      bytesSent,
+      bytesReceived,
+    }
     this.#c.membership.reportExchange(exchange)
   }
 }

@@ -43,6 +43,8 @@ interface VirtualMember {
   lostAt?: number
   /** How it protects its data. @default it does not */
   privacy?: PrivacyOptions
+  /** Puts something else in its trainer's place. */
+  wrap?(trainer: Trainer): Trainer
 }
 
 export interface VirtualSwarm {
@@ -89,7 +91,7 @@ async function train(
   const recorded: Recorded[] = []
   const peers: { trainer: Trainer; transport: Transport; peer: Peer }[] = []
   for (const [partition, id] of ids.entries()) {
-    const { region, trains, lostAt, privacy } = init.peers[id]!
+    const { region, trains, lostAt, privacy, wrap } = init.peers[id]!
     if (lostAt !== undefined) time.schedule(lostAt * 1000, () => network.kill(id))
     const { trainer } = await pools.get(privacy)!.trainer({
       partition,
@@ -103,7 +105,7 @@ async function train(
     const peer = createPeer(
       {
         transport,
-        trainer,
+        trainer: wrap?.(trainer) ?? trainer,
         checkpoints: { write: async ({ step }) => ({ path: `${id}-${step}`, bytes: 1 }) },
         clock: time,
         random: stream.fork(id),

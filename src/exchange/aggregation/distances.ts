@@ -7,7 +7,7 @@ export function distancesBetween(vectors: readonly Float32Array[]): number[][] {
   return distances
 }
 
-function distanceBetween(a: Float32Array, b: Float32Array): number {
+export function distanceBetween(a: Float32Array, b: Float32Array): number {
   let squares = 0
   for (let i = 0; i < a.length; i++) squares += (a[i]! - b[i]!) ** 2
   return Math.sqrt(squares)

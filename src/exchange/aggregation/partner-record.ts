@@ -1,4 +1,5 @@
-import { median } from '../../core/median.ts'
+import { lowerMedian, median } from '../../core/median.ts'
+import { remember } from '../../core/remember.ts'
 import type { PeerId } from '../../network/transport.ts'
 
 /** Exchanges that are remembered, with all partners together. */
@@ -22,6 +23,12 @@ const LEAST = 0.05
 /** Exchanges with others that are needed before anybody can stand out. */
 const ENOUGH = 8
 
+/** Where the usual partner clearly points uphill, the peers' data differs, and an honest one may cause this many times the usual harm. */
+const HETEROGENEOUS = 3
+
+/** Partners whose number of meetings is remembered. */
+const MAX_ACQUAINTANCES = 1024
+
 interface Meeting {
   partner: PeerId
   /** Local steps finished. */
@@ -33,6 +40,8 @@ interface Meeting {
    * suspicion would feed itself. @default 0
    */
   tolerance?: number
+  /** This peer chose the partner. @default false */
+  initiated?: boolean
 }
 
 /**
@@ -40,14 +49,30 @@ interface Meeting {
  * liar's corrections point uphill by the gradients of one's own text. A single one says little, because gradients are noisy.
  */
 export class PartnerRecord {
-  readonly #meetings: Meeting[] = []
+  #meetings: Meeting[] = []
+  /** Meetings ever: a partner that crowds the others out of the latest ones must not make strangers of them. */
+  readonly #met = new Map<PeerId, number>()
   /** The latest meetings with two different partners: one that comes all the time cannot make this peer forget that there are others. */
   #latest: readonly Meeting[] = []
 
   note(meeting: Meeting): void {
+    remember(this.#met, meeting.partner, (this.#met.get(meeting.partner) ?? 0) + 1, MAX_ACQUAINTANCES)
     this.#meetings.push(meeting)
     if (this.#meetings.length > REMEMBERED) this.#meetings.shift()
     this.#latest = [meeting, ...this.#latest.filter(({ partner }) => partner !== meeting.partner)].slice(0, 2)
+  }
+
+  /** Marks the latest meeting with a partner as this peer's own choice. */
+  initiated(partner: PeerId): void {
+    const meeting = this.#meetings.findLast(met => met.partner === partner)
+    if (meeting) meeting.initiated = true
+  }
+
+  /** A refused partner sets no norm for the others, and is a stranger if it comes back. */
+  refuse(partner: PeerId): void {
+    this.#met.delete(partner)
+    this.#meetings = this.#meetings.filter(met => met.partner !== partner)
+    this.#latest = this.#latest.filter(met => met.partner !== partner)
   }
 
   /** How much this partner counts, in (0, 1]. @param step local steps finished */
@@ -64,22 +89,34 @@ export class PartnerRecord {
     const isOnly = this.#latest.every(met => met.partner === partner || step - met.step > ALONE)
     if (isOnly) return 1
     const usual = median([...counts.values()])
-    return Math.min(1, (1 + own) / Math.min(ACQUAINTED, usual), (OFTEN * Math.max(1, usual)) / own)
+    const known = (1 + (this.#met.get(partner) ?? 0)) / Math.min(ACQUAINTED, usual)
+    // Others can lower what is usual by staying away, but not how often this peer itself chooses the partner.
+    const chosen = this.#meetings.filter(met => met.partner === partner && met.initiated).length
+    return Math.min(1, known, (OFTEN * Math.max(1, usual, chosen)) / own)
   }
 
   #benevolence(partner: PeerId): number {
-    const harms = (isOwn: boolean) =>
-      this.#meetings.flatMap(({ partner: met, harm }) =>
-        harm !== undefined && (met === partner) === isOwn ? harm : [],
-      )
-    const [own, others] = [harms(true), harms(false)]
-    if (own.length === 0 || others.length < ENOUGH) return 1
-    const usual = median(others)
-    const spread = 1.4826 * median(others.map(harm => Math.abs(harm - usual))) // the standard deviation, if normal
+    const measured = Map.groupBy(
+      this.#meetings.filter(({ harm }) => harm !== undefined),
+      met => met.partner,
+    )
+    const harms = (meetings: readonly Meeting[] = []) => meetings.map(({ harm }) => harm!)
+    const own = harms(measured.get(partner))
+    measured.delete(partner)
+    const others = Array.from(measured.values(), meetings => harms(meetings))
+    // A Byzantine partner must not set the norm: each has one vote however often it comes, and one alone has none.
+    if (own.length === 0 || others.length < 2 || others.flat().length < ENOUGH) return 1
+    const vote = (of: (harm: number) => number) => middle(others.map(each => middle(each.map(of))))
+    const usual = vote(harm => harm)
+    const spread = 1.4826 * vote(harm => Math.abs(harm - usual)) // the standard deviation, if normal
     const mean = own.reduce((sum, harm) => sum + harm, 0) / own.length
     const { tolerance = 0 } = this.#meetings.findLast(({ harm }) => harm !== undefined)!
-    const errors = ((mean - usual - tolerance) * Math.sqrt(own.length)) / spread
+    const isHeterogeneous = usual * Math.sqrt(others.flat().length) > SUSPICIOUS.from * spread
+    const errors = ((mean - (isHeterogeneous ? HETEROGENEOUS : 1) * usual - tolerance) * Math.sqrt(own.length)) / spread
     const { from, to } = SUSPICIOUS
     return errors > from ? Math.max(LEAST, (to - errors) / (to - from)) : 1
   }
 }
+
+/** The median without the upper one's bias, which would add up over two levels. */
+const middle = (values: readonly number[]): number => (median(values) + lowerMedian(values)) / 2

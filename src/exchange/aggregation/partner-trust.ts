@@ -32,6 +32,9 @@ const TRIALS = { every: 64, saved: 8 }
 /** Local steps until a partner that was tried in vain is tried again, and how many are remembered. */
 const FAILED = { steps: 256, partners: 256 }
 
+/** A partner is far only by the widest of so many radii: the radius shrinks when exchanges come close together, or this peer has finished. */
+const RECENT_RADII = 8
+
 /** A correction that is about to be weighed. */
 interface Offered {
   /** Half of the way from the partner's values to one's own. */
@@ -45,6 +48,13 @@ interface Offered {
 
 /** Of a far partner. `unproven`: it cannot be tried now, does neither harm nor enough good, or does a little harm again. */
 type Verdict = 'fits' | 'harms' | 'unproven'
+
+interface ShardTrust {
+  radius: ClippingRadius
+  record: PartnerRecord
+  /** The latest `RECENT_RADII`. */
+  radii: number[]
+}
 
 /** What is to be corrected. */
 interface Subject {
@@ -61,7 +71,7 @@ interface Subject {
  * that does little harm on this peer's own data, and else not at all.
  */
 export class PartnerTrust {
-  readonly #shards = new Map<string, { radius: ClippingRadius; record: PartnerRecord }>()
+  readonly #shards = new Map<string, ShardTrust>()
   /** Shard and partner -> local steps when it was tried in vain, oldest first. */
   readonly #failed = new Map<string, number>()
   /** Shard and partner -> when it last passed a trial although the loss rose, oldest first. */
@@ -76,18 +86,20 @@ export class PartnerTrust {
 
   /** The weight of a correction, in [0, 1]. */
   async weigh(partner: PeerId, subject: Subject, { half, distance, own, step }: Offered) {
-    const { radius: near, record } = this.#of(subject.shard)
+    const { radius: near, record, radii } = this.#of(subject.shard)
     const radius = near.for(partner, own)
+    if (radii.push(radius) > RECENT_RADII) radii.shift()
     near.met(partner, distance)
     const standing = record.standing(partner, step)
     if (distance <= radius) return standing
     const clipped = (standing * radius) / distance
-    if (distance <= Math.min(FAR.radii * radius, FAR.sizes * own.size)) return clipped
+    if (distance <= Math.min(FAR.radii * Math.max(...radii), FAR.sizes * own.size)) return clipped
     const accepted = distance > own.size ? ACCEPTED.unrelated : ACCEPTED.related
     switch (await this.#judge(partner, subject, { half, distance, step, accepted })) {
       case 'fits':
         return Math.max(GENTLE, clipped)
       case 'harms':
+        record.refuse(partner)
         return 0
       case 'unproven':
         return (clipped * FAR.radii * radius) / distance // the further away, the less it can move this peer
@@ -112,6 +124,11 @@ export class PartnerTrust {
     record.note({ partner, step, harm, tolerance })
   }
 
+  /** Takes note that the correction just followed came from an exchange that this peer initiated. */
+  initiated(partner: PeerId, shard: string): void {
+    this.#of(shard).record.initiated(partner)
+  }
+
   /** Tries a gentle correction on this peer's own data, if there is time for a trial. */
   async #judge(
     partner: PeerId,
@@ -121,9 +138,10 @@ export class PartnerTrust {
     const name = `${shard} ${partner}`
     if (step - (this.#failed.get(name) ?? -Infinity) < FAILED.steps) return 'harms'
     this.#paid = Math.max(this.#paid, step - TRIALS.saved * TRIALS.every)
-    if (this.#paid + TRIALS.every > step) return 'unproven'
+    if (this.#paid + TRIALS.every > step) return this.#failed.has(name) ? 'harms' : 'unproven'
     const trial = await tryOut?.(half, -GENTLE)
-    if (!trial) return 'unproven'
+    if (!trial) return accepted === ACCEPTED.unrelated ? 'harms' : 'unproven' // a trainer that cannot try anything has only the distance to go by
+    this.#failed.delete(name)
     const tolerance = accepted === ACCEPTED.related ? (trial.tolerance ?? 0) : 0
     const isAccepted = trial.after <= accepted * trial.before + tolerance
     const isHarmless = trial.after <= trial.before
@@ -143,8 +161,8 @@ export class PartnerTrust {
     return true
   }
 
-  #of(shard: string): { radius: ClippingRadius; record: PartnerRecord } {
-    const known = this.#shards.get(shard) ?? { radius: new ClippingRadius(), record: new PartnerRecord() }
+  #of(shard: string): ShardTrust {
+    const known = this.#shards.get(shard) ?? { radius: new ClippingRadius(), record: new PartnerRecord(), radii: [] }
     this.#shards.set(shard, known)
     return known
   }

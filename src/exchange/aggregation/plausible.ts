@@ -1,5 +1,6 @@
 import { MurmurError } from '../../core/errors.ts'
 import { allFinite, rootMeanSquare } from '../../core/vector.ts'
+import { distanceBetween } from './distances.ts'
 
 /**
  * Largest distance of a partner's parameters, in multiples of one's own size. Unrelated models of one size are 1.4 apart;
@@ -28,7 +29,7 @@ export function requirePlausible(source: string, distance: number, size: number)
  */
 export function plausibleDistance(source: string, result: Float32Array, own: Float32Array): number {
   requireFinite(result)
-  const distance = rootMeanSquare(result.map((value, i) => value - own[i]!))
+  const distance = distanceBetween(result, own) / Math.sqrt(Math.max(1, own.length))
   requirePlausible(source, distance, rootMeanSquare(own))
   return distance
 }

@@ -86,6 +86,7 @@ export function inPairs(components: AveragerComponents, context: ExchangeContext
         const result = await initiator.exchange(aggregated(init.view(shard)), partner, signal)
         if (!result) continue
         const { outcome, rest } = result
+        if (outcome === 'ok') init.trust?.initiated(partner, shard.name)
         const avoided = Math.max(
           pace.after(partner, outcome, rest),
           restOfSlow(outcome, components.clock.now() - begun),

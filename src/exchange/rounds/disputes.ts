@@ -20,6 +20,9 @@ const NEWCOMER_MS = 3 * REPEAT_MS
 const MOST_OF_ONE = 8
 const MOST_REMEMBERED = 4096
 
+/** The round of a dispute that is about a peer's values, not its speed. */
+const BEFORE_ROUNDS = 0
+
 const complaint = z.object({
   version: z.literal(1),
   accused: z.string().max(128),
@@ -80,6 +83,20 @@ export class Disputes {
     if (this.#note(dispute)) this.#publish(dispute)
   }
 
+  /**
+   * Tells all that this peer will not be in a group with these, and waits until they have heard it. Leaving them out alone would not do:
+   * a round needs all members to agree on the group.
+   */
+  async refuse(peers: readonly PeerId[], signal: AbortSignal): Promise<void> {
+    if (peers.length === 0) return
+    const { clock, transport } = this.#components
+    for (const accused of peers) this.complain({ accused, round: BEFORE_ROUNDS, done: 0 })
+    await clock.sleep(HEARING_MS / 2, signal)
+    // The first complaint may have overtaken the status that makes this peer a member.
+    for (const dispute of this.#heard) if (dispute.accuser === transport.id) this.#publish(dispute)
+    await clock.sleep(HEARING_MS, signal)
+  }
+
   /** Tells newcomers of disputes that are still open. */
   repeat(): void {
     const { clock, transport } = this.#components
@@ -131,7 +148,7 @@ export class Disputes {
     const { transport, reputation, telemetry } = this.#components
     const { accuser, accused, ms } = dispute
     this.#open.push(dispute)
-    if (accuser !== transport.id) return
+    if (accuser !== transport.id || dispute.round === BEFORE_ROUNDS) return
     reputation.failed(accused, 0)
     warn(telemetry, 'slowest-peer', `Peer ${accused} held up a round: no more rounds with it for ${ms / 1000} s`)
   }

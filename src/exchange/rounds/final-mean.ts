@@ -19,7 +19,7 @@ export interface FinalMeanOutcome {
   outcome: ExchangeOutcome
   /** Whose mean it is, this one included. */
   peers: number
-  /** Root mean square of the change. */
+  /** Root mean square of the change; an upper bound if it took several rounds. */
   distance: number
 }
 
@@ -30,7 +30,6 @@ export interface FinalMeanOutcome {
  */
 export class FinalMean {
   readonly #rounds: Rounds
-  readonly #ring: GroupMean
 
   /**
    * @param others the peers that have finished
@@ -42,7 +41,6 @@ export class FinalMean {
     },
     { circle, length }: { circle: string; length: number },
   ) {
-    this.#ring = ringAllReduce(() => new Float32Array(length), 'float32')
     const timeout = Math.ceil(TIMEOUT.start + TIMEOUT.value * length)
     this.#rounds = new Rounds(components, {
       protocol: protocolOf(circle),
@@ -60,30 +58,37 @@ export class FinalMean {
     this.#rounds.stop()
   }
 
+  /** Before `take`: sees to it that this peer shares no mean with these. */
+  async exclude(peers: readonly string[], signal: AbortSignal): Promise<void> {
+    await this.#rounds.exclude(peers, signal)
+  }
+
   /** Puts the mean in place of `values`, or leaves them as they are. Never rejects. */
   async take(values: Float32Array, signal: AbortSignal): Promise<FinalMeanOutcome> {
+    const ring = ringAllReduce(() => new Float32Array(values.length), 'float32')
     const mean = values.slice()
     let taken: FinalMeanOutcome | undefined
     for (let rounds = 0; rounds < MOST_ROUNDS; rounds++) {
-      const round = await this.#round(values, mean, signal)
+      const round = await this.#round(ring, values, mean, signal)
       // A peer that has the mean, but cannot find out whether the others do, has done its part.
       if (round.alike || round.outcome !== 'ok') return taken ?? round
       values.set(mean)
-      taken = round
+      taken = { ...round, distance: round.distance + (taken?.distance ?? 0) }
     }
     return taken!
   }
 
   async #round(
+    ring: GroupMean,
     values: Float32Array,
     mean: Float32Array,
     signal: AbortSignal,
   ): Promise<FinalMeanOutcome & { alike: boolean }> {
     let [alike, peers, distance] = [false, 1, 0]
     const outcome = await this.#rounds.runRound(async group => {
-      alike = await this.#ring.mean(group, NOTHING, fingerprint(values))
+      alike = await ring.mean(group, NOTHING, fingerprint(values))
       mean.set(values)
-      if (!alike) await this.#ring.mean(group, mean)
+      if (!alike) await ring.mean(group, mean)
       peers = group.members.length
       distance = plausibleDistance('the other peers', mean, values)
       return distance

@@ -124,6 +124,11 @@ export class Rounds {
     this.#mailbox.stop()
   }
 
+  /** See `Disputes.refuse`. */
+  async exclude(peers: readonly string[], signal: AbortSignal): Promise<void> {
+    await this.#disputes.refuse(peers, signal)
+  }
+
   /**
    * Takes part in the next round. Never rejects. 'no-partner' if this peer trains alone.
    * @param task returns the root mean square of the change that it is going to make. Runs again from the start when the

@@ -74,10 +74,21 @@ test('steady harm within the tolerance, as from an honest site with other data, 
   const standing = (harm: number, tolerance: number) => {
     const record = new PartnerRecord()
     for (let step = 0; step < 20; step++) {
-      record.note({ partner: 'near', step, harm: step / 1000, tolerance })
+      for (const partner of ['near', 'close']) record.note({ partner, step, harm: step / 1000, tolerance })
       record.note({ partner: 'other', step, harm, tolerance })
     }
     return record.standing('other', 20)
   }
   t.deepEqual([standing(0.2, 0), standing(0.2, 0.5), standing(1, 0.5)], [0.05, 1, 0.05])
+})
+
+test('a partner that floods a peer with its own values makes honest partners neither strangers nor suspects', t => {
+  for (const honest of [['a'], ['a', 'b']]) {
+    const record = new PartnerRecord()
+    for (let step = 0; step < 10; step++) {
+      for (const partner of honest) record.note({ partner, step, harm: 1 + step / 10 })
+      for (let i = 0; i < 30; i++) record.note({ partner: 'echo', step, harm: 0 })
+    }
+    t.is(record.standing('a', 10), 1)
+  }
 })
