@@ -55,9 +55,9 @@ test('two peers train a model that is too large for each, and put it together af
   t.deepEqual(inspection.records?.shards, ['stage-1'])
   t.regex(renderInspection(inspection, false), /^shards +stage-1$/m)
 
-  const half = await spawn('generate', 'a').ended
+  const half = await spawn('generate', 'b').ended
   t.is(half.code, 2)
-  t.regex(half.err, /lacks stage-1, which this needs: pass --from/)
+  t.regex(half.err, /lacks stage-0, which this needs: pass --from/)
   const { loss } = first.latest('evaluation')!
   const { last, err } = await spawn('evaluate', 'b', '--from', 'a').ended
   t.true(Math.abs((last.validationLoss as number) - loss) < 0.02, `${last.validationLoss} and ${loss} ${err}`)

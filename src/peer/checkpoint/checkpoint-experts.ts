@@ -9,6 +9,7 @@ import { sharedFloats } from '../../core/parameters.ts'
 import { ALL_EXPERTS, namedExperts } from '../joining/choose-experts.ts'
 import { type Connect, fetchShards } from '../joining/fetch-shards.ts'
 import { isInvitation, parseInvitation } from '../joining/invitation.ts'
+import { collectedParts } from './collected-parts.ts'
 import { openFromRun, wholeModel } from './complete-model.ts'
 import type { OpenedCheckpoint } from './open-checkpoint.ts'
 
@@ -62,7 +63,7 @@ export async function onePath(
 
 /**
  * A checkpoint with certain experts: those that it lacks come from elsewhere.
- * @param names `expert-2`. @default those that it has, or all if `from` names any place
+ * @param names `expert-2`. @default those that it has or collected, or all if `from` names any place
  * @throws MurmurError see `onePath`
  */
 export async function withExperts(
@@ -74,12 +75,14 @@ export async function withExperts(
 ): Promise<OpenedCheckpoint & { hosted: readonly number[] }> {
   const { state, specification } = opened
   const held = heldExperts(opened)
-  const hosted = namedExperts(names ?? (from.length === 0 ? held : [ALL_EXPERTS]), expertsOf(specification.model))
+  const collected = await collectedParts(opened.path)
+  const available = from.length === 0 ? [...held, ...collected.keys()] : [ALL_EXPERTS]
+  const hosted = namedExperts(names ?? available, expertsOf(specification.model))
   const layout = layoutHosted(layoutPath((await wholeModel(opened)).parameters, specification.shards), hosted)
   const whole = { tensors: layout.tensors, values: sharedFloats(layout.length) }
   copyTensors({ tensors: state.tensors, values: state.parameters }, whole)
   let missing: readonly Shard[] = layout.shards.filter(({ name }) => isExpert(name) && !held.includes(name))
-  for (const place of from) {
+  for (const place of [...from, ...missing.flatMap(({ name }) => collected.get(name) ?? [])]) {
     if (missing.length === 0) break
     missing = await complete({ connect, run: state.runId, layout, missing, into: whole.values }, place, signal)
   }

@@ -9,6 +9,7 @@ import { layoutPart, partNames, partOf } from '../../core/part-layout.ts'
 import { type Connect, fetchShards } from '../joining/fetch-shards.ts'
 import { isInvitation, parseInvitation } from '../joining/invitation.ts'
 import { divisionOf } from '../specification/division.ts'
+import { collectedParts } from './collected-parts.ts'
 import { openFromRun, wholeModel } from './complete-model.ts'
 import type { OpenedCheckpoint } from './open-checkpoint.ts'
 
@@ -34,7 +35,7 @@ export async function allParts(
   const names = partNames(division)
   const found = new Map([heldPart(opened)])
   const missing = () => [...parts.keys()].filter(index => !found.has(index))
-  for (const place of from) {
+  for (const place of [...from, ...(await collectedParts(opened.path)).values()]) {
     if (missing().length === 0) break
     if (!isInvitation(place)) {
       const [index, tensors] = heldPart(await openFromRun(place, opened.state.runId))
