@@ -1,10 +1,12 @@
 import type { Command } from 'commander'
 import { integer } from '../arguments.ts'
+import { healthOption, waitTimeoutOption } from '../cluster-options.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
 
 interface DashboardOptions {
   port?: number
   host: string
+  waitTimeout?: number
 }
 
 export function addDashboard(program: Command, run: Runner): void {
@@ -21,9 +23,14 @@ export function addDashboard(program: Command, run: Runner): void {
       ['murmur dashboard --host 0.0.0.0 --port 8080', 'Serve other machines too'],
     ],
   })
-    .argument('[run]', 'Run directory, a directory of several runs, or invitation (default: runs/murmuration)')
+    .argument(
+      '[run]',
+      'Run directory, a directory of several runs, or invitation (default: MURMUR_INVITATION, or runs/murmuration)',
+    )
     .option('-p, --port <n>', 'Port to serve on; 0 picks a free one (default: 8787, or a free one)', integer(0, 65_535))
     .option('--host <address>', 'Address to serve on', '127.0.0.1')
+    .addOption(waitTimeoutOption('Longest wait for the run of an invitation (default: 20s)'))
+    .addOption(healthOption())
     .action(run(dashboard))
 }
 
