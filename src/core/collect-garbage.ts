@@ -7,5 +7,7 @@ import { runInNewContext } from 'node:vm'
  */
 export function collectGarbage(): void {
   setFlagsFromString('--expose-gc')
-  runInNewContext('gc')()
+  const collect = runInNewContext('gc')
+  collect()
+  collect({ type: 'minor' }) // buffers are freed in the background, and the next collection waits for that
 }

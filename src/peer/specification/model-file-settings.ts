@@ -39,8 +39,7 @@ export const baseFile = z.strictObject({
     })
     .optional()
     .register(keyDocumentation, {
-      description:
-        "With `stages`: the list of hashes against which a peer verifies its stage's blocks. Filled in at the start.",
+      description: "With `stages`: the list of the blocks' hashes. Filled in at the start.",
     }),
 })
 
