@@ -146,7 +146,10 @@ test('an unknown or unsupported model is refused before its weights are fetched'
   const cases: [Files, RegExp][] = [
     [config({ architectures: ['BertModel'] }), /^The model acme\/tiny-chat cannot be used: .*BertModel/],
     [config({ rope_scaling: { rope_type: 'llama3' } }), /rope_scaling/],
-    [config({ architectures: ['GPT2LMHeadModel'], scale_attn_by_inverse_layer_idx: true }), /scale_attn_by/],
+    [
+      config({ architectures: ['GPT2LMHeadModel'], model_type: 'gpt2', scale_attn_by_inverse_layer_idx: true }),
+      /scale_attn_by/,
+    ],
     [config({ mlp_bias: true }), /mlp_bias true, expected false/],
     [config({ quantization_config: { quant_method: 'awq' } }), /quantized for another library/],
     [{ ...without(WEIGHTS), 'pytorch_model.bin': json(0) }, /expected model.safetensors .*pytorch_model.bin/],
