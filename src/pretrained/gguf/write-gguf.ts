@@ -24,7 +24,8 @@ export async function writeGguf(path: string, { header, tensors }: PlannedGguf, 
   })
 }
 
-async function writeTensor(file: FileHandle, { rows, format, bytes }: PlannedTensor, signal: AbortSignal) {
+async function writeTensor(file: FileHandle, { rows, format, bytes, load }: PlannedTensor, signal: AbortSignal) {
+  await load?.()
   const atOnce = Math.min(rows.rows, Math.ceil(CHUNK / rows.columns))
   const values = new Float32Array(atOnce * rows.columns)
   const blocks = new Uint8Array((values.length / format.values) * format.bytes)
