@@ -17,9 +17,18 @@ export async function openTrainer(config: TrainerConfig, telemetry: Telemetry, s
   const { layout, description } = trainer
   const { trains } = config.own
   const shards = trains ? trainedShards(layout, trains) : layout.shards.map(({ name }) => name)
-  const { backend, threads, tokensPerStep } = description
+  const { backend, threads, tokensPerStep, memory } = description
   telemetry.record({ type: 'state', state: 'starting', detail: describe(trainer, shards) })
-  telemetry.record({ type: 'trainer', backend, threads, tokensPerStep, parameters: layout.length, shards })
+  telemetry.record({
+    type: 'trainer',
+    backend,
+    threads,
+    tokensPerStep,
+    parameters: layout.length,
+    shards,
+    ...(memory && { memory: memory.summary }),
+  })
+  if (memory?.warning) telemetry.record({ type: 'warning', reason: 'memory-limit', message: memory.warning })
   for (const message of description.dataWarnings ?? [])
     telemetry.record({ type: 'warning', reason: 'data-skipped', message })
   return trainer

@@ -9,13 +9,13 @@ import { denseWeights, isEmbedding, type PassShape, signatureOf, tracePart, widt
 const FLOAT = Float32Array.BYTES_PER_ELEMENT
 
 /** ONNX Runtime's arenas over the live values of their graphs. Measured, as are the next two. */
-const ARENA_FACTOR = 1.75
+const ARENA_FACTOR = 1.25
 /** A constant lies in the traced graph, in the serialised one and in the runtime. */
 const CONSTANT_COPIES = 3
 /** The runtime's library, its threads and generated code. */
-const RUNTIME_BYTES = 90e6
+const RUNTIME_BYTES = 50e6
 /** Buffers of the residual stream's size that `BlockRow` and `ChunkedHead` work in. */
-const STREAMS = 12
+const STREAMS = 9
 
 export interface Workload {
   /** Those that this peer computes. */
