@@ -38,6 +38,7 @@ export function liveView(canvas: Canvas, { shape, specification }: PeerViewInit)
   const swarm = new WatchedSwarm(specification)
   let changed = false
   let idle = 0
+  let memoryPlan: string | undefined
   let stopped = false
   const redraw = () => {
     changed = false
@@ -45,7 +46,11 @@ export function liveView(canvas: Canvas, { shape, specification }: PeerViewInit)
     const [first] = swarm.summaries()
     if (!first) return
     const options = canvas.options()
-    canvas.draw(shape === 'swarm' ? renderSwarm(swarm.state(), options) : renderPeer(first, swarm.state(), options))
+    canvas.draw(
+      shape === 'swarm'
+        ? renderSwarm(swarm.state(), options)
+        : renderPeer({ ...first, memoryPlan }, swarm.state(), options),
+    )
   }
   const frames = setInterval(() => {
     idle += FRAME_MS
@@ -55,6 +60,7 @@ export function liveView(canvas: Canvas, { shape, specification }: PeerViewInit)
   return {
     write(event) {
       swarm.add(event)
+      if (event.type === 'trainer') memoryPlan = event.memory
       changed = true
     },
     redraw,

@@ -20,7 +20,11 @@ export interface RenderOptions {
 const LABEL = 10
 
 /** One peer on a terminal, the most important line first. @param swarm as this peer sees it. Pure. */
-export function renderPeer(state: PeerSummary, swarm: SwarmState, { columns, rows, paint }: RenderOptions): string[] {
+export function renderPeer(
+  state: PeerSummary & { memoryPlan?: string | undefined },
+  swarm: SwarmState,
+  { columns, rows, paint }: RenderOptions,
+): string[] {
   const { health, time, totals } = swarm
   const lines = [
     health.level === 'waiting' ? undefined : healthLine(health, time), // the next line describes it better
@@ -33,6 +37,7 @@ export function renderPeer(state: PeerSummary, swarm: SwarmState, { columns, row
     partLine(state, columns),
     trafficLine(state, columns),
     warningLine(state, columns),
+    state.memoryPlan ? [label('memory'), span(state.memoryPlan)] : undefined,
   ]
   return lines
     .filter(line => line !== undefined)

@@ -57,6 +57,7 @@ export function renderMoment(event: Recorded, nameOf: (peer: string) => string):
     case 'warning':
       return printable(`warning: ${event.message}`)
     case 'trainer':
+      return event.memory && printable(event.memory)
     case 'peer':
     case 'status':
     case 'memory':

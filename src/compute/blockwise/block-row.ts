@@ -120,6 +120,7 @@ export class BlockRow {
 
   async release(): Promise<void> {
     await this.#programs.release()
+    this.#activations.release()
   }
 
   async #trace(shape: PassShape): Promise<TracedPart[]> {

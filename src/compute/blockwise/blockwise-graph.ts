@@ -63,6 +63,9 @@ export async function blockwiseGraph(
       return meanMeasurement(measured)
     },
     orthogonalize: (vector, layout = memory.layout) => orthogonalizers.run(vector, layout),
-    release: () => releaseAll([row, head, orthogonalizers]),
+    async release() {
+      await releaseAll([row, head, orthogonalizers])
+      tape.scratch.release()
+    },
   }
 }

@@ -8,7 +8,7 @@ import { denseWeights, isEmbedding, type PassShape, signatureOf, tracePart, widt
 
 const FLOAT = Float32Array.BYTES_PER_ELEMENT
 
-/** ONNX Runtime's arenas over the live values of their graphs. Measured, as are the next two. */
+/** ONNX Runtime's arenas over the live values of their graphs. Fitted to measured peaks, as is `RUNTIME_BYTES`. */
 const ARENA_FACTOR = 1.25
 /** A constant lies in the traced graph, in the serialised one and in the runtime. */
 const CONSTANT_COPIES = 3

@@ -59,7 +59,6 @@ export async function prepareBase({ frozen: weights }: BlockwiseModel, init: Pre
     strategy.residency,
     signal,
   )
-  collectGarbage()
   const predictedBytes = Math.round(resident + reservedBytes + strategy.bytes)
   const about = `about ${prettyBytes(predictedBytes)} of memory`
   return {

@@ -48,6 +48,7 @@ export class BaseWeights implements ModelMemory {
     const scratch = new Scratch()
     for (const { name, offset, length } of this.layout.tensors)
       this.#expand(this.rangeOf(name), whole.subarray(offset, offset + length), scratch)
+    scratch.release()
     this.#whole = whole
     return whole
   }
@@ -79,6 +80,7 @@ export class BaseWeights implements ModelMemory {
           : this.#expand(range, new Float32Array(range.length), scratch)
       this.#held.set(name, held)
     }
+    scratch.release()
   }
 
   /**

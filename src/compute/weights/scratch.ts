@@ -1,8 +1,3 @@
-import { collectGarbage } from '../../core/collect-garbage.ts'
-
-/** Outgrown memory of this size is freed at once, so that it does not count twice. */
-const LARGE_BYTES = 2 ** 25
-
 /** Memory that is used again and again, and grows to the largest request. */
 export class Scratch {
   #buffer = new ArrayBuffer(0)
@@ -14,12 +9,16 @@ export class Scratch {
     )
   }
 
+  /** Detaching frees the memory at once, although idle sessions still refer to it. */
+  release(): void {
+    this.#buffer = this.#buffer.transfer(0)
+  }
+
   bytes(lengths: readonly number[]): Uint8Array[] {
     const total = lengths.reduce((sum, length) => sum + length, 0)
-    const before = this.#buffer.byteLength
-    if (total > before) {
+    if (total > this.#buffer.byteLength) {
+      this.release()
       this.#buffer = new ArrayBuffer(total)
-      if (before >= LARGE_BYTES) collectGarbage()
     }
     let end = 0
     return lengths.map(length => {

@@ -7,7 +7,7 @@ import { causalAttention } from '../../../../src/compute/models/causal-attention
 const [BATCH, HEADS, GROUPS, SIZE] = [2, 4, 2, 2]
 
 /** With all scores, and keys and values repeated for each head. */
-const reference: typeof causalAttention = (queries, keys, values) => {
+const reference: typeof causalAttention = (queries, keys, values, mask) => {
   const time = queries.shape[2]!
   const repeated = (x: tf.Tensor) =>
     tf.concat(
@@ -16,13 +16,14 @@ const reference: typeof causalAttention = (queries, keys, values) => {
     )
   const later = tf.cast(tf.greater(tf.range(0, time), tf.reshape(tf.range(0, time), [time, 1])), 'float32')
   const scores = tf.div(tf.matMul(queries, repeated(keys), false, true), Math.sqrt(SIZE))
-  const attended = tf.matMul(tf.softmax(tf.sub(scores, tf.mul(later, 1e9))), repeated(values))
+  const attended = tf.matMul(tf.softmax(tf.add(scores, mask ?? tf.mul(later, -1e9))), repeated(values))
   return tf.reshape(tf.transpose(attended, [0, 2, 1, 3]), [BATCH * time, HEADS * SIZE])
 }
 
-for (const [kind, time] of [
+for (const [kind, time, window] of [
   ['blocks', 197],
   ['tiles', 523],
+  ['masked tiles', 523, 200],
 ] as const) {
   test(`${kind} of unequal length have the result and the gradients of the whole sequence`, async t => {
     await registerGradients()
@@ -30,8 +31,9 @@ for (const [kind, time] of [
       tf.randomNormal([BATCH, heads, time, SIZE], 0, 1, 'float32', i + 1),
     )
     const dy = tf.randomNormal([BATCH * time, HEADS * SIZE], 0, 1, 'float32', 4)
+    const mask = window && tf.mul(tf.sub(tf.linalg.bandPart(tf.ones([time, time]), window, 0), 1), 1e9)
     const [found, expected] = [causalAttention, reference].map(attention => {
-      const { value, grads } = tf.valueAndGrads((q, k, v) => attention(q!, k!, v!))(inputs, dy)
+      const { value, grads } = tf.valueAndGrads((q, k, v) => attention(q!, k!, v!, mask))(inputs, dy)
       return [value, ...grads]
     })
     for (const [i, tensor] of found!.entries())
