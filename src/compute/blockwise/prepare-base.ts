@@ -45,8 +45,8 @@ export interface BasePlan {
 export async function prepareBase({ frozen: weights }: BlockwiseModel, init: PrepareBaseInit): Promise<BasePlan> {
   const { memory, reservedBytes, signal } = init
   await weights.hold([], 'stored') // a backend that failed may have loaded some
-  // Tracing allocates attention masks.
-  requireObtainable(4 * Math.max(...init.shapes.map(({ time }) => time)) ** 2, memory)
+  // Tracing allocates an attention mask in float32, and the runtime another.
+  requireObtainable(8 * Math.max(...init.shapes.map(({ time }) => time)) ** 2, memory)
   const needs = await memoryNeeds(weights, init)
   collectGarbage()
   const resident = process.memoryUsage.rss()

@@ -6,7 +6,7 @@ import { tiledAttention } from './tiled-attention.ts'
 const BLOCKS = { leastQueries: 64, most: 4 }
 
 /** From this many tokens on, the attention weights would be a large share of a block's activations. */
-const LEAST_TILED = 512
+export const LEAST_TILED = 512
 
 /**
  * Attention of each position to itself and earlier ones: queries [batch, heads, time, size], keys and values [batch, groups, time, size]

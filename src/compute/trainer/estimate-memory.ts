@@ -6,6 +6,7 @@ import { packShapes } from '../data/examples/pack-examples.ts'
 import { activationBytes } from '../engine/liveness.ts'
 import { optimize } from '../engine/optimize.ts'
 import { traceTraining } from '../engine/training-graph.ts'
+import { LEAST_TILED } from '../models/causal-attention.ts'
 import type { SequenceModel } from '../models/model.ts'
 import { packedModel } from '../models/packed-model.ts'
 import { blocksOf, mixtureOf, transformerOf } from '../models/registry.ts'
@@ -17,7 +18,7 @@ const FLOAT = Float32Array.BYTES_PER_ELEMENT
 
 /**
  * Refuses a run before it allocates: Linux grants any amount and kills the process when it is used. The estimate leaves out the runtime's
- * overhead, so that a run that fits is not refused. A base or teacher is in memory already.
+ * overhead, so that a run that fits is not refused. A teacher is in memory already, and `planBase` sees to a base.
  * @param hasActivations false where they are on a GPU, or where there is no backward pass
  * @throws MurmurError `USAGE` with the needed and the available bytes
  */
@@ -82,5 +83,7 @@ function attentionBytes({ model, division, own }: TrainerConfig, rows: number, t
   const transformer = transformerOf(own.models?.base?.settings ?? model)
   if (!transformer) return 0
   const heads = division ? 1 : blocksOf(transformer).reduce((sum, block) => sum + block.heads, 0)
-  return (FLOAT * (rows * heads + 1) * tokens ** 2) / 2
+  // Tiled attention keeps no weights, but its mask lies in the traced graph, the serialised one and the runtime.
+  const triangles = tokens < LEAST_TILED ? rows * heads + 1 : 3
+  return (FLOAT * triangles * tokens ** 2) / 2
 }

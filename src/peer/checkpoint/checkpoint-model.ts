@@ -2,6 +2,7 @@ import { resolve } from 'node:path'
 import { openTokenizer } from '../../compute/data/open-tokenizer.ts'
 import type { Tokenizer } from '../../compute/data/tokenizer.ts'
 import type { OnnxExport } from '../../compute/engine/export-onnx.ts'
+import { createBase } from '../../compute/models/create-frozen.ts'
 import type { Model, SequenceModel } from '../../compute/models/model.ts'
 import type { ModelMemory } from '../../compute/models/model-memory.ts'
 import { createModel, dataKindOf, expertsOf } from '../../compute/models/registry.ts'
@@ -11,7 +12,7 @@ import { MurmurError } from '../../core/errors.ts'
 import { layoutModel } from '../../core/expert-layout.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
 import { sharedFloats } from '../../core/parameters.ts'
-import { openGguf } from '../../pretrained/gguf/open-gguf.ts'
+import { storedBase } from '../../pretrained/gguf/locate-tensors.ts'
 import type { LanguageModel } from '../../pretrained/language-model.ts'
 import { adaptedModel } from '../adapters/adapted-model.ts'
 import { keptModel } from '../model-files/kept-model.ts'
@@ -112,7 +113,7 @@ export async function textModelOf(
   { model, seed, base: file }: RunSpecification,
   { vocabulary }: Tokenizer,
 ): Promise<Model> {
-  const base = file && (await openGguf(await keptModel(file)))
+  const base = file && (await createBase(await storedBase(await keptModel(file))))
   return await createModel(model)({ data: { kind: 'text', vocabulary }, seed, file: '', base })
 }
 

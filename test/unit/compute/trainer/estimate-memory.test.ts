@@ -43,8 +43,8 @@ test('the longest example counts, not the context', async t => {
   const short = Array.from({ length: 40 }, (_, i) => ({ prompt: `question ${i}`, completion: 'yes' }))
   const configOf = (records: object[]): TrainerConfig =>
     tinyTrainerConfig(fileWith('a.jsonl', jsonl(records)), { model: { ...model, context: 4096 } })
-  await t.notThrowsAsync(check(configOf(short), 3e7))
-  await t.throwsAsync(check(configOf([...short, { prompt: 'a'.repeat(2000), completion: 'no' }]), 3e7), {
+  await t.notThrowsAsync(check(configOf(short), 2e7))
+  await t.throwsAsync(check(configOf([...short, { prompt: 'a'.repeat(2000), completion: 'no' }]), 2e7), {
     message: /longest example has 20\d\d tokens/,
   })
 })
