@@ -10,7 +10,7 @@ export const heartbeatScope = () =>
 
 type Run = Parameters<typeof runFeatures>[0] & {
   tokens?: number | undefined
-  averaging: { topology?: object }
+  averaging: { topology?: string | { kind: string } }
   heartbeat: { scope?: string | undefined }
 }
 
@@ -18,12 +18,12 @@ type Run = Parameters<typeof runFeatures>[0] & {
 export function expectedScope(run: Run): string | undefined {
   if (run.heartbeat.scope !== 'neighbours') return undefined
   const { stages, slices, experts, copies } = runFeatures(run)
-  const { algorithm, topology = {} } = run.averaging
+  const { algorithm, topology } = run.averaging
   const needs = {
     'a budget in `tokens`': run.tokens !== undefined,
     'a model in stages, slices or experts': stages || slices || experts || copies,
     [`\`${algorithm}\` averaging`]: algorithm !== 'pairwise' && algorithm !== 'sparta',
-    'a topology other than `random-pairs`': 'kind' in topology && topology.kind !== 'random-pairs',
+    'a topology other than `random-pairs`': typeof topology === 'object' && topology.kind !== 'random-pairs',
   }
   const need = Object.keys(needs).find(name => needs[name])
   return need && `swarm, as ${need} needs every peer to know all others`

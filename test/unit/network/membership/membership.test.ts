@@ -255,3 +255,12 @@ test('refuses settings that make no sense', t => {
   })
   t.throws(() => new Membership(components, { run: 'r', maxPeers: 0 }), { message: /`maxPeers`/ })
 })
+
+test('with the scope of neighbours, a peer knows only those that it is connected to', async t => {
+  const swarm = new Swarm()
+  await swarm.peer('a', [], { scope: 'neighbours' })
+  await swarm.peer('b', ['a'], { scope: 'neighbours' })
+  await swarm.peer('c', ['b'], { scope: 'neighbours' })
+  await swarm.clock.advance(2 * TIMEOUT)
+  t.deepEqual([swarm.seenBy('a'), swarm.seenBy('b')], [['b'], ['a', 'c']])
+})
