@@ -33,8 +33,8 @@ interface ReportedTotals extends ExchangeTotals {
 interface Witnessed extends Traffic {
   /** Those that it initiated. */
   readonly exchanges: ExchangeCounts
-  /** Of the latest successful one. */
-  readonly last?: { readonly time: number; readonly distance: number }
+  /** Of the latest successful ones, newest first, in whatever order they were read. */
+  readonly distances: readonly { time: number; distance: number }[]
 }
 
 /** What a peer published about itself. */
@@ -109,7 +109,7 @@ export function newPeer(id: string, time: number): PeerRecord {
     heartbeat: undefined,
     reported: undefined,
     answered: { sent: 0, received: 0 },
-    witnessed: { sent: 0, received: 0, exchanges: noExchanges },
+    witnessed: { sent: 0, received: 0, exchanges: noExchanges, distances: [] },
     sightings: [],
     partnerSeenAt: 0,
     shards: [],
@@ -227,16 +227,19 @@ export function addPartnerReport(record: PeerRecord, exchange: Recorded<Exchange
 
 /** The record after a partner recorded an exchange or calls with it. Pure. */
 export function addWitnessed(record: PeerRecord, event: Recorded<ExchangeEvent | CallsEvent>): PeerRecord {
-  let { exchanges, last, sent, received } = record.witnessed
+  let { exchanges, distances, sent, received } = record.witnessed
   if (event.type === 'exchange') {
     const { role, outcome, time, distance } = event
     if (role === 'responder') exchanges = addOutcome(exchanges, outcome)
-    const isLatest = !last || (time - last.time || distance - last.distance) > 0
-    if (outcome === 'ok' && isLatest) last = { time, distance }
+    if (outcome === 'ok' && Number.isFinite(distance)) {
+      distances = [{ time, distance }, ...distances]
+        .sort((a, b) => b.time - a.time || b.distance - a.distance)
+        .slice(0, RECENT_DISTANCES)
+    }
   }
   sent += event.bytesReceived
   received += event.bytesSent
-  return { ...record, witnessed: { exchanges, last, sent, received } }
+  return { ...record, witnessed: { exchanges, distances, sent, received } }
 }
 
 /** The record after another peer's heartbeat told of calls that this one answered. Pure. */

@@ -47,7 +47,7 @@ export function peerState(swarm: Swarm, record: PeerRecord, at: number, context:
     staleness: finite(medianStaleness(record)),
     exchangePeriod: finite(exchangePeriod(record)),
     copyAge: summary?.copies?.age ?? null,
-    consensusDistance: finite(record.recentDistance ?? (summary ? undefined : witnessed.last?.distance)),
+    consensusDistance: finite(record.recentDistance ?? (summary ? undefined : witnessedDistance(record))),
     trainingShare: finite(summary && trainingShare(summary)),
     exchanges: summary?.exchanges ?? reported?.exchanges ?? witnessed.exchanges,
     bytesSent: summary?.bytesSent ?? (reported ? reported.bytesSent + answered.sent : witnessed.sent),
@@ -57,6 +57,10 @@ export function peerState(swarm: Swarm, record: PeerRecord, at: number, context:
     warnings: summary?.warnings.total ?? 0,
     lastWarning: summary?.warnings.last ? shortened(summary.warnings.last.message) : null,
   }
+}
+
+function witnessedDistance({ witnessed: { distances } }: PeerRecord): number {
+  return distances.reduce((sum, { distance }) => sum + distance, 0) / distances.length
 }
 
 function pace({ summary, heartbeat }: PeerRecord): number | undefined {
