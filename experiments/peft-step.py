@@ -14,11 +14,15 @@ from peft import LoraConfig, get_peft_model
 from transformers import AutoModelForCausalLM
 
 
-def measure(name: str, context: int, steps: int, checkpointing: bool) -> dict[str, float]:
+def measure(
+    name: str, context: int, steps: int, checkpointing: bool
+) -> dict[str, float]:
     base = AutoModelForCausalLM.from_pretrained(name, dtype=torch.float32)
     if checkpointing:
         base.gradient_checkpointing_enable({"use_reentrant": False})
-    model = get_peft_model(base, LoraConfig(r=8, lora_alpha=16, target_modules="all-linear"))
+    model = get_peft_model(
+        base, LoraConfig(r=8, lora_alpha=16, target_modules="all-linear")
+    )
     model.train()
     adapter = [parameter for parameter in model.parameters() if parameter.requires_grad]
     optimizer = torch.optim.AdamW(adapter)
@@ -43,4 +47,6 @@ def measure(name: str, context: int, steps: int, checkpointing: bool) -> dict[st
 if __name__ == "__main__":
     context, threads, steps = map(int, sys.argv[2:5])
     torch.set_num_threads(threads)
-    print(json.dumps(measure(sys.argv[1], context, steps, sys.argv[5] == "checkpointing")))
+    print(
+        json.dumps(measure(sys.argv[1], context, steps, sys.argv[5] == "checkpointing"))
+    )
