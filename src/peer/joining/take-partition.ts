@@ -61,8 +61,9 @@ async function negotiate(
   const begun = clock.now()
   const told = new Set<PeerId>()
   const silent = new Set<PeerId>()
+  const referred = new Set<PeerId>()
   const untold = () => {
-    const referred = claims.others.keys().take(Math.min(2 * count, MAX_DIALLED))
+    for (const peer of claims.others.keys()) if (referred.size < Math.min(2 * count, MAX_DIALLED)) referred.add(peer)
     return [...new Set([...transport.connected(), ...referred])].filter(peer => !told.has(peer) && !silent.has(peer))
   }
   let partition = preferred

@@ -4,26 +4,31 @@ import type { TelemetryEvent } from '../../../../src/core/telemetry.ts'
 import { VirtualTime } from '../../../../src/core/virtual-time.ts'
 import { createLinks } from '../../../../src/network/simulation/links.ts'
 import { simulatedNetwork } from '../../../../src/network/simulation/simulated-network.ts'
+import type { Transport } from '../../../../src/network/transport.ts'
 import { takePartition } from '../../../../src/peer/joining/take-partition.ts'
+
+const NAMES = 'abcdefghijklmnopqrst'
 
 /** Peers on wide-area links that know only whom they dial. */
 function world(seed: number) {
   const time = new VirtualTime()
   const id = (name: string) => `${random(`${seed}${name}`).integer(1000)}-${name}`
-  const links = createLinks({ kind: 'wan' }, [...'abcdefgh'].map(id), random(seed))
+  const links = createLinks({ kind: 'wan' }, [...NAMES].map(id), random(seed))
   const network = simulatedNetwork({ time, random: random(seed), links }, { neighbours: 0 })
   const over = new AbortController()
+  const transports: Transport[] = []
   const events: TelemetryEvent[] = []
   const telemetry = { record: (event: TelemetryEvent) => void events.push(event) }
   async function join(name: string, via?: string, init: { fixed?: number | null; preferred?: number } = {}) {
     const transport = network.transport(id(name))
+    transports.push(transport)
     await transport.start()
     await time.sleep(1)
     if (via) await transport.dial(`/simulated/${id(via)}`, over.signal)
     return await takePartition({ transport, clock: time, telemetry }, { run: 'run', count: 4, ...init }, over.signal)
   }
   const run = (main: () => Promise<void>) => time.run(main().finally(() => over.abort()))
-  return { time, events, join, run, kill: (name: string) => network.kill(id(name)) }
+  return { time, events, transports, join, run, kill: (name: string) => network.kill(id(name)) }
 }
 
 const scenario = test.macro(
@@ -103,4 +108,12 @@ test('a peer warns once when another takes its partition while one is unused', a
     events.map(event => event.type === 'warning' && event.reason),
     ['partition-shared'],
   )
+})
+
+test('a newcomer dials two peers for each partition, however large the swarm', async t => {
+  const { join, run, transports } = world(0)
+  await run(async () => {
+    for (const name of NAMES) await join(name, name === 'a' ? undefined : 'a')
+    t.is(transports.at(-1)?.connected().length, 8)
+  })
 })
