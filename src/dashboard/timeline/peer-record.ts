@@ -239,7 +239,12 @@ export function addWitnessed(record: PeerRecord, event: Recorded<ExchangeEvent |
   }
   sent += event.bytesReceived
   received += event.bytesSent
-  return { ...record, witnessed: { exchanges, distances, sent, received } }
+  const isHost = event.type === 'exchange' && event.outcome === 'ok'
+  return {
+    ...record,
+    shards: isHost ? withShard(record.shards, event.shard) : record.shards,
+    witnessed: { exchanges, distances, sent, received },
+  }
 }
 
 /** The record after another peer's heartbeat told of calls that this one answered. Pure. */

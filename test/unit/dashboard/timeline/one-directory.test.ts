@@ -27,7 +27,7 @@ const exchange = (after: number, changes: Partial<ExchangeEvent>): Recorded => (
 
 const events: Recorded[] = [
   exchange(0, { role: 'initiator', path: 'relayed' }),
-  { ...claim({ loss: 2.5 }), type: 'status', peer: 'remote', by: 'own', time: time + 1 },
+  { ...claim({ loss: 2.5, shards: [] }), type: 'status', peer: 'remote', by: 'own', time: time + 1 },
   exchange(2, { path: 'direct' }),
   exchange(3, { outcome: 'broken' }),
 ]
@@ -39,7 +39,13 @@ test("one peer's records give the other's exchanges, bytes and distance, and the
   const source = newSource()
   for (const event of events) source.write(event)
   const { peers, totals, edges } = stateOf(source)
-  t.like(peers[1], { id: 'remote', exchanges: { ok: 1, tried: 2 }, bytesSent: 90, consensusDistance: 0.2 })
+  t.like(peers[1], {
+    id: 'remote',
+    shards: ['s'],
+    exchanges: { ok: 1, tried: 2 },
+    bytesSent: 90,
+    consensusDistance: 0.2,
+  })
   t.like(totals.exchanges, { ok: 2, tried: 3 })
   t.is(edges[0]?.path, 'direct')
 })
