@@ -9,6 +9,7 @@ import { splitGraph } from '../engine/stage/split-graph.ts'
 import { traceOrSurvey } from '../engine/survey.ts'
 import type { AdaptedPart } from '../models/adapter.ts'
 import type { InputSpec, NamedTensors, Packing } from '../models/model.ts'
+import { LONG_SEQUENCE } from '../models/tiled-attention.ts'
 
 /** The tokens of one pass. */
 export interface PassShape {
@@ -75,7 +76,9 @@ export async function tracePart(part: AdaptedPart, shape: PassShape, init: Optim
     outputShape: stream,
     run: (trained, batch) => part.run({ ...batch, ...trained }, batch.inputs!, undefined, packingOf(batch)),
   })
-  const { forward, backward, kept } = splitGraph(optimize(joint, init), OUTPUT, OUTPUT_GRADIENT)
+  // The results of norms, RoPE and gates.
+  const keeps = time < LONG_SEQUENCE ? ['Mul', 'Add'] : []
+  const { forward, backward, kept } = splitGraph(optimize(joint, init), OUTPUT, OUTPUT_GRADIENT, keeps)
   const lengths = new Map([...kept].map(([name, value]) => [name, sizeOf(value.shape)]))
   return { ...names, forward, backward: accumulate(backward, adapter), kept: lengths }
 }

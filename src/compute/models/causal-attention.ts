@@ -5,8 +5,8 @@ import { tiledAttention } from './tiled-attention.ts'
 /** Fewer queries make small, slow products; more blocks save little and copy keys and values more often. */
 const BLOCKS = { leastQueries: 64, most: 4 }
 
-/** From this many tokens on, the attention weights would be a large share of a block's activations. */
-export const LEAST_TILED = 512
+/** From this many tokens on, `tiledAttention` pays: its gradient makes fewer passes over the scores. */
+const LEAST_TILED = 512
 
 /**
  * Attention of each position to itself and earlier ones: queries [batch, heads, time, size], keys and values [batch, groups, time, size]

@@ -4,6 +4,9 @@ import { maskRows } from './attention-mask.ts'
 /** Queries of a tile. Very long sequences get larger tiles, which bounds the size of the graph. */
 const TILES = { queries: 128, most: 64 }
 
+/** From this many tokens on, memory counts for more than the few percent of time that keeping values would save. */
+export const LONG_SEQUENCE = 1024
+
 /** The queries [start, end), which see the keys [0, end). */
 interface Tile {
   start: number
@@ -11,7 +14,7 @@ interface Tile {
 }
 
 /**
- * Causal attention that holds the weights of one tile of queries at a time, and computes them again in the backward pass (Rabe & Staats
+ * Causal attention by tiles of queries. For a long sequence, the backward pass computes each tile's weights again (Rabe & Staats
  * 2021, arXiv:2112.05682). Queries and the result are [batch, heads, time, size], keys and values [batch, groups, time, size].
  */
 export function tiledAttention(queries: tf.Tensor, keys: tf.Tensor, values: tf.Tensor, mask?: tf.Tensor): tf.Tensor {
@@ -33,7 +36,7 @@ function gradients(dy: tf.Tensor, saved: tf.Tensor[]): tf.Tensor[] {
   const [queries, keys, values, output, mask] = saved as [tf.Tensor, tf.Tensor, tf.Tensor, tf.Tensor, tf.Tensor?]
   // Unless they depend on dy, the engine finds the forward pass's tiles equal to these, and keeps them all.
   const zero = tf.mul(tf.slice(dy, [0, 0, 0, 0], [-1, 1, 1, 1]), 0)
-  const [k, v] = [tf.add(keys, zero), tf.add(values, zero)]
+  const [k, v] = queries.shape[2]! < LONG_SEQUENCE ? [keys, values] : [tf.add(keys, zero), tf.add(values, zero)]
   const along = tf.sum(tf.mul(dy, output), -1, true)
   const dq: tf.Tensor[] = []
   let dk: tf.Tensor | undefined

@@ -6,10 +6,10 @@ import { packShapes } from '../data/examples/pack-examples.ts'
 import { activationBytes } from '../engine/liveness.ts'
 import { optimize } from '../engine/optimize.ts'
 import { traceTraining } from '../engine/training-graph.ts'
-import { LEAST_TILED } from '../models/causal-attention.ts'
 import type { SequenceModel } from '../models/model.ts'
 import { packedModel } from '../models/packed-model.ts'
 import { blocksOf, mixtureOf, transformerOf } from '../models/registry.ts'
+import { LONG_SEQUENCE } from '../models/tiled-attention.ts'
 import { feedbackBytes, requireMemory, trainingBytes } from './memory-limit.ts'
 import type { OpenRun } from './open-run.ts'
 import type { TrainerConfig } from './trainer-config.ts'
@@ -83,7 +83,7 @@ function attentionBytes({ model, division, own }: TrainerConfig, rows: number, t
   const transformer = transformerOf(own.models?.base?.settings ?? model)
   if (!transformer) return 0
   const heads = division ? 1 : blocksOf(transformer).reduce((sum, block) => sum + block.heads, 0)
-  // Tiled attention keeps no weights, but its mask lies in the traced graph, the serialised one and the runtime.
-  const triangles = tokens < LEAST_TILED ? rows * heads + 1 : 3
+  // A long sequence keeps no weights, but its mask lies in the traced graph, the serialised one and the runtime.
+  const triangles = tokens < LONG_SEQUENCE ? rows * heads + 1 : 3
   return (FLOAT * triangles * tokens ** 2) / 2
 }

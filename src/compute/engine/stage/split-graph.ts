@@ -25,14 +25,15 @@ export interface SplitGraph {
  * rest is kept, or computed again where that is cheap.
  * @param output name of the forward pass's own output
  * @param gradient name of the input with that output's gradient
+ * @param keeps cheap operators whose results are kept all the same
  */
-export function splitGraph(joint: Graph, output: string, gradient: string): SplitGraph {
+export function splitGraph(joint: Graph, output: string, gradient: string, keeps: readonly string[] = []): SplitGraph {
   const after = dependents(joint, gradient)
   const results = [...joint.outputs].filter(([name]) => name !== output)
   const later = joint.nodes.filter(node => isAmong(node, after))
   const earlier = joint.nodes.filter(node => !isAmong(node, after))
   const read = [...later.flatMap(({ inputs }) => inputs), ...results.map(([, value]) => value)]
-  const names = new Map([...keptValues(read, after)].map(value => [value, `kept/${value.id}`]))
+  const names = new Map([...keptValues(read, after, keeps)].map(value => [value, `kept/${value.id}`]))
   const forward = extract(earlier, new Map(), [
     [output, joint.outputs.get(output)!],
     ...[...names].map(([value, name]) => [name, value] as const),
@@ -58,7 +59,7 @@ const isSumOfProducts = ({ op, inputs }: Node): boolean =>
   op === 'Add' && inputs.every(({ node }) => node.op === 'MatMul')
 
 /** What has to be kept for the values that the backward pass reads. The others are computed again. */
-function keptValues(read: readonly Value[], after: ReadonlySet<Value>): ReadonlySet<Value> {
+function keptValues(read: readonly Value[], after: ReadonlySet<Value>, keeps: readonly string[]): ReadonlySet<Value> {
   const kept = new Set<Value>()
   const repeated = new Set<Node>()
   const open = [...read]
@@ -66,7 +67,8 @@ function keptValues(read: readonly Value[], after: ReadonlySet<Value>): Readonly
     const { node, dtype } = value
     const isFree = node.op === 'Constant' || node.op === 'Input'
     if (isFree || after.has(value) || kept.has(value) || repeated.has(node)) continue
-    if (dtype === 'float32' && (!cheap.has(node.op) || isSumOfProducts(node))) kept.add(value)
+    if (dtype === 'float32' && (!cheap.has(node.op) || keeps.includes(node.op) || isSumOfProducts(node)))
+      kept.add(value)
     else {
       repeated.add(node)
       open.push(...node.inputs)

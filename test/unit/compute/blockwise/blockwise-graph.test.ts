@@ -49,9 +49,9 @@ serial('every strategy gives the same bits, and a base in memory needs no file',
 })
 
 serial('long rows, in several passes and with fused loops, equal one graph', async t => {
-  const { model } = await adaptedOnDisk({ layers: 2, width: 32, heads: 8, inner: 512, context: 640 })
-  const found = await stepOf(model, textBatch(1280), { plan: { weights: model.frozen, recomputes: false } })
-  t.true(largestError(found, await stepOf(model, textBatch(1280))) < 1e-4)
+  const { model } = await adaptedOnDisk({ layers: 2, width: 32, heads: 8, inner: 512, context: 1024 })
+  const found = await stepOf(model, textBatch(2048), { plan: { weights: model.frozen, recomputes: false } })
+  t.true(largestError(found, await stepOf(model, textBatch(2048))) < 1e-4)
 })
 
 serial('DP-SGD clips each window as one graph does', async t => {

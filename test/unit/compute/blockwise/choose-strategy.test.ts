@@ -24,10 +24,10 @@ test('with less room it keeps the base quantised, then recomputes, then reads fr
 const pass = (time: number) => ({ shapes: [{ rows: 1, time, packed: false }], tapes: 1 })
 
 test.serial('the activations of long rows grow with their length, not with its square', async t => {
-  const { model } = await adaptedOnDisk({ inner: 24, context: 1024, window: 100, globalLayers: [1] })
+  const { model } = await adaptedOnDisk({ inner: 24, context: 2048, window: 100, globalLayers: [1] })
   const kept = async (time: number) =>
     (await memoryNeeds(model.frozen, { parts: model.parts, ...pass(time) })).activations
-  t.is(await kept(1024), 2 * (await kept(512)))
+  t.is(await kept(2048), 2 * (await kept(1024)))
 })
 
 test.serial('a limit that cannot be kept gives a warning, and a machine that is too small an error', async t => {

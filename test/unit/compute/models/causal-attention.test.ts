@@ -23,7 +23,7 @@ const reference: typeof causalAttention = (queries, keys, values, mask) => {
 for (const [kind, time, window] of [
   ['blocks', 197],
   ['tiles', 523],
-  ['masked tiles', 523, 200],
+  ['masked tiles', 1031, 200],
 ] as const) {
   test(`${kind} of unequal length have the result and the gradients of the whole sequence`, async t => {
     await registerGradients()
