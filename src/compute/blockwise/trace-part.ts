@@ -76,8 +76,8 @@ export async function tracePart(part: AdaptedPart, shape: PassShape, init: Optim
     outputShape: stream,
     run: (trained, batch) => part.run({ ...batch, ...trained }, batch.inputs!, undefined, packingOf(batch)),
   })
-  // The results of norms, RoPE and gates.
-  const keeps = time < LONG_SEQUENCE ? ['Mul', 'Add'] : []
+  // The results of norms, RoPE and gates, and the tiles of attention.
+  const keeps = time < LONG_SEQUENCE ? ['Mul', 'Add', 'Slice', 'Sigmoid'] : []
   const { forward, backward, kept } = splitGraph(optimize(joint, init), OUTPUT, OUTPUT_GRADIENT, keeps)
   const lengths = new Map([...kept].map(([name, value]) => [name, sizeOf(value.shape)]))
   return { ...names, forward, backward: accumulate(backward, adapter), kept: lengths }

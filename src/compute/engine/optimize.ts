@@ -5,6 +5,7 @@ import { foldConstants } from './passes/constant-folding.ts'
 import { fuseBiases } from './passes/convolution-biases.ts'
 import { removeDeadCode } from './passes/dead-code.ts'
 import { recognizeDropout } from './passes/dropout.ts'
+import { evenStacks } from './passes/even-stacks.ts'
 import { expandRandom } from './passes/expand-random.ts'
 import { castProducts } from './passes/half-products.ts'
 import { orderScatters } from './passes/ordered-scatters.ts'
@@ -53,7 +54,7 @@ export function optimize(graph: Graph, init: OptimizeInit = {}): Graph {
     ...(backend === 'cpu' && !plain ? [padProducts, transposeLeftFactors] : []),
     // onnxruntime transposes on one thread, but shares a stack of products among all.
     ...(backend === 'cpu' && !plain && threads === 1 ? [transposeLeftStacks] : []),
-    ...(threads > 1 && backend === 'cpu' ? [orderScatters] : []),
+    ...(threads > 1 && backend === 'cpu' ? [orderScatters, evenStacks(threads)] : []),
     // Two products often read the same tensor, which needs only one cast.
     ...(precision === 'mixed' ? [castProducts, mergeSubexpressions] : []),
   ]

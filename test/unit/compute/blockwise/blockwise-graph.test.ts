@@ -54,6 +54,12 @@ serial('long rows, in several passes and with fused loops, equal one graph', asy
   t.true(largestError(found, await stepOf(model, textBatch(2048))) < 1e-4)
 })
 
+serial('three KV heads on two threads equal one graph on one', async t => {
+  const { model } = await adaptedOnDisk({ layers: 1, width: 24, heads: 6, keyValueHeads: 3, inner: 24, context: 512 })
+  const found = await stepOf(model, textBatch(512), { threads: 2, plan: { weights: model.frozen, recomputes: false } })
+  t.true(largestError(found, await stepOf(model, textBatch(512))) < 1e-4)
+})
+
 serial('DP-SGD clips each window as one graph does', async t => {
   const { model } = await adaptedOnDisk({ layers: 1, inner: 24 })
   const found = await stepOf(model, textBatch(96), { clip: 0.01, plan: { weights: model.frozen, recomputes: true } })
