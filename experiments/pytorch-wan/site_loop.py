@@ -85,8 +85,8 @@ def join_ddp(model: nn.Module, optimizer: torch.optim.Optimizer, args: argparse.
 
 
 def join_hivemind(model: nn.Module, optimizer: torch.optim.Optimizer, args: argparse.Namespace) -> Joined:
-    """Local updates as in hivemind's quickstart, with float16 averaging in the background."""
-    if not hasattr(torch.jit, "script"):  # removed from PyTorch, but hivemind 1.1.12 calls it on import
+    """Local updates as in hivemind's quickstart, with delayed averaging in float16."""
+    if not hasattr(torch.jit, "script"):  # gone from newer PyTorch, but hivemind 1.1.12 calls it on import
         torch.jit.script = lambda function, *_, **__: function
     os.environ["HIVEMIND_MEMORY_SHARING_STRATEGY"] = "file_descriptor"  # its default needs torch_shm_manager
     import hivemind

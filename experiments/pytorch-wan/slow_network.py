@@ -24,7 +24,7 @@ class Host:
 
     def __init__(self, number: int, megabits: float, cleanup: ExitStack) -> None:
         self.name = f"wan{os.getpid()}-{number}"
-        self.address = f"10.77.0.{number}"
+        self.address = f"10.77.0.{number}"  # in a documentation range, hivemind formed incomplete groups
         self.prefix = ["ip", "netns", "exec", self.name]
         self.device = os.open("/dev/net/tun", os.O_RDWR)
         self._bytes_per_second = megabits * 1e6 / 8
