@@ -41,13 +41,26 @@ export interface RunnerComponents {
 }
 
 /** Without the built-in engine these are refused at once, before they download a model or start peers. */
-const ENGINE_COMMANDS = ['chaos', 'demo', 'evaluate', 'generate', 'join', 'lend', 'serve', 'shrink', 'start', 'train']
+const ENGINE_COMMANDS = [
+  'chaos',
+  'demo',
+  'evaluate',
+  'experiment',
+  'generate',
+  'join',
+  'lend',
+  'serve',
+  'shrink',
+  'start',
+  'train',
+]
 
 export function runner({ output, interrupt: listen, clock = systemClock }: RunnerComponents): Runner {
   return run =>
     async (...received) => {
       const command = received.at(-1) as Command
       if (ENGINE_COMMANDS.includes(command.name())) requireEngine(`\`${command.name()}\``)
+      if (command.opts().web) requireEngine('--web')
       const interrupt = listen()
       try {
         await using resources = new AsyncDisposableStack()

@@ -1,7 +1,6 @@
 import { existsSync } from 'node:fs'
 import { readdir, readFile } from 'node:fs/promises'
 import { extname } from 'node:path'
-import { requireEngine } from '../../core/distribution.ts'
 import { PackedFile } from './packed-file.ts'
 
 const TYPES: Readonly<Record<string, string>> = {
@@ -15,7 +14,6 @@ const BUILT = new URL('../packed/', import.meta.url)
 
 /** What browsers run besides the page, by its path below it. From a clone it is packed now, which takes some seconds: `onPacking` is called before. */
 export async function packedFiles(onPacking = () => {}): Promise<ReadonlyMap<string, PackedFile>> {
-  requireEngine('The page for browser peers')
   if (existsSync(BUILT)) return await builtFiles()
   onPacking()
   const { bundle, endBundler, runtimeFiles } = await import('../bundle.ts')
