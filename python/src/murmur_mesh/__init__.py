@@ -1,0 +1,21 @@
+"""Train your own PyTorch model with other sites, by gossip. See docs/pytorch.md."""
+
+from importlib import import_module
+from typing import TYPE_CHECKING
+
+from ._errors import MurmurError, MurmurWarning
+
+if TYPE_CHECKING:
+    from ._callback import MurmurCallback as MurmurCallback
+    from ._swarm import Options, Swarm, describe, join, start
+
+__all__ = ["MurmurError", "MurmurWarning", "Options", "Swarm", "describe", "join", "start"]
+
+
+def __getattr__(name: str) -> object:
+    # Lazy, so that the `murmur` command does not import torch, and only the callback needs transformers.
+    if name == "MurmurCallback":
+        return getattr(import_module("._callback", __name__), name)
+    if name in __all__:
+        return getattr(import_module("._swarm", __name__), name)
+    raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

@@ -1,0 +1,17 @@
+import warnings
+
+
+class MurmurError(RuntimeError):
+    """The peer could not start or join. `exit_code` is one of docs/exit-codes.md."""
+
+    def __init__(self, message: str, exit_code: int = 2) -> None:
+        super().__init__(message)
+        self.exit_code = exit_code
+
+
+class MurmurWarning(UserWarning):
+    """Training goes on, but not as a full member of the swarm."""
+
+
+def warn(message: str) -> None:
+    warnings.warn(message, MurmurWarning, stacklevel=2)

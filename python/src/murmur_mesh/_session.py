@@ -1,0 +1,114 @@
+"""Membership of the swarm, across restarts of the peer process. Under DDP only rank 0 has one."""
+
+import time
+from collections.abc import Mapping
+from typing import Any
+
+from ._errors import MurmurError, warn
+from ._parameters import Parameters
+from ._peer import Peer
+
+FIRST_RETRY_SECONDS = 1.0
+LONGEST_RETRY_SECONDS = 60.0
+
+
+class Session:
+    """Each `has_...` and `may_...` method is a condition that the loop polls; none blocks."""
+
+    def __init__(
+        self, options: Mapping[str, object], hello: dict[str, Any], parameters: Parameters, *, quiet: bool
+    ) -> None:
+        self.peer: Peer | None = Peer(options, hello, parameters, quiet=quiet)
+        self.known: dict[str, dict[str, Any]] = {}  # notifications, also of earlier processes
+        self.step = 0
+        self._tokens = 0
+        self._options, self._hello, self._parameters, self._quiet = options, hello, parameters, quiet
+        self._retry_seconds = FIRST_RETRY_SECONDS
+        self._retry_at = 0.0
+        self._awaited: int | None = None  # a reported step at a barrier
+
+    def has_joined(self) -> bool:
+        assert self.peer
+        if self.peer.has_ended():
+            raise self.peer.close()
+        self._follow(self.peer)
+        return "ready" in self.known
+
+    def may_begin(self) -> bool:
+        """False during the wait for a quorum."""
+        self._supervise()
+        return self.peer is None or self.peer.until is not None
+
+    def report(self, tokens: int, measurements: Mapping[str, float]) -> None:
+        self._supervise()
+        self.step += 1
+        self._tokens += tokens
+        until = self.peer.until if self.peer else None
+        is_barrier = until is not None and self.step >= until
+        self._awaited = self.step if is_barrier else None
+        self._parameters.renew_copies(everything=is_barrier)
+        if self.peer and until is not None:
+            self.peer.send({"type": "step", "step": self.step, "tokens": tokens, **measurements})
+
+    def may_continue(self) -> bool:
+        """False while a synchronous algorithm averages."""
+        if self._awaited is None:
+            return True
+        self._supervise()
+        return self.peer is None or (self.peer.until or 0) > self._awaited
+
+    def leave(self, *, final_mean: bool) -> None:
+        self._parameters.renew_copies(everything=True)
+        if self.peer:
+            self.peer.send({"type": "finish" if final_mean else "stop"})
+        elif final_mean:
+            warn("The peer is not running, so the model keeps its own parameters instead of the final mean")
+
+    def has_left(self) -> bool:
+        if self.peer and self.peer.has_ended():
+            end = self.close()
+            if end and end.exit_code != 0:
+                warn(f"The peer failed while leaving, so the model may lack the final mean: {end}")
+        return self.peer is None
+
+    def wait_for_news(self) -> None:
+        if self.peer and self.peer.news.wait(0.05):
+            self.peer.news.clear()
+
+    def close(self) -> MurmurError | None:
+        peer, self.peer = self.peer, None
+        return peer.close() if peer else None
+
+    def _follow(self, peer: Peer) -> None:
+        self.known |= peer.latest
+        self.step = max(self.step, self.known.get("ready", {}).get("step", 0))
+
+    def _supervise(self) -> None:
+        if self.peer is None:
+            if time.monotonic() >= self._retry_at:
+                self._restart()
+        elif self.peer.has_ended():
+            self.known.pop("status", None)
+            if time.monotonic() > self._retry_at + LONGEST_RETRY_SECONDS:
+                self._retry_seconds = FIRST_RETRY_SECONDS
+            self._back_off()
+            warn(f"The peer process ended at step {self.step} ({self.close()}); training goes on, and will rejoin")
+        else:
+            self._follow(self.peer)
+
+    def _restart(self) -> None:
+        if not self._parameters.are_finite():
+            self._back_off()
+            return
+        self._parameters.renew_copies(everything=True)
+        trainer = {**self._hello["trainer"], "progress": {"step": self.step, "tokens": self._tokens}}
+        options = {**self._options, "wait_for": None}
+        try:
+            self.peer = Peer(options, {**self._hello, "trainer": trainer}, self._parameters, quiet=self._quiet)
+        except OSError as error:
+            self._back_off()
+            warn(f"The peer process could not be restarted: {error}")
+
+    def _back_off(self) -> None:
+        self._retry_at = time.monotonic() + self._retry_seconds
+        self._retry_seconds = min(2 * self._retry_seconds, LONGEST_RETRY_SECONDS)

@@ -1,0 +1,286 @@
+"""What a training loop calls."""
+
+import math
+import os
+import secrets
+import time
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, SupportsFloat, SupportsInt, TypedDict
+
+import torch
+from torch import nn
+from torch.optim import Optimizer
+from typing_extensions import Self, Unpack
+
+from ._errors import MurmurError, warn
+from ._model import announcement, averaged_entries, unwrap
+from ._optimizer import WatchedOptimizer
+from ._parameters import Parameters
+from ._peer import Peer
+from ._session import Session
+from ._site import Site
+
+LINGER_SECONDS = 600
+
+
+class Options(TypedDict, total=False):
+    """Keyword arguments of `start` and `join`. `murmur bridge --help` explains those without a description."""
+
+    directory: str | os.PathLike[str] | None
+    """Holds identity, records and checkpoints; the same one resumes. Default: a new one below runs/."""
+    evaluate: Callable[[], SupportsFloat] | None
+    """Returns the validation loss. It is recorded, and protects against a poisoned final mean."""
+    step: int | None
+    """For a loop that has restored a checkpoint of its own: the peer's checkpoint is then not loaded."""
+    quiet: bool
+    """Prints only warnings."""
+    name: str
+    wait_for: int
+    linger: float
+    final_mean: bool
+    listen: str | Sequence[str] | None
+    announce: str | Sequence[str] | None
+    bootstrap: str | Sequence[str] | None
+    mdns: bool
+    relay: bool
+    region: str
+    dashboard: bool | int
+    dashboard_host: str
+
+
+class Swarm:
+    """This site's place in a run. `start` and `join` return one; use it in a `with` block, or call `close`."""
+
+    def __init__(
+        self, model: nn.Module, optimizer: Optimizer | None, run: Mapping[str, object], options: Options
+    ) -> None:
+        self._model = unwrap(model)
+        entries = averaged_entries(self._model)
+        self._parameters = Parameters(entries)
+        self._frozen = {name: value for name, value in self._model.named_parameters() if not value.requires_grad}
+        self._optimizer = None if optimizer is None else WatchedOptimizer(optimizer, self._model)
+        self._site = Site()
+        self._evaluate = options.pop("evaluate", None)
+        self._session: Session | None = None
+        self._known: dict[str, dict[str, Any]] = {}
+        self._accumulated = _Batches()
+        self._has_trained = self._is_closed = False
+        self.steps = 0
+        """Optimizer steps so far. A late joiner begins at the swarm's count, a resumed peer at its own."""
+        step, quiet = options.pop("step", None), options.pop("quiet", False)
+        try:
+            if self._site.is_leader:
+                trainer = {**announcement(self._model, entries), "evaluates": self._evaluate is not None}
+                if step:
+                    trainer["progress"] = {"step": step, "tokens": 0}
+                directory = Path(options.get("directory") or _new_directory()).expanduser().absolute()
+                flags = {"linger": LINGER_SECONDS, **options, "directory": directory}
+                self._session = Session(flags, {**run, "trainer": trainer}, self._parameters, quiet=quiet)
+            self._wait(Session.has_joined)
+            if self._optimizer and not step:
+                self._optimizer.resume(self.directory, self.steps, self._site)
+        except BaseException:
+            self._release()
+            raise
+        self._reported_at = self._returned_at = time.perf_counter()
+
+    @property
+    def invitation(self) -> str:
+        """The text that lets others join. Keep it as secret as the model."""
+        if invitation := self._known["listening"]["invitation"]:
+            return str(invitation)
+        raise MurmurError("This peer cannot invite others: its own invitation is for it alone")
+
+    @property
+    def directory(self) -> Path:
+        """For `murmur status` and `murmur dashboard`."""
+        return Path(self._known["listening"]["directory"])
+
+    @property
+    def peers(self) -> int:
+        """Live peers as of the last step, this one included."""
+        return int(self._known.get("status", {}).get("peers", 1))
+
+    @property
+    def exchanges(self) -> int:
+        """Successful exchanges since the peer process started, as of the last step."""
+        return int(self._known.get("status", {}).get("exchanges", 0))
+
+    def step(self, loss: SupportsFloat, tokens: SupportsInt = 0) -> None:
+        """Reports a batch of `tokens` tokens or images, and adds what partners have sent to the model.
+
+        A call without an optimizer step since the last one is gradient accumulation, and is only counted.
+        """
+        if self._is_closed:
+            raise MurmurError("The swarm is closed: call step() inside the `with` block")
+        self._accumulated.add(float(loss.detach() if isinstance(loss, torch.Tensor) else loss), int(tokens))
+        if self._optimizer and not self._optimizer.take_step():
+            return
+        step_seconds = time.perf_counter() - self._returned_at
+        if not self._has_trained:
+            self._wait(Session.may_begin)
+            self._has_trained = True
+            self._reported_at = time.perf_counter() - step_seconds
+        self._report(step_seconds)
+        self._wait(Session.may_continue)
+        self._warn_of_unfrozen()
+        self._returned_at = time.perf_counter()
+
+    def close(self) -> None:
+        """Waits for the other peers, sets the model to the mean of all, writes a checkpoint and leaves."""
+        if self._is_closed:
+            return
+        try:
+            if self._session:
+                self._session.leave(final_mean=self._has_trained)
+            self._wait(Session.has_left)
+        finally:
+            self._stop()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
+        if kind is None:
+            self.close()
+        elif not self._is_closed:
+            self._stop()
+
+    def _report(self, step_seconds: float) -> None:
+        own, self._accumulated = self._accumulated, _Batches()
+        losses, batches, tokens = self._site.sum(own.losses, own.count, own.tokens)
+        now = time.perf_counter()
+        measurements = {
+            "loss": losses / batches,
+            "learningRate": self._optimizer.learning_rate if self._optimizer else math.nan,
+            "stepMs": 1000 * step_seconds,
+            "wallMs": 1000 * (now - self._reported_at),
+        }
+        self._reported_at = now
+        if self._session:
+            self._session.report(int(tokens), measurements)
+
+    def _wait(self, condition: Callable[[Session], bool]) -> None:
+        """Does on all ranks what only the loop's thread may do, at least once, until the leader's condition holds."""
+        session = self._session
+        while True:
+            turn = self._site.share(self._lead(session, condition) if session else None)
+            if isinstance(turn, MurmurError):
+                raise turn
+            assert turn
+            self.steps, self._known = turn.steps, turn.known
+            for index in turn.changed if self._site.size > 1 else ():
+                self._site.share_tensor(self._parameters.pieces[index].tensor())
+            if turn.evaluation is not None:
+                loss = self._validation_loss()
+                if session and session.peer:
+                    session.peer.send({"type": "reply", "id": turn.evaluation, "loss": loss})
+            if turn.is_last:
+                return
+            if session:
+                session.wait_for_news()
+
+    def _lead(self, session: Session, condition: Callable[[Session], bool]) -> "_Turn | MurmurError":
+        # The commit comes last, so that it has all that the peer sent before it let the loop go on or evaluate.
+        try:
+            is_last = condition(session)
+        except MurmurError as error:
+            return error
+        evaluation = session.peer.evaluations.popleft() if session.peer and session.peer.evaluations else None
+        return _Turn(is_last, evaluation, self._parameters.commit(), session.step, session.known)
+
+    def _validation_loss(self) -> float:
+        assert self._evaluate
+        modes = {module: module.training for module in self._model.modules()}
+        try:
+            # Iterating over a DataLoader draws a seed, which would change the order of the training data.
+            with torch.no_grad(), torch.random.fork_rng(devices=[]):
+                self._model.eval()
+                return self._site.sum(float(self._evaluate()))[0] / self._site.size
+        finally:
+            for module, mode in modes.items():
+                module.training = mode
+
+    def _warn_of_unfrozen(self) -> None:
+        if name := next((name for name, value in self._frozen.items() if value.requires_grad), None):
+            self._frozen = {}
+            warn(f"{name} was frozen when this peer joined, so it is not averaged: start a new run to train it")
+
+    def _stop(self) -> None:
+        """Leaves with a checkpoint. Makes no collective call, because other ranks may have failed."""
+        try:
+            if self._session:
+                self._session.leave(final_mean=False)
+                while not self._session.has_left():
+                    self._session.wait_for_news()
+                if self._optimizer and self._has_trained:
+                    self._optimizer.save(self.directory, self._session.step)
+        finally:
+            self._release()
+
+    def _release(self) -> None:
+        self._is_closed = True
+        if self._optimizer:
+            self._optimizer.hook.remove()
+        if self._session:
+            self._session.close()
+
+
+@dataclass
+class _Batches:
+    losses: float = 0.0
+    tokens: int = 0
+    count: int = 0
+
+    def add(self, loss: float, tokens: int) -> None:
+        if tokens < 0:
+            raise ValueError(f"Expected at least 0 tokens, got {tokens}")
+        self.losses, self.tokens, self.count = self.losses + loss, self.tokens + tokens, self.count + 1
+
+
+@dataclass(frozen=True)
+class _Turn:
+    """What the leader tells the other ranks."""
+
+    is_last: bool
+    evaluation: int | None
+    changed: list[int]
+    steps: int
+    known: dict[str, dict[str, Any]]
+
+
+def start(
+    model: nn.Module,
+    optimizer: Optimizer | None,
+    *,
+    settings: Mapping[str, object] | None = None,
+    **options: Unpack[Options],
+) -> Swarm:
+    """Starts a run from this model's parameters. `settings` are keys of run.yaml, such as `averaging.algorithm`."""
+    return Swarm(model, optimizer, {"settings": dict(settings or {})}, options)
+
+
+def join(model: nn.Module, optimizer: Optimizer | None, invitation: str, **options: Unpack[Options]) -> Swarm:
+    """Joins a run. On return, the model holds the swarm's parameters."""
+    if not isinstance(invitation, str):
+        raise MurmurError(f"Expected an invitation as text, got {type(invitation).__name__}")
+    return Swarm(model, optimizer, {"invitation": invitation}, options)
+
+
+def describe(invitation: str) -> dict[str, Any]:
+    """The specification of a run (docs/run-specification.md), without joining it."""
+    peer = Peer({}, {"invitation": invitation}, Parameters([]), quiet=True)
+    try:
+        while not peer.has_ended():
+            time.sleep(0.05)
+    finally:
+        end = peer.close()
+    if "specification" not in peer.latest:
+        raise end
+    return dict(peer.latest["specification"]["specification"])
+
+
+def _new_directory() -> str:
+    return f"runs/pytorch-{time.strftime('%Y%m%d-%H%M%S')}-{secrets.token_hex(2)}"

@@ -1,0 +1,96 @@
+import json
+
+import pytest
+import torch
+from safetensors.torch import load_file
+from support import LOCAL, events, murmur, network, train_step, vector
+
+import murmur_mesh
+from murmur_mesh import MurmurError, MurmurWarning
+
+
+def with_adam(seed=0):
+    model = network(seed)
+    return model, torch.optim.Adam(model.parameters(), lr=0.01)
+
+
+@pytest.mark.parametrize("algorithm", ["pairwise", "diloco"])
+def test_losses_equal_those_of_the_plain_loop_to_the_bit(algorithm):
+    plain, optimizer = with_adam()
+    expected = [train_step(plain, optimizer) for _ in range(120)]
+
+    model, optimizer = with_adam()
+    settings = {"averaging.every": 7, "averaging.algorithm": algorithm, "evaluation.every": 10, "checkpoint.every": 30}
+    losses = []
+    with murmur_mesh.start(
+        model, optimizer, settings=settings, evaluate=lambda: model(torch.randn(4, 8)).square().mean(), **LOCAL
+    ) as swarm:
+        for _ in expected:
+            losses.append(train_step(model, optimizer))
+            swarm.step(loss=losses[-1], tokens=4)
+
+    assert losses == expected
+    assert torch.equal(vector(model), vector(plain))
+    assert [event["loss"] for event in events(swarm.directory, "step")] == expected
+    assert events(swarm.directory, "evaluation")[-1]["step"] == 120
+
+
+def test_an_interrupted_run_resumes_exactly_under_the_same_invitation():
+    plain, optimizer = with_adam()
+    for step in range(10):
+        torch.manual_seed(step)
+        train_step(plain, optimizer)
+
+    invitations = []
+
+    def session(seed, last):
+        model, optimizer = with_adam(seed)
+        with murmur_mesh.start(model, optimizer, directory="my run", **LOCAL) as swarm:
+            invitations.append(swarm.invitation)
+            for step in range(swarm.steps, 10):
+                if step == last:
+                    raise KeyboardInterrupt
+                torch.manual_seed(step)
+                swarm.step(train_step(model, optimizer), 4)
+        return model
+
+    with pytest.raises(KeyboardInterrupt):
+        session(seed=0, last=6)
+    assert torch.equal(vector(session(seed=1, last=None)), vector(plain))
+    assert invitations[0].split("#")[0] == invitations[1].split("#")[0]
+
+    loaded = network(2)
+    loaded.load_state_dict(load_file("my run/checkpoints/checkpoint-0000000010.safetensors"), strict=False)
+    assert torch.equal(vector(loaded), vector(plain))
+    (peer,) = json.loads(murmur("status", "my run", "--json").stdout)["peers"]
+    assert (peer["step"], peer["tokens"], peer["backend"]) == (10, 40, "pytorch cpu")
+    assert "load a checkpoint with safetensors" in murmur("generate", "my run").stderr
+
+
+def test_micro_batches_count_as_one_step():
+    model, optimizer = with_adam()
+    model[0].bias.requires_grad_(False)
+    with murmur_mesh.start(model, optimizer, **LOCAL) as swarm:
+        for batch in range(6):
+            if batch % 3 == 2:
+                optimizer.step()
+            swarm.step(torch.tensor(float(batch), requires_grad=True), tokens=5)
+        model[0].bias.requires_grad_(True)
+        optimizer.step()
+        with pytest.warns(MurmurWarning, match="0.bias was frozen"):
+            swarm.step(float("nan"))
+    steps = [(event["step"], event["loss"], event["tokens"]) for event in events(swarm.directory, "step")]
+    assert steps == [(1, 1, 15), (2, 4, 30), (3, None, 30)]
+
+
+@pytest.mark.parametrize(
+    ("options", "message"),
+    [
+        ({"settings": {"averaging.algorithm": "all-reduce"}}, "does not hand out gradients"),
+        ({"settings": {"optimizer.learningRate": 1}}, "your own loop decides"),
+        ({"waitfor": 2}, "unknown option '--waitfor"),
+    ],
+)
+def test_a_wrong_setting_is_named(options, message):
+    with pytest.raises(MurmurError, match=message):
+        murmur_mesh.start(network(), None, **options, **LOCAL)

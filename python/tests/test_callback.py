@@ -1,0 +1,36 @@
+import pytest
+import torch
+from support import LOCAL, events
+from transformers import LlamaConfig, LlamaForCausalLM, Trainer, TrainingArguments
+
+from murmur_mesh import MurmurCallback
+
+
+def train(*callbacks, resume=None):
+    torch.manual_seed(0)
+    sizes = {"vocab_size": 32, "hidden_size": 16, "intermediate_size": 32, "num_attention_heads": 2}
+    model = LlamaForCausalLM(LlamaConfig(**sizes, num_hidden_layers=1, tie_word_embeddings=True))
+    data = [{"input_ids": ids, "labels": ids} for ids in torch.randint(32, (64, 6))]
+    args = TrainingArguments(
+        "out",
+        max_steps=4,
+        gradient_accumulation_steps=2,
+        logging_steps=1,
+        save_steps=2,
+        use_cpu=True,
+        report_to="none",
+        learning_rate=0.01,
+    )
+    trainer = Trainer(model, args, train_dataset=data, callbacks=list(callbacks))
+    trainer.train(resume_from_checkpoint=resume)
+    return [entry["loss"] for entry in trainer.state.log_history if "loss" in entry]
+
+
+def test_the_peer_records_what_the_trainer_logs_and_follows_its_checkpoint():
+    expected = train()
+    assert train(MurmurCallback(directory="run", **LOCAL)) == expected
+    assert train(MurmurCallback(directory="run", **LOCAL), resume="out/checkpoint-2") == expected
+    steps = events("run", "step")
+    assert [event["step"] for event in steps] == [1, 2, 3, 4, 3, 4]
+    assert [event["loss"] for event in steps[:4]] == pytest.approx(expected, abs=1e-4)
+    assert steps[0]["tokens"] == 2 * 8 * 6

@@ -1,0 +1,204 @@
+import signal
+import sys
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+
+import psutil
+import pytest
+import torch
+from support import (
+    LOCAL,
+    PATIENT,
+    close_all,
+    events,
+    murmur,
+    network,
+    outputs,
+    printed,
+    shift,
+    together,
+    train_step,
+    until,
+    vector,
+)
+
+import murmur_mesh
+from murmur_mesh import MurmurError, MurmurWarning, _peer
+
+EAGER = {"averaging.every": 2}
+
+
+@contextmanager
+def mesh(models, settings=EAGER, optimizers=None, **options):
+    optimizers = optimizers or [None] * len(models)
+    options = {**LOCAL, "wait_for": len(models), **options}
+    with ExitStack() as stack:
+        founder = murmur_mesh.start(models[0], optimizers[0], settings=PATIENT | settings, **options)
+        swarms = [stack.enter_context(founder)]
+        for model, optimizer in zip(models[1:], optimizers[1:], strict=True):
+            swarms.append(stack.enter_context(murmur_mesh.join(model, optimizer, founder.invitation, **options)))
+        yield swarms
+        close_all(*swarms)
+
+
+def spread(*models):
+    return torch.stack([vector(model) for model in models]).std(0).max()
+
+
+def test_three_peers_with_learning_rate_0_converge_to_their_mean():
+    models = [network(seed) for seed in range(3)]
+    optimizers = [torch.optim.SGD(model.parameters(), lr=0) for model in models]
+    with mesh(models, {"shards": 2}, optimizers) as swarms:
+        assert spread(*models) == 0
+        for seed, model in enumerate(models):
+            model.load_state_dict(network(seed).state_dict())
+        mean = torch.stack([vector(model) for model in models]).mean(0)
+
+        def have_converged():
+            for optimizer in optimizers:
+                optimizer.step()
+            return all((vector(model) - mean).abs().max() < 0.02 for model in models)  # the resolution of int8
+
+        assert not have_converged()
+        until(have_converged, *swarms)
+    assert spread(*models) == 0
+    torch.testing.assert_close(vector(models[0]), mean)
+
+
+@pytest.mark.parametrize(("algorithm", "factor"), [("local-sgd", 1), ("diloco", 0.7 * 1.9), ("noloco", 0.7)])
+def test_a_synchronous_algorithm_takes_its_outer_step_at_the_barrier(algorithm, factor):
+    models = [network(), network()]
+    first = models[0][0].weight.detach().clone()
+    with mesh(models, {"averaging.algorithm": algorithm, "averaging.every": 3}) as swarms:
+
+        def train(index):
+            for _ in range(3):
+                shift(models[index], (0.002, 0.004)[index])
+                swarms[index].step(1.0)
+
+        together(train, [0, 1])
+        for model in models:
+            torch.testing.assert_close(model[0].weight, first + factor * 0.009)
+
+
+def test_a_paused_loop_serves_a_late_joiner_and_its_exchanges():
+    paused, late = network(0), network(1).bfloat16()
+    optimizer = torch.optim.SGD(paused.parameters(), lr=0.01)
+    compiled = torch.compile(paused, backend="aot_eager")
+    with murmur_mesh.start(compiled, None, settings=PATIENT | EAGER, **LOCAL) as founder:
+        for _ in range(5):
+            founder.step(train_step(compiled, optimizer))
+        before, output = vector(paused), compiled.eval()(torch.ones(1, 8))
+        with murmur_mesh.join(late, None, founder.invitation, **LOCAL) as joiner:
+            assert joiner.steps == 5
+            assert torch.equal(vector(late), before.bfloat16().float())
+            shift(late, 0.125)
+            until(lambda: joiner.exchanges >= 10, joiner)
+            assert torch.equal(vector(paused), before)
+            founder.step(1.0)
+            assert spread(paused, late) < 0.02
+            assert compiled(torch.ones(1, 8)) == paused(torch.ones(1, 8)) != output
+            close_all(founder, joiner)
+
+
+def test_another_model_is_refused_with_the_first_tensor_that_differs():
+    def partly_frozen(seed=0, width=16):
+        model = network(seed, width)
+        model[0].weight.requires_grad_(False)
+        return model
+
+    with murmur_mesh.start(partly_frozen(), None, **LOCAL) as founder:
+        with pytest.raises(MurmurError, match=r"0\.bias has shape \[12\] here and \[16\] in the run"):
+            murmur_mesh.join(partly_frozen(width=12), None, founder.invitation, **LOCAL)
+        with pytest.raises(MurmurError, match=r"0\.weight is frozen, so it does not travel"):
+            murmur_mesh.join(partly_frozen(seed=1), None, founder.invitation, **LOCAL)
+        assert "murmur_mesh.join" in murmur("join", founder.invitation, "--listen", LOCAL["listen"], "--no-mdns").stderr
+
+
+def test_nan_never_leaves_a_peer():
+    healthy, diverged = network(), network()
+    before = vector(healthy)
+    with mesh([healthy, diverged]) as swarms:
+        until(lambda: swarms[1].exchanges > 0, *swarms)
+        diverged[3].weight.data[0, 5] = torch.nan
+        with pytest.warns(MurmurWarning, match=r"3\.weight holds NaN"):
+            until(lambda: swarms[0].peers == swarms[1].peers == 1, *swarms)
+        with pytest.warns(MurmurWarning, match="keeps its own parameters"):
+            swarms[1].close()
+    assert torch.equal(vector(healthy), before)
+
+
+def test_a_byzantine_peer_is_clipped_and_its_final_mean_refused():
+    honest, byzantine = network(), network()
+    before = vector(honest)
+    settings = PATIENT | EAGER
+    with (
+        murmur_mesh.start(honest, None, settings=settings, evaluate=lambda: vector(honest).dist(before), **LOCAL) as a,
+        murmur_mesh.join(byzantine, None, a.invitation, **LOCAL) as b,
+    ):
+        shift(byzantine, 3)
+        until(lambda: a.exchanges >= 3, a, b)
+        close_all(a, b)
+    assert 0 < (vector(honest) - before).abs().max() < 0.15  # the mean is 1.5 away
+
+
+@pytest.mark.parametrize("victim", [0, 1], ids=["founder", "joiner"])
+def test_training_outlives_the_peer_process_and_rejoins(victim):
+    models = [network(), network()]
+    first = models[0][0].weight.detach().clone()
+    with mesh(models, {"averaging.every": 2, "averaging.codec": "float32"}) as swarms:
+        swarm = swarms[victim]
+        until(lambda: swarm.exchanges > 0, *swarms)
+        swarm._session.peer.process.kill()
+        with pytest.warns(MurmurWarning, match="killed by signal 9.*training goes on"):
+            until(lambda: swarm.exchanges == 0, swarm)
+        shift(models[victim], 0.02)
+        until(lambda: swarm.exchanges > 0 and swarms[0].peers == swarms[1].peers == 2, swarm)
+    for model in models:
+        torch.testing.assert_close(model[0].weight, first + 0.01)
+
+
+def test_a_peer_process_that_hangs_is_replaced(monkeypatch):
+    with murmur_mesh.start(network(), None, **LOCAL) as swarm:
+        swarm.step(1.0)
+        process = swarm._session.peer.process
+        process.send_signal(signal.SIGSTOP)
+        with monkeypatch.context() as patch:
+            patch.setattr(_peer, "SILENCE_SECONDS", 0.5)
+            with pytest.warns(MurmurWarning, match="stopped answering"):
+                until(lambda: process.returncode is not None, swarm)
+        steps = swarm.steps
+        until(lambda: any(event["step"] > steps for event in events(swarm.directory, "step")), swarm)
+
+
+def test_no_child_is_left_when_python_dies_beside_forked_workers(spawn):
+    program = spawn(sys.executable, Path(__file__).with_name("forking_loop.py"))
+    peer, worker = (psutil.Process(int(pid)) for pid in printed(program, r"^pids (.*)").split())
+    worker.suspend()  # so that it keeps the inherited socket open
+    program.kill()
+    until(lambda: has_ended(peer))
+    assert not has_ended(worker)
+
+
+def has_ended(process):
+    try:
+        return process.status() == psutil.STATUS_ZOMBIE
+    except psutil.NoSuchProcess:
+        return True
+
+
+def test_a_ddp_site_is_one_peer(spawn, monkeypatch):
+    monkeypatch.setenv("GLOO_SOCKET_IFNAME", "lo")
+    model = network(7)
+    before = vector(model)
+    with murmur_mesh.start(model, None, settings=PATIENT | EAGER, **LOCAL) as swarm:
+        torchrun = ["-m", "torch.distributed.run", "--standalone", "--local-addr=127.0.0.1", "--nproc-per-node=2"]
+        site = spawn(sys.executable, *torchrun, Path(__file__).with_name("ddp_site.py"), swarm.invitation)
+        until(lambda: swarm.exchanges > 0 or site.poll() is not None, swarm)
+    outputs(site)
+    assert not torch.equal(vector(model), before)
+    for rank in range(2):
+        assert torch.equal(torch.load(f"rank-{rank}.pt"), vector(model))
+    assert events(swarm.directory, "final-mean")[0]["peers"] == 2
+    step = events("site", "step")[0]
+    assert (step["tokens"], step["loss"]) == (8, 0.5)

@@ -1,0 +1,113 @@
+import numpy as np
+import pytest
+import torch
+import torch.distributed as dist
+from support import LOCAL, network, shift, vector
+from torch import nn
+
+import murmur_mesh
+from murmur_mesh import MurmurError, _parameters
+from murmur_mesh._model import averaged_entries, unwrap
+
+
+def names(model):
+    return [entry.name for entry in averaged_entries(unwrap(model))]
+
+
+def parameters(model):
+    return _parameters.Parameters(averaged_entries(model))
+
+
+def test_only_trainable_parameters_and_floating_point_state_travel():
+    model = network()
+    model[0].requires_grad_(False)
+    model.register_buffer("cache", torch.ones(2), persistent=False)
+    model.register_buffer("mask", torch.tensor([0, -torch.inf]))
+    assert names(model) == ["1.weight", "1.bias", "3.weight", "3.bias", "1.running_mean", "1.running_var"]
+
+
+def test_tied_weights_count_once():
+    model = nn.Sequential(nn.Embedding(5, 3), nn.Linear(3, 5, bias=False), nn.Linear(3, 5, bias=False))
+    model[1].weight = model[0].weight
+    model[2].weight.data = model[0].weight.data
+    assert names(model) == ["0.weight"]
+
+
+def test_compiled_modules_keep_their_names():
+    model = network()
+    model[0] = torch.compile(model[0], backend="eager")
+    assert names(torch.compile(model, backend="eager")) == names(network())
+
+
+@pytest.mark.parametrize("devices", [{"cpu"}, set()], ids=["direct", "host copy"])
+def test_any_range_is_read_and_changed_like_a_flat_vector(monkeypatch, devices):
+    monkeypatch.setattr(_parameters, "PIECE_VALUES", 40)
+    monkeypatch.setattr(_parameters, "THREAD_SAFE_DEVICES", devices)
+    model = nn.Sequential(nn.Conv2d(2, 5, 3), nn.Linear(7, 11)).to(memory_format=torch.channels_last)
+    model.temperature = nn.Parameter(torch.tensor(2.0))
+    subject, expected, random = parameters(model), vector(model).numpy(), np.random.default_rng(0)
+    for _ in range(50):
+        before = vector(model)
+        for _ in range(3):
+            start, end = sorted(random.choice(len(expected) + 1, 2, replace=False))
+            values = random.standard_normal(end - start, np.float32)
+            adds = random.random() < 0.7
+            (subject.add if adds else subject.write)(start, values)
+            expected[start:end] = values + adds * expected[start:end]
+        np.testing.assert_allclose(subject.read(3, len(expected) - 3), expected[3:], atol=1e-4)
+        assert torch.equal(vector(model), before)
+        subject.commit()
+        np.testing.assert_allclose(vector(model), expected, atol=1e-4)
+        shift(model, 0.5)
+        expected += 0.5
+        subject.renew_copies(everything=False)
+
+
+def test_deltas_below_the_resolution_of_bfloat16_add_up():
+    model = nn.LayerNorm(4, bias=False, dtype=torch.bfloat16)
+    subject = parameters(model)
+    for _ in range(256):
+        subject.add(0, np.full(4, 2**-10, np.float32))
+        subject.commit()
+    assert model.weight.tolist() == [1.25] * 4
+
+
+def test_a_stale_delta_cannot_make_a_variance_negative():
+    model = nn.BatchNorm1d(2)
+    subject = parameters(model)
+    model.running_var = torch.tensor([0.25, 2.0])
+    subject.add(6, np.full(2, -0.5, np.float32))
+    subject.commit()
+    assert model.running_var.tolist() == [0.25, 1.5]
+
+
+@pytest.mark.parametrize(
+    ("model", "message"),
+    [
+        (nn.LazyLinear(2), "weight has no values yet"),
+        (nn.Linear(2, 2, device="meta"), "weight has no values yet"),
+        (nn.Linear(2, 2, dtype=torch.cfloat), "weight is not supported.*complex64"),
+        (nn.ParameterList([torch.tensor([torch.nan])]), "0 holds NaN"),
+        (nn.ReLU(), "no trainable parameters"),
+    ],
+)
+def test_a_model_that_cannot_be_averaged_is_refused(model, message):
+    with pytest.raises(MurmurError, match=message):
+        names(model)
+
+
+def test_the_optimizer_of_another_model_is_refused():
+    with pytest.raises(MurmurError, match="updates none of the model's parameters"):
+        murmur_mesh.start(network(), torch.optim.SGD(network().parameters()), **LOCAL)
+
+
+def test_fsdp_is_refused_by_name(monkeypatch):
+    from torch.distributed.fsdp import fully_shard
+
+    monkeypatch.setenv("GLOO_SOCKET_IFNAME", "lo")
+    dist.init_process_group("gloo", store=dist.HashStore(), rank=0, world_size=1)
+    try:
+        with pytest.raises(MurmurError, match=r"^FSDP is not supported"):
+            murmur_mesh.start(fully_shard(network()), None, **LOCAL)
+    finally:
+        dist.destroy_process_group()
