@@ -27,6 +27,7 @@ export interface TrainingOptions extends ComputeOptions {
 export interface PeerOptions extends TrainingOptions, NetworkOptions {
   linger?: number
   finalMean: boolean
+  collect?: boolean
   waitFor: number
   waitTimeout?: number
   failOnInterrupt?: boolean
@@ -39,7 +40,7 @@ export function addTrainingOptions(command: Command): Command {
   const described = command
     .option('-d, --directory <path>', 'Run directory with identity, records and checkpoints (default: below runs/)')
     .option('--name <name>', "This peer's name, which others see (default: this host's name)", peerName)
-    .option('--partition <i>', 'Partition of the data to train on, from 0', integer(0))
+    .option('--partition <i>', 'Partition of the data to train on, from 0 (default: the least used)', integer(0))
     .addOption(dataOption())
     .addOption(validationOption())
     .addOption(modelOption())
@@ -64,6 +65,8 @@ export function addPeerOptions(command: Command): Command {
       '--host <part...>',
       'Experts to host, such as expert-2, or all; or one stage or slice, such as stage-1 (default: what the fewest peers host)',
     )
+    .option('--collect', 'End with all stages, slices or experts (default: on the hosts of the first one)')
+    .option('--no-collect', "End with this peer's own part of the model only")
     .option('--own-text', "All text of this peer belongs to its expert, whatever the run's router says")
 }
 
@@ -119,6 +122,7 @@ export function peerInit(
     network: { ...networkInit(options), webSockets },
     linger,
     finalMean,
+    collect: options.collect,
     quorum: waitFor,
     waitTimeout: options.waitTimeout,
     runKey: readSecret('MURMUR_RUN_KEY'),

@@ -56,7 +56,7 @@ export async function finishTogether(
   components.telemetry.record({ type: 'state', state: 'lingering' })
   member.membership.update({ state: 'lingering' })
   await member.mixture?.settle()
-  if (init.finalMean === false || isSecure(init.specification)) {
+  if (init.finalMean === false || isSecure(init.specification) || init.specification.heartbeat.scope === 'neighbours') {
     await awaitOthers(components, member, init, signal)
     await member.mixture?.renew(signal)
     return false

@@ -17,7 +17,6 @@ import { type Invitation, introducersOf } from './joining/invitation.ts'
 import { KnownMembers, readKnownMembers } from './joining/known-members.ts'
 import { type JoinerNeeds, joinerNeeds } from './joining/needs.ts'
 import { requireOwnFiles } from './joining/own-files.ts'
-import { ownPartition } from './joining/own-partition.ts'
 import { openRunKey, readRevocations, shownTicket } from './joining/run-key.ts'
 import { allowCopies } from './model-files/allowed-copies.ts'
 import { type NetworkInit, openTransport, signerOf, type TransportInit } from './open-transport.ts'
@@ -33,7 +32,7 @@ export interface LaunchInit extends RunPeerInit, HostingInit, TransportInit {
   /** The run directory; made if missing, continued if it holds the same run. */
   directory: string
   network: NetworkInit
-  /** Which partition of the data to train on. @default 0 for the peer that starts a run, drawn from the peer id for the others */
+  /** Which partition of the data to train on. @default 0 for the peer that starts a run, the least used for the others */
   partition?: number
   /** Weights to begin with, instead of random ones: opened, or their path. */
   weights?: string | FirstWeights
@@ -74,7 +73,7 @@ export async function startPeer(given: RunSpecification, init: StartInit, signal
   const sign = signerOf(directory.paths)
   // With bootstrap addresses or a shared key this is one more peer of a run, not its first.
   const isFirst = init.network.bootstrap.length === 0 && init.runKey === undefined
-  const partition = init.partition ?? (isFirst ? 0 : ownPartition(transport.id, specification))
+  const partition = init.partition ?? (isFirst ? 0 : undefined)
   const hosting =
     (await choosePart({ ...own, transport, isFirst, hasText: true }, init, signal)) ??
     (await openHosting({ ...own, router, swarm: { transport, isFirst } }, init, signal))
@@ -129,7 +128,7 @@ export async function joinPeer(invitation: Invitation, init: JoinInit, signal: A
   await checkOwnData(specification, init)
   await directory.claim(specification)
   await joinMachine(resources)
-  const partition = init.partition ?? ownPartition(transport.id, specification)
+  const { partition } = init
   const fetch = (file: 'tokenizer' | 'router') => fileOf(transport, introducer, file, signal)
   const router = await keepRouter(directory.paths, specification, () => fetch('router'))
   const swarm = { transport, isFirst: false, introducer }

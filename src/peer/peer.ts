@@ -9,15 +9,16 @@ import type { Status } from '../network/membership/status.ts'
 import type { PeerId } from '../network/transport.ts'
 import { Budget } from './budget.ts'
 import { DEFAULT_LINGER, type FinishInit, finishTogether } from './finish.ts'
+import { type CollectionComponents, PartCollection } from './part-collection.ts'
 import type { PrivacyBudget } from './privacy-budget.ts'
 import { ProgressMeter } from './progress-meter.ts'
 import { warnIfRelayed } from './relay-warning.ts'
-import { SwarmMember, type SwarmMemberComponents, type SwarmMemberInit } from './swarm-member.ts'
+import { SwarmMember, type SwarmMemberInit } from './swarm-member.ts'
 import type { TokenCounts } from './swarm-tokens.ts'
 import { VersionWatch } from './version-watch.ts'
 import { warnIfAlone } from './warn-if-alone.ts'
 
-export interface PeerComponents extends SwarmMemberComponents {
+export interface PeerComponents extends CollectionComponents {
   checkpoints: CheckpointStore
   /** Of a peer that protects its data: it stops when the budget is spent. */
   privacy?: PrivacyBudget | undefined
@@ -87,6 +88,7 @@ class TrainingPeer implements Peer {
   readonly #init: PeerInit
   readonly #member: SwarmMember
   readonly #versions: VersionWatch
+  readonly #collection: PartCollection
   readonly #budget: Budget
   readonly #meter = new ProgressMeter()
   readonly #evaluation: SingleFlight
@@ -105,6 +107,7 @@ class TrainingPeer implements Peer {
       { ...components, transport, onStatus: (...status) => this.#onStatus(...status) },
       init,
     )
+    this.#collection = new PartCollection(components, this.#member, init)
     this.#budget = new Budget(components, this.#member, init.specification)
     this.#evaluation = new SingleFlight(() => this.#warnIfFailing('evaluation-failed', () => this.#evaluate()))
     this.#checkpoint = new SingleFlight(() => this.#warnIfFailing('checkpoint-failed', () => this.#save()))
@@ -116,6 +119,7 @@ class TrainingPeer implements Peer {
     const training = new AbortController()
     let failure: { error: unknown } | undefined
     try {
+      await this.#collection.start()
       await this.#versions.follow(this.#member.join(signal))
       this.#c.trainer.onJoined?.()
       this.#watch(training.signal)
@@ -257,6 +261,7 @@ class TrainingPeer implements Peer {
     const isMean =
       this.#member.averages && (await finishTogether(this.#c, this.#member, { ...this.#init, evaluate }, signal))
     if (!isMean) await evaluate()
+    await this.#collection.finish(signal)
     await this.#member.part?.serveOut(this.#init.linger ?? DEFAULT_LINGER, signal)
   }
 

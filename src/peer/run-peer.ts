@@ -19,6 +19,7 @@ import type { PeerId, Transport } from '../network/transport.ts'
 import { adviseForm } from './advise-form.ts'
 import type { AuditLogComponents } from './audit/audit-log.ts'
 import { writeCheckpoint } from './checkpoint/checkpoint.ts'
+import { partStore } from './checkpoint/collected-parts.ts'
 import type { Continuation, Successor } from './checkpoint/place-run.ts'
 import { openPrivacy } from './checkpoint/privacy-file.ts'
 import type { RunDirectory } from './checkpoint/run-directory.ts'
@@ -39,7 +40,9 @@ import { PrivacyBudget } from './privacy-budget.ts'
 import { ownMemory, recordMemory } from './records/memory-samples.ts'
 import type { RecordSink } from './records/recorder.ts'
 import { StatusSamples } from './records/status-samples.ts'
+import { withPaths } from './records/with-paths.ts'
 import { ComputingSpeed } from './resources/computing-speed.ts'
+import { claimPartition } from './run-partition.ts'
 import { keepTokenizer, type TokenizerSource } from './run-tokenizer.ts'
 import { canonicalSpecification, runId } from './specification/run-id.ts'
 import type { RunSpecification } from './specification/schema.ts'
@@ -47,8 +50,12 @@ import type { SwarmMemberInit } from './swarm-member.ts'
 import { type TrainerMachine, type TrainerRole, trainerConfig } from './trainer-settings.ts'
 
 /** A peer's part in a run, found out before it starts. */
-export interface RunRole extends Omit<TrainerRole, 'tokenizer' | 'models'>, Pick<SwarmMemberInit, 'keeps'> {
+export interface RunRole
+  extends Omit<TrainerRole, 'tokenizer' | 'models' | 'partition'>,
+    Pick<SwarmMemberInit, 'keeps'> {
   directory: RunDirectory
+  /** @default the one that the fewest peers train on */
+  partition?: number | undefined
   /** Started. */
   transport: Transport
   /** What lets others into a private run. */
@@ -77,7 +84,7 @@ export interface RunRole extends Omit<TrainerRole, 'tokenizer' | 'models'>, Pick
 export interface RunPeerInit
   extends TrainerMachine,
     Pick<SwarmMemberInit, 'hosts' | 'region'>,
-    Pick<PeerInit, 'linger' | 'finalMean' | 'quorum' | 'waitTimeout'> {
+    Pick<PeerInit, 'linger' | 'finalMean' | 'collect' | 'quorum' | 'waitTimeout'> {
   /** What others call it: letters, digits, `.`, `_`, `-` and spaces, 64 at most. @default the host's name */
   name?: string
   /** The user's own training loop, in place of the built-in trainer. `onReady` is then not called. */
@@ -148,7 +155,7 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
   await using resources = new AsyncDisposableStack()
   const speed = new ComputingSpeed()
   const author = { paths: directory.paths, run, peer: transport.id, sign: peer.sign }
-  const telemetry = await openRecords(author, [...init.sinks, speed], resources)
+  const telemetry = withPaths(await openRecords(author, [...init.sinks, speed], resources), transport)
   const tokenizer = await keepTokenizer(directory.paths, specification, peer.tokenizerSource)
   const assignments = assignmentsOf(peer)
   if (peer.experts) await serveFile({ transport, clock: systemClock }, 'router', peer.experts.router)
@@ -189,7 +196,7 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
   const checkpoints = checkpointStore(trainer, { ...peer, experts }, telemetry)
   const { introducer, alone, joins, keeps, trains } = peer
   const moves = peer.movesTo && roomFor(trainer, specification, peer.movesTo, init.compute.memory)
-  const { linger, finalMean, quorum, waitTimeout, region } = init
+  const { linger, finalMean, collect, quorum, waitTimeout, region } = init
   const hosts = init.hosts ?? (trains && trainedShards(trainer.layout, trains))
   const samples = new StatusSamples({ telemetry, clock: systemClock })
   const onStatus = (from: PeerId, status: Status) => {
@@ -203,6 +210,7 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
       transport,
       trainer,
       checkpoints,
+      storePart: partStore(directory.paths.root, specification),
       privacy: plan && kept && new PrivacyBudget(plan, kept.ledger),
       clock: systemClock,
       processorTime: init.external ? machineTime : processorTime,
@@ -218,6 +226,7 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
       joins,
       linger,
       finalMean,
+      collect,
       quorum,
       waitTimeout,
       region,
@@ -241,10 +250,15 @@ async function startBuiltIn(
   { telemetry, resources }: { telemetry: Telemetry; resources: AsyncDisposableStack },
   signal: AbortSignal,
 ): Promise<StartedTrainer> {
-  const { specification, directory, transport, partition, tokenizer } = peer
+  const { specification, directory, transport, tokenizer } = peer
+  const partition = await claimPartition({ ...peer, telemetry, quorum: init.quorum }, resources, signal)
   const known = () => [...(peer.introducer ? [peer.introducer] : []), ...transport.connected()]
   const places = { transport, candidates: known, paths: directory.paths, telemetry }
-  const role = { ...peer, models: await openRunModels({ ...places, part: peer.part }, specification, signal) }
+  const role = {
+    ...peer,
+    partition,
+    models: await openRunModels({ ...places, part: peer.part }, specification, signal),
+  }
   const experts = await ownExperts(role, init, signal)
   const trainer = await openTrainer(trainerConfig({ ...role, experts }, init), telemetry, signal)
   resources.defer(() => trainer.close())

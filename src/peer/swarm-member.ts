@@ -299,6 +299,7 @@ export class SwarmMember {
         heartbeatMs: heartbeat.interval * 1000,
         timeoutMs: heartbeat.timeout * 1000,
         maxPeers: limits.peers,
+        scope: heartbeat.scope,
       },
     )
   }

@@ -83,3 +83,20 @@ test('a joiner with text of its own makes it the cluster of its expert', async t
   const sums = await spawn('generate', 'b', '--prompt', '8+8=16;9+9=18;', '--tokens', '5').ended
   t.is(sums.code, 0, sums.err)
 })
+
+test('peers end a run with all experts: the first by default, others with --collect', async t => {
+  const { folder, write } = await runFolder(t)
+  const text = mixedTextFile(folder)
+  const model = { layers: 1, width: 16, heads: 2, context: 32, experts: 2 }
+  const yaml = await write('experts.yaml', { model, data: { paths: [text], partitions: 2 }, steps: 30 })
+  const spawn = (...args: string[]) => spawnMurmur(t, args, { cwd: folder })
+  const first = spawn('start', yaml, '--directory', 'a', ...NETWORK)
+  const { invitations } = await first.listening()
+  const second = spawn('join', invitations[0]!, '--data', text, '--directory', 'b', '--collect', ...NETWORK)
+  for (const peer of [first, second]) t.is((await peer.ended).code, 0)
+  const loss = async (...args: string[]) =>
+    (await spawn('evaluate', ...args, '--batches', '8').ended).last.validationLoss
+  const copied = await loss('a', '--from', 'b')
+  t.is(typeof copied, 'number')
+  t.deepEqual([await loss('a'), await loss('b')], [copied, copied])
+})

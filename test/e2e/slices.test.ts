@@ -33,6 +33,6 @@ test('two peers train slices of the same layers, and put them together afterward
   t.is(first.latest('step')!.step, 40)
   const { loss } = first.latest('evaluation')!
   t.true(loss < start.loss - 0.3)
-  const { last, err } = await spawn('evaluate', 'b', '--from', 'a').ended
+  const { last, err } = await spawn('evaluate', 'a').ended
   t.true(Math.abs((last.validationLoss as number) - loss) < 0.02, `${last.validationLoss} and ${loss} ${err}`)
 })

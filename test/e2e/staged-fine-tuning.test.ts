@@ -63,7 +63,7 @@ test.serial('two stages have the losses of the unsplit model, and either host ex
   t.true(Math.abs(collected - expected![0]!) < 1e-4)
   t.true(held[1]! < 0.55 * held[0]!)
 
-  await succeeded(on('a', 'export', 'a', '--from', 'b', '--peft', 'peft-a'))
+  await succeeded(on('a', 'export', 'a', '--peft', 'peft-a'))
   await succeeded(on('b', 'export', 'b', '--from', 'a', '--peft', 'peft-b'))
   const adapter = (name: string): Promise<Buffer> => readFile(join(folder, name, 'adapter_model.safetensors'))
   t.true((await adapter('peft-a')).equals(await adapter('peft-b')))

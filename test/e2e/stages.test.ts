@@ -61,6 +61,7 @@ test('two peers train a model that is too large for each, and put it together af
   const { loss } = first.latest('evaluation')!
   const { last, err } = await spawn('evaluate', 'b', '--from', 'a').ended
   t.true(Math.abs((last.validationLoss as number) - loss) < 0.02, `${last.validationLoss} and ${loss} ${err}`)
+  t.is((await spawn('evaluate', 'a').ended).last.validationLoss, last.validationLoss, 'it has collected stage-1')
 })
 
 test('when the only host of a stage dies, another peer moves there and training goes on', async t => {

@@ -140,6 +140,7 @@ class SwarmRun {
       {
         ...components,
         trainer,
+        storePart: async () => {},
         checkpoints: { write: async ({ step }) => ({ path: `${id}-${step}`, bytes: 1 }) },
         random: this.#random.fork(id),
         telemetry,

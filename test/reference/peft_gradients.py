@@ -32,11 +32,13 @@ def padded(rows: list[list[int]], value: int) -> torch.Tensor:
 
 def masked_gradients(model: Any, tokenizer: Any, conversations: list[list[dict[str, str]]]) -> dict[str, Any]:
     examples = [encode(tokenizer, messages) for messages in conversations]
-    loss = model(
+    logits = model(
         input_ids=padded([ids for ids, _ in examples], 0),
         attention_mask=padded([[1] * len(ids) for ids, _ in examples], 0),
-        labels=padded([labels for _, labels in examples], IGNORED),
-    ).loss
+    ).logits
+    targets = padded([labels for _, labels in examples], IGNORED)
+    # In float32, PyTorch's softmax over a whole vocabulary moves GPT-2's gradients by 2e-4.
+    loss = torch.nn.functional.cross_entropy(logits[:, :-1].flatten(0, 1).double(), targets[:, 1:].flatten())
     loss.backward()
     gradients = {
         name.replace(".default", ""): parameter.grad.flatten().tolist()

@@ -114,6 +114,8 @@ export interface TrainerDescription {
   feedback?: boolean
   /** How its gradients protect the data; undefined if they do not. */
   privacy?: PrivacyPlan | undefined
+  /** How a LoRA base and its activations are held. */
+  memory?: { summary: string; warning?: string | undefined }
 }
 
 export interface StepReport {

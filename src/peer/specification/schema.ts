@@ -11,6 +11,7 @@ import { count, keyDocumentation, seconds } from '../../core/settings/setting.ts
 import { createAverager } from '../../exchange/averaging/registry.ts'
 import { LEAST_MEMBERS } from '../../exchange/secure/secure-member.ts'
 import { derivedDefaults } from './derived-defaults.ts'
+import { expectedScope, heartbeatScope } from './heartbeat-scope.ts'
 import { baseFile, modelFileSettings } from './model-file-settings.ts'
 import { runFeatures } from './run-features.ts'
 
@@ -25,6 +26,7 @@ const heartbeat = z.strictObject({
     description: 'Silence after which a peer counts as lost; at least twice `interval`.',
     unit: 'seconds',
   }),
+  scope: heartbeatScope(),
 })
 
 const checkpoint = z.strictObject({
@@ -204,6 +206,8 @@ export const specificationSchema = z
         refuse(['averaging', 'compressor'], averaging.compressor, 'none for a secure average')
       }
     }
+    const scope = expectedScope(specification)
+    if (scope) refuse(['heartbeat', 'scope'], heartbeat.scope, scope)
     if (heartbeat.timeout < 2 * heartbeat.interval) {
       const expected = `at least twice heartbeat.interval, ${2 * heartbeat.interval}`
       refuse(['heartbeat', 'timeout'], heartbeat.timeout, expected)
