@@ -11,7 +11,7 @@ import type { CorpusDocument } from './corpus-document.ts'
 export const documentedPackages: readonly string[] = [
   '@libp2p/circuit-relay-v2',
   '@libp2p/crypto',
-  '@libp2p/dcutr',
+  '@libp2p/dcutr', // installed for its text alone
   '@libp2p/gossipsub',
   '@libp2p/identify',
   '@libp2p/interface',
