@@ -13,6 +13,9 @@ import { whilePresent } from './while-present.ts'
 /** Milliseconds between two attempts to learn what became of an exchange: doubled each time, up to the longest. */
 const RETRY_PAUSE = { first: 100, longest: 2000 }
 
+/** Milliseconds for which a lost partner is still asked. Nobody else gets a turn meanwhile, and a large shard's timeout is many minutes. */
+const ASK_LOST_MS = 5000
+
 export interface OutgoingExchangeInit {
   protocol: string
   /** Milliseconds for an exchange until it is decided, and again for asking what became of it. */
@@ -156,12 +159,14 @@ export class OutgoingExchange {
   }
 
   async #askAgain<T>(cause: unknown, signal: AbortSignal, question: Conversation<T>): Promise<T> {
-    const { clock } = this.#components
+    const { clock, partners } = this.#components
     const { timeout } = this.#init
-    const until = clock.now() + timeout
+    const { partner, shard } = this.#subject
+    const begun = clock.now()
     for (let pause = RETRY_PAUSE.first; ; pause = Math.min(2 * pause, RETRY_PAUSE.longest)) {
       await clock.sleep(Math.min(pause, timeout / 8), signal)
-      const left = until - clock.now()
+      const limit = partners(shard).includes(partner) ? timeout : Math.min(timeout, ASK_LOST_MS)
+      const left = begun + limit - clock.now()
       if (left <= 0) throw cause
       try {
         return await this.onStream(signal, question, Math.min(left, timeout / 2))

@@ -4,6 +4,7 @@ import { deriveTransport } from '../../../../src/network/derived-transport.ts'
 import type { Channel } from '../../../../src/network/transport.ts'
 import { averagingSwarm } from '../../../support/averaging-pair.ts'
 import { deriveChannel } from '../../../support/derive-channel.ts'
+import { faultyTransport } from '../../../support/faulty-transport.ts'
 import { virtualClock } from '../../../support/virtual-clock.ts'
 
 const factory = pairwiseGossip({ codec: 'float32', every: 1 })
@@ -41,4 +42,25 @@ test('a joiner that answers before its first step reports a staleness of 0', asy
     peers[1]!.events.find(({ type }) => type === 'exchange'),
     { role: 'responder', staleness: 0 },
   )
+})
+
+test('a partner that dies at the commit does not keep the others waiting for a long timeout', async t => {
+  const clock = virtualClock()
+  const swarm = await averagingSwarm({
+    ...{ peers: 3, known: 2, factory: pairwiseGossip({ every: 1, timeout: 600 }), clock },
+    wrap: (transport, peer) =>
+      faultyTransport(transport, ({ stream, operation }) => {
+        const awaitsDecision = peer === 0 && stream === 0 && operation === 5
+        if (awaitsDecision) swarm.lose('peer-001')
+        return awaitsDecision
+      }),
+  })
+  t.teardown(swarm.stop)
+  void swarm.peers[0]!.averager.exchange('shard-0')
+  await clock.advance(10_000)
+  t.like(swarm.peers[0]!.events[0], { reason: 'exchange-in-doubt' })
+  swarm.introduce()
+  const outcome = swarm.peers[2]!.averager.exchange('shard-0')
+  await clock.advance(1000)
+  t.is(await outcome, 'ok')
 })
