@@ -35,6 +35,12 @@ const FAILED = { steps: 256, partners: 256 }
 /** A partner is far only by the widest of so many radii: the radius shrinks when exchanges come close together, or this peer has finished. */
 const RECENT_RADII = 8
 
+/**
+ * A trainer that cannot run trials has only the distance to go by. Honest peers that began at zero can be unrelated or even opposite,
+ * which is 1.4 or 2 times their size apart.
+ */
+const HOSTILE_SIZES = 3
+
 /** A correction that is about to be weighed. */
 interface Offered {
   /** Half of the way from the partner's values to one's own. */
@@ -95,7 +101,7 @@ export class PartnerTrust {
     const clipped = (standing * radius) / distance
     if (distance <= Math.min(FAR.radii * Math.max(...radii), FAR.sizes * own.size)) return clipped
     const accepted = distance > own.size ? ACCEPTED.unrelated : ACCEPTED.related
-    switch (await this.#judge(partner, subject, { half, distance, step, accepted })) {
+    switch (await this.#judge(partner, subject, { half, distance, step, accepted, size: own.size })) {
       case 'fits':
         return Math.max(GENTLE, clipped)
       case 'harms':
@@ -133,14 +139,14 @@ export class PartnerTrust {
   async #judge(
     partner: PeerId,
     { shard, tryOut }: Subject,
-    { half, distance, step, accepted }: Omit<Offered, 'own'> & { accepted: number },
+    { half, distance, step, accepted, size }: Omit<Offered, 'own'> & { accepted: number; size: number },
   ): Promise<Verdict> {
     const name = `${shard} ${partner}`
     if (step - (this.#failed.get(name) ?? -Infinity) < FAILED.steps) return 'harms'
     this.#paid = Math.max(this.#paid, step - TRIALS.saved * TRIALS.every)
     if (this.#paid + TRIALS.every > step) return this.#failed.has(name) ? 'harms' : 'unproven'
     const trial = await tryOut?.(half, -GENTLE)
-    if (!trial) return accepted === ACCEPTED.unrelated ? 'harms' : 'unproven' // a trainer that cannot try anything has only the distance to go by
+    if (!trial) return distance > HOSTILE_SIZES * size ? 'harms' : 'unproven'
     this.#failed.delete(name)
     const tolerance = accepted === ACCEPTED.related ? (trial.tolerance ?? 0) : 0
     const isAccepted = trial.after <= accepted * trial.before + tolerance
