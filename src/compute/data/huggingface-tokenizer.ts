@@ -26,7 +26,6 @@ const MOST_GAPS = 4
  */
 export async function huggingFaceTokenizer(json: TokenizerJson, id: string): Promise<Tokenizer> {
   requireDense(json)
-  requirePlainMerges(json)
   const native = new Native({ added_tokens: [], ...json }, { clean_up_tokenization_spaces: false })
   const vocabulary = native.model?.vocab.length ?? 0
   if (vocabulary < 1 || vocabulary > LARGEST_VOCABULARY) {
@@ -69,12 +68,6 @@ function keepByteOrderMarks(decoder: NativeDecoder | null): void {
 function byteNamed(name = ''): number | undefined {
   const hex = /^<0x([\dA-F]{2})>$/.exec(name)?.[1]
   return hex === undefined ? undefined : Number.parseInt(hex, 16)
-}
-
-/** The package would ignore these settings, and so give other tokens than Python. */
-function requirePlainMerges({ model = {} }: TokenizerJson): void {
-  const key = model.merges && (['dropout', 'continuing_subword_prefix'] as const).find(name => model[name])
-  if (key) throw new Error(`expected BPE without ${key}, found ${JSON.stringify(model[key]).slice(0, 40)}`)
 }
 
 /** The package takes memory for every id up to the largest one. */

@@ -3,7 +3,7 @@ import { MurmurError } from '../../core/errors.ts'
 import { fileHash, keyDocumentation, PATH_FORM, path } from '../../core/settings/setting.ts'
 import { sha256Of } from '../../core/sha256.ts'
 import { byteTokenizer } from './byte-tokenizer.ts'
-import { parseTokenizer } from './parse-tokenizer.ts'
+import { parseImportedTokenizer, parseTokenizer } from './parse-tokenizer.ts'
 import { readTokenizer, tokenizerPath } from './read-tokenizer.ts'
 import type { Tokenizer } from './tokenizer.ts'
 
@@ -96,7 +96,7 @@ export async function tokenizerJson(config: TokenizerConfig, directory: string):
 export async function identifyTokenizerFile(file: string, directory: string): Promise<string> {
   const path = tokenizerPath(file, directory)
   const content = await readTokenizer(path)
-  await parseTokenizer(content, path) // checked before the run starts
+  await parseImportedTokenizer(content, path) // checked before the run starts
   return sha256Of(content)
 }
 

@@ -25,3 +25,15 @@ export function invalidTokenizer(path: string, problem: string, cause?: unknown)
     cause,
   })
 }
+
+/**
+ * Also refuses settings that the package ignores, which would give other tokens than Python. A stored run is not held to this: its model
+ * has learnt the package's tokens.
+ */
+export async function parseImportedTokenizer(content: Uint8Array, path: string): Promise<Tokenizer> {
+  const tokenizer = await parseTokenizer(content, path)
+  const { model } = tokenizer.json()
+  const key = model?.merges && (['dropout', 'continuing_subword_prefix'] as const).find(name => model[name])
+  if (!key) return tokenizer
+  throw invalidTokenizer(path, `expected BPE without ${key}, found ${JSON.stringify(model[key]).slice(0, 40)}`)
+}

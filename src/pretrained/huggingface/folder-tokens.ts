@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import * as z from 'zod'
 import { endTokens } from '../../compute/data/end-tokens.ts'
-import { parseTokenizer } from '../../compute/data/parse-tokenizer.ts'
+import { parseImportedTokenizer, parseTokenizer } from '../../compute/data/parse-tokenizer.ts'
 import { readTokenizer } from '../../compute/data/read-tokenizer.ts'
 import type { Tokenizer } from '../../compute/data/tokenizer.ts'
 import { tokenTexts } from '../../compute/data/tokenizer-json.ts'
@@ -49,7 +49,7 @@ const endSchema = z.object({ eos_token_id: oneOrMore })
 export async function folderTokens(path: string, config: Json): Promise<ModelTokens> {
   const file = join(path, 'tokenizer.json')
   const content = await readTokenizer(file)
-  const tokenizer = await withinEmbedding(await parseTokenizer(content, file), config, file)
+  const tokenizer = await withinEmbedding(await parseImportedTokenizer(content, file), config, file)
   const { added_tokens: added, post_processor: processor } = readFields(tokenizerSchema, {
     path: file,
     values: { ...tokenizer.json() },

@@ -1,5 +1,5 @@
 import test, { type ExecutionContext } from 'ava'
-import { huggingFaceTokenizer } from '../../../../src/compute/data/huggingface-tokenizer.ts'
+import { parseImportedTokenizer, parseTokenizer } from '../../../../src/compute/data/parse-tokenizer.ts'
 import type { TokenizerJson } from '../../../../src/compute/data/tokenizer-json.ts'
 import { ggufTokens, tokenKinds } from '../../../../src/pretrained/gguf/gguf-tokens.ts'
 import { type StoredValues, valuesOf } from '../../../../src/pretrained/gguf/header-bytes.ts'
@@ -48,9 +48,11 @@ test("Phi-3's special tokens swallow whitespace under the name that an export ge
   t.true((await lengthAs(model.name)) > 1)
 })
 
-test('BPE settings that would be ignored are refused by name', async t => {
+test('BPE settings that would be ignored are refused by name, except in a stored run', async t => {
   for (const [key, value] of Object.entries({ dropout: 0.1, continuing_subword_prefix: '##' })) {
-    await t.throwsAsync(huggingFaceTokenizer({ ...json, model: { ...json.model, [key]: value } }, 'x'), {
+    const content = Buffer.from(JSON.stringify({ ...json, model: { ...json.model, [key]: value } }))
+    await t.notThrowsAsync(parseTokenizer(content, 'x'))
+    await t.throwsAsync(parseImportedTokenizer(content, 'x'), {
       message: new RegExp(`without ${key}`),
     })
   }
