@@ -36,10 +36,14 @@ export interface PeerOptions extends TrainingOptions, NetworkOptions {
   ownText?: boolean
 }
 
-export function addTrainingOptions(command: Command): Command {
-  const described = command
+export function addPlaceOptions(command: Command): Command {
+  return command
     .option('-d, --directory <path>', 'Run directory with identity, records and checkpoints (default: below runs/)')
     .option('--name <name>', "This peer's name, which others see (default: this host's name)", peerName)
+}
+
+export function addTrainingOptions(command: Command): Command {
+  const described = addPlaceOptions(command)
     .option('--partition <i>', 'Partition of the data to train on, from 0 (default: the least used)', integer(0))
     .addOption(dataOption())
     .addOption(validationOption())

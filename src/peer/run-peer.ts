@@ -24,7 +24,8 @@ import type { Continuation, Successor } from './checkpoint/place-run.ts'
 import { openPrivacy } from './checkpoint/privacy-file.ts'
 import type { RunDirectory } from './checkpoint/run-directory.ts'
 import type { ExternalTrainer } from './external/external-trainer.ts'
-import { machineTime, openExternal, serveAdapterList } from './external/open-external.ts'
+import { openExternal, serveAdapterList } from './external/open-external.ts'
+import { spareTime } from './external/spare-time.ts'
 import { loadWeights, resume } from './first-state.ts'
 import type { FirstWeights } from './first-weights.ts'
 import { ExpertAssignments } from './joining/assign-experts.ts'
@@ -213,7 +214,7 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
       storePart: partStore(directory.paths.root, specification),
       privacy: plan && kept && new PrivacyBudget(plan, kept.ledger),
       clock: systemClock,
-      processorTime: init.external ? machineTime : processorTime,
+      processorTime: init.external ? spareTime(systemClock) : processorTime,
       random: random(transport.id),
       telemetry: init.external ? telemetry : adviseForm({ telemetry, trainer }, specification, memory),
       onStatus,

@@ -38,6 +38,8 @@ class Options(TypedDict, total=False):
     """Prints only warnings."""
     name: str
     wait_for: int
+    wait_timeout: str
+    health: str | int
     linger: float
     final_mean: bool
     listen: str | Sequence[str] | None

@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import { addDashboardOption, type DashboardOption } from '../dashboard-option.ts'
-import { addPeerOptions, type PeerOptions } from '../peer-options.ts'
+import { addPlaceOptions, addSwarmOptions, type PeerOptions } from '../peer-options.ts'
 
 export function addBridge(program: Command, run: Runner): void {
   const command = addCommand(program, {
@@ -11,7 +11,7 @@ export function addBridge(program: Command, run: Runner): void {
       'The Python package murmur_mesh starts this command, with a socket as its standard input. Its keyword arguments are the options below. See docs/pytorch.md, and docs/external-trainers.md for the protocol.',
     examples: [['murmur bridge --directory runs/site-a --wait-for 2', 'What murmur_mesh.start(..., wait_for=2) runs']],
   })
-  addDashboardOption(addPeerOptions(command)).action(run(bridge))
+  addDashboardOption(addSwarmOptions(addPlaceOptions(command))).action(run(bridge))
 }
 
 async function bridge(context: CommandContext, options: PeerOptions & DashboardOption): Promise<void> {

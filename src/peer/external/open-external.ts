@@ -1,11 +1,9 @@
 import { readFile, writeFile } from 'node:fs/promises'
-import { availableParallelism } from 'node:os'
 import { basename, join } from 'node:path'
 import type { PeerTrainer } from '../../compute/trainer/trainer.ts'
 import { systemClock } from '../../core/clock.ts'
 import { requireCombinable } from '../../core/combinations/conflicts.ts'
 import { isErrorCode, MurmurError } from '../../core/errors.ts'
-import { type ProcessorTime, processorTime } from '../../core/processor-time.ts'
 import { replaceFile } from '../../core/replace-file.ts'
 import { sha256Of } from '../../core/sha256.ts'
 import { storageError } from '../../core/storage.ts'
@@ -30,9 +28,6 @@ interface Place {
 
 /** A built-in peer prints its invitation before it has opened its base and data, and only then knows its tensors. */
 const LIST_WAIT = { everyMs: 1000, attempts: 600 }
-
-/** More would let exchanges run back to back, and the loop has to add each of them. */
-const MOST_CORES = 8
 
 /** @throws MurmurError `USAGE` if only the built-in trainer can take part in the run */
 function requireExternalRun(specification: RunSpecification): void {
@@ -76,11 +71,6 @@ export async function serveAdapterList(
   const { model } = specification
   if (model.kind !== 'adapter' || stage) return
   await serveFile({ transport, clock: systemClock }, 'tensors', encodeTensorList(adapterModelOf(layout, model)))
-}
-
-/** For `every: auto`. The loop computes elsewhere, so exchanges get their share of the machine instead of this process's time. */
-export function machineTime(): ProcessorTime {
-  return { ...processorTime(), process: systemClock.now() * Math.min(MOST_CORES, availableParallelism()) }
 }
 
 /** The run's list: the trainer's own if that is the run's, else a peer's, which is kept for a restart without peers. */
