@@ -84,9 +84,9 @@ function tableColumns({ peers, time, totals }: SwarmState): Column[] {
   ]
 }
 
-/** Peers whose shards are unknown do not count. */
+/** Peers whose shards are unknown, or known only from some exchanges, do not count. */
 function hostDifferentShards(peers: readonly PeerState[]): boolean {
-  const told = peers.filter(({ shards }) => shards.length > 0)
+  const told = peers.filter(({ shards, known }) => shards.length > 0 && known !== 'partners')
   return new Set(told.map(({ shards }) => shards.toSorted().join())).size > 1
 }
 
