@@ -14,7 +14,7 @@ LOOPBACK = "/ip4/127.0.0.1/tcp/0"
 LOCAL = {"listen": LOOPBACK, "mdns": False}
 # A busy machine must not make peers count as lost.
 PATIENT = {"heartbeat.interval": 0.25, "heartbeat.timeout": 30}
-HANG_SECONDS = 300
+HANG_SECONDS = 120
 
 
 def network(seed=0, width=16):
