@@ -6,6 +6,8 @@ export interface TokenReader<T> {
   readonly wanted: number
   /** Nothing more is read. */
   readonly isComplete: boolean
+  /** False while it cannot take the next logits yet: offer them again later. @default true */
+  isReady?(): boolean
   /** @param logits those that follow the wanted token @returns what came of them; undefined ends the sequence */
   read(logits: Float32Array): T | undefined
 }
