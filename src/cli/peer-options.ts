@@ -7,12 +7,13 @@ import type { NetworkInit } from '../peer/open-transport.ts'
 import { integer, label, number, peerName, privacy } from './arguments.ts'
 import { failOnInterruptOption, healthOption, waitTimeoutOption } from './cluster-options.ts'
 import { addComputeOptions, type ComputeOptions, computeInit } from './compute-options.ts'
+import type { EnergyOptions } from './energy-options.ts'
 import { addNetworkOptions, type NetworkOptions, networkInit } from './network-options.ts'
 import { dataOption, modelOption, validationOption } from './path-options.ts'
 import { readSecret } from './secrets.ts'
 
 /** Options of every command that trains. */
-export interface TrainingOptions extends ComputeOptions {
+export interface TrainingOptions extends ComputeOptions, EnergyOptions {
   directory?: string
   name?: string
   partition?: number
@@ -107,11 +108,35 @@ export function trainingInit(
   defaultDirectory: string,
 ): Pick<
   LaunchInit,
-  'directory' | 'name' | 'compute' | 'partition' | 'data' | 'validation' | 'model' | 'weights' | 'privacy'
+  | 'directory'
+  | 'name'
+  | 'compute'
+  | 'partition'
+  | 'data'
+  | 'validation'
+  | 'model'
+  | 'weights'
+  | 'privacy'
+  | keyof EnergyOptions
 > {
   const { directory = defaultDirectory, name, partition, data, validation, model, weights, privacy } = options
+  const { hours, mainsOnly, cpuShare, watts } = options
   const compute = computeInit(options)
-  return { directory, name, compute, partition, data, validation, model: model && resolve(model), weights, privacy }
+  return {
+    directory,
+    name,
+    compute,
+    partition,
+    data,
+    validation,
+    model: model && resolve(model),
+    weights,
+    privacy,
+    hours,
+    mainsOnly,
+    cpuShare,
+    watts,
+  }
 }
 
 /** @param webSockets accepts browsers */

@@ -1,11 +1,13 @@
 import { isExpert } from '../core/expert-layout.ts'
 import { runPaths } from '../peer/checkpoint/run-directory.ts'
 import type { LaunchInit } from '../peer/launch.ts'
+import { costOf } from '../peer/records/cost-totals.ts'
 import { servesOthers } from '../peer/records/run-length.ts'
 import { type PeerSummary, summarize, tokensPerSecond, trainingShare } from '../peer/records/summary.ts'
 import type { Listening } from '../peer/run-peer.ts'
 import type { RunSpecification } from '../peer/specification/schema.ts'
 import { type CommandContext, commandName } from './command.ts'
+import { costText } from './cost-text.ts'
 import { type DashboardOption, openDashboard } from './dashboard-option.ts'
 import { formatBytes, formatCount, formatLoss, formatMetrics, formatPercent } from './format.ts'
 import { PeerHealth } from './peer-health.ts'
@@ -152,6 +154,7 @@ function outcome(summary: PeerSummary) {
     bytesSent,
     tokensPerSecond: tokensPerSecond(summary) ?? null,
     trainingShare: trainingShare(summary) ?? null,
+    cost: costOf(summary.cost),
     checkpoint: checkpoint?.path ?? null,
     warnings: warnings.reasons,
   }
@@ -160,6 +163,7 @@ function outcome(summary: PeerSummary) {
 function outcomeText(summary: PeerSummary, { specification }: Listening): () => string {
   return () => {
     const { shards, validation, exchanges, bytesSent, checkpoint, finalMean } = summary
+    const cost = summary.lastStep && costOf(summary.cost)
     const share = trainingShare(summary)
     return [
       lengthText(summary, specification),
@@ -171,6 +175,7 @@ function outcomeText(summary: PeerSummary, { specification }: Listening): () => 
       exchanges.tried > 0 &&
         `${exchanges.ok} of ${exchanges.tried} exchanges succeeded, ${formatBytes(bytesSent)} sent`,
       share !== undefined && `${formatPercent(share)} of the time in training steps`,
+      cost && costText(cost),
       checkpoint && `checkpoint ${checkpoint.path}`,
     ]
       .filter(Boolean)

@@ -21,6 +21,7 @@ export type TelemetryEvent =
   | WarningEvent
   | TrainerEvent
   | MemoryEvent
+  | CostEvent
 
 export interface StepEvent {
   type: 'step'
@@ -158,7 +159,7 @@ export interface StatusEvent {
   peer: string
   name?: string | undefined
   /** `serving`: it answers with a model, and trains none. */
-  state: 'joining' | 'training' | 'lingering' | 'serving' | 'leaving'
+  state: 'joining' | 'training' | 'paused' | 'lingering' | 'serving' | 'leaving'
   /** Local steps finished. */
   step: number
   tokens: number
@@ -174,7 +175,16 @@ export interface StatusEvent {
 
 export interface StateEvent {
   type: 'state'
-  state: 'starting' | 'connecting' | 'fetching' | 'training' | 'lingering' | 'serving' | 'stopping' | 'stopped'
+  state:
+    | 'starting'
+    | 'connecting'
+    | 'fetching'
+    | 'training'
+    | 'paused'
+    | 'lingering'
+    | 'serving'
+    | 'stopping'
+    | 'stopped'
   detail?: string
   /** Progress of the task in `detail`, in [0, 1], if known. */
   fraction?: number
@@ -247,6 +257,37 @@ export interface MemoryEvent {
   limit: number
   /** Bytes of the limit that are still free. */
   available: number
+}
+
+/** What the process spent on training or serving since its previous such event. */
+export interface CostEvent {
+  type: 'cost'
+  /** Trained on or generated. */
+  tokens: number
+  /** Sent. */
+  bytes: number
+  /** User and system time of all threads. */
+  cpuSeconds: number
+  /** Absent if unknown. */
+  energy?: Energy | undefined
+}
+
+/** `estimate`: from a wattage that the user gave. */
+export type EnergySource = 'rapl' | 'nvidia-smi' | 'estimate'
+
+export interface Energy {
+  joules: number
+  sources: readonly EnergySource[]
+}
+
+/** A report on cost events. Means are null without tokens. */
+export interface Cost {
+  tokens: number
+  cpuSeconds: number
+  cpuSecondsPerToken: number | null
+  bytesPerToken: number | null
+  /** Absent if unknown; `estimated` if any of it is. */
+  energy?: Energy & { joulesPerToken: number | null; estimated: boolean }
 }
 
 /** A recorded event: when (milliseconds since the Unix epoch) and by which peer. */

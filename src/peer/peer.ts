@@ -9,6 +9,8 @@ import type { Status } from '../network/membership/status.ts'
 import type { PeerId } from '../network/transport.ts'
 import { Budget } from './budget.ts'
 import { DEFAULT_LINGER, type FinishInit, finishTogether } from './finish.ts'
+import type { Throttle } from './limits/cpu-throttle.ts'
+import { nextReason, type PauseReason, untilPause } from './limits/pauses.ts'
 import { type CollectionComponents, PartCollection } from './part-collection.ts'
 import type { PrivacyBudget } from './privacy-budget.ts'
 import { ProgressMeter } from './progress-meter.ts'
@@ -22,6 +24,10 @@ export interface PeerComponents extends CollectionComponents {
   checkpoints: CheckpointStore
   /** Of a peer that protects its data: it stops when the budget is spent. */
   privacy?: PrivacyBudget | undefined
+  /** Asked every second. @default it never pauses */
+  pauseReason?: PauseReason | undefined
+  /** Runs each step. @default steps follow each other at once */
+  throttle?: Throttle | undefined
 }
 
 /** Where a peer's progress survives it. */
@@ -97,6 +103,8 @@ class TrainingPeer implements Peer {
   #interrupted: AbortSignal | undefined
   /** Of the latest evaluation. */
   #validationLoss: number | null = null
+  /** From the start of a pause until the first step after it. */
+  #pause: 'paused' | 'resumed' | undefined
 
   constructor(components: PeerComponents, init: PeerInit) {
     this.#c = components
@@ -127,7 +135,7 @@ class TrainingPeer implements Peer {
         training.abort()
         await this.#c.privacy?.close()
       })
-      if (this.#member.part?.movesTo === undefined) await this.#finish(signal)
+      if (this.#member.part?.movesTo === undefined && this.#pause !== 'paused') await this.#finish(signal)
     } catch (error) {
       if (!signal.aborted) failure = { error }
       else if (stop.aborted && !isErrorCode(error, 'CANCELLED')) warn(this.#c.telemetry, 'interrupted', error)
@@ -156,6 +164,8 @@ class TrainingPeer implements Peer {
   }
 
   async #train(signal: AbortSignal): Promise<void> {
+    const reason = this.#c.pauseReason && (await this.#c.pauseReason())
+    if (reason && !(await this.#sitOut(reason, signal))) return
     this.#member.membership.update({ state: 'training', ...this.#member.progress })
     await this.#awaitQuorum(signal)
     await this.#awaitExperts(signal)
@@ -167,14 +177,52 @@ class TrainingPeer implements Peer {
     this.#interrupted = signal
     this.#evaluation.start()
     this.#checkpoint.start() // so that a crash in the first minutes costs no second state transfer
-    await this.#takeSteps(signal)
+    await this.#trainWithPauses(signal)
+  }
+
+  async #trainWithPauses(signal: AbortSignal): Promise<void> {
+    const { clock, pauseReason } = this.#c
+    if (!pauseReason) return await this.#takeSteps(signal)
+    for (;;) {
+      const reason = await untilPause(clock, pauseReason, inner => this.#takeSteps(inner), signal)
+      if (!reason || !(await this.#sitOut(reason, signal))) return
+      this.#member.membership.update({ state: 'training', ...this.#member.progress })
+      this.#enter('training')
+    }
+  }
+
+  /** Pauses, unless training is over anyway. @returns false if training ended during the pause */
+  async #sitOut(first: string, signal: AbortSignal): Promise<boolean> {
+    const { clock, telemetry, pauseReason } = this.#c
+    const over = this.#over(signal)
+    if (over.aborted) return false
+    if (this.#member.progress.step >= this.#budget.lastStep()) return true
+    this.#pause = 'paused'
+    await this.#member.pause()
+    this.#checkpoint.start() // the battery may run out
+    for (let reason: string | undefined = first; reason; ) {
+      telemetry.record({ type: 'state', state: 'paused', detail: reason })
+      reason = await nextReason(clock, pauseReason!, reason, over).catch(() => undefined)
+    }
+    if (over.aborted) return false
+    await this.#checkpoint.idle() // catching up reuses the vectors that it writes
+    await this.#member.resume(signal)
+    this.#pause = 'resumed'
+    return true
+  }
+
+  /** Fires when training ends before the last step. */
+  #over(signal: AbortSignal): AbortSignal {
+    const { part } = this.#member
+    return AbortSignal.any([signal, this.#budget.spent, ...(part ? [part.moving] : [])])
   }
 
   /** Peers that begin together have the same steps before them, and none is done before another has begun. */
   async #awaitQuorum(signal: AbortSignal): Promise<void> {
     const { clock, telemetry } = this.#c
     const { quorum = 1, specification, waitTimeout } = this.#init
-    const missing = () => quorum - 1 - this.#member.established().length
+    // A paused peer has come, and may not train for hours.
+    const missing = () => quorum - 1 - this.#member.membership.peers().filter(({ state }) => state !== 'joining').length
     const usualMs = specification.base || specification.model.kind === 'external' ? LONG_QUORUM_MS : QUORUM_MS
     const end = clock.now() + (waitTimeout === undefined ? usualMs : waitTimeout * 1000)
     if (missing() > 0) telemetry.record({ type: 'state', state: 'connecting', detail: `waiting for ${quorum} peers` })
@@ -201,17 +249,18 @@ class TrainingPeer implements Peer {
   async #takeSteps(signal: AbortSignal): Promise<void> {
     const { barriers, reduceGradient } = this.#member.averaging.averager
     const finished = () => this.#member.progress.step
-    const { part } = this.#member
-    const { privacy } = this.#c
-    const over = AbortSignal.any([signal, this.#budget.spent, ...(part ? [part.moving] : [])])
+    const { privacy, throttle, trainer } = this.#c
+    const over = this.#over(signal)
     this.#budget.followSwarm()
-    do {
+    const advance = async (most: number): Promise<void> => {
       const barrier = barriers?.after(finished()) ?? Infinity
       const affordable = finished() + ((await privacy?.reserve()) ?? Infinity)
-      const until = Math.min(barrier, this.#budget.lastStep(), affordable)
-      await this.#c.trainer.run(until, report => this.#onStep(report), over, reduceGradient)
+      const until = Math.min(barrier, this.#budget.lastStep(), affordable, finished() + most)
+      await trainer.run(until, report => this.#onStep(report), over, reduceGradient)
       if (finished() === barrier && !over.aborted) await barriers?.synchronize(barrier, over)
-    } while (finished() < this.#budget.lastStep() && !over.aborted)
+    }
+    do await (throttle ? throttle(() => advance(1), over) : advance(Infinity))
+    while (finished() < this.#budget.lastStep() && !over.aborted)
     if (privacy && this.#budget.endsEarly) this.#sayPrivacySpent(privacy)
   }
 
@@ -222,10 +271,13 @@ class TrainingPeer implements Peer {
 
   #onStatus(peer: PeerId, status: Status): void {
     this.#c.onStatus?.(peer, status)
-    if (this.#interrupted) this.#budget.followSwarm()
+    if (this.#interrupted || this.#pause) this.#budget.followSwarm()
   }
 
-  #onStep(report: StepReport): void {
+  #onStep(measured: StepReport): void {
+    // A pause is not a slow step.
+    const report = this.#pause ? { ...measured, wallMs: measured.stepMs } : measured
+    this.#pause = undefined
     const { evaluation, checkpoint } = this.#init.specification
     const { membership, averaging, progress } = this.#member
     const { tokensPerStep } = this.#c.trainer.description

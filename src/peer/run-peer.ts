@@ -23,6 +23,9 @@ import { partStore } from './checkpoint/collected-parts.ts'
 import type { Continuation, Successor } from './checkpoint/place-run.ts'
 import { openPrivacy } from './checkpoint/privacy-file.ts'
 import type { RunDirectory } from './checkpoint/run-directory.ts'
+import { CostMeter } from './cost/cost-meter.ts'
+import type { EnergyInit } from './cost/energy-meter.ts'
+import { withTrainingCost } from './cost/training-cost.ts'
 import type { ExternalTrainer } from './external/external-trainer.ts'
 import { openExternal, serveAdapterList } from './external/open-external.ts'
 import { spareTime } from './external/spare-time.ts'
@@ -33,6 +36,7 @@ import { namedExperts } from './joining/choose-experts.ts'
 import { serveFile } from './joining/file-protocol.ts'
 import { ownInvitations } from './joining/own-invitations.ts'
 import { serveJoiners } from './joining/serve-joiners.ts'
+import { type LimitsInit, openLimits } from './limits/open-limits.ts'
 import { openRunModels } from './model-files/run-models.ts'
 import { openRecords } from './open-records.ts'
 import { openTrainer } from './open-trainer.ts'
@@ -84,6 +88,8 @@ export interface RunRole
 
 export interface RunPeerInit
   extends TrainerMachine,
+    LimitsInit,
+    Pick<EnergyInit, 'watts'>,
     Pick<SwarmMemberInit, 'hosts' | 'region'>,
     Pick<PeerInit, 'linger' | 'finalMean' | 'collect' | 'quorum' | 'waitTimeout'> {
   /** What others call it: letters, digits, `.`, `_`, `-` and spaces, 64 at most. @default the host's name */
@@ -153,6 +159,9 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
   const kept = await openPrivacy(directory.paths, init.privacy)
   if (kept && init.external)
     throw new MurmurError({ code: 'USAGE', message: 'Differential privacy needs the built-in trainer' })
+  const limits = await openLimits(init)
+  if (init.external && (limits.pauseReason || limits.throttle || init.watts))
+    throw new MurmurError({ code: 'USAGE', message: 'Limits and energy estimates need the built-in trainer' })
   await using resources = new AsyncDisposableStack()
   const speed = new ComputingSpeed()
   const author = { paths: directory.paths, run, peer: transport.id, sign: peer.sign }
@@ -206,6 +215,11 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
     init.onStatus?.(from, status)
   }
   const memory = init.compute.memory ?? memoryLimit()
+  const cost = new CostMeter(systemClock, { backend: trainer.description.backend, watts: init.watts })
+  // An external trainer computes in another process, about which this one's time and memory say nothing.
+  const observed = init.external
+    ? telemetry
+    : withTrainingCost(adviseForm({ telemetry, trainer }, specification, memory), cost, resumed?.tokens)
   const training = createPeer(
     {
       transport,
@@ -216,7 +230,8 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
       clock: systemClock,
       processorTime: init.external ? spareTime(systemClock) : processorTime,
       random: random(transport.id),
-      telemetry: init.external ? telemetry : adviseForm({ telemetry, trainer }, specification, memory),
+      telemetry: observed,
+      ...limits,
       onStatus,
     },
     {

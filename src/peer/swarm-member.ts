@@ -12,13 +12,14 @@ import { type Telemetry, warn } from '../core/telemetry.ts'
 import type { AveragerFactory } from '../exchange/averager.ts'
 import { createAverager } from '../exchange/averaging/registry.ts'
 import { Membership } from '../network/membership/membership.ts'
-import type { Status } from '../network/membership/status.ts'
+import { isEstablished, type Status } from '../network/membership/status.ts'
+import { withReplaceableHandlers } from '../network/replaceable-handlers.ts'
 import type { PeerId, Transport } from '../network/transport.ts'
 import { type Circle, circlesOf, inPieces } from './circles.ts'
 import { MixtureHosting } from './copies/mixture-hosting.ts'
 import { HostedAveraging } from './hosted-averaging.ts'
 import { hostedLayout } from './hosted-layout.ts'
-import { catchUp } from './joining/catch-up.ts'
+import { type CatchUpInit, catchUp } from './joining/catch-up.ts'
 import { ExpertHosting } from './joining/expert-hosting.ts'
 import { serveState } from './joining/serve-state.ts'
 import { MAX_COUNTS } from './joining/state-protocol.ts'
@@ -77,6 +78,8 @@ export interface Progress {
 /** Milliseconds for the parts of a polite leave. */
 const LEAVE_MS = { announcement: 300, exchange: 1200 }
 
+const isAwaited = ({ state }: Status): boolean => state !== 'lingering' && state !== 'paused'
+
 /**
  * What every peer does, whatever it does besides: it joins the swarm, announces itself, sends its shards to joiners, answers
  * averaging, and leaves.
@@ -87,7 +90,7 @@ export class SwarmMember {
   /** Where a peer holds only the experts that it hosts; else undefined. */
   readonly experts: ExpertHosting | undefined
   /** Where a peer holds all experts and trains some; else undefined. */
-  readonly mixture: MixtureHosting | undefined
+  mixture: MixtureHosting | undefined
   /** Undefined for a model that is not cut into stages or slices. */
   readonly part: PartHosting | undefined
   /** What the other peers have proven to this one. */
@@ -105,10 +108,12 @@ export class SwarmMember {
   #layout: ParameterLayout
   /** Holds the swarm's parameters, or its own where there was no swarm. */
   #ready = false
+  #paused = false
 
   /** @throws MurmurError `USAGE` if `hosts` is empty or names a shard that the layout lacks */
   constructor(components: SwarmMemberComponents, init: SwarmMemberInit) {
-    this.#c = components
+    // After a pause, a new `MixtureHosting` answers in place of the former.
+    this.#c = { ...components, transport: withReplaceableHandlers(components.transport) }
     this.#init = init
     this.#run = runId(init.specification)
     this.#layout = hostedLayout(components.trainer.layout, init.hosts)
@@ -183,7 +188,8 @@ export class SwarmMember {
       kept: (this.experts ?? this.part)?.kept,
       reputation: this.reputation,
       progress: () => ({ ...this.progress, counts: this.#counts() }),
-      ready: () => this.#ready,
+      // Old parameters are better than none, while the whole swarm is paused.
+      ready: () => this.#ready || (this.#paused && this.established().length === 0),
     })
     await serveWitness({
       ...this.#c,
@@ -199,10 +205,31 @@ export class SwarmMember {
     // What it did not host in its last session is not the swarm's, even if peers do not average.
     const hostsOthers = this.hosts.some(name => resumed?.hosts?.includes(name) === false)
     const mayLag = !alone && (this.averages || hostsOthers)
-    const isBehind = (isNew || mayLag) && (await this.#catchUp(signal))
+    const isBehind = (isNew || mayLag) && (await this.#catchUp(this.#init, signal))
     await this.mixture?.start(isBehind, signal)
     this.#ready = true
     await this.averaging.averager.start()
+  }
+
+  /** Hosts nothing until `resume`, so that the others go on as if it had left. Heartbeats continue. Never rejects. */
+  async pause(): Promise<void> {
+    await this.#handOver()
+    this.#paused = true
+    this.membership.update({ state: 'paused', shards: [], tokensPerSecond: 0 })
+    await this.averaging.stop()
+  }
+
+  /** Catches up as after a restart. The trainer must be idle. */
+  async resume(signal: AbortSignal): Promise<void> {
+    const { specification, alone } = this.#init
+    this.#paused = false
+    this.membership.update({ state: 'joining', shards: this.hosts })
+    const mayLag = !alone && this.averages && this.established().length > 0
+    const isBehind = mayLag && (await this.#catchUp({ specification, resumed: this.progress }, signal))
+    this.mixture = this.#createMixture()
+    await this.mixture?.start(isBehind, signal)
+    this.#ready = true
+    await this.averaging.replace(this.shards)
   }
 
   /** Called when local steps are finished, `step` in all. Starts what is due and returns at once. */
@@ -214,9 +241,8 @@ export class SwarmMember {
   /** Hands experts, a stage or a slice over that no other peer hosts, announces that it leaves and lets the exchange under way end. Never rejects. */
   async leave(): Promise<void> {
     const { clock, telemetry } = this.#c
-    await this.mixture?.stop()
-    if (this.#ready) await (this.experts ?? this.mixture ?? this.part)?.handOver()
-    this.#ready = false
+    await this.#handOver()
+    this.#paused = false
     this.part?.stop()
     // Announced first, so that no peer picks a partner that is about to refuse.
     await withDeadline(clock, LEAVE_MS.announcement, 'announcing the leave', undefined, deadline =>
@@ -225,9 +251,15 @@ export class SwarmMember {
     await this.averaging.stop()
   }
 
-  /** Number of live peers that have not finished the run. */
+  async #handOver(): Promise<void> {
+    await this.mixture?.stop()
+    if (this.#ready) await (this.experts ?? this.mixture ?? this.part)?.handOver()
+    this.#ready = false
+  }
+
+  /** Number of live peers that have neither finished the run nor paused. */
   unfinished(): number {
-    return this.membership.peers().filter(({ state }) => state !== 'lingering').length
+    return this.membership.peers().filter(isAwaited).length
   }
 
   /** This peer's shards by the peers that host them too. */
@@ -240,19 +272,19 @@ export class SwarmMember {
   /** Those of them that have proven that they take part: nobody else is waited for. */
   stragglers(): number {
     const { membership, reputation } = this
-    return membership.peers().filter(({ peer, state }) => state !== 'lingering' && reputation.isProven(peer)).length
+    return membership.peers().filter(member => isAwaited(member) && reputation.isProven(member.peer)).length
   }
 
   /** Live peers that have the swarm's parameters. */
   established(): PeerId[] {
     return this.membership
       .peers()
-      .filter(({ state }) => state !== 'joining')
+      .filter(isEstablished)
       .map(({ peer }) => peer)
   }
 
   /** @returns whether it took the swarm's parameters */
-  async #catchUp(signal: AbortSignal): Promise<boolean> {
+  async #catchUp(init: CatchUpInit, signal: AbortSignal): Promise<boolean> {
     const swarm = await catchUp(
       {
         ...this.#c,
@@ -262,7 +294,7 @@ export class SwarmMember {
         layout: this.#layout,
         run: this.#run,
       },
-      this.#init,
+      init,
       signal,
     )
     if (!swarm) return false

@@ -90,6 +90,7 @@ export function syntheticSwarm(init: SyntheticSwarmInit): SyntheticSwarm {
       memory: { resident: 4e8 + 1e8 * noise(i, 8), used: 0.4 },
       warnings: 0,
       lastWarning: null,
+      cost: null,
     }
   }
 
@@ -144,6 +145,7 @@ export function syntheticSwarm(init: SyntheticSwarmInit): SyntheticSwarm {
       },
       bytesSent: sum(each => each.bytesSent),
       bytesPerToken: 78.1,
+      cost: null,
       warnings: 0,
     }
   }

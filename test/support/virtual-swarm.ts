@@ -13,6 +13,7 @@ import { computeTime } from '../../src/network/simulation/compute-time.ts'
 import { createLinks, type LinksInit } from '../../src/network/simulation/links.ts'
 import { type SimulatedNetwork, simulatedNetwork } from '../../src/network/simulation/simulated-network.ts'
 import type { Transport } from '../../src/network/transport.ts'
+import type { PauseReason } from '../../src/peer/limits/pauses.ts'
 import { createPeer, type Peer } from '../../src/peer/peer.ts'
 import type { RunSpecification } from '../../src/peer/specification/schema.ts'
 import { trainerConfig } from '../../src/peer/trainer-settings.ts'
@@ -41,6 +42,8 @@ interface VirtualMember {
   trains?: readonly string[]
   /** Virtual seconds after which nobody hears of it any more. It goes on alone. @default never */
   lostAt?: number
+  /** Virtual seconds between which it pauses. @default never */
+  pauses?: readonly [from: number, to: number]
   /** How it protects its data. @default it does not */
   privacy?: PrivacyOptions
   /** Puts something else in its trainer's place. */
@@ -58,6 +61,10 @@ export interface VirtualSwarm {
   seconds: number
   network: SimulatedNetwork
   all<K extends TelemetryEvent['type']>(peer: string, type: K): Extract<Recorded, { type: K }>[]
+}
+
+export function pausing(time: VirtualTime, from: number, to: number): PauseReason {
+  return async () => (time.now() >= 1000 * from && time.now() < 1000 * to ? 'on battery power' : undefined)
 }
 
 /** Whole peers with real gradients train to the end in virtual time: the outcome does not depend on this machine's load. */
@@ -91,7 +98,7 @@ async function train(
   const recorded: Recorded[] = []
   const peers: { trainer: Trainer; transport: Transport; peer: Peer }[] = []
   for (const [partition, id] of ids.entries()) {
-    const { region, trains, lostAt, privacy, wrap } = init.peers[id]!
+    const { region, trains, lostAt, pauses, privacy, wrap } = init.peers[id]!
     if (lostAt !== undefined) time.schedule(lostAt * 1000, () => network.kill(id))
     const { trainer } = await pools.get(privacy)!.trainer({
       partition,
@@ -109,6 +116,7 @@ async function train(
         checkpoints: { write: async ({ step }) => ({ path: `${id}-${step}`, bytes: 1 }) },
         clock: time,
         random: stream.fork(id),
+        pauseReason: pauses && pausing(time, ...pauses),
         telemetry: {
           record(event) {
             recorded.push({ ...event, time: time.date(), by: id })

@@ -5,6 +5,7 @@ import type { JoinInit } from '../../peer/launch.ts'
 import { openGate } from '../admission-options.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import { addDashboardOption, type DashboardOption } from '../dashboard-option.ts'
+import { addEnergyOptions } from '../energy-options.ts'
 import { formatBytes, formatCount } from '../format.ts'
 import { addPeerOptions, directoryOfHost, type PeerOptions, peerInit } from '../peer-options.ts'
 import { invitationFromEnvironment } from '../secrets.ts'
@@ -35,7 +36,7 @@ export function addJoin(program: Command, run: Runner): void {
     '[invitation]',
     'What `murmur start` printed (default: MURMUR_INVITATION, or the file that MURMUR_INVITATION_FILE names)',
   )
-  addSharedTextOption(addServeOption(addDashboardOption(addPeerOptions(command)))).action(run(join))
+  addSharedTextOption(addServeOption(addDashboardOption(addEnergyOptions(addPeerOptions(command))))).action(run(join))
 }
 
 async function join(

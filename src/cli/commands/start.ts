@@ -2,6 +2,7 @@ import type { Command } from 'commander'
 import { openGate } from '../admission-options.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import { addDashboardOption, type DashboardOption } from '../dashboard-option.ts'
+import { addEnergyOptions } from '../energy-options.ts'
 import { modelPath } from '../fetch-models.ts'
 import { addPeerOptions, addWeightsOption, type PeerOptions, peerInit } from '../peer-options.ts'
 import { addServeOption, type ServeOption } from '../serve-option.ts'
@@ -38,7 +39,7 @@ export function addStart(program: Command, run: Runner): void {
       ],
     ],
   }).argument('[run.yaml]', 'Run specification; `murmur init` writes one')
-  addServeOption(addDashboardOption(addPeerOptions(addSettingOptions(addWeightsOption(command)))))
+  addServeOption(addDashboardOption(addEnergyOptions(addPeerOptions(addSettingOptions(addWeightsOption(command))))))
   addSharedTextOption(command)
     .option('--public', 'Let everybody join who reaches a peer of the run, without an invitation')
     .action(run(start))

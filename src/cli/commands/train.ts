@@ -1,5 +1,6 @@
 import type { Command } from 'commander'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
+import { addEnergyOptions } from '../energy-options.ts'
 import { modelPath } from '../fetch-models.ts'
 import { addTrainingOptions, addWeightsOption, type TrainingOptions, trainingInit } from '../peer-options.ts'
 import { addSettingOptions, overridesOf, type SettingOptions } from '../setting-options.ts'
@@ -20,7 +21,7 @@ export function addTrain(program: Command, run: Runner): void {
       ['murmur train run.yaml --threads 2 --directory runs/alone', 'Train your own run with two threads'],
     ],
   }).argument('[run.yaml]', 'Run specification; `murmur init` writes one')
-  addTrainingOptions(addSettingOptions(addWeightsOption(command))).action(run(train))
+  addEnergyOptions(addTrainingOptions(addSettingOptions(addWeightsOption(command)))).action(run(train))
 }
 
 async function train(

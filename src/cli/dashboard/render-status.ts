@@ -1,6 +1,7 @@
 import type { Curves, Series } from '../../dashboard/api/curves.ts'
 import type { RunInfo } from '../../dashboard/api/run.ts'
 import type { SwarmState } from '../../dashboard/api/state.ts'
+import { costText } from '../cost-text.ts'
 import { formatCount, formatDuration, formatLoss, formatPercent, formatRough } from '../format.ts'
 import type { Paint } from '../paint.ts'
 import { sparkline } from '../progress/chart.ts'
@@ -41,6 +42,7 @@ export function renderStatus(
     ...failedLines(run),
     ...alertLines(state),
     ...curveLines(state, curves, columns),
+    ...(state.totals.cost ? [[span(costText(state.totals.cost), 'faint')]] : []),
     ...pathLines(state),
     [],
     ...peerTable(state, columns),

@@ -61,6 +61,7 @@ export function renderMoment(event: Recorded, nameOf: (peer: string) => string):
     case 'peer':
     case 'status':
     case 'memory':
+    case 'cost':
     case 'checkpoint':
     case 'exchange':
     case 'copy':

@@ -2,6 +2,7 @@ import { tokenSet } from '../../compute/data/token-set.ts'
 import type { LargerModels } from '../../compute/generate/larger-models.ts'
 import { withDeadline } from '../../core/deadline.ts'
 import { isErrorCode, MurmurError } from '../../core/errors.ts'
+import type { Telemetry } from '../../core/telemetry.ts'
 import type { GuestPlaces } from '../../peer/answering/guest-places.ts'
 import { fetchLanguage } from '../../peer/answering/language.ts'
 import { type NearbyModel, NearbyModels } from '../../peer/answering/nearby-models.ts'
@@ -33,6 +34,11 @@ export class Answering {
     this.#peers = peers
     this.#nearby = peers.map(peer => new NearbyModels({ ...peer, clock, onFound: model => this.#onFound(model) }))
     for (const each of this.#nearby) resources.defer(() => each.stop())
+  }
+
+  /** For events of the whole process, which only one of its peers may record. */
+  get telemetry(): Telemetry | undefined {
+    return this.#peers[0]?.telemetry
   }
 
   /** Models that continue the same tokens, larger than the own one. */

@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import type { Recorded } from '../../core/telemetry.ts'
 import { type AnsweringPeer, openAnsweringPeer } from '../../peer/answering-peer.ts'
+import type { CostMeter } from '../../peer/cost/cost-meter.ts'
 import type { Invitation } from '../../peer/joining/invitation.ts'
 import { openGate } from '../admission-options.ts'
 import type { AnsweringOptions } from '../answering-options.ts'
@@ -20,7 +21,7 @@ export interface JoinMeshesInit {
 /** Joins the peers that answer each other, until `resources` are disposed of. @throws MurmurError see `openAnsweringPeer` */
 export async function joinMeshes(
   context: CommandContext,
-  options: AnsweringOptions,
+  options: AnsweringOptions & { cost?: CostMeter },
   { model, invitations }: JoinMeshesInit,
   resources: AsyncDisposableStack,
 ): Promise<Answering> {
@@ -28,6 +29,7 @@ export async function joinMeshes(
   const dashboard = await openDashboard(context, options, { name: 'this peer' }, resources)
   const show = (event: Recorded) => {
     dashboard?.source.write(event)
+    if (event.type === 'answer' && event.role === 'responder') options.cost?.count({ tokens: event.answered })
     if (output.json) output.result(event, () => '')
     else if (event.type === 'warning') output.warn(event.message)
   }

@@ -1,7 +1,7 @@
 /** One verdict on a swarm at a moment: what the page, `murmur status` and the progress views show first. */
 export interface Health {
   /**
-   * `waiting`: no peer trains yet. `warning` and `critical`: the level of the weightiest alert. `finished` and `stopped`: all
+   * `waiting`: no peer trains yet, or all are paused. `warning` and `critical`: the level of the weightiest alert. `finished` and `stopped`: all
    * peers have ended, after the last step or before.
    */
   level: 'waiting' | 'healthy' | 'warning' | 'critical' | 'finished' | 'stopped'

@@ -1,5 +1,5 @@
 import type { ExchangeCounts } from '../../core/exchange-counts.ts'
-import type { StateEvent } from '../../core/telemetry.ts'
+import type { Cost, StateEvent } from '../../core/telemetry.ts'
 import type { Alert } from './alert.ts'
 import type { Health } from './health.ts'
 
@@ -63,6 +63,8 @@ export interface PeerState {
   bytesSent: number
   bytesReceived: number
   memory: MemoryState | null
+  /** Null without its records, and for an external trainer. */
+  cost: Cost | null
   warnings: number
   lastWarning: string | null
 }
@@ -131,6 +133,8 @@ export interface Totals {
   staleness: StalenessDistribution
   bytesSent: number
   bytesPerToken: number | null
+  /** Of the peers whose cost is known. */
+  cost: Cost | null
   warnings: number
 }
 

@@ -1,5 +1,6 @@
 import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client'
 import { FORMER_METRICS } from '../../core/deprecated.ts'
+import { costMetrics } from '../../peer/records/cost-metrics.ts'
 import type { PeerState, SwarmState } from '../api/state.ts'
 import type { RunView } from '../view/run-view.ts'
 import { meshMetrics } from './mesh-metrics.ts'
@@ -100,12 +101,13 @@ function swarmRegistry({ peers, totals, alerts, edges }: SwarmState): Registry {
     registers,
   })
   for (const { kind } of alerts) standing.inc({ kind })
-  peerMetrics(registers, peers)
-  return registry
+  const shown = peers.filter(({ presence }) => presence !== 'left').slice(0, MAX_PEERS)
+  peerMetrics(registers, shown)
+  const costs = shown.map(({ id, name, cost }) => ({ cost, labels: { peer: id, name } }))
+  return Registry.merge([registry, costMetrics('murmur_swarm', [totals]), costMetrics('murmur_peer', costs)])
 }
 
-function peerMetrics(registers: Registry[], peers: readonly PeerState[]): void {
-  const shown = peers.filter(({ presence }) => presence !== 'left').slice(0, MAX_PEERS)
+function peerMetrics(registers: Registry[], shown: readonly PeerState[]): void {
   const gauge = (name: string, help: string, value: (peer: PeerState) => number | null): void => {
     const former = FORMER_METRICS[name]
     if (former) gauge(former, `Deprecated name of ${name}`, value)
@@ -125,6 +127,7 @@ function peerMetrics(registers: Registry[], peers: readonly PeerState[]): void {
     'Time of its latest sign of life, Unix time',
     ({ lastSeenAt }) => lastSeenAt / 1000,
   )
+  gauge('murmur_peer_paused', '1 while the peer is paused', ({ state }) => Number(state === 'paused'))
   gauge('murmur_peer_loss_nats', 'Training loss, nats per token', ({ loss }) => loss)
   gauge('murmur_peer_validation_loss_nats', 'Validation loss, nats per token', ({ validationLoss }) => validationLoss)
   gauge('murmur_peer_tokens_per_second', 'Tokens it trains on in a second', peer => peer.tokensPerSecond)

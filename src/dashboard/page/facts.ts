@@ -1,6 +1,7 @@
 import { ago, bytes, duration, loss, NONE, percent, plural, quantity, whole } from '../../browser/format.ts'
 import type { Exchange } from '../api/exchange.ts'
 import type { EdgeState, PeerState } from '../api/state.ts'
+import { cpuPerToken, energyPerToken } from './cost-words.ts'
 import { outcomeWords } from './curves/outcome-words.ts'
 import { apart, partOf } from './graph/marks.ts'
 import { type Moment, stateWords } from './lists/columns.ts'
@@ -13,6 +14,7 @@ export function peerFacts(peer: PeerState, at: Moment): Facts {
   const { exchanges } = peer
   const facts: Facts = [
     ['State', stateWords(peer, at)],
+    ['Reason', (peer.state === 'paused' && peer.detail) || NONE],
     ['Backend', peer.backend ?? NONE],
     ['Step', whole(peer.step)],
     ['Loss', loss(peer.loss)],
@@ -26,6 +28,9 @@ export function peerFacts(peer: PeerState, at: Moment): Facts {
     ['Time training', percent(peer.trainingShare)],
     ['Shards hosted', shardsText(peer.shards)],
     ['Sent, received', `${bytes(peer.bytesSent)}, ${bytes(peer.bytesReceived)}`],
+    ['CPU per token', cpuPerToken(peer.cost)],
+    ['Bytes per token', quantity(peer.cost?.bytesPerToken)],
+    ['Energy per token', energyPerToken(peer.cost) ?? NONE],
     ['Last seen', ago(peer.lastSeenAt, at.now)],
   ]
   return facts.filter(([, text]) => text !== NONE)

@@ -18,6 +18,11 @@ export function pictureOf(model: SwarmModel, attention: Attention, colourBy: Col
   const all = [...model.edges].filter(([, edge]) => present.has(edge.a) && present.has(edge.b))
   const edges = all.length <= MAX_DRAWN ? all : all.toSorted(([, x], [, y]) => y.lastAt - x.lastAt).slice(0, MAX_DRAWN)
   const most = edges.reduce((greatest, [, edge]) => Math.max(greatest, edge.bytes), 0)
+  const caption = (peer: PeerState): string => {
+    if (attention.statusOf(peer) === 'lost') return 'lost'
+    if (peer.presence === 'live' && peer.state === 'paused') return 'paused'
+    return value(peer) === null ? '' : format(value(peer))
+  }
   return {
     peers: Array.from(present.values(), peer => ({
       id: peer.id,
@@ -25,7 +30,7 @@ export function pictureOf(model: SwarmModel, attention: Attention, colourBy: Col
       throughput: peer.tokensPerSecond,
       status: attention.statusOf(peer),
       value: value(peer),
-      caption: attention.statusOf(peer) === 'lost' ? 'lost' : value(peer) === null ? '' : format(value(peer)),
+      caption: caption(peer),
       shards: peer.shards,
       backend: peer.backend ?? '',
     })),

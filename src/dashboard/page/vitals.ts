@@ -1,6 +1,7 @@
 import { setText } from '../../browser/element.ts'
 import { bytes, count, loss, percent, quantity, whole } from '../../browser/format.ts'
 import type { Totals } from '../api/state.ts'
+import { cpuPerToken, energyPerToken } from './cost-words.ts'
 import type { SwarmModel } from './swarm-model.ts'
 
 type Figure = readonly [figure: string, note: string]
@@ -17,7 +18,7 @@ function figures({ totals, run }: SwarmModel): Readonly<Record<string, Figure>> 
   const none: Figure = ['–', '']
   if (!totals) {
     const names = ['peers', 'step', 'loss', 'tokensPerSecond', 'consensusDistance', 'exchanges', 'staleness']
-    return Object.fromEntries([...names, 'bytesPerToken', 'trainingShare'].map(name => [name, none]))
+    return Object.fromEntries([...names, 'bytesPerToken', 'cost', 'trainingShare'].map(name => [name, none]))
   }
   const { exchanges, staleness } = totals
   const over = totals.live === 0 && totals.left > 0
@@ -45,6 +46,7 @@ function figures({ totals, run }: SwarmModel): Readonly<Record<string, Figure>> 
     ],
     staleness: exchanges.ok === 0 ? none : [quantity(staleness.p50), `median; p95 ${quantity(staleness.p95)}`],
     bytesPerToken: [quantity(totals.bytesPerToken), `${bytes(totals.bytesSent)} sent`],
+    cost: [cpuPerToken(totals.cost), energyPerToken(totals.cost) ?? ''],
     trainingShare: totals.trainingShare === null ? none : [percent(totals.trainingShare), 'of wall time'],
   }
 }

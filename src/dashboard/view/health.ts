@@ -23,7 +23,10 @@ export function healthOf(states: readonly PeerState[], alerts: readonly Alert[],
   if (live.length === 0 && left.length > 0) return ended(states, left, alerts, run)
   const [worst] = alerts
   if (worst) return { ...reason(states, alerts, worst), level: live.length === 0 ? 'critical' : worst.level }
+  const paused = live.filter(({ state }) => state === 'paused').length
+  if (paused > 0 && paused === live.length) return verdict('waiting', `Paused: ${peers(paused)}`)
   if (live.some(({ step, state }) => step > 0 || state === 'training' || state === 'serving')) {
+    if (paused > 0) return verdict('healthy', `Healthy; ${peers(paused)} paused`)
     const alone = live.length === 1 && left.length > 0
     return verdict('healthy', alone ? 'Healthy; alone: all other peers left' : 'Healthy')
   }

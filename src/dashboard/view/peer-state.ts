@@ -1,5 +1,6 @@
 import { noExchanges } from '../../core/exchange-counts.ts'
 import { median } from '../../core/median.ts'
+import { costOf } from '../../peer/records/cost-totals.ts'
 import { noStaleness, type StalenessCounts } from '../../peer/records/staleness-counts.ts'
 import { recentTokensPerSecond, trainingShare } from '../../peer/records/summary.ts'
 import type { PeerDetail } from '../api/peer-detail.ts'
@@ -54,6 +55,7 @@ export function peerState(swarm: Swarm, record: PeerRecord, at: number, context:
     bytesReceived:
       summary?.bytesReceived ?? (reported ? reported.bytesReceived + answered.received : witnessed.received),
     memory: memoryState(record),
+    cost: summary ? costOf(summary.cost) : null,
     warnings: summary?.warnings.total ?? 0,
     lastWarning: summary?.warnings.last ? shortened(summary.warnings.last.message) : null,
   }

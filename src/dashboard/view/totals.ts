@@ -1,4 +1,5 @@
 import { sumExchanges } from '../../core/exchange-counts.ts'
+import { costOf, noCost, sumCosts } from '../../peer/records/cost-totals.ts'
 import { millisecondsLeft } from '../../peer/records/run-length.ts'
 import { mergeStaleness } from '../../peer/records/staleness-counts.ts'
 import type { PeerSummary } from '../../peer/records/summary.ts'
@@ -13,9 +14,11 @@ import { stalenessDistribution } from './staleness-distribution.ts'
 export function swarmTotals(swarm: Swarm, states: readonly PeerState[], context: ViewContext): Totals {
   const records = Array.from(swarm.peers.values())
   const live = states.filter(({ presence }) => presence === 'live')
+  // The loss of a paused peer is out of date.
+  const active = live.filter(({ state }) => state !== 'paused')
   // A peer that was lost early would spoil the result of those that finished.
   const counted =
-    [live, states.filter(({ presence }) => presence === 'left'), states].find(peers => peers.length > 0) ?? []
+    [active, live, states.filter(({ presence }) => presence === 'left'), states].find(peers => peers.length > 0) ?? []
   const sum = (pick: (state: PeerState) => number) => states.reduce((total, state) => total + pick(state), 0)
   const tokens = sum(state => state.tokens)
   const bytesSent = sum(state => state.bytesSent)
@@ -57,6 +60,7 @@ export function swarmTotals(swarm: Swarm, states: readonly PeerState[], context:
     staleness: stalenessDistribution(mergeStaleness(records.map(stalenessOf))),
     bytesSent,
     bytesPerToken: tokens > tokensBefore && bytesSent > 0 ? bytesSent / (tokens - tokensBefore) : null,
+    cost: costOf(summaries.map(({ cost }) => cost).reduce(sumCosts, noCost)),
     warnings: sum(state => state.warnings),
   }
 }

@@ -1,6 +1,6 @@
 import type { Reputation } from '../../core/reputation.ts'
 import type { PeerId } from '../transport.ts'
-import { type Status, sameItems } from './status.ts'
+import { isEstablished, type Status, sameItems } from './status.ts'
 
 /** Another live peer with its latest status. */
 export interface Member extends Readonly<Status> {
@@ -99,9 +99,9 @@ export class MembershipView {
     return this.#entries.get(peer)?.status
   }
 
-  /** Peers that host the shard and answer for it: neither joining nor doubted nor silent. The same array until that changes. */
+  /** Peers that host the shard and answer for it: neither joining nor paused nor doubted nor silent. The same array until that changes. */
   hosts(shard: string): readonly PeerId[] {
-    return this.#select(this.#hosts, shard, ({ status, doubted }) => status.state !== 'joining' && !doubted)
+    return this.#select(this.#hosts, shard, ({ status, doubted }) => isEstablished(status) && !doubted)
   }
 
   /** Those hosts that have steps to make. The same array until that changes. */

@@ -106,12 +106,29 @@ const Status = z.strictObject({
   addresses: z.array(text(256)).max(MAX_STATUS_ADDRESSES),
 })
 
-export type Status = z.infer<typeof Status>
+type WireStatus = z.infer<typeof Status>
+
+export type Status = Omit<WireStatus, 'state'> & { state: WireStatus['state'] | 'paused' }
+
+/** Released peers reject a new state. So `paused` travels as `joining`, which they do not average with, and this suffix of the backend. */
+const PAUSED = ' (paused)'
+
+function toWire(status: Status): Status {
+  return status.state === 'paused' ? { ...status, state: 'joining', backend: status.backend + PAUSED } : status
+}
+
+function fromWire(status: WireStatus): Status {
+  if (status.state !== 'joining' || !status.backend.endsWith(PAUSED)) return status
+  return { ...status, state: 'paused', backend: status.backend.slice(0, -PAUSED.length) }
+}
+
+/** Whether a peer's parameters are the swarm's current ones. */
+export const isEstablished = ({ state }: Pick<Status, 'state'>): boolean => state !== 'joining' && state !== 'paused'
 
 export type StatusFault = 'too-long' | 'not-json' | 'version' | 'schema'
 
 export function encodeStatus(status: Status): Uint8Array {
-  return new TextEncoder().encode(JSON.stringify(status))
+  return new TextEncoder().encode(JSON.stringify(toWire(status)))
 }
 
 /** In one process a thousand peers receive the same bytes: they are decoded once, and garbage-collected with the result. */
@@ -135,7 +152,7 @@ function decode(data: Uint8Array): Status | StatusFault {
     return 'not-json'
   }
   const parsed = Status.safeParse(value)
-  if (parsed.success) return parsed.data
+  if (parsed.success) return fromWire(parsed.data)
   const version = typeof value === 'object' && value !== null && 'version' in value ? value.version : undefined
   return Number.isInteger(version) && version !== STATUS_VERSION ? 'version' : 'schema'
 }

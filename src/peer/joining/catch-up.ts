@@ -9,6 +9,7 @@ import { sharedFloats } from '../../core/parameters.ts'
 import { partOf } from '../../core/part-layout.ts'
 import { type Telemetry, warn } from '../../core/telemetry.ts'
 import type { Membership } from '../../network/membership/membership.ts'
+import { isEstablished } from '../../network/membership/status.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import type { TokenCounts } from '../swarm-tokens.ts'
@@ -144,7 +145,7 @@ class Latecomer {
       onProgress: fetchProgress(clock, (detail, fraction) =>
         telemetry.record({ type: 'state', state: 'fetching', detail, fraction }),
       ),
-      others: () => membership.peers().filter(({ state }) => state !== 'joining'),
+      others: () => membership.peers().filter(isEstablished),
       measure: (values: Float32Array) => this.#measure(values, signal),
     }
     const ms = FIND_MS + transferTimeout(layout.length)

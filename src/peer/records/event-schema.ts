@@ -5,6 +5,7 @@ import type { ExchangeFailure, Recorded, TelemetryEvent } from '../../core/telem
 /** JSON has no NaN and no infinity and writes null for both: a diverged loss stays readable as NaN. */
 const real = z.union([z.number(), z.null().transform(() => Number.NaN)])
 const count = z.int().nonnegative()
+const amount = z.number().min(0).max(Number.MAX_SAFE_INTEGER)
 const text = z.string()
 const name = text.regex(PEER_NAME)
 
@@ -78,7 +79,7 @@ export const recordedSchema = z.discriminatedUnion('type', [
     type: z.literal('status'),
     peer: text,
     name: name.optional(),
-    state: z.enum(['joining', 'training', 'lingering', 'serving', 'leaving']),
+    state: z.enum(['joining', 'training', 'paused', 'lingering', 'serving', 'leaving']),
     step: count,
     tokens: count,
     loss: z.number().nullable(),
@@ -90,7 +91,17 @@ export const recordedSchema = z.discriminatedUnion('type', [
   z.object({
     ...stamp,
     type: z.literal('state'),
-    state: z.enum(['starting', 'connecting', 'fetching', 'training', 'lingering', 'serving', 'stopping', 'stopped']),
+    state: z.enum([
+      'starting',
+      'connecting',
+      'fetching',
+      'training',
+      'paused',
+      'lingering',
+      'serving',
+      'stopping',
+      'stopped',
+    ]),
     detail: text.optional(),
     fraction: z.number().min(0).max(1).optional(),
     resumed: z.object({ step: count, tokens: count }).optional(),
@@ -159,4 +170,12 @@ export const recordedSchema = z.discriminatedUnion('type', [
     shards: z.array(text),
   }),
   z.object({ ...stamp, type: z.literal('memory'), resident: count, limit: count, available: count }),
+  z.object({
+    ...stamp,
+    type: z.literal('cost'),
+    tokens: count,
+    bytes: count,
+    cpuSeconds: amount,
+    energy: z.object({ joules: amount, sources: z.array(z.enum(['rapl', 'nvidia-smi', 'estimate'])) }).optional(),
+  }),
 ]) satisfies z.ZodType<Recorded<TelemetryEvent>>

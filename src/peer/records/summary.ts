@@ -12,6 +12,7 @@ import {
   type StepEvent,
   type WarningEvent,
 } from '../../core/telemetry.ts'
+import { addCost, type CostTotals, noCost } from './cost-totals.ts'
 import { addToCurve, type Curve, emptyCurve } from './curve.ts'
 import { addExchange, type ExchangeTotals, emptyTotals } from './exchange-totals.ts'
 
@@ -40,6 +41,7 @@ export interface PeerSummary extends ExchangeTotals {
   readonly lossCurve: Curve
   readonly validation: ValidationSummary | undefined
   readonly pace: Pace
+  readonly cost: CostTotals
   /** Root mean square difference of the two peers' parameters in the latest exchange. */
   readonly distance: number | undefined
   readonly membership: MembershipSummary
@@ -146,6 +148,7 @@ function emptySummary(peer: string, time: number): PeerSummary {
     lossCurve: emptyCurve,
     validation: undefined,
     pace: noPace,
+    cost: noCost,
     ...emptyTotals,
     distance: undefined,
     membership: { live: 1, joined: 0, left: 0, lost: 0 },
@@ -178,6 +181,7 @@ function changes(state: PeerSummary, event: Recorded): Partial<PeerSummary> {
         detail: event.detail,
         fraction: event.fraction,
         ...(event.state === 'starting' ? { pace: noPace } : {}),
+        ...(event.state === 'paused' && { pace: { ...state.pace, marks: undefined } }),
         ...event.resumed,
         ...(event.shards && { shards: event.shards }),
       }
@@ -197,6 +201,8 @@ function changes(state: PeerSummary, event: Recorded): Partial<PeerSummary> {
       }
     case 'warning':
       return { warnings: afterWarning(state.warnings, event) }
+    case 'cost':
+      return { cost: addCost(state.cost, event) }
     case 'trainer':
       return { shards: event.shards }
     case 'answer':

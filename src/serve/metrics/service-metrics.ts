@@ -1,5 +1,9 @@
+import type { ServerResponse } from 'node:http'
 import { Counter, Gauge, Histogram, Registry, Summary } from 'prom-client'
 import type { Clock } from '../../core/clock.ts'
+import type { CostMeter } from '../../peer/cost/cost-meter.ts'
+import { costMetrics } from '../../peer/records/cost-metrics.ts'
+import { costOf } from '../../peer/records/cost-totals.ts'
 import type { AnswerMeter } from '../answer/answers.ts'
 import type { Origin } from '../escalation/origin.ts'
 import type { FairQueue } from '../queue/fair-queue.ts'
@@ -20,8 +24,10 @@ export class ServiceMetrics {
   readonly #confidence: Histogram
   readonly #first: Summary
   readonly #between: Summary
+  readonly #cost: CostMeter | undefined
 
-  constructor(clock: Pick<Clock, 'now'>, queue: Pick<FairQueue, 'busy' | 'waiting'>) {
+  constructor(clock: Pick<Clock, 'now'>, queue: Pick<FairQueue, 'busy' | 'waiting'>, cost?: CostMeter) {
+    this.#cost = cost
     this.#clock = clock
     const registers = [this.#registry]
     const named = (name: string, help: string) => ({ name: `murmur_serve_${name}`, help, registers })
@@ -56,7 +62,15 @@ export class ServiceMetrics {
   }
 
   async text(): Promise<string> {
-    return await this.#registry.metrics()
+    const cost = costMetrics('murmur_serve', this.#cost ? [{ cost: costOf(this.#cost.totals) }] : [])
+    return await Registry.merge([this.#registry, cost]).metrics()
+  }
+
+  /** Counts the bytes of a response that has not begun yet. */
+  countBytes(response: ServerResponse): void {
+    const { socket } = response.req
+    const before = socket.bytesWritten
+    response.once('close', () => this.#cost?.count({ bytes: socket.bytesWritten - before }))
   }
 
   answered(status: number): void {
@@ -73,6 +87,7 @@ export class ServiceMetrics {
         const now = this.#clock.now()
         time.observe((now - last) / 1000)
         this.#generated.inc({ by: by ? 'larger' : 'local' })
+        if (!by) this.#cost?.count({ tokens: 1 })
         last = now
         time = this.#between
       },

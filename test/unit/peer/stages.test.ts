@@ -10,12 +10,14 @@ import { withReplaceableHandlers } from '../../../src/network/replaceable-handle
 import { createLinks } from '../../../src/network/simulation/links.ts'
 import { type SimulatedNetwork, simulatedNetwork } from '../../../src/network/simulation/simulated-network.ts'
 import type { Transport } from '../../../src/network/transport.ts'
+import type { PauseReason } from '../../../src/peer/limits/pauses.ts'
 import { type CheckpointStore, createPeer, type Peer, type PeerInit } from '../../../src/peer/peer.ts'
 import type { RunSpecification } from '../../../src/peer/specification/schema.ts'
 import { trainerConfig } from '../../../src/peer/trainer-settings.ts'
 import { stageTrainer } from '../../support/stage-trainer.ts'
 import { tinySpecification } from '../../support/swarm-in-process.ts'
 import { processFolder, tinyTextFile } from '../../support/tiny-text.ts'
+import { pausing } from '../../support/virtual-swarm.ts'
 
 /** Milliseconds. */
 const TIMES: Readonly<Record<Computation, number>> = { update: 5, head: 5, backward: 20, forward: 10 }
@@ -51,7 +53,7 @@ class StagedSwarm {
     this.#network = simulatedNetwork({ time: this.time, random: random('network'), links })
   }
 
-  async start(id: string, stage: number, init: Partial<PeerInit> = {}): Promise<StagePeer> {
+  async start(id: string, stage: number, init: Partial<PeerInit> = {}, pauseReason?: PauseReason): Promise<StagePeer> {
     const { time } = this
     const specification = this.#specification
     const [death, leave] = [new AbortController(), new AbortController()]
@@ -83,7 +85,7 @@ class StagedSwarm {
         return { path: id, bytes: 0 }
       },
     }
-    const components = { transport, trainer, checkpoints, clock, random: random(id), telemetry }
+    const components = { transport, trainer, checkpoints, clock, random: random(id), telemetry, pauseReason }
     peer.ended = createPeer(components, { specification, ...init }).run(leave.signal)
     return peer
   }
@@ -140,6 +142,44 @@ test('four stages with two peers each train in virtual time, though one of them 
   }
   t.log(`${(time.now() / 1000).toFixed(1)} virtual seconds`)
 })
+
+for (const cut of ['stages', 'slices']) {
+  for (const [parts, pauser] of [
+    [[0, 1, 1], 2],
+    [[0, 0, 1], 1],
+    [[0, 1], 1],
+    [[0, 1], 0],
+  ] as const) {
+    test(`of hosts of the ${cut} ${parts}, number ${pauser} pauses: training goes on if it has a replica`, async t => {
+      const ids = parts.map((_, i) => `peer-${i}`)
+      const heartbeat = { interval: 0.5, timeout: 5 }
+      const swarm = new StagedSwarm(specificationWith({ [cut]: 2, steps: 100, heartbeat }), ids)
+      const { time } = swarm
+      const peers: StagePeer[] = []
+      const during = await time.run(
+        (async () => {
+          await null
+          for (const [i, id] of ids.entries()) {
+            const pauses = i === pauser ? pausing(time, 3, 9) : undefined
+            peers.push(await time.busy(swarm.start(id, parts[i]!, { quorum: ids.length }, pauses)))
+          }
+          await time.sleep(6000)
+          const before = peers.map(peer => steps(peer).length)
+          await time.sleep(2900)
+          const made = peers.map((peer, i) => steps(peer).length - before[i]!)
+          await Promise.all(peers.map(({ ended }) => ended))
+          return made
+        })(),
+      )
+      t.is(during[pauser], 0)
+      t.is(during[0]! > 0, parts.length > 2)
+      const { events } = peers[pauser]!
+      const pausedAt = events.findIndex(event => event.type === 'state' && event.state === 'paused')
+      t.true(pausedAt > 0 && events.findLastIndex(({ type }) => type === 'step') > pausedAt)
+      t.is(steps(peers[0]!).at(-1)!.step, 100)
+    })
+  }
+}
 
 async function moving(t: ExecutionContext, changes: object = {}) {
   const heartbeat = { interval: 0.2, timeout: 2 }

@@ -1,0 +1,17 @@
+import type { Cost } from '../core/telemetry.ts'
+import { formatRough } from './format.ts'
+
+/** "per token: 0.120 ms of CPU, 78.1 bytes sent, 0.00360 J (rapl)". Totals where no token is its own, as on a later pipeline stage. */
+export function costText({ cpuSeconds, cpuSecondsPerToken, bytesPerToken, energy }: Cost): string {
+  const [cpu, joules] =
+    cpuSecondsPerToken === null
+      ? [`in total: ${formatRough(cpuSeconds)} s`, energy?.joules]
+      : [`per token: ${formatRough(1000 * cpuSecondsPerToken)} ms`, energy?.joulesPerToken]
+  return [
+    `${cpu} of CPU`,
+    bytesPerToken && `${formatRough(bytesPerToken)} bytes sent`,
+    joules && `${formatRough(joules)} J (${energy?.sources.join(', ')})`,
+  ]
+    .filter(Boolean)
+    .join(', ')
+}

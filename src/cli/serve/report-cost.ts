@@ -1,0 +1,24 @@
+import { silentTelemetry, type Telemetry } from '../../core/telemetry.ts'
+import type { CostMeter } from '../../peer/cost/cost-meter.ts'
+import { costOf } from '../../peer/records/cost-totals.ts'
+import type { CommandContext } from '../command.ts'
+import { costText } from '../cost-text.ts'
+import { formatCount } from '../format.ts'
+
+/** Measures a server's cost from now on, and prints a summary when disposed of. */
+export function reportCost(
+  { output }: CommandContext,
+  meter: CostMeter,
+  telemetry: Telemetry = silentTelemetry,
+): Disposable {
+  meter.start(telemetry)
+  return {
+    [Symbol.dispose]() {
+      meter.stop()
+      const cost = costOf(meter.totals)
+      if (!cost?.tokens) return
+      if (output.json) output.result({ type: 'summary', cost }, () => '')
+      else output.line(`Generated ${formatCount(cost.tokens)} tokens; ${costText(cost)}`)
+    },
+  }
+}

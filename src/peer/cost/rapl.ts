@@ -1,0 +1,44 @@
+import type { System } from '../resources/read-system.ts'
+
+/** `intel-rapl-mmio:*` repeats the packages. AMD's zones have Intel's name too. */
+const ZONE = /^intel-rapl:/
+
+/** These do not overlap: `core` and `uncore` are parts of a package, and `psys` contains the packages. */
+const DOMAIN = /^(package-\d|dram$)/
+
+/** A wrap-around that implies more is a counter that was reset, as by a suspend. */
+const MOST_WATTS = 2000
+
+/** The energy counters of Linux's powercap framework, for all processors and their memory. */
+export class Rapl {
+  readonly #system: System
+  /** Each zone's latest reading. */
+  readonly #joules = new Map<string, number>()
+
+  constructor(system: System) {
+    this.#system = system
+    for (const zone of system.devices('powercap') ?? []) {
+      if (ZONE.test(zone) && DOMAIN.test(system.attribute('powercap', zone, 'name') ?? ''))
+        this.#joules.set(zone, this.#read(zone, 'energy_uj'))
+    }
+  }
+
+  /** Joules in the `seconds` since the last call; undefined if a counter is unreadable, or all stand still as in some virtual machines. */
+  take(seconds: number): number | undefined {
+    let total = 0
+    for (const [zone, before] of this.#joules) {
+      const now = this.#read(zone, 'energy_uj')
+      this.#joules.set(zone, now)
+      if (now >= before) total += now - before
+      else {
+        const wrapped = now - before + this.#read(zone, 'max_energy_range_uj')
+        total += wrapped <= MOST_WATTS * seconds ? wrapped : Number.NaN
+      }
+    }
+    return total > 0 ? total : undefined
+  }
+
+  #read(zone: string, name: string): number {
+    return Number.parseInt(this.#system.attribute('powercap', zone, name) ?? '', 10) / 1e6
+  }
+}
