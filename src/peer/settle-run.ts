@@ -63,8 +63,9 @@ export async function dataConfig(
   specification: RunSpecification,
   { data, validation, tokenizerFolder = '.' }: OwnData,
 ): Promise<TrainerConfig> {
-  const { base, data: text } = specification
-  const described = base && (await describeGguf(await keptModel(base)))
+  const { base, teacher, data: text } = specification
+  const source = teacher?.template ? teacher : base
+  const described = source && (await describeGguf(await keptModel(source)))
   const config = trainerConfig({ specification, partition: 0 }, { data, validation, compute: {} })
   const tokenizerContent =
     text.kind === 'text' && text.tokenizer.kind === 'file'

@@ -1,4 +1,5 @@
 import { expertsOf } from '../../compute/models/registry.ts'
+import type { GgufWeightFormat } from '../../compute/weights/tensor-format.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { trainedChat } from '../../peer/adapters/trained-chat.ts'
 import { onePath } from '../../peer/checkpoint/checkpoint-experts.ts'
@@ -8,7 +9,6 @@ import { type OpenedCheckpoint, openCheckpoint } from '../../peer/checkpoint/ope
 import { runLanguageModel } from '../../peer/language-model/run-language-model.ts'
 import { describeBase } from '../../peer/model-files/kept-model.ts'
 import { describeForeignModel } from '../../pretrained/foreign-model.ts'
-import type { GgufWeightFormat } from '../../pretrained/gguf/plan-gguf.ts'
 import type { LanguageModel } from '../../pretrained/language-model.ts'
 import { createDescribed, loadModel } from '../../pretrained/load-model.ts'
 import type { CommandContext } from '../command.ts'

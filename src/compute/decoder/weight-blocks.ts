@@ -55,16 +55,35 @@ export function quantize(
   return { codes, scales, shape }
 }
 
+/** Replaces whole blocks by the values that their codes stand for in a GGUF file, whose scales are float16. */
+export function roundBlocks(values: Float32Array, bits: CodeBits): void {
+  const zero = 1 << (bits - 1)
+  for (let from = 0; from < values.length; from += BLOCK) {
+    const scale = scaleOf(values, from, bits)
+    const inverse = scale === 0 ? 0 : 1 / scale
+    const stored = Math.f16round(scale)
+    for (let i = from; i < from + BLOCK; i++) {
+      const code = (values[i]! * inverse + (zero + 0.5)) | 0
+      values[i] = stored * (code - (code >> bits) - zero) // the shift clamps 16 to 15 without a branch
+    }
+  }
+}
+
+function scaleOf(values: Float32Array, from: number, bits: CodeBits): number {
+  const most = extreme(values, from)
+  return Math.fround(bits === 8 ? Math.abs(most) / 127 : most / -8)
+}
+
 /** Of the block that begins at `from`. @returns the scale */
 function write8(values: Float32Array, from: number, codes: Uint8Array, at: number): number {
-  const scale = Math.fround(Math.abs(extreme(values, from)) / 127)
+  const scale = scaleOf(values, from, 8)
   const inverse = scale === 0 ? 0 : 1 / scale
   for (let i = 0; i < BLOCK; i++) codes[at + i] = values[from + i]! * inverse + 128.5 // rounds: typed arrays cut fractions off
   return scale
 }
 
 function write4(values: Float32Array, from: number, codes: Uint8Array, at: number): number {
-  const scale = Math.fround(extreme(values, from) / -8)
+  const scale = scaleOf(values, from, 4)
   const inverse = scale === 0 ? 0 : 1 / scale
   const code = (i: number) => Math.min(15, values[from + i]! * inverse + 8.5)
   for (let i = 0; i < BLOCK; i += 2) codes[at + i / 2] = code(i) | (code(i + 1) << 4)

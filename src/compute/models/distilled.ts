@@ -4,7 +4,7 @@ import { createFrozen } from './create-frozen.ts'
 import type { DistillationSettings } from './distillation-settings.ts'
 import type { FrozenModel } from './frozen-model.ts'
 import { crossEntropy, softCrossEntropy } from './layers.ts'
-import type { SequenceModel } from './model.ts'
+import type { NamedTensors, Packing, SequenceModel } from './model.ts'
 
 /** In front of the names of the teacher's parameters. */
 const PREFIX = 'teacher.'
@@ -22,18 +22,20 @@ export async function distilled(
   const teacher = await openTeacher(frozen, student)
   const { layout, parameters } = frozen.memory
   const tensors = layout.tensors.map(tensor => ({ ...tensor, name: PREFIX + tensor.name }))
+  const loss = (parameters: NamedTensors, { inputs, targets, weights }: NamedTensors, packing?: Packing): tf.Scalar => {
+    const logits = rowsOf(student.logits(parameters, inputs!, packing), student)
+    const own = Object.fromEntries(layout.tensors.map(({ name }) => [name, parameters[PREFIX + name]!]))
+    const taught = softCrossEntropy(logits, rowsOf(teacher.logits(own, inputs!, packing), student), weights)
+    if (share === 1) return taught
+    const told = crossEntropy(logits, tf.reshape(targets!, [-1]), weights)
+    return tf.add(tf.mul(taught, share), tf.mul(told, 1 - share))
+  }
   return {
     ...student,
     parts: undefined,
     frozen: { layout: { ...layout, tensors }, parameters },
-    loss(parameters, batch) {
-      const logits = rowsOf(student.logits(parameters, batch.inputs!), student)
-      const own = Object.fromEntries(layout.tensors.map(({ name }) => [name, parameters[PREFIX + name]!]))
-      const taught = softCrossEntropy(logits, rowsOf(teacher.logits(own, batch.inputs!), student))
-      if (share === 1) return taught
-      const told = crossEntropy(logits, tf.reshape(batch.targets!, [-1]))
-      return tf.add(tf.mul(taught, share), tf.mul(told, 1 - share))
-    },
+    loss: (parameters, batch) => loss(parameters, batch),
+    packedLoss: loss,
   }
 }
 

@@ -124,17 +124,22 @@ export function crossEntropy(logits: tf.Tensor, targets: tf.Tensor, weights?: tf
 /**
  * Mean of -sum(softmax(expected) log softmax(logits)), in nats: both [n, classes]. `expected` gets no gradient, and that of the logits is the
  * difference of the two softmaxes / n.
+ * @param weights [n], with the sum 1. @default equal ones
  */
-export function softCrossEntropy(logits: tf.Tensor, expected: tf.Tensor): tf.Scalar {
+export function softCrossEntropy(logits: tf.Tensor, expected: tf.Tensor, weights?: tf.Tensor): tf.Scalar {
   const [rows] = logits.shape as [number]
   const probabilities = tf.exp(tf.sub(expected, tf.logSumExp(expected, -1, true)))
   const mean = tf.customGrad((...args: unknown[]) => {
     const [input, save] = args as [tf.Tensor, tf.GradSaveFunc]
     const normalizer = tf.logSumExp(input, -1, true)
-    save([input, normalizer, probabilities])
+    save([input, normalizer, probabilities, ...(weights ? [tf.reshape(weights, [rows, 1])] : [])])
     const gradFunc = (dy: tf.Tensor, saved: tf.Tensor[]) => {
-      const [x, z, wanted] = saved as [tf.Tensor, tf.Tensor, tf.Tensor]
-      return tf.mul(tf.sub(tf.exp(tf.sub(x, z)), wanted), tf.mul(dy, 1 / rows))
+      const [x, z, wanted, share = 1 / rows] = saved as [tf.Tensor, tf.Tensor, tf.Tensor, tf.Tensor?]
+      return tf.mul(tf.sub(tf.exp(tf.sub(x, z)), wanted), tf.mul(dy, share))
+    }
+    if (weights) {
+      const losses = tf.sub(tf.reshape(normalizer, [rows]), tf.sum(tf.mul(probabilities, input), -1))
+      return { value: tf.sum(tf.mul(losses, weights)), gradFunc }
     }
     return { value: tf.mul(tf.sub(tf.sum(normalizer), tf.sum(tf.mul(probabilities, input))), 1 / rows), gradFunc }
   })

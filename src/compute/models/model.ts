@@ -123,6 +123,8 @@ export interface SequenceModel extends Model {
   readonly vocabulary: number
   /** [batch, time] int32 tokens -> [batch, time, vocabulary] logits; with `packing`, which built-in models take, [n, vocabulary]. */
   logits(parameters: NamedTensors, tokens: Tensor, packing?: Packing): Tensor
+  /** The training loss of a batch of `packedModel`. @default the cross-entropy of its targets */
+  packedLoss?(parameters: NamedTensors, batch: NamedTensors, packing: Packing): Scalar
 }
 
 /** Which values of a tensor a slice has: the units [from, to) of an axis, or of each of its equal `groups`. */

@@ -1,14 +1,19 @@
 import * as tf from '@tensorflow/tfjs-core'
 import { crossEntropy } from './layers.ts'
-import type { Model, NamedTensors, SequenceModel } from './model.ts'
+import type { Model, NamedTensors, Packing, SequenceModel } from './model.ts'
 
 /**
  * A transformer over one row of packed examples. Attention stays within each example, and the head, which is a fifth of a small model, runs
  * only where the loss counts. `weights` has 1 / n for each of the n real targets, and 0 for padding.
  */
 export function packedModel(model: SequenceModel, { tokens, targets }: { tokens: number; targets: number }): Model {
-  const logits = (parameters: NamedTensors, { inputs, positions, mask, rows }: NamedTensors): tf.Tensor =>
-    model.logits(parameters, inputs!, { positions: positions!, mask: mask!, rows: rows! })
+  const packing = ({ positions, mask, rows }: NamedTensors): Packing => ({
+    positions: positions!,
+    mask: mask!,
+    rows: rows!,
+  })
+  const logits = (parameters: NamedTensors, batch: NamedTensors): tf.Tensor =>
+    model.logits(parameters, batch.inputs!, packing(batch))
   return {
     parameters: model.parameters,
     frozen: model.frozen,
@@ -21,7 +26,9 @@ export function packedModel(model: SequenceModel, { tokens, targets }: { tokens:
       { name: 'weights', shape: [targets], dtype: 'float32' },
     ],
     tokens: () => tokens,
-    loss: (parameters, batch) => crossEntropy(logits(parameters, batch), batch.targets!, batch.weights),
+    loss: (parameters, batch) =>
+      model.packedLoss?.(parameters, batch, packing(batch)) ??
+      crossEntropy(logits(parameters, batch), batch.targets!, batch.weights),
     evaluate(parameters, batch) {
       const predicted = logits(parameters, batch)
       const isRight = tf.cast(tf.equal(tf.argMax(predicted, -1), batch.targets!), 'float32')

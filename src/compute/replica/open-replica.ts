@@ -3,6 +3,7 @@ import { systemClock } from '../../core/clock.ts'
 import { requireCombinable } from '../../core/combinations/conflicts.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
 import { threadShare } from '../../core/machine-share.ts'
+import type { WeightFormat } from '../decoder/weight-format.ts'
 import { type BackendName, isEager, type Precision, type TrainingGraph, type TrainingMemory } from '../engine/engine.ts'
 import { zeroBatch } from '../engine/zero-batch.ts'
 import type { Model } from '../models/model.ts'
@@ -12,6 +13,7 @@ import { type CompileGraphInit, compileGraph } from './compile-graph.ts'
 import { deviceReplica } from './device-replica.ts'
 import type { ExamplePacking } from './example-graph.ts'
 import { HostReplica } from './host-replica.ts'
+import { quantizedGraph } from './quantized-graph.ts'
 import { rehearse } from './rehearse.ts'
 import type { Replica } from './replica.ts'
 import { SharingGraph } from './sharing-graph.ts'
@@ -41,6 +43,8 @@ export interface OpenReplicaInit extends Pick<CompileGraphInit, 'plan'> {
   threads?: number
   /** Where batches hold examples of any length. */
   packing?: ExamplePacking | undefined
+  /** The forward pass sees the weights rounded to this format. @default as they are */
+  quantization?: WeightFormat | undefined
   /** Makes the gradients private. @default they are exact */
   protection?: Protection | undefined
 }
@@ -56,13 +60,17 @@ export async function openReplica(backend: BackendName, init: OpenReplicaInit): 
     gradientAveraging: init.averagesGradients === true,
     examples: init.packing !== undefined && !init.plan,
     someExperts: init.trains !== undefined,
+    quantization: init.quantization !== undefined,
     privacy: init.protection !== undefined,
   }
   requireCombinable({ ...used, [backend]: true }, { backend, precision: init.precision, trains: init.trains })
   if (backend === 'webgpu' && !init.protection && !init.plan) return await deviceReplica(backend, init.parameters, init)
-  const { model, layout, parameters, arena, microBatches, gradientClip, trains, threads, protection } = init
+  const { model, layout, parameters, arena, microBatches, gradientClip, trains, threads, protection, quantization } =
+    init
   const compileFor = async (memory: TrainingMemory, count = 1) => {
-    const open = () => compileGraph(model, memory, { ...init, backend, threads: count, clip: protection?.plan.clip })
+    const compileOn = (bound: TrainingMemory) =>
+      compileGraph(model, bound, { ...init, backend, threads: count, clip: protection?.plan.clip })
+    const open = () => (quantization ? quantizedGraph(model, quantization, memory, compileOn) : compileOn(memory))
     const mayUseGpu = backend !== 'cpu' && backend !== 'javascript'
     const graph = mayUseGpu
       ? await rehearse(backend, init.precision, async () => runOnce(await open(), init))

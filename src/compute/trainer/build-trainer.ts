@@ -70,7 +70,13 @@ async function buildOn(run: OpenRun, config: TrainerConfig, init: BuildTrainerIn
   const parameters = initialParameters(slice ?? model, layout, config.seed, arena)
   if (!order) {
     const cores = threads ?? (await threadShare())
-    return await partTrainer(run, config, { arena, parameters, clock: systemClock, threads: cores, signal: init.signal })
+    return await partTrainer(run, config, {
+      arena,
+      parameters,
+      clock: systemClock,
+      threads: cores,
+      signal: init.signal,
+    })
   }
   const replicaInit: OpenReplicaInit = {
     model,
@@ -82,6 +88,7 @@ async function buildOn(run: OpenRun, config: TrainerConfig, init: BuildTrainerIn
     optimizer: config.optimizer,
     gradientClip: config.gradientClip,
     averagesGradients: config.averagesGradients,
+    quantization: config.quantization,
     precision,
     trains: config.own.trains && trainedShards(layout, config.own.trains),
     feedback,

@@ -33,7 +33,8 @@ export async function requireTrainingMemory(
   const trained =
     trainingBytes(layout, config.optimizer) + (mixtureOf(config.model)?.feedback ? feedbackBytes(layout) : 0)
   requireMemory(trained, memory)
-  const state = trained + (data.lengths ? FLOAT * layout.length : 0)
+  const copies = (data.lengths ? 1 : 0) + (config.quantization ? 1 : 0)
+  const state = trained + copies * FLOAT * layout.length
   const available = Math.max(obtainable, memory ?? 0)
   const activations = hasActivations ? await estimateActivations(run, config, available - state) : 0
   const needed = state + activations

@@ -60,10 +60,9 @@ export async function openRun(config: TrainerConfig, { model: factory, ...cache 
 }
 
 /** Only the files tell that they hold examples, so the specification could not refuse them. */
-function requireSuitsExamples({ model, division, distillation }: TrainerConfig): void {
+function requireSuitsExamples({ model, division }: TrainerConfig): void {
   requireCombinable({
     examples: true,
-    teacher: distillation !== undefined,
     experts: expertsOf(model) !== undefined,
     mixture: mixtureOf(model) !== undefined,
     denseStages: division?.kind === 'stage' && model.kind !== 'adapter',

@@ -3,6 +3,7 @@ import type { ExpertData } from '../data/open-data.ts'
 import type { TokenizerConfig } from '../data/open-tokenizer.ts'
 import type { DataConfig } from '../data/registry.ts'
 import type { TextFormat } from '../data/text-format.ts'
+import type { WeightFormat } from '../decoder/weight-format.ts'
 import type { BackendChoice, Precision } from '../engine/engine.ts'
 import type { DistillationSettings } from '../models/distillation-settings.ts'
 import type { FrozenModels } from '../models/frozen-model.ts'
@@ -31,6 +32,8 @@ export interface TrainerConfig {
   division?: Division | undefined
   /** How the model learns from the teacher in `own.models`. @default it learns from the data alone */
   distillation?: DistillationSettings | undefined
+  /** The forward pass sees the weights rounded to this format. @default as they are */
+  quantization?: WeightFormat | undefined
   /** Whether peers average their gradients, which the backend must then hand out. @default false */
   averagesGradients?: boolean | undefined
   /** Batches of one evaluation. */

@@ -3,6 +3,7 @@ export const FEATURES = {
   lora: { name: 'LoRA', by: '`base` with `adapter`' },
   examples: { name: 'Examples and conversations', by: 'JSONL, JSON or CSV files with prompts and answers' },
   teacher: { name: 'Distillation', by: '`teacher`' },
+  quantization: { name: 'Quantization-aware training', by: '`quantization`' },
   experts: { name: 'Sequence experts', by: '`model.experts` of a `gpt`' },
   mixture: { name: 'Token mixture', by: '`model.experts` with `route: token`' },
   copies: { name: 'Expert copies', by: 'the default of a token mixture' },

@@ -7,6 +7,7 @@ const ROWS: readonly Feature[] = [
   'lora',
   'examples',
   'teacher',
+  'quantization',
   'experts',
   'mixture',
   'stages',

@@ -81,6 +81,23 @@ export const RULES: readonly Rule[] = [
     message: () => 'left out, as only a whole `gpt` or `llama` without `experts` can learn from one',
   },
   {
+    any: ['quantization'],
+    with: ['lora', 'experts', 'mixture', 'classifier', 'module', 'external', 'stages', 'slices'],
+    reason: 'It rounds a whole dense `gpt` or `llama`, as a GGUF file holds it.',
+    key: () => 'quantization',
+    message: () => 'left out, as only a whole `gpt` or `llama` without `experts` or a `base` trains with it',
+  },
+  {
+    any: ['quantization'],
+    with: ['webgpu', 'browser'],
+    reason: 'Weights are rounded in main memory, and these keep them on the device.',
+    code: 'BACKEND_UNAVAILABLE',
+    message: (_, other) =>
+      other === 'browser'
+        ? 'This swarm uses quantization-aware training, which a page does not support.'
+        : 'webgpu does not support quantization-aware training: pass --backend cpu or cuda',
+  },
+  {
     any: ['stages', 'slices'],
     with: ['webgpu', 'cuda', 'tensorflow', 'javascript'],
     reason: 'Split models run on the CPU.',
@@ -121,7 +138,7 @@ export const RULES: readonly Rule[] = [
   },
   {
     any: ['examples'],
-    with: ['teacher', 'experts', 'mixture', 'denseStages', 'slices', 'module'],
+    with: ['experts', 'mixture', 'denseStages', 'slices', 'module'],
     reason: 'These need windows of one length in which every token counts.',
     message: (_, other) =>
       `Examples and conversations cannot be trained with ${FEATURES[other].by}: leave that out, or train on plain text`,

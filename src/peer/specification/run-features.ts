@@ -7,12 +7,22 @@ interface Run {
   optimizer: { kind: string }
   averaging: { algorithm: string; secure?: boolean }
   teacher?: object | undefined
+  quantization?: string | undefined
   stages?: number | undefined
   slices?: number | undefined
 }
 
 /** The features that a run's specification asks for. */
-export function runFeatures({ model, data, optimizer, averaging, teacher, stages, slices }: Run): Features {
+export function runFeatures({
+  model,
+  data,
+  optimizer,
+  averaging,
+  teacher,
+  quantization,
+  stages,
+  slices,
+}: Run): Features {
   const mixture = mixtureOf(model)
   return {
     lora: model.kind === 'adapter',
@@ -24,6 +34,7 @@ export function runFeatures({ model, data, optimizer, averaging, teacher, stages
     copies: (mixture?.copyEvery ?? 0) > 0,
     feedback: mixture?.feedback === true,
     teacher: teacher !== undefined,
+    quantization: quantization !== undefined,
     stages: stages !== undefined,
     slices: slices !== undefined,
     images: data.kind === 'images',

@@ -57,7 +57,14 @@ const limits = z.strictObject({
   }),
 })
 
-const teacher = z.strictObject({ ...modelFileSettings, ...distillationSettings })
+const teacher = z.strictObject({
+  ...modelFileSettings,
+  ...distillationSettings,
+  template: z.boolean().optional().register(keyDocumentation, {
+    description:
+      "Encodes the data with the teacher's chat template and special tokens, as `murmur quantize --steps` does. Checkpoints do not keep them.",
+  }),
+})
 
 /** Length of a run that has neither `steps` nor `tokens`. */
 const DEFAULT_STEPS = 2000
@@ -87,6 +94,11 @@ export const specificationSchema = z
     teacher: teacher.optional().register(keyDocumentation, {
       description:
         'A larger model with the same tokens, from whose predictions a `gpt` or `llama` learns (docs/compression.md#distillation). `teacher: model.gguf` in short.',
+    }),
+    quantization: z.enum(['int8', 'int4']).optional().register(keyDocumentation, {
+      description:
+        'Quantization-aware training of a `gpt` or `llama`: training and validation see the weights as `murmur quantize --weights` will round them. Checkpoints stay float32.',
+      source: 'Jacob et al. 2018, arXiv:1712.05877',
     }),
     stages: z.int().min(2).max(64).optional().register(keyDocumentation, {
       description:

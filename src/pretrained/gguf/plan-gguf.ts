@@ -1,8 +1,7 @@
-import type { WeightFormat } from '../../compute/decoder/weight-format.ts'
 import { variationsOf } from '../../compute/models/llama-variations.ts'
 import { type BlockFormat, blockFormats, formatNumbers, losslessFormat } from '../../compute/weights/block-formats.ts'
 import { StoredRows } from '../../compute/weights/row-order.ts'
-import type { ParameterLayout } from '../../core/layout.ts'
+import { type GgufWeightFormat, tensorFormat } from '../../compute/weights/tensor-format.ts'
 import type { LanguageModel } from '../language-model.ts'
 import { type StoredArchitecture, storeArchitecture } from './architectures.ts'
 import { type DescribedTensor, encodeGgufHeader, type StoredValues } from './header-bytes.ts'
@@ -26,16 +25,8 @@ export interface PlannedTensor extends DescribedTensor {
   load?(): Promise<unknown>
 }
 
-/** Of the matrices between layers, of the embedding and the head, and the file's number for a model that has mostly such matrices. */
-const formats = {
-  float32: { matrix: formatNumbers.F32, table: formatNumbers.F32, fileType: 0 },
-  float16: { matrix: formatNumbers.F16, table: formatNumbers.F16, fileType: 1 },
-  int8: { matrix: formatNumbers.Q8_0, table: formatNumbers.Q8_0, fileType: 7 },
-  // Rounding the embedding or the head more costs more than its bytes save.
-  int4: { matrix: formatNumbers.Q4_0, table: formatNumbers.Q8_0, fileType: 2 },
-} as const
-
-export type GgufWeightFormat = WeightFormat | 'float16'
+/** The file's number for a model that has mostly such matrices. */
+const fileTypes = { float32: 0, float16: 1, int8: 7, int4: 2 } as const
 
 /**
  * Plans a GGUF file, which llama.cpp reads as well. Integers are for matrices, in blocks of 32, and have at least 8 bits in the embedding of
@@ -54,7 +45,7 @@ export async function planGguf(
   const tokens = await tokenMetadata(model, model.model.vocabulary, general)
   const metadata: StoredValues = {
     ...general,
-    'general.file_type': { type: 'uint32', value: formats[weights].fileType },
+    'general.file_type': { type: 'uint32', value: fileTypes[weights] },
     'general.quantization_version': { type: 'uint32', value: 2 },
     ...tokens.metadata,
   }
@@ -119,14 +110,14 @@ function planVectors(vectors: Vectors): PlannedTensor[] {
   })
 }
 
-function planTensors({ memory }: LanguageModel, stored: StoredModel, weights: Precision): PlannedTensor[] {
+function planTensors({ model, memory }: LanguageModel, stored: StoredModel, weights: Precision): PlannedTensor[] {
   return memory.layout.tensors.map(slot => {
     const { shape, offset, length } = slot
     const name = stored.nameOf(slot.name)
     const order = stored.orderOf(slot.name)
     const own = order.kind === 'transposed' ? shape.toReversed() : shape
     const values = memory.parameters.subarray(offset, offset + length)
-    const type = weights === 'lossless' ? losslessFormat(values) : formatFor(slot, name, weights, own.at(-1)!)
+    const type = weights === 'lossless' ? losslessFormat(values) : tensorFormat(model, slot.name, weights)
     const format = blockFormats[type]!
     return {
       name,
@@ -137,17 +128,4 @@ function planTensors({ memory }: LanguageModel, stored: StoredModel, weights: Pr
       rows: new StoredRows(order, own, values),
     }
   })
-}
-
-/** Rows must consist of whole blocks. */
-function formatFor(
-  { matrices }: ParameterLayout['tensors'][number],
-  name: string,
-  weights: GgufWeightFormat,
-  columns: number,
-): number {
-  const isTable = name === 'token_embd.weight' || name === 'output.weight'
-  if (matrices === undefined && !isTable) return formatNumbers.F32
-  const format = formats[weights][isTable ? 'table' : 'matrix']
-  return columns % blockFormats[format]!.values === 0 ? format : formatNumbers.F16
 }

@@ -24,6 +24,7 @@ test('docs/combinations.md is up to date', t => {
 const SETTINGS = {
   lora: { base: 'base.gguf', adapter: {} },
   teacher: { teacher: 'teacher.gguf' },
+  quantization: { quantization: 'int4' },
   experts: { model: { experts: 2 } },
   mixture: { model: { experts: 2, route: 'token' } },
   stages: { stages: 2 },
@@ -43,7 +44,17 @@ function pageAllows(row: Feature, column: Feature): boolean {
 }
 
 test('run.yaml and browsers accept exactly what the table says', t => {
-  for (const row of ['lora', 'teacher', 'experts', 'mixture', 'stages', 'slices', 'classifier', 'module'] as const) {
+  for (const row of [
+    'lora',
+    'teacher',
+    'quantization',
+    'experts',
+    'mixture',
+    'stages',
+    'slices',
+    'classifier',
+    'module',
+  ] as const) {
     for (const column of ['teacher', 'stages', 'slices', 'wholeAveraging'] as const) {
       const result = checkSpecification({ ...SETTINGS[row], ...SETTINGS[column] })
       t.is('specification' in result, pageAllows(row, column), `${row} with ${column}`)
@@ -68,7 +79,7 @@ test('a split model names the flag that it cannot follow', t => {
 })
 
 test('a backend that lacks a feature counts as unavailable, so that `auto` tries the next', t => {
-  for (const feature of ['privacy', 'someExperts']) {
+  for (const feature of ['privacy', 'someExperts', 'quantization']) {
     t.throws(() => requireCombinable({ [feature]: true, webgpu: true }), { code: 'BACKEND_UNAVAILABLE' })
     t.notThrows(() => requireCombinable({ [feature]: true, cpu: true }))
   }
@@ -85,7 +96,6 @@ test('examples are refused by what needs windows of text', async t => {
   const refusal = { code: 'USAGE', message: /^Examples and conversations cannot be trained with `/ }
   for (const config of [
     ...[SETTINGS.experts, SETTINGS.mixture, SETTINGS.module].map(settings => configOf(settings)),
-    configOf({}, { distillation: { share: 1 } }),
     configOf({}, { division: { kind: 'stage', count: 2 } }),
     configOf({}, { division: { kind: 'slice', count: 2 } }),
   ]) {

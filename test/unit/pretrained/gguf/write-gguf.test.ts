@@ -11,6 +11,8 @@ import { quantize } from '../../../../src/compute/decoder/weight-blocks.ts'
 import type { WeightFormat } from '../../../../src/compute/decoder/weight-format.ts'
 import { tensorOf } from '../../../../src/compute/models/model-memory.ts'
 import type { ModelConfig } from '../../../../src/compute/models/registry.ts'
+import { fakeQuantize } from '../../../../src/compute/weights/fake-quantize.ts'
+import { sharedFloats } from '../../../../src/core/parameters.ts'
 import { openGguf } from '../../../../src/pretrained/gguf/open-gguf.ts'
 import { planGguf } from '../../../../src/pretrained/gguf/plan-gguf.ts'
 import { writeGguf } from '../../../../src/pretrained/gguf/write-gguf.ts'
@@ -143,4 +145,21 @@ test('an interrupted file is removed', async t => {
     message: 'enough',
   })
   t.deepEqual(await readdir(path), [])
+})
+
+test('fake quantization gives the very values that the file holds', async t => {
+  // Rows of 48 values are no whole blocks, and those of 160 do not divide a chunk.
+  const odd = [48, 160].map((width): ModelConfig => ({ kind: 'gpt', ...sizes, layers: 1, width }))
+  for (const settings of [...Object.values(kinds), ...odd]) {
+    const model = await languageModel(settings)
+    const rounded = { ...model.memory, parameters: sharedFloats(model.memory.layout.length) }
+    for (const weights of ['int8', 'int4'] as const) {
+      fakeQuantize(model.model, weights, model.memory, rounded)
+      const { parameters } = (await reopened(t, model, weights)).memory
+      t.true(
+        parameters.every((value, i) => value === rounded.parameters[i]),
+        `${weights} ${JSON.stringify(settings)}`,
+      )
+    }
+  }
 })

@@ -1,0 +1,31 @@
+import type { WeightFormat } from '../decoder/weight-format.ts'
+import type { Model } from '../models/model.ts'
+import { blockFormats, formatNumbers } from './block-formats.ts'
+
+export type GgufWeightFormat = WeightFormat | 'float16'
+
+const { F32, F16, Q8_0, Q4_0 } = formatNumbers
+
+/** Of the matrices between layers, and of the token embedding and the head. */
+const formats = {
+  float32: { matrix: F32, table: F32 },
+  float16: { matrix: F16, table: F16 },
+  int8: { matrix: Q8_0, table: Q8_0 },
+  // Rounding the embedding or the head more costs more than its bytes save.
+  int4: { matrix: Q4_0, table: Q8_0 },
+} as const
+
+/** The number of the block format that holds a tensor of a `gpt` or `llama`, in a file and in quantization-aware training. */
+export function tensorFormat(
+  { parameters }: Pick<Model, 'parameters'>,
+  name: string,
+  weights: GgufWeightFormat,
+): number {
+  const index = parameters.findIndex(parameter => parameter.name === name)
+  const { shape, part, matrices, inputsAxis = 1 } = parameters[index]!
+  // Parameters are in data-flow order, so the token embedding is the first.
+  const isTable = index === 0 || (part === 'head' && shape.length === 2)
+  if (matrices === undefined && !isTable) return F32
+  const format = formats[weights][isTable ? 'table' : 'matrix']
+  return shape[inputsAxis]! % blockFormats[format]!.values === 0 ? format : F16
+}
