@@ -1,8 +1,12 @@
+import type { Example } from '../data/examples/encode-conversation.ts'
 import { withProbability } from '../generate/probabilities.ts'
 import type { Decoder } from './decoder.ts'
 
 /** Tokens whose logits are in memory at a time. */
 const PIECE = 64
+
+/** Tokens of a text, or an example, of which only the trained tokens are scored. */
+type ScoredSequence = Int32Array | Example
 
 /**
  * The mean loss of a model on texts, in nats per token: of each token after all before it.
@@ -11,25 +15,30 @@ const PIECE = 64
  */
 export async function sequenceLoss(
   decoder: Decoder,
-  sequences: readonly Int32Array[],
+  sequences: readonly ScoredSequence[],
   signal: AbortSignal,
   onProgress?: (done: number) => void,
 ): Promise<number> {
-  const total = sequences.reduce((sum, { length }) => sum + length - 1, 0)
+  const examples = sequences.map(asExample)
+  const total = examples.reduce((sum, { trained }) => sum + trained.slice(1).filter(Boolean).length, 0)
   let sum = 0
   let count = 0
-  for (const sequence of sequences) {
+  for (const { tokens: sequence, trained } of examples) {
     for (let done = 0; done < sequence.length - 1; done += PIECE) {
       signal.throwIfAborted()
-      const tokens = sequence.subarray(done, Math.min(done + PIECE, sequence.length - 1))
+      const tokens = Int32Array.from(sequence.slice(done, Math.min(done + PIECE, sequence.length - 1)))
       const logits = await decoder.run({ first: 0, lengths: [done], tokens, wanted: Int32Array.from(tokens.keys()) })
       for (const i of tokens.keys()) {
+        if (!trained[done + i + 1]) continue
         const row = logits.subarray(i * decoder.vocabulary, (i + 1) * decoder.vocabulary)
         sum -= withProbability(row, sequence[done + i + 1]!).logProbability
+        count++
       }
-      count += tokens.length
       onProgress?.(count / total)
     }
   }
   return sum / total
 }
+
+export const asExample = (sequence: ScoredSequence): Example =>
+  'trained' in sequence ? sequence : { tokens: [...sequence], trained: Array.from(sequence, () => true) }
