@@ -217,6 +217,7 @@ export class CachedGenerator implements TokenGenerator {
     const unread = tokens.length - logits.length / vocabulary
     for (const [i, token] of tokens.entries()) {
       if (place.user && place.user.reader.tokens[place.kept.length] !== token) return // a wrong guess, which is overwritten
+      if (place.user?.reader.isReady?.() === false) return // computed again in the next pass, so that nobody waits
       place.kept.push(token)
       if (!place.user || place.kept.length <= place.user.reader.wanted) continue
       const at = (i - unread) * vocabulary
