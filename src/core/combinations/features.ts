@@ -30,6 +30,7 @@ export const FEATURES = {
   javascript: { name: 'Eager JavaScript', by: '`--backend javascript`' },
   mixed: { name: 'Mixed precision', by: '`--precision mixed`' },
   microBatches: { name: 'Gradient accumulation', by: '`--micro-batches`' },
+  cpuShare: { name: 'Processor limit', by: '`--cpu-share`' },
 } as const
 
 export type Feature = keyof typeof FEATURES

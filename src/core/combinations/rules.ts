@@ -46,6 +46,12 @@ export const RULES: readonly Rule[] = [
       'one that averages parameters, such as local-sgd with `every: 1`: an external trainer does not hand out gradients',
   },
   {
+    any: ['cpuShare'],
+    with: ['stages', 'slices'],
+    reason: 'A part computes when other peers call it, and they would wait for its rests.',
+    message: (_, other) => `Expected --threads instead of --cpu-share, as the model is cut into ${other}`,
+  },
+  {
     any: ['feedback'],
     with: ['sgd'],
     reason: 'A feedback step is sized by the learning rate, which means something else for SGD.',
