@@ -128,7 +128,7 @@ def test_nan_never_leaves_a_peer():
     assert torch.equal(vector(healthy), before)
 
 
-def test_a_byzantine_peer_is_clipped_and_its_final_mean_refused():
+def test_a_byzantine_peer_is_clipped_then_refused():
     honest, byzantine = network(), network()
     before = vector(honest)
     settings = PATIENT | EAGER
@@ -136,10 +136,14 @@ def test_a_byzantine_peer_is_clipped_and_its_final_mean_refused():
         murmur_mesh.start(honest, None, settings=settings, evaluate=lambda: vector(honest).dist(before), **LOCAL) as a,
         murmur_mesh.join(byzantine, None, a.invitation, **LOCAL) as b,
     ):
-        shift(byzantine, 3)
-        until(lambda: a.exchanges >= 3, a, b)
+        shift(byzantine, 0.6)
+        until(lambda: a.exchanges > 0, a, b)
+        shift(byzantine, 10)
+        until(lambda: any(event["reason"] == "partner-refused" for event in events(a.directory, "warning")), a, b)
         close_all(a, b)
-    assert 0 < (vector(honest) - before).abs().max() < 0.15  # the mean is 1.5 away
+    first = next(event for event in events(a.directory, "exchange") if event["outcome"] == "ok")
+    assert 0 < first["weight"] < 0.1
+    assert 0 < (vector(honest) - before).abs().max() < 0.5  # the mean is 5.3 away
 
 
 @pytest.mark.parametrize("victim", [0, 1], ids=["founder", "joiner"])

@@ -52,8 +52,8 @@ interface Offered {
   step: number
 }
 
-/** Of a far partner. `unproven`: it cannot be tried now, does neither harm nor enough good, or does a little harm again. */
-type Verdict = 'fits' | 'harms' | 'unproven'
+/** Of a far partner. `unproven`: it cannot be tried now, does neither harm nor enough good, or does a little harm again. `untried`: this trainer runs no trials. */
+type Verdict = 'fits' | 'harms' | 'unproven' | 'untried'
 
 interface ShardTrust {
   radius: ClippingRadius
@@ -107,6 +107,8 @@ export class PartnerTrust {
       case 'harms':
         record.refuse(partner)
         return 0
+      case 'untried':
+        return clipped // no trial will ever let it in, so any less would keep the sides of a split swarm apart
       case 'unproven':
         return (clipped * FAR.radii * radius) / distance // the further away, the less it can move this peer
     }
@@ -146,7 +148,7 @@ export class PartnerTrust {
     this.#paid = Math.max(this.#paid, step - TRIALS.saved * TRIALS.every)
     if (this.#paid + TRIALS.every > step) return this.#failed.has(name) ? 'harms' : 'unproven'
     const trial = await tryOut?.(half, -GENTLE)
-    if (!trial) return distance > HOSTILE_SIZES * size ? 'harms' : 'unproven'
+    if (!trial) return distance > HOSTILE_SIZES * size ? 'harms' : 'untried'
     this.#failed.delete(name)
     const tolerance = accepted === ACCEPTED.related ? (trial.tolerance ?? 0) : 0
     const isAccepted = trial.after <= accepted * trial.before + tolerance
