@@ -1,5 +1,6 @@
 // Do three sites with disjoint Banking77 intents end with a model that knows all nine? Two of them are behind NAT.
-//   node experiments/banking77.ts <folder with train.csv and test.csv> <new output folder> <seed> [swarm] [pooled] [alone]
+//   node experiments/banking77.ts <folder with train.csv and test.csv> <new output folder> <seed> [swarm] [pooled] [alone] [-- <more flags of the run>]
+// In those flags, {intents} stands for the names of the nine intents.
 // The swarm needs root, iproute2 and nftables. Banking77 was collected and labelled by PolyAI (Casanueva et al. 2020, arXiv:2003.04807).
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -11,7 +12,9 @@ import { rawBytes } from '../src/core/raw-bytes.ts'
 import { sha256Of } from '../src/core/sha256.ts'
 import { openCheckpoint } from '../src/peer/checkpoint/open-checkpoint.ts'
 
-const [source, out, seed = '0', ...asked] = process.argv.slice(2)
+const end = process.argv.includes('--') ? process.argv.indexOf('--') : Infinity
+const [source, out, seed = '0', ...asked] = process.argv.slice(2, end)
+const flags = process.argv.slice(end + 1)
 if (!source || !out) throw new Error('Expected the folder of Banking77 and an output folder')
 const arms = asked.length > 0 ? asked : ['swarm', 'pooled', 'alone']
 const hosts = join(import.meta.dirname, '../test/support/hosts.sh')
@@ -51,6 +54,7 @@ const run = [
   '60',
   '--seed',
   seed,
+  ...flags.map(flag => flag.replace('{intents}', intents.join(' '))),
   '--set',
   'data.fields={prompt: text, completion: category}',
 ]

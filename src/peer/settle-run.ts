@@ -7,6 +7,7 @@ import type { TokeniseInit } from '../compute/data/tokenise.ts'
 import { createSchedule } from '../compute/optim/schedule.ts'
 import { openPartition } from '../compute/trainer/open-run.ts'
 import type { TrainerConfig } from '../compute/trainer/trainer-config.ts'
+import { MurmurError } from '../core/errors.ts'
 import { describeGguf } from '../pretrained/gguf/open-gguf.ts'
 import type { DescribedModel } from '../pretrained/load-model.ts'
 import { keptModel } from './model-files/kept-model.ts'
@@ -86,7 +87,11 @@ async function withContext(
 ): Promise<RunSpecification['model']> {
   if (model.kind !== 'adapter' || model.context > 0 || data.kind !== 'text' || !base) return model
   const { content } = await findTextFiles({ paths: paths ?? data.paths, directory: process.cwd() }, data)
-  return { ...model, context: Math.min(CONTEXT[content], Number(base.settings.context)) }
+  const { virtualTokens = 0 } = model
+  const longest = Number(base.settings.context)
+  if (virtualTokens < longest) return { ...model, context: Math.min(CONTEXT[content], longest - virtualTokens) }
+  const message = `Expected \`adapter.virtualTokens\` to be below ${longest}, the base's context, got ${virtualTokens}`
+  throw new MurmurError({ code: 'SPECIFICATION_INVALID', message })
 }
 
 /** Finds a wrong path or an unknown format before a base is downloaded. @throws MurmurError `CORPUS_MISSING`, `DATA_INVALID` */

@@ -2,6 +2,7 @@ import type { ChatTemplate } from '../compute/data/chat-template.ts'
 import type { Tokenizer } from '../compute/data/tokenizer.ts'
 import type { SequenceModel } from '../compute/models/model.ts'
 import type { ModelConfig } from '../compute/models/registry.ts'
+import type { SoftPrompt } from '../compute/models/soft-prompt.ts'
 import type { ParameterLayout } from '../core/layout.ts'
 
 /** A model that continues text, with all that an answer needs, wherever it came from. */
@@ -11,6 +12,8 @@ export interface LanguageModel {
   readonly settings: ModelConfig
   readonly model: SequenceModel
   readonly memory: { layout: ParameterLayout; parameters: Float32Array<SharedArrayBuffer> }
+  /** Goes in front of every sequence. `memory` is then the untuned base, and `model.context` what is left for text. */
+  readonly softPrompt?: SoftPrompt | undefined
   readonly tokenizer: Tokenizer
   readonly chat: ChatTemplate
   /** Tokens in front of a text that is no conversation: a chat template writes its own. */

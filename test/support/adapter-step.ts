@@ -9,6 +9,7 @@ import { identifyFiles } from '../../src/peer/identify-files.ts'
 import { measuringConfig } from '../../src/peer/measuring-config.ts'
 import { dataConfig } from '../../src/peer/settle-run.ts'
 import { parseSpecification } from '../../src/peer/specification/parse.ts'
+import type { RunSpecification } from '../../src/peer/specification/schema.ts'
 import type { PeftAdapter } from '../../src/pretrained/huggingface/write-peft.ts'
 import { relativeError } from './relative-error.ts'
 
@@ -26,6 +27,7 @@ export interface PeftStep {
 
 export interface AdapterStep extends Omit<PeftStep, 'gradients'>, Pick<PeftAdapter, 'settings' | 'state'> {
   gradient: Float32Array
+  specification: RunSpecification
 }
 
 /** One training step of a random adapter on four conversations, as a run makes it. @param folder for its data files */
@@ -34,11 +36,12 @@ export async function adapterStep(
   conversations: readonly object[],
   folder: string,
   compute: TrainerConfig['own']['compute'],
+  adapter: object = { rank: 2 },
 ): Promise<AdapterStep> {
   const files = { data: [join(folder, 'train.jsonl')], validation: [join(folder, 'validation.jsonl')] }
   writeFileSync(files.data[0]!, conversations.map(messages => JSON.stringify({ messages })).join('\n'))
   writeFileSync(files.validation[0]!, JSON.stringify({ messages: conversations[0] }).replace('?', ' today?'))
-  const given = parseSpecification(JSON.stringify({ base, adapter: { rank: 2 }, steps: 1 }))
+  const given = parseSpecification(JSON.stringify({ base, adapter, steps: 1 }))
   const specification = await identifyFiles(given, '.', signal, files)
   const forData = await dataConfig(specification, files)
   const run = { specification, partition: 0, tokenizerContent: forData.own.tokenizerContent }
@@ -65,7 +68,8 @@ export async function adapterStep(
   return {
     ...found,
     examples,
-    settings: { rank: 2, alpha: 16, targets: [], context: 1 },
+    specification,
+    settings: specification.model as PeftAdapter['settings'],
     state: { tensors, parameters },
   }
 }

@@ -17,8 +17,11 @@ import { processFolder } from './tiny-text.ts'
 /** Two chunks of the head and a shorter third. */
 const VOCABULARY = 3200
 
-/** A LoRA model on a random base whose weights are in a file. */
-export async function adaptedOnDisk(settings: object): Promise<{ model: BlockwiseModel; path: string }> {
+/** An adapter on a random base whose weights are in a file. */
+export async function adaptedOnDisk(
+  settings: object,
+  adapter: object = { rank: 2 },
+): Promise<{ model: BlockwiseModel; path: string }> {
   const sizes = { kind: 'llama', layers: 3, width: 16, heads: 4, context: 32 }
   const { model, memory } = await randomLanguageModel(createModel.settings.parse({ ...sizes, ...settings }), VOCABULARY)
   const path = join(mkdtempSync(join(processFolder(), 'base-')), 'weights')
@@ -29,7 +32,7 @@ export async function adaptedOnDisk(settings: object): Promise<{ model: Blockwis
   ])
   const base = { model, memory: new BaseWeights(memory.layout, Object.fromEntries(tensors)) }
   const init = { data: { kind: 'text', vocabulary: VOCABULARY }, seed: 0, file: '', base } as const
-  return { model: adapterModel({ rank: 2, context: model.context })(init) as BlockwiseModel, path }
+  return { model: adapterModel({ context: model.context, ...adapter })(init) as BlockwiseModel, path }
 }
 
 const tokens = (length: number): number[] => Array.from({ length }, (_, i) => (i * i * 977 + length) % VOCABULARY)

@@ -29,7 +29,7 @@ export function addExport(program: Command, run: Runner): void {
     .option('--batch <n>', 'Fix the batch size of the ONNX graph (default: any)', integer(1))
     .option('--context <n>', "Set the sequence length of the ONNX graph (default: the model's context)", integer(1))
     .option('--huggingface <folder>', 'Write a model for Hugging Face transformers')
-    .option('--peft <folder>', "Write only the LoRA adapter, for PEFT; needs none of the base's weights")
+    .option('--peft <folder>', "Write only the LoRA adapter or soft prompt, for PEFT; needs none of the base's weights")
     .option('--gguf <file>', 'Write a model for llama.cpp and Ollama')
     .addOption(
       new Option('--weights <format>', 'Precision of the GGUF file (default: float16)').choices([

@@ -11,6 +11,7 @@ import { describeBase } from '../../peer/model-files/kept-model.ts'
 import { describeForeignModel } from '../../pretrained/foreign-model.ts'
 import type { LanguageModel } from '../../pretrained/language-model.ts'
 import { createDescribed, loadModel } from '../../pretrained/load-model.ts'
+import { softPromptRefusal } from '../../pretrained/refuse-soft-prompt.ts'
 import type { CommandContext } from '../command.ts'
 import { connect } from '../connect.ts'
 import { type WrittenGguf, writeGgufModel } from './write-gguf-model.ts'
@@ -47,6 +48,9 @@ export async function exportModel(context: CommandContext, path: string, options
     return { checkpoint: path, ...(await writeLanguageModel(context, await loadModel(pretrained), options)) }
   }
   const opened = await wholeCheckpoint(context, path, options)
+  const { model } = opened.specification
+  const merged = (['onnx', 'huggingface', 'gguf'] as const).find(name => options[name] !== undefined)
+  if (merged && model.kind === 'adapter' && model.virtualTokens) throw softPromptRefusal(`--${merged}`)
   const peft = options.peft === undefined ? undefined : await writeAdapter(opened, options.peft, context.signal)
   const onnx = options.onnx === undefined ? undefined : await writeOnnx(opened, options.onnx, options)
   const exported = { checkpoint: opened.path, step: opened.state.step, onnx, peft }

@@ -1,5 +1,6 @@
 import { dirname, join } from 'node:path'
 import { tokenizerJson } from '../../compute/data/open-tokenizer.ts'
+import { describeLlama } from '../../compute/models/describe-llama.ts'
 import { MurmurError } from '../../core/errors.ts'
 import type { OpenedCheckpoint } from '../../peer/checkpoint/open-checkpoint.ts'
 import { readSources } from '../../peer/model-files/model-sources.ts'
@@ -33,7 +34,7 @@ export async function writeModelFolder(
   return [...files, ...(await writeAdapterFolder(join(folder, 'adapter'), model, checkpoint, signal))]
 }
 
-/** Writes a LoRA run's adapter for PEFT. @returns the paths written @throws MurmurError `USAGE` for another run */
+/** Writes a run's adapter for PEFT. @returns the paths written @throws MurmurError `USAGE` for another run */
 export async function writeAdapterFolder(
   folder: string,
   model: Omit<LanguageModel, 'memory'>,
@@ -49,8 +50,12 @@ export async function writeAdapterFolder(
     settings,
     state: checkpoint.state,
     kind: model.settings.kind === 'gpt' ? 'gpt' : 'llama',
+    embeddingScale:
+      model.settings.kind === 'llama'
+        ? describeLlama(model.settings, model.model.vocabulary).embeddings.scale
+        : undefined,
     base: await baseOf(checkpoint),
-    tokenizer: tokenizerFiles(tokenizer, model, model.model.context),
+    tokenizer: tokenizerFiles(tokenizer, model, model.model.context - (settings.virtualTokens ?? 0)),
   } as const
   return await writePeft(folder, adapter, signal)
 }

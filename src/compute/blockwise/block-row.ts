@@ -12,6 +12,7 @@ import { Scratch } from '../weights/scratch.ts'
 import { Programs } from './programs.ts'
 import {
   denseWeights,
+  inputName,
   isEmbedding,
   type PassShape,
   signatureOf,
@@ -75,19 +76,23 @@ export class BlockRow {
   ): Promise<Float32Array> {
     const { weights, recomputes } = this.#c.plan
     const first = this.#parts[0]!
-    const length = inputs!.length * (isEmbedding(first) ? widthOf(first) : 1)
-    const traced = await this.#trace({ rows, time: length / widthOf(first) / rows, packed: mask !== undefined })
+    const given = inputs!.length * (isEmbedding(first) ? widthOf(first) : 1)
+    const length = given + rows * (first.virtualTokens ?? 0) * widthOf(first)
+    const traced = await this.#trace({ rows, time: given / widthOf(first) / rows, packed: mask !== undefined })
     const saved = tape?.scratch.floats(traced.flatMap(({ kept }) => [length, ...(recomputes ? [] : kept.values())]))
     const streams = this.#streams.floats([length, length])
     const steps = this.#parts.map(
       (part, i): Step => ({
         part,
         traced: traced[i]!,
-        inputs: { inputs: saved?.shift() ?? streams[i % 2]!, ...(mask && { positions: positions!, mask }) },
+        inputs: {
+          [inputName(part)]: (saved?.shift() ?? streams[i % 2]!).subarray(0, i === 0 ? given : length),
+          ...(mask && { positions: positions!, mask }),
+        },
         kept: saved && !recomputes ? named(traced[i]!.kept.keys(), saved.splice(0, traced[i]!.kept.size)) : undefined,
       }),
     )
-    const start = steps[0]!.inputs.inputs as Float32Array
+    const start = steps[0]!.inputs[inputName(first)] as Float32Array
     if (isEmbedding(first)) weights.gather(first.base.parameters[0]!.name, inputs!, start)
     else start.set(inputs!)
     const output = streams[steps.length % 2]!

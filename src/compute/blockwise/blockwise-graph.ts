@@ -18,6 +18,14 @@ export function rowsPerPass(batchSize: number, context: number): number {
   return rows
 }
 
+/** Tells the head where the targets are in a residual stream whose sequences each begin with a soft prompt. */
+function behindPrompt(pass: Batch, context: number, virtualTokens: number): Batch {
+  const rows =
+    pass.rows?.map(row => row + virtualTokens) ??
+    pass.targets!.map((_, i) => i + virtualTokens * (1 + Math.floor(i / context)))
+  return { ...pass, rows }
+}
+
 /**
  * A training graph that computes an adapted model block by block. A batch has any number of windows of text, or is one row of packed
  * examples of any length.
@@ -32,11 +40,13 @@ export async function blockwiseGraph(
   const row = new BlockRow(components, parts.slice(0, -1))
   const head = new ChunkedHead(components, parts.at(-1)!)
   const orthogonalizers = new Orthogonalizers(engine)
+  const { virtualTokens } = parts[0]!
   const tape = new Tape()
   const divide = (batch: Batch): { rows: number; passes: Batch[] } => {
     const count = batch.mask ? 1 : batch.inputs!.length / context
     const rows = rowsPerPass(count, context)
-    return { rows, passes: microBatches(batch, count / rows) }
+    const passes = microBatches(batch, count / rows)
+    return { rows, passes: virtualTokens ? passes.map(pass => behindPrompt(pass, context, virtualTokens)) : passes }
   }
   return {
     backend: engine.backend,

@@ -72,7 +72,7 @@ async function activationNeeds({
   shapes,
   tapes,
 }: Workload): Promise<Pick<MemoryNeeds, 'working' | 'activations'>> {
-  const tokens = shapes.map(({ rows, time }) => rows * time)
+  const tokens = shapes.map(({ rows, time }) => rows * (time + (parts[0]!.virtualTokens ?? 0)))
   const count = Math.max(...tokens)
   const shape = shapes[tokens.indexOf(count)]!
   const width = widthOf(parts[0]!)

@@ -1,4 +1,4 @@
-import { range, reshape } from '@tensorflow/tfjs-core'
+import { range, reshape, type Tensor } from '@tensorflow/tfjs-core'
 import { layoutParameters, type ParameterLayout } from '../../core/layout.ts'
 import { type Graph, sizeOf } from '../engine/graph.ts'
 import { type OptimizeInit, optimize } from '../engine/optimize.ts'
@@ -22,7 +22,7 @@ export interface PassShape {
 /** The graphs of a part, which also serve all others of its signature. Frozen weights are inputs, like those of a batch. */
 export interface TracedPart {
   forward: Graph
-  /** Adds to the adapter's gradients. The embedding has none. */
+  /** Adds to the adapter's gradients. The embedding has none, but for a soft prompt. */
   backward?: Graph
   /** Lengths of the activations that the backward pass reads, by name. */
   kept: ReadonlyMap<string, number>
@@ -43,17 +43,19 @@ export const widthOf = (part: AdaptedPart): number =>
 export const denseWeights = (part: AdaptedPart): AdaptedPart['parameters'] =>
   part.base.parameters.slice(isEmbedding(part) ? 1 : 0)
 
-/** `inputs` is [rows, time, width]; for the embedding, these are the tokens' rows of its table. */
+/** A block takes the residual stream. The embedding takes the tokens' rows in place of its table, and they need no gradient. */
+export const inputName = (part: AdaptedPart): string => (isEmbedding(part) ? part.base.parameters[0]!.name : 'inputs')
+
 export async function tracePart(part: AdaptedPart, shape: PassShape, init: OptimizeInit): Promise<TracedPart> {
   const { rows, time, packed } = shape
-  const stream = [rows, time, widthOf(part)]
+  const stream = [rows, (part.virtualTokens ?? 0) + time, widthOf(part)]
   const weights = denseWeights(part).map(({ name, shape }): InputSpec => ({ name, shape, dtype: 'float32' }))
   const packing: InputSpec[] = [
     { name: 'positions', shape: [time], dtype: 'int32' },
     { name: 'mask', shape: [time, time], dtype: 'float32' },
   ]
   const inputs: InputSpec[] = [
-    { name: 'inputs', shape: stream, dtype: 'float32' },
+    { name: inputName(part), shape: isEmbedding(part) ? [rows * time, widthOf(part)] : stream, dtype: 'float32' },
     ...weights,
     ...(packed ? packing : []),
   ]
@@ -61,21 +63,17 @@ export async function tracePart(part: AdaptedPart, shape: PassShape, init: Optim
     mask && { positions: positions!, mask, rows: range(0, time, 1, 'int32') }
   const adapter = layoutParameters(part.parameters.map(parameter => ({ ...parameter, part: part.name })))
   const names = { weights: weights.map(({ name }) => name), adapter }
-  if (isEmbedding(part)) {
-    const forward = await traceOrSurvey(inputs.map(batchInput), tensors => {
-      const batch = batchOf(tensors, inputs)
-      const table = { [part.base.parameters[0]!.name]: reshape(batch.inputs!, [rows * time, -1]) }
-      const tokens = reshape(range(0, rows * time, 1, 'int32'), [rows, time])
-      return { [OUTPUT]: part.run({ ...batch, ...table }, tokens, undefined, packingOf(batch)) }
-    })
+  const run = (trained: NamedTensors, batch: NamedTensors): Tensor => {
+    const input = batch.inputs ?? reshape(range(0, rows * time, 1, 'int32'), [rows, time])
+    return part.run({ ...batch, ...trained }, input, undefined, packingOf(batch))
+  }
+  if (isEmbedding(part) && adapter.length === 0) {
+    const forward = await traceOrSurvey(inputs.map(batchInput), tensors => ({
+      [OUTPUT]: run({}, batchOf(tensors, inputs)),
+    }))
     return { ...names, forward: optimize(forward, init), kept: new Map() }
   }
-  const joint = await jointGraph({
-    layout: adapter,
-    inputs,
-    outputShape: stream,
-    run: (trained, batch) => part.run({ ...batch, ...trained }, batch.inputs!, undefined, packingOf(batch)),
-  })
+  const joint = await jointGraph({ layout: adapter, inputs, outputShape: stream, run })
   // The results of norms, RoPE and gates, and the tiles of attention.
   const keeps = time < LONG_SEQUENCE ? ['Mul', 'Add', 'Slice', 'Sigmoid'] : []
   const { forward, backward, kept } = splitGraph(optimize(joint, init), OUTPUT, OUTPUT_GRADIENT, keeps)

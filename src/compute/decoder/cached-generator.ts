@@ -7,6 +7,7 @@ import type { GeneratedToken, GenerationInit, ReviewedToken, TokenGenerator } fr
 import type { TokenReader } from '../generate/token-reader.ts'
 import type { Decoder } from './decoder.ts'
 import type { PairedPasses } from './paired-passes.ts'
+import { promptedReader } from './prompted-reader.ts'
 
 /** Tokens of a prompt that are computed at once: fewer while other sequences wait for their next token. */
 const PIECE = { alone: 512, shared: 64 }
@@ -54,7 +55,7 @@ export class CachedGenerator implements TokenGenerator {
   constructor(decoder: Decoder, symbols: number, pairs?: PairedPasses) {
     this.#pairs = pairs
     this.#decoder = decoder
-    this.#limits = { context: decoder.context, symbols }
+    this.#limits = { context: decoder.textContext, symbols }
     this.#places = Array.from({ length: decoder.sequences }, (_, index) => ({
       ...{ index, kept: [], version: 0, adapter: undefined, served: 0 },
     }))
@@ -92,11 +93,11 @@ export class CachedGenerator implements TokenGenerator {
   }
 
   async *#read<T>(reader: TokenReader<T>, adapter: string | undefined, signal: AbortSignal): AsyncGenerator<T> {
-    if (adapter !== undefined) this.#decoder.requireAdapter(adapter)
+    const prompted = promptedReader(reader, this.#decoder.softPromptOf(adapter)?.virtualTokens ?? 0)
     if (reader.isComplete) return
     let request: Request
     const start = (output: ReadableStreamDefaultController<T>) => {
-      request = { reader, adapter, output, echo: new Echo(reader.tokens) }
+      request = { reader: prompted, adapter, output, echo: new Echo(reader.tokens) }
       this.#waiting.add(request)
       this.#working ??= this.#work()
     }
@@ -187,7 +188,7 @@ export class CachedGenerator implements TokenGenerator {
   /** Computes the next token of the only sequence, and the one after it if the text seems to repeat itself. */
   async #computeWithNext(place: Place & { user: Request }, pairs: PairedPasses): Promise<void> {
     const tokens = missing(place)
-    const guess = place.kept.length + 2 <= this.context ? place.user.echo.next() : undefined
+    const guess = place.kept.length + 2 <= this.#decoder.context ? place.user.echo.next() : undefined
     if (guess && pairs.pays(guess.chance)) tokens.push(guess.token)
     this.#keep(place, tokens, await pairs.run(place.index, place.kept.length, tokens))
   }
@@ -201,7 +202,7 @@ export class CachedGenerator implements TokenGenerator {
     const first = places[0]!.index
     const row = this.#places.slice(first, places.at(-1)!.index + 1)
     // The places between are computed too. What is written behind their tokens is overwritten later.
-    for (const { kept } of row) kept.length = Math.min(kept.length, this.context - added)
+    for (const { kept } of row) kept.length = Math.min(kept.length, this.#decoder.context - added)
     const all = new Int32Array(row.length * added)
     for (const [i, { index }] of places.entries()) all.set(tokens[i]!, (index - first) * added)
     const wanted = Int32Array.from(all.slice(0, added).keys()).subarray(Math.min(from, added - 1))

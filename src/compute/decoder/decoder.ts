@@ -1,7 +1,8 @@
 import { MurmurError } from '../../core/errors.ts'
 import type { LentBlocks } from '../../core/lent-blocks.ts'
-import type { AdapterChanges } from '../models/adapter-changes.ts'
+import { type Adapter, isSoftPrompt } from '../models/adapter-changes.ts'
 import type { ModelMemory } from '../models/model-memory.ts'
+import type { SoftPrompt } from '../models/soft-prompt.ts'
 import { BlockSession } from './block-session.ts'
 import { Embedding } from './embedding.ts'
 import { type Network, weightBytes } from './network.ts'
@@ -19,13 +20,19 @@ export interface DecoderInit {
   sequences?: number | undefined
   /** Longest sequence, in tokens. @default the network's */
   context?: number | undefined
-  /** By name: what a sequence can have added to the matrices of these blocks. @default none */
-  adapters?: ReadonlyMap<string, AdapterChanges> | undefined
+  /** By name: what a sequence can have added to the matrices of these blocks, or put in front of it. @default none */
+  adapters?: ReadonlyMap<string, Adapter> | undefined
+  /** That of sequences without one of `adapters`. @default none */
+  softPrompt?: SoftPrompt | undefined
   /** Computes the blocks before these. @default there are none */
   before?: LentBlocks | undefined
   /** Bytes of quantized weights in one ONNX model, which must stay below 2 GiB. @default 512 MiB */
   sessionBytes?: number
 }
+
+/** The part of a decoder's context that is kept free for its longest soft prompt. */
+export const reservedTokens = ({ adapters, softPrompt }: Pick<DecoderInit, 'adapters' | 'softPrompt'>): number =>
+  Math.max(0, ...[softPrompt, ...(adapters?.values() ?? [])].filter(isSoftPrompt).map(each => each.virtualTokens))
 
 /** New tokens for some sequences, as many for each. */
 export interface DecoderStep {
@@ -42,6 +49,8 @@ export interface DecoderStep {
 /** Computes the logits that follow new tokens of kept sequences. */
 export class Decoder {
   readonly context: number
+  /** The context that soft prompts leave for text. */
+  readonly textContext: number
   readonly vocabulary: number
   readonly sequences: number
   readonly #width: number
@@ -50,23 +59,30 @@ export class Decoder {
   /** In order. The last one has the head. */
   readonly #sessions: readonly BlockSession[]
   readonly #adapters: DecoderInit['adapters']
+  readonly #softPrompt: SoftPrompt | undefined
+  /** The name of each sequence's adapter. */
+  readonly #adapted: (string | undefined)[] = []
 
   private constructor(init: DecoderInit, sessions: readonly BlockSession[]) {
     const { network, memory, weights = 'float32', sequences = 1, context = network.context, before } = init
     this.context = context
+    this.textContext = context - reservedTokens(init)
     this.vocabulary = network.vocabulary
     this.sequences = sequences
     this.#width = network.width
     this.#embedding = new Embedding(network, memory, weights === 'float32')
     this.#before = before
     this.#adapters = init.adapters
+    this.#softPrompt = init.softPrompt
     this.#sessions = sessions
   }
 
   /** @throws MurmurError `BACKEND_UNAVAILABLE` */
   static async open(init: DecoderInit): Promise<Decoder> {
     const { network, weights = 'float32', threads = 1, sequences = 1, context = network.context, adapters } = init
-    const ranks = Array.from(adapters?.values() ?? [], changes => [...changes.values()].map(({ rank }) => rank)).flat()
+    const ranks = [...(adapters?.values() ?? [])].flatMap(each =>
+      isSoftPrompt(each) ? [] : Array.from(each.values(), ({ rank }) => rank),
+    )
     const own = { weights, threads, sequences, context, adapterRank: Math.max(0, ...ranks) } as const
     const parts = weights === 'float32' ? [network] : cutNetwork(network, weights, init.sessionBytes ?? 2 ** 29)
     const sessions: BlockSession[] = []
@@ -85,7 +101,7 @@ export class Decoder {
       const message = `Expected a sequence of at most ${this.context} tokens, got ${longest}`
       throw new MurmurError({ code: 'USAGE', message, details: { context: this.context, length: longest } })
     }
-    const embedded = this.#embed(tokens, lengths)
+    const embedded = this.#embed({ first, lengths, tokens })
     let states = (await this.#before?.run({ first, lengths, states: embedded })) ?? embedded
     for (const session of this.#sessions.slice(0, -1)) states = await session.run({ first, lengths, states })
     return await this.#sessions.at(-1)!.run({ first, lengths, states }, wanted ?? Int32Array.of(added - 1))
@@ -96,12 +112,19 @@ export class Decoder {
    * @param name undefined for the model without one
    */
   adapt(sequence: number, name: string | undefined): void {
-    const changes = name === undefined ? undefined : this.requireAdapter(name)
-    for (const session of this.#sessions) session.adapt(sequence, changes)
+    const adapter = name === undefined ? undefined : this.requireAdapter(name)
+    for (const session of this.#sessions) session.adapt(sequence, isSoftPrompt(adapter) ? undefined : adapter)
+    this.#adapted[sequence] = name
+  }
+
+  /** A sequence with this adapter must begin with a placeholder for each virtual token. @throws MurmurError see `requireAdapter` */
+  softPromptOf(name: string | undefined): SoftPrompt | undefined {
+    const adapter = name === undefined ? this.#softPrompt : this.requireAdapter(name)
+    return isSoftPrompt(adapter) ? adapter : undefined
   }
 
   /** @throws MurmurError `USAGE` if there is none of that name */
-  requireAdapter(name: string): AdapterChanges {
+  requireAdapter(name: string): Adapter {
     const changes = this.#adapters?.get(name)
     if (changes) return changes
     throw new MurmurError({ code: 'USAGE', message: `The model has no adapter ${name}`, details: { name } })
@@ -111,13 +134,15 @@ export class Decoder {
     for (const session of this.#sessions) await session.close()
   }
 
-  #embed(tokens: Int32Array, lengths: readonly number[]): Float32Array {
+  #embed({ first, lengths, tokens }: DecoderStep): Float32Array {
     const width = this.#width
     const added = tokens.length / lengths.length
     const embedded = new Float32Array(tokens.length * width)
     for (const [i, token] of tokens.entries()) {
-      const position = lengths[Math.floor(i / added)]! + (i % added)
-      this.#embedding.write(token, position, embedded.subarray(i * width, (i + 1) * width))
+      const sequence = Math.floor(i / added)
+      const prompt = this.softPromptOf(this.#adapted[first + sequence])
+      const position = lengths[sequence]! + (i % added)
+      this.#embedding.write(token, position, embedded.subarray(i * width, (i + 1) * width), prompt)
     }
     return embedded
   }

@@ -1,4 +1,5 @@
 import { type ModelMemory, tensorOf } from '../models/model-memory.ts'
+import type { SoftPrompt } from '../models/soft-prompt.ts'
 import type { Network } from './network.ts'
 
 /** Looks up the vectors of tokens, so that the table is neither copied into the runtime nor rounded to blocks. */
@@ -18,10 +19,11 @@ export class Embedding {
     this.#positions = isLive ? learned : learned?.slice()
   }
 
-  /** Writes the vector of a token at a position. */
-  write(token: number, position: number, into: Float32Array): void {
+  /** Writes the vector of a token at a position. A soft prompt takes the place of the first tokens. */
+  write(token: number, position: number, into: Float32Array, prompt?: SoftPrompt): void {
     const width = this.#width
-    into.set(this.#tokens.subarray(token * width, (token + 1) * width))
+    const [table, row] = prompt && position < prompt.virtualTokens ? [prompt.values, position] : [this.#tokens, token]
+    into.set(table.subarray(row * width, (row + 1) * width))
     if (this.#scale !== 1) for (let i = 0; i < width; i++) into[i]! *= this.#scale
     if (!this.#positions) return
     for (let i = 0; i < width; i++) into[i]! += this.#positions[position * width + i]!

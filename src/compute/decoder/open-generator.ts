@@ -2,12 +2,14 @@ import { MurmurError } from '../../core/errors.ts'
 import { obtainableMemory } from '../../core/free-memory.ts'
 import type { Tokenizer } from '../data/tokenizer.ts'
 import { type CreateEngineInit, createEngine } from '../engine/create-engine.ts'
+import type { Engine, InferenceGraph } from '../engine/engine.ts'
 import type { TokenGenerator } from '../generate/token-generator.ts'
 import { WindowGenerator } from '../generate/window-generator.ts'
 import type { SequenceModel } from '../models/model.ts'
 import type { ModelMemory } from '../models/model-memory.ts'
 import type { ModelConfig } from '../models/registry.ts'
-import type { DecoderInit } from './decoder.ts'
+import { promptedParts, SOFT_PROMPT, type SoftPrompt } from '../models/soft-prompt.ts'
+import { type DecoderInit, reservedTokens } from './decoder.ts'
 import { defaultContext } from './network.ts'
 import { networkOf } from './network-of.ts'
 import type { WeightFormat } from './weight-format.ts'
@@ -19,6 +21,7 @@ export interface WritingModel {
   model: SequenceModel
   memory: ModelMemory
   tokenizer: Pick<Tokenizer, 'vocabulary'>
+  softPrompt?: SoftPrompt | undefined
 }
 
 export interface OpenGeneratorInit extends CreateEngineInit, Pick<DecoderInit, 'sequences' | 'context' | 'adapters'> {
@@ -33,27 +36,55 @@ export interface OpenGeneratorInit extends CreateEngineInit, Pick<DecoderInit, '
  *   `BACKEND_UNAVAILABLE`
  */
 export async function openGenerator(writing: WritingModel, init: OpenGeneratorInit): Promise<TokenGenerator> {
-  const { settings, model, memory } = writing
+  const { settings, model, memory, softPrompt } = writing
   const { vocabulary: symbols } = writing.tokenizer
-  const { backend = 'cpu', threads, weights, sequences, context = model.context, adapters, signal } = init
-  requireContext(context, model.context)
+  const { backend = 'cpu', threads, weights, sequences, adapters, signal } = init
+  const longest = model.context - reservedTokens({ adapters })
+  const { context = longest } = init
+  requireContext(context, longest)
   const network = backend === 'auto' || backend === 'cpu' ? networkOf(settings, model.vocabulary) : undefined
   if (network) {
     const fitting = init.context ?? defaultContext(network, obtainableMemory() / (sequences ?? 1))
-    const decoder = { network, memory, weights: weights ?? 'int8', threads, sequences, context: fitting, adapters }
+    const whole = Math.min(fitting, longest) + reservedTokens({ adapters, softPrompt })
+    const decoder = {
+      network,
+      memory,
+      weights: weights ?? 'int8',
+      threads,
+      sequences,
+      context: whole,
+      adapters,
+      softPrompt,
+    }
     return await WorkerGenerator.open({ decoder, symbols }, signal)
   }
   if (weights !== undefined && weights !== 'float32') {
     throw usage(`Expected float32 weights for this model on the backend ${backend}, got ${weights}`)
   }
   if (adapters && adapters.size > 0) throw usage(`Expected no adapters for this model on the backend ${backend}`)
-  const engine = await createEngine(init)
+  return new WindowGenerator(await windowGraph(await createEngine(init), writing, context), { context, symbols })
+}
+
+/** A soft prompt is an input, so that the graph follows its changes. */
+async function windowGraph(
+  engine: Engine,
+  { model, memory, softPrompt }: WritingModel,
+  context: number,
+): Promise<InferenceGraph> {
+  const tokens = { name: 'inputs', shape: [1, context], dtype: 'int32' } as const
+  if (!softPrompt) return await engine.compileInference((p, batch) => model.logits(p, batch.inputs!), [tokens], memory)
+  const { virtualTokens, values } = softPrompt
+  const parts = promptedParts(model.parts!, virtualTokens)
   const graph = await engine.compileInference(
-    (parameters, batch) => model.logits(parameters, batch.inputs!),
-    [{ name: 'inputs', shape: [1, context], dtype: 'int32' }],
+    (p, batch) => parts.reduce((x, part) => part.run({ ...p, ...batch }, x), batch.inputs!),
+    [tokens, { name: SOFT_PROMPT, shape: [virtualTokens, values.length / virtualTokens], dtype: 'float32' }],
     memory,
   )
-  return new WindowGenerator(graph, { context, symbols })
+  return {
+    ...graph,
+    run: batch => graph.run({ ...batch, [SOFT_PROMPT]: values.slice() }),
+    release: () => graph.release(),
+  }
 }
 
 /** @throws MurmurError `USAGE` for a longer context than the model's */

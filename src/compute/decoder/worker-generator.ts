@@ -2,6 +2,7 @@ import { MessageChannel, type Worker } from 'node:worker_threads'
 import { errorFromData } from '../../core/errors.ts'
 import { pushed } from '../../core/pushed.ts'
 import type { GeneratedToken, GenerationInit, ReviewedToken, TokenGenerator } from '../generate/token-generator.ts'
+import { reservedTokens } from './decoder.ts'
 import { endThread, openThread, threadEnded } from './thread.ts'
 import type { DecoderPart, DecoderQuestion, DecoderReply, DecoderRequest, OpenDecoder } from './worker-protocol.ts'
 
@@ -18,7 +19,7 @@ export class WorkerGenerator implements TokenGenerator {
   /** @throws MurmurError `BACKEND_UNAVAILABLE`; the signal's reason */
   static async open(open: OpenDecoder, signal?: AbortSignal): Promise<WorkerGenerator> {
     const { network, context = network.context } = open.decoder
-    return await WorkerGenerator.openParts([{ open }], context, signal)
+    return await WorkerGenerator.openParts([{ open }], context - reservedTokens(open.decoder), signal)
   }
 
   /** Opens a model whose weights are read part by part. @throws MurmurError as above, or what `parts` throw */

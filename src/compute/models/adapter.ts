@@ -3,12 +3,18 @@ import * as z from 'zod'
 import { MurmurError } from '../../core/errors.ts'
 import { configurable } from '../../core/settings/configurable.ts'
 import { count, keyDocumentation, settings } from '../../core/settings/setting.ts'
+import { classifier } from './classifier.ts'
 import { normal, zeros } from './initialize.ts'
 import { adapterNames } from './low-rank.ts'
 import type { ModelParameter, ModelPart, NamedTensors, SequenceModel } from './model.ts'
 import type { BaseModel, ModelInit } from './model-kind.ts'
+import { promptParameter } from './prompt-parameter.ts'
+import { promptedParts } from './soft-prompt.ts'
 
 const HU = 'Hu et al. 2021, LoRA, arXiv:2106.09685'
+const LESTER = 'Lester et al. 2021, prompt tuning, arXiv:2104.08691'
+
+const LORA_DEFAULTS = { rank: 8, alpha: 16, targets: [] }
 
 const options = settings(
   {
@@ -16,16 +22,16 @@ const options = settings(
     source: HU,
   },
   {
-    rank: count(1024).default(8).register(keyDocumentation, {
+    rank: count(1024).default(LORA_DEFAULTS.rank).register(keyDocumentation, {
       description: 'Size of the small matrices: what peers send each other grows with it.',
       unit: 'units',
       source: HU,
     }),
-    alpha: z.number().gt(0).max(65_536).default(16).register(keyDocumentation, {
+    alpha: z.number().gt(0).max(65_536).default(LORA_DEFAULTS.alpha).register(keyDocumentation, {
       description: 'Their product counts `alpha / rank` times, so that the learning rate suits any rank.',
       source: HU,
     }),
-    targets: z.array(z.string().min(1).max(100)).max(100).default([]).register(keyDocumentation, {
+    targets: z.array(z.string().min(1).max(100)).max(100).default(LORA_DEFAULTS.targets).register(keyDocumentation, {
       description: 'Last names of the matrices that get some, such as `q_proj` and `v_proj`. Empty: all in the blocks.',
       source: 'Dettmers et al. 2023, QLoRA, arXiv:2305.14314, section 4',
     }),
@@ -33,14 +39,37 @@ const options = settings(
       description: 'Longest example, or a window of text. 0, as with `--base`: 1024 and 128 at most.',
       unit: 'tokens',
     }),
+    virtualTokens: count(1024).optional().register(keyDocumentation, {
+      description: 'Prompt tuning instead of LoRA: trains only this many embeddings in front of every sequence.',
+      unit: 'tokens',
+      source: LESTER,
+    }),
+    initText: z.string().min(1).max(10_000).optional().register(keyDocumentation, {
+      description: 'The virtual tokens start as this text, repeated or cut to fit. Left out: as random common tokens.',
+      source: LESTER,
+    }),
   },
-)
+).superRefine((given, context) => {
+  const refuse = (key: keyof typeof given, message: string): void =>
+    context.addIssue({ code: 'custom', path: [key], message, params: { value: given[key] } })
+  if (given.virtualTokens === undefined) {
+    if (given.initText !== undefined) refuse('initText', 'left out without `virtualTokens`')
+    return
+  }
+  // A stored specification has these defaults filled in.
+  for (const key of ['rank', 'alpha', 'targets'] as const) {
+    if (String(given[key]) !== String(LORA_DEFAULTS[key]))
+      refuse(key, 'left out, as prompt tuning has no LoRA matrices')
+  }
+})
 
 export type AdapterSettings = z.output<typeof options>
 
 /** Its `parameters` are the adapter's. `run` also reads those of `base`, which are frozen. */
 export interface AdaptedPart extends ModelPart {
   readonly base: ModelPart
+  /** Positions of a soft prompt in front of each sequence of its output. @default 0 */
+  readonly virtualTokens?: number
 }
 
 export interface AdaptedModel extends SequenceModel {
@@ -49,7 +78,8 @@ export interface AdaptedModel extends SequenceModel {
 
 /** A model of text that is a small change of another one. */
 export const adapterModel = Object.assign(
-  configurable(options, given => ({ base }: ModelInit): AdaptedModel => {
+  configurable(options, given => ({ base, initTokens }: ModelInit): AdaptedModel => {
+    if (base && given.virtualTokens) return promptTuned(base, given.virtualTokens, given.context, initTokens)
     if (base) return adapted(base, given)
     throw new MurmurError({ code: 'SPECIFICATION_INVALID', message: 'Expected a `base` for the adapter, got none' })
   }),
@@ -90,6 +120,30 @@ function adapted({ model, memory }: BaseModel, { rank, alpha, targets, context }
     evaluate: (p, batch) => model.evaluate(scaled(p), batch),
     logits: (p, tokens, packing) => model.logits(scaled(p), tokens, packing),
   }
+}
+
+/** The model of `base` behind a soft prompt, which is all that is trained. */
+function promptTuned(
+  base: BaseModel,
+  virtualTokens: number,
+  context: number,
+  initTokens: ModelInit['initTokens'],
+): AdaptedModel {
+  const { parts: frozen = [], vocabulary, context: longest } = base.model
+  if (context + virtualTokens > longest)
+    throw unfit(`\`context\` and \`virtualTokens\` to add up to at most ${longest}`, `${context} + ${virtualTokens}`)
+  const parts = promptedParts(frozen, virtualTokens).map(
+    ({ name, signature, input, run }, i): AdaptedPart => ({
+      base: frozen[i]!,
+      name,
+      signature,
+      run,
+      parameters: i === 0 ? [promptParameter(base, virtualTokens, initTokens)] : [],
+      input: { ...input, shape: input.shape.with(0, i === 0 ? context : virtualTokens + context) },
+      virtualTokens: i === frozen.length - 1 ? 0 : virtualTokens,
+    }),
+  )
+  return { ...classifier({ parts, targets: [context] }), parts, context, vocabulary, frozen: base.memory }
 }
 
 /** A layer of the base whose product gets an adapter. */

@@ -23,6 +23,8 @@ export interface ModelInit {
   file: string
   /** The run's base, if it has one. */
   base?: BaseModel | undefined
+  /** The tokens of `adapter.initText`. */
+  initTokens?: ArrayLike<number> | undefined
 }
 
 export type ModelFactory = (init: ModelInit) => Model | Promise<Model>

@@ -6,6 +6,7 @@ import { languageHead } from './language-head.ts'
 import type { Layer, ModelPart, SequenceModel, SliceOf } from './model.ts'
 import { normLayer } from './norm-layer.ts'
 import { residualBlock } from './residual.ts'
+import { withSoftPrompt } from './soft-prompt.ts'
 
 type Branch = (slice: SliceOf) => Layer
 type BranchesOf = (block: BlockDescription, index: number) => readonly [attention: Branch, feedForward: Branch]
@@ -55,11 +56,11 @@ function embedding(description: TransformerDescription): ModelPart {
     ],
     input: { shape: [context], dtype: 'int32' },
     run(p, tokens, _training, packing) {
-      const rows = tf.gather(p[table]!, tokens)
+      const rows = withSoftPrompt(p, tf.gather(p[table]!, tokens))
       const x = scale ? tf.mul(rows, scale) : rows
       if (!positions) return x
       if (packing) return tf.add(x, tf.gather(p[positions]!, packing.positions))
-      const time = tokens.shape[1]!
+      const time = x.shape[1]!
       return tf.add(x, time === context ? p[positions]! : tf.slice(p[positions]!, [0, 0], [time, width]))
     },
   }

@@ -4,6 +4,7 @@ import { layoutModel, layoutPath } from '../../core/expert-layout.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
 import { type Division, layoutPart, partName } from '../../core/part-layout.ts'
 import type { OpenData, OpenDataInit } from '../data/open-data.ts'
+import { textTokenizer } from '../data/open-tokenizer.ts'
 import { type DataConfig, openData } from '../data/registry.ts'
 import { makeOwnRouter, makeRouter } from '../data/routing/make-router.ts'
 import { type TextConfig, textData } from '../data/text-data.ts'
@@ -48,7 +49,14 @@ export async function openRun(config: TrainerConfig, { model: factory, ...cache 
     if (data.lengths !== undefined) requireSuitsExamples(config)
     const create = factory ?? createModel(config.model)
     const base = config.own.models?.base && (await createBase(config.own.models.base))
-    const created = await create({ data: data.describe(), seed: config.seed, file: moduleFile(config), base })
+    const initTokens = await initTokensOf(config)
+    const created = await create({
+      data: data.describe(),
+      seed: config.seed,
+      file: moduleFile(config),
+      base,
+      initTokens,
+    })
     const model = await taught(created, config)
     if (config.division) return { data, model, ...hostedPart(model, config.division, config) }
     const layout = (config.own.experts ? layoutPath : layoutModel)(model.parameters, config.shards)
@@ -57,6 +65,12 @@ export async function openRun(config: TrainerConfig, { model: factory, ...cache 
     data.train.close()
     throw error
   }
+}
+
+async function initTokensOf(config: TrainerConfig): Promise<Int32Array | undefined> {
+  const { model, own } = config
+  if (model.kind !== 'adapter' || model.initText === undefined) return undefined
+  return (await textTokenizer(textOf(config).tokenizer, own)).encode(model.initText)
 }
 
 /** Only the files tell that they hold examples, so the specification could not refuse them. */

@@ -1,8 +1,10 @@
-import { type AdapterChanges, adapterChanges } from '../../compute/models/adapter-changes.ts'
+import { type Adapter, adapterChanges } from '../../compute/models/adapter-changes.ts'
 import type { Model } from '../../compute/models/model.ts'
+import { emptySoftPrompt, promptSpec } from '../../compute/models/soft-prompt.ts'
 import { tensorValues } from '../../compute/replica/named-tensors.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { type OpenedCheckpoint, openCheckpoint } from '../checkpoint/open-checkpoint.ts'
+import { layoutParameters } from '../../core/layout.ts'
+import { type OpenedCheckpoint, openCheckpoint, requireParameters } from '../checkpoint/open-checkpoint.ts'
 
 /** The base that is open, to which an adapter is to be added. */
 export interface AdapterBase {
@@ -19,8 +21,8 @@ export interface OpenedAdapter {
   /** The checkpoint's file. */
   path: string
   step: number
-  /** What it adds to the matrices of its base. */
-  changes: AdapterChanges
+  /** What it adds to the matrices of its base, or its soft prompt. */
+  changes: Adapter
 }
 
 /**
@@ -53,11 +55,15 @@ export function requireBase(
 }
 
 /** @throws MurmurError `USAGE` if the checkpoint is of no adapter, `MODEL_MISMATCH` if its sizes do not fit */
-export function changesIn(
-  { path, specification, state }: OpenedCheckpoint,
-  base: Pick<Model, 'parameters'>,
-): AdapterChanges {
+export function changesIn(opened: OpenedCheckpoint, base: Pick<Model, 'parameters'>): Adapter {
+  const { path, specification, state } = opened
   const { model } = specification
+  if (model.kind === 'adapter' && model.virtualTokens) {
+    const prompt = emptySoftPrompt(base, model.virtualTokens)
+    requireParameters(opened, layoutParameters([promptSpec(base, model.virtualTokens)]))
+    prompt.values.set(state.parameters)
+    return prompt
+  }
   if (model.kind === 'adapter') {
     return adapterChanges(base, model, tensorValues({ tensors: state.tensors, values: state.parameters }))
   }

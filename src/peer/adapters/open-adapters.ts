@@ -1,4 +1,4 @@
-import type { AdapterChanges } from '../../compute/models/adapter-changes.ts'
+import type { Adapter } from '../../compute/models/adapter-changes.ts'
 import { MurmurError } from '../../core/errors.ts'
 import type { OpenedLanguageModel } from '../language-model/open-language-model.ts'
 import { modelHash } from '../model-files/converted-folder.ts'
@@ -16,9 +16,9 @@ export async function openAdapters(
   { name, path, model }: Pick<OpenedLanguageModel, 'name' | 'path' | 'model'>,
   onProblem: (problem: MurmurError) => void,
   signal: AbortSignal,
-): Promise<ReadonlyMap<string, AdapterChanges>> {
+): Promise<ReadonlyMap<string, Adapter>> {
   const base = { path, sha256: await modelHash(path, signal), model }
-  const adapters = new Map<string, AdapterChanges>()
+  const adapters = new Map<string, Adapter>()
   for (const place of paths) {
     const adapter = await openAdapter(place, base, onProblem)
     if (adapter.name === name || adapters.has(adapter.name))

@@ -1,11 +1,13 @@
 import { openTokenizer, type TokenizerConfig } from '../../compute/data/open-tokenizer.ts'
 import { expertsOf } from '../../compute/models/registry.ts'
 import { isSequenceModel } from '../../compute/models/sequence-model.ts'
+import { emptySoftPrompt } from '../../compute/models/soft-prompt.ts'
 import type { Trainer } from '../../compute/trainer/trainer.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { sharedFloats } from '../../core/parameters.ts'
 import { openGguf } from '../../pretrained/gguf/open-gguf.ts'
 import type { LanguageModel } from '../../pretrained/language-model.ts'
+import { promptedModel } from '../adapters/adapted-model.ts'
 import { GrowingAdapter } from '../adapters/growing-adapter.ts'
 import { trainedChat } from '../adapters/trained-chat.ts'
 import { textModelOf } from '../checkpoint/checkpoint-model.ts'
@@ -40,13 +42,13 @@ export async function trainedLanguageModel(init: TrainedModelInit): Promise<Trai
   const { kind } = specification.model
   if (specification.model.kind === 'adapter') {
     const base = await openGguf(await keptModel(specification.base!))
-    const adapter = new GrowingAdapter(base, specification.model, trainer)
-    return {
-      ...base,
-      chat: trainedChat(base.chat, specification),
-      name: specification.name,
-      read: () => adapter.update(),
+    const tuned = { ...base, chat: trainedChat(base.chat, specification), name: specification.name }
+    if (specification.model.virtualTokens) {
+      const prompt = emptySoftPrompt(base.model, specification.model.virtualTokens)
+      return { ...promptedModel(tuned, prompt), read: () => trainer.snapshot(0, prompt.values) }
     }
+    const adapter = new GrowingAdapter(base, specification.model, trainer)
+    return { ...tuned, read: () => adapter.update() }
   }
   const notText = () => usage(`Expected a language model to answer questions, such as gpt, got one of kind ${kind}`)
   if (!config) throw notText()

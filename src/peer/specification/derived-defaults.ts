@@ -14,6 +14,8 @@ interface Given extends RateSettings {
 
 /** Of an adapter, whatever the size of its base. docs/fine-tuning.md has the measurements. */
 const ADAPTER_RATE = 0.001
+/** A soft prompt has to move as far as embeddings lie apart. */
+const PROMPT_RATE = 0.01
 /** Seconds for an exchange of adapters: it waits for a step on both sides, which takes long with a large base. */
 const ADAPTER_TIMEOUT = 120
 /** Feed-forward units of a Llama. With half as many heads for keys and values as for queries, it is then as large as a GPT. */
@@ -38,7 +40,9 @@ export function derivedDefaults(given: Given): Readonly<Record<string, unknown>>
     },
     ...(learningRate !== undefined && { optimizer: { kind: optimizer.kind, learningRate } }),
     ...(model.kind === 'adapter' &&
-      optimizer.kind !== 'sgd' && { optimizer: { kind: optimizer.kind, learningRate: ADAPTER_RATE } }),
+      optimizer.kind !== 'sgd' && {
+        optimizer: { kind: optimizer.kind, learningRate: model.virtualTokens ? PROMPT_RATE : ADAPTER_RATE },
+      }),
     ...(model.kind === 'adapter' &&
       averaging.timeout !== undefined && {
         averaging: { algorithm: averaging.algorithm, timeout: ADAPTER_TIMEOUT },

@@ -14,6 +14,8 @@ export interface PeftAdapter {
   state: FlatWeights
   /** Of its base. */
   kind: 'gpt' | 'llama'
+  /** By which the base multiplies its token embeddings. @default 1 */
+  embeddingScale?: number | undefined
   base?: PeftBase | undefined
   /** Its chat template may differ from the base's. */
   tokenizer?: FolderFiles
@@ -25,14 +27,40 @@ export interface PeftAdapter {
  * @throws MurmurError `STORAGE_FAILED`
  */
 export async function writePeft(directory: string, adapter: PeftAdapter, signal?: AbortSignal): Promise<string[]> {
-  const { settings, state, kind, base, tokenizer } = adapter
+  const { settings, base, tokenizer } = adapter
+  const { config, weights } = settings.virtualTokens ? promptTuning(adapter) : lora(adapter)
+  const files = {
+    ...tokenizer,
+    'adapter_model.safetensors': weightsFile(weights),
+    'adapter_config.json': jsonFile({
+      task_type: 'CAUSAL_LM',
+      base_model_name_or_path: base?.name ?? null,
+      revision: base?.revision ?? null,
+      ...config,
+    }),
+  }
+  return await writeFiles(directory, files, signal)
+}
+
+interface PeftMethod {
+  config: object
+  weights: FlatWeights
+}
+
+function promptTuning({ state: { tensors, parameters }, embeddingScale = 1 }: PeftAdapter): PeftMethod {
+  const [count, width] = tensors[0]!.shape
+  return {
+    config: { peft_type: 'PROMPT_TUNING', num_virtual_tokens: count, token_dim: width, num_transformer_submodules: 1 },
+    // PEFT inserts the prompt after the base has scaled its embeddings.
+    weights: { tensors, parameters: parameters.map(value => value * embeddingScale) },
+  }
+}
+
+function lora({ settings, state, kind }: PeftAdapter): PeftMethod {
   // Architectures of one kind name their tensors alike.
   const { peft } = architectures.find(architecture => architecture.kind === kind)!
   const config = {
     peft_type: 'LORA',
-    task_type: 'CAUSAL_LM',
-    base_model_name_or_path: base?.name ?? null,
-    revision: base?.revision ?? null,
     r: settings.rank,
     lora_alpha: settings.alpha,
     lora_dropout: 0,
@@ -41,10 +69,5 @@ export async function writePeft(directory: string, adapter: PeftAdapter, signal?
     bias: 'none',
   }
   const tensors = state.tensors.map(({ name, shape }) => ({ name: peft.prefix + name, shape }))
-  const files = {
-    ...tokenizer,
-    'adapter_model.safetensors': weightsFile({ tensors, parameters: state.parameters }),
-    'adapter_config.json': jsonFile(config),
-  }
-  return await writeFiles(directory, files, signal)
+  return { config, weights: { tensors, parameters: state.parameters } }
 }

@@ -32,6 +32,20 @@ for (const [name, settings] of Object.entries(bases)) {
   })
 }
 
+for (const name of ['GPT-2', 'windows and Gemma norms'] as const) {
+  serial(`${name}: a soft prompt block by block equals one graph, also with DP-SGD`, async t => {
+    const { model } = await adaptedOnDisk({ ...bases[name], layers: 2, context: 64 }, { virtualTokens: 3, context: 32 })
+    for (const [batch, recomputes, clip] of [
+      [textBatch(64), true],
+      [examples, false],
+      [textBatch(96), false, 0.01],
+    ] as const) {
+      const found = await stepOf(model, batch, { clip, plan: { weights: model.frozen, recomputes } })
+      t.true(largestError(found, await stepOf(model, batch, { clip, microBatches: clip ? 3 : 1 })) < 1e-4)
+    }
+  })
+}
+
 serial('every strategy gives the same bits, and a base in memory needs no file', async t => {
   const { model, path } = await adaptedOnDisk({ inner: 24 })
   const weights = model.frozen

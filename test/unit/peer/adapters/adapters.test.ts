@@ -1,6 +1,7 @@
 import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
+import type { AdapterChanges } from '../../../../src/compute/models/adapter-changes.ts'
 import { tensorOf } from '../../../../src/compute/models/model-memory.ts'
 import { createModel } from '../../../../src/compute/models/registry.ts'
 import { layoutModel } from '../../../../src/core/expert-layout.ts'
@@ -92,8 +93,13 @@ test.serial('an adapter for another base is refused, and both are named', async 
   }
   await t.throwsAsync(openFirstWeights(path, run), { code: 'MODEL_MISMATCH', message: /, not b\.gguf \(/ })
   const { changes } = await openAdapter(await adapterOf(gpt2), base, ignore)
-  t.deepEqual([...changes.keys()], ['h.0.attn.c_attn.weight', 'h.1.attn.c_attn.weight'])
-  t.like(changes.get('h.1.attn.c_attn.weight'), { rank: 2, inputs: 32, outputs: 96, isInputsFirst: true })
+  t.deepEqual([...(changes as AdapterChanges).keys()], ['h.0.attn.c_attn.weight', 'h.1.attn.c_attn.weight'])
+  t.like((changes as AdapterChanges).get('h.1.attn.c_attn.weight'), {
+    rank: 2,
+    inputs: 32,
+    outputs: 96,
+    isInputsFirst: true,
+  })
 })
 
 test.serial('several adapters of one base open by their names, each only once', async t => {

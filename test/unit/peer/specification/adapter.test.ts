@@ -17,6 +17,8 @@ test('an adapter needs to name nothing but its base', t => {
 })
 
 const refused = {
+  'base: a.gguf\nadapter: {virtualTokens: 8, rank: 4}': /`adapter\.rank` to be left out, as prompt tuning .*, got 4$/,
+  'base: a.gguf\nadapter: {initText: Classify}': /`adapter\.initText` to be left out without `virtualTokens`/,
   'adapter: {rank: 4}': /^run\.yaml:1:1: Expected `base` to be the model that the adapter changes, got nothing$/,
   'base: a.gguf\nmodel: {kind: gpt}':
     /^run\.yaml:1:7: Expected `base` to be left out, as only an `adapter` has one, got a mapping$/,
