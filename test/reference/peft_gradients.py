@@ -37,6 +37,7 @@ def masked_gradients(model: Any, tokenizer: Any, conversations: list[list[dict[s
         attention_mask=padded([[1] * len(ids) for ids, _ in examples], 0),
     ).logits
     targets = padded([labels for _, labels in examples], IGNORED)
+    logits = logits[:, -targets.shape[1] :]  # without those of a soft prompt
     # In float32, PyTorch's softmax over a whole vocabulary moves GPT-2's gradients by 2e-4.
     loss = torch.nn.functional.cross_entropy(logits[:, :-1].flatten(0, 1).double(), targets[:, 1:].flatten())
     loss.backward()
