@@ -10,20 +10,25 @@ import { parseSpecification } from '../peer/specification/parse.ts'
 import type { RunSpecification } from '../peer/specification/schema.ts'
 import type { LanguageModel } from '../pretrained/language-model.ts'
 
-export interface RetrainInit {
+export interface RetrainInit extends TrainInPlaceInit {
   /** GGUF file of the model to learn from: the whole one, where some of it was removed. */
   teacher: string
-  /** The run directory. An interrupted run continues there. */
-  directory: string
   steps: number
   /** What to learn on, as `data` in run.yaml. @default the text that ships with murmur */
   data?: object | undefined
+}
+
+export interface TrainInPlaceInit extends Pick<LaunchInit, 'admission' | 'quorum'> {
+  /** The run directory. An interrupted run continues there. */
+  directory: string
   /** Threads of an operation. @default the machine's cores, shared with its other peers */
   threads?: number | undefined
   /** Where others can take part. @default trains alone */
   network?: NetworkInit | undefined
   /** Called once others can join, with an invitation for them. */
   onInvitation?(invitation: string): void
+  onResume?(step: number): void
+  onWarning?(message: string): void
   /** @param loss of a batch against the teacher's predictions, in nats per token */
   onProgress(step: number, loss: number): void
 }
@@ -32,22 +37,40 @@ export interface RetrainInit {
 const [CONTEXT, BATCH] = [128, 4]
 /** A tenth of what suits random parameters, over the width. */
 const RATE_BY_WIDTH = 0.1
+/** Joiners have to fetch the teacher first. */
+const QUORUM_SECONDS = 1800
 
 /**
  * Trains a model further, by distillation: its parameters change in place when all steps are done.
  * @throws MurmurError see `startPeer`; the signal's reason, after what was learned so far has been written to the run directory
  */
 export async function retrainModel(model: LanguageModel, init: RetrainInit, signal: AbortSignal): Promise<void> {
-  const specification = specificationOf(model, init)
+  await trainInPlace(model, specificationOf(model, init), init, signal)
+}
+
+/** The same in a run of the caller's own. */
+export async function trainInPlace(
+  model: LanguageModel,
+  specification: RunSpecification,
+  init: TrainInPlaceInit,
+  signal: AbortSignal,
+): Promise<void> {
   let listening: Listening | undefined
   const write = (event: Recorded) => {
     if (event.type === 'step') init.onProgress(event.step, event.loss)
+    if (event.type === 'warning' && event.reason !== 'weights-ignored') init.onWarning?.(event.message)
   }
   const launch: Omit<LaunchInit, 'network'> = {
     directory: init.directory,
     compute: { threads: init.threads },
     weights: weightsOf(model),
     sinks: [{ write }],
+    admission: init.admission,
+    quorum: init.quorum,
+    waitTimeout: QUORUM_SECONDS,
+    onReady: async ({ resumedStep }) => {
+      if (resumedStep !== undefined) init.onResume?.(resumedStep)
+    },
     onListening: async where => {
       listening = where
       if (where.invitations[0]) init.onInvitation?.(where.invitations[0])
@@ -87,9 +110,11 @@ const weightsOf = ({ name, memory }: LanguageModel): FirstWeights => ({
   },
 })
 
-async function takeParameters({ memory }: LanguageModel, { run, directory }: Listening): Promise<void> {
+async function takeParameters({ memory }: LanguageModel, { run, directory, specification }: Listening): Promise<void> {
   const found = await latestCheckpoint(runPaths(directory).checkpoints, { runId: run })
-  if (!found) throw new MurmurError({ code: 'CHECKPOINT_INVALID', message: `${directory} has no checkpoint` })
+  if (!found || found.state.step < specification.steps!) {
+    throw new MurmurError({ code: 'CHECKPOINT_INVALID', message: `${directory} has no checkpoint of the last step` })
+  }
   const { tensors, parameters } = found.state
   let end = 0
   for (const { name, shape } of tensors) {

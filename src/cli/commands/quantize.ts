@@ -1,15 +1,22 @@
 import { type Command, Option } from 'commander'
-import type { WeightFormat } from '../../compute/decoder/weight-format.ts'
+import { MurmurError } from '../../core/errors.ts'
+import { openGate } from '../admission-options.ts'
+import { integer, number } from '../arguments.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
+import { MOST_THREADS } from '../compute-options.ts'
 import { connect } from '../connect.ts'
 import { fileName } from '../file-name.ts'
 import { formatBytes, formatLoss, formatPercent } from '../format.ts'
+import { addNetworkOptions, type NetworkOptions, networkInit } from '../network-options.ts'
 import { expertOption, fromOption, languageModelArgument } from '../path-options.ts'
-import type { QuantizedModel } from '../quantize-model.ts'
+import type { TrainingPlanInit } from '../quantize/plan-training.ts'
+import type { QuantizedModel } from '../quantize/quantize-model.ts'
 import { requireNothing } from '../require-nothing.ts'
 
-interface QuantizeOptions {
-  weights: WeightFormat
+interface QuantizeOptions extends TrainingPlanInit, NetworkOptions {
+  invite?: boolean
+  waitFor?: number
+  threads?: number
   output?: string
   data?: string[]
   expert?: string
@@ -18,48 +25,91 @@ interface QuantizeOptions {
 }
 
 export function addQuantize(program: Command, run: Runner): void {
-  addCommand(program, {
+  const command = addCommand(program, {
     name: 'quantize',
     summary: 'Write a model as a GGUF file with small integer weights',
     description:
-      'The matrices between layers get 8 or 4 bits in blocks of 32 (Q8_0, Q4_0), the embedding of the tokens and the head 8 bits, norms and biases stay float32. Prints the size and the loss before and after. murmur and llama.cpp open the file.',
+      'The matrices between layers get 8 or 4 bits in blocks of 32 (Q8_0, Q4_0), the embedding of the tokens and the head 8 bits, norms and biases stay float32. Prints the size and the loss before and after. murmur and llama.cpp open the file. With --steps, the rounded model first learns from the float32 one (quantization-aware training); repeat an interrupted command to resume it.',
     examples: [
       ['murmur quantize runs/murmuration', 'Write murmuration-int8.gguf, about a quarter of the size'],
       ['murmur quantize runs/murmuration --weights int4 -o small.gguf', 'Write a smaller, less exact model'],
+      ['murmur quantize runs/murmuration --weights int4 --steps 100', 'Recover part of what rounding costs'],
       ['murmur quantize SmolLM2-135M-Instruct.Q8_0.gguf --weights int4 --data texts/', 'Measure the loss on own texts'],
     ],
   })
     .addArgument(languageModelArgument())
     .addOption(new Option('--weights <format>', 'Integers for the matrices').choices(['int8', 'int4']).default('int8'))
     .option('-o, --output <file>', "File to write (default: the model's name with the format, in this folder)")
-    .option('--data <path...>', "Text to measure the loss on (default: the run's, else Moby-Dick)")
+    .option(
+      '--data <path...>',
+      "Text to measure the loss on; --steps trains on one part and measures on another (default: the run's, else Moby-Dick)",
+    )
+    .option('--steps <n>', 'Steps of quantization-aware training; 0 only rounds', integer(0, 1_000_000_000), 0)
+    .option(
+      '--learning-rate <rate>',
+      "Peak learning rate of those steps (default: by the weights' magnitude)",
+      number(1e-12, 1),
+    )
+    .option('--invite', 'Let other peers train along: prints an invitation, and uses the network options')
+    .addOption(
+      new Option('--wait-for <peers>', 'Invite, and start once so many peers are there, including this one')
+        .argParser(integer(1, 256))
+        .implies({ invite: true }),
+    )
+    .option('--threads <n>', "Threads that compute (default: this machine's cores)", integer(1, MOST_THREADS))
     .addOption(expertOption())
     .addOption(fromOption())
     .option('--force', 'Overwrite an existing file')
-    .action(run(quantize))
+  addNetworkOptions(command).action(run(quantize))
 }
 
 async function quantize(context: CommandContext, options: QuantizeOptions, source: string): Promise<void> {
   const { output, signal } = context
-  const { weights, data, force = false } = options
+  const { weights, steps, invite, force = false } = options
+  if (steps === 0 && (invite || options.learningRate !== undefined)) {
+    throw new MurmurError({ code: 'USAGE', message: '--learning-rate, --invite and --wait-for need --steps' })
+  }
+  if (steps > 0) context.interrupt.describeStop('stopping; repeat the command to resume')
   const { openLanguageModel } = await import('../../peer/language-model/open-language-model.ts')
-  const { quantizeModel } = await import('../quantize-model.ts')
+  const { quantizeModel } = await import('../quantize/quantize-model.ts')
   const model = await openLanguageModel(source, { ...options, connect }, ({ message }) => output.warn(message), signal)
   const path = options.output ?? `${fileName(model.name)}-${weights}.gguf`
   if (!force) await requireNothing(path)
+  const swarm = invite && {
+    network: networkInit(options),
+    admission: await openGate(options, signal),
+    quorum: options.waitFor,
+  }
   const view = await output.taskProgress()
-  const onProgress = (phase: string, done: number) =>
-    view.show(() => [`measuring the loss ${phase}: ${formatPercent(done)}`])
-  const init = { path, weights, data, onProgress, onWarning: (message: string) => output.warn(message) }
+  const init = {
+    ...options,
+    ...swarm,
+    path,
+    onProgress: (task: string, done: number) => view.show(() => [`${task}: ${formatPercent(done)}`]),
+    onInvitation: (invitation: string) => output.line(`Others can help: murmur join '${invitation}'`),
+    onResume: (step: number) => output.line(`Resuming from step ${step}`),
+    onWarning: (message: string) => output.warn(message),
+  }
   const quantized = await quantizeModel(model, init, signal).finally(() => view.stop())
+  const { loss, training } = quantized
+  if (training && !(loss.after <= training.roundedLoss)) {
+    output.warn(
+      `Rounding alone gives a lower loss: leave out --steps, or try a --learning-rate below ${training.learningRate}`,
+    )
+  }
   output.result(quantized, () => describe(quantized))
 }
 
-function describe({ path, weights, bytes, loss, text, tokens }: QuantizedModel): string {
-  const change = `${loss.difference < 0 ? '' : '+'}${formatLoss(loss.difference)}`
+function describe({ path, weights, bytes, loss, text, tokens, training }: QuantizedModel): string {
+  const change = (to: number): string => `${to < loss.before ? '' : '+'}${formatLoss(to - loss.before)}`
   return [
     `Wrote ${path}`,
     `weights  ${formatBytes(bytes.before)} in float32 -> ${formatBytes(bytes.after)} in ${weights}`,
-    `loss     ${formatLoss(loss.before)} -> ${formatLoss(loss.after)} nats per token (${change}), on ${tokens} tokens of ${text}`,
+    `loss     ${formatLoss(loss.before)} -> ${formatLoss(loss.after)} nats per token (${change(loss.after)}), on ${tokens} tokens of ${text}`,
+    ...(training
+      ? [
+          `         ${formatLoss(training.roundedLoss)} (${change(training.roundedLoss)}) by rounding alone, without training`,
+        ]
+      : []),
   ].join('\n')
 }

@@ -1,7 +1,9 @@
 import { decodedCorpus } from '../../compute/data/decoded-corpus.ts'
+import type { Example } from '../../compute/data/examples/encode-conversation.ts'
 import { examplesIn } from '../../compute/data/examples/example-batch.ts'
 import { shippedText } from '../../compute/data/shipped-text.ts'
 import { formatOfModel } from '../../compute/data/text-format.ts'
+import { asExample } from '../../compute/decoder/sequence-loss.ts'
 import type { Batch } from '../../compute/engine/engine.ts'
 import { openPartition } from '../../compute/trainer/open-run.ts'
 import type { TrainerConfig } from '../../compute/trainer/trainer-config.ts'
@@ -41,7 +43,7 @@ export async function heldOutText(
 ): Promise<HeldOutText> {
   const source = paths?.join(', ') ?? (model.run ? "the run's validation text" : 'Moby-Dick')
   const sequences = model.run
-    ? await validationText(configOf(model, paths))
+    ? (await validationSet(configOf(model, paths))).map(({ tokens }) => Int32Array.from(tokens))
     : await sequencesOf(model, { paths, length: LONGEST, count })
   return { source, sequences, tokens: sequences.reduce((sum, { length }) => sum + length - 1, 0) }
 }
@@ -91,24 +93,26 @@ function rowsOf(batch: Batch, rows: number): Int32Array[] {
   })
 }
 
-async function validationText(config: TrainerConfig): Promise<Int32Array[]> {
+/** About 2,048 tokens of a run's validation data. @throws MurmurError see `openPartition`; the signal's reason */
+export async function validationSet(config: TrainerConfig, signal?: AbortSignal): Promise<Example[]> {
   const context = 'context' in config.model ? config.model.context : TOKENS
   const rows = Math.ceil(TOKENS / context)
   const { train, validation, lengths } = await openPartition(
     { ...config, validationBatches: Math.ceil(rows / config.batch) },
     0,
+    { signal },
   )
   train.close()
   if (lengths) return await validationExamples(config, Math.ceil(TOKENS / lengths.mean))
   const sequences = validation.flatMap(batch => rowsOf(batch, config.batch))
   const every = Math.floor(sequences.length / rows)
-  return sequences.filter((_, i) => i % every === 0)
+  return sequences.filter((_, i) => i % every === 0).map(asExample)
 }
 
-async function validationExamples(config: TrainerConfig, count: number): Promise<Int32Array[]> {
+async function validationExamples(config: TrainerConfig, count: number): Promise<Example[]> {
   const { train, validation } = await openPartition({ ...config, batch: count, validationBatches: 1 }, 0)
   train.close()
-  return rowsOf(validation[0]!, count)
+  return examplesIn(validation[0]!)
 }
 
 interface SpreadInit {

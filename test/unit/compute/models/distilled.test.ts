@@ -1,5 +1,6 @@
 import * as tf from '@tensorflow/tfjs-core'
 import test from 'ava'
+import { packExamples } from '../../../../src/compute/data/examples/pack-examples.ts'
 import { eagerEngine } from '../../../../src/compute/engine/eager/eager-engine.ts'
 import type { Engine } from '../../../../src/compute/engine/engine.ts'
 import { onnxEngine } from '../../../../src/compute/engine/onnx-engine.ts'
@@ -7,6 +8,7 @@ import { distilled } from '../../../../src/compute/models/distilled.ts'
 import type { FrozenModel } from '../../../../src/compute/models/frozen-model.ts'
 import { gpt } from '../../../../src/compute/models/gpt.ts'
 import type { Model, SequenceModel } from '../../../../src/compute/models/model.ts'
+import { packedModel } from '../../../../src/compute/models/packed-model.ts'
 import { createModel } from '../../../../src/compute/models/registry.ts'
 import { layoutParameters } from '../../../../src/core/layout.ts'
 import { sharedFloats } from '../../../../src/core/parameters.ts'
@@ -84,6 +86,21 @@ for (const share of [1, 0.4]) {
     t.true(relativeError(ordinary.gradients, expected.gradients) > 0.1)
   })
 }
+
+test.serial('packed and padded examples have the loss and gradients of separate rows', async t => {
+  const model = await distilled(student, teacher, { share: 1 })
+  const expected = await measured(model, async () => onnxEngine())
+  const examples = [0, 6].map(at => ({
+    tokens: [...batch.inputs.subarray(at, at + 6), 0],
+    trained: Array.from({ length: 7 }, (_, i) => i > 0),
+  }))
+  const [pack] = packExamples(examples, [{ tokens: 16, targets: 16 }])
+  const memory = memoryOf(student)
+  const graph = await onnxEngine().compileTraining(packedModel(model, pack!.shape), 1, memory)
+  t.teardown(() => graph.release())
+  t.true(Math.abs((await graph.lossAndGradients(pack!.batch)) - expected.loss) < 1e-5)
+  t.true(relativeError(memory.gradients, expected.gradients) < 1e-5)
+})
 
 test('a teacher must know as many tokens, and see as many at once', async t => {
   const refused = async (own: SequenceModel, message: RegExp) =>

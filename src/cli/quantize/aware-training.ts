@@ -1,0 +1,60 @@
+import { rm, rmdir } from 'node:fs/promises'
+import { join, resolve } from 'node:path'
+import type { Example } from '../../compute/data/examples/encode-conversation.ts'
+import { sha256Of } from '../../core/sha256.ts'
+import { makeDirectory } from '../../core/storage.ts'
+import { identifyFiles } from '../../peer/identify-files.ts'
+import { validationSet } from '../../peer/language-model/held-out-text.ts'
+import type { OpenedLanguageModel } from '../../peer/language-model/open-language-model.ts'
+import { keptModel } from '../../peer/model-files/kept-model.ts'
+import { dataConfig } from '../../peer/settle-run.ts'
+import { runId } from '../../peer/specification/run-id.ts'
+import { readGgufParameters } from '../../pretrained/gguf/open-gguf.ts'
+import { planLosslessGguf } from '../../pretrained/gguf/plan-gguf.ts'
+import { writeGguf } from '../../pretrained/gguf/write-gguf.ts'
+import { type TrainInPlaceInit, trainInPlace } from '../retrain-model.ts'
+import { planTraining, type TrainingPlanInit } from './plan-training.ts'
+
+/** Quantization-aware training of a model, ready to start or resume. */
+export interface AwareTraining {
+  /** What it does not train on. */
+  validation: readonly Example[]
+  learningRate: number
+  /** Starts from the parameters that the model had when this was opened, and replaces them. @throws see `trainInPlace` */
+  train(init: Omit<TrainInPlaceInit, 'directory'>): Promise<void>
+  /** Deletes its checkpoints, and those of earlier attempts with other settings. */
+  remove(): Promise<void>
+}
+
+/**
+ * @param folder keeps an interrupted run
+ * @throws MurmurError `STORAGE_FAILED`; see `planTraining` and `validationSet`; the signal's reason
+ */
+export async function openAwareTraining(
+  model: OpenedLanguageModel,
+  folder: string,
+  init: TrainingPlanInit,
+  signal: AbortSignal,
+): Promise<AwareTraining> {
+  const teacher = resolve(folder, 'teacher.gguf')
+  const planned = await planTraining(model, teacher, init)
+  await makeDirectory(folder)
+  const removeIfEmpty = (): Promise<void> => rmdir(folder).catch(() => {})
+  // From here on the model cache has the teacher.
+  const specification = await writeGguf(teacher, planLosslessGguf(model), signal)
+    .then(() => identifyFiles(planned, process.cwd(), signal))
+    .finally(() => rm(teacher, { force: true }).then(removeIfEmpty))
+  const validation = await validationSet(await dataConfig(specification, {}), signal)
+  // Edited data is split anew, so an earlier checkpoint may have trained on what is now held out.
+  const attempt = sha256Of(JSON.stringify([runId(specification), validation])).slice(0, 16)
+  const attempts = join(folder, 'attempts')
+  return {
+    validation,
+    learningRate: specification.optimizer.learningRate,
+    async train(launch) {
+      await readGgufParameters(await keptModel(specification.teacher!), model.memory)
+      await trainInPlace(model, specification, { ...launch, directory: join(attempts, attempt) }, signal)
+    },
+    remove: () => rm(attempts, { recursive: true }).then(removeIfEmpty),
+  }
+}

@@ -1,0 +1,68 @@
+import { textData } from '../../compute/data/text-data.ts'
+import { findTextFiles } from '../../compute/data/text-input.ts'
+import type { WeightFormat } from '../../compute/decoder/weight-format.ts'
+import { tensorOf } from '../../compute/models/model-memory.ts'
+import { rootMeanSquare } from '../../core/vector.ts'
+import type { OpenedLanguageModel } from '../../peer/language-model/open-language-model.ts'
+import { parseSpecification } from '../../peer/specification/parse.ts'
+import type { RunSpecification } from '../../peer/specification/schema.ts'
+
+export interface TrainingPlanInit {
+  weights: Exclude<WeightFormat, 'float32'>
+  steps: number
+  /** @default the run's, or the text that ships with murmur */
+  data?: readonly string[] | undefined
+  /** Of AdamW, at its peak. @default in proportion to the distance between two codes */
+  learningRate?: number | undefined
+}
+
+/** Longest sequence, unless the model's run has its own. */
+const CONTEXT = { documents: 128, examples: 1024 }
+/** Size of a batch. */
+const [TOKENS, EXAMPLES] = [256, 4]
+/** Learning rate over the weights' root mean square. Codes of 8 bits lie 16 times as close. */
+const RELATIVE_RATE = { int4: 1e-3, int8: 1e-3 / 16 }
+
+/**
+ * The run in which a rounded model learns from its float32 self. A checkpoint keeps its run's seed, context and data settings, and so
+ * its validation set: neither run trains on it.
+ * @param teacher GGUF file of the model
+ * @throws MurmurError `CORPUS_MISSING`, `DATA_INVALID`, `SPECIFICATION_INVALID`
+ */
+export async function planTraining(
+  model: OpenedLanguageModel,
+  teacher: string,
+  init: TrainingPlanInit,
+): Promise<RunSpecification> {
+  const { weights, steps, learningRate = defaultRate(model, weights) } = init
+  const run = model.run?.specification
+  const text = run?.data.kind === 'text' ? run.data : textData.settings.parse({ partitions: 1 })
+  const paths = init.data ?? text.paths
+  const { content } = await findTextFiles({ paths, directory: process.cwd() }, text)
+  const context = run && 'context' in run.model ? run.model.context : Math.min(CONTEXT[content], model.model.context)
+  return parseSpecification(
+    JSON.stringify({
+      name: 'quantization',
+      seed: run?.seed,
+      model: { ...model.settings, context },
+      teacher: { file: teacher, template: true },
+      quantization: weights,
+      data: { ...text, paths, tokenizer: model.run?.tokenizer },
+      batch: content === 'examples' ? EXAMPLES : Math.ceil(TOKENS / context),
+      steps,
+      optimizer: { kind: 'adamw', learningRate, weightDecay: 0 },
+      // The int8 codec rounds by more than a step moves a weight, and an exchange waits for slow steps on both sides.
+      averaging: { codec: 'float16', timeout: 120 },
+      checkpoint: { every: 100, keep: 1 },
+      evaluation: { every: steps, batches: 1 },
+    }),
+  )
+}
+
+function defaultRate({ memory }: OpenedLanguageModel, weights: TrainingPlanInit['weights']): number {
+  const sizes = memory.layout.tensors
+    .filter(({ matrices }) => matrices)
+    .map(({ name }) => rootMeanSquare(tensorOf(memory, name)))
+    .sort((a, b) => a - b)
+  return Number((RELATIVE_RATE[weights] * sizes[sizes.length >> 1]!).toPrecision(2))
+}

@@ -1,0 +1,95 @@
+import { asExample, sequenceLoss } from '../../compute/decoder/sequence-loss.ts'
+import type { WeightFormat } from '../../compute/decoder/weight-format.ts'
+import { fakeQuantize } from '../../compute/weights/fake-quantize.ts'
+import { heldOutText } from '../../peer/language-model/held-out-text.ts'
+import type { OpenedLanguageModel } from '../../peer/language-model/open-language-model.ts'
+import { readGgufParameters } from '../../pretrained/gguf/open-gguf.ts'
+import { planGguf } from '../../pretrained/gguf/plan-gguf.ts'
+import { writeGguf } from '../../pretrained/gguf/write-gguf.ts'
+import { openDecoder } from '../open-decoder.ts'
+import type { TrainInPlaceInit } from '../retrain-model.ts'
+import type { AwareTraining } from './aware-training.ts'
+import type { TrainingPlanInit } from './plan-training.ts'
+
+interface QuantizeInit extends TrainingPlanInit, Omit<TrainInPlaceInit, 'directory' | 'onProgress'> {
+  /** The GGUF file to write. */
+  path: string
+  /** @param done part of the task */
+  onProgress(task: string, done: number): void
+}
+
+type Phase = 'before' | 'after'
+
+export interface QuantizedModel {
+  path: string
+  weights: WeightFormat
+  /** Of the parameters: in float32, and in the file. */
+  bytes: Readonly<Record<Phase, number>>
+  /** Nats per token. */
+  loss: Readonly<Record<Phase | 'difference', number>>
+  text: string
+  tokens: number
+  /** `roundedLoss` is what `loss.after` would have been without it. */
+  training?: { steps: number; learningRate: number; roundedLoss: number }
+}
+
+/**
+ * Writes a model with integer weights, and measures it before and after on the same text. `model` has the file's parameters then.
+ * @throws MurmurError see `planGguf`, `heldOutText`, `openAwareTraining` and `writeGguf`; the signal's reason
+ */
+export async function quantizeModel(
+  model: OpenedLanguageModel,
+  init: QuantizeInit,
+  signal: AbortSignal,
+): Promise<QuantizedModel> {
+  const { path, weights, steps, onProgress } = init
+  const { memory } = model
+  const planned = await planGguf(model, weights) // like the decoder, it reads the parameters where they are
+  for (const warning of planned.warnings) init.onWarning?.(warning)
+  const { aware, examples, text } = await prepare(model, init, signal)
+  const decoder = await openDecoder(model, Math.max(...examples.map(({ tokens }) => tokens.length)), init.threads)
+  const measure = (phase: string): Promise<number> =>
+    sequenceLoss(decoder, examples, signal, done => onProgress(`measuring the loss ${phase}`, done))
+  try {
+    const before = await measure('before')
+    let training: QuantizedModel['training']
+    if (aware) {
+      fakeQuantize(model.model, weights, memory, memory)
+      training = { steps, learningRate: aware.learningRate, roundedLoss: await measure('of rounding alone') }
+      onProgress('training', 0)
+      await aware.train({ ...init, onProgress: step => onProgress(`training, step ${step} of ${steps}`, step / steps) })
+    }
+    await writeGguf(path, planned, signal)
+    await readGgufParameters(path, memory)
+    const after = await measure('after')
+    await aware?.remove()
+    return {
+      path,
+      weights,
+      bytes: { before: memory.parameters.byteLength, after: planned.bytes },
+      loss: { before, after, difference: after - before },
+      text,
+      tokens: examples.flatMap(({ trained }) => trained.slice(1)).filter(Boolean).length,
+      ...(training && { training }),
+    }
+  } finally {
+    await decoder.close()
+  }
+}
+
+/** The training, if there are steps, and what to measure on. */
+async function prepare(
+  model: OpenedLanguageModel,
+  init: QuantizeInit,
+  signal: AbortSignal,
+): Promise<{ aware?: AwareTraining; examples: AwareTraining['validation']; text: string }> {
+  if (init.steps === 0) {
+    const { sequences, source } = await heldOutText(model, init.data)
+    return { examples: sequences.map(asExample), text: source }
+  }
+  init.onProgress('preparing the teacher and the data', 0)
+  const { openAwareTraining } = await import('./aware-training.ts')
+  const aware = await openAwareTraining(model, `${init.path}.training`, init, signal)
+  const source = init.data?.join(', ') ?? (model.run ? "the run's data" : 'Moby-Dick')
+  return { aware, examples: aware.validation, text: `the held-out part of ${source}` }
+}
