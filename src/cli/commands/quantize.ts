@@ -1,5 +1,6 @@
 import { type Command, Option } from 'commander'
 import { MurmurError } from '../../core/errors.ts'
+import { refuseSoftPrompt } from '../../pretrained/refuse-soft-prompt.ts'
 import { openGate } from '../admission-options.ts'
 import { integer, number } from '../arguments.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
@@ -73,6 +74,7 @@ async function quantize(context: CommandContext, options: QuantizeOptions, sourc
   const { openLanguageModel } = await import('../../peer/language-model/open-language-model.ts')
   const { quantizeModel } = await import('../quantize/quantize-model.ts')
   const model = await openLanguageModel(source, { ...options, connect }, ({ message }) => output.warn(message), signal)
+  refuseSoftPrompt(model, 'Quantization')
   const path = options.output ?? `${fileName(model.name)}-${weights}.gguf`
   if (!force) await requireNothing(path)
   const swarm = invite && {

@@ -2,6 +2,7 @@ import { type Command, Option } from 'commander'
 import type { WeightFormat } from '../../compute/decoder/weight-format.ts'
 import { threadShare } from '../../core/machine-share.ts'
 import { defaultListen } from '../../network/interfaces.ts'
+import { refuseSoftPrompt } from '../../pretrained/refuse-soft-prompt.ts'
 import type { Family } from '../../pretrained/variants/family-file.ts'
 import { integer, numbers } from '../arguments.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
@@ -68,6 +69,7 @@ async function shrink(context: CommandContext, options: ShrinkOptions, source: s
   const { familyFolder, readFamily } = await import('../../pretrained/variants/family-file.ts')
   const { makeFamily } = await import('../shrink/make-family.ts')
   const model = await openLanguageModel(source, { ...options, connect }, ({ message }) => output.warn(message), signal)
+  refuseSoftPrompt(model, 'Shrinking')
   const folder = options.output ?? `${fileName(model.name)}-family`
   const isFamily = (await familyFolder(folder)) !== undefined
   if (!force && !isFamily) await requireNothing(folder)

@@ -1,6 +1,7 @@
 /** What does not combine with everything else: its name in docs/combinations.md, and how a user asks for it. */
 export const FEATURES = {
   lora: { name: 'LoRA', by: '`base` with `adapter`' },
+  promptTuning: { name: 'Prompt tuning', by: '`adapter.virtualTokens`' },
   examples: { name: 'Examples and conversations', by: 'JSONL, JSON or CSV files with prompts and answers' },
   teacher: { name: 'Distillation', by: '`teacher`' },
   quantization: { name: 'Quantization-aware training', by: '`quantization`' },

@@ -5,6 +5,7 @@ import { RULES } from './rules.ts'
 /** What is trained, and how. Rules between other features are listed below the table. */
 const ROWS: readonly Feature[] = [
   'lora',
+  'promptTuning',
   'examples',
   'teacher',
   'quantization',

@@ -66,6 +66,19 @@ export const RULES: readonly Rule[] = [
     message: one => `left out, as only a \`gpt\` or \`llama\` without \`experts\` can be cut into ${one}`,
   },
   {
+    any: ['stages', 'slices'],
+    with: ['promptTuning'],
+    reason: 'Only the embedding would have anything to train.',
+    key: one => one,
+    message: () => 'left out, as prompt tuning needs the whole base on each peer',
+  },
+  {
+    any: ['external'],
+    with: ['promptTuning'],
+    reason: "Of PEFT's adapters, only LoRA is matched with the built-in one.",
+    message: () => 'This run uses prompt tuning, which an external trainer cannot join: use `murmur join`',
+  },
+  {
     any: ['slices'],
     with: ['lora'],
     reason: 'A base is split between its blocks.',
@@ -81,14 +94,14 @@ export const RULES: readonly Rule[] = [
   },
   {
     any: ['teacher'],
-    with: ['lora', 'experts', 'mixture', 'classifier', 'module', 'stages', 'slices'],
+    with: ['lora', 'promptTuning', 'experts', 'mixture', 'classifier', 'module', 'stages', 'slices'],
     reason: 'The student is a dense `gpt` or `llama` on one peer.',
     key: () => 'teacher',
     message: () => 'left out, as only a whole `gpt` or `llama` without `experts` can learn from one',
   },
   {
     any: ['quantization'],
-    with: ['lora', 'experts', 'mixture', 'classifier', 'module', 'external', 'stages', 'slices'],
+    with: ['lora', 'promptTuning', 'experts', 'mixture', 'classifier', 'module', 'external', 'stages', 'slices'],
     reason: 'It rounds a whole dense `gpt` or `llama`, as a GGUF file holds it.',
     key: () => 'quantization',
     message: () => 'left out, as only a whole `gpt` or `llama` without `experts` or a `base` trains with it',
@@ -211,7 +224,7 @@ export const RULES: readonly Rule[] = [
   },
   {
     any: ['browser'],
-    with: ['lora', 'teacher'],
+    with: ['lora', 'promptTuning', 'teacher'],
     reason: 'A page loads no base or teacher.',
     message: () => 'This swarm needs a second, larger model beside its own, which a page does not load.',
   },

@@ -25,7 +25,8 @@ export function runFeatures({
 }: Run): Features {
   const mixture = mixtureOf(model)
   return {
-    lora: model.kind === 'adapter',
+    lora: model.kind === 'adapter' && model.virtualTokens === undefined,
+    promptTuning: model.kind === 'adapter' && model.virtualTokens !== undefined,
     module: model.kind === 'module',
     external: model.kind === 'external',
     classifier: dataKindOf(model.kind) === 'images',

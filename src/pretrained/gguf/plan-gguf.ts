@@ -3,6 +3,7 @@ import { type BlockFormat, blockFormats, formatNumbers, losslessFormat } from '.
 import { StoredRows } from '../../compute/weights/row-order.ts'
 import { type GgufWeightFormat, tensorFormat } from '../../compute/weights/tensor-format.ts'
 import type { LanguageModel } from '../language-model.ts'
+import { refuseSoftPrompt } from '../refuse-soft-prompt.ts'
 import { type StoredArchitecture, storeArchitecture } from './architectures.ts'
 import { type DescribedTensor, encodeGgufHeader, type StoredValues } from './header-bytes.ts'
 import type { StoredModel, Vectors } from './stored-model.ts'
@@ -39,6 +40,7 @@ export async function planGguf(
   weights: GgufWeightFormat,
   more: StoredValues = {},
 ): Promise<PlannedGguf> {
+  refuseSoftPrompt(model, 'GGUF')
   const architecture = storeArchitecture(model.settings)
   const name = nameForLlamaCpp(model, architecture.values['general.architecture']?.value)
   const general: StoredValues = { ...architecture.values, ...more, 'general.name': { type: 'string', value: name } }

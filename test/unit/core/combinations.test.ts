@@ -23,6 +23,7 @@ test('docs/combinations.md is up to date', t => {
 
 const SETTINGS = {
   lora: { base: 'base.gguf', adapter: {} },
+  promptTuning: { base: 'base.gguf', adapter: { virtualTokens: 8 } },
   teacher: { teacher: 'teacher.gguf' },
   quantization: { quantization: 'int4' },
   experts: { model: { experts: 2 } },
@@ -46,6 +47,7 @@ function pageAllows(row: Feature, column: Feature): boolean {
 test('run.yaml and browsers accept exactly what the table says', t => {
   for (const row of [
     'lora',
+    'promptTuning',
     'teacher',
     'quantization',
     'experts',
