@@ -21,7 +21,7 @@ const CONTEXT = { documents: 128, examples: 1024 }
 /** Size of a batch. */
 const [TOKENS, EXAMPLES] = [256, 4]
 /** Learning rate over the weights' root mean square. Codes of 8 bits lie 16 times as close. */
-const RELATIVE_RATE = { int4: 1e-3, int8: 1e-3 / 16 }
+const RELATIVE_RATE = { int4: 5e-4, int8: 5e-4 / 16 }
 
 /**
  * The run in which a rounded model learns from its float32 self. A checkpoint keeps its run's seed, context and data settings, and so
