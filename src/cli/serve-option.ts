@@ -3,6 +3,7 @@ import { MurmurError } from '../core/errors.ts'
 import type { TrainedModelInit } from '../peer/language-model/trained-language-model.ts'
 import { type Address, address } from './arguments.ts'
 import type { CommandContext } from './command.ts'
+import { corsOption } from './cors-option.ts'
 import { SERVE_PORT } from './serve/serve-port.ts'
 import type { SharingPeer } from './serve/serve-trained.ts'
 
@@ -11,6 +12,7 @@ export interface ServeOption {
   /** True for the default port of this machine. */
   serve?: Address | true
   share?: true
+  cors?: string[]
 }
 
 export function addServeOption(command: Command): Command {
@@ -22,19 +24,20 @@ export function addServeOption(command: Command): Command {
       address,
     )
     .option('--share', 'Let other peers that have the invitation to the run ask the model too; needs --serve')
+    .addOption(corsOption())
 }
 
 /** Serves the model that this command's peer trains until `resources` are disposed of, and prints its address. @returns that; undefined without --serve */
 export async function serveTrained(
   context: CommandContext,
-  { serve, share }: ServeOption,
+  { serve, share, cors }: ServeOption,
   trained: TrainedModelInit & SharingPeer,
   resources: AsyncDisposableStack,
 ): Promise<string | undefined> {
   if (serve === undefined) {
-    if (!share) return undefined
-    throw new MurmurError({ code: 'USAGE', message: 'Expected `--serve` beside `--share`' })
+    if (!share && !cors) return undefined
+    throw new MurmurError({ code: 'USAGE', message: `Expected \`--serve\` beside \`${share ? '--share' : '--cors'}\`` })
   }
   const { openTrained } = await import('./serve/serve-trained.ts')
-  return await openTrained(context, { ...(serve !== true && serve), share }, trained, resources)
+  return await openTrained(context, { ...(serve !== true && serve), share, cors }, trained, resources)
 }

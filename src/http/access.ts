@@ -10,7 +10,8 @@ export type Verdict =
   | { allowed: false; status: 400 | 401 | 403 | 503; code: string; message: string }
 
 export interface Access {
-  judge(request: IncomingMessage, url: URL): Verdict
+  /** @param isListed whether the request comes from an origin that CORS admits */
+  judge(request: IncomingMessage, url: URL, isListed?: boolean): Verdict
 }
 
 /** Whether only this machine can reach a server that listens at an address or name. */
@@ -27,13 +28,13 @@ export function isLoopback(host: string): boolean {
  */
 export function loopbackAccess(): Access {
   return {
-    judge(request) {
+    judge(request, _url, isListed) {
       const host = hostName(request.headers.host)
       if (host === undefined || !isLoopback(host)) {
         const message = 'Expected a Host header that names this machine, such as localhost: open the printed address'
         return { allowed: false, status: 403, code: 'HOST_REFUSED', message }
       }
-      return crossSite(request) ?? { allowed: true }
+      return crossSite(request, isListed) ?? { allowed: true }
     },
   }
 }
@@ -44,13 +45,13 @@ export function tokenAccess(token: string, port: () => number): Access {
   const matches = (given: string | null | undefined) =>
     given !== null && given !== undefined && timingSafeEqual(digest(given), expected)
   return {
-    judge(request, url) {
+    judge(request, url, isListed) {
       // Browsers send cookies to every port of a host. One that was set over HTTPS is at least never sent in the clear.
       const isSecure = 'encrypted' in request.socket
       const name = `${isSecure ? '__Host-' : ''}murmur-${port()}`
       const known = matches(cookie(request, name)) || matches(bearer(request))
       const linked = matches(url.searchParams.get('token'))
-      if (known && !linked) return crossSite(request) ?? { allowed: true }
+      if (known && !linked) return crossSite(request, isListed && matches(bearer(request))) ?? { allowed: true }
       if (linked)
         return {
           allowed: true,
@@ -67,10 +68,20 @@ export function tokenAccess(token: string, port: () => number): Access {
 }
 
 /** Browsers send where a request comes from. A page of another site may link here; it may neither read nor post a form. */
-function crossSite({ headers, method }: IncomingMessage): Verdict | undefined {
+function crossSite({ headers, method }: IncomingMessage, isListed = false): Verdict | undefined {
   const link = headers['sec-fetch-mode'] === 'navigate' && (method === 'GET' || method === 'HEAD')
-  if (headers['sec-fetch-site'] !== 'cross-site' || link) return undefined
+  if (isListed || link || !isForeign(headers, method)) return undefined
   return { allowed: false, status: 403, code: 'CROSS_SITE', message: 'Refused: the request comes from another site' }
+}
+
+/** Another port of this host is the same site to a browser, but another application. */
+function isForeign({ origin, host, ...headers }: IncomingMessage['headers'], method: string | undefined): boolean {
+  const site = headers['sec-fetch-site']
+  if (site !== undefined) return site === 'cross-site' || site === 'same-site'
+  // Over plain HTTP only the origin tells. JSON needs a preflight anyway, and is exempt because a proxy may have rewritten Host.
+  if (method !== 'POST' || origin === undefined || /^application\/json\s*(;|$)/.test(headers['content-type'] ?? ''))
+    return false
+  return URL.parse(origin)?.host !== host
 }
 
 function hostName(header: string | undefined): string | undefined {

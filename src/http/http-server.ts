@@ -7,6 +7,7 @@ import { getRequestListener, type HttpBindings } from '@hono/node-server'
 import type { Hono } from 'hono'
 import { MurmurError } from '../core/errors.ts'
 import { type Access, isLoopback, loopbackAccess, tokenAccess, type Verdict } from './access.ts'
+import { answerPreflight, shareWithOrigin } from './cors.ts'
 import { limitPerAddress } from './limit-per-address.ts'
 import { acceptTls, type Certificate } from './tls-on-same-port.ts'
 
@@ -29,6 +30,8 @@ export interface HttpServerInit {
   token?: string
   /** Judges requests in place of a token. @default by token, on loopback by host name */
   access?: Access
+  /** Origins whose pages may call it, or `*`. @default none */
+  cors?: readonly string[] | undefined
   /** With it the port also speaks HTTPS. */
   certificate?: Certificate
   /** Open at the same time. Off this machine one address may have only a part of them. @default 256, of which 64 */
@@ -66,6 +69,7 @@ export class HttpServer {
   readonly #anyPort: boolean
   readonly #token: string | undefined
   readonly #access: Access
+  readonly #cors: readonly string[]
   readonly #errorBody: (code: string, message: string) => object
   readonly #server: Server
   /** Of all connections, also those that have not asked yet or were handed on. */
@@ -88,6 +92,7 @@ export class HttpServer {
     this.#port = port
     this.#anyPort = anyPort
     this.#errorBody = body
+    this.#cors = init.cors ?? []
     this.#token = token ?? (access || isLoopback(host) ? undefined : randomBytes(32).toString('base64url'))
     const byToken = this.#token === undefined ? loopbackAccess() : tokenAccess(this.#token, () => this.#address().port)
     this.#access = access ?? byToken
@@ -171,8 +176,13 @@ export class HttpServer {
       return
     }
     for (const [name, value] of Object.entries(HEADERS)) response.setHeader(name, value)
+    const isListed = shareWithOrigin(this.#cors, request, response)
+    if (isListed && request.method === 'OPTIONS') {
+      answerPreflight(request, response) // it never carries the key
+      return
+    }
     const url = request.url?.startsWith('/') ? URL.parse(`http://localhost${request.url}`) : null
-    const verdict = url ? this.#access.judge(request, url) : NO_PATH
+    const verdict = url ? this.#access.judge(request, url, isListed) : NO_PATH
     if (verdict.allowed) {
       if ('setCookie' in verdict) response.setHeader('set-cookie', verdict.setCookie)
       void this.#route(request, response)

@@ -2,6 +2,7 @@ import type { ServerResponse } from 'node:http'
 import type { HttpBindings } from '@hono/node-server'
 import { RESPONSE_ALREADY_SENT } from '@hono/node-server/utils/response'
 import type { Context } from 'hono'
+import type { ConstrainedDecoding } from '../compute/grammar/constrained-decoding.ts'
 import type { Clock } from '../core/clock.ts'
 import { withDeadline } from '../core/deadline.ts'
 import { type Random, uuid } from '../core/random.ts'
@@ -20,6 +21,7 @@ export interface AnswerRouteComponents {
   clock: Clock
   models: ServedModels
   queue: FairQueue
+  constrained: ConstrainedDecoding
   metrics: ServiceMetrics
   /** For the names of answers, and the seeds of questions that have none. */
   random: Random
@@ -85,10 +87,10 @@ export class AnswerRoute {
   }
 
   #events(question: Question, since: number, stop: AbortSignal) {
-    const { clock, metrics, random } = this.#components
+    const { clock, constrained, metrics, random } = this.#components
     const meter = metrics.follow(since, promptTokens(question))
     const init = { question, seed: random.integer(2 ** 32), longest: this.#init.longest }
-    return answers({ clock, meter }, init, stop)
+    return answers({ clock, constrained, meter }, init, stop)
   }
 
   #writer(question: Question): AnswerWriter {

@@ -1,6 +1,7 @@
 import type { HttpBindings } from '@hono/node-server'
 import { type Context, Hono } from 'hono'
 import { plainChat } from '../compute/data/chat-template.ts'
+import { ConstrainedDecoding } from '../compute/grammar/constrained-decoding.ts'
 import type { Clock } from '../core/clock.ts'
 import { withDeadline } from '../core/deadline.ts'
 import type { Random } from '../core/random.ts'
@@ -9,6 +10,7 @@ import type { PageFiles } from '../http/page-files.ts'
 import { addPage } from '../http/page-route.ts'
 import type { Health, Probed } from '../http/probes.ts'
 import type { GuestPlaces } from '../peer/answering/guest-places.ts'
+import type { CostMeter } from '../peer/cost/cost-meter.ts'
 import { AnswerRoute } from './answer-route.ts'
 import { ServiceMetrics } from './metrics/service-metrics.ts'
 import { chatFormat } from './protocol/chat-format.ts'
@@ -26,6 +28,8 @@ export interface ModelServiceComponents {
   models: ServedModels
   random: Random
   files: PageFiles
+  /** Is told of tokens and bytes. @default no cost is reported */
+  cost?: CostMeter | undefined
 }
 
 export interface ModelServiceInit {
@@ -54,6 +58,7 @@ export class ModelService implements Probed {
   readonly #open = new Set<Promise<void>>()
   readonly #cut = new AbortController()
   readonly #metrics: ServiceMetrics
+  readonly #constrained: ConstrainedDecoding
   #isStopping = false
 
   constructor(components: ModelServiceComponents, { places = 4, waiting = 64, longest = Infinity }: ModelServiceInit) {
@@ -61,9 +66,10 @@ export class ModelService implements Probed {
     this.#components = components
     this.#queue = new FairQueue(clock, { places, waiting })
     this.guests = new Guests(this.#queue, places)
-    const metrics = new ServiceMetrics(clock, this.#queue)
+    const metrics = new ServiceMetrics(clock, this.#queue, components.cost)
     this.#metrics = metrics
-    const all = { ...components, queue: this.#queue, metrics }
+    this.#constrained = new ConstrainedDecoding(clock)
+    const all = { ...components, constrained: this.#constrained, queue: this.#queue, metrics }
     const chat = new AnswerRoute(all, { format: chatFormat, read: chatQuestion, longest })
     const completion = new AnswerRoute(all, { format: completionFormat, read: completionQuestion, longest })
 
@@ -101,6 +107,7 @@ export class ModelService implements Probed {
     await this.#complete(STOP_MS)
     this.#cut.abort(reason)
     await this.#complete(CUT_MS)
+    await this.#constrained.close()
   }
 
   /** Resolves when no question is open, or when the time is over. */
@@ -112,6 +119,7 @@ export class ModelService implements Probed {
   #answer(c: Context<{ Bindings: HttpBindings }>, route: AnswerRoute): Promise<Response> {
     const closed = new Promise<void>(resolve => c.env.outgoing.once('close', resolve))
     this.#open.add(closed)
+    this.#metrics.countBytes(c.env.outgoing)
     void closed.then(() => this.#open.delete(closed))
     return route.open(c, this.#cut.signal)
   }

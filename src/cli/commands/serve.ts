@@ -4,6 +4,8 @@ import { addAnsweringOptions } from '../answering-options.ts'
 import { integer, repeated } from '../arguments.ts'
 import { healthOption } from '../cluster-options.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
+import { corsOption } from '../cors-option.ts'
+import { wattsOption } from '../energy-options.ts'
 import { addEscalationOptions } from '../escalation-options.ts'
 import { writingModelArgument } from '../path-options.ts'
 import type { ServeOptions } from '../serve/serve-model.ts'
@@ -33,6 +35,7 @@ export function addServe(program: Command, run: Runner): void {
     .addArgument(writingModelArgument('[model]'))
     .option('-p, --port <n>', 'Port to serve on; 0 picks a free one', integer(0, 65_535), SERVE_PORT)
     .option('--host <address>', 'Address to serve on', '127.0.0.1')
+    .addOption(corsOption())
     .option('--parallel <n>', 'Questions to answer at the same time', integer(1, 64), 4)
     .option('--queue <n>', 'Questions that may wait; more are refused with status 429', integer(0, 10_000), 64)
     .option(
@@ -51,6 +54,7 @@ export function addServe(program: Command, run: Runner): void {
     .option('--max-tokens <n>', 'Longest answer (default: what the context has room for)', integer(1))
   addEscalationOptions(addAnsweringOptions(addWriterOptions(command, `this machine's cores, at most ${MOST_CORES}`)))
     .addOption(healthOption())
+    .addOption(wattsOption())
     .action(run(serve))
 }
 

@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { random } from '../../core/random.ts'
 import type { GuestPlaces } from '../../peer/answering/guest-places.ts'
+import type { CostMeter } from '../../peer/cost/cost-meter.ts'
 import { ModelServer, type ModelServerInit } from '../../serve/model-server.ts'
 import type { ServedModels } from '../../serve/served-model.ts'
 import { ownToken, remoteUrl } from '../access.ts'
@@ -21,10 +22,10 @@ interface OpenService {
 export async function openService(
   { clock, signal, probes }: Pick<CommandContext, 'clock' | 'signal' | 'probes'>,
   models: ServedModels,
-  init: Omit<ModelServerInit, 'token'> & { host: string },
+  init: Omit<ModelServerInit, 'token'> & { host: string; cost?: CostMeter },
   resources: AsyncDisposableStack,
 ): Promise<OpenService> {
-  const components = { clock, models, random: random(randomBytes(16).toString('hex')) }
+  const components = { clock, models, cost: init.cost, random: random(randomBytes(16).toString('hex')) }
   const server = new ModelServer(components, { ...init, token: ownToken('MURMUR_API_KEY') })
   resources.defer(() => server.stop())
   signal.addEventListener('abort', () => void server.stop(), { once: true }) // a peer that trains has more to finish

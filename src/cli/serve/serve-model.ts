@@ -1,6 +1,7 @@
 import { once } from 'node:events'
 import { collectGarbage } from '../../core/collect-garbage.ts'
 import { MurmurError } from '../../core/errors.ts'
+import { CostMeter } from '../../peer/cost/cost-meter.ts'
 import { parseInvitation } from '../../peer/joining/invitation.ts'
 import { byName, type ServedModel, servedModel } from '../../serve/served-model.ts'
 import type { AnsweringOptions } from '../answering-options.ts'
@@ -13,14 +14,17 @@ import { joinMeshes } from './join-meshes.ts'
 import { openAdapted } from './open-adapted.ts'
 import { openEscalation } from './open-escalation.ts'
 import { openService } from './open-service.ts'
+import { reportCost } from './report-cost.ts'
 
 export interface ServeOptions extends WriterOptions, AnsweringOptions, EscalationOptions {
   port: number
   host: string
+  cors?: string[]
   context?: number
   parallel: number
   queue: number
   maxTokens?: number
+  watts?: number
   adapter?: string[]
 }
 
@@ -35,10 +39,12 @@ export async function serveModel(
 ): Promise<void> {
   const { output, interrupt, signal } = context
   interrupt.describeStop('finishing answers')
-  const { parallel, queue, maxTokens, host, port, share } = options
+  const { parallel, queue, maxTokens, host, port, cors, share } = options
   await using resources = new AsyncDisposableStack()
-  const { model, adapted = [], answering } = await openModel(context, path, options, resources)
-  const init = { host, port, places: parallel, waiting: queue, longest: maxTokens }
+  const cost = new CostMeter(context.clock, options)
+  const { model, adapted = [], answering } = await openModel(context, path, { ...options, cost }, resources)
+  resources.use(reportCost(context, cost, answering?.telemetry))
+  const init = { host, port, cors, places: parallel, waiting: queue, longest: maxTokens, cost }
   const { guests, ...service } = await openService(context, byName(model, ...adapted), init, resources)
   output.result({ type: 'serving', ...service }, () => service.url)
   if (service.remoteUrl) output.line(`From other machines: ${service.remoteUrl}`)
@@ -51,7 +57,7 @@ export async function serveModel(
 async function openModel(
   context: CommandContext,
   path: string | undefined,
-  options: ServeOptions,
+  options: ServeOptions & { cost: CostMeter },
   resources: AsyncDisposableStack,
 ): Promise<{ model: ServedModel; adapted?: readonly ServedModel[]; answering?: Answering }> {
   const { share, larger } = options

@@ -19,7 +19,7 @@ export type SharingPeer = Pick<TrainingStart, 'transport' | 'telemetry'>
 /** @returns its address @throws MurmurError `USAGE`, `PORT_IN_USE` for an address of another machine; see `openGenerator` */
 export async function openTrained(
   context: CommandContext,
-  { host = '127.0.0.1', port, share }: Address & { share?: true | undefined },
+  { host = '127.0.0.1', port, share, cors }: Address & { share?: true | undefined; cors?: string[] | undefined },
   trained: TrainedModelInit & SharingPeer,
   resources: AsyncDisposableStack,
 ): Promise<string> {
@@ -30,7 +30,7 @@ export async function openTrained(
     read: model.read,
   })
   resources.defer(() => generator.close())
-  const init = { host, port: port ?? SERVE_PORT, anyPort: true, places: PLACES }
+  const init = { host, port: port ?? SERVE_PORT, anyPort: true, cors, places: PLACES }
   const served = servedModel(model, generator)
   const { guests, ...service } = await openService(context, byName(served), init, resources)
   if (share) {

@@ -4,10 +4,36 @@ export interface ChatMessage {
   content: string
 }
 
+/** A function that a model may call, as transformers hands it to templates. */
+export interface Tool {
+  type: 'function'
+  function: { name: string; [key: string]: unknown }
+}
+
+export interface ToolCall {
+  id?: string | undefined
+  type: 'function'
+  function: { name: string; arguments: object }
+}
+
+/** A message that may also call tools, or hold a tool's result. */
+export interface TemplateMessage {
+  role: ChatMessage['role'] | 'tool'
+  content: string
+  tool_calls?: readonly ToolCall[] | undefined
+  tool_call_id?: string | undefined
+}
+
+export interface ChatOptions {
+  /** False ends the text with the last message, as in training. @default true */
+  addGenerationPrompt?: boolean
+  /** A template may ignore them: see `renderChat`. */
+  tools?: readonly Tool[]
+}
+
 /** Writes a conversation as the text that a model continues with its answer. */
 export interface ChatTemplate {
-  /** @param options `addGenerationPrompt: false` ends the text with the last message, as in training */
-  (messages: readonly ChatMessage[], options?: { addGenerationPrompt?: boolean }): string
+  (messages: readonly TemplateMessage[], options?: ChatOptions): string
   /** As the model's files have it, in Jinja. Absent where they have none. */
   readonly source?: TemplateSource
 }

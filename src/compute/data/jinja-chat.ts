@@ -1,7 +1,7 @@
 import { Template } from '@huggingface/jinja'
 import { MurmurError } from '../../core/errors.ts'
 import { runWithin } from '../../core/run-within.ts'
-import type { ChatMessage, ChatTemplate, TemplateTokens } from './chat-template.ts'
+import type { ChatTemplate, TemplateTokens } from './chat-template.ts'
 
 /** Milliseconds for a conversation. A template is code of a model's author, perhaps of another peer, and may never end. */
 const RENDERING_MS = 5000
@@ -12,8 +12,9 @@ const RENDERING_MS = 5000
  */
 export function jinjaChat(source: string, tokens: TemplateTokens): ChatTemplate {
   const template = new Template(source)
-  const write = (messages: readonly ChatMessage[], { addGenerationPrompt = true } = {}): string => {
-    const render = () => template.render({ ...tokens, messages, add_generation_prompt: addGenerationPrompt })
+  const write: ChatTemplate = (messages, { addGenerationPrompt = true, tools } = {}) => {
+    const render = () =>
+      template.render({ ...tokens, messages, ...(tools && { tools }), add_generation_prompt: addGenerationPrompt })
     try {
       return runWithin(RENDERING_MS, render)
     } catch (cause) {

@@ -1,8 +1,10 @@
 import { MurmurError } from '../../core/errors.ts'
 import { type Random, random } from '../../core/random.ts'
+import { hasPenalties, penalize } from './penalties.ts'
 import { withProbability } from './probabilities.ts'
 import { type Sampler, sampler } from './sampler.ts'
 import type { GeneratedToken, GenerationInit } from './token-generator.ts'
+import { TokenMask } from './token-mask.ts'
 import type { TokenReader } from './token-reader.ts'
 
 /** Sizes of the model that generates. */
@@ -22,6 +24,7 @@ export class Generation implements TokenReader<GeneratedToken> {
   readonly #sample: Sampler
   readonly #random: Random
   readonly #end: number
+  readonly #mask: TokenMask | undefined
 
   /** @throws MurmurError `USAGE` */
   constructor(init: GenerationInit, { context, symbols }: GenerationLimits) {
@@ -38,6 +41,7 @@ export class Generation implements TokenReader<GeneratedToken> {
     this.#sample = sampler(init)
     this.#random = random(seed).fork('generate')
     this.#end = prompt.length + count
+    this.#mask = init.mask && new TokenMask(init.mask)
   }
 
   get wanted(): number {
@@ -48,10 +52,18 @@ export class Generation implements TokenReader<GeneratedToken> {
     return this.tokens.length >= this.#end
   }
 
+  isReady(): boolean {
+    return this.#mask?.isReady() ?? true
+  }
+
   /** Appends a token drawn from its logits. @returns undefined if it is one after which the text is over */
   read(logits: Float32Array): GeneratedToken | undefined {
     const own = logits.subarray(0, Math.min(this.#symbols, logits.length))
-    const token = this.#sample(own, this.#random)
+    const isPenalized = hasPenalties(this.#init)
+    const adjusted = isPenalized || this.#mask ? own.slice() : own // reported probabilities stay the model's own
+    if (isPenalized) penalize(adjusted, this.tokens.slice(this.#init.prompt.length), this.#init)
+    if (this.#mask && !this.#mask.apply(adjusted)) return undefined
+    const token = this.#sample(adjusted, this.#random)
     if (this.#init.ends?.includes(token)) return undefined
     this.tokens.push(token)
     return withProbability(own, token, this.#init.alternatives)

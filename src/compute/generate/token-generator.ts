@@ -1,3 +1,4 @@
+import type { Penalties } from './penalties.ts'
 import type { SamplerInit } from './sampler.ts'
 
 /** Continues sequences of tokens with a language model. Several at a time share its work. */
@@ -27,7 +28,7 @@ export interface TokenGenerator {
   close(): Promise<void>
 }
 
-export interface GenerationInit extends SamplerInit {
+export interface GenerationInit extends SamplerInit, Penalties {
   prompt: readonly number[]
   /** Most tokens to generate. Must be an integer >= 0. */
   count: number
@@ -39,6 +40,8 @@ export interface GenerationInit extends SamplerInit {
   alternatives?: number
   /** Name of one that the model was opened with. @default none */
   adapter?: string | undefined
+  /** The memory of a `TokenMask`. The caller publishes a mask before it asks for each token. @default all tokens are allowed */
+  mask?: SharedArrayBuffer
 }
 
 export interface GeneratedToken extends TokenProbability {

@@ -1,10 +1,12 @@
 import type { LargerModels } from '../../compute/generate/larger-models.ts'
+import { hasPenalties } from '../../compute/generate/penalties.ts'
 import type {
   GeneratedToken,
   GenerationInit,
   ReviewedToken,
   TokenGenerator,
 } from '../../compute/generate/token-generator.ts'
+import { MurmurError } from '../../core/errors.ts'
 
 /** Generates with the models of other peers alone. */
 export class RemoteGenerator implements TokenGenerator {
@@ -27,6 +29,11 @@ export class RemoteGenerator implements TokenGenerator {
   }
 
   generate(init: GenerationInit, signal: AbortSignal): AsyncIterable<GeneratedToken> {
+    if (init.mask || hasPenalties(init)) {
+      const message =
+        'Expected no `response_format`, `tools` or penalties: they need a local model, and this server has none'
+      throw new MurmurError({ code: 'USAGE', message })
+    }
     return this.#models.generate(init, signal)
   }
 

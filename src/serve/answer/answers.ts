@@ -1,5 +1,7 @@
 import type { GenerationInit } from '../../compute/generate/token-generator.ts'
+import type { ConstrainedDecoding } from '../../compute/grammar/constrained-decoding.ts'
 import type { Clock } from '../../core/clock.ts'
+import { MurmurError } from '../../core/errors.ts'
 import { type AnswerTokenizer, withoutPersonalData } from '../escalation/escalation.ts'
 import type { Origin } from '../escalation/origin.ts'
 import { type AnsweringModel, WrittenAnswer, type WrittenToken } from '../escalation/written-answer.ts'
@@ -9,6 +11,8 @@ import { AnswerText, type TextPart } from './answer-text.ts'
 export interface AnswersComponents {
   clock: Clock
   meter: AnswerMeter
+  /** Absent in browsers. */
+  constrained?: ConstrainedDecoding
 }
 
 /** Hears of answers as they come. */
@@ -47,7 +51,7 @@ export async function* answers(
   signal: AbortSignal,
 ): AsyncGenerator<AnswerEvent> {
   const { choices, sampling, alternatives = 0 } = question
-  const model = withoutPersonalData(question.model)
+  const model = withoutPersonalData({ ...question.model, generator: generatorFor(question, components) })
   for (const [i, { tokens: prompt, text, continues }] of question.prompts.entries()) {
     const count = Math.min(question.count ?? roomAfter(prompt, model), longest)
     for (let j = 0; j < choices; j++) {
@@ -55,6 +59,19 @@ export async function* answers(
       const init = { ...sampling, prompt, count, seed: (question.seed ?? seed) + j, alternatives, ends: model.ends }
       yield* answer({ ...components, model }, i * choices + j, init, { ...question, text, continues }, signal)
     }
+  }
+}
+
+function generatorFor(
+  { model, constraint }: Question,
+  { constrained }: AnswersComponents,
+): AnsweringModel['generator'] {
+  if (!constraint) return model.generator
+  if (!constrained)
+    throw new MurmurError({ code: 'USAGE', message: '`response_format` and `tools` need `murmur serve`' })
+  return {
+    context: model.generator.context,
+    generate: (init, signal) => constrained.generate(model, constraint, init, signal),
   }
 }
 

@@ -10,7 +10,9 @@ import type { EscalationMode } from './escalation.ts'
 import type { EscalationReason, Origin } from './origin.ts'
 
 /** A local model, and the larger ones that help it. */
-export type AnsweringModel = Pick<ServedModel, 'name' | 'generator' | 'escalation'>
+export type AnsweringModel = Pick<ServedModel, 'name' | 'escalation'> & {
+  generator: Pick<ServedModel['generator'], 'context' | 'generate'>
+}
 
 export interface WrittenAnswerComponents {
   clock: Clock

@@ -1,5 +1,6 @@
 import type { Tokenizer } from '../../compute/data/tokenizer.ts'
 import type { PlacedToken } from '../answer/answer-text.ts'
+import type { CallDelta, ParsedCall } from '../answer/tool-calls.ts'
 
 /** How a route writes what a model answers. */
 export interface AnswerFormat {
@@ -8,11 +9,11 @@ export interface AnswerFormat {
   /** What the route calls a whole answer, and a part of one in a stream. */
   object: { whole: string; part: string }
   /** The text of a whole answer. */
-  whole(text: string): object
+  whole(text: string, calls: readonly ParsedCall[]): object
   /** What a stream of an answer begins with, if anything. */
   opening: object | undefined
-  /** A piece of text in a stream; undefined at the end. */
-  part(text: string | undefined): object
+  /** A piece of text in a stream; it may be empty. */
+  part(text: string, calls?: readonly CallDelta[]): object
   probabilities(tokens: readonly PlacedToken[], tokenizer: Tokenizer): object
 }
 

@@ -1,6 +1,7 @@
 import type { Tokenizer } from '../../compute/data/tokenizer.ts'
 import type { PlacedToken } from '../answer/answer-text.ts'
 import type { AnswerEvent } from '../answer/answers.ts'
+import { ToolCallParser } from '../answer/tool-calls.ts'
 import type { AnswerFormat } from './answer-format.ts'
 import { promptTokens, type Question } from './question.ts'
 
@@ -33,9 +34,10 @@ export class AnswerWriter {
       } else {
         this.#generated += event.tokens
         const { choice, correction, origin, reason } = event
-        const content = format.whole(correction ?? text)
+        const parser = this.#parser(choice)
+        const content = format.whole(parser.push(correction ?? text).content + parser.end(), parser.calls)
         choices.push({
-          ...this.#choice(choice, content, correction === undefined ? tokens : [], reason),
+          ...this.#choice(choice, content, correction === undefined ? tokens : [], parser.finishReason(reason)),
           murmur: origin,
         })
         text = ''
@@ -48,20 +50,31 @@ export class AnswerWriter {
   /** The parts of a stream. */
   async *parts(events: AsyncIterable<AnswerEvent>): AsyncGenerator<object> {
     const { format, question } = this.#init
-    let opened = -1
+    const parsers: ToolCallParser[] = []
     for await (const event of events) {
-      if (format.opening && event.choice > opened) yield this.#part([this.#choice(event.choice, format.opening)])
-      opened = event.choice
-      if (event.type === 'text') yield this.#part([this.#choice(event.choice, format.part(event.text), event.tokens)])
-      else {
+      if (format.opening && !parsers[event.choice]) yield this.#part([this.#choice(event.choice, format.opening)])
+      parsers[event.choice] ??= this.#parser(event.choice)
+      const parser = parsers[event.choice]!
+      if (event.type === 'text') {
+        const { content, deltas } = parser.push(event.text)
+        yield this.#part([this.#choice(event.choice, format.part(content, deltas), event.tokens)])
+      } else {
         this.#generated += event.tokens
         const { choice, correction, origin, reason } = event
         yield this.#part([
-          { ...this.#choice(choice, format.part(undefined), [], reason), murmur: { ...origin, correction } },
+          {
+            ...this.#choice(choice, format.part(parser.end()), [], parser.finishReason(reason)),
+            murmur: { ...origin, correction },
+          },
         ])
       }
     }
     if (question.streamUsage) yield { ...this.#part([]), usage: this.#usage() }
+  }
+
+  #parser(choice: number): ToolCallParser {
+    const { head, question } = this.#init
+    return new ToolCallParser(question.constraint?.calls, `${head.id.slice(-12)}${choice}`)
   }
 
   #part(choices: readonly object[]): object {

@@ -7,7 +7,7 @@ export const completionFormat: AnswerFormat = {
   object: { whole: 'text_completion', part: 'text_completion' },
   whole: text => ({ text }),
   opening: undefined,
-  part: (text = '') => ({ text }),
+  part: text => ({ text }),
   probabilities: (tokens, tokenizer) => ({
     tokens: tokens.map(({ token }) => tokenName(token, tokenizer)),
     token_logprobs: tokens.map(({ logProbability }) => finite(logProbability)),

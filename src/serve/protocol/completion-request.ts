@@ -1,6 +1,15 @@
 import * as z from 'zod'
 import type { ServedModels } from '../served-model.ts'
-import { MOST_ALTERNATIVES, MOST_CHOICES, parseFields, sharedFields, sharedQuestion, unsupported } from './fields.ts'
+import { formatConstraint, formatFields } from './constraint-fields.ts'
+import {
+  countOf,
+  MOST_ALTERNATIVES,
+  MOST_CHOICES,
+  parseFields,
+  sharedFields,
+  sharedQuestion,
+  unsupported,
+} from './fields.ts'
 import { modelNamed } from './model-named.ts'
 import { checkPrompt, encodePrompt } from './prompt.ts'
 import type { Question } from './question.ts'
@@ -14,6 +23,7 @@ const tokens = z.array(z.int().min(0)).min(1)
 
 const fields = z.object({
   ...sharedFields,
+  ...formatFields,
   prompt: z.union([
     z.string(),
     tokens,
@@ -37,16 +47,16 @@ export function completionQuestion(body: unknown, models: ServedModels): Questio
     const message = `Expected at most ${MOST_CHOICES} answers, got ${prompts.length} prompts with ${given.n} answers each`
     throw new Refusal({ status: 400, code: 'invalid_value', message, param: 'n' })
   }
-  const limits = { field: 'prompt', model, escalate: given.escalate } as const
+  const shared = sharedQuestion(given, model, formatConstraint(given))
+  const limits = { field: 'prompt', model, escalate: shared.escalate } as const
   return {
-    ...sharedQuestion(given),
-    model,
+    ...shared,
     prompts: prompts.map(prompt =>
       typeof prompt === 'string'
         ? { tokens: encodePrompt(prompt, limits, model.begins), text: prompt, continues: true }
         : { tokens: checkPrompt(prompt, limits), text: model.tokenizer.decode(prompt), continues: true },
     ),
-    count: given.max_tokens ?? STANDARD_COUNT,
+    count: countOf(given.max_tokens ?? STANDARD_COUNT),
     alternatives: given.logprobs,
   }
 }

@@ -1,8 +1,11 @@
 import * as z from 'zod'
+import { hasPenalties } from '../../compute/generate/penalties.ts'
+import type { Constraint } from '../../compute/grammar/constraint.ts'
 import { problemsIn } from '../../core/settings/problems.ts'
 import { escalationModes } from '../escalation/escalation.ts'
+import type { ServedModel } from '../served-model.ts'
 import type { Question } from './question.ts'
-import { notJson, Refusal } from './refusal.ts'
+import { invalidField, notJson, Refusal } from './refusal.ts'
 
 /** Answers to one request. */
 export const MOST_CHOICES = 8
@@ -12,24 +15,39 @@ export const MOST_ALTERNATIVES = 20
 /** Of all lists in a request. A million wrong ones would take minutes to look through, in which nobody else is answered. */
 const MOST_ITEMS = 1 << 16
 
-const stop = z.string().min(1).max(256)
+const MOST_LEVELS = 64
+
+/** Fields with JSON of the client's own, in which null is a value. */
+const VERBATIM = new Set(['schema', 'parameters', 'arguments'])
+
+const stop = z.string().max(256)
+const penalty = z.number().min(-2).max(2).default(0)
+
+/** As in llama.cpp, -1 means no limit. */
+export const tokenLimit = z
+  .int()
+  .min(-1)
+  .refine(count => count !== 0, 'an integer >= 1, or -1 for no limit')
+  .optional()
+
+export const countOf = (limit: number | undefined): number | undefined => (limit === -1 ? undefined : limit)
 
 /** What both routes take. Other fields are ignored, as OpenAI's clients expect. */
 export const sharedFields = {
   model: z.string().optional(),
-  max_tokens: z.int().min(1).optional(),
+  max_tokens: tokenLimit,
   n: z.int().min(1).max(MOST_CHOICES).default(1),
-  seed: z.int().optional(),
+  seed: z.number().refine(Number.isInteger, 'an integer').optional(),
   stop: z.union([stop, z.array(stop).max(MOST_STOPS)]).default([]),
   temperature: z.number().min(0).max(2).default(1),
   top_p: z.number().min(0).max(1).default(1),
-  top_k: z.int().min(0).default(0),
+  top_k: z.int().min(-1).default(0),
   stream: z.boolean().default(false),
   stream_options: z.object({ include_usage: z.boolean().default(false) }).optional(),
   user: z.string().max(256).default(''),
   escalate: z.enum(escalationModes).optional(),
-  frequency_penalty: unsupported(value => value === 0),
-  presence_penalty: unsupported(value => value === 0),
+  frequency_penalty: penalty,
+  presence_penalty: penalty,
   logit_bias: unsupported(isEmpty),
 }
 
@@ -44,19 +62,44 @@ export function isEmpty(value: unknown): boolean {
   return typeof value === 'object' && value !== null && Object.keys(value).length === 0
 }
 
-/** What the fields of both routes say. */
-export function sharedQuestion(given: SharedFields): Omit<Question, 'model' | 'prompts' | 'count' | 'alternatives'> {
+/** What the fields of both routes say. @throws Refusal for fields that exclude each other */
+export function sharedQuestion(
+  given: SharedFields,
+  model: ServedModel,
+  constraint: Constraint | undefined,
+): Omit<Question, 'prompts' | 'count' | 'alternatives'> {
   const { n, seed, stop, stream, user } = given
+  const penalties = { frequencyPenalty: given.frequency_penalty, presencePenalty: given.presence_penalty }
+  const stops = [stop].flat().filter(Boolean)
+  if (stops.length > 0 && constraint && constraint.content !== 'text')
+    throw invalidField('stop', 'left out, as it could cut the JSON short')
   return {
+    model,
+    constraint,
     choices: n,
-    stops: [stop].flat(),
-    sampling: { temperature: given.temperature, topP: given.top_p, topK: given.top_k },
-    seed,
-    escalate: given.escalate,
+    stops,
+    sampling: { temperature: given.temperature, topP: given.top_p, topK: Math.max(0, given.top_k), ...penalties },
+    // A 64-bit seed is too large to count choices from, or to send to a peer.
+    seed: seed === undefined || Number.isSafeInteger(seed) ? seed : seed % (2 ** 48 - 1),
+    escalate: constraint || hasPenalties(penalties) ? localOnly(given, model) : given.escalate,
     stream,
     streamUsage: given.stream_options?.include_usage ?? false,
     user,
   }
+}
+
+/** The protocol between peers carries neither grammars nor penalties. @throws Refusal if a larger model is demanded */
+function localOnly({ escalate }: SharedFields, { escalation }: ServedModel): 'never' {
+  const isDemanded = escalate === undefined ? escalation?.mode === 'always' : escalate !== 'never'
+  if (!escalation || !isDemanded) return 'never'
+  throw invalidField('escalate', 'never: only the local model applies `response_format`, `tools` and penalties')
+}
+
+/** @throws Refusal for JSON that would overflow the stack of whatever walks it */
+export function requireShallow(value: unknown, field: string, levels = MOST_LEVELS): void {
+  if (typeof value !== 'object' || value === null) return
+  if (levels === 0) throw invalidField(field, `nested at most ${MOST_LEVELS} levels deep`)
+  for (const each of Object.values(value)) requireShallow(each, field, levels - 1)
 }
 
 /** @throws Refusal that names the first wrong field */
@@ -66,12 +109,22 @@ export function parseFields<T extends z.ZodObject>(schema: T, body: unknown): z.
     const message = `Expected lists of at most ${MOST_ITEMS} items in all`
     throw new Refusal({ status: 400, code: 'too_many_items', message })
   }
-  const given = Object.fromEntries(Object.entries(body).filter(([, value]) => value !== null))
+  const given = withoutNulls(body)
   const result = schema.safeParse(given)
   if (result.success) return result.data
   const first = { issues: result.error.issues.slice(0, 1) }
   const [{ message, path }] = problemsIn(schema, given, first) as [ReturnType<typeof problemsIn>[0]]
   throw new Refusal({ status: 400, code: 'invalid_value', message, param: path.join('.') })
+}
+
+/** Typed clients send null for what is unset, down to the tool calls of a message. */
+function withoutNulls(value: unknown, depth = 6): unknown {
+  if (typeof value !== 'object' || value === null || depth === 0) return value
+  if (Array.isArray(value)) return value.map(each => withoutNulls(each, depth - 1))
+  const entries = Object.entries(value).filter(([, each]) => each !== null)
+  return Object.fromEntries(
+    entries.map(([key, each]) => [key, VERBATIM.has(key) ? each : withoutNulls(each, depth - 1)]),
+  )
 }
 
 /** Items of all lists in a body, down to the parts of its messages. */

@@ -1,3 +1,5 @@
+import type { Penalties } from '../../compute/generate/penalties.ts'
+import type { Constraint } from '../../compute/grammar/constraint.ts'
 import type { EscalationMode } from '../escalation/escalation.ts'
 import type { ServedModel } from '../served-model.ts'
 
@@ -12,7 +14,9 @@ export interface Question {
   count: number | undefined
   /** An answer ends before the first of them. */
   stops: readonly string[]
-  sampling: { temperature: number; topP: number; topK: number }
+  sampling: { temperature: number; topP: number; topK: number } & Penalties
+  /** Undefined for free text. */
+  constraint?: Constraint | undefined
   seed: number | undefined
   /** Most probable tokens to report beside each token; undefined where no probabilities are wanted. */
   alternatives: number | undefined

@@ -50,7 +50,8 @@ export function refusalFor(error: unknown): Refusal {
       retryAfter: Number(error.details.retryAfter ?? 1),
     })
   }
-  if (isErrorCode(error, 'USAGE')) return new Refusal({ status: 400, code: 'invalid_value', message })
+  if (isErrorCode(error, 'USAGE'))
+    return new Refusal({ status: 400, code: 'invalid_value', message, param: error.details.field?.toString() })
   if (isErrorCode(error, 'TIMED_OUT')) return new Refusal({ status: 503, code: 'timed_out', message })
   if (isErrorCode(error, 'PEER_UNREACHABLE')) return new Refusal({ status: 503, code: 'no_larger_model', message })
   return new Refusal({ status: 500, code: 'failed', message })
@@ -64,6 +65,10 @@ export function errorBody(
   type = 'invalid_request_error',
 ): object {
   return { error: { message, type, param, code } }
+}
+
+export function invalidField(param: string, expected: string): Refusal {
+  return new Refusal({ status: 400, code: 'invalid_value', message: `Expected \`${param}\` to be ${expected}`, param })
 }
 
 export function notJson(): Refusal {

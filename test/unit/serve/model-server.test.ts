@@ -161,7 +161,7 @@ test('a wrong request hears what is wrong, in the shape of OpenAI', async t => {
   await refused({ temperature: 5 }, { status: 400, param: 'temperature' })
   await refused({ n: 100 }, { status: 400, param: 'n' })
   await refused({ messages: [{ role: 'robot', content: '' }] }, { status: 400, param: 'messages.0.role' })
-  await refused({ tools: [{ type: 'function' }] }, { status: 400, param: 'tools' })
+  await refused({ tools: [{ type: 'function' }] }, { status: 400, param: 'tools.0.function' })
   await refused({ model: 'gpt-5' }, { status: 404, param: 'model', code: 'model_not_found' })
   await refused({ messages: [{ role: 'user', content: 'a'.repeat(5 << 20) }] }, { status: 413, code: 'too_large' })
   const long = { messages: [{ role: 'user', content: 'a'.repeat(500) }] }

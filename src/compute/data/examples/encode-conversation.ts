@@ -1,7 +1,8 @@
-import { type ChatMessage, type ChatTemplate, plainChat } from '../chat-template.ts'
+import { type ChatTemplate, plainChat, type Tool } from '../chat-template.ts'
 import type { Turn } from '../files/record-content.ts'
 import type { TextFormat } from '../text-format.ts'
 import type { Tokenizer } from '../tokenizer.ts'
+import { messageText, renderChat } from '../tool-chat.ts'
 
 export interface Example {
   tokens: number[]
@@ -44,13 +45,15 @@ export class ConversationEncoder {
    * @returns `needed`, the context that all of it needs, if that is more
    * @throws Error if the template refuses the conversation, or rewrites its earlier turns beyond recognition
    */
-  encode(turns: readonly Turn[], context: number): Example & { needed?: number } {
-    const messages = turns.map(({ role, content }) => ({ role, content }))
+  encode(turns: readonly Turn[], context: number, tools: readonly Tool[] = []): Example & { needed?: number } {
+    const messages = turns.map(({ isTrained: _, ...message }) => message)
+    const render = (count: number, addGenerationPrompt = false): string =>
+      renderChat(this.#chat, messages.slice(0, count), { tools, addGenerationPrompt })
     let history: History = { tokens: [], text: '', tail: [] }
     let trained: boolean[] = []
-    for (const [i, { isTrained, content }] of turns.entries()) {
-      if (!isTrained) continue
-      const [before, text] = [this.#chat(messages.slice(0, i)), this.#render(messages.slice(0, i + 1))]
+    for (const [i, turn] of turns.entries()) {
+      if (!turn.isTrained) continue
+      const [before, text, content] = [render(i, true), render(i + 1), messageText(this.#chat, turn)]
       const alone = this.#tokens(before)
       const prompt = this.#continued(history, before, alone)
       const { answer, tail } = this.#upToEnd(this.#after({ text: before, tokens: alone }, text, content), content)
@@ -58,17 +61,13 @@ export class ConversationEncoder {
       // The last token is a target only.
       if (tokens.length - 1 > context) {
         const isLast = !turns.slice(i + 1).some(turn => turn.isTrained)
-        const needed = isLast ? tokens.length - 1 : this.#tokens(this.#render(messages)).length
+        const needed = isLast ? tokens.length - 1 : this.#tokens(render(turns.length)).length
         return { tokens: history.tokens, trained, needed: Math.max(needed, tokens.length - 1) }
       }
       trained = tokens.map((_, at) => at >= Math.max(1, prompt.length) || (trained[at] ?? false))
       history = { tokens, text, tail }
     }
     return { tokens: history.tokens, trained }
-  }
-
-  #render(messages: readonly ChatMessage[]): string {
-    return this.#chat(messages, { addGenerationPrompt: false })
   }
 
   #tokens(text: string): number[] {

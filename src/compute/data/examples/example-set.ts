@@ -1,8 +1,9 @@
 import { MurmurError } from '../../../core/errors.ts'
+import type { Tool } from '../chat-template.ts'
 import { startsOf } from '../corpus.ts'
 import { type DataFile, readRecords } from '../files/data-file.ts'
 import { invalidData, type Place } from '../files/invalid-data.ts'
-import { conversationOf, type Turn, withSystem } from '../files/record-content.ts'
+import { conversationOf, offeredTools, type Turn, withSystem } from '../files/record-content.ts'
 import type { TextInput } from '../text-input.ts'
 import { tokenisedCorpus } from '../token-cache.ts'
 import { hashDocuments } from '../token-hashes.ts'
@@ -58,16 +59,16 @@ async function exampleSource(
   context: number,
 ): Promise<TokenSource> {
   const encoder = await ConversationEncoder.open(tokenizer, format)
-  const encode = (turns: Turn[], place: Place): ReturnType<typeof encoder.encode> => {
+  const encode = (turns: Turn[], tools: Tool[], place: Place): ReturnType<typeof encoder.encode> => {
     try {
-      return encoder.encode(withSystem(turns, settings.system), context)
+      return encoder.encode(withSystem(turns, settings.system), context, tools)
     } catch (cause) {
       throw invalidData(place, (cause as Error).message, cause)
     }
   }
-  const writeExample = async (turns: Turn[], place: Place, sink: TokenSink): Promise<void> => {
+  const writeExample = async (turns: Turn[], tools: Tool[], place: Place, sink: TokenSink): Promise<void> => {
     if (!turns.some(({ isTrained }) => isTrained)) return await sink.note('empty', place)
-    const { tokens, trained, needed } = encode(turns, place)
+    const { tokens, trained, needed } = encode(turns, tools, place)
     if (needed) await sink.note(tokens.length > 0 ? 'shortened' : 'tooLong', place, needed)
     if (tokens.length === 0) return
     await sink.add(
@@ -82,7 +83,8 @@ async function exampleSource(
     vocabulary: 2 * tokenizer.vocabulary,
     async write(file, sink) {
       for await (const { values, schema, place } of readRecords(file, settings, sink.onRead)) {
-        await writeExample(answersOnly(conversationOf(values, schema.columns, place)), place, sink)
+        const turns = answersOnly(conversationOf(values, schema.columns, place))
+        await writeExample(turns, offeredTools(values, schema.columns, place), place, sink)
       }
     },
   }
@@ -91,5 +93,8 @@ async function exampleSource(
 /** An empty message, or one that answers nothing, is not worth learning. */
 function answersOnly(turns: readonly Turn[]): Turn[] {
   const first = turns.findIndex(({ role, content }) => role !== 'system' && content.trim() !== '')
-  return turns.map((turn, i) => ({ ...turn, isTrained: turn.isTrained && i > first && turn.content.trim() !== '' }))
+  return turns.map((turn, i) => ({
+    ...turn,
+    isTrained: turn.isTrained && i > first && (turn.content.trim() !== '' || 'tool_calls' in turn),
+  }))
 }

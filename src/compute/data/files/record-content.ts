@@ -1,20 +1,22 @@
 import { isMapping } from '../../../core/settings/merge.ts'
-import type { ChatMessage } from '../chat-template.ts'
+import type { ChatMessage, TemplateMessage, Tool } from '../chat-template.ts'
 import { invalidData, type Place } from './invalid-data.ts'
 import type { Columns } from './record-schema.ts'
+import { callsOf, toolsOf } from './record-tools.ts'
 
 /** A message of an example. */
-export interface Turn extends ChatMessage {
+export interface Turn extends TemplateMessage {
   /** Whether the loss counts it. */
   isTrained: boolean
 }
 
 type Values = Readonly<Record<string, unknown>>
 
-const ROLES = new Map<string, ChatMessage['role']>([
+const ROLES = new Map<string, Turn['role']>([
   ...['system', 'developer'].map(name => [name, 'system'] as const),
   ...['user', 'human'].map(name => [name, 'user'] as const),
-  ...['assistant', 'gpt', 'chatgpt', 'model', 'bot'].map(name => [name, 'assistant'] as const),
+  ...['assistant', 'gpt', 'chatgpt', 'model', 'bot', 'function_call'].map(name => [name, 'assistant'] as const),
+  ...['tool', 'function', 'observation', 'ipython'].map(name => [name, 'tool'] as const),
 ])
 
 /** @throws MurmurError `DATA_INVALID` */
@@ -30,6 +32,11 @@ export function conversationOf(record: Values, columns: Columns, place: Place): 
     return [...historyOf(at('history'), place), ...prompt, ...completion]
   }
   return withSystem(columns.messages ? list('messages') : pair(), text('system'))
+}
+
+/** The tools that a record offers. @throws MurmurError `DATA_INVALID` */
+export function offeredTools(record: Values, { tools, functions }: Columns, place: Place): Tool[] {
+  return [tools, functions].flatMap(column => (column === undefined ? [] : toolsOf(record[column], place)))
 }
 
 /** A conversation's own system message has priority. */
@@ -52,18 +59,32 @@ function turnsOf(given: unknown, field: string, place: Place): Turn[] {
     throw invalidData(place, `expected a JSON list of messages in "${field}"`)
   return list.map((message, i) => {
     const name = textOf(message.role ?? message.from, 'role', place)
-    const hasCalls = (Array.isArray(message.tool_calls) && message.tool_calls.length > 0) || message.function_call
-    if (hasCalls) throw invalidData(place, `message ${i + 1} calls a tool, which cannot be trained on`)
     const role = ROLES.get(name.trim().toLowerCase())
     if (!role)
       throw invalidData(
         place,
-        `expected the role system, user or assistant in message ${i + 1}, found ${JSON.stringify(name.slice(0, 40))}`,
+        `expected the role system, user, assistant or tool in message ${i + 1}, found ${JSON.stringify(name.slice(0, 40))}`,
       )
-    if (!('content' in message || 'value' in message)) throw invalidData(place, `message ${i + 1} has no "content"`)
-    const content = contentOf(message.content ?? message.value, place)
-    return { role, content, isTrained: role === 'assistant' && Number(message.weight ?? 1) !== 0 }
+    return {
+      role,
+      ...bodyOf(message, name, i + 1, place),
+      isTrained: role === 'assistant' && Number(message.weight ?? 1) !== 0,
+    }
   })
+}
+
+function bodyOf(message: Values, role: string, number: number, place: Place): Omit<TemplateMessage, 'role'> {
+  const given = message.content ?? message.value
+  // ShareGPT gives calls a role of their own.
+  const isCall = role.trim().toLowerCase() === 'function_call'
+  const calls = callsOf(isCall ? given : (message.function_call ?? message.tool_calls), number, place)
+  if (calls.length === 0 && !('content' in message || 'value' in message))
+    throw invalidData(place, `message ${number} has no "content"`)
+  return {
+    content: isCall ? '' : contentOf(given, place),
+    ...(calls.length > 0 && { tool_calls: calls }),
+    ...(typeof message.tool_call_id === 'string' && { tool_call_id: message.tool_call_id }),
+  }
 }
 
 function contentOf(content: unknown, place: Place): string {

@@ -19,7 +19,7 @@ export const fieldSettings = z
 export type Fields = z.output<typeof fieldSettings>
 
 /** The field of a record for each role. `input` follows the prompt, as in Alpaca. */
-export type Columns = Partial<Record<keyof Fields | 'input' | 'system' | 'history', string>>
+export type Columns = Partial<Record<keyof Fields | 'input' | 'system' | 'history' | 'tools' | 'functions', string>>
 
 export interface RecordSchema {
   name: string
@@ -60,7 +60,8 @@ export function schemaOf(names: readonly string[], fields?: Fields): RecordSchem
   const found = candidates.find(({ columns }) => Object.keys(present(columns)).length === Object.keys(columns).length)
   if (!found) return undefined
   const optional = found.columns.text || found.columns === fields ? {} : { system: 'system', ...found.optional }
-  return { name: found.name, columns: present({ ...found.columns, ...optional }) }
+  const tools = found.columns.messages || 'system' in optional ? { tools: 'tools', functions: 'functions' } : {}
+  return { name: found.name, columns: present({ ...found.columns, ...optional, ...tools }) }
 }
 
 const normalised = (name: string): string => name.trim().toLowerCase().normalize()

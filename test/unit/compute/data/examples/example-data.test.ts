@@ -120,3 +120,41 @@ test("a dataset's README and metadata are skipped and named", async t => {
   t.deepEqual(trainedOn(data), ['aB'])
   t.regex(data.warnings!.join('\n'), /unknown fields.*info\.json\n.*documents beside examples.*README\.md/)
 })
+
+test('tool calls are trained and their results are not, in every spelling of a record', async t => {
+  const [asked, answered] = chat('hi', 'ok').messages
+  const [tool, call] = [{ name: 'f' }, { name: 'f', arguments: { x: 1 } }]
+  const calling = (fields: object, role = 'tool') => [
+    asked,
+    { role: 'assistant', ...fields },
+    { role, content: 'r' },
+    answered,
+  ]
+  const shareGpt = { human: 'hi', function_call: JSON.stringify(call), observation: 'r', gpt: 'ok' }
+  const records = [
+    { tools: [{ type: 'function', function: tool }], messages: calling({ tool_calls: [{ function: call }] }) },
+    {
+      functions: [tool],
+      messages: calling({ content: null, function_call: { name: 'f', arguments: '{"x":1}' } }, 'function'),
+    },
+    {
+      tools: JSON.stringify([tool]),
+      conversations: Object.entries(shareGpt).map(([from, value]) => ({ from, value })),
+    },
+  ]
+  for (const record of records) {
+    const [definitions, rest] = trainedOn(await openFiles(chats(record), {}, { format, validationPaths }))[0]!.split(
+      '\n\nhi.\n',
+    )
+    t.regex(definitions!, /\{"type": "function", "function": \{"name": "f"\}\}/)
+    t.is(
+      rest,
+      'a:<TOOL_CALL>?{"NAME": "F", "ARGUMENTS": {"X": 1}}?</TOOL_CALL>!\nu:<tool_response>\nr\n</tool_response>.\na:OK!',
+    )
+  }
+  const broken = chats({ messages: calling({ tool_calls: [{ name: 'f', arguments: '{' }] }) })
+  await t.throwsAsync(openFiles(broken, {}, { format, validationPaths }), {
+    code: 'DATA_INVALID',
+    message: /tool calls of message 2/,
+  })
+})

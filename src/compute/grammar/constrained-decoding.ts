@@ -1,0 +1,98 @@
+import type { Clock } from '../../core/clock.ts'
+import { withDeadline } from '../../core/deadline.ts'
+import { isErrorCode, MurmurError } from '../../core/errors.ts'
+import { nextTurn } from '../../core/next-turn.ts'
+import { Semaphore } from '../../core/semaphore.ts'
+import { byteAlphabet } from '../data/byte-alphabet.ts'
+import type { Tokenizer } from '../data/tokenizer.ts'
+import type { GeneratedToken, GenerationInit, TokenGenerator } from '../generate/token-generator.ts'
+import { TokenMask } from '../generate/token-mask.ts'
+import type { Constraint } from './constraint.ts'
+import { GrammarThread } from './grammar-thread.ts'
+import type { GrammarRequest, Vocabulary } from './worker-protocol.ts'
+
+interface ConstrainedModel {
+  tokenizer: Tokenizer
+  ends: readonly number[]
+  generator: Pick<TokenGenerator, 'generate'>
+}
+
+/** Each holds a copy of the vocabulary. Further constrained requests wait. */
+const MOST_THREADS = 8
+/** For compiling a grammar, and for any one mask. */
+const GRAMMAR_MS = 30_000
+
+/**
+ * Generates only what a constraint allows (Dong et al. 2024, XGrammar, arXiv:2411.15100). Each answer borrows a thread, which computes
+ * the next token mask during the model's forward pass. A slow schema therefore delays only its own request.
+ */
+export class ConstrainedDecoding {
+  readonly #clock: Clock
+  readonly #places = new Semaphore(MOST_THREADS)
+  readonly #vocabularies = new Map<string, Promise<Vocabulary>>()
+  /** The most recently used one is last, and the likeliest to have a grammar cached. */
+  readonly #idle: GrammarThread[] = []
+  #isOpen = true
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  /** @throws MurmurError `USAGE` for a schema that cannot be enforced, or not in time; see `TokenGenerator` */
+  async *generate(
+    model: ConstrainedModel,
+    constraint: Constraint,
+    init: GenerationInit,
+    signal: AbortSignal,
+  ): AsyncGenerator<GeneratedToken> {
+    await using resources = new AsyncDisposableStack()
+    resources.defer(await this.#places.acquire(signal))
+    const thread = resources.adopt(await this.#borrow(model), each => this.#giveBack(each))
+    const mask = TokenMask.allocate(model.tokenizer.vocabulary + 1)
+    await this.#ask(thread, { constraint, mask }, signal)
+    for await (const next of model.generator.generate({ ...init, mask }, signal)) {
+      await this.#ask(thread, { token: next.token }, signal)
+      yield next
+    }
+  }
+
+  /** Threads in use end with their answers. */
+  async close(): Promise<void> {
+    this.#isOpen = false
+    await Promise.all(this.#idle.splice(0).map(thread => thread.close()))
+  }
+
+  async #borrow(model: ConstrainedModel): Promise<GrammarThread> {
+    const key = `${model.tokenizer.id} ${model.ends}`
+    if (!this.#vocabularies.has(key)) this.#vocabularies.set(key, vocabularyOf(model))
+    const vocabulary = await this.#vocabularies.get(key)!
+    const at = this.#idle.findLastIndex(thread => thread.vocabulary === vocabulary)
+    return at < 0 ? new GrammarThread(vocabulary) : this.#idle.splice(at, 1)[0]!
+  }
+
+  async #giveBack(thread: GrammarThread): Promise<void> {
+    if (this.#isOpen && thread.isReusable) this.#idle.push(thread)
+    else await thread.close()
+  }
+
+  async #ask(thread: GrammarThread, request: GrammarRequest, signal: AbortSignal): Promise<void> {
+    try {
+      await withDeadline(this.#clock, GRAMMAR_MS, 'a grammar', signal, () => thread.ask(request))
+    } catch (cause) {
+      if (!isErrorCode(cause, 'TIMED_OUT')) throw cause
+      const message = `The schema is too complex: its grammar took over ${GRAMMAR_MS / 1000} s. Counted repetitions in \`pattern\` cost the most`
+      throw new MurmurError({ code: 'USAGE', message, cause })
+    }
+  }
+}
+
+async function vocabularyOf({ tokenizer, ends }: ConstrainedModel): Promise<Vocabulary> {
+  const alphabet = byteAlphabet()
+  const pieces: string[] = []
+  for (let token = 0; token < tokenizer.vocabulary; token++) {
+    const raw = tokenizer.rawByteOf?.(token)
+    pieces.push(Array.from(raw === undefined ? tokenizer.bytesOf(token) : [raw], byte => alphabet[byte]).join(''))
+    if (token % 2048 === 0) await nextTurn() // other answers keep streaming
+  }
+  return { pieces, ends: ends.filter(token => token < pieces.length) }
+}

@@ -1,0 +1,79 @@
+import * as z from 'zod'
+import type { ChatTemplate, Tool } from '../../compute/data/chat-template.ts'
+import { callSyntaxOf } from '../../compute/data/tool-chat.ts'
+import type { CallConstraint, Constraint, GivenSchema } from '../../compute/grammar/constraint.ts'
+import { requireShallow } from './fields.ts'
+import { invalidField } from './refusal.ts'
+
+const MOST_TOOLS = 128
+const MOST_SCHEMA_CHARACTERS = 65_536
+
+const name = z.string().refine(text => /^[\w.-]{1,64}$/.test(text), '1 to 64 letters, digits, `_`, `.` or `-`')
+const schema = z.unknown().optional()
+const named = z.object({ type: z.literal('function'), function: z.object({ name }) })
+const toolChoice = z.union([z.enum(['auto', 'none', 'required']), named])
+const tool = named.extend({ function: z.looseObject({ name, description: z.string().optional(), parameters: schema }) })
+
+export const formatFields = {
+  response_format: z
+    .object({
+      type: z.enum(['text', 'json_object', 'json_schema']),
+      json_schema: z.object({ schema }).optional(),
+      /** Where llama.cpp's clients put it. */
+      schema,
+    })
+    .optional(),
+}
+
+export const toolFields = {
+  tools: z.array(tool).max(MOST_TOOLS).default([]),
+  tool_choice: z
+    .unknown()
+    .refine(value => toolChoice.safeParse(value).success, 'auto, none, required or a named function')
+    .transform(value => value as z.output<typeof toolChoice>)
+    .optional(),
+  parallel_tool_calls: z.boolean().default(true),
+}
+
+type FormatFields = z.output<z.ZodObject<typeof formatFields>>
+type ToolFields = z.output<z.ZodObject<typeof toolFields>>
+
+/** @throws Refusal */
+export function formatConstraint({ response_format: format }: FormatFields): Constraint | undefined {
+  if (!format || format.type === 'text') return undefined
+  const given = format.json_schema?.schema ?? format.schema
+  if (given === undefined && format.type === 'json_schema')
+    throw invalidField('response_format.json_schema.schema', 'a JSON Schema')
+  return { content: bounded(given ?? { type: 'object' }, 'response_format') }
+}
+
+/** The tools for the prompt, and what the answer is held to. @throws Refusal */
+export function chatConstraint(
+  given: FormatFields & ToolFields,
+  chat: ChatTemplate,
+): { tools: Tool[]; constraint: Constraint | undefined } {
+  const { tools, tool_choice: choice = 'auto' } = given
+  const format = formatConstraint(given)
+  if (choice === 'none' || (choice === 'auto' && tools.length === 0)) return { tools: [], constraint: format }
+  const isNamed = typeof choice === 'object'
+  const callable = toolSchemas(tools).filter(({ name }) => !isNamed || name === choice.function.name)
+  if (callable.length === 0) throw invalidField('tool_choice', 'met by a function in `tools`')
+  const calls = { syntax: callSyntaxOf(chat), tools: callable, parallel: given.parallel_tool_calls && !isNamed }
+  return { tools, constraint: { content: choice === 'auto' ? (format?.content ?? 'text') : 'none', calls } }
+}
+
+function toolSchemas(tools: ToolFields['tools']): CallConstraint['tools'] {
+  bounded(tools, 'tools')
+  return tools.map(({ function: { name, parameters = { properties: {} } } }, i) => {
+    if (tools.findIndex(other => other.function.name === name) < i)
+      throw invalidField(`tools.${i}.function.name`, 'unique')
+    return { name, schema: parameters, field: `tools.${i}.function.parameters` }
+  })
+}
+
+function bounded(schema: unknown, field: string): GivenSchema {
+  requireShallow(schema, field)
+  const { length } = JSON.stringify(schema)
+  if (length <= MOST_SCHEMA_CHARACTERS) return { schema, field }
+  throw invalidField(field, `at most ${MOST_SCHEMA_CHARACTERS} characters of JSON, got ${length}`)
+}
