@@ -3,7 +3,7 @@ groups:
   - name: murmuration
     rules:
       - alert: MurmurLossStagnating
-        expr: murmur_swarm_loss_nats > 0.998 * (murmur_swarm_loss_nats offset 1h)
+        expr: murmur_swarm_loss_nats > 0.998 * (murmur_swarm_loss_nats offset 1h) and murmur_swarm_tokens_per_second > 0
         for: 30m
         labels: { severity: warning }
         annotations:
