@@ -188,6 +188,7 @@ class TrainingPeer implements Peer {
       if (!reason || !(await this.#sitOut(reason, signal))) return
       this.#member.membership.update({ state: 'training', ...this.#member.progress })
       this.#enter('training')
+      this.#evaluation.start() // it may have other parameters now
     }
   }
 

@@ -42,7 +42,7 @@ export function renderStatus(
     ...failedLines(run),
     ...alertLines(state),
     ...curveLines(state, curves, columns),
-    ...(state.totals.cost ? [[span(costText(state.totals.cost), 'faint')]] : []),
+    ...costLines(state),
     ...pathLines(state),
     [],
     ...peerTable(state, columns),
@@ -108,6 +108,11 @@ function failedLines({ sources }: RunInfo): Span[][] {
         ]
       : []),
   ]
+}
+
+/** Bytes have a curve of their own. */
+function costLines({ totals: { cost } }: SwarmState): Span[][] {
+  return cost ? [[span('cost'.padEnd(12), 'faint'), span(costText({ ...cost, bytesPerToken: null }))]] : []
 }
 
 function alertLines({ alerts }: SwarmState): Span[][] {

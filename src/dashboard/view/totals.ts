@@ -60,7 +60,7 @@ export function swarmTotals(swarm: Swarm, states: readonly PeerState[], context:
     staleness: stalenessDistribution(mergeStaleness(records.map(stalenessOf))),
     bytesSent,
     bytesPerToken: tokens > tokensBefore && bytesSent > 0 ? bytesSent / (tokens - tokensBefore) : null,
-    cost: costOf(summaries.map(({ cost }) => cost).reduce(sumCosts, noCost)),
+    cost: costOf(states.map(({ id }) => swarm.peers.get(id)?.summary?.cost ?? noCost).reduce(sumCosts, noCost)),
     warnings: sum(state => state.warnings),
   }
 }

@@ -5,7 +5,7 @@ import { gpuWatts } from './nvidia-smi.ts'
 import { Rapl } from './rapl.ts'
 
 export interface EnergyInit {
-  /** Name of what computes, such as `onnx-cuda`. */
+  /** Name of what computes, such as `cuda`. */
   backend: string
   /** What the whole machine draws under full load, for an estimate where no sensor is readable. @default no estimate */
   watts?: number | undefined

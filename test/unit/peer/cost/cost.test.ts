@@ -16,7 +16,7 @@ const PACKAGE = 'powercap/intel-rapl:0'
 /** On eight cores, of whose time all processes take 20 seconds between two readings. */
 function meter(system: System, init: Partial<EnergyInit> = {}): EnergyMeter {
   let readings = 0
-  return new EnergyMeter({ backend: 'onnx-cpu', ...init }, system, () => ({ cores: 8, busySeconds: 20 * ++readings }))
+  return new EnergyMeter({ backend: 'cpu', ...init }, system, () => ({ cores: 8, busySeconds: 20 * ++readings }))
 }
 
 test('RAPL counts each package and its memory once', t => {
@@ -50,7 +50,7 @@ test('RAPL wraps around; a reset, frozen or unreadable counter gives nothing', t
 test('peers on one machine split its energy, and a sensor wins over a wattage', t => {
   const system = mockSystem(t)
   system.set(PACKAGE, { name: 'package-0', energy_uj: 0 })
-  const [a, b, gpu] = [meter(system), meter(system, { watts: 999 }), meter(system, { backend: 'onnx-webgpu' })]
+  const [a, b, gpu] = [meter(system), meter(system, { watts: 999 }), meter(system, { backend: 'webgpu' })]
   system.set(PACKAGE, { energy_uj: 200e6 })
   t.deepEqual(a.take(5, 15), { joules: 150, sources: ['rapl'] })
   t.deepEqual(b.take(5, 5), { joules: 50, sources: ['rapl'] })
@@ -64,7 +64,7 @@ test('without a sensor, joules are an estimate or absent', async t => {
 })
 
 test('a GPU counts for the processes on it', async t => {
-  const joules = async (gpu: string, backend = 'onnx-cuda'): Promise<number | undefined> => {
+  const joules = async (gpu: string, backend = 'cuda'): Promise<number | undefined> => {
     const system = mockSystem(t, 'win32', {
       'nvidia-smi --query-compute-apps=gpu_uuid,pid': `${gpu}, ${process.pid}\r\nGPU-a, 0\r\nGPU-b, 0\r\n`,
       'nvidia-smi --query-gpu=uuid,power.draw': 'GPU-a, 200.50\r\nGPU-b, 300.00\r\nGPU-c, [N/A]\r\n',
@@ -73,10 +73,7 @@ test('a GPU counts for the processes on it', async t => {
     await energy.pollGpu()
     return energy.take(4, 1)?.joules
   }
-  t.deepEqual(
-    [await joules('GPU-a'), await joules('GPU-c'), await joules('GPU-a', 'onnx-cpu')],
-    [401, undefined, undefined],
-  )
+  t.deepEqual([await joules('GPU-a'), await joules('GPU-c'), await joules('GPU-a', 'cpu')], [401, undefined, undefined])
 })
 
 test('tokens of unknown energy do not lower the mean, and one estimate marks it', async t => {
@@ -94,7 +91,7 @@ test('tokens of unknown energy do not lower the mean, and one estimate marks it'
 })
 
 test('a resumed peer counts only its new tokens, up to a pause', t => {
-  const cost = new CostMeter(systemClock, { backend: 'onnx-cpu' })
+  const cost = new CostMeter(systemClock, { backend: 'cpu' })
   const telemetry = withTrainingCost(silentTelemetry, cost, 1000)
   telemetry.record({ type: 'state', state: 'training' })
   telemetry.record({
