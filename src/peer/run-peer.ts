@@ -5,6 +5,7 @@ import { trainingBytes } from '../compute/trainer/memory-limit.ts'
 import { createOwnRouter } from '../compute/trainer/open-run.ts'
 import type { PeerTrainer, Trainer } from '../compute/trainer/trainer.ts'
 import { systemClock } from '../core/clock.ts'
+import { requireCombinable } from '../core/combinations/conflicts.ts'
 import { MurmurError } from '../core/errors.ts'
 import { trainedShards } from '../core/expert-layout.ts'
 import { memoryLimit } from '../core/free-memory.ts'
@@ -49,6 +50,7 @@ import { withPaths } from './records/with-paths.ts'
 import { ComputingSpeed } from './resources/computing-speed.ts'
 import { claimPartition } from './run-partition.ts'
 import { keepTokenizer, type TokenizerSource } from './run-tokenizer.ts'
+import { runFeatures } from './specification/run-features.ts'
 import { canonicalSpecification, runId } from './specification/run-id.ts'
 import type { RunSpecification } from './specification/schema.ts'
 import type { SwarmMemberInit } from './swarm-member.ts'
@@ -159,6 +161,7 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
   const kept = await openPrivacy(directory.paths, init.privacy)
   if (kept && init.external)
     throw new MurmurError({ code: 'USAGE', message: 'Differential privacy needs the built-in trainer' })
+  if (init.cpuShare) requireCombinable({ ...runFeatures(specification), cpuShare: true })
   const limits = await openLimits(init)
   if (init.external && (limits.pauseReason || limits.throttle || init.watts))
     throw new MurmurError({ code: 'USAGE', message: 'Limits and energy estimates need the built-in trainer' })
