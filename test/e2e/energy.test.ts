@@ -64,7 +64,7 @@ test('a volunteer pauses outside its hours and catches up; training and serving 
   const response = await fetch(`http://127.0.0.1:${port}/v1/completions`, {
     method: 'POST',
     headers: { 'content-type': 'application/json' },
-    body: JSON.stringify({ prompt: 'the', max_tokens: 8 }),
+    body: JSON.stringify({ prompt: 'the', max_tokens: 8, temperature: 0 }),
   })
   await response.text()
   const served = await finalCost(server)
