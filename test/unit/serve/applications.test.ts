@@ -179,3 +179,11 @@ test('constraints and penalties stay with the local model, or are refused', asyn
     await t.throwsAsync(ask(remote.client, fields), { message: /^400 .*need a local model/ })
   }
 })
+
+test('without fetch metadata, as over plain HTTP, the origin decides', async t => {
+  const { url } = await servedModel(t, { cors: ['http://app.example'] }, { generator: new LogitsGenerator(20) })
+  const status = async (origin: string): Promise<number> =>
+    (await fetch(`${url}v1/completions`, { method: 'POST', headers: { origin }, body: '{"prompt": "a"}' })).status
+  const origins = [new URL(url).origin, 'http://app.example', 'http://app.example:81', 'null']
+  t.deepEqual(await Promise.all(origins.map(status)), [200, 200, 403, 403])
+})
