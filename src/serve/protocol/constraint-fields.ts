@@ -32,7 +32,7 @@ export const toolFields = {
     .refine(value => toolChoice.safeParse(value).success, 'auto, none, required or a named function')
     .transform(value => value as z.output<typeof toolChoice>)
     .optional(),
-  parallel_tool_calls: z.boolean().default(true),
+  parallel_tool_calls: z.boolean().optional(),
 }
 
 type FormatFields = z.output<z.ZodObject<typeof formatFields>>
@@ -58,7 +58,9 @@ export function chatConstraint(
   const isNamed = typeof choice === 'object'
   const callable = toolSchemas(tools).filter(({ name }) => !isNamed || name === choice.function.name)
   if (callable.length === 0) throw invalidField('tool_choice', 'met by a function in `tools`')
-  const calls = { syntax: callSyntaxOf(chat), tools: callable, parallel: given.parallel_tool_calls && !isNamed }
+  // A small model that was forced into a call tends to repeat it until the token limit.
+  const parallel = !isNamed && (given.parallel_tool_calls ?? choice === 'auto')
+  const calls = { syntax: callSyntaxOf(chat), tools: callable, parallel }
   return { tools, constraint: { content: choice === 'auto' ? (format?.content ?? 'text') : 'none', calls } }
 }
 

@@ -115,7 +115,9 @@ test('tool_choice decides between text and calls, streamed or not', async t => {
   t.deepEqual(await answer(`<${call('tame', '[]')}`, { tools }), ['tool_calls', '<', 'time{}'])
   t.deepEqual(await answer(both, { tools, tool_choice: 'none' }), ['stop', both])
   t.deepEqual(await answer('', { tools, tool_choice: tools[1] }), ['tool_calls', null, 'time{}'])
-  t.like(await answer('', { tools, tool_choice: 'required', parallel_tool_calls: false }), ['tool_calls', null])
+  t.like(await answer('', { tools, tool_choice: 'required' }), ['tool_calls', null])
+  t.is((await answer(both, { tools, tool_choice: 'required' })).length, 3)
+  t.is((await answer(both, { tools, tool_choice: 'required', parallel_tool_calls: true })).length, 4)
   t.deepEqual(await answer(both, { tools, stop: 'ity' }), ['length', null, 'weather{"c'])
   const json = { tools, response_format: { type: 'json_object' } }
   t.deepEqual(await answer('{"a"= 1}', json), ['stop', '{"a": 1}'])
