@@ -6,7 +6,7 @@ from typing import Any
 
 import torch
 from peft import PeftModel
-from transformers import AutoModelForCausalLM, PreTrainedTokenizerFast
+from transformers import AutoModelForCausalLM, AutoTokenizer
 
 from peft_gradients import masked_gradients
 
@@ -15,7 +15,7 @@ def compute(case: dict[str, str], request: dict[str, Any]) -> dict[str, Any]:
     base = AutoModelForCausalLM.from_pretrained(case["base"], dtype=torch.float32)
     model = PeftModel.from_pretrained(base, case["adapter"]).eval()
     model.prompt_encoder.requires_grad_(True)  # PEFT refuses `is_trainable` for a soft prompt
-    tokenizer = PreTrainedTokenizerFast.from_pretrained(case["adapter"])
+    tokenizer = AutoTokenizer.from_pretrained(case["base"])
     return {
         "logits": model(torch.tensor([request["tokens"]])).logits.flatten().tolist(),
         **masked_gradients(model, tokenizer, request["conversations"]),
