@@ -38,7 +38,8 @@ test('a swarm tunes a soft prompt, which is served and exported but never merged
   t.true(loss < untrained)
   const live = await complete(first, 'tuned')
   await stop(first, joiner)
-  t.true(Number((await murmur('evaluate', 'a').ended).last.loss) < untrained)
+  const { last: evaluated } = await murmur('evaluate', 'a').ended
+  t.true(Number(evaluated.validationLoss) < untrained, JSON.stringify({ evaluated, untrained }))
 
   const serving = ['--port', '0', '--weights', 'float32', '--threads', '1']
   const [alone, shared] = [murmur('serve', 'a', ...serving), murmur('serve', 'base.gguf', '--adapter', 'a', ...serving)]
