@@ -80,7 +80,7 @@ export class ConstrainedDecoding {
       await withDeadline(this.#clock, GRAMMAR_MS, 'a grammar', signal, () => thread.ask(request))
     } catch (cause) {
       if (!isErrorCode(cause, 'TIMED_OUT')) throw cause
-      const message = `The schema is too complex: its grammar took over ${GRAMMAR_MS / 1000} s. Counted repetitions in \`pattern\` cost the most`
+      const message = `The schema is too complex, or the server overloaded: its grammar took over ${GRAMMAR_MS / 1000} s. Counted repetitions in \`pattern\` cost the most`
       throw new MurmurError({ code: 'USAGE', message, cause })
     }
   }

@@ -9,6 +9,7 @@ import { RemoteGenerator } from '../../../src/peer/answering/remote-generator.ts
 import { violations } from '../../support/json-schemas.ts'
 import { LogitsGenerator } from '../../support/logits-generator.ts'
 import { servedModel, tinyLanguageModel } from '../../support/served-model.ts'
+import { virtualClock } from '../../support/virtual-clock.ts'
 
 const question = { model: 'tiny', messages: [{ role: 'user' as const, content: 'Hi' }], seed: 1 }
 const parameters = { type: 'object', properties: { city: { type: 'string' } }, required: ['city'] }
@@ -22,7 +23,7 @@ const ask = async (client: OpenAI, fields: object) =>
 
 async function scripted(t: ExecutionContext, components: Parameters<typeof servedModel>[2] = {}) {
   const generator = new LogitsGenerator(2000)
-  const { client } = await servedModel(t, {}, { generator, ...components })
+  const { client } = await servedModel(t, {}, { generator, clock: virtualClock(), ...components })
   /** Finish reason, content and calls of a model that wants to say `text`. A stream must give the same. */
   const answer = async (text: string, fields: object) => {
     generator.text = text
@@ -78,7 +79,7 @@ test('penalties count generated tokens: presence once, frequency each time', asy
 })
 
 test('batched requests each keep to their own schema, on both routes', async t => {
-  const { client } = await servedModel(t)
+  const { client } = await servedModel(t, {}, { clock: virtualClock() })
   const schemas = [1, 2, 3].map(n => ({ type: 'array', items: { enum: [n, null] }, minItems: 3 * n, maxItems: 3 * n }))
   const [free, ...answers] = await Promise.all([{}, ...schemas.map(format)].map(fields => ask(client, fields)))
   for (const [i, { message }] of answers.entries()) t.is(violations(schemas[i]!, message.content!), '')

@@ -5,12 +5,11 @@ import { byteTokenizer } from '../../../../src/compute/data/byte-tokenizer.ts'
 import { answerGrammar } from '../../../../src/compute/grammar/answer-grammar.ts'
 import { ConstrainedDecoding } from '../../../../src/compute/grammar/constrained-decoding.ts'
 import { numberGrammar } from '../../../../src/compute/grammar/number-grammar.ts'
-import { systemClock } from '../../../../src/core/clock.ts'
 import { type JsonSchema, pydanticSchemas, violations, zodSchemas } from '../../../support/json-schemas.ts'
 import { LogitsGenerator } from '../../../support/logits-generator.ts'
 import { virtualClock } from '../../../support/virtual-clock.ts'
 
-const shared = new ConstrainedDecoding(systemClock)
+const shared = new ConstrainedDecoding(virtualClock())
 test.after.always(() => shared.close())
 
 async function sample(schema: unknown, { seed = 0, text = '', decoding = shared } = {}): Promise<string> {
