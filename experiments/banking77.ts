@@ -90,8 +90,8 @@ function murmur(args: readonly string[], host?: string): { address: Promise<stri
     const [first] = last.invitations ?? last.addresses ?? []
     if (first) address.resolve(first)
   })
-  const ended = once(child, 'close').then(([code]) =>
-    code ? Promise.reject(new Error(`murmur ${args[0]} exited with ${code}`)) : last,
+  const ended = once(child, 'close').then(([code, signal]) =>
+    code !== 0 ? Promise.reject(new Error(`murmur ${args[0]} exited with ${code ?? signal}`)) : last,
   )
   return { address: Promise.race([address.promise, ended.then(() => '')]), ended }
 }
