@@ -1,6 +1,6 @@
 """The ranks of one `torchrun` job, which the swarm sees as one peer."""
 
-from typing import TypeVar
+from typing import TypeVar, cast
 
 import torch
 import torch.distributed as dist
@@ -15,7 +15,7 @@ class Site:
         self.size = dist.get_world_size() if dist.is_available() and dist.is_initialized() else 1
         self.is_leader = self.size == 1 or dist.get_rank() == 0
         # On the host, so that a step without news does not synchronise the devices.
-        self._host = dist.new_group(backend="gloo") if self.size > 1 else None
+        self._host = cast("dist.ProcessGroup", dist.new_group(backend="gloo")) if self.size > 1 else None
 
     def share(self, value: T) -> T:
         """The leader's value."""

@@ -108,6 +108,7 @@ export class ExternalHost implements PeerTrainer {
   }
 
   async adopt(parameters: Float32Array, step: number): Promise<void> {
+    if (this.layout.length >= LARGE) collectGarbage()
     await this.#turns.run(() => this.#eachSpan(0, parameters, (own, part) => this.#trainer.write(own, part)))
     this.#step = step
   }

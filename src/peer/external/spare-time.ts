@@ -3,7 +3,7 @@ import type { Clock } from '../../core/clock.ts'
 import { type ProcessorTime, processorTime } from '../../core/processor-time.ts'
 
 /** A busy machine still exchanges. On a large idle one, exchanges would run back to back, and the loop has to add each of them. */
-const CORES = { least: 0.25, most: 8 }
+const CORES = { least: 0.5, most: 8 }
 
 /** Reading the counters takes milliseconds on a machine with many cores. */
 const SAMPLE_MS = 1000

@@ -3,7 +3,7 @@ import { spareTime } from '../../../../src/peer/external/spare-time.ts'
 import { virtualClock } from '../../../support/virtual-clock.ts'
 
 for (const [idle, counted] of [
-  [0, 0.25],
+  [0, 0.5],
   [3, 3],
   [100, 8],
 ] as const) {
