@@ -176,7 +176,7 @@ test('an unknown command or option fails in one line with the nearest name and e
     [['evaluat'], "unknown command 'evaluat' (Did you mean evaluate?)"],
     [['doctor', '--jsno'], "unknown option '--jsno' (Did you mean --json?)"],
     [['inspect'], "missing required argument 'path'"],
-    [['doctor', 'now'], "too many arguments for 'doctor'. Expected 0 arguments but got 1: now."],
+    [['doctor', 'a', 'b'], "too many arguments for 'doctor'. Expected 1 argument but got 2: a, b."],
     [['generate', '--tokens', '-1', 'x'], "option '--tokens <n>' argument '-1' is invalid. Expected an integer >= 0."],
   ] as const) {
     t.deepEqual(await run(t, args), { code: 2, out: '', err: `murmur: ${message}\n` })

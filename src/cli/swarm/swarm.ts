@@ -121,7 +121,7 @@ export class Swarm {
     const directory = join(this.#init.directory, name)
     const first = ['start', specificationPath, '--bootstrap', where]
     const page = web === undefined ? [] : ['--web', `127.0.0.1:${web}`]
-    const role = index === 0 ? [...first, ...page] : ['join', where]
+    const role = index === 0 ? [...first, ...page] : ['join', where, '--wait-timeout', '2m']
     const common = [
       '--name',
       name,
