@@ -117,9 +117,9 @@ export default {
     ),
     arrow(
       'tfjs-in-two-rooms',
-      { path: '^src/(?!compute/(engine|models)/|web/ports/)' },
+      { path: '^src/(?!compute/(engine|models)/|compute/blockwise/(trace-part|softmax-chunk)|web/ports/)' },
       { path: 'node_modules/@tensorflow/' },
-      'Only engine and models import tfjs.',
+      'Only engine, models and the two files that trace blocks import tfjs.',
     ),
     arrow(
       'onnxruntime-in-one-room',
