@@ -34,6 +34,21 @@ test('a run says how it holds its base, and ends the same from disk and after Ct
   t.is(lastLoss('tight'), lastLoss('ample'))
 })
 
+test('with ample memory, a short batch of text runs as one graph, to the same loss', async t => {
+  const { folder, write } = await runFolder(t)
+  writeFileSync(join(folder, 'base.gguf'), ggufFile(tinyLlama()))
+  const settings = { model: undefined, base: 'base.gguf', adapter: { context: 16 }, batch: 16, steps: 5 }
+  const yaml = await write('lora.yaml', settings)
+  const init = { cwd: folder, env: { XDG_CACHE_HOME: join(folder, 'cache') } }
+  const lossWith = async (memory: string, plan: RegExp): Promise<number> => {
+    await spawnMurmur(t, ['train', yaml, '-d', memory, '--backend', 'cpu', '--memory', memory], init).ended
+    const events = readFileSync(join(folder, memory, 'events.jsonl'), 'utf8')
+    t.regex(events, plan)
+    return JSON.parse(events.split('\n').findLast(line => line.includes('"type":"evaluation"'))!).loss
+  }
+  t.true(Math.abs((await lossWith('4GB', /as one graph/)) - (await lossWith('10MB', /loss in chunks/))) < 1e-4)
+})
+
 test('bench finetune prints speed, peak and predicted memory', async t => {
   const base = join((await runFolder(t)).folder, 'base.gguf')
   writeFileSync(base, ggufFile(tinyLlama()))

@@ -63,7 +63,8 @@ export async function benchmarkFinetune(
   const optimizer = createOptimizer.settings.parse({ kind: 'adamw' })
   const shapes = [{ rows: 1, time: context, packed: false }]
   const reservedBytes = trainingBytes(layout, optimizer)
-  const plan = await prepareBase(model, { parts: model.parts, shapes, tapes: 1, reservedBytes, memory, signal })
+  const workload = { parts: model.parts, shapes, tapes: 1, graphTokens: backend === 'cpu' ? context : undefined }
+  const plan = await prepareBase(model, { ...workload, reservedBytes, memory, signal })
   report(plan.warning ?? plan.summary)
   const arena = createArena()
   const parameters = initialParameters(model, layout, 0, arena)

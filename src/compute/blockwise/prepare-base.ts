@@ -13,6 +13,13 @@ const FREE_SHARE = 0.6
 /** Of the limit. The rest covers the error of the prediction. */
 const PLANNED_SHARE = 0.9
 
+/** Where one graph for the whole model is some percent faster, and a step is long enough to repay compiling it. */
+const ONE_GRAPH = { leastTokens: 256, mostTokens: 512, mostWeights: 5e8 }
+/** Copies of the logits that one graph holds; fitted to a measured peak. */
+const LOGIT_COPIES = 4
+/** Memory is ample if one graph fits this many times. */
+const AMPLE = 2
+
 export type BlockwiseModel = AdaptedModel & { frozen: BaseWeights }
 
 /** Whether it is a LoRA adapter whose base is read from a file as needed. */
@@ -24,12 +31,16 @@ export interface PrepareBaseInit extends Workload {
   reservedBytes: number
   /** Limit of the process's resident bytes. @default a share of the free memory */
   memory?: number | undefined
+  /** Tokens of every micro-batch, if the caller can run the model as one graph. @default it cannot */
+  graphTokens?: number | undefined
   signal?: AbortSignal | undefined
 }
 
 export interface BasePlan {
   weights: BaseWeights
   recomputes: boolean
+  /** The model runs as one graph instead of block by block. */
+  isOneGraph?: boolean
   /** Peak resident memory of the process. */
   predictedBytes: number
   /** One line on what was chosen. */
@@ -42,8 +53,11 @@ export interface BasePlan {
  * Chooses how to hold a base and its activations, and loads the weights that stay in memory.
  * @throws MurmurError `USAGE` if this machine cannot hold one block; `STORAGE_FAILED`, `CHECKPOINT_INVALID`
  */
-export async function prepareBase({ frozen: weights }: BlockwiseModel, init: PrepareBaseInit): Promise<BasePlan> {
-  const { memory, reservedBytes, signal } = init
+export async function prepareBase(
+  { frozen: weights, vocabulary }: BlockwiseModel,
+  init: PrepareBaseInit,
+): Promise<BasePlan> {
+  const { memory, reservedBytes, graphTokens = 0, signal } = init
   await weights.hold([], 'stored') // a backend that failed may have loaded some
   // Tracing allocates an attention mask in float32, and the runtime another.
   requireObtainable(8 * Math.max(...init.shapes.map(({ time }) => time)) ** 2, memory)
@@ -52,20 +66,25 @@ export async function prepareBase({ frozen: weights }: BlockwiseModel, init: Pre
   const resident = process.memoryUsage.rss()
   const limit =
     memory === undefined ? resident + FREE_SHARE * freeMemory() : Math.min(memory, resident + obtainableMemory())
-  const strategy = chooseStrategy(needs, PLANNED_SHARE * limit - resident - reservedBytes)
+  const room = PLANNED_SHARE * limit - resident - reservedBytes
+  const strategy = chooseStrategy(needs, room)
+  const graphBytes = chooseStrategy(needs, Infinity).bytes + LOGIT_COPIES * 4 * graphTokens * vocabulary
+  const isOneGraph =
+    graphTokens >= ONE_GRAPH.leastTokens &&
+    graphTokens <= ONE_GRAPH.mostTokens &&
+    weights.layout.length <= ONE_GRAPH.mostWeights &&
+    AMPLE * graphBytes <= room
   requireObtainable(reservedBytes + strategy.bytes, memory)
-  await weights.hold(
-    strategy.held.map(({ name }) => name),
-    strategy.residency,
-    signal,
-  )
-  const predictedBytes = Math.round(resident + reservedBytes + strategy.bytes)
+  const held = isOneGraph ? [] : strategy.held.map(({ name }) => name) // one graph reads `weights.parameters`
+  await weights.hold(held, strategy.residency, signal)
+  const predictedBytes = Math.round(resident + reservedBytes + (isOneGraph ? graphBytes : strategy.bytes))
   const about = `about ${prettyBytes(predictedBytes)} of memory`
   return {
     weights,
     recomputes: strategy.recomputes,
+    isOneGraph,
     predictedBytes,
-    summary: `${describeStrategy(strategy, needs)}, loss in chunks: ${about}`,
+    summary: `${describeStrategy(strategy, needs)}, ${isOneGraph ? 'as one graph' : 'loss in chunks'}: ${about}`,
     warning:
       memory !== undefined && predictedBytes > memory
         ? `Even with the base on disk, fine-tuning takes ${about}, more than --memory ${prettyBytes(memory)}: ${REMEDY}`

@@ -1,7 +1,6 @@
-import type { BlockwiseComponents } from '../blockwise/block-row.ts'
 import { blockwiseGraph } from '../blockwise/blockwise-graph.ts'
 import { clippedWindows } from '../blockwise/clipped-windows.ts'
-import { isBlockwise } from '../blockwise/prepare-base.ts'
+import { type BasePlan, isBlockwise } from '../blockwise/prepare-base.ts'
 import { eagerEngine } from '../engine/eager/eager-engine.ts'
 import { type BackendName, isEager, type Precision, type TrainingGraph, type TrainingMemory } from '../engine/engine.ts'
 import { onnxEngine } from '../engine/onnx-engine.ts'
@@ -20,7 +19,7 @@ export interface CompileGraphInit {
   /** Where batches hold examples of any length. */
   packing?: ExamplePacking | undefined
   /** Computes a LoRA model block by block. @default as one graph */
-  plan?: BlockwiseComponents['plan'] | undefined
+  plan?: Pick<BasePlan, 'weights' | 'recomputes' | 'isOneGraph'> | undefined
 }
 
 /**
@@ -34,7 +33,7 @@ export async function compileGraph(
 ): Promise<TrainingGraph> {
   const { backend, threads, precision, batchSize, microBatches, clip, packing, plan } = init
   const together = batchSize / microBatches
-  if (plan && isBlockwise(model) && !isEager(backend)) {
+  if (plan && !plan.isOneGraph && isBlockwise(model) && !isEager(backend)) {
     const engine = onnxEngine({ backend, threads, precision })
     const gradients = packing?.scratch ?? memory.gradients
     const graph = await blockwiseGraph({ engine, plan, memory: { ...memory, gradients } }, model)

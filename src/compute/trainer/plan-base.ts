@@ -38,10 +38,12 @@ export async function planBase(
     : [{ rows: rowsPerPass(own.privacy ? batch : together, model.context), time: model.context, packed: false }]
   const masks = data.lengths ? batch * shapes.at(-1)!.time ** 2 : 0
   const reservedBytes = trainingBytes(layout, optimizer) + FLOAT * (ADAPTER_COPIES * layout.length + masks)
+  const suitsOneGraph = backend === 'cpu' && !data.lengths && !own.privacy && !evaluatesOnly
   return await prepareBase(model, {
     parts: model.parts,
     shapes,
     tapes: evaluatesOnly ? 0 : 1,
+    graphTokens: suitsOneGraph ? model.tokens(together) : undefined,
     reservedBytes,
     memory,
     signal,
