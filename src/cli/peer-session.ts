@@ -154,7 +154,7 @@ function outcome(summary: PeerSummary) {
     bytesSent,
     tokensPerSecond: tokensPerSecond(summary) ?? null,
     trainingShare: trainingShare(summary) ?? null,
-    cost: costOf(summary.cost),
+    cost: summary.cost && costOf(summary.cost),
     checkpoint: checkpoint?.path ?? null,
     warnings: warnings.reasons,
   }
@@ -163,7 +163,7 @@ function outcome(summary: PeerSummary) {
 function outcomeText(summary: PeerSummary, { specification }: Listening): () => string {
   return () => {
     const { shards, validation, exchanges, bytesSent, checkpoint, finalMean } = summary
-    const cost = summary.lastStep && costOf(summary.cost)
+    const cost = summary.lastStep && summary.cost && costOf(summary.cost)
     const share = trainingShare(summary)
     return [
       lengthText(summary, specification),

@@ -55,7 +55,7 @@ export function peerState(swarm: Swarm, record: PeerRecord, at: number, context:
     bytesReceived:
       summary?.bytesReceived ?? (reported ? reported.bytesReceived + answered.received : witnessed.received),
     memory: memoryState(record),
-    cost: summary ? costOf(summary.cost) : null,
+    cost: summary?.cost ? costOf(summary.cost) : null,
     warnings: summary?.warnings.total ?? 0,
     lastWarning: summary?.warnings.last ? shortened(summary.warnings.last.message) : null,
   }

@@ -41,7 +41,7 @@ export interface PeerSummary extends ExchangeTotals {
   readonly lossCurve: Curve
   readonly validation: ValidationSummary | undefined
   readonly pace: Pace
-  readonly cost: CostTotals
+  readonly cost?: CostTotals
   /** Root mean square difference of the two peers' parameters in the latest exchange. */
   readonly distance: number | undefined
   readonly membership: MembershipSummary
@@ -202,7 +202,7 @@ function changes(state: PeerSummary, event: Recorded): Partial<PeerSummary> {
     case 'warning':
       return { warnings: afterWarning(state.warnings, event) }
     case 'cost':
-      return { cost: addCost(state.cost, event) }
+      return { cost: addCost(state.cost ?? noCost, event) }
     case 'trainer':
       return { shards: event.shards }
     case 'answer':
