@@ -1,6 +1,7 @@
 import { type OpenGeneratorInit, openGenerator } from '../../compute/decoder/open-generator.ts'
 import { AdaptedGenerator } from '../../compute/generate/adapted-generator.ts'
 import { openAdapters } from '../../peer/adapters/open-adapters.ts'
+import { trainedChat } from '../../peer/adapters/trained-chat.ts'
 import { openLanguageModel } from '../../peer/language-model/open-language-model.ts'
 import { type ServedModel, servedModel } from '../../serve/served-model.ts'
 import type { CommandContext } from '../command.ts'
@@ -22,14 +23,16 @@ export async function openAdapted(
 ): Promise<{ file: string; model: ServedModel; adapted: readonly ServedModel[] }> {
   const onNotice = ({ message }: { message: string }) => output.warn(message)
   const opened = await openLanguageModel(path, { ...options, connect }, onNotice, signal)
-  const adapters = await openAdapters(paths, opened, onNotice, signal)
+  const runs = await openAdapters(paths, opened, onNotice, signal)
+  const adapters = new Map(Array.from(runs, ([name, { changes }]) => [name, changes]))
   const { backend, threads, strict, weights, context, sequences } = options
   const init = { backend, threads, strict, weights, context, sequences, adapters, signal, onNotice }
   const generator = await openGenerator(opened, init)
   resources.defer(() => generator.close())
   const model = servedModel(opened, generator)
-  const adapted = Array.from(adapters.keys(), name => {
-    return { ...model, name, generator: new AdaptedGenerator(generator, name) }
+  const adapted = Array.from(runs, ([name, { specification }]) => {
+    const chat = trainedChat(model.chat, specification)
+    return { ...model, name, chat, generator: new AdaptedGenerator(generator, name) }
   })
   return { file: opened.path, model, adapted }
 }

@@ -15,7 +15,7 @@ export interface AdapterBase {
 }
 
 /** An adapter that was trained here. */
-export interface OpenedAdapter {
+export interface OpenedAdapter extends Pick<OpenedCheckpoint, 'specification'> {
   /** That of its run. */
   name: string
   /** The checkpoint's file. */
@@ -38,7 +38,8 @@ export async function openAdapter(
   const opened = await openCheckpoint(path, onProblem)
   const { specification, state } = opened
   requireBase(opened, base)
-  return { name: specification.name, path: opened.path, step: state.step, changes: changesIn(opened, base.model) }
+  const changes = changesIn(opened, base.model)
+  return { name: specification.name, path: opened.path, step: state.step, specification, changes }
 }
 
 /** @throws MurmurError `MODEL_MISMATCH` if the adapter in a checkpoint belongs to another base */

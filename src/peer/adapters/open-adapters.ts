@@ -1,8 +1,7 @@
-import type { Adapter } from '../../compute/models/adapter-changes.ts'
 import { MurmurError } from '../../core/errors.ts'
 import type { OpenedLanguageModel } from '../language-model/open-language-model.ts'
 import { modelHash } from '../model-files/converted-folder.ts'
-import { openAdapter } from './open-adapter.ts'
+import { type OpenedAdapter, openAdapter } from './open-adapter.ts'
 
 /**
  * Opens several adapters for one model.
@@ -16,14 +15,14 @@ export async function openAdapters(
   { name, path, model }: Pick<OpenedLanguageModel, 'name' | 'path' | 'model'>,
   onProblem: (problem: MurmurError) => void,
   signal: AbortSignal,
-): Promise<ReadonlyMap<string, Adapter>> {
+): Promise<ReadonlyMap<string, OpenedAdapter>> {
   const base = { path, sha256: await modelHash(path, signal), model }
-  const adapters = new Map<string, Adapter>()
+  const adapters = new Map<string, OpenedAdapter>()
   for (const place of paths) {
     const adapter = await openAdapter(place, base, onProblem)
     if (adapter.name === name || adapters.has(adapter.name))
       throw usage(`Expected models of different names, got two that are called ${adapter.name}`)
-    adapters.set(adapter.name, adapter.changes)
+    adapters.set(adapter.name, adapter)
   }
   return adapters
 }

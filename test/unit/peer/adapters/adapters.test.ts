@@ -1,6 +1,9 @@
 import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
+import type { CommandContext } from '../../../../src/cli/command.ts'
+import { Output } from '../../../../src/cli/output.ts'
+import { openAdapted } from '../../../../src/cli/serve/open-adapted.ts'
 import type { AdapterChanges } from '../../../../src/compute/models/adapter-changes.ts'
 import { tensorOf } from '../../../../src/compute/models/model-memory.ts'
 import { createModel } from '../../../../src/compute/models/registry.ts'
@@ -34,8 +37,8 @@ writeFileSync(gpt2, ggufFile(tinyGpt2()))
 const ignore = () => {}
 
 /** A checkpoint of a run that adapts a base, with random parameters. */
-async function adapterOf(base: string): Promise<string> {
-  const text = `{name: whale, base: ${base}, adapter: {rank: 2, context: 8, targets: [c_attn]}}`
+async function adapterOf(base: string, settings = {}): Promise<string> {
+  const text = `{name: whale, data: ${JSON.stringify(settings)}, base: ${base}, adapter: {rank: 2, context: 8, targets: [c_attn]}}`
   const given = parseSpecification(base === llama ? text.replace('c_attn', 'q_proj, down_proj') : text)
   const specification = await identifyFiles(given, folder, new AbortController().signal)
   const opened = await openGguf(base)
@@ -111,6 +114,17 @@ test.serial('several adapters of one base open by their names, each only once', 
   await t.throwsAsync(openAdapters([path, path], named, ignore, never), { code: 'USAGE', message: /called whale$/ })
   await t.throwsAsync(openAdapters([path, other], named, ignore, never), { code: 'MODEL_MISMATCH' })
   await t.throwsAsync(openAdapters([path], { ...named, path: folder }, ignore, never), { code: 'USAGE' })
+})
+
+test.serial('a served adapter has the system message that it was trained with, and its base does not', async t => {
+  await using resources = new AsyncDisposableStack()
+  const context = { output: new Output(process, { json: false, quiet: true }), signal: new AbortController().signal }
+  const path = await adapterOf(llama, { system: 'Ahoy' })
+  const options = { backend: 'cpu', threads: 1 } as const
+  const { model, adapted } = await openAdapted(context as CommandContext, llama, [path], options, resources)
+  const question = { role: 'user', content: 'Where?' } as const
+  t.is(adapted[0]!.chat([question]), model.chat([{ role: 'system', content: 'Ahoy' }, question]))
+  t.notRegex(model.chat([question]), /Ahoy/)
 })
 
 test.serial('without the base on this machine, the message says how to get it', async t => {
