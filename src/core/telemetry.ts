@@ -123,6 +123,9 @@ export interface AnswerEvent extends Routed {
 /** The partner of a peer that publishes to all peers. */
 export const ALL_PEERS = '*'
 
+/** The shard of a synchronous round, which averages the whole model. */
+export const ALL_SHARDS = 'all'
+
 export type ExchangeOutcome = 'ok' | ExchangeFailure
 
 /** Why an exchange changed nothing. Counted, never thrown at the user. */

@@ -78,7 +78,7 @@ function tableColumns({ peers, time, totals }: SwarmState): Column[] {
     },
     { title: 'sent', width: -8, cell: ({ bytesSent }) => (bytesSent > 0 ? formatBytes(bytesSent) : '-') },
     { title: 'memory', width: -8, cell: ({ memory }) => (memory ? formatBytes(memory.resident) : '-') },
-    { title: 'backend', width: 10, style: 'faint', cell: ({ backend }) => backend ?? '-' },
+    { title: 'backend', width: 12, style: 'faint', cell: ({ backend }) => backend ?? '-' },
     ...(shardsFirst ? [] : [shards]),
     { title: 'detail', width: 60, style: 'faint', cell: ({ detail, lastWarning }) => detail ?? lastWarning ?? '' },
   ]

@@ -1,6 +1,7 @@
 import { addOutcome, type ExchangeCounts, noExchanges } from '../../core/exchange-counts.ts'
 import {
   ALL_PEERS,
+  ALL_SHARDS,
   type CallsEvent,
   type ExchangeEvent,
   type MembershipEvent,
@@ -265,5 +266,6 @@ function latest<T>(values: readonly T[], value: T): readonly T[] {
 
 function withShard(shards: readonly string[], shard: string): readonly string[] {
   if (shards.includes(shard) || shards.length >= MAX_SHARDS) return shards
-  return [...shards, shard].sort()
+  // The round of a gossip run's final mean is not another shard.
+  return shards.length === 0 ? [shard] : [...shards, shard].filter(name => name !== ALL_SHARDS).sort()
 }

@@ -1,5 +1,6 @@
 import { settledDeadline } from '../../core/deadline.ts'
 import { isErrorCode, MurmurError } from '../../core/errors.ts'
+import { ALL_SHARDS } from '../../core/telemetry.ts'
 import { mean } from '../aggregation/aggregation-rule.ts'
 import type { AveragerComponents, AveragingCounters, ExchangeOutcome } from '../averager.ts'
 import { countOutcome } from '../averager.ts'
@@ -315,7 +316,7 @@ export class Rounds {
       const { sent, received } = this.#bytes.get(partner) ?? { sent: 0, received: 0 }
       this.#bytes.delete(partner)
       const role = this.#initiates(round, partner) ? 'initiator' : 'responder'
-      const subject = { id: `round-${round}`, partner, shard: 'all' }
+      const subject = { id: `round-${round}`, partner, shard: ALL_SHARDS }
       this.#components.telemetry.record(
         exchangeEvent({ role, ...subject, weight: 1, bytesSent: sent, bytesReceived: received, ...result }),
       )

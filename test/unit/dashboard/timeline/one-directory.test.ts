@@ -67,3 +67,10 @@ test('an observer learns the path from a status without a new field', t => {
   t.is(stateOf(source).edges[0]?.path, 'relayed')
   t.is(source.timeline.recent.exchanges.all()[0]?.id, 'x')
 })
+
+test('the final mean does not count as a shard', t => {
+  const source = newSource()
+  for (const event of [...events, exchange(4, { shard: 'all' })]) source.write(event)
+  t.like(stateOf(source).peers[1], { id: 'remote', exchanges: { ok: 2 } })
+  t.deepEqual(stateOf(source).peers[1]?.shards, ['s'])
+})
