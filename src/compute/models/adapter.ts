@@ -40,7 +40,7 @@ const options = settings(
       unit: 'tokens',
     }),
     virtualTokens: count(1024).optional().register(keyDocumentation, {
-      description: 'Prompt tuning instead of LoRA: trains only this many embeddings in front of every sequence.',
+      description: 'Prompt tuning instead of LoRA: trains this many embeddings before each sequence.',
       unit: 'tokens',
       source: LESTER,
     }),

@@ -61,8 +61,7 @@ const teacher = z.strictObject({
   ...modelFileSettings,
   ...distillationSettings,
   template: z.boolean().optional().register(keyDocumentation, {
-    description:
-      "Encodes the data with the teacher's chat template and special tokens, as `murmur quantize --steps` does. Checkpoints do not keep them.",
+    description: "Encodes the data with the teacher's chat template and special tokens. Checkpoints do not keep them.",
   }),
 })
 
