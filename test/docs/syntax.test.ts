@@ -21,7 +21,8 @@ test('every murmur command in a code block parses, whether or not it is run', as
   for (const page of pages) {
     for (const [name, ...args] of blocksOf(page).flatMap(({ text }) => commandsOf(text))) {
       if (name !== 'murmur') continue
-      await t.notThrowsAsync(parser().parseAsync(args, { from: 'user' }), `${page}: murmur ${args.join(' ')}`)
+      const parsed = args.filter(arg => arg !== '--help') // which ends parsing by throwing
+      await t.notThrowsAsync(parser().parseAsync(parsed, { from: 'user' }), `${page}: murmur ${args.join(' ')}`)
     }
   }
 })
