@@ -3,7 +3,6 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import type { ExecutionContext } from 'ava'
-import { murmurInProcess } from '../support/murmur-in-process.ts'
 import { type MurmurProcess, spawnMurmur } from '../support/murmur-process.ts'
 import { commandsOf } from './pages.ts'
 import { tinyArguments } from './tiny-arguments.ts'
@@ -45,7 +44,8 @@ export async function runScript(t: ExecutionContext, script: string, shell: Shel
     t.is(program, 'murmur', `Mark this block with <!-- not-run: reason -->:\n${script}`)
     const [name = ''] = args
     if (args.includes('--help')) {
-      t.true((await murmurInProcess(...args).ended).stdout.startsWith(`Usage: murmur ${name}`))
+      const { stdout } = await promisify(execFile)(process.execPath, ['bin/murmur.js', ...args])
+      t.true(stdout.startsWith(`Usage: murmur ${name}`))
       continue
     }
     if (name !== 'join') await Promise.all(peers.splice(0).map(succeeds))
