@@ -157,7 +157,7 @@ def test_training_outlives_the_peer_process_and_rejoins(victim):
         with pytest.warns(MurmurWarning, match="killed by signal 9.*training goes on"):
             until(lambda: swarm.exchanges == 0, swarm)
         shift(models[victim], 0.02)
-        until(lambda: swarm.exchanges > 0 and swarms[0].peers == swarms[1].peers == 2, swarm)
+        until(lambda: swarm.exchanges > 0 and swarms[0].peers == swarms[1].peers == 2, *swarms)
     for model in models:
         torch.testing.assert_close(model[0].weight, first + 0.01)
 
