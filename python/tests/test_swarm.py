@@ -119,7 +119,7 @@ def test_nan_never_leaves_a_peer():
     healthy, diverged = network(), network()
     before = vector(healthy)
     with mesh([healthy, diverged]) as swarms:
-        until(lambda: swarms[1].exchanges > 0, *swarms)
+        until(lambda: all(swarm.exchanges > 0 for swarm in swarms), *swarms)
         diverged[3].weight.data[0, 5] = torch.nan
         with pytest.warns(MurmurWarning, match=r"3\.weight holds NaN"):
             until(lambda: swarms[0].peers == swarms[1].peers == 1, *swarms)
@@ -157,7 +157,9 @@ def test_training_outlives_the_peer_process_and_rejoins(victim):
         with pytest.warns(MurmurWarning, match="killed by signal 9.*training goes on"):
             until(lambda: swarm.exchanges == 0, swarm)
         shift(models[victim], 0.02)
-        until(lambda: swarm.exchanges > 0 and swarms[0].peers == swarms[1].peers == 2, *swarms)
+        # The other loop waits: a peer that has fallen behind takes the swarm's parameters instead of averaging.
+        until(lambda: swarm.exchanges > 0, swarm)
+        until(lambda: swarms[0].peers == swarms[1].peers == 2, *swarms)
     for model in models:
         torch.testing.assert_close(model[0].weight, first + 0.01)
 
