@@ -104,15 +104,15 @@ export default {
     arrow(
       'libp2p-transport-by-the-launcher',
       {
-        path: '^src/(?!network/libp2p/|web/(peer|ports|network)/|peer/(open-transport|member-transport|observe)\\.ts$|cli/|index\\.ts$)',
+        path: '^src/(?!network/libp2p/|web/(peer|ports|network)/|peer/(connection/open-transport|connection/member-transport|observe)\\.ts$|cli/|index\\.ts$)',
       },
       { path: '^src/network/libp2p/' },
       'Generating, exporting, evaluating and simulating must not load libp2p, half of all modules.',
     ),
     arrow(
       'launcher-by-the-cli',
-      { path: '^src/(?!cli/|peer/(launch|answering-peer|open-transport)\\.ts$|web/peer/|index\\.ts$)' },
-      { path: '^src/peer/(launch|answering-peer|observe|open-transport|member-transport)\\.ts$' },
+      { path: '^src/(?!cli/|peer/(launch|answering-peer|connection/open-transport)\\.ts$|web/peer/|index\\.ts$)' },
+      { path: '^src/peer/(launch|answering-peer|observe|connection/open-transport|connection/member-transport)\\.ts$' },
       'For the same reason.',
     ),
     arrow(

@@ -9,10 +9,10 @@ import { sequenceLoss } from '../src/compute/decoder/sequence-loss.ts'
 import type { ModelMemory } from '../src/compute/models/model-memory.ts'
 import { buildTrainer } from '../src/compute/trainer/build-trainer.ts'
 import { runPaths } from '../src/peer/checkpoint/run-directory.ts'
-import { identifyFiles } from '../src/peer/identify-files.ts'
-import { keepTokenizer } from '../src/peer/run-tokenizer.ts'
+import { identifyFiles } from '../src/peer/setup/identify-files.ts'
+import { keepTokenizer } from '../src/peer/setup/run-tokenizer.ts'
+import { trainerConfig } from '../src/peer/setup/trainer-settings.ts'
 import { parseSpecification } from '../src/peer/specification/parse.ts'
-import { trainerConfig } from '../src/peer/trainer-settings.ts'
 import { openGguf } from '../src/pretrained/gguf/open-gguf.ts'
 
 /**

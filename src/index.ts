@@ -39,6 +39,7 @@ export type { Channel, PeerId, Transport } from './network/transport.ts'
 // Checkpoints and records.
 export { latestCheckpoint, readCheckpoint } from './peer/checkpoint/checkpoint.ts'
 export type { CheckpointState } from './peer/checkpoint/checkpoint-file.ts'
+export type { NetworkInit } from './peer/connection/open-transport.ts'
 // For a training loop of your own: docs/external-trainers.md.
 export { externalSpecification } from './peer/external/external-specification.ts'
 export type { ExternalModel, ExternalStep, ExternalTensor, ExternalTrainer } from './peer/external/external-trainer.ts'
@@ -50,7 +51,6 @@ export {
   startPeer,
   trainAlone,
 } from './peer/launch.ts'
-export type { NetworkInit } from './peer/open-transport.ts'
 // A peer from parts.
 export { type CheckpointStore, createPeer, type Peer, type PeerComponents, type PeerInit } from './peer/peer.ts'
 export { readEvents } from './peer/records/read-events.ts'

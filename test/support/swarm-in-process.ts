@@ -6,9 +6,9 @@ import { random } from '../../src/core/random.ts'
 import type { TelemetryEvent } from '../../src/core/telemetry.ts'
 import { type MemoryNetwork, memoryNetwork } from '../../src/network/memory.ts'
 import { type CheckpointStore, createPeer, type Peer, type PeerInit } from '../../src/peer/peer.ts'
+import { trainerConfig } from '../../src/peer/setup/trainer-settings.ts'
 import { parseSpecification } from '../../src/peer/specification/parse.ts'
 import type { RunSpecification } from '../../src/peer/specification/schema.ts'
-import { trainerConfig } from '../../src/peer/trainer-settings.ts'
 import { awakeClock } from './awake-clock.ts'
 
 /** A run of a tiny model, so small that a step takes a millisecond. */

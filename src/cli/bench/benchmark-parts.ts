@@ -11,9 +11,9 @@ import { libp2pTransport } from '../../network/libp2p/transport.ts'
 import { createLinks } from '../../network/simulation/links.ts'
 import { simulatedNetwork } from '../../network/simulation/simulated-network.ts'
 import type { Transport } from '../../network/transport.ts'
-import { connectPart } from '../../peer/part-calls.ts'
+import { connectPart } from '../../peer/hosting/part-calls.ts'
+import { trainerConfig } from '../../peer/setup/trainer-settings.ts'
 import { parseSpecification } from '../../peer/specification/parse.ts'
-import { trainerConfig } from '../../peer/trainer-settings.ts'
 
 export interface PartsBenchmarkInit {
   division: Division

@@ -36,7 +36,7 @@ async function data(context: CommandContext, options: DataOptions, paths: string
   const { output, signal } = context
   const { loadSpecification } = await import('../../peer/specification/load.ts')
   const { locateFiles } = await import('../../peer/specification/locate-files.ts')
-  const { identifyContents } = await import('../../peer/identify-files.ts')
+  const { identifyContents } = await import('../../peer/setup/identify-files.ts')
   const { showTokenising } = await import('../progress/tokenising.ts')
   const { reportData } = await import('../data/data-report.ts')
   const { dataText } = await import('../data/data-text.ts')

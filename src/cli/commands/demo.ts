@@ -67,7 +67,7 @@ async function demo(context: CommandContext, options: DemoOptions, path: string 
   const { loadSpecification } = await import('../../peer/specification/load.ts')
   const { locateFiles } = await import('../../peer/specification/locate-files.ts')
   const { expertsOf } = await import('../../compute/models/registry.ts')
-  const { identifyFiles } = await import('../../peer/identify-files.ts')
+  const { identifyFiles } = await import('../../peer/setup/identify-files.ts')
   const { fineTuningSettings, runFineTuningDemo, SITES } = await import('../demo/fine-tuning.ts')
   const { fineTune, data } = options
   const asked = overridesOf(options)

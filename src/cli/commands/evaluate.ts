@@ -61,7 +61,7 @@ async function evaluateCheckpoint(context: CommandContext, options: EvaluateOpti
   const { openCheckpoint, requireParameters } = await import('../../peer/checkpoint/open-checkpoint.ts')
   const { buildTrainer } = await import('../../compute/trainer/build-trainer.ts')
   const { showTokenising } = await import('../progress/tokenising.ts')
-  const { measuringConfig } = await import('../../peer/measuring-config.ts')
+  const { measuringConfig } = await import('../../peer/setup/measuring-config.ts')
 
   const { allParts } = await import('../../peer/checkpoint/checkpoint-parts.ts')
   const held = await openCheckpoint(path, ({ message }) => output.warn(message))

@@ -8,7 +8,7 @@ import type { TextFiles, TextInput } from '../../compute/data/text-input.ts'
 import type { Tokenizer } from '../../compute/data/tokenizer.ts'
 import { dataInit } from '../../compute/trainer/open-run.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { dataConfig, type OwnData } from '../../peer/settle-run.ts'
+import { dataConfig, type OwnData } from '../../peer/progress/settle-run.ts'
 import type { RunSpecification } from '../../peer/specification/schema.ts'
 
 /** Tokens that are shown of a document. */

@@ -2,8 +2,8 @@ import { workerTrainer } from '../../compute/trainer/worker-trainer.ts'
 import { consensusDistance, meanVector } from '../../core/vector.ts'
 import { readCheckpoint } from '../../peer/checkpoint/checkpoint.ts'
 import { runPaths } from '../../peer/checkpoint/run-directory.ts'
-import { measuringConfig } from '../../peer/measuring-config.ts'
-import { runTokenizer } from '../../peer/run-tokenizer.ts'
+import { measuringConfig } from '../../peer/setup/measuring-config.ts'
+import { runTokenizer } from '../../peer/setup/run-tokenizer.ts'
 import type { RunSpecification } from '../../peer/specification/schema.ts'
 
 /** Validation loss of the peers' parameters at one moment, each peer's own and averaged. */

@@ -1,6 +1,6 @@
 import type { Experiment, Treatment } from '../../experiment/specification/experiment.ts'
-import { identifyFiles } from '../../peer/identify-files.ts'
 import type { RunOrigin } from '../../peer/model-files/own-models.ts'
+import { identifyFiles } from '../../peer/setup/identify-files.ts'
 import { locateFiles } from '../../peer/specification/locate-files.ts'
 import type { CommandContext } from '../command.ts'
 import { fetchModels } from '../fetch-models.ts'

@@ -16,8 +16,8 @@ import { storedBase } from '../../pretrained/gguf/locate-tensors.ts'
 import type { LanguageModel } from '../../pretrained/language-model.ts'
 import { adaptedModel } from '../adapters/adapted-model.ts'
 import { keptModel } from '../model-files/kept-model.ts'
+import { trainerConfig } from '../setup/trainer-settings.ts'
 import type { RunSpecification } from '../specification/schema.ts'
-import { trainerConfig } from '../trainer-settings.ts'
 import { type OpenedCheckpoint, requireParameters } from './open-checkpoint.ts'
 
 /** Where this machine keeps what a checkpoint's model needs. @default where the specification names it */

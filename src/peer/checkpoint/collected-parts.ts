@@ -1,7 +1,7 @@
 import { readdir } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { random } from '../../core/random.ts'
-import type { PartStore } from '../part-collection.ts'
+import type { PartStore } from '../hosting/part-collection.ts'
 import { canonicalSpecification, runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { listCheckpoints, writeCheckpoint } from './checkpoint.ts'

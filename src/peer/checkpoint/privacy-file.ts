@@ -12,7 +12,7 @@ import { MurmurError } from '../../core/errors.ts'
 import { replaceFile } from '../../core/replace-file.ts'
 import { isErrno, storageError, syncDirectory } from '../../core/storage.ts'
 import { parseStored } from '../../core/stored-formats.ts'
-import type { PrivacyLedger } from '../privacy-budget.ts'
+import type { PrivacyLedger } from '../progress/privacy-budget.ts'
 import { listCheckpoints } from './checkpoint.ts'
 import type { RunPaths } from './run-directory.ts'
 

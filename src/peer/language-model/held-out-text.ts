@@ -8,7 +8,7 @@ import type { Batch } from '../../compute/engine/engine.ts'
 import { openPartition } from '../../compute/trainer/open-run.ts'
 import type { TrainerConfig } from '../../compute/trainer/trainer-config.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { trainerConfig } from '../trainer-settings.ts'
+import { trainerConfig } from '../setup/trainer-settings.ts'
 import type { OpenedLanguageModel } from './open-language-model.ts'
 
 /** Tokens on which a model is measured, about. */

@@ -2,10 +2,10 @@ import { systemClock } from '../../core/clock.ts'
 import type { MurmurError } from '../../core/errors.ts'
 import { RunAccess } from '../../network/access/run-access.ts'
 import type { Transport } from '../../network/transport.ts'
+import { memberTransport } from '../../peer/connection/member-transport.ts'
 import { fetchTokenizer } from '../../peer/joining/fetch-tokenizer.ts'
 import { type FoundRun, findRun } from '../../peer/joining/find-run.ts'
 import type { Invitation } from '../../peer/joining/invitation.ts'
-import { memberTransport } from '../../peer/member-transport.ts'
 
 /** A connection to the peers of a run. */
 export interface SwarmPlace extends FoundRun {

@@ -22,7 +22,7 @@ import { convertedFolder } from '../../../src/peer/model-files/converted-folder.
 import { ModelCache } from '../../../src/peer/model-files/model-cache.ts'
 import { keepSources, readSources } from '../../../src/peer/model-files/model-sources.ts'
 import { readEvents } from '../../../src/peer/records/read-events.ts'
-import { keepRouter } from '../../../src/peer/run-router.ts'
+import { keepRouter } from '../../../src/peer/setup/run-router.ts'
 import { parseSpecification } from '../../../src/peer/specification/parse.ts'
 import { runId } from '../../../src/peer/specification/run-id.ts'
 import { readFamily } from '../../../src/pretrained/variants/family-file.ts'

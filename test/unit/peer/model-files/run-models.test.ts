@@ -9,7 +9,7 @@ import { identifyModels } from '../../../../src/peer/model-files/identify-models
 import { ModelCache } from '../../../../src/peer/model-files/model-cache.ts'
 import { requireTokens } from '../../../../src/peer/model-files/require-tokens.ts'
 import { openRunModels } from '../../../../src/peer/model-files/run-models.ts'
-import { identifyTokenizer } from '../../../../src/peer/run-tokenizer.ts'
+import { identifyTokenizer } from '../../../../src/peer/setup/run-tokenizer.ts'
 import { parseCanonical } from '../../../../src/peer/specification/canonical.ts'
 import { parseSpecification } from '../../../../src/peer/specification/parse.ts'
 import { canonicalSpecification, runId } from '../../../../src/peer/specification/run-id.ts'

@@ -1,0 +1,63 @@
+import type { Registry } from 'prom-client'
+import type { MurmurError } from '../../core/errors.ts'
+import type { Ticket } from '../../network/access/ticket.ts'
+import type { AdmissionGate } from '../../network/admission.ts'
+import { signAs } from '../../network/libp2p/identity.ts'
+import type { WebSocketGate } from '../../network/libp2p/web-socket-gate.ts'
+import type { PeerId, Transport } from '../../network/transport.ts'
+import type { RunPaths } from '../checkpoint/run-directory.ts'
+import { openAccess } from '../joining/open-access.ts'
+import { memberTransport } from './member-transport.ts'
+
+/** How a peer finds others and is found. */
+export interface NetworkInit {
+  /** Multiaddrs to listen on. */
+  listen: readonly string[]
+  /** Multiaddrs to announce instead. */
+  announce: readonly string[]
+  /** Multiaddrs of peers that introduce others. */
+  bootstrap: readonly string[]
+  /** Finds peers on the local network by multicast. */
+  mdns: boolean
+  /** Uses a relay where this peer cannot be dialled. */
+  relay: boolean
+  /** Accepts browsers, and relays between them and peers that do not. @default accepts none */
+  webSockets?: WebSocketGate
+}
+
+export interface TransportInit {
+  /** Where libp2p's own metrics go. */
+  metrics?: Registry
+  /** Decides which peers may connect, open streams and publish to this one. @default admits all */
+  admission?: AdmissionGate
+}
+
+export interface OwnAccess {
+  /** The ticket for the peer that this is; undefined for a public run. */
+  ticketOf(peer: PeerId): Ticket | undefined
+  /** Called when the run revokes it. */
+  onExcluded?(error: MurmurError): void
+}
+
+/**
+ * The real mesh, as a peer of a run sees it.
+ * @throws MurmurError see `libp2pTransport` and `RunAccess.guard`
+ */
+export async function openTransport(
+  paths: RunPaths,
+  { ticketOf, onExcluded = () => {} }: OwnAccess,
+  { relay, ...network }: NetworkInit,
+  { metrics, admission }: TransportInit,
+  resources: AsyncDisposableStack,
+): Promise<Transport> {
+  const stopped = new AbortController()
+  resources.defer(() => stopped.abort())
+  const access = await openAccess(paths, onExcluded, stopped.signal)
+  const own = { identityPath: paths.identity, ...network, relay: { client: relay }, metrics, admission }
+  return await memberTransport(access, ticketOf, own, resources)
+}
+
+/** Signs as this peer. */
+export function signerOf(paths: RunPaths): (data: Uint8Array) => Promise<Uint8Array> {
+  return data => signAs(paths.identity, data)
+}

@@ -1,0 +1,43 @@
+import { isExpert } from '../../core/expert-layout.ts'
+import type { Shard } from '../../core/layout.ts'
+import type { Membership } from '../../network/membership/membership.ts'
+import { sameItems } from '../../network/membership/status.ts'
+import type { PeerId } from '../../network/transport.ts'
+
+/** Shards that the same peers host, which average them together at the end. */
+export interface Circle {
+  name: string
+  shards: readonly Shard[]
+  /** Its other members that are live and have finished the run. */
+  finished(): PeerId[]
+}
+
+/** A peer's shards by their hosts: of a model with experts, the trunk and each hosted expert. */
+export function circlesOf(shards: readonly Shard[], membership: Membership): Circle[] {
+  const finished = (hosts: (theirs: readonly string[]) => boolean) => () =>
+    membership
+      .peers()
+      .filter(({ state, shards: theirs }) => state === 'lingering' && hosts(theirs))
+      .map(({ peer }) => peer)
+  const names = shards.map(({ name }) => name)
+  const experts = shards.filter(({ name }) => isExpert(name))
+  if (experts.length === 0) return [{ name: 'all', shards, finished: finished(theirs => sameItems(theirs, names)) }]
+  const trunk = shards.filter(shard => !experts.includes(shard))
+  return [
+    { name: 'trunk', shards: trunk, finished: finished(theirs => trunk.every(({ name }) => theirs.includes(name))) },
+    ...experts.map(shard => ({
+      name: shard.name,
+      shards: [shard],
+      finished: finished(theirs => theirs.includes(shard.name)),
+    })),
+  ]
+}
+
+/** Shards in a piece of a circle. */
+const PIECE = 8
+
+/** The final mean needs several copies of what it averages, so a large model goes piece by piece. */
+export function inPieces(circle: Circle): Circle[] {
+  const pieces = Map.groupBy(circle.shards, (_, i) => Math.floor(i / PIECE))
+  return [...pieces].map(([i, shards]) => ({ ...circle, name: `${circle.name}-${i}`, shards }))
+}

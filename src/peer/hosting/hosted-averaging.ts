@@ -1,0 +1,125 @@
+import type { PeerTrainer } from '../../compute/trainer/trainer.ts'
+import type { Clock } from '../../core/clock.ts'
+import { settledDeadline } from '../../core/deadline.ts'
+import type { Shard } from '../../core/layout.ts'
+import type { ProcessorTime } from '../../core/processor-time.ts'
+import type { Random } from '../../core/random.ts'
+import type { Reputation } from '../../core/reputation.ts'
+import { type ReusedVectors, reusedVectors } from '../../core/reused-vectors.ts'
+import { ALL_PEERS, type Telemetry, type TelemetryEvent, warn } from '../../core/telemetry.ts'
+import { RefusedPartners } from '../../exchange/aggregation/refused-partners.ts'
+import type { Averager, AveragerFactory } from '../../exchange/averager.ts'
+import type { Membership } from '../../network/membership/membership.ts'
+import { idWithPath } from '../../network/membership/status.ts'
+import { withReplaceableHandlers } from '../../network/replaceable-handlers.ts'
+import type { Transport } from '../../network/transport.ts'
+import { withPaths } from '../records/with-paths.ts'
+
+interface HostedAveragingComponents {
+  transport: Transport
+  trainer: PeerTrainer
+  clock: Clock
+  /** See `SwarmMemberComponents`. */
+  processorTime?: (() => ProcessorTime) | undefined
+  random: Random
+  telemetry: Telemetry
+  membership: Membership
+  reputation: Reputation
+}
+
+interface HostedAveragingInit {
+  /** The run's id. */
+  run: string
+  /** Creates each averager. */
+  factory: AveragerFactory
+  /** Where this peer is. */
+  region: string | undefined
+  /** Milliseconds that an exchange under way may still take at the end. */
+  lastExchangeMs: number
+}
+
+/** Averages the shards that this peer hosts. When those change, another averager follows. */
+export class HostedAveraging {
+  averager: Averager
+  readonly refused: RefusedPartners
+  readonly #c: HostedAveragingComponents
+  readonly #init: HostedAveragingInit
+  readonly #transport: Transport
+  readonly #vectors: ReusedVectors
+  #count = 0
+
+  constructor(components: HostedAveragingComponents, init: HostedAveragingInit, shards: readonly Shard[]) {
+    this.#c = components
+    this.#init = init
+    this.#transport = withReplaceableHandlers(components.transport)
+    this.#vectors = reusedVectors(components.trainer)
+    this.refused = new RefusedPartners(components.telemetry, peer => {
+      const name = components.membership.get(peer)?.name
+      return name ? `${name} (${peer})` : peer
+    })
+    this.averager = this.#create(shards)
+  }
+
+  /** From now on averages these shards. */
+  async replace(shards: readonly Shard[]): Promise<void> {
+    await this.stop()
+    this.averager = this.#create(shards)
+    await this.averager.start()
+  }
+
+  /** Lets the exchange under way end. Nothing but the trainer's owner changes the parameters afterwards. Never rejects. */
+  async stop(): Promise<void> {
+    const { clock, telemetry } = this.#c
+    await settledDeadline(clock, this.#init.lastExchangeMs, 'the exchange under way', undefined, deadline =>
+      this.averager.stop(deadline),
+    ).catch(error => warn(telemetry, 'exchange-cut-short', error))
+    this.#vectors.release()
+  }
+
+  #create(shards: readonly Shard[]): Averager {
+    const { membership, reputation, clock, processorTime } = this.#c
+    const { run, factory, region } = this.#init
+    const transport = this.#transport
+    const random = this.#c.random.fork('averaging')
+    const count = this.#count++
+    return factory({
+      transport,
+      parameters: this.#vectors.parameters,
+      shards,
+      run,
+      partners: shard => membership.hosts(shard),
+      training: shard => membership.training(shard),
+      shardsOf: peer => membership.get(peer)?.shards ?? [],
+      regionOf: peer => (peer === transport.id ? region : membership.get(peer)?.region),
+      progress: peer => membership.get(peer)?.step ?? 0,
+      recheck: peers => membership.recheck(peers),
+      reputation,
+      clock,
+      processorTime,
+      random: count === 0 ? random : random.fork(count), // exchanges must not repeat the ids of former ones
+      telemetry: withPaths({ record: event => this.#onEvent(event) }, transport),
+    })
+  }
+
+  /** Reports the exchanges that this peer initiated to observers too. */
+  #onEvent(event: TelemetryEvent): void {
+    this.#c.telemetry.record(event)
+    if (event.type !== 'exchange') return
+    // Not rounds, which name no shard: they fail for all members, whoever is to blame.
+    if (event.partner !== ALL_PEERS && this.averager.hosts.includes(event.shard)) this.refused.note(event)
+    if (event.role !== 'initiator') return
+    const { id, partner, shard, outcome, ms, staleness, distance, bytesSent, bytesReceived } = event
+    const exchange = {
+      id: idWithPath(id, event.path),
+      partner,
+      shard,
+      outcome,
+      ms,
+      staleness,
+      distance,
+      bytesSent,
+      bytesReceived,
+    }
+    this.#c.membership.reportExchange(exchange)
+  }
+}

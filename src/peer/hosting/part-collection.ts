@@ -1,0 +1,152 @@
+import * as z from 'zod'
+import { expertsOf } from '../../compute/models/registry.ts'
+import { withDeadline } from '../../core/deadline.ts'
+import { messageOf } from '../../core/errors.ts'
+import { expertLayout, expertName } from '../../core/expert-layout.ts'
+import type { ParameterLayout } from '../../core/layout.ts'
+import { sharedFloats } from '../../core/parameters.ts'
+import { Semaphore } from '../../core/semaphore.ts'
+import { warn } from '../../core/telemetry.ts'
+import { receiveMessage, sendMessage } from '../../network/messages.ts'
+import { request } from '../../network/request.ts'
+import type { Channel, PeerId } from '../../network/transport.ts'
+import { type FinishInit, lingerMs } from '../ending/finish.ts'
+import { fetchState } from '../joining/fetch-state.ts'
+import { ANSWER_TIMEOUT, transferTimeout } from '../joining/state-protocol.ts'
+import { runId } from '../specification/run-id.ts'
+import type { RunSpecification } from '../specification/schema.ts'
+import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
+
+/** A host that has finished offers its part. A peer that wants it says so, fetches it as a joiner would, and then lets the host go. */
+const PROTOCOL = '/murmuration/collect/1.0.0'
+
+const offerSchema = z.object({ part: z.string().max(64) })
+const answerSchema = z.object({ wanted: z.boolean() })
+
+const POLL_MS = 250
+
+/** Keeps another peer's stage, slice or expert. Durable once resolved. */
+export type PartStore = (part: {
+  name: string
+  layout: ParameterLayout
+  parameters: Float32Array
+  step: number
+}) => Promise<void>
+
+export interface CollectionComponents extends SwarmMemberComponents {
+  /** Where the other parts of the model go at the end of the run. @default it neither collects nor offers any */
+  storePart?: PartStore | undefined
+}
+
+type CollectionInit = FinishInit & { specification: RunSpecification }
+
+/** Brings the stages, slices or experts of a model together at the end of a run, one at a time, so the whole model need not fit in memory. */
+export class PartCollection {
+  readonly #c: CollectionComponents
+  readonly #member: SwarmMember
+  readonly #init: CollectionInit
+  readonly #parts: ReadonlyMap<string, ParameterLayout>
+  /** Parts of which it lacks the final parameters. */
+  readonly #wanted: Set<string>
+  /** Part -> hosts that it accepted an offer from: each gets one turn. */
+  readonly #tried = new Map<string, Set<PeerId>>()
+  readonly #turns = new Semaphore(1)
+  #hasFinished = false
+
+  constructor(components: CollectionComponents, member: SwarmMember, init: CollectionInit) {
+    this.#c = components
+    this.#member = member
+    this.#init = init
+    const layouts = components.storePart ? partLayouts(components, init.specification) : []
+    this.#parts = new Map(layouts.map(layout => [layout.shards[0]!.name, layout]))
+    const names = [...this.#parts.keys()]
+    const { collect = member.hosts.includes(names[0] ?? '') } = init
+    this.#wanted = new Set(collect ? names.filter(name => !member.hosts.includes(name)) : [])
+  }
+
+  /** Accepts offers from now on: a host may finish long before this peer. */
+  async start(): Promise<void> {
+    if (this.#parts.size === 0) return
+    await this.#c.transport.handle(PROTOCOL, (channel, signal) => this.#answer(channel, signal))
+  }
+
+  /** Offers this peer's parts, whose parameters must be final, and waits for those that it wants. Rejects with the signal's reason. */
+  async finish(signal: AbortSignal): Promise<void> {
+    if (this.#parts.size === 0) return
+    const { clock, telemetry } = this.#c
+    const { membership, hosts } = this.#member
+    const end = clock.now() + lingerMs(this.#init)
+    this.#hasFinished = true
+    membership.update({ state: 'lingering' })
+    for (const part of hosts.filter(name => this.#parts.has(name))) {
+      const others = membership.peers().filter(({ shards }) => !shards.includes(part))
+      await Promise.allSettled(others.map(({ peer }) => this.#offer(peer, part, signal))) // a collector reports what it lacks
+    }
+    const isDue = (part: string) => membership.hosts(part).some(peer => !this.#tried.get(part)?.has(peer))
+    while (this.#wanted.values().some(isDue) && clock.now() < end) await clock.sleep(POLL_MS, signal)
+    await this.#turns.run(async () => {}, signal)
+    if (this.#wanted.size === 0) return
+    const message = `Did not get the final ${[...this.#wanted].join(', ')}: start the peers again to collect it, with a longer --linger`
+    warn(telemetry, 'parts-missing', message)
+  }
+
+  async #offer(peer: PeerId, part: string, signal: AbortSignal): Promise<void> {
+    const { transport, clock } = this.#c
+    const within = <T>(ms: number, task: (inner: AbortSignal) => Promise<T>) =>
+      withDeadline(clock, ms, `offering ${part}`, signal, task)
+    const stream = within(ANSWER_TIMEOUT, inner => transport.open(peer, PROTOCOL, inner))
+    await request(stream, async channel => {
+      const { wanted } = await within(ANSWER_TIMEOUT, async inner => {
+        await sendMessage(channel, { part }, inner)
+        return await receiveMessage(channel, answerSchema, inner)
+      })
+      if (!wanted) return
+      this.#say(`sending ${part} to ${peer}`)
+      // Every other part may be ahead of this one in the collector's queue.
+      const length = this.#parts.values().reduce((sum, layout) => sum + layout.length, 0)
+      await within(transferTimeout(length), inner => channel.receive(inner))
+    })
+  }
+
+  async #answer(channel: Channel, signal: AbortSignal): Promise<void> {
+    const { peer } = channel
+    const { part } = await withDeadline(this.#c.clock, ANSWER_TIMEOUT, 'an offer', signal, inner =>
+      receiveMessage(channel, offerSchema, inner),
+    )
+    const tried = this.#tried.get(part) ?? new Set()
+    const isHost = this.#member.membership.get(peer)?.shards.includes(part) === true
+    const wanted = isHost && this.#wanted.has(part) && !tried.has(peer)
+    await sendMessage(channel, { wanted }, signal)
+    if (!wanted) return
+    this.#tried.set(part, tried.add(peer))
+    await this.#turns
+      .run(() => this.#collect(part, peer, signal), signal)
+      .catch(error => warn(this.#c.telemetry, 'collect-failed', `Could not collect ${part}: ${messageOf(error)}`))
+    await sendMessage(channel, { wanted: false }, signal)
+  }
+
+  async #collect(name: string, host: PeerId, signal: AbortSignal): Promise<void> {
+    if (!this.#wanted.has(name)) return
+    const { transport, clock, storePart } = this.#c
+    const run = runId(this.#init.specification)
+    const isLast = this.#member.membership.training(name).every(peer => peer === host)
+    const layout = this.#parts.get(name)!
+    const parameters = sharedFloats(layout.length)
+    this.#say(`collecting ${name} from ${host}`)
+    const { step } = await withDeadline(clock, transferTimeout(layout.length), `fetching ${name}`, signal, inner =>
+      fetchState({ transport, clock, run, layout, candidates: () => [host] }, parameters, inner),
+    )
+    await storePart?.({ name, layout, parameters, step })
+    if (isLast) this.#wanted.delete(name)
+  }
+
+  #say(detail: string): void {
+    if (this.#hasFinished) this.#c.telemetry.record({ type: 'state', state: 'lingering', detail })
+  }
+}
+
+/** Of each part as a vector of its own; none for a model that every peer holds whole. */
+function partLayouts({ trainer }: SwarmMemberComponents, { model }: RunSpecification): readonly ParameterLayout[] {
+  const expert = (_: unknown, index: number) => expertLayout(trainer.layout, expertName(index))
+  return (trainer.stage ?? trainer.slice)?.layouts ?? Array.from({ length: expertsOf(model) ?? 0 }, expert)
+}

@@ -1,0 +1,208 @@
+import type { PeerTrainer } from '../../compute/trainer/trainer.ts'
+import type { Clock } from '../../core/clock.ts'
+import { layoutShards } from '../../core/expert-layout.ts'
+import type { ParameterLayout } from '../../core/layout.ts'
+import { median } from '../../core/median.ts'
+import { partNames } from '../../core/part-layout.ts'
+import type { Random } from '../../core/random.ts'
+import type { Reputation } from '../../core/reputation.ts'
+import type { Telemetry } from '../../core/telemetry.ts'
+import { AwaitedHosts } from '../../exchange/calls/awaited-hosts.ts'
+import type { ActivationFormat } from '../../exchange/pipeline/protocol.ts'
+import type { Membership } from '../../network/membership/membership.ts'
+import type { Member } from '../../network/membership/membership-view.ts'
+import type { Transport } from '../../network/transport.ts'
+import { handOver } from '../joining/hand-over.ts'
+import { KeptShards } from '../joining/kept-shards.ts'
+import { connectPart, type PartCalls } from './part-calls.ts'
+import { starvedPart } from './starved-part.ts'
+
+interface PartHostingComponents {
+  transport: Transport
+  clock: Clock
+  telemetry: Telemetry
+  reputation: Reputation
+  membership: Membership
+  trainer: PeerTrainer
+  run: string
+  specification?: { activations?: ActivationFormat | undefined; base?: object | undefined }
+  /** Of this peer's part. */
+  layout: ParameterLayout
+}
+
+/** A peer's part of a model that is cut into stages or slices. */
+export class PartHosting {
+  /** Other parts that this peer keeps for their next host. */
+  readonly kept: KeptShards
+  readonly #c: PartHostingComponents
+  readonly #calls: PartCalls
+  /** By index. */
+  readonly #names: readonly string[]
+  /** Whether a peer with text has finished the run. */
+  #sawEnd = false
+  readonly #stopping: AbortController
+  readonly #moving = new AbortController()
+  #movesTo: number | undefined
+
+  /** @returns undefined for a model that is not cut */
+  static of(components: PartHostingComponents): PartHosting | undefined {
+    const { membership } = components
+    const hosts = (shard: string) => membership.hosts(shard)
+    const stopping = new AbortController()
+    const telemetry = reportingCalls(components)
+    const { activations, base } = components.specification ?? {}
+    // A few channels of a pretrained model are thousands of times larger than the rest, which int8 would round to zero.
+    const format = activations ?? (base ? 'float16' : 'int8')
+    const calls = connectPart({
+      ...components,
+      format,
+      fineTunes: base !== undefined,
+      telemetry,
+      hosts,
+      stopping: stopping.signal,
+    })
+    return calls && new PartHosting(components, calls, stopping)
+  }
+
+  private constructor(components: PartHostingComponents, calls: PartCalls, stopping: AbortController) {
+    const { membership } = components
+    const { kind, part } = calls
+    this.#c = components
+    this.#calls = calls
+    this.#stopping = stopping
+    this.#names = partNames({ kind, count: part.count })
+    const layoutOf = (shard: string) => {
+      const layout = part.layouts.find(
+        ({ shards }, index) => index !== part.index && shards.some(({ name }) => name === shard),
+      )
+      return layout && layoutShards(layout, [shard]).layout
+    }
+    // The first slice has the embedding, and may be several times as large as the others.
+    const room = Math.max(...part.layouts.map(({ length }) => length))
+    this.kept = new KeptShards({ ...components, room, layoutOf, hosts: shard => membership.hosts(shard) })
+  }
+
+  /** The first part trains on its own text, all others on what they get. */
+  get hasText(): boolean {
+    return this.#calls.part.index === 0
+  }
+
+  /** From now on other peers may call this one, and leave their parts to it. */
+  async start(): Promise<void> {
+    await this.kept.start()
+    await this.#calls.server.start()
+  }
+
+  /** Hands the part, and those that it keeps, to a peer that trains on, if no other hosts them. Never rejects. */
+  async handOver(): Promise<void> {
+    await handOver(this.#c, [...this.#c.layout.shards, ...this.kept.shards])
+  }
+
+  /** Records the last calls. */
+  stop(): void {
+    this.#stopping.abort('stopped')
+  }
+
+  /** Resolves when all parts after the first have a host, or this peer is to host one of them itself. */
+  async awaitHosts(signal: AbortSignal): Promise<void> {
+    if (!this.hasText) return
+    await this.#calls.caller.awaitHosts(AbortSignal.any([signal, this.moving])).catch((error: unknown) => {
+      if (!this.moving.aborted) throw error
+    })
+  }
+
+  /** Fires when this peer is to host another part, `movesTo`. */
+  get moving(): AbortSignal {
+    return this.#moving.signal
+  }
+
+  get movesTo(): number | undefined {
+    return this.#movesTo
+  }
+
+  /**
+   * Looks now and then whether another part needs this peer more. Each host of a crowded part moves with the same chance, and on average
+   * one of them at a time.
+   * @param accepts whether this peer has room for a part
+   */
+  async watchOthers(
+    accepts: (part: number) => boolean,
+    random: Random,
+    heartbeat: number,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { clock, membership, telemetry } = this.#c
+    const own = this.#calls.part.index
+    const names = this.#names
+    while (this.#movesTo === undefined) {
+      await clock.sleep(MOVE_HEARTBEATS * heartbeat * 1000, signal)
+      const hosts = names.map((name, part) => (accepts(part) ? membership.hosts(name).length : Infinity))
+      hosts[own]!++
+      const part = starvedPart(hosts, own)
+      if (part === undefined || random.next() * hosts[own]! >= 1) continue
+      const detail = `moves to ${names[part]}, which has ${hosts[part]} hosts, from ${names[own]} with ${hosts[own]}`
+      telemetry.record({ type: 'state', state: 'stopping', detail })
+      this.#movesTo = part
+      this.#moving.abort(detail)
+    }
+  }
+
+  /**
+   * Says when no peer with text is left, as this one then has nothing to do.
+   * @param timeout seconds in which it should have heard of one
+   */
+  async watchText(timeout: number, signal: AbortSignal): Promise<void> {
+    if (this.hasText) return
+    const { clock, membership } = this.#c
+    const name = this.#names[0]!
+    const awaited = new AwaitedHosts({ ...this.#c, hosts: () => membership.hosts(name) }, new Map([[0, name]]))
+    await clock.sleep(timeout * 1000, signal)
+    while (!this.isOver()) {
+      await awaited.complete(signal)
+      await clock.sleep(LOOK_MS, signal)
+    }
+  }
+
+  /** Steps of the peers with text, which a learning rate follows. The median: one of them may claim anything. */
+  get step(): number {
+    const trained = this.#textPeers().filter(({ state }) => state !== 'joining')
+    return median(trained.map(({ step }) => step))
+  }
+
+  /** Whether all peers with text have finished the run. */
+  isOver(): boolean {
+    const peers = this.#textPeers()
+    this.#sawEnd ||= peers.some(({ state }) => state === 'lingering')
+    return this.#sawEnd && peers.every(({ state }) => state === 'lingering')
+  }
+
+  /** Goes on serving until no peer with text is left, whose last evaluation needs all parts. */
+  async serveOut(seconds: number, signal: AbortSignal): Promise<void> {
+    const { clock } = this.#c
+    const end = clock.now() + 1000 * seconds
+    while (!this.hasText && this.#textPeers().length > 0 && clock.now() < end) await clock.sleep(LOOK_MS, signal)
+  }
+
+  #textPeers(): Member[] {
+    return this.#c.membership.peers().filter(({ shards }) => shards.includes(this.#names[0]!))
+  }
+}
+
+/** Heartbeats between two looks at whether another part needs this peer: enough for a peer that moves to arrive. */
+const MOVE_HEARTBEATS = 30
+
+/** Milliseconds between two looks at who is left. */
+const LOOK_MS = 250
+
+/** Reports the calls that this peer makes to observers too. */
+function reportingCalls({ membership, telemetry }: PartHostingComponents): Telemetry {
+  return {
+    record: event => {
+      telemetry.record(event)
+      if (event.type !== 'calls' || event.role !== 'initiator') return
+      const { partner, shard, ms, failed, bytesSent, bytesReceived } = event
+      const mean = ms.length > 0 ? ms.reduce((sum, each) => sum + each, 0) / ms.length : 0
+      membership.reportCalls({ partner, shard, ok: ms.length, ms: mean, failed, bytesSent, bytesReceived })
+    },
+  }
+}

@@ -1,0 +1,104 @@
+import { isFolder } from '../../compute/data/images/find-images.ts'
+import { surveyImages } from '../../compute/data/images/survey-images.ts'
+import { epochSteps } from '../../compute/data/open-data.ts'
+import { formatOfModel } from '../../compute/data/text-format.ts'
+import { findTextFiles } from '../../compute/data/text-input.ts'
+import type { TokeniseInit } from '../../compute/data/tokenise.ts'
+import { createSchedule } from '../../compute/optim/schedule.ts'
+import { openPartition } from '../../compute/trainer/open-run.ts'
+import type { TrainerConfig } from '../../compute/trainer/trainer-config.ts'
+import { MurmurError } from '../../core/errors.ts'
+import { describeGguf } from '../../pretrained/gguf/open-gguf.ts'
+import type { DescribedModel } from '../../pretrained/load-model.ts'
+import { keptModel } from '../model-files/kept-model.ts'
+import { findTokenizer } from '../setup/run-tokenizer.ts'
+import { type TrainerMachine, trainerConfig } from '../setup/trainer-settings.ts'
+import { dataFiles } from '../specification/data-files.ts'
+import { longestWarmup } from '../specification/derived-defaults.ts'
+import { isSettled, type RunSpecification } from '../specification/schema.ts'
+
+/** An example costs only its own length, but every window of a document costs the whole context. */
+const CONTEXT = { examples: 1024, documents: 128 }
+
+/** `epochs: auto`. Fewer steps would end before a second site has joined; more take hours on a CPU. */
+const AUTO = { epochs: 3, leastSteps: 100, mostSteps: 2000 }
+
+/** Where the data of the peer that starts a run is. */
+export type OwnData = Pick<TrainerMachine, 'data' | 'validation'> &
+  TokeniseInit & { tokenizerFolder?: string | undefined }
+
+/**
+ * Fills in what depends on the founder's base and data: the classes and size of images, an adapter's context, and `steps` for `epochs`. All peers then share one
+ * learning-rate schedule and finish together, however much data each has.
+ * @param written with the hashes of its files
+ * @throws MurmurError see `openPartition`
+ */
+export async function settleRun(written: RunSpecification, own: OwnData): Promise<RunSpecification> {
+  const given = await withImageFormat(written, own)
+  if (isSettled(given)) return given
+  const config = await dataConfig(given, own)
+  const { epochs, ...specification } = { ...given, model: config.model }
+  if (epochs === undefined) return specification
+  const data = await openPartition(config, 0, { signal: own.signal, onProgress: own.onProgress })
+  data.train.close()
+  const stepsFor = (count: number): number => Math.ceil(count * epochSteps(data, config.batch))
+  const steps =
+    epochs === 'auto' ? Math.min(AUTO.mostSteps, Math.max(AUTO.leastSteps, stepsFor(AUTO.epochs))) : stepsFor(epochs)
+  const { schedule, optimizer } = specification
+  const isDefault = schedule.warmup === createSchedule.settings.parse({ kind: schedule.kind }).warmup
+  const warmup = isDefault ? Math.min(schedule.warmup, longestWarmup(optimizer, steps)) : schedule.warmup
+  return { ...specification, steps, schedule: { ...schedule, warmup } }
+}
+
+async function withImageFormat(given: RunSpecification, own: OwnData): Promise<RunSpecification> {
+  const { data } = given
+  if (data.kind !== 'images' || (data.classes && data.size && data.color !== undefined)) return given
+  const paths = own.data ?? dataFiles(given)
+  const isIdx = paths.length === 2 && !isFolder(paths[0]!, '.')
+  if (isIdx) return given
+  return { ...given, data: { ...data, ...(await surveyImages(paths, '.', data, own.signal)) } }
+}
+
+/** Enough of a trainer's configuration to open the run's data, before it has a directory. No weights are read. */
+export async function dataConfig(
+  specification: RunSpecification,
+  { data, validation, tokenizerFolder = '.' }: OwnData,
+): Promise<TrainerConfig> {
+  const { base, teacher, data: text } = specification
+  const source = teacher?.template ? teacher : base
+  const described = source && (await describeGguf(await keptModel(source)))
+  const config = trainerConfig({ specification, partition: 0 }, { data, validation, compute: {} })
+  const tokenizerContent =
+    text.kind === 'text' && text.tokenizer.kind === 'file'
+      ? await findTokenizer(text.tokenizer, { directory: tokenizerFolder }, specification)
+      : undefined
+  const format = described && formatOfModel(described)
+  return {
+    ...config,
+    model: await withContext(specification, described, data),
+    own: { ...config.own, tokenizerContent, format },
+  }
+}
+
+async function withContext(
+  { model, data }: RunSpecification,
+  base: DescribedModel | undefined,
+  paths: OwnData['data'],
+): Promise<RunSpecification['model']> {
+  if (model.kind !== 'adapter' || model.context > 0 || data.kind !== 'text' || !base) return model
+  const { content } = await findTextFiles({ paths: paths ?? data.paths, directory: process.cwd() }, data)
+  const { virtualTokens = 0 } = model
+  const longest = Number(base.settings.context)
+  if (virtualTokens < longest) return { ...model, context: Math.min(CONTEXT[content], longest - virtualTokens) }
+  const message = `Expected \`adapter.virtualTokens\` to be below ${longest}, the base's context, got ${virtualTokens}`
+  throw new MurmurError({ code: 'SPECIFICATION_INVALID', message })
+}
+
+/** Finds a wrong path or an unknown format before a base is downloaded. @throws MurmurError `CORPUS_MISSING`, `DATA_INVALID` */
+export async function checkOwnData(
+  { base, data }: RunSpecification,
+  { data: paths, validation }: OwnData,
+): Promise<void> {
+  if (base && paths && data.kind === 'text')
+    await findTextFiles({ paths, validationPaths: validation, directory: process.cwd() }, data)
+}

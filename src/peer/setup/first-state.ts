@@ -1,0 +1,78 @@
+import { copyTensors } from '../../compute/replica/named-tensors.ts'
+import type { PeerTrainer, TrainerState } from '../../compute/trainer/trainer.ts'
+import { isExpert, withoutExperts } from '../../core/expert-layout.ts'
+import { sharedFloats } from '../../core/parameters.ts'
+import { partOf } from '../../core/part-layout.ts'
+import type { Telemetry } from '../../core/telemetry.ts'
+import { latestCheckpoint } from '../checkpoint/checkpoint.ts'
+import type { CheckpointState } from '../checkpoint/checkpoint-file.ts'
+import type { RunDirectory } from '../checkpoint/run-directory.ts'
+import type { SwarmMemberInit } from '../swarm-member.ts'
+import type { FirstWeights } from './first-weights.ts'
+
+// With what a peer begins: the checkpoint of its last session, or given weights.
+
+/** Continues from the newest checkpoint of the run, if there is one. */
+export async function resume(
+  trainer: PeerTrainer,
+  directory: RunDirectory,
+  run: string,
+  telemetry: Telemetry,
+): Promise<SwarmMemberInit['resumed']> {
+  const { tensors, shards } = trainer.layout
+  // A peer may host other experts than before, or another stage.
+  const mayDiffer = shards.some(({ name }) => isExpert(name) || partOf(name) !== undefined)
+  const expected = { runId: run, ...(!mayDiffer && { tensors }) }
+  const found = await latestCheckpoint(directory.paths.checkpoints, expected)
+  if (!found) return undefined
+  for (const { message } of found.problems) {
+    telemetry.record({ type: 'warning', reason: 'checkpoint-damaged', message })
+  }
+  // The snapshot of a running swarm has no optimizer state.
+  const isWhole = !mayDiffer && Object.keys(found.state.optimizer).length > 0
+  await trainer.restore(isWhole ? found.state : await fittedState(found.state, trainer))
+  const { step, tokens, othersTokens, hosts } = found.state
+  const detail = `continues from step ${step} (${found.path})`
+  telemetry.record({ type: 'state', state: 'starting', detail, resumed: { step, tokens } })
+  return { step, tokens, othersTokens, hosts }
+}
+
+/** What the trainer's parameters have in common with those of a checkpoint; the others keep their initial values. */
+export async function fittedState(
+  state: TrainerState & Pick<CheckpointState, 'tensors' | 'hosts'>,
+  trainer: PeerTrainer,
+): Promise<TrainerState> {
+  const { tensors } = trainer.layout
+  const initial = await trainer.save()
+  const { parameters, optimizer } = initial
+  const known = new Set(state.tensors.map(({ name }) => name))
+  // All slices have tensors of the same names.
+  const isOtherPart = partIn(state.hosts) !== partIn(trainer.layout.shards.map(({ name }) => name))
+  if (isOtherPart || !tensors.some(({ name }) => known.has(name))) return { ...initial, step: state.step }
+  copyTensors({ tensors: state.tensors, values: state.parameters }, { tensors, values: parameters })
+  for (const [name, vector] of Object.entries(optimizer)) {
+    const before = state.optimizer[name]
+    if (before) copyTensors(before, vector)
+  }
+  return { ...state, parameters, optimizer }
+}
+
+/** The stage or slice that a peer with these shards hosts. */
+const partIn = (shards: readonly string[] = []): number | undefined => partOf(shards[0] ?? '')
+
+export async function loadWeights(
+  weights: FirstWeights,
+  trainer: PeerTrainer,
+  resumed: boolean,
+  telemetry: Telemetry,
+): Promise<void> {
+  if (resumed) {
+    const message = `Ignoring --weights ${weights.path}, because the run resumes from its checkpoint`
+    telemetry.record({ type: 'warning', reason: 'weights-ignored', message })
+    return
+  }
+  const parameters = sharedFloats(trainer.layout.length)
+  await weights.read(withoutExperts(trainer.layout), parameters)
+  await trainer.adopt(parameters, 0)
+  telemetry.record({ type: 'state', state: 'starting', detail: `begins with the weights of ${weights.path}` })
+}

@@ -1,0 +1,136 @@
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import {
+  identifyTokenizerFile,
+  openTokenizer,
+  readTokenizerFile,
+  type TokenizerConfig,
+  type TokenizerFile,
+} from '../../compute/data/open-tokenizer.ts'
+import { parseTokenizer } from '../../compute/data/parse-tokenizer.ts'
+import { readTokenizer } from '../../compute/data/read-tokenizer.ts'
+import type { Tokenizer } from '../../compute/data/tokenizer.ts'
+import { isErrorCode } from '../../core/errors.ts'
+import { replaceFile } from '../../core/replace-file.ts'
+import { sha256Of } from '../../core/sha256.ts'
+import { storageError } from '../../core/storage.ts'
+import { ggufTokenizerJson } from '../../pretrained/gguf/gguf-tokenizer.ts'
+import { isGguf } from '../../pretrained/gguf/is-gguf.ts'
+import { modelFolderOf } from '../../pretrained/huggingface/model-folder.ts'
+import { locateModel } from '../../pretrained/locate-model.ts'
+import type { RunPaths } from '../checkpoint/run-directory.ts'
+import { requireTokenizerHash } from '../joining/fetch-tokenizer.ts'
+import { ModelCache } from '../model-files/model-cache.ts'
+import { frozenModels } from '../specification/frozen-models.ts'
+import type { RunSpecification } from '../specification/schema.ts'
+
+/**
+ * The specification with the hash of its tokenizer's file filled in: it is part of what names the run. The file may be a
+ * model, whose tokens become a tokenizer.json.
+ * @param directory what a relative path is relative to
+ * @throws MurmurError `TOKENIZER_INVALID`
+ */
+export async function identifyTokenizer(specification: RunSpecification, directory: string): Promise<RunSpecification> {
+  const { data } = specification
+  if (data.kind !== 'text' || data.tokenizer.kind !== 'file' || data.tokenizer.sha256 !== '') return specification
+  const { file } = data.tokenizer
+  const ofModel = await tokensOfModel(file, directory, specification)
+  const sha256 = ofModel ? sha256Of(ofModel) : await identifyTokenizerFile(file, directory)
+  return { ...specification, data: { ...data, tokenizer: { ...data.tokenizer, sha256 } } }
+}
+
+/**
+ * Opens a tokenizer that this machine's user names: its file may be a model.
+ * @param directory what a relative path is relative to
+ * @throws MurmurError `TOKENIZER_INVALID`
+ */
+export async function openNamedTokenizer(
+  config: TokenizerConfig,
+  directory: string,
+  models: RunModels = {},
+): Promise<Tokenizer> {
+  if (config.kind !== 'file') return await openTokenizer(config, directory)
+  const ofModel = await tokensOfModel(config.file, directory, models)
+  return ofModel ? await parseTokenizer(ofModel, config.file) : await openTokenizer(config, directory)
+}
+
+/** Where the tokenizer's file comes from when the run directory holds no copy of it. */
+export type TokenizerSource =
+  /** The path in the specification, relative to this folder: only where this machine's user wrote the specification. */
+  | { directory: string }
+  /** Another peer. */
+  | { fetch(): Promise<Uint8Array> }
+
+/** The run's tokenizer.json in its directory. */
+export interface KeptTokenizer {
+  config: TokenizerFile
+  content: Uint8Array
+}
+
+/**
+ * Ensures that the run directory holds the tokenizer's file: the copy that is there or the one from `source`. A file with
+ * another hash than the run's, or that is no tokenizer, is neither copied nor returned.
+ * @returns undefined for a run whose tokenizer needs no file
+ * @throws MurmurError `TOKENIZER_INVALID`, `STORAGE_FAILED`; whatever `fetch` throws
+ */
+export async function keepTokenizer(
+  paths: RunPaths,
+  { data, base, teacher }: RunSpecification,
+  source: TokenizerSource,
+): Promise<KeptTokenizer | undefined> {
+  if (data.kind !== 'text' || data.tokenizer.kind !== 'file') return undefined
+  const config = { ...data.tokenizer, file: paths.tokenizer }
+  const kept = await readTokenizerFile(config, '/').catch(ignoreInvalid)
+  const content = kept ?? (await findTokenizer(data.tokenizer, source, { base, teacher }))
+  await parseTokenizer(content, kept ? paths.tokenizer : data.tokenizer.file)
+  if (!kept) await write(paths.tokenizer, content)
+  return { config, content }
+}
+
+export async function findTokenizer(
+  named: TokenizerFile,
+  source: TokenizerSource,
+  models: RunModels,
+): Promise<Uint8Array> {
+  if ('fetch' in source) return requireTokenizerHash(named, await source.fetch(), 'a peer sent it')
+  const ofModel = await tokensOfModel(named.file, source.directory, models)
+  return ofModel
+    ? requireTokenizerHash(named, ofModel, 'the model has one')
+    : await readTokenizerFile(named, source.directory)
+}
+
+type RunModels = Pick<RunSpecification, 'base' | 'teacher'>
+
+/** The tokenizer of a model as a tokenizer.json; undefined for another file. A Hub model must have been downloaded. */
+async function tokensOfModel(file: string, directory: string, models: RunModels): Promise<Uint8Array | undefined> {
+  const model = frozenModels(models).find(model => model.file.file === file)?.file
+  const offline = { env: { ...process.env, HF_HUB_OFFLINE: '1' }, signal: new AbortController().signal }
+  const path = (model && (await new ModelCache().find(model))) ?? (await locateModel(file, offline, directory)).path
+  if (await isGguf(path)) return await ggufTokenizerJson(path)
+  const folder = await modelFolderOf(path)
+  return folder === undefined ? undefined : await readTokenizer(join(folder, 'tokenizer.json'))
+}
+
+/** That of a run on text. */
+export async function runTokenizer(paths: RunPaths, { data }: RunSpecification): Promise<TokenizerConfig | undefined> {
+  return data.kind === 'text' ? await keptTokenizer(paths, data.tokenizer) : undefined
+}
+
+/** The same tokenizer with its file where a run directory keeps it, if it does. */
+export async function keptTokenizer(paths: RunPaths, config: TokenizerConfig): Promise<TokenizerConfig> {
+  if (config.kind !== 'file') return config
+  const kept = { ...config, file: paths.tokenizer }
+  return (await readTokenizerFile(kept, '/').catch(ignoreInvalid)) ? kept : config
+}
+
+async function write(path: string, content: Uint8Array): Promise<void> {
+  try {
+    await replaceFile(path, temporary => writeFile(temporary, content, { flush: true }))
+  } catch (error) {
+    throw storageError('write the tokenizer', path, error)
+  }
+}
+
+function ignoreInvalid(error: unknown): undefined {
+  if (!isErrorCode(error, 'TOKENIZER_INVALID')) throw error
+}

@@ -1,0 +1,88 @@
+import type { ExpertData } from '../../compute/data/open-data.ts'
+import type { TokenizerConfig } from '../../compute/data/open-tokenizer.ts'
+import type { FrozenModels } from '../../compute/models/frozen-model.ts'
+import type { PrivacyOptions } from '../../compute/privacy/privacy-settings.ts'
+import type { ComputeInit, TrainerConfig } from '../../compute/trainer/trainer-config.ts'
+import { divisionOf } from '../specification/division.ts'
+import { runFeatures } from '../specification/run-features.ts'
+import type { RunSpecification } from '../specification/schema.ts'
+import { trainerFolders } from './trainer-folders.ts'
+
+/** A peer's part in a run. */
+export interface TrainerRole {
+  specification: RunSpecification
+  /** Which partition of the data it trains on. */
+  partition: number
+  /** Distinguishes peers that share a partition. @default the partition's index */
+  stream?: string
+  /** The run's tokenizer with its file where this machine keeps it. @default as the specification names it */
+  tokenizer?: TokenizerConfig
+  /** In a browser, which has no paths: the content of the run's tokenizer.json, if it has one. */
+  tokenizerContent?: Uint8Array | undefined
+  /** The experts that it hosts, where the model has some. */
+  experts?: ExpertData | undefined
+  /** Names of those that it trains, where it holds all. @default all */
+  trains?: readonly string[]
+  /** The models that the run names and does not train, opened. @default it names none */
+  models?: FrozenModels | undefined
+  /** The stage or slice that it hosts, where the model is cut. @default it hosts the whole model */
+  part?: number | undefined
+}
+
+/** What differs from machine to machine, and leaves the run what it is. */
+export interface TrainerMachine {
+  /** Where the data is. @default where the specification names it */
+  data?: readonly string[]
+  /** Where the validation data is. @default a share of the data is held out */
+  validation?: readonly string[] | undefined
+  /** In a browser, which has no paths: what it trains on. */
+  files?: readonly File[]
+  /** The file of a model that is a module: absolute. @default where the specification names it */
+  model?: string
+  compute: ComputeInit
+  /** Protects the data. @default it trains on it as it is */
+  privacy?: PrivacyOptions | undefined
+}
+
+/** The trainer's settings, from the run's specification and this machine's. */
+export function trainerConfig(role: TrainerRole, machine: TrainerMachine): TrainerConfig {
+  const { data: paths, files, model: file, compute, privacy } = machine
+  const { specification, partition, stream, tokenizer, tokenizerContent, experts, trains, part, models } = role
+  const { model, teacher, data, optimizer, schedule, batch, steps, tokens, gradientClip, seed, shards, evaluation } =
+    specification
+  return {
+    model,
+    data,
+    optimizer,
+    schedule,
+    batch,
+    steps,
+    tokens,
+    gradientClip,
+    seed,
+    shards,
+    division: part === undefined ? undefined : divisionOf(specification),
+    averagesGradients: runFeatures(specification).gradientAveraging,
+    validationBatches: evaluation.batches,
+    distillation: teacher && { share: teacher.share },
+    quantization: specification.quantization,
+    own: {
+      partition: { index: partition, count: data.partitions },
+      stream,
+      ...trainerFolders(),
+      data: paths,
+      validation: machine.validation,
+      format: (teacher?.template ? models?.teacher : models?.base)?.format,
+      files,
+      tokenizer,
+      tokenizerContent,
+      experts,
+      trains,
+      part,
+      models,
+      model: file,
+      compute,
+      privacy,
+    },
+  }
+}
