@@ -1,6 +1,7 @@
 """Puts the murmur CLI into the wheel. Node comes from PyPI, and the CLI's dependencies from the npm registry."""
 
 import json
+import platform
 import shutil
 import sysconfig
 from pathlib import Path
@@ -28,7 +29,14 @@ class BundleCli(BuildHookInterface):
             build_data["force_include"][str(cli)] = "murmur_mesh/_cli"
             # The WebRTC addon ties the wheel to a platform, but not to a Python version.
             build_data["pure_python"] = False
-            build_data["tag"] = "py3-none-" + sysconfig.get_platform().replace("-", "_").replace(".", "_")
+            build_data["tag"] = "py3-none-" + platform_tag()
+
+
+def platform_tag() -> str:
+    if platform.system() == "Darwin":
+        # sysconfig may name a minor version, which installers reject, or two processors. Node 24 needs macOS 13.
+        return f"macosx_13_0_{platform.machine()}"
+    return sysconfig.get_platform().replace("-", "_").replace(".", "_")
 
 
 def bundle(repository: Path, staging: Path) -> Path:

@@ -23,13 +23,17 @@ export interface TensorSpec extends Grouped {
   expert?: boolean
 }
 
-interface TensorSlot extends TensorSpec {
+export interface TensorSlot extends TensorSpec {
   /** Name of the shard that contains it. */
   shard: string
   /** First element in the flat vector. */
   offset: number
   /** Number of elements. */
   length: number
+  /** Zeros that follow it in the flat vector: see `aligned-layout.ts`. @default 0 */
+  padding?: number
+  /** The flat vector holds its values times this power of two. @default 1 */
+  scale?: number
 }
 
 /** Adjacent parts of a model: the unit of snapshots, transfers, averaging and validation. */
@@ -38,6 +42,8 @@ export interface Shard {
   name: string
   offset: number
   length: number
+  /** The ranges that hold statistics, counted from its first value. @default none */
+  statistics?: readonly (readonly [start: number, end: number])[]
 }
 
 /** Most shards of a model: every heartbeat names those that its peer hosts. */
@@ -82,7 +88,19 @@ export function layoutParameters(specs: readonly TensorSpec[], shardCount: numbe
   const count = shardCount === 'auto' ? Math.ceil(end / AUTO_SHARD_LENGTH) : shardCount
   const shards = cutShards(slots, end, Math.min(count, MAX_SHARDS))
   const shardAt = (offset: number) => shards.findLast(shard => shard.offset <= offset)!.name
-  return { tensors: slots.map(slot => ({ ...slot, shard: shardAt(slot.offset) })), shards, length: end }
+  return {
+    tensors: slots.map(slot => ({ ...slot, shard: shardAt(slot.offset) })),
+    shards: shards.map(shard => withStatistics(shard, slots)),
+    length: end,
+  }
+}
+
+/** Notes where the statistics that begin in a shard lie. */
+export function withStatistics(shard: Shard, slots: readonly Omit<TensorSlot, 'shard'>[]): Shard {
+  const statistics = slots
+    .filter(({ statistic, offset }) => statistic && offset >= shard.offset && offset < shard.offset + shard.length)
+    .map(({ offset, length }) => [offset - shard.offset, offset - shard.offset + length] as const)
+  return statistics.length > 0 ? { ...shard, statistics } : shard
 }
 
 /** Cuts inside tensors too, so that no shard is as long as a huge embedding. A tensor's `shard` is that of its first value. */

@@ -1,6 +1,5 @@
 """Connects transformers' `Trainer`, and so TRL's trainers, to a swarm."""
 
-import atexit
 import math
 from collections.abc import Mapping
 from contextlib import ExitStack
@@ -11,9 +10,10 @@ from torch import nn
 from transformers import TrainerCallback, TrainerControl, TrainerState, TrainingArguments
 from typing_extensions import Unpack
 
-from ._errors import MurmurError
+from ._errors import warn
+from ._joining import Joining, advance
 from ._model import unsupported
-from ._swarm import Options, Swarm, join, start
+from ._swarm import Options, Swarm
 
 
 class MurmurCallback(TrainerCallback):
@@ -22,11 +22,10 @@ class MurmurCallback(TrainerCallback):
     def __init__(
         self, invitation: str | None = None, *, settings: Mapping[str, object] | None = None, **options: Unpack[Options]
     ) -> None:
-        if invitation is not None and settings:
-            raise MurmurError("Only the peer that starts a run chooses its settings")
         self.swarm: Swarm | None = None
         """Set when training begins."""
-        self._invitation, self._settings, self._options = invitation, settings, options
+        self._joining = Joining(invitation, settings, options)
+        self._is_open = self._loads_best = False
         self._resources = ExitStack()
         self._losses: list[torch.Tensor] = []
         self._are_shares = False
@@ -39,20 +38,23 @@ class MurmurCallback(TrainerCallback):
         if args.fsdp or args.deepspeed:
             raise unsupported("FSDP" if args.fsdp else "DeepSpeed")
         if args.load_best_model_at_end:
-            raise MurmurError("load_best_model_at_end is not supported: it would undo what partners have sent since")
+            warn(
+                "load_best_model_at_end would drop what other sites taught since that checkpoint, so train() ends with "
+                "the swarm's final mean; trainer.state.best_model_checkpoint still names this site's best checkpoint"
+            )
         self._abandon()
-        model, optimizer = kwargs["model"], kwargs["optimizer"]
-        options: Options = {"step": state.global_step, **self._options}
-        self.swarm = self._resources.enter_context(
-            start(model, optimizer, settings=self._settings, **options)
-            if self._invitation is None
-            else join(model, optimizer, self._invitation, **options)
-        )
-        # Callbacks see the loss only when it is logged, and hear nothing of an exception.
+        model = kwargs["model"]
+        defaults: Options = {"step": state.global_step or None}
+        self.swarm = self._resources.enter_context(self._joining.open(model, kwargs["optimizer"], defaults))
+        self._is_open = True
+        if (skipped := min(self.swarm.steps, state.max_steps) - state.global_step) > 0:
+            scheduler = kwargs["lr_scheduler"]
+            advance(getattr(scheduler, "scheduler", scheduler), skipped)  # accelerate may wrap it
+            state.global_step += skipped
+        # Callbacks see the loss only when it is logged.
         self._resources.enter_context(
             model.register_forward_hook(torch.compiler.disable(self._on_forward), with_kwargs=True)
         )
-        self._resources.callback(atexit.unregister, atexit.register(self._abandon))
 
     def on_step_end(self, args: TrainingArguments, state: TrainerState, control: TrainerControl, **kwargs: Any) -> None:
         assert self.swarm
@@ -65,6 +67,14 @@ class MurmurCallback(TrainerCallback):
             loss *= args.world_size
         self.swarm.step(loss, self._tokens)
         self._losses, self._tokens = [], 0
+        if control.should_training_stop:
+            self._finish(args, control)
+
+    def on_epoch_end(
+        self, args: TrainingArguments, state: TrainerState, control: TrainerControl, **kwargs: Any
+    ) -> None:
+        if control.should_training_stop:  # another callback has stopped it early
+            self._finish(args, control)
 
     def on_log(self, args: TrainingArguments, state: TrainerState, control: TrainerControl, **kwargs: Any) -> None:
         self._logged_loss = float(kwargs["logs"].get("loss", self._logged_loss))
@@ -72,7 +82,17 @@ class MurmurCallback(TrainerCallback):
     def on_train_end(
         self, args: TrainingArguments, state: TrainerState, control: TrainerControl, **kwargs: Any
     ) -> None:
+        self._finish(args, control)
+        args.load_best_model_at_end = self._loads_best
+
+    def _finish(self, args: TrainingArguments, control: TrainerControl) -> None:
+        """Takes the final mean before Trainer evaluates and saves for the last time."""
+        if not self._is_open:
+            return
+        self._is_open = False
         self._resources.close()
+        control.should_save |= args.save_strategy in ("steps", "epoch")
+        self._loads_best, args.load_best_model_at_end = args.load_best_model_at_end, False
 
     def _abandon(self) -> None:
         """Leaves without the final mean, after a `train()` that failed or was interrupted."""

@@ -1,8 +1,8 @@
 """Finds what of a model travels, and refuses models whose parameters one process cannot see whole."""
 
 import re
-from collections.abc import Callable
-from dataclasses import dataclass
+from collections.abc import Callable, Iterable, Iterator, Mapping, Set
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
 
@@ -10,6 +10,7 @@ import torch
 from torch import Tensor, nn
 
 from ._errors import MurmurError
+from ._roles import Role, Roles, buffer_role
 
 SAMPLE = 16
 WRAPPERS = re.compile(r"(?:(?<=\.)|^)(?:_orig_mod|_checkpoint_wrapped_module)\.")
@@ -27,6 +28,8 @@ class Entry:
     name: str
     # Looked up each time: modules replace their buffers by assignment, and so does `model.to`.
     get: Callable[[], Tensor]
+    role: Role = "trained"
+    owner: nn.Module | None = None  # of a buffer
 
 
 def unwrap(model: nn.Module) -> nn.Module:
@@ -44,39 +47,103 @@ def unsupported(what: str) -> MurmurError:
     return MurmurError(f"{what} is not supported: every rank must hold all trainable parameters, as with plain DDP")
 
 
-def averaged_entries(model: nn.Module) -> list[Entry]:
-    """Trainable parameters, then persistent floating-point buffers. Tied tensors count once."""
+def model_entries(model: nn.Module, roles: Roles) -> list[Entry]:
+    """Parameters that are trainable or have been given a role, then persistent buffers. Tied tensors count once."""
     for item in (*model.modules(), *model.parameters()):
         if hasattr(item, "ds_id"):
             raise unsupported("DeepSpeed")
         for kind in type(item).__mro__:
             if kind.__name__ in SHARDED:
                 raise unsupported(SHARDED[kind.__name__])
-    entries = [_parameter_entry(name, value) for name, value in model.named_parameters() if value.requires_grad]
-    if not entries:
-        raise MurmurError("The model has no trainable parameters")
-    for name, value in model.named_buffers():
-        path, _, key = name.rpartition(".")
-        owner = model.get_submodule(path)
-        is_state = key not in owner._non_persistent_buffers_set and _is_plain(value)
-        if is_state and not value.isinf().any():  # such as an attention mask
-            entries.append(Entry(WRAPPERS.sub("", name), partial(getattr, owner, key)))
-    unique: dict[object, Entry] = {}
-    for entry in entries:
+    tied: dict[object, list[Entry]] = {}
+    for entry in _tensors(model):
         if (value := entry.get()).numel() > 0:
-            unique.setdefault((value.device, value.data_ptr() or entry.name, value.numel()), entry)
-    return list(unique.values())
+            address = value.data_ptr() if _is_plain(value) else 0
+            tied.setdefault((value.device, address or entry.name, value.numel()), []).append(entry)
+    roles.require_matches([entry.name for group in tied.values() for entry in group])
+    entries = []
+    for entry, *others in tied.values():
+        role = roles.of([each.name for each in (entry, *others)])
+        if role in ("trained", "statistic") and not _fits_vector(entry.get()):
+            raise MurmurError(f"{entry.name} cannot be averaged: expected finite floating-point values")
+        if role or entry.role == "trained" or entry.owner is not None:
+            entries.append(replace(entry, role=role or entry.role))
+    if not any(entry.role == "trained" for entry in entries):
+        raise MurmurError("The model has no trainable parameters to share")
+    return entries
+
+
+def vector_entries(entries: list[Entry]) -> list[Entry]:
+    """What the peer can read and change. Constants are among it, because runs from before roles average them."""
+    return [entry for entry in entries if entry.role != "local" and _fits_vector(entry.get())]
+
+
+def averaged_entries(model: nn.Module) -> list[Entry]:
+    return vector_entries(model_entries(model, Roles()))
 
 
 def announcement(model: nn.Module, entries: list[Entry]) -> dict[str, Any]:
     """What the peer compares with the run before anything is averaged."""
     base = getattr(getattr(model, "config", None), "name_or_path", None)
+    with_role = {entry.name for entry in entries}
+    constants = {WRAPPERS.sub("", name): values for name, values in _constants(model).items()}
     return {
         "backend": f"pytorch {entries[0].get().device.type}",
-        "tensors": [{"name": entry.name, "shape": list(entry.get().shape)} for entry in entries],
-        "constants": {WRAPPERS.sub("", name): values for name, values in _constants(model).items()},
+        "tensors": [
+            {"name": entry.name, "shape": list(entry.get().shape), "role": entry.role}
+            for entry in vector_entries(entries)
+        ],
+        "constants": {name: values for name, values in constants.items() if name not in with_role},
         **({"base": base} if base and isinstance(base, str) else {}),
     }
+
+
+def meanings(
+    model: nn.Module, entries: list[Entry], labels: Iterable[object] | None, features: Iterable[object] | None
+) -> dict[str, list[str]]:
+    """What outputs and inputs mean, in their order."""
+    declared = {}
+    for key, names in {
+        "labels": _config_labels(model, entries) if labels is None else labels,
+        "features": features,
+    }.items():
+        if isinstance(names, str | Set | Mapping):
+            raise MurmurError(f"Expected {key} as a list of names in the model's order, got {type(names).__name__}")
+        if names is not None and (listed := [str(name) for name in names]):
+            declared[key] = listed
+    return declared
+
+
+def sample_of(value: Tensor, count: int = SAMPLE) -> list[float]:
+    return value.flatten()[:: max(1, value.numel() // count)][:count].float().nan_to_num(0, 0, 0).tolist()
+
+
+def _config_labels(model: nn.Module, entries: list[Entry]) -> list[str]:
+    for module in model.modules():
+        if isinstance(names := getattr(getattr(module, "config", None), "id2label", None), Mapping):
+            labels = [str(names[key]) for key in sorted(names, key=int)]
+            local = [entry.get() for entry in entries if entry.role == "local"]
+            has_own_head = any(value.dim() > 1 and len(value) == len(labels) for value in local)
+            return [] if has_own_head or labels == [f"LABEL_{i}" for i in range(len(labels))] else labels
+    return []
+
+
+def _tensors(model: nn.Module) -> Iterator[Entry]:
+    parameters = list(model.named_parameters(remove_duplicate=False))
+    yield from (_parameter_entry(name, value) for name, value in parameters if value.requires_grad)
+    for name, buffer in model.named_buffers(remove_duplicate=False):
+        path, _, key = name.rpartition(".")
+        owner = model.get_submodule(path)
+        is_real = buffer.layout == torch.strided and not (buffer.is_meta or buffer.is_complex() or buffer.is_quantized)
+        if key not in owner._non_persistent_buffers_set and is_real and buffer.numel() > 0:
+            yield Entry(WRAPPERS.sub("", name), partial(getattr, owner, key), buffer_role(owner, key, buffer), owner)
+    for name, value in parameters:
+        if not value.requires_grad and type(value) is nn.Parameter:
+            yield Entry(WRAPPERS.sub("", name), value.detach, "constant")
+
+
+def _fits_vector(value: Tensor) -> bool:
+    return _is_plain(value) and not value.isinf().any()
 
 
 def _parameter_entry(name: str, value: nn.Parameter) -> Entry:
@@ -99,8 +166,7 @@ def _constants(model: nn.Module) -> dict[str, list[float]]:
     for name, value in model.named_parameters():
         # Quantised weights are subclasses, and may differ between sites.
         if not value.requires_grad and type(value) is nn.Parameter and _is_plain(value):
-            sample = value.flatten()[:: max(1, value.numel() // SAMPLE)][:SAMPLE]
-            constants[name] = sample.float().nan_to_num(0, 0, 0).tolist()
+            constants[name] = sample_of(value)
     for name, module in model.named_modules():
         matrices = dict(module.named_children()).get("lora_A")
         scaling = getattr(module, "scaling", None)

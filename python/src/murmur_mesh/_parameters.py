@@ -17,6 +17,8 @@ Floats = NDArray[np.float32]
 PIECE_VALUES = 2**20
 # Other devices, such as mps, must be used by one thread. The peer then reads a host copy, which the loop renews.
 THREAD_SAFE_DEVICES = {"cpu", "cuda", "xpu"}
+# Each copy from these waits for all kernels queued before it, so a read gathers its tensors and copies once.
+QUEUED_DEVICES = {"cuda", "xpu"}
 RENEWED_PER_STEP = 2**22
 
 
@@ -29,16 +31,19 @@ class Piece:
         # Deltas that wait for the end of a step, and what rounding to 16 bits left of earlier ones.
         self.pending: Floats | None = None
         self.replaces = False  # `pending` is the whole value
+        is_variance = "var" in entry.name.rpartition(".")[2]
+        self._stays_positive = entry.role == "statistic" and (is_variance or bool((self.tensor() > 0).all()))
         self.host_copy = None if self.tensor().device.type in THREAD_SAFE_DEVICES else self._fetch(slice(None)).copy()
 
     def tensor(self) -> Tensor:
         tensor = self.entry.get().detach()
         return tensor[self.rows] if tensor.dim() > 0 else tensor
 
-    def read(self, span: slice) -> Floats:
+    def read(self, span: slice, fetched: Floats | None = None) -> Floats:
         if self.pending is not None and self.replaces:
             return self.pending[span]
-        values = self._fetch(span) if self.host_copy is None else self.host_copy[span]
+        if (values := fetched) is None:
+            values = self._fetch(span) if self.host_copy is None else self.host_copy[span]
         return values if self.pending is None else values + self.pending[span]
 
     def add(self, span: slice, delta: Floats) -> None:
@@ -57,9 +62,11 @@ class Piece:
         value = torch.from_numpy(self.pending).view(tensor.shape).to(tensor.device, exact)
         if not self.replaces:
             value += tensor
-            if self.entry.name.endswith("running_var"):
+            if self._stays_positive:
                 # A stale or quantised delta can overshoot, and a negative variance gives NaN in evaluation.
-                value = value.where(value > 0, tensor)
+                value = value.where((value > 0) | (tensor < 0), tensor)
+        if self.entry.role == "statistic":  # no defence has bounded it
+            value = value.where(value.to(tensor.dtype).isfinite(), tensor)
         tensor.copy_(value)
         self.pending = None if tensor.dtype == exact else value.sub_(tensor).flatten().cpu().numpy()
         self.replaces = False
@@ -98,8 +105,10 @@ class Parameters:
     def read(self, offset: int, length: int) -> Floats:
         values = np.empty(length, np.float32)
         with self._lock:
-            for index, span, part in self._split(offset, values):
-                part[:] = self.pieces[index].read(span)
+            parts = list(self._split(offset, values))
+            fetched = self._gather({index: span for index, span, _ in parts})
+            for index, span, part in parts:
+                part[:] = self.pieces[index].read(span, fetched.get(index))
         return values
 
     def add(self, offset: int, delta: Floats) -> None:
@@ -136,6 +145,18 @@ class Parameters:
 
     def are_finite(self) -> bool:
         return all(piece.tensor().isfinite().all() for piece in self.pieces)
+
+    def _gather(self, spans: dict[int, slice]) -> dict[int, Floats]:
+        devices: dict[torch.device, dict[int, Tensor]] = {}
+        for index, span in spans.items():
+            if (tensor := self.pieces[index].tensor()).device.type in QUEUED_DEVICES:
+                devices.setdefault(tensor.device, {})[index] = tensor.flatten()[span]
+        fetched: dict[int, Floats] = {}
+        for parts in devices.values():
+            whole = torch.cat(list(parts.values())).cpu().float()
+            for index, part in zip(parts, whole.split([len(part) for part in parts.values()]), strict=True):
+                fetched[index] = part.numpy()
+        return fetched
 
     def _split(self, offset: int, values: Floats) -> Iterator[tuple[int, slice, Floats]]:
         index = bisect_right(self.pieces, offset, key=lambda piece: piece.offset) - 1

@@ -20,6 +20,7 @@ class Session:
     ) -> None:
         self.peer: Peer | None = Peer(options, hello, parameters, quiet=quiet)
         self.known: dict[str, dict[str, Any]] = {}  # notifications, also of earlier processes
+        self.fixed: dict[str, str] = {}  # too large for `known`, which every step sends to all ranks
         self.step = 0
         self._tokens = 0
         self._options, self._hello, self._parameters, self._quiet = options, hello, parameters, quiet
@@ -81,6 +82,7 @@ class Session:
 
     def _follow(self, peer: Peer) -> None:
         self.known |= peer.latest
+        self.fixed = self.known.pop("fixed", {}).get("data", {})
         self.step = max(self.step, self.known.get("ready", {}).get("step", 0))
 
     def _supervise(self) -> None:

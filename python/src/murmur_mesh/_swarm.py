@@ -1,26 +1,29 @@
 """What a training loop calls."""
 
+import atexit
 import math
 import os
 import secrets
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, SupportsFloat, SupportsInt, TypedDict
 
 import torch
 from torch import nn
-from torch.optim import Optimizer
 from typing_extensions import Self, Unpack
 
 from ._errors import MurmurError, warn
-from ._model import announcement, averaged_entries, unwrap
-from ._optimizer import WatchedOptimizer
+from ._model import announcement, meanings, model_entries, unwrap, vector_entries
+from ._optimizer import Optimizers, WatchedOptimizer
 from ._parameters import Parameters
 from ._peer import Peer
+from ._roles import Role, Roles
 from ._session import Session
 from ._site import Site
+from ._site_state import SiteState
+from ._termination import exit_on_sigterm
 
 LINGER_SECONDS = 600
 
@@ -34,6 +37,16 @@ class Options(TypedDict, total=False):
     """Returns the validation loss. It is recorded, and protects against a poisoned final mean."""
     step: int | None
     """For a loop that has restored a checkpoint of its own: the peer's checkpoint is then not loaded."""
+    local: str | Sequence[str]
+    """Patterns such as "head.*": these tensors never leave the site, and are saved in `directory`."""
+    roles: Mapping[str, Role]
+    """Patterns of tensors that are "trained", "statistic", "constant" or "local", where the default is wrong."""
+    labels: Iterable[object] | None
+    """What the outputs mean, in order; a site with others is refused. Default: the config's `id2label`."""
+    features: Iterable[object] | None
+    """The same for the inputs, such as a table's columns."""
+    share_loss: bool
+    """False keeps losses from the peer, and so from partners and records. Default: True, except under Opacus."""
     quiet: bool
     """Prints only warnings."""
     name: str
@@ -56,15 +69,27 @@ class Swarm:
     """This site's place in a run. `start` and `join` return one; use it in a `with` block, or call `close`."""
 
     def __init__(
-        self, model: nn.Module, optimizer: Optimizer | None, run: Mapping[str, object], options: Options
+        self, model: nn.Module, optimizer: Optimizers | None, run: Mapping[str, object], options: Options
     ) -> None:
         self._model = unwrap(model)
-        entries = averaged_entries(self._model)
-        self._parameters = Parameters(entries)
-        self._frozen = {name: value for name, value in self._model.named_parameters() if not value.requires_grad}
+        entries = model_entries(self._model, Roles(options.pop("local", ()), options.pop("roles", None)))
+        declared = meanings(self._model, entries, options.pop("labels", None), options.pop("features", None))
+        self._parameters = Parameters(vector_entries(entries))
+        self._state = SiteState(entries)
+        with_role = {entry.name for entry in entries}
+        self._frozen = {
+            name: value
+            for name, value in self._model.named_parameters()
+            if not (value.requires_grad or name in with_role)
+        }
+        self._site = Site(entries[0].get().device)
         self._optimizer = None if optimizer is None else WatchedOptimizer(optimizer, self._model)
-        self._site = Site()
+        self._shares_loss = options.pop("share_loss", not (self._optimizer and self._optimizer.is_private))
         self._evaluate = options.pop("evaluate", None)
+        if self._evaluate and not self._shares_loss:
+            self._evaluate = None
+            warn("This site withholds its losses, so `evaluate` is not called: pass share_loss=True to use it")
+        self._checkpoints = 0
         self._session: Session | None = None
         self._known: dict[str, dict[str, Any]] = {}
         self._accumulated = _Batches()
@@ -72,20 +97,33 @@ class Swarm:
         self.steps = 0
         """Optimizer steps so far. A late joiner begins at the swarm's count, a resumed peer at its own."""
         step, quiet = options.pop("step", None), options.pop("quiet", False)
+        self._restore_sigterm = exit_on_sigterm()
         try:
+            directory = Path(options.get("directory") or _new_directory()).expanduser().absolute()
+            is_new = not any(directory.glob("checkpoints/*.safetensors"))
+            # A joiner at step 0 takes the swarm's parameters in any case.
+            has_own_state = bool(step) or (step == 0 and "invitation" not in run)
             if self._site.is_leader:
                 trainer = {**announcement(self._model, entries), "evaluates": self._evaluate is not None}
-                if step:
+                trainer |= {**declared, "fixed": self._state.describe()}
+                if step or (has_own_state and not is_new):
                     trainer["progress"] = {"step": step, "tokens": 0}
-                directory = Path(options.get("directory") or _new_directory()).expanduser().absolute()
                 flags = {"linger": LINGER_SECONDS, **options, "directory": directory}
                 self._session = Session(flags, {**run, "trainer": trainer}, self._parameters, quiet=quiet)
             self._wait(Session.has_joined)
-            if self._optimizer and not step:
+            fixed = self._site.share(self._session.fixed if self._session else {})
+            self._state.copy_constants(fixed, has_trained=has_own_state)
+            if not has_own_state:
+                # A run with changed settings continues in a new directory.
+                for place in dict.fromkeys([self._site.share(directory), self.directory]):
+                    self._state.resume(place, self._site)
+            self._state.begin(is_new=is_new)
+            if self._optimizer and not has_own_state:
                 self._optimizer.resume(self.directory, self.steps, self._site)
         except BaseException:
             self._release()
             raise
+        atexit.register(self._stop)
         self._reported_at = self._returned_at = time.perf_counter()
 
     @property
@@ -128,6 +166,7 @@ class Swarm:
         self._report(step_seconds)
         self._wait(Session.may_continue)
         self._warn_of_unfrozen()
+        self._follow_checkpoints()
         self._returned_at = time.perf_counter()
 
     def close(self) -> None:
@@ -155,7 +194,7 @@ class Swarm:
         losses, batches, tokens = self._site.sum(own.losses, own.count, own.tokens)
         now = time.perf_counter()
         measurements = {
-            "loss": losses / batches,
+            "loss": losses / batches if self._shares_loss else math.nan,
             "learningRate": self._optimizer.learning_rate if self._optimizer else math.nan,
             "stepMs": 1000 * step_seconds,
             "wallMs": 1000 * (now - self._reported_at),
@@ -180,6 +219,8 @@ class Swarm:
                 if session and session.peer:
                     session.peer.send({"type": "reply", "id": turn.evaluation, "loss": loss})
             if turn.is_last:
+                if self._optimizer:
+                    self._optimizer.settle()
                 return
             if session:
                 session.wait_for_news()
@@ -205,6 +246,12 @@ class Swarm:
             for module, mode in modes.items():
                 module.training = mode
 
+    def _follow_checkpoints(self) -> None:
+        written = self._known.get("status", {}).get("checkpoints", 0)
+        if self._session and written != self._checkpoints:
+            self._checkpoints = written
+            self._state.save(self.directory)
+
     def _warn_of_unfrozen(self) -> None:
         if name := next((name for name, value in self._frozen.items() if value.requires_grad), None):
             self._frozen = {}
@@ -217,6 +264,7 @@ class Swarm:
                 self._session.leave(final_mean=False)
                 while not self._session.has_left():
                     self._session.wait_for_news()
+                self._state.save(self.directory)
                 if self._optimizer and self._has_trained:
                     self._optimizer.save(self.directory, self._session.step)
         finally:
@@ -224,8 +272,10 @@ class Swarm:
 
     def _release(self) -> None:
         self._is_closed = True
+        atexit.unregister(self._stop)
+        self._restore_sigterm()
         if self._optimizer:
-            self._optimizer.hook.remove()
+            self._optimizer.close()
         if self._session:
             self._session.close()
 
@@ -255,7 +305,7 @@ class _Turn:
 
 def start(
     model: nn.Module,
-    optimizer: Optimizer | None,
+    optimizer: Optimizers | None,
     *,
     settings: Mapping[str, object] | None = None,
     **options: Unpack[Options],
@@ -264,7 +314,7 @@ def start(
     return Swarm(model, optimizer, {"settings": dict(settings or {})}, options)
 
 
-def join(model: nn.Module, optimizer: Optimizer | None, invitation: str, **options: Unpack[Options]) -> Swarm:
+def join(model: nn.Module, optimizer: Optimizers | None, invitation: str, **options: Unpack[Options]) -> Swarm:
     """Joins a run. On return, the model holds the swarm's parameters."""
     if not isinstance(invitation, str):
         raise MurmurError(f"Expected an invitation as text, got {type(invitation).__name__}")

@@ -61,6 +61,7 @@ export type PeerMessage =
   | (PeerRequest & { id: number })
   | { type: 'specification'; specification: RunSpecification }
   | { type: 'listening'; run: string; directory: string; invitation: string | null }
+  | { type: 'fixed'; data: Record<string, string> }
   | { type: 'ready'; step: number }
   | { type: 'run'; until: number | null }
-  | { type: 'status'; peers: number; exchanges: number }
+  | { type: 'status'; peers: number; exchanges: number; checkpoints: number }

@@ -13,6 +13,9 @@ interface Running {
 export class RemoteTrainer implements ExternalTrainer {
   readonly tensors: ExternalTrainer['tensors']
   readonly constants: ExternalTrainer['constants']
+  readonly fixed: ExternalTrainer['fixed']
+  readonly labels: ExternalTrainer['labels']
+  readonly features: ExternalTrainer['features']
   readonly backend: ExternalTrainer['backend']
   readonly base: ExternalTrainer['base']
   readonly progress: ExternalTrainer['progress']
@@ -29,6 +32,9 @@ export class RemoteTrainer implements ExternalTrainer {
     this.#frames = frames
     this.tensors = announced.tensors
     this.constants = announced.constants
+    this.fixed = announced.fixed
+    this.labels = announced.labels
+    this.features = announced.features
     this.backend = announced.backend
     this.base = announced.base
     this.progress = announced.progress
@@ -52,6 +58,10 @@ export class RemoteTrainer implements ExternalTrainer {
 
   async write(start: number, values: Float32Array): Promise<void> {
     for (const [offset, sent] of chunks(start, values)) await this.#ask({ type: 'write', offset }, { sent })
+  }
+
+  onFixed(data: Record<string, string>): void {
+    this.#frames.send({ type: 'fixed', data })
   }
 
   onReady(step: number): void {

@@ -4,6 +4,7 @@ import * as z from 'zod'
 import { abortable } from '../../core/abortable.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { externalSpecification } from '../../peer/external/external-specification.ts'
+import { asFounded } from '../../peer/external/founded-model.ts'
 import { findRun } from '../../peer/joining/find-run.ts'
 import { type Invitation, parseInvitation } from '../../peer/joining/invitation.ts'
 import { joinPeer, type LaunchInit, startPeer } from '../../peer/launch.ts'
@@ -36,9 +37,11 @@ export async function runBridge(context: CommandContext, options: PeerOptions & 
   }, STATUS_MS)
   if (!hello.trainer) return await describe(frames, parseInvitation(hello.invitation ?? ''), signal)
 
-  const external = new RemoteTrainer(frames, hello.trainer, () => interrupt.abort('the training program stops'))
+  const directory = options.directory ?? DEFAULT_DIRECTORY
+  const announced = hello.invitation === undefined ? await asFounded(hello.trainer, directory) : hello.trainer
+  const external = new RemoteTrainer(frames, announced, () => interrupt.abort('the training program stops'))
   const over = AbortSignal.any([signal, external.lost])
-  const listen = await withFormerPort(options.listen, options.directory ?? DEFAULT_DIRECTORY)
+  const listen = await withFormerPort(options.listen, directory)
   const admission = await openGate(options, over)
   await showPeer(
     context,
@@ -82,11 +85,12 @@ async function receiveHello(frames: Frames): Promise<Hello> {
 
 /** The status also tells the program that this process does not hang. */
 function statusSink(frames: Frames): RecordSink & { send(): void } {
-  const status = { peers: 1, exchanges: 0 }
+  const status = { peers: 1, exchanges: 0, checkpoints: 0 }
   return {
     write(event) {
       if (event.type === 'membership') status.peers = event.live
       if (event.type === 'exchange' && event.outcome === 'ok') status.exchanges++
+      if (event.type === 'checkpoint') status.checkpoints++
     },
     send() {
       if (!frames.isBackedUp) frames.send({ type: 'status', ...status })

@@ -8,6 +8,9 @@ import { distanceBetween } from './distances.ts'
  */
 const MOST_RELATIVE_DISTANCE = 10
 
+/** A model that begins at zero has a tiny size after its first step, when a faster partner has made a hundred. */
+const LEAST_SIZE = 0.01
+
 /**
  * @param source whose they are: `peer 12D3...`
  * @param distance root mean square of the difference over the shard
@@ -15,7 +18,7 @@ const MOST_RELATIVE_DISTANCE = 10
  * @throws MurmurError `MESSAGE_INVALID`
  */
 export function requirePlausible(source: string, distance: number, size: number): void {
-  if (size === 0 || distance <= MOST_RELATIVE_DISTANCE * size) return
+  if (size === 0 || distance <= MOST_RELATIVE_DISTANCE * Math.max(size, LEAST_SIZE)) return
   throw new MurmurError({
     code: 'MESSAGE_INVALID',
     message: `Expected from ${source} parameters within ${MOST_RELATIVE_DISTANCE} times the size of our own, got ${(distance / size).toPrecision(3)} times`,

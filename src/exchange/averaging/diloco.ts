@@ -44,7 +44,7 @@ export const diloco = algorithm(options, init => {
   return components =>
     synchronousAverager(components, init, allocate => {
       const average = meanOfChanges(allocate, init.codec, formatOf, groupRule(init.aggregation))
-      const outer = outerStep(allocate, nesterov(init.outerLearningRate, init.outerMomentum))
+      const outer = outerStep(allocate, nesterov(init.outerLearningRate, init.outerMomentum), components.shards)
       return {
         begin(values) {
           average.begin(values)

@@ -48,7 +48,7 @@ export const noloco = algorithm(options, ({ every, codec, aggregation, timeout, 
     synchronousAverager(components, { every, timeout }, allocate => {
       const topology = createTopology('matching', { seed: components.run })
       const scratch = { own: allocate(), received: allocate() }
-      const outer = outerStep(allocate, towardsMean(outerLearningRate, outerMomentum))
+      const outer = outerStep(allocate, towardsMean(outerLearningRate, outerMomentum), components.shards)
       const clipped = neighbourClipping(allocate, aggregation)
       return {
         begin(values) {

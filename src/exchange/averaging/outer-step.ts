@@ -1,3 +1,4 @@
+import type { Shard } from '../../core/layout.ts'
 import type { Allocate, Mixing } from './synchronous.ts'
 
 /** What an outer optimizer keeps between rounds. */
@@ -18,14 +19,20 @@ export interface OuterStep extends Required<Pick<Mixing, 'begin' | 'commit'>> {
   restart(mean: Float32Array): void
 }
 
-/** Keeps phi and velocity, each twice. */
-export function outerStep(allocate: Allocate, rule: OuterRule): OuterStep {
+/** Keeps phi and velocity, each twice. The statistics of the shards keep the mean: momentum could make a variance negative. */
+export function outerStep(allocate: Allocate, rule: OuterRule, shards: readonly Shard[]): OuterStep {
+  const ordered = shards.toSorted((a, b) => a.offset - b.offset)
   const last = { phi: allocate(), velocity: allocate() }
   const next = { phi: allocate(), velocity: allocate() }
   return {
     begin: values => last.phi.set(values),
     step(mean) {
       rule(last, mean, next)
+      let at = 0
+      for (const { length, statistics = [] } of ordered) {
+        for (const [start, end] of statistics) next.phi.set(mean.subarray(at + start, at + end), at + start)
+        at += length
+      }
       mean.set(next.phi)
     },
     restart(mean) {

@@ -2,6 +2,7 @@ import { createHash, type Hash } from 'node:crypto'
 import { type FileHandle, open } from 'node:fs/promises'
 import * as z from 'zod'
 import type { StateVector } from '../../compute/replica/replica.ts'
+import { storedValues } from '../../core/aligned-layout.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { expertsIn } from '../../core/expert-layout.ts'
 import { sharedFloats } from '../../core/parameters.ts'
@@ -121,7 +122,8 @@ export async function writeCheckpointFile(
   const hash = createHash('sha256').update(header)
   let position = header.length
   const staging = new Uint8Array(CHUNK)
-  for (const vector of [state.parameters, ...Object.values(state.optimizer).map(({ values }) => values)]) {
+  const parameters = storedValues(state.tensors, state.parameters)
+  for (const vector of [...parameters, ...Object.values(state.optimizer).map(({ values }) => values)]) {
     const bytes = rawBytes(vector)
     for (let start = 0; start < bytes.length; start += CHUNK) {
       const chunk = staging.subarray(0, Math.min(CHUNK, bytes.length - start))

@@ -16,6 +16,7 @@ import { Semaphore } from '../../core/semaphore.ts'
 import { allFinite } from '../../core/vector.ts'
 import type { ExternalStep, ExternalTrainer } from './external-trainer.ts'
 import type { Span } from './match-tensors.ts'
+import { SpanMap } from './span-map.ts'
 
 /** Values from which a copy of the model is worth a garbage collection. */
 const LARGE = 2 ** 25
@@ -30,7 +31,7 @@ export class ExternalHost implements PeerTrainer {
   readonly evaluate?: (signal?: AbortSignal) => Promise<Evaluation>
   readonly #trainer: ExternalTrainer
   readonly #clock: Clock
-  readonly #spans: readonly Span[]
+  readonly #spans: SpanMap
   readonly #arena = createArena()
   readonly #turns = new Semaphore(1)
   readonly #finished = new AbortController()
@@ -46,7 +47,7 @@ export class ExternalHost implements PeerTrainer {
     this.layout = layout
     this.#trainer = trainer
     this.#clock = clock
-    this.#spans = spans
+    this.#spans = new SpanMap(spans)
     this.#step = trainer.progress?.step ?? 0
     const { backend = 'external' } = trainer
     const data = { data: 'its own', dataShare: 1, lossTolerance: LOSS_TOLERANCE }
@@ -80,7 +81,7 @@ export class ExternalHost implements PeerTrainer {
   async snapshot(offset: number, into: Float32Array, signal?: AbortSignal): Promise<Stamp> {
     const step = this.#step
     await this.#turns.run(async () => {
-      await this.#eachSpan(offset, into, (own, part) => this.#trainer.read(own, part))
+      await this.#spans.read(offset, into, (own, part) => this.#trainer.read(own, part))
       this.#requireFinite(offset, into)
     }, signal)
     return { step }
@@ -89,7 +90,7 @@ export class ExternalHost implements PeerTrainer {
   async apply(offset: number, delta: Float32Array, scale: number): Promise<Stamp> {
     if (!allFinite(delta) || !Number.isFinite(scale))
       throw new MurmurError({ code: 'VALUES_INVALID', message: 'Expected a delta of finite values' })
-    await this.#turns.run(() => this.#eachSpan(offset, delta, (own, part) => this.#trainer.add(own, part, scale)))
+    await this.#turns.run(() => this.#spans.write(offset, delta, (own, part) => this.#trainer.add(own, part, scale)))
     return { step: this.#step }
   }
 
@@ -109,7 +110,7 @@ export class ExternalHost implements PeerTrainer {
 
   async adopt(parameters: Float32Array, step: number): Promise<void> {
     if (this.layout.length >= LARGE) collectGarbage()
-    await this.#turns.run(() => this.#eachSpan(0, parameters, (own, part) => this.#trainer.write(own, part)))
+    await this.#turns.run(() => this.#spans.write(0, parameters, (own, part) => this.#trainer.write(own, part)))
     this.#step = step
   }
 
@@ -121,18 +122,6 @@ export class ExternalHost implements PeerTrainer {
     this.#step = step
     this.description.tokensPerStep += (tokens - this.description.tokensPerStep) / ++this.#reports
     return { step, loss, tokens, learningRate, gradientNorm, stepMs, wallMs }
-  }
-
-  async #eachSpan(
-    offset: number,
-    values: Float32Array,
-    visit: (own: number, part: Float32Array) => void | Promise<void>,
-  ): Promise<void> {
-    for (const span of this.#spans) {
-      const start = Math.max(offset, span.offset)
-      const end = Math.min(offset + values.length, span.offset + span.length)
-      if (start < end) await visit(span.own + start - span.offset, values.subarray(start - offset, end - offset))
-    }
   }
 
   /** A diverged peer leaves the swarm, as a built-in one does. */

@@ -6,7 +6,7 @@ import type { Override } from '../specification/overrides.ts'
 import { parseSpecification } from '../specification/parse.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import type { ExternalModel } from './external-trainer.ts'
-import { encodeTensorList } from './tensor-list.ts'
+import { averagedTensors, encodeTensorList } from './tensor-list.ts'
 
 /** The other sections of run.yaml describe the built-in training loop. */
 const SECTIONS = ['name', 'averaging', 'shards', 'heartbeat', 'checkpoint', 'evaluation', 'limits']
@@ -23,7 +23,7 @@ export function externalSpecification(
   model: ExternalModel,
   settings: Readonly<Record<string, unknown>> = {},
 ): RunSpecification {
-  const parameters = model.tensors.reduce((sum, { shape }) => sum + elements(shape), 0)
+  const parameters = averagedTensors(model).reduce((sum, { shape }) => sum + elements(shape), 0)
   const defaults = {
     model: { kind: 'external', sha256: sha256Of(encodeTensorList(model)), parameters },
     data: { partitions: 1 },

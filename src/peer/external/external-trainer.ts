@@ -3,6 +3,20 @@ import type { StepReport } from '../../compute/trainer/trainer.ts'
 export interface ExternalTensor {
   name: string
   shape: readonly number[]
+  /**
+   * A `statistic`, such as a running variance, gets the plain mean and no say in trust. A `constant` is not averaged. Once a tensor
+   * has a role, no quantization block spans two tensors. @default 'trained'
+   */
+  role?: 'trained' | 'statistic' | 'constant' | undefined
+}
+
+/** A tensor that training does not change. */
+export interface FixedTensor {
+  shape: readonly number[]
+  /** At most 64 of its values, which must agree within 1% unless it is copied. */
+  sample: readonly number[]
+  /** Its values in the trainer's own encoding, as base64. With them, joiners copy the run's tensor. */
+  data?: string | undefined
 }
 
 /** What must be equal at all peers of a run. */
@@ -11,6 +25,12 @@ export interface ExternalModel {
   readonly tensors: readonly ExternalTensor[]
   /** Samples of what does not travel, such as frozen weights. Those that two peers both name must agree within 1%. @default none */
   readonly constants?: Readonly<Record<string, readonly number[]>> | undefined
+  /** Such as masks and permutations, by name. @default none */
+  readonly fixed?: Readonly<Record<string, FixedTensor>> | undefined
+  /** What its outputs mean, in order. @default unchecked */
+  readonly labels?: readonly string[] | undefined
+  /** What its inputs mean, in order. @default unchecked */
+  readonly features?: readonly string[] | undefined
 }
 
 export type ExternalStep = Pick<StepReport, 'step' | 'loss'> & Partial<StepReport>
@@ -37,6 +57,8 @@ export interface ExternalTrainer extends ExternalModel {
   run(steps: { from: number; until: number }, onStep: (step: ExternalStep) => void, signal: AbortSignal): Promise<void>
   /** The validation loss. With it, the peer refuses a final mean or a catch-up that is worse than its own parameters. */
   evaluate?: ((signal?: AbortSignal) => number | Promise<number>) | undefined
+  /** Called before `onReady` with the `data` of the run's fixed tensors, by name. */
+  onFixed?(data: Record<string, string>): void
   /** Called once the parameters are those to train from: the swarm's, a checkpoint's, or still its own. */
   onReady?(step: number): void
 }

@@ -1,5 +1,5 @@
 import { readFile, writeFile } from 'node:fs/promises'
-import { basename, join } from 'node:path'
+import { basename } from 'node:path'
 import type { PeerTrainer } from '../../compute/trainer/trainer.ts'
 import { systemClock } from '../../core/clock.ts'
 import { requireCombinable } from '../../core/combinations/conflicts.ts'
@@ -12,12 +12,18 @@ import type { PeerId, Transport } from '../../network/transport.ts'
 import type { RunDirectory } from '../checkpoint/run-directory.ts'
 import { fetchFile, serveFile } from '../joining/file-protocol.ts'
 import { runFeatures } from '../specification/run-features.ts'
-import { runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { ExternalHost } from './external-host.ts'
 import type { ExternalTrainer } from './external-trainer.ts'
-import { matchTensors, requireSameConstants, withAdapterNames } from './match-tensors.ts'
-import { adapterModelOf, decodeTensorList, encodeTensorList, layoutOfList, type TensorList } from './tensor-list.ts'
+import { matchFixed, matchMeanings, matchTensors, requireSameConstants, withAdapterNames } from './match-tensors.ts'
+import {
+  adapterModelOf,
+  decodeTensorList,
+  encodeTensorList,
+  layoutOfList,
+  listPath,
+  type TensorList,
+} from './tensor-list.ts'
 
 interface Place {
   specification: RunSpecification
@@ -51,15 +57,20 @@ export async function openExternal(
   const list = await keepList(trainer, place, telemetry, signal)
   const own = specification.model.kind === 'adapter' ? withAdapterNames(trainer) : trainer
   const layout = layoutOfList(list, specification)
+  for (const message of matchMeanings(list, own))
+    telemetry.record({ type: 'warning', reason: 'meanings-unchecked', message })
   const spans = matchTensors(layout, own)
   requireSameConstants(list, own)
+  const copies = matchFixed(list, own)
+  if (Object.keys(copies).length > 0) trainer.onFixed?.(copies)
   warnOfOtherBase(trainer, specification, telemetry)
   await serveFile({ transport, clock: systemClock }, 'tensors', encodeTensorList(list))
   const host = new ExternalHost({ trainer, clock: systemClock }, { layout, spans })
   const { backend, threads, tokensPerStep } = host.description
   const shards = layout.shards.map(({ name }) => name)
-  telemetry.record({ type: 'state', state: 'starting', detail: `${layout.length} parameters on ${backend}` })
-  telemetry.record({ type: 'trainer', backend, threads, tokensPerStep, parameters: layout.length, shards })
+  const parameters = layout.tensors.reduce((sum, { length }) => sum + length, 0)
+  telemetry.record({ type: 'state', state: 'starting', detail: `${parameters} parameters on ${backend}` })
+  telemetry.record({ type: 'trainer', backend, threads, tokensPerStep, parameters, shards })
   return host
 }
 
@@ -73,7 +84,7 @@ export async function serveAdapterList(
   await serveFile({ transport, clock: systemClock }, 'tensors', encodeTensorList(adapterModelOf(layout, model)))
 }
 
-/** The run's list: the trainer's own if that is the run's, else a peer's, which is kept for a restart without peers. */
+/** The run's list: the trainer's own if that is the run's, else a peer's. It is kept for a restart. */
 async function keepList(
   trainer: ExternalTrainer,
   place: Place,
@@ -82,16 +93,16 @@ async function keepList(
 ): Promise<TensorList> {
   const { specification, directory } = place
   const { model } = specification
-  const path = join(directory.paths.root, `tensors-${runId(specification)}.json`)
+  const path = listPath(directory.paths.root, specification)
   const accept = (content: Uint8Array | undefined): TensorList | undefined =>
     content && (model.kind !== 'external' || sha256Of(content) === model.sha256)
       ? decodeTensorList(content, path)
       : undefined
   const own = model.kind === 'external' ? accept(encodeTensorList(trainer)) : undefined
-  const known = own ?? accept(await readFile(path).catch(() => undefined))
+  const known = accept(await readFile(path).catch(() => undefined))
   if (known) return known
-  telemetry.record({ type: 'state', state: 'starting', detail: "asking for the run's tensors" })
-  const list = await fetchList(place, accept, signal)
+  if (!own) telemetry.record({ type: 'state', state: 'starting', detail: "asking for the run's tensors" })
+  const list = own ?? (await fetchList(place, accept, signal))
   await replaceFile(path, temporary => writeFile(temporary, encodeTensorList(list))).catch((error: unknown) => {
     throw storageError('write', path, error)
   })

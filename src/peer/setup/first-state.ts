@@ -1,5 +1,6 @@
 import { copyTensors } from '../../compute/replica/named-tensors.ts'
 import type { PeerTrainer, TrainerState } from '../../compute/trainer/trainer.ts'
+import { alignStored } from '../../core/aligned-layout.ts'
 import { isExpert, withoutExperts } from '../../core/expert-layout.ts'
 import { sharedFloats } from '../../core/parameters.ts'
 import { partOf } from '../../core/part-layout.ts'
@@ -50,6 +51,7 @@ export async function fittedState(
   const isOtherPart = partIn(state.hosts) !== partIn(trainer.layout.shards.map(({ name }) => name))
   if (isOtherPart || !tensors.some(({ name }) => known.has(name))) return { ...initial, step: state.step }
   copyTensors({ tensors: state.tensors, values: state.parameters }, { tensors, values: parameters })
+  alignStored(tensors, parameters)
   for (const [name, vector] of Object.entries(optimizer)) {
     const before = state.optimizer[name]
     if (before) copyTensors(before, vector)

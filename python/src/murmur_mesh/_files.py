@@ -1,0 +1,16 @@
+from pathlib import Path
+
+import torch
+
+from ._errors import warn
+
+
+def save_file(content: object, path: Path, what: str) -> None:
+    """Replaces the file at once, or leaves the earlier one and warns."""
+    temporary = path.with_name(f"{path.name}.tmp")
+    try:
+        torch.save(content, temporary)
+        temporary.replace(path)
+    except (OSError, RuntimeError) as error:
+        temporary.unlink(missing_ok=True)
+        warn(f"{what} could not be saved: {error}")

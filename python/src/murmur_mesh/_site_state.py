@@ -1,0 +1,110 @@
+"""The tensors that are not averaged: constants, which joiners copy, and local ones, which stay at their site."""
+
+import zlib
+from base64 import b64decode, b64encode
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+import torch
+from torch import Tensor
+
+from ._errors import MurmurError, warn
+from ._files import save_file
+from ._model import Entry, sample_of
+from ._roles import is_frozen_layer
+from ._site import Site
+
+FILE = "local.pt"
+SAMPLE = 64
+# Larger constants are compared by a sample instead of copied, so that the first message to the peer stays small.
+COPIED_VALUES = 2**19
+COPIED_BYTES = 2**22
+
+
+class SiteState:
+    def __init__(self, entries: list[Entry]) -> None:
+        self._entries = {entry.name: entry for entry in entries}
+        self._constants = [entry for entry in entries if entry.role == "constant"]
+        self._kept = [entry for entry in entries if entry.role == "local" or _is_copied(entry)]
+        # Running statistics are meant to be replaced on joining. Other buffers may be a site's own choice.
+        buffers = [e for e in entries if e.owner is not None and not hasattr(e.owner, "track_running_stats")]
+        self._samples = _samples([entry for entry in buffers if entry.role != "local"])
+
+    def describe(self) -> dict[str, dict[str, Any]]:
+        """The `fixed` tensors of docs/external-trainers.md."""
+        fixed: dict[str, dict[str, Any]] = {}
+        room = COPIED_BYTES
+        for entry in self._constants:
+            value = entry.get()
+            fixed[entry.name] = {"shape": list(value.shape), "sample": sample_of(value, SAMPLE)}
+            if _is_copied(entry) and len(data := b64encode(zlib.compress(_wide(value).numpy().tobytes()))) <= room:
+                fixed[entry.name]["data"] = data.decode()
+                room -= len(data)
+        return fixed
+
+    def copy_constants(self, data: Mapping[str, str], *, has_trained: bool) -> None:
+        for name, text in data.items():
+            value = self._entries[name].get().detach()
+            own = _wide(value)
+            try:
+                content = bytearray(zlib.decompressobj().decompress(b64decode(text), own.nbytes + 1))
+                theirs = torch.frombuffer(content, dtype=own.dtype).view(own.shape).to(value)
+            except (zlib.error, ValueError, RuntimeError) as error:
+                raise MurmurError(f"The run's copy of {name} is damaged") from error
+            if not has_trained:
+                value.copy_(theirs)
+            elif value.numel() > 1 and not torch.equal(value, theirs):
+                warn(f"{name} of your checkpoint differs from the run's: if that is meant, pass local=[{name!r}]")
+
+    def resume(self, directory: Path, site: Site) -> None:
+        saved = site.share(self._read(directory / FILE) if site.is_leader else {})
+        if isinstance(saved, MurmurError):
+            raise saved
+        for name, value in saved.items():
+            self._entries[name].get().detach().copy_(value)
+
+    def begin(self, *, is_new: bool) -> None:
+        """Called once the model holds the run's values."""
+        if is_new and (names := self._changed()):
+            warn(f"Joining replaced this site's {_listed(names)} with the run's: local=[{names[0]!r}] keeps a tensor")
+        self._samples = _samples([entry for entry in self._constants if entry.get().is_floating_point()])
+
+    def save(self, directory: Path) -> None:
+        if self._kept:
+            tensors = {entry.name: entry.get().detach().cpu().clone() for entry in self._kept}
+            save_file(tensors, directory / FILE, "The site's local tensors")
+        if names := self._changed():
+            self._samples = {}
+            warn(f"Training changes {_listed(names)}, a constant: roles={{{names[0]!r}: 'statistic'}} averages it")
+
+    def _changed(self) -> list[str]:
+        now = _samples([self._entries[name] for name in self._samples])
+        return [name for name, before in self._samples.items() if not before.allclose(now[name], rtol=0.01)]
+
+    def _read(self, path: Path) -> dict[str, Tensor] | MurmurError:
+        if not self._kept or not path.exists():
+            return {}
+        try:
+            saved = torch.load(path, map_location="cpu", weights_only=True)
+            return {e.name: saved[e.name].reshape(e.get().shape) for e in self._kept if e.name in saved}
+        except Exception:  # torch.load has no error type of its own
+            return MurmurError(f"{path} is damaged or of another model: move it away to start the local tensors afresh")
+
+
+def _is_copied(entry: Entry) -> bool:
+    is_base = entry.owner is not None and is_frozen_layer(entry.owner)
+    return entry.role == "constant" and not is_base and entry.get().numel() <= COPIED_VALUES
+
+
+def _wide(value: Tensor) -> Tensor:
+    """In one type for all precisions, which may differ between sites."""
+    return value.detach().cpu().to(torch.float64 if value.is_floating_point() else torch.int64)
+
+
+def _samples(entries: list[Entry]) -> dict[str, Tensor]:
+    return {entry.name: torch.tensor(sample_of(entry.get(), SAMPLE)) for entry in entries}
+
+
+def _listed(names: list[str]) -> str:
+    return ", ".join(names[:3]) + (f" and {len(names) - 3} more" if len(names) > 3 else "")
