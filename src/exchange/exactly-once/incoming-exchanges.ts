@@ -100,6 +100,7 @@ export class IncomingExchanges<Answer> {
   /**
    * Answers an offer: refuses it, or is ready and runs the exchange. Reports what it came to.
    * @param accepted what the offer is about, or why it is refused
+   * @param terms further fields of `ready`
    */
   async answerOffer<Accepted extends object>(
     channel: Channel,
@@ -107,6 +108,7 @@ export class IncomingExchanges<Answer> {
     accepted: Accepted | Refusal,
     signal: AbortSignal,
     exchange: (accepted: Accepted, report: ExchangeReport, part: PartnersPart) => Promise<void>,
+    terms: object = {},
   ): Promise<void> {
     const { clock, telemetry } = this.#components
     const begun = clock.now()
@@ -130,7 +132,7 @@ export class IncomingExchanges<Answer> {
       }
       await this.inTurn(channel, { id: offer.id, urgent: false, onWait }, signal, async () => {
         await told
-        await sendMessage(channel, { type: 'ready' }, signal)
+        await sendMessage(channel, { type: 'ready', ...terms }, signal)
         await this.#watched(channel, offer.shard, signal, part => exchange(subject, report, part))
       })
       record('ok')

@@ -114,14 +114,17 @@ export class OutgoingExchange {
    * Resolves when the partner is ready. One that says nothing is given up long before the exchange's own deadline.
    * @throws ExchangeRefused
    */
-  async untilReady(receive: (signal: AbortSignal) => Promise<{ type: string }>, signal: AbortSignal): Promise<void> {
+  async untilReady<Answer extends { type: string }>(
+    receive: (signal: AbortSignal) => Promise<Answer>,
+    signal: AbortSignal,
+  ): Promise<Answer> {
     const { clock, reputation } = this.#components
     const begun = clock.now()
     this.#offered = begun
     const first = await this.#soon('answer an offer', signal, receive)
     this.#isAnswered = true
     reputation.answered(this.#subject.partner, clock.now() - begun)
-    accepted(first.type === 'waiting' ? await receive(signal) : first)
+    return accepted(first.type === 'waiting' ? await receive(signal) : first)
   }
 
   /**

@@ -11,17 +11,23 @@ import type { View } from './view.ts'
 /** For any codec: decodes both vectors as they travel. Each vector's error bound counts. */
 export class DecodedPair implements PairValues {
   readonly own: Float32Array<SharedArrayBuffer>
-  readonly #codec: Codec
+  /** May change between two pairs. */
+  codec: Codec
   readonly #clock: Clock
   readonly #received: Float32Array<SharedArrayBuffer>
   readonly #ownBounds: Float32Array
   readonly #bounds: Float32Array
 
   /** @param longest values of the longest view */
-  constructor({ parameters, clock }: Pick<AveragerComponents, 'parameters' | 'clock'>, longest: number, codec: Codec) {
-    this.#codec = codec
+  constructor(
+    { parameters, clock }: Pick<AveragerComponents, 'parameters' | 'clock'>,
+    longest: number,
+    codec: Codec,
+    own: Float32Array<SharedArrayBuffer> = parameters.allocate(longest),
+  ) {
+    this.codec = codec
     this.#clock = clock
-    this.own = parameters.allocate(longest)
+    this.own = own
     this.#received = parameters.allocate(longest)
     this.#ownBounds = parameters.allocate(boundsLength(longest))
     this.#bounds = parameters.allocate(boundsLength(longest))
@@ -35,7 +41,7 @@ export class DecodedPair implements PairValues {
 
   async receive(channel: Channel, length: number, signal: AbortSignal): Promise<void> {
     const bounds = this.#bounds.subarray(0, boundsLength(length))
-    await receiveValues(channel, this.#codec, this.#received.subarray(0, length), signal, bounds)
+    await receiveValues(channel, this.codec, this.#received.subarray(0, length), signal, bounds)
   }
 
   async difference(partner: PeerId, length: number): Promise<Difference> {
@@ -48,8 +54,8 @@ export class DecodedPair implements PairValues {
 
   /** Decodes each chunk over the values that it was made of: they become what the partner has. */
   *#decodedToo(own: Float32Array): Generator<Uint8Array> {
-    const decoder = this.#codec.lossless ? undefined : this.#codec.decoder(own, this.#ownBounds)
-    for (const chunk of this.#codec.encode(own)) {
+    const decoder = this.codec.lossless ? undefined : this.codec.decoder(own, this.#ownBounds)
+    for (const chunk of this.codec.encode(own)) {
       decoder?.write(chunk)
       yield chunk
     }

@@ -2,7 +2,7 @@ import type { Stamp } from '../../core/parameters.ts'
 import type { Channel, PeerId } from '../../network/transport.ts'
 import type { OwnValues } from '../aggregation/clipping-radius.ts'
 import type { MeteredChannel } from '../metered-channel.ts'
-import type { View } from './view.ts'
+import type { Precision, View } from './view.ts'
 
 /** What separates the two sides of a pair. Both know it to the bit, with opposite signs. */
 export interface Difference {
@@ -23,6 +23,12 @@ export interface Encoded extends Stamp {
 export interface PairValues {
   /** Room for this peer's values. Free between two pairs. */
   readonly own: Float32Array<SharedArrayBuffer>
+  /** Takes note of the values with which this peer begins. */
+  begin?(view: View, values: Float32Array): void
+  /** What this peer asks for in its next offer. */
+  wanted?(view: View): Precision | undefined
+  /** Before each pair. */
+  use?(view: View): void
   /** Takes this peer's values, to be sent on the channel. @throws MurmurError `VALUES_INVALID`, now or from the chunks */
   encode(view: View, channel: MeteredChannel): Promise<Encoded>
   /** Receives as many from the partner. */

@@ -1,6 +1,7 @@
 import * as z from 'zod'
 import { messages } from '../../network/messages.ts'
 import { exchangeId, offer, ready, refused, waiting } from '../exactly-once/offer.ts'
+import { PRECISIONS } from './view.ts'
 
 /**
  * The messages of a pairwise exchange. One stream, in this order (bulk bytes in brackets):
@@ -18,9 +19,13 @@ export const MOST_REST_MS = 300_000
 
 const weight = z.number().gt(0).max(1)
 
+/** In place of int8. It counts if `ready` repeats it, which earlier releases do not. */
+const precision = z.enum(PRECISIONS).optional()
+
 const pairOffer = offer.extend({
   /** Which coordinates of the shard, where not all are meant: see `View`. */
   draw: z.int().min(0).max(0xffffffff).optional(),
+  precision,
 })
 const committed = z.object({
   type: z.literal('committed'),
@@ -32,7 +37,7 @@ const committed = z.object({
 
 const message = z.discriminatedUnion('type', [
   pairOffer,
-  ready,
+  ready.extend({ precision }),
   waiting,
   refused,
   z.object({ type: z.literal('commit'), id: exchangeId, weight }),

@@ -71,8 +71,13 @@ export class Responder {
     await this.#incoming.onStream(stream, signal, async (channel, inner) => {
       const first = await receiveMessage(channel, ['offer', 'commit'], inner)
       if (first.type === 'commit') return await this.#answerCommit(channel, first, inner)
-      await this.#incoming.answerOffer(channel, first, this.#accept(first), inner, (view, report, part) =>
-        this.#exchange(channel, first.id, view, { report, part }, inner),
+      await this.#incoming.answerOffer(
+        channel,
+        first,
+        this.#accept(first),
+        inner,
+        (view, report, part) => this.#exchange(channel, first.id, view, { report, part }, inner),
+        { precision: first.precision },
       )
     })
   }
@@ -89,7 +94,9 @@ export class Responder {
 
   #accept(offer: PairOffer): View | Refusal {
     const view = this.#init.find(offer)
-    return view?.length === offer.length && offer.codec === this.#init.codec.name ? view : 'mismatch'
+    return view?.length === offer.length && offer.codec === this.#init.codec.name
+      ? { ...view, precision: offer.precision }
+      : 'mismatch'
   }
 
   async #exchange(

@@ -8,10 +8,10 @@ import type { Codec } from '../compression/codec.ts'
 import { int8 } from '../compression/int8.ts'
 import { sendChunks } from '../compression/streaming.ts'
 import type { MeteredChannel } from '../metered-channel.ts'
+import { AdaptivePair } from './adaptive-pair.ts'
 import { DecodedPair } from './decoded-pair.ts'
-import { Int8Pair } from './int8-pair.ts'
 import type { Difference, PairValues } from './pair-values.ts'
-import type { View } from './view.ts'
+import type { Precision, View } from './view.ts'
 
 /** What both sides of a pair have after they sent each other their values. */
 export interface Correction extends Difference {
@@ -38,16 +38,22 @@ export class Swap {
 
   constructor(components: Pick<AveragerComponents, 'parameters' | 'clock'>, { longest, codec, trust }: SwapInit) {
     this.#clock = components.clock
-    this.#values = codec === int8 ? new Int8Pair(components, longest) : new DecodedPair(components, longest, codec)
+    this.#values = codec === int8 ? new AdaptivePair(components, longest) : new DecodedPair(components, longest, codec)
     this.#trust = trust
   }
 
   /** Before the first run: takes note of the values with which this peer begins. */
   async begin(view: View): Promise<void> {
-    if (!this.#trust) return
+    if (!this.#trust && !this.#values.begin) return
     const own = this.#values.own.subarray(0, view.length)
     await view.snapshot(own)
-    this.#trust.begin(view, own)
+    this.#trust?.begin(view, own)
+    this.#values.begin?.(view, own)
+  }
+
+  /** The precision that this peer asks for in place of the run's codec. */
+  wanted(view: View): Precision | undefined {
+    return this.#values.wanted?.(view)
   }
 
   /**
@@ -55,6 +61,7 @@ export class Swap {
    * @throws MurmurError `VALUES_INVALID`, `MESSAGE_INVALID` when both vectors have passed, so that a refusal can follow
    */
   async run(channel: MeteredChannel, view: View, signal: AbortSignal, onRead?: () => void): Promise<Correction> {
+    this.#values.use?.(view)
     this.#latest = undefined
     const [sent, arrived] = await Promise.allSettled([
       this.#send(channel, view, signal, onRead),

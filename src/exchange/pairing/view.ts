@@ -1,6 +1,9 @@
 import type { Shard } from '../../core/layout.ts'
 import type { Applied, ParameterHost, Stamp, Trial } from '../../core/parameters.ts'
 
+export const PRECISIONS = ['float16', 'float32'] as const
+export type Precision = (typeof PRECISIONS)[number]
+
 /** What a pair averages: a shard, some coordinates of one, or a vector that stands beside the parameters. */
 export interface View {
   /** The shard's name. */
@@ -9,6 +12,8 @@ export interface View {
   readonly length: number
   /** Which coordinates of the shard, where not all: the number of a random draw. */
   readonly draw?: number
+  /** The codec on which both sides have agreed in place of int8: see `AdaptivePair`. */
+  readonly precision?: Precision | undefined
   /** Fills `into`, as long as the view, with values that were there at one moment. */
   snapshot(into: Float32Array<SharedArrayBuffer>): Promise<Stamp>
   /** Shows them in place of a copy, as `ParameterHost.peek` does. */
