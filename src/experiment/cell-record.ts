@@ -19,6 +19,8 @@ const cost = {
 /** One evaluation on the validation split. Losses in nats per token. */
 const sampleSchema = z.object({
   ...cost,
+  /** Steps of a site, as a mean over the sites. Only in cells of a `command`. */
+  steps: amount.optional(),
   /** Of the averaged model: the mean of the live peers' parameters. */
   lossMean: real,
   /** Mean over the peers of their local models' losses. */

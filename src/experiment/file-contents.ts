@@ -1,8 +1,10 @@
 import { createReadStream } from 'node:fs'
+import { readFile, stat } from 'node:fs/promises'
+import { resolve } from 'node:path'
 import { findDocuments } from '../compute/data/find-documents.ts'
 import { startSha256 } from '../core/sha256.ts'
 import { dataFiles } from '../peer/specification/data-files.ts'
-import type { Settings } from './specification/experiment.ts'
+import type { Program, Settings } from './specification/experiment.ts'
 
 /**
  * Hashes the files that cells train on, so that a cell is computed again after their text has changed. Each is read once: an
@@ -12,7 +14,8 @@ export class FileContents {
   readonly #digests = new Map<string, Promise<string>>()
 
   /** @returns undefined for text that comes with murmur */
-  async digest({ run }: Pick<Settings, 'run'>): Promise<string | undefined> {
+  async digest({ run, program }: Pick<Settings, 'run' | 'program'>): Promise<string | undefined> {
+    if (program) return await digestOfProgram(program)
     const files = [...dataFiles(run), ...(run.model.kind === 'module' ? [run.model.module] : [])]
     if (files.length === 0) return undefined
     const key = JSON.stringify(files)
@@ -20,6 +23,23 @@ export class FileContents {
     this.#digests.set(key, digest)
     return await digest
   }
+}
+
+/** Bytes. A larger file, such as a data set, is known by its size and date. */
+const LARGEST_SCRIPT = 2 ** 20
+
+/** Of the files that the words of the command name. */
+async function digestOfProgram({ command, folder }: Program): Promise<string> {
+  const hash = startSha256()
+  for (const [word, , quoted] of command.matchAll(/(["'])(.*?)\1|[^\s"'=]+/g)) {
+    const path = resolve(folder, quoted ?? word)
+    const file = await stat(path).catch(() => undefined)
+    if (!file?.isFile()) continue
+    hash.update(
+      file.size > LARGEST_SCRIPT ? `${file.size} ${file.mtimeMs}` : await readFile(path).catch(() => 'unreadable'),
+    )
+  }
+  return hash.hex()
 }
 
 async function digestOfFiles(paths: readonly string[]): Promise<string> {

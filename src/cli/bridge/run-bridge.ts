@@ -15,6 +15,7 @@ import type { CommandContext } from '../command.ts'
 import type { DashboardOption } from '../dashboard-option.ts'
 import { type PeerOptions, peerInit } from '../peer-options.ts'
 import { showPeer } from '../peer-session.ts'
+import { inExperiment } from './experiment-site.ts'
 import { withFormerPort } from './former-port.ts'
 import { Frames, parseMessage } from './frames.ts'
 import { BRIDGE_VERSION, type Hello, helloSchema } from './protocol.ts'
@@ -24,11 +25,11 @@ const DEFAULT_DIRECTORY = 'runs/external'
 const STATUS_MS = 500
 
 /** Runs a peer for the program at the other end of standard input, until that finishes, stops or dies. */
-export async function runBridge(context: CommandContext, options: PeerOptions & DashboardOption): Promise<void> {
+export async function runBridge(context: CommandContext, flags: PeerOptions & DashboardOption): Promise<void> {
   const { interrupt, signal } = context
   const socket = inheritedSocket()
   const frames = new Frames(socket)
-  const hello = await abortable(receiveHello(frames), signal)
+  const { hello, options } = inExperiment({ hello: await abortable(receiveHello(frames), signal), options: flags })
   const status = statusSink(frames)
   using _watch = setInterval(() => {
     // Forked workers inherit the socket, so it may stay open after the program has died.

@@ -1,7 +1,11 @@
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import type { Command } from 'commander'
+import type { Clock } from '../../core/clock.ts'
+import { requireEngine } from '../../core/distribution.ts'
+import type { CellRunner } from '../../experiment/cells/cell-runner.ts'
 import type { ExperimentProgress } from '../../experiment/recorded-cells.ts'
+import type { Experiment } from '../../experiment/specification/experiment.ts'
 import type { Override } from '../../peer/specification/overrides.ts'
 import { integer } from '../arguments.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
@@ -22,7 +26,7 @@ export function addExperiment(program: Command, run: Runner): void {
     name: 'experiment',
     summary: 'Compare training algorithms and write a report',
     description:
-      'Trains one swarm per arm and seed, called a cell, in virtual time: the real peer code and gradients on modelled machines and links. Writes report.html, figures, CSV and JSON. Run the same command again to resume; finished cells are kept.',
+      'Trains one swarm per arm and seed, called a cell, in virtual time: the real peer code and gradients on modelled machines and links. An experiment with a `command` runs your own training script instead, one process a site. Writes report.html, figures, CSV and JSON. Run the same command again to resume; finished cells are kept.',
     examples: [
       ['murmur experiment list', 'List the experiments that come with murmur'],
       ['murmur experiment stragglers', 'Run one of them'],
@@ -47,6 +51,7 @@ export function addExperiment(program: Command, run: Runner): void {
 
 async function experiment(context: CommandContext, options: ExperimentOptions, name: string): Promise<void> {
   if (name === 'list') {
+    requireEngine('`experiment`')
     const { listExperiments } = await import('../experiment/list.ts')
     return await listExperiments(context, options.parallel)
   }
@@ -57,12 +62,10 @@ async function experiment(context: CommandContext, options: ExperimentOptions, n
   const { progressLines, TimeLeft } = await import('../experiment/progress-lines.ts')
   const { renderSummary } = await import('../../experiment/report/write-report.ts')
   const { onlyArms } = await import('../../experiment/specification/experiment.ts')
-  const { realCells, requireReal } = await import('../experiment/real-cells.ts')
   const { tableWithin } = await import('../table.ts')
-  const loaded = await identifyRuns(await loadExperiment(name, options.set), context, {
-    path: name,
-    overrides: options.set,
-  })
+  const read = await loadExperiment(name, options.set)
+  if (!read.command) requireEngine('`experiment`')
+  const loaded = read.command ? read : await identifyRuns(read, context, { path: name, overrides: options.set })
   const wanted = options.arm === undefined ? loaded : onlyArms(loaded, options.arm)
   const plan = { ...wanted, seeds: loaded.seeds.slice(0, options.seeds ?? loaded.seeds.length) }
   if ((options.seeds ?? 0) > loaded.seeds.length) {
@@ -72,10 +75,10 @@ async function experiment(context: CommandContext, options: ExperimentOptions, n
   }
   const place = options.directory ?? join('runs', 'experiments', plan.name.replaceAll(/[^\w.-]+/g, '-'))
   const versions = { commit: await sourceCommit(), murmur: version() }
-  if (options.real || plan.fidelity) requireReal(plan)
+  const openRunner = await realRunner(plan, options, clock)
   // A report of its own: what takes real time is not to be compared with what takes virtual time.
-  const directory = options.real && !plan.fidelity ? join(place, 'real') : place
-  const timeLabel = options.real ? 'time' : undefined
+  const directory = options.real && !plan.fidelity && !plan.command ? join(place, 'real') : place
+  const timeLabel = openRunner ? 'time' : undefined
   const arms = new Set(plan.treatments.map(({ arm }) => arm)).size
   const cells = plan.treatments.length * plan.seeds.length
   output.line(`${plan.name}: ${counted(arms, 'arm')}, ${counted(cells, 'cell')}, records in ${directory}`)
@@ -89,9 +92,9 @@ async function experiment(context: CommandContext, options: ExperimentOptions, n
   const timeLeft = new TimeLeft()
   const { records, chosen, report } = await runExperiment(plan, {
     directory,
-    parallel: options.real ? 1 : options.parallel,
+    parallel: openRunner ? 1 : options.parallel,
     timeLabel,
-    ...(options.real && { openRunner: () => realCells(clock) }),
+    openRunner,
     versions,
     signal,
     onProgress: progress => {
@@ -116,6 +119,23 @@ async function experiment(context: CommandContext, options: ExperimentOptions, n
       `Report: ${report}`,
     ].join('\n'),
   )
+}
+
+/** Undefined for an experiment in virtual time. @throws MurmurError `USAGE` if real processes cannot run it */
+async function realRunner(
+  plan: Experiment,
+  { real }: ExperimentOptions,
+  clock: Clock,
+): Promise<(() => CellRunner) | undefined> {
+  if (plan.command) {
+    const { programCells, requireProgram } = await import('../experiment/program-cells.ts')
+    requireProgram(plan)
+    return () => programCells(clock)
+  }
+  if (!real && !plan.fidelity) return undefined
+  const { realCells, requireReal } = await import('../experiment/real-cells.ts')
+  requireReal(plan)
+  return () => realCells(clock)
 }
 
 function resumeHint({ finished, cells, phase }: ExperimentProgress): string {

@@ -2,6 +2,7 @@ import { readdir } from 'node:fs/promises'
 import { fileURLToPath } from 'node:url'
 import { closest, distance } from 'fastest-levenshtein'
 import { readEditedFile } from '../../compute/data/files/read-edited-file.ts'
+import { isWheel, requireEngine } from '../../core/distribution.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { type Experiment, readExperiment } from '../../experiment/specification/experiment.ts'
 import type { Override } from '../../peer/specification/overrides.ts'
@@ -10,6 +11,7 @@ const FOLDER = fileURLToPath(new URL('../../../experiments/', import.meta.url))
 
 /** Names of the built-in experiments. */
 export async function shippedExperiments(): Promise<string[]> {
+  if (isWheel) return []
   const files = await readdir(FOLDER)
   return files.flatMap(file => (file.endsWith('.yaml') ? file.slice(0, -'.yaml'.length) : [])).toSorted()
 }
@@ -23,11 +25,12 @@ export async function loadExperiment(nameOrPath: string, overrides: readonly Ove
   const names = await shippedExperiments()
   const path = names.includes(nameOrPath) ? `${FOLDER}${nameOrPath}.yaml` : nameOrPath
   const text = await readEditedFile(path).catch((cause: NodeJS.ErrnoException) => {
+    if (/^[\w-]+$/.test(nameOrPath)) requireEngine('`experiment`')
     throw new MurmurError({
       code: 'USAGE',
       message:
         cause.code === 'ENOENT'
-          ? `No file or built-in experiment is called ${nameOrPath}${suggestion(nameOrPath, names)}; built in are ${names.join(', ')}`
+          ? `No file or built-in experiment is called ${nameOrPath}${suggestion(nameOrPath, names)}; built in are ${names.join(', ') || 'none'}`
           : `Could not read ${nameOrPath}: ${cause.message}`,
       details: { path: nameOrPath },
       cause,

@@ -10,6 +10,8 @@ export interface SwarmHistory {
   readonly steps: readonly number[]
   /** Milliseconds for which peers trained, summed over the peers. */
   readonly upMs: number
+  /** When the first peer began to train, in the time of the events. */
+  readonly began: number
   /** Bytes that all peers had sent in exchanges by then, without heartbeats. */
   bytesUntil(ms: number): number
 }
@@ -49,12 +51,13 @@ export async function readSwarmHistory(
     ledger,
     steps: steps.map(since).sort((a, b) => a - b),
     upMs,
+    began: first,
     bytesUntil: ms => sent.reduce((sum, { at, bytes }) => sum + (since(at) <= ms ? bytes : 0), 0),
   }
 }
 
 /** None for a peer that ended before it wrote a log. */
-async function* eventsOf(log: string, signal?: AbortSignal): AsyncGenerator<Recorded> {
+export async function* eventsOf(log: string, signal?: AbortSignal): AsyncGenerator<Recorded> {
   try {
     yield* readEvents(log, signal)
   } catch (error) {

@@ -31,6 +31,13 @@ export const overTokens: Horizontal = {
   axis: () => ({ label: 'tokens, all peers', format: formatCount }),
 }
 
+export const overSteps: Horizontal = {
+  title: 'steps',
+  pick: sample => sample.steps ?? 0,
+  kind: 'linear',
+  axis: () => ({ label: 'steps of each site', format: formatCount }),
+}
+
 export function overTime(label: string): Horizontal {
   return {
     title: label,

@@ -8,7 +8,7 @@ import { differenceFigure, ratioFigure, type ratioTitles } from './comparison-fi
 import { conditionFigures } from './condition-figures.ts'
 import { mixesAlone } from './consensus.ts'
 import { mixingFigure } from './consensus-figures.ts'
-import { consensusFigure, lossFigure, overBytes, overTime, overTokens } from './curve-figures.ts'
+import { consensusFigure, lossFigure, overBytes, overSteps, overTime, overTokens } from './curve-figures.ts'
 import { idleFigure, stalenessFigure } from './exchange-figures.ts'
 import { type ReportSpecification, VIRTUAL } from './report-specification.ts'
 
@@ -29,16 +29,24 @@ const ratioIds: Readonly<Record<keyof typeof ratioTitles, string>> = {
 
 /** Curves, then comparisons, then staleness and idle time. Leaves out figures without data. */
 export function groupFigures(group: GroupResult, specification: ReportSpecification): Figure[] {
-  const { target, timeLabel = VIRTUAL } = specification
+  const { target, command, timeLabel = VIRTUAL } = specification
   const forests = (ids: readonly [string, ForestPlot | undefined][]) =>
     ids.flatMap(([id, plot]) => figure(id, plot, forestPlot))
   const lines = (id: string, chart: LineChart | undefined) => figure(id, chart, lineChart)
   const rows = (id: string, chart: RowChart | undefined) => figure(id, chart, rowChart)
   if (mixesAlone(group)) return lines('consensus-distance', mixingFigure(group))
+  const losses = (id: string, over: typeof overSteps) => {
+    const chart = lossFigure(group, over, target)
+    return lines(
+      id,
+      chart && command ? { ...chart, y: { ...chart.y, label: 'validation loss, mean over sites' } } : chart,
+    )
+  }
   return [
-    ...lines('loss-tokens', lossFigure(group, overTokens, target)),
-    ...lines('loss-time', lossFigure(group, overTime(timeLabel), target)),
-    ...lines('loss-bytes', lossFigure(group, overBytes, target)),
+    ...(command ? losses('loss-steps', overSteps) : []),
+    ...losses('loss-tokens', overTokens),
+    ...losses('loss-time', overTime(timeLabel)),
+    ...losses('loss-bytes', overBytes),
     ...lines('consensus-distance', consensusFigure(group)),
     ...forests(currencies.map(currency => [`equal-${currency}`, differenceFigure(group, specification, currency)])),
     ...forests(

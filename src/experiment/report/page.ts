@@ -167,10 +167,15 @@ function failures({ arms }: GroupResult): string {
   return `<details><summary>${failed.length === 1 ? '1 run' : `${failed.length} runs`} failed</summary><ul>${items.join('')}</ul></details>\n`
 }
 
-const howTrainingReads = `<p>Every arm ran with the same seeds. Differences and ratios are computed seed by seed. Losses are those of the
-averaged model on the validation split, interpolated linearly between evaluations. Brackets contain 95% intervals of the mean by
+const howTrainingReads = (
+  model: string,
+): string => `<p>Every arm ran with the same seeds. Differences and ratios are computed seed by seed. Losses are those of the
+${model}, interpolated linearly between evaluations. Brackets contain 95% intervals of the mean by
 Student’s t; a single seed has none. A run that never reached the target loss counts as “more than it spent”, and results computed
 from it are bounds.</p>`
+
+const SITES_MODELS =
+  'sites’ own models, and at the end of their final mean, in the unit of the script’s <code>evaluate</code>'
 
 const howMixingReads = `<p>Nothing was trained. Every peer starts with a vector of normal random values. A round averages the vectors exactly, in the
 pairs or groups of the arm’s topology, except where an exchange fails. Ξ is the consensus distance, the mean of ‖xᵢ − x̄‖² over peers;
@@ -182,7 +187,7 @@ function method({ specification, groups }: Analysis): string {
   const { margin } = specification
   const mixing = groups.length > 0 && groups.every(mixesAlone)
   return `<h2>How to read this</h2>
-${mixing ? howMixingReads : howTrainingReads}
+${mixing ? howMixingReads : howTrainingReads(specification.command ? SITES_MODELS : 'averaged model on the validation split')}
 ${margin === undefined ? '' : `<p>Non-inferior: the whole interval of the difference lies below the margin of ${margin} nats, and no seed is missing. Inferior: the whole interval lies above the margin. Inconclusive: neither.</p>`}
 <p>Data: <a href="records.csv">records.csv</a> (every evaluation), <a href="summary.csv">summary.csv</a> (every arm),
 <a href="cells.json">cells.json</a> (everything), <a href="specification.yaml">specification.yaml</a>.</p>

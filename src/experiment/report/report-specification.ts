@@ -42,6 +42,8 @@ export interface ReportSpecification {
   readonly target?: number
   /** Name of the records' time: 'time' for real processes. @default 'virtual time' */
   readonly timeLabel?: string
+  /** The user's own script, whose `evaluate` measured the losses. */
+  readonly command?: string
   /** Sentences below the answer. */
   readonly findings?: readonly string[]
 }

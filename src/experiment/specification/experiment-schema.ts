@@ -67,6 +67,11 @@ const settings = {
   /** Every peer protects its data like this: see docs/privacy.md. */
   privacy: privacySettings,
   mixing,
+  /** Variables for the experiment's `command`, such as a learning rate. */
+  environment: z.record(
+    z.string().regex(/^[A-Za-z_]\w*$/),
+    z.union([z.string().regex(/^\P{Cc}*$/u), z.number(), z.boolean()]),
+  ),
 }
 
 /** Checked after merging, because an arm may contain part of a setting. */
@@ -80,6 +85,7 @@ const changes = z.strictObject({
   attack: z.record(z.string(), z.unknown()).nullable().optional(),
   privacy: z.record(z.string(), z.unknown()).nullable().optional(),
   mixing: z.record(z.string(), z.unknown()).optional(),
+  environment: settings.environment.optional(),
 })
 
 export type Changes = z.infer<typeof changes>
@@ -94,6 +100,7 @@ export const settingsSchema = z.strictObject({
   attack: settings.attack.nullish(),
   privacy: settings.privacy.nullish(),
   mixing: settings.mixing.optional(),
+  environment: settings.environment.optional(),
 })
 
 const candidates = z.array(changes).min(1).max(64)
@@ -111,6 +118,8 @@ export const experimentSchema = z.strictObject({
   question: prose(300),
   /** What is compared, and how. */
   description: prose(2000).optional(),
+  /** A shell command that trains one site, in place of a built-in model. It runs in the folder of the experiment's file. */
+  command: prose(4000).optional(),
   /** What the answer compares. By default time to target if there is a target, else loss at equal tokens. */
   measure: z.enum(measures).optional(),
   /** A condition with two of its labels. The answer then compares each arm under the second with itself under the first. */

@@ -19,6 +19,15 @@ export interface Settings extends Omit<z.output<typeof settingsSchema>, 'run' | 
   run: RunSpecification
   compute: z.output<typeof computeTimeSchema>
   links: z.output<typeof linksSchema>
+  program?: Program
+}
+
+/** The user's own training script. */
+export interface Program {
+  command: string
+  folder: string
+  /** Those of `run` that the experiment states, without the built-in trainer's defaults. */
+  settings: Readonly<Record<string, unknown>>
 }
 
 /** The recorded run for a path in the experiment. @throws MurmurError if it cannot be used */
@@ -89,7 +98,8 @@ export function parseExperiment(
   const definition = parsed.data
   const problem = contradiction(definition)
   if (problem) throw source.problem([problem])
-  const { seeds, arms } = definition
+  const { seeds, arms, command } = definition
+  const program = command === undefined ? undefined : { command, folder: resolve(dirname(path)) }
   return {
     ...definition,
     seeds: typeof seeds === 'number' ? Array.from({ length: seeds }, (_, i) => i + 1) : seeds,
@@ -108,7 +118,7 @@ export function parseExperiment(
           ]
           const whole = all.map(({ changes }) => changes).reduce<unknown>(merged, {})
           const forArm = overrides.map(override => ({ ...override, from: `${override.from} for arm ${arm.name}` }))
-          const checked = checkSettings(whole, recordings, forArm)
+          const checked = checkSettings(whole, recordings, forArm, program)
           if ('settings' in checked) return checked.settings
           throw source.problem(checked.problems.map(found => ({ ...found, path: placeOf(found.path, all) })))
         }),
@@ -140,7 +150,12 @@ export function digestOf(settings: object): string {
 
 type Checked = { settings: Settings } | { problems: Problem[] }
 
-function checkSettings(whole: unknown, recordings: FindRecording, overrides: readonly Override[]): Checked {
+function checkSettings(
+  whole: unknown,
+  recordings: FindRecording,
+  overrides: readonly Override[],
+  program: Omit<Program, 'settings'> | undefined,
+): Checked {
   const given = Object.fromEntries(Object.entries(whole as object).filter(([, value]) => value !== undefined))
   const parsed = settingsSchema.safeParse(given)
   if (!parsed.success) return { problems: problemsIn(settingsSchema, given, parsed.error) }
@@ -150,13 +165,26 @@ function checkSettings(whole: unknown, recordings: FindRecording, overrides: rea
     const message = `${override.from}: it measures how a topology mixes, and has no run with settings`
     throw new MurmurError({ code: 'USAGE', message })
   }
-  const run = checkSpecification(overridden(writtenRun, overrides))
+  if (settings.environment && !program)
+    return { problems: [wrongValue(['environment'], settings.environment, 'left out without a `command`')] }
+  const stated = overridden(writtenRun, overrides) as Program['settings']
+  const unused = program && ['compute', 'churn', 'faults', 'attack', 'privacy', 'mixing'].find(key => given[key])
+  if (unused)
+    return { problems: [wrongValue([unused], given[unused], 'left out with a `command`, which runs real processes')] }
+  const run = checkSpecification(stated)
   if ('specification' in run) {
     const replayed = {
       compute: compute.kind === 'trace' ? recordings(compute.path).compute : compute,
       links: links.kind === 'trace' ? recordings(links.path).links : links,
     }
-    return { settings: { ...settings, ...replayed, run: run.specification } }
+    return {
+      settings: {
+        ...settings,
+        ...replayed,
+        run: run.specification,
+        ...(program && { program: { ...program, settings: stated } }),
+      },
+    }
   }
   const overrideFault = overrideError(run.problems, writtenRun, overrides)
   if (overrideFault) throw overrideFault

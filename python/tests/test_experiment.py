@@ -1,0 +1,55 @@
+import json
+import shlex
+import sys
+from pathlib import Path
+
+import pytest
+from support import events, murmur
+
+SCRIPT = Path(__file__).parents[1] / "examples/compare/train.py"
+
+
+def run(**changes):
+    experiment = {
+        "name": "own",
+        "question": "Does it average?",
+        "command": shlex.join([sys.executable, str(SCRIPT)]),
+        "baseline": "local",
+        "seeds": 1,
+        "samples": 4,
+        "peers": 2,
+        "run": {"steps": 40, "heartbeat": {"timeout": 30}},
+        "environment": {"LEARNING_RATE": 0.004},
+        "links": {"kind": "uniform", "latency": 5},
+        "arms": [{"name": "local", "run": {"averaging": {"algorithm": "local-sgd", "every": 5}}}],
+    }
+    Path("own.yaml").write_text(json.dumps(experiment | changes))
+    return murmur("experiment", "own.yaml", "--directory", "my results")
+
+
+def test_an_unchanged_script_runs_with_the_settings_of_its_arm():
+    result = run()
+    assert result.returncode == 0, result.stderr
+    (cell,) = json.loads(Path("my results/cells.json").read_text())
+    last = cell["samples"][-1]
+    assert (last["steps"], last["tokens"]) == (40, 2 * 40 * 32)
+    assert last["lossMean"] == last["lossOfWorstPeer"] < 0.7  # each site has half of the classes
+    assert last["bytes"] > 2 * 8 * 4 * 6918  # two sites, eight rounds of float32
+    (site,) = Path("my results").glob("runs/*/site-1")
+    assert events(site, "step")[0]["learningRate"] == 0.004
+    assert "Loss against steps" in Path("my results/report.html").read_text()
+
+
+@pytest.mark.parametrize(
+    ("changes", "message"),
+    [
+        ({"command": "echo no such module >&2; exit 3"}, "site-0 ended with exit code 3: no such module"),
+        ({"command": "true"}, "without calling murmur_mesh.start"),
+        ({"command": "sleep 1000", "timeLimit": 0.1}, "time limit"),
+        ({"run": {"steps": 5, "batch": 3}}, "got batch: your own loop decides"),
+    ],
+)
+def test_a_failure_is_named(changes, message):
+    result = run(**changes)
+    assert result.returncode != 0
+    assert message in result.stderr

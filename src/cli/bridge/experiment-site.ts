@@ -1,0 +1,56 @@
+import { subscribe } from 'node:diagnostics_channel'
+import { writeFileSync } from 'node:fs'
+import type { Socket } from 'node:net'
+import { join } from 'node:path'
+import * as z from 'zod'
+import { MurmurError } from '../../core/errors.ts'
+import type { DashboardOption } from '../dashboard-option.ts'
+import type { PeerOptions } from '../peer-options.ts'
+import type { Hello } from './protocol.ts'
+
+const placeSchema = z.object({
+  name: z.string(),
+  directory: z.string(),
+  listen: z.array(z.string()),
+  announce: z.array(z.string()),
+  waitFor: z.int().min(1),
+  /** A folder in which a file, named by the local port of each connection, says which site opened it. */
+  callers: z.string(),
+})
+
+/** What `murmur experiment` puts into MURMUR_EXPERIMENT, as JSON. */
+export type SitePlace = z.output<typeof placeSchema>
+
+interface Asked {
+  hello: Hello
+  options: PeerOptions & DashboardOption
+}
+
+/** Under `murmur experiment`, the site's place and the arm's settings replace the script's, so that one script serves all. */
+export function inExperiment({ hello, options }: Asked): Asked {
+  const { MURMUR_EXPERIMENT, MURMUR_INVITATION } = process.env
+  if (!MURMUR_EXPERIMENT || !hello.trainer) return { hello, options }
+  const { callers, ...place } = readVariable('MURMUR_EXPERIMENT', placeSchema)
+  const arm = readVariable('MURMUR_SETTINGS', z.record(z.string(), z.unknown()))
+  const own = Object.entries(hello.settings ?? {}).filter(([key]) => !(key.split('.')[0]! in arm))
+  subscribe('net.client.socket', message => {
+    const { socket } = message as { socket: Socket }
+    socket.prependOnceListener('connect', () => writeFileSync(join(callers, String(socket.localPort)), place.name))
+  })
+  return {
+    hello: { ...hello, invitation: MURMUR_INVITATION || undefined, settings: { ...Object.fromEntries(own), ...arm } },
+    options: { ...options, ...place, bootstrap: [], mdns: false, relay: false, dashboard: undefined },
+  }
+}
+
+function readVariable<T>(name: string, schema: z.ZodType<T>): T {
+  try {
+    return schema.parse(JSON.parse(process.env[name] ?? ''))
+  } catch (cause) {
+    throw new MurmurError({
+      code: 'USAGE',
+      message: `${name} is not as \`murmur experiment\` sets it: unset MURMUR_EXPERIMENT`,
+      cause,
+    })
+  }
+}

@@ -1,0 +1,165 @@
+import { setMaxListeners } from 'node:events'
+import { open, readFile, rm } from 'node:fs/promises'
+import { join, resolve } from 'node:path'
+import type { Clock } from '../../core/clock.ts'
+import { MurmurError, messageOf } from '../../core/errors.ts'
+import { random } from '../../core/random.ts'
+import { makeDirectory, storageError } from '../../core/storage.ts'
+import type { CellRunInit, CellRunner } from '../../experiment/cells/cell-runner.ts'
+import type { CellOutcome } from '../../experiment/cells/outcome.ts'
+import { type CellInit, requirePossible } from '../../experiment/cells/run-cell.ts'
+import { programOutcome } from '../../experiment/real/program-outcome.ts'
+import type { Experiment, Settings } from '../../experiment/specification/experiment.ts'
+import { createLinks } from '../../network/simulation/links.ts'
+import { runningPeer, runPaths } from '../../peer/checkpoint/run-directory.ts'
+import { externalSpecification } from '../../peer/external/external-specification.ts'
+import { parseEvent } from '../../peer/records/read-events.ts'
+import type { SitePlace } from '../bridge/experiment-site.ts'
+import { freePort } from '../chaos/free-port.ts'
+import { runSite } from './site-process.ts'
+import { SlowLinks } from './slow-links.ts'
+
+const MOST_SITES = 64
+const POLL_MS = 500
+/** Bytes at the end of an event log in which the latest step is looked for. */
+const LOG_TAIL = 8192
+
+/** Checks every arm before the first cell starts. @throws MurmurError `USAGE` */
+export function requireProgram({ treatments, fidelity }: Experiment): void {
+  const refuse = (message: string): never => {
+    throw new MurmurError({ code: 'USAGE', message })
+  }
+  if (process.platform === 'win32') refuse('An experiment with a `command` needs Linux, macOS or WSL')
+  if (fidelity) refuse('A `command` cannot be simulated: remove `fidelity`')
+  for (const { arm, candidates } of treatments) {
+    for (const settings of candidates) {
+      try {
+        if (settings.peers > MOST_SITES) refuse(`Expected at most ${MOST_SITES} \`peers\`, got ${settings.peers}`)
+        if (settings.program?.settings.steps === undefined)
+          refuse('Set `run.steps` to the steps that a site makes, over which its evaluations are spread')
+        requirePossible(settings)
+        externalSpecification({ tensors: [{ name: 'any', shape: [1] }] }, armSettings(settings, 1))
+      } catch (error) {
+        refuse(`${arm}: ${messageOf(error)}`)
+      }
+    }
+  }
+}
+
+/** Runs cells of the user's own command, one process a site, over slowed links. */
+export function programCells(clock: Clock): CellRunner {
+  return {
+    async run(settings, cell, init) {
+      const begun = clock.now()
+      const outcome = await runCell(clock, settings, cell, init)
+      return { outcome, wallSeconds: (clock.now() - begun) / 1000 }
+    },
+    async close() {}, // `run` ends only after its processes
+  }
+}
+
+async function runCell(clock: Clock, settings: Settings, cell: CellInit, init: CellRunInit): Promise<CellOutcome> {
+  const directory = resolve(init.directory)
+  const callers = join(directory, 'callers')
+  await rm(directory, { recursive: true, force: true })
+    .then(() => makeDirectory(callers))
+    .catch((error: unknown) => {
+      throw storageError('prepare the run in', directory, error)
+    })
+  const names = Array.from({ length: settings.peers }, (_, i) => `site-${i}`)
+  using links = new SlowLinks(createLinks(settings.links, names, random(cell.seed)), port =>
+    readFile(join(callers, String(port)), 'utf8'),
+  )
+  const ports = new Set<number>()
+  const draws = random(`${directory} ${process.pid}`)
+  while (ports.size < names.length) ports.add(await freePort(draws))
+  const places = await Promise.all(
+    [...ports].map(async (port, i): Promise<SitePlace> => {
+      const name = names[i]!
+      const addresses = { listen: [loopback(port)], announce: [loopback(await links.expose(name, port))] }
+      return { name, directory: join(directory, name), ...addresses, waitFor: names.length, callers }
+    }),
+  )
+  const failure = await runSites(clock, places, { settings, cell }, init)
+  await rm(callers, { recursive: true, force: true })
+  const { signal } = init
+  signal.throwIfAborted()
+  const logs = places.map(place => runPaths(place.directory).events)
+  const outcome = await programOutcome({ ...cell, logs, failure, signal })
+  // A script that fails before it trains would do so in every cell.
+  if (failure && !outcome.samples.at(-1)?.steps) throw new MurmurError({ code: 'TRAINER_FAILED', message: failure })
+  return outcome
+}
+
+/** Starts the first site, and the others once it invites them. Returns the first failure, which ends them all. */
+async function runSites(
+  clock: Clock,
+  places: readonly SitePlace[],
+  { settings, cell }: { settings: Settings; cell: CellInit },
+  { signal, onProgress }: CellRunInit,
+): Promise<string | undefined> {
+  const failed = new AbortController()
+  const over = AbortSignal.any([signal, failed.signal])
+  setMaxListeners(0, over)
+  let ended = 0
+  const start = async (place: SitePlace, invitation?: string): Promise<void> => {
+    const own = {
+      MURMUR_SITE: String(places.indexOf(place)),
+      MURMUR_INVITATION: invitation,
+      MURMUR_EXPERIMENT: JSON.stringify(place),
+    }
+    const log = `${place.directory}.log`
+    const why = await runSite(settings.program!, { env: { ...environmentOf(settings, cell), ...own }, log }, over)
+    const hasJoined = (await latestStep(place)) !== undefined
+    if (why || !hasJoined)
+      failed.abort(`${place.name} ${why ?? 'ended without calling murmur_mesh.start'} (see ${log})`)
+    else if (sites.length < places.length) failed.abort(`${place.name} ended before its first step (see ${log})`)
+    ended++
+  }
+  const [first, ...others] = places as [SitePlace, ...SitePlace[]]
+  const sites = [start(first)]
+  const deadline = clock.now() + 1000 * cell.timeLimit
+  for (let step = 0; ended < sites.length; await clock.sleep(POLL_MS)) {
+    if (clock.now() > deadline) failed.abort(`The time limit of ${cell.timeLimit} s has passed`)
+    const invitation = sites.length < places.length && (await runningPeer(runPaths(first.directory)))
+    if (invitation && !over.aborted) sites.push(...others.map(place => start(place, invitation)))
+    step = (await latestStep(first)) || step
+    onProgress(Math.min(1, step / settings.run.steps!))
+  }
+  return failed.signal.reason
+}
+
+function environmentOf(settings: Settings, { seed, samples }: CellInit): NodeJS.ProcessEnv {
+  const { peers, run, environment = {} } = settings
+  return {
+    // Sites that each take all cores would mostly measure their contention. The same in all arms, also for a site alone.
+    OMP_NUM_THREADS: '1',
+    ...process.env,
+    ...Object.fromEntries(Object.entries(environment).map(([name, value]) => [name, String(value)])),
+    MURMUR_SITES: String(peers),
+    MURMUR_SEED: String(seed),
+    MURMUR_STEPS: String(run.steps),
+    MURMUR_SETTINGS: JSON.stringify(armSettings(settings, samples)),
+  }
+}
+
+/** An arm that names no averaging has the default, not the script's. */
+function armSettings({ program, run }: Settings, samples: number): Record<string, unknown> {
+  const { steps: _, ...stated } = program!.settings
+  return { averaging: {}, evaluation: { every: Math.ceil(run.steps! / samples) }, ...stated }
+}
+
+/** 0 if the end of the site's log has no step; undefined without a log. */
+async function latestStep({ directory }: SitePlace): Promise<number | undefined> {
+  await using file = await open(runPaths(directory).events).catch(() => undefined)
+  if (!file) return undefined
+  const position = Math.max(0, (await file.stat()).size - LOG_TAIL)
+  const { buffer, bytesRead } = await file.read({ buffer: Buffer.alloc(LOG_TAIL), position })
+  const events = buffer
+    .toString('utf8', 0, bytesRead)
+    .split('\n')
+    .map(line => parseEvent(line))
+  return events.findLast(event => event?.type === 'step')?.step ?? 0
+}
+
+const loopback = (port: number): string => `/ip4/127.0.0.1/tcp/${port}`

@@ -1,0 +1,94 @@
+import { MurmurError } from '../../core/errors.ts'
+import type { CellSample } from '../cell-record.ts'
+import { type CellOutcome, judgeTarget } from '../cells/outcome.ts'
+import { eventsOf, readSwarmHistory } from './swarm-history.ts'
+
+export interface ProgramOutcomeInit {
+  /** The event log of each site. */
+  logs: readonly string[]
+  samples: number
+  target?: number | undefined
+  /** Why the cell ended early, in one line. */
+  failure?: string | undefined
+  signal: AbortSignal
+}
+
+interface SiteHistory {
+  /** `tokens` is the site's total so far. Times in milliseconds since the first site began to train. */
+  steps: { ms: number; tokens: number }[]
+  losses: { ms: number; loss: number }[]
+  hasDiverged: boolean
+}
+
+/**
+ * The outcome of a user's own script, from the validation losses that its sites reported. Samples are spread evenly over the steps of
+ * all sites, and the last one follows the final mean.
+ * @throws MurmurError `USAGE` if the script reports no validation loss; `STORAGE_FAILED`
+ */
+export async function programOutcome(init: ProgramOutcomeInit): Promise<CellOutcome> {
+  const { logs, target, signal } = init
+  const history = await readSwarmHistory(logs, 1, signal)
+  const sites = await Promise.all(logs.map(log => readSite(log, history.began, signal)))
+  const failure =
+    init.failure ?? (sites.some(site => site.hasDiverged) ? 'a validation loss was not finite' : undefined)
+  const evaluating = sites.filter(({ losses }) => losses.length > 0)
+  if (evaluating.length === 0 && !failure) {
+    const message =
+      'No site reported a validation loss: pass `evaluate`, a function that returns it, to murmur_mesh.start'
+    throw new MurmurError({ code: 'USAGE', message })
+  }
+  const { steps } = history
+  const end = Math.max(steps.at(-1) ?? 0, ...evaluating.map(({ losses }) => losses.at(-1)!.ms))
+  const times = Array.from(
+    { length: init.samples },
+    (_, i) => steps[Math.floor((i * steps.length) / init.samples) - 1] ?? 0,
+  )
+  const samples = (evaluating.length > 0 ? [...new Set([...times, end])] : []).map((ms): CellSample => {
+    const losses = evaluating.map(site => lossAt(site, ms))
+    const made = steps.findLastIndex(at => at <= ms) + 1
+    const tokens = sum(sites.map(site => site.steps.findLast(step => step.ms <= ms)?.tokens ?? 0))
+    return {
+      steps: made / sites.length,
+      tokens: tokens || made, // a script need not count tokens
+      time: ms / 1000,
+      bytes: history.bytesUntil(ms),
+      lossMean: sum(losses) / losses.length,
+      lossOfPeersMean: sum(losses) / losses.length,
+      lossOfWorstPeer: Math.max(...losses),
+      consensusDistance: Number.NaN,
+      relativeConsensusDistance: Number.NaN,
+    }
+  })
+  const judged = judgeTarget(samples, target)
+  const bytes = history.bytesUntil(Infinity)
+  return {
+    ...(failure ? { status: 'failed', reason: failure } : { status: judged.status }),
+    samples,
+    summary: {
+      ...history.ledger.summary(history.upMs, bytes),
+      bytesPerToken: bytes / (samples.at(-1)?.tokens || 1),
+      ...judged.summary,
+    },
+  }
+}
+
+async function readSite(log: string, began: number, signal: AbortSignal): Promise<SiteHistory> {
+  const site: SiteHistory = { steps: [], losses: [], hasDiverged: false }
+  for await (const event of eventsOf(log, signal)) {
+    const ms = Math.max(0, event.time - began)
+    if (event.type === 'step') site.steps.push({ ms, tokens: event.tokens })
+    if (event.type === 'evaluation') site.losses.push({ ms, loss: event.loss })
+    if (event.type === 'warning' && event.reason === 'evaluation-failed') site.hasDiverged = true
+  }
+  return site
+}
+
+/** Sites evaluate at different times. */
+function lossAt({ losses }: SiteHistory, ms: number): number {
+  const index = losses.findLastIndex(each => each.ms <= ms)
+  const [before, after] = [losses[index], losses[index + 1]]
+  if (!before || !after) return (before ?? after)!.loss
+  return before.loss + ((after.loss - before.loss) * (ms - before.ms)) / (after.ms - before.ms)
+}
+
+const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0)
