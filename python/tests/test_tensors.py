@@ -39,8 +39,13 @@ def test_compiled_modules_keep_their_names():
     assert names(torch.compile(model, backend="eager")) == names(network())
 
 
-@pytest.mark.parametrize("devices", [{"cpu"}, set()], ids=["direct", "host copy"])
-def test_any_range_is_read_and_changed_like_a_flat_vector(monkeypatch, devices):
+@pytest.mark.parametrize(
+    ("devices", "queued"),
+    [({"cpu"}, set()), ({"cpu"}, {"cpu"}), (set(), set())],
+    ids=["direct", "gathered", "host copy"],
+)
+def test_any_range_is_read_and_changed_like_a_flat_vector(monkeypatch, devices, queued):
+    monkeypatch.setattr(_parameters, "QUEUED_DEVICES", queued)
     monkeypatch.setattr(_parameters, "PIECE_VALUES", 40)
     monkeypatch.setattr(_parameters, "THREAD_SAFE_DEVICES", devices)
     model = nn.Sequential(nn.Conv2d(2, 5, 3), nn.Linear(7, 11)).to(memory_format=torch.channels_last)

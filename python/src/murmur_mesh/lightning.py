@@ -1,0 +1,90 @@
+"""Connects Lightning's `Trainer` to a swarm."""
+
+import math
+import sys
+from collections.abc import Mapping
+from contextlib import ExitStack
+from typing import TYPE_CHECKING, Any
+
+from typing_extensions import Unpack
+
+from ._errors import warn
+from ._joining import Joining, advance
+from ._swarm import Options, Swarm
+
+# The two distributions have classes of their own, and each refuses the other's.
+if not TYPE_CHECKING and "pytorch_lightning" in sys.modules and "lightning" not in sys.modules:
+    import pytorch_lightning as pl
+else:
+    import lightning.pytorch as pl
+
+
+class MurmurCallback(pl.Callback):
+    """Joins the run of an invitation, or starts one. After `fit()`, model and last checkpoint hold the final mean."""
+
+    def __init__(
+        self, invitation: str | None = None, *, settings: Mapping[str, object] | None = None, **options: Unpack[Options]
+    ) -> None:
+        self.swarm: Swarm | None = None
+        """Set when training begins."""
+        self._joining = Joining(invitation, settings, options)
+        self._resources = ExitStack()
+        self._is_open = self._stops_early = False
+        self._restored = 0
+        self._total = math.inf
+
+    def state_dict(self) -> dict[str, Any]:
+        # With several optimizers, Lightning's own count is a multiple of it.
+        return {"steps": self.swarm.steps if self.swarm else self._restored}
+
+    def load_state_dict(self, state_dict: dict[str, Any]) -> None:
+        self._restored = state_dict["steps"]
+
+    def on_train_start(self, trainer: pl.Trainer, module: pl.LightningModule) -> None:
+        done = self._restored or trainer.global_step
+        self._total = total if (total := trainer.estimated_stepping_batches) > 0 else math.inf
+        if trainer.max_steps > 0:
+            self._total = min(self._total, math.ceil(trainer.max_steps / len(trainer.optimizers)))
+        defaults: Options = {"step": done or None}
+        self.swarm = self._resources.enter_context(self._joining.open(module, trainer.optimizers, defaults))
+        self._is_open = True
+        skipped = min(self.swarm.steps, self._total) - done
+        epoch = -(-min(trainer.num_training_batches, sys.maxsize) // trainer.accumulate_grad_batches)
+        for config in trainer.lr_scheduler_configs:
+            advance(config.scheduler, int(skipped // (config.frequency * (1 if config.interval == "step" else epoch))))
+        self._stops_early = skipped > 0
+
+    def on_train_batch_end(
+        self, trainer: pl.Trainer, module: pl.LightningModule, outputs: Any, batch: Any, batch_idx: int
+    ) -> None:
+        if not (self.swarm and self._is_open):
+            return
+        loss = outputs.get("loss") if isinstance(outputs, Mapping) else outputs
+        self.swarm.step(math.nan if loss is None else float(loss) * trainer.accumulate_grad_batches)
+        # Lightning does not know of the steps that a resumed or late site has skipped.
+        is_due = self._stops_early and self.swarm.steps >= self._total
+        is_last_batch = (
+            batch_idx + 1 == trainer.num_training_batches and trainer.current_epoch + 1 == trainer.max_epochs
+        )
+        if is_due or is_last_batch or 0 < trainer.max_steps <= trainer.global_step:
+            self._close()  # before the last validation and checkpoint
+            trainer.should_stop |= is_due
+
+    def on_train_end(self, trainer: pl.Trainer, module: pl.LightningModule) -> None:
+        self._close()
+        for saver in trainer.checkpoint_callbacks:
+            if not isinstance(saver, pl.callbacks.ModelCheckpoint):
+                continue
+            if saver.monitor:
+                warn('ckpt_path="best" is this site\'s own choice and may lack the final mean, which the model holds')
+            # After an early stop, these were written before the mean was taken.
+            for path in filter(None, [saver.last_model_path, None if saver.monitor else saver.best_model_path]):
+                trainer.save_checkpoint(path, weights_only=saver.save_weights_only)
+
+    def on_exception(self, trainer: pl.Trainer, module: pl.LightningModule, exception: BaseException) -> None:
+        self._is_open = False
+        self._resources.__exit__(type(exception), exception, None)
+
+    def _close(self) -> None:
+        self._is_open = False
+        self._resources.close()

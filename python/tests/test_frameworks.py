@@ -1,0 +1,94 @@
+"""The last checkpoint and the schedule under transformers' Trainer and under Lightning."""
+
+from concurrent.futures import ThreadPoolExecutor
+
+import lightning
+import pytest
+import torch
+from safetensors.torch import load_file
+from support import LOCAL, PATIENT, events, shift
+from transformers import Trainer, TrainerCallback, TrainingArguments
+
+import murmur_mesh
+import murmur_mesh.lightning
+
+DATA = [{"inputs": torch.ones(2), "labels": torch.ones(1)}] * 32  # four batches
+STEPS, RATE = 8, 0.01
+
+
+class Model(lightning.LightningModule):
+    def __init__(self, interrupted_after=None):
+        super().__init__()
+        torch.manual_seed(0)
+        self.layer = torch.nn.Linear(2, 1)
+        self.batches, self.interrupted_after = 0, interrupted_after
+
+    def forward(self, inputs, labels):
+        if self.batches == self.interrupted_after:
+            raise InterruptedError
+        self.batches += self.training
+        return {"loss": (self.layer(inputs) - labels).square().mean()}
+
+    def training_step(self, batch):
+        return self(**batch)
+
+    def configure_optimizers(self):
+        optimizer = torch.optim.Adam(self.parameters(), RATE)
+        return [optimizer], [
+            {"scheduler": torch.optim.lr_scheduler.LinearLR(optimizer, 1, 0, STEPS), "interval": "step"}
+        ]
+
+
+def with_trainer(model, *invitation, stops_early=False, **options):
+    class Stop(TrainerCallback):
+        def on_evaluate(self, args, state, control, **_):
+            control.should_training_stop |= stops_early and state.global_step == 6
+
+    best = {"load_best_model_at_end": True, "greater_is_better": True, "eval_strategy": "steps", "eval_steps": 2}
+    args = TrainingArguments(
+        "out", max_steps=STEPS, save_steps=2, learning_rate=RATE, use_cpu=True, report_to="none", **best
+    )
+    callback = murmur_mesh.MurmurCallback(*invitation, **options)
+    trainer = Trainer(model, args, train_dataset=DATA, eval_dataset=DATA, callbacks=[callback, Stop()])
+    try:
+        with pytest.warns(murmur_mesh.MurmurWarning, match="load_best_model_at_end"):
+            trainer.train()
+    finally:
+        callback._abandon()  # as the end of the process does
+    return load_file(f"out/checkpoint-{trainer.state.global_step}/model.safetensors")
+
+
+def with_lightning(model, *invitation, stops_early=False, **options):
+    stop = lightning.pytorch.callbacks.LambdaCallback(on_train_epoch_end=lambda t, _: setattr(t, "should_stop", True))
+    callbacks = [murmur_mesh.lightning.MurmurCallback(*invitation, **options), *[stop] * stops_early]
+    trainer = lightning.Trainer(max_epochs=2, accelerator="cpu", logger=False, callbacks=callbacks)
+    trainer.fit(model, torch.utils.data.DataLoader(DATA, 8))
+    return torch.load(trainer.checkpoint_callback.best_model_path)["state_dict"]
+
+
+@pytest.mark.parametrize(("fit", "stops_early"), [(with_trainer, False), (with_trainer, True), (with_lightning, True)])
+def test_the_last_checkpoint_is_the_final_mean(fit, stops_early):
+    model, partner = Model(), Model()
+    swarm = murmur_mesh.start(
+        partner, None, settings=PATIENT | {"averaging.every": 1000}, wait_for=2, wait_timeout="60s", **LOCAL
+    )
+
+    def take_part():
+        with swarm:
+            swarm.step(1.0)
+            shift(partner, -0.05)
+
+    with ThreadPoolExecutor() as pool:
+        pool.submit(take_part)
+        saved = fit(model, swarm.invitation, stops_early=stops_early, **LOCAL)
+    torch.testing.assert_close(saved, partner.state_dict())
+    torch.testing.assert_close(saved, model.state_dict())
+
+
+@pytest.mark.parametrize("fit", [with_trainer, with_lightning])
+def test_the_schedule_goes_on_after_an_interruption(fit):
+    with pytest.raises(InterruptedError):
+        fit(Model(interrupted_after=5), directory="run", **LOCAL)
+    fit(Model(), directory="run", **LOCAL)
+    rates = [event["learningRate"] for event in events("run", "step")]
+    assert rates == pytest.approx([RATE * (1 - step / STEPS) for step in range(1, STEPS + 1)])

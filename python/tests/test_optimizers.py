@@ -1,0 +1,72 @@
+import os
+import signal
+import time
+from contextlib import closing
+
+import pytest
+import torch
+from opacus import GradSampleModule
+from opacus.optimizers import DPOptimizer
+from support import HANG_SECONDS, LOCAL, events, network, shift, train_step
+
+import murmur_mesh
+from murmur_mesh._optimizer import WatchedOptimizer
+from murmur_mesh._site import Site
+
+
+def test_a_replaced_optimizer_and_updates_without_hooks_are_steps():
+    model, other = network(), network()
+    with closing(WatchedOptimizer(torch.optim.SGD(model.parameters()), model)) as watched:
+        watched.settle()
+        train_step(other, torch.optim.SGD(other.parameters()))
+        assert not watched.take_step()
+        shift(model, 0.1)  # as a replayed CUDA graph does
+        assert watched.take_step()
+        shift(model, 0.1)  # a partner's update
+        watched.settle()
+        assert not watched.take_step()
+        train_step(model, torch.optim.Adam(model.parameters(), 0.25))
+        assert watched.take_step()
+        assert watched.learning_rate == 0.25
+
+
+def test_several_optimizers_resume(tmp_path):
+    model = network()
+    first, second = ([torch.optim.Adam(model[i].parameters()) for i in (0, 3)] for _ in range(2))
+    with closing(WatchedOptimizer(first, model)) as watched:
+        for optimizer in first:
+            train_step(model, optimizer)
+        watched.save(tmp_path, 1)
+    with closing(WatchedOptimizer(second, model)) as watched:
+        watched.resume(tmp_path, 1, Site(torch.device("cpu")))
+    torch.testing.assert_close(*([each.state_dict()["state"] for each in both] for both in (first, second)))
+
+
+def test_opacus_steps_and_withholds_its_loss():
+    model = GradSampleModule(torch.nn.Linear(8, 1))
+    optimizer = DPOptimizer(
+        torch.optim.SGD(model.parameters()), noise_multiplier=1, max_grad_norm=1, expected_batch_size=4
+    )
+    with murmur_mesh.start(model, optimizer, **LOCAL) as swarm:
+        for _ in range(3):
+            swarm.step(train_step(model, optimizer))
+    assert [event["loss"] for event in events(swarm.directory, "step")] == [None] * 3
+
+
+def test_sigterm_saves():
+    model = network()
+    optimizer = torch.optim.Adam(model.parameters())
+
+    def train():
+        with murmur_mesh.start(model, optimizer, directory="run", local="3.*", **LOCAL) as swarm:
+            for _ in range(7):
+                swarm.step(train_step(model, optimizer))
+            assert callable(signal.getsignal(signal.SIGTERM))
+            os.kill(os.getpid(), signal.SIGTERM)
+            time.sleep(HANG_SECONDS)
+
+    with pytest.raises(SystemExit, match="143"):
+        train()
+    assert events("run", "checkpoint")[-1]["step"] == torch.load("run/optimizer.pt")["step"] == 7
+    assert torch.equal(torch.load("run/local.pt")["3.weight"], model[3].weight)
+    assert signal.getsignal(signal.SIGTERM) == signal.SIG_DFL
