@@ -35,6 +35,7 @@ def main() -> None:
         command = [*murmur_command(), *sys.argv[1:]]
     except FileNotFoundError as error:
         sys.exit(f"murmur: {error}")
+    os.environ.setdefault("MURMUR_PYTHON", sys.executable)  # for --backend pytorch
     if os.name != "nt":
         os.execv(command[0], command)
     # Windows cannot replace a process. Its console sends Ctrl-C to the child too, which needs time to save.
