@@ -19,7 +19,10 @@ export function writingModelArgument(name = '<model>'): Argument {
 }
 
 export function dataOption(): Option {
-  return new Option('--data <path...>', 'Data on this machine: a copy, or your own (default: what your run.yaml names)')
+  return new Option(
+    '--data <path...>',
+    'Your data: files, folders or globs (default: what you named for this run before, or in run.yaml)',
+  )
 }
 
 export function validationOption(): Option {

@@ -1,11 +1,19 @@
+import { existsSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
+import type { Fields } from '../compute/data/files/record-schema.ts'
+import { isInRunDirectory, readRunSpecification, runPaths } from '../peer/checkpoint/run-directory.ts'
+import { checkOwnData } from '../peer/joining/own-files.ts'
 import type { RunOrigin } from '../peer/model-files/own-models.ts'
-import { checkOwnData, type OwnData } from '../peer/progress/settle-run.ts'
+import { founderData } from '../peer/own-data/founder-data.ts'
+import { siteData } from '../peer/own-data/stored-data.ts'
+import type { OwnData } from '../peer/progress/settle-run.ts'
 import { identifyFiles } from '../peer/setup/identify-files.ts'
-import { dataFiles } from '../peer/specification/data-files.ts'
+import { bringsOwnData, dataFiles } from '../peer/specification/data-files.ts'
+import { divisionOf } from '../peer/specification/division.ts'
 import { loadSpecification } from '../peer/specification/load.ts'
 import { locateFiles } from '../peer/specification/locate-files.ts'
+import { runId } from '../peer/specification/run-id.ts'
 import { isSettled, type RunSpecification } from '../peer/specification/schema.ts'
 import type { CommandContext } from './command.ts'
 import { fetchModels } from './fetch-models.ts'
@@ -18,22 +26,42 @@ import { overridesOf, type SettingOptions } from './setting-options.ts'
 export async function prepareRun(
   context: CommandContext,
   given: RunSpecification,
-  origin: RunOrigin,
+  origin: RunOrigin & { directory: string },
   options: OwnData,
 ): Promise<{ identified: RunSpecification; files: OwnData }> {
   const located = locateFiles(given, { ...origin, data: options.data }, context.output)
-  const files = {
-    data: isDeepStrictEqual(dataFiles(located), dataFiles(given)) ? options.data : dataFiles(located),
-    validation: options.validation,
-    tokenizerFolder: tokenizerFile(located) === tokenizerFile(given) ? undefined : dirname(origin.path!),
-  }
-  await checkOwnData(given, files)
+  const files = await ownFiles(context, given, { ...origin, located }, options)
   const fetched = await fetchModels(context, given, { ...origin, located })
   if (isSettled(fetched)) return { identified: fetched, files }
   const identified = await showTokenising(context.output, onProgress =>
     identifyFiles(fetched, files.tokenizerFolder ?? '.', context.signal, { ...files, onProgress }),
   )
   return { identified, files }
+}
+
+async function ownFiles(
+  { output }: CommandContext,
+  given: RunSpecification,
+  { path = '', directory, located }: RunOrigin & { directory: string; located: RunSpecification },
+  options: OwnData,
+): Promise<OwnData & { isStored: boolean }> {
+  const home = runPaths(dirname(path))
+  const stored = path && isInRunDirectory(path) ? await readRunSpecification(home) : undefined
+  const isStored = stored !== undefined && runId({ ...stored, parent: given.parent }) === runId(given)
+  const named = {
+    data: isDeepStrictEqual(dataFiles(located), dataFiles(given)) ? options.data : dataFiles(located),
+    validation: options.validation,
+  }
+  const asked = stored && bringsOwnData(given) ? await siteData(home.root, stored, named) : named
+  const { data, validation, reading } = (await founderData(given, { ...asked, directory, isStored })).own
+  const isRemembered = data && !named.data && !isDeepStrictEqual(data, dataFiles(given))
+  if (isRemembered) output.line(`Reading ${data.join(', ')}, as at the last start of this run`)
+  const fields = stored || reading?.reader ? undefined : fieldsOf(given)
+  // A node that hosts a later stage or slice need not have the files of run.yaml.
+  if (named.data || (fields && !divisionOf(given))) await checkOwnData(given, { data, validation, reading }, fields)
+  const isKept = stored && tokenizerFile(given) === 'tokenizer.json' && existsSync(home.tokenizer)
+  const tokenizerFolder = isKept || tokenizerFile(located) !== tokenizerFile(given) ? home.root : undefined
+  return { data, validation, reading, tokenizerFolder, isStored }
 }
 
 export type StartOptions = SettingOptions & Pick<TrainingOptions, 'directory' | 'data' | 'validation' | 'model'>
@@ -59,3 +87,5 @@ export async function prepareStart(
 
 const tokenizerFile = ({ data }: RunSpecification): string | undefined =>
   data.kind === 'text' && data.tokenizer.kind === 'file' ? data.tokenizer.file : undefined
+
+const fieldsOf = ({ data }: RunSpecification): Fields | undefined => (data.kind === 'text' ? data.fields : undefined)

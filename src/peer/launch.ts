@@ -15,20 +15,26 @@ import { type FindRunInit, type FoundRun, findRun } from './joining/find-run.ts'
 import { type Invitation, introducersOf } from './joining/invitation.ts'
 import { KnownMembers, readKnownMembers } from './joining/known-members.ts'
 import { type JoinerNeeds, joinerNeeds } from './joining/needs.ts'
-import { requireOwnFiles } from './joining/own-files.ts'
+import { checkOwnData, requireOwnFiles } from './joining/own-files.ts'
 import { openRunKey, readRevocations, shownTicket } from './joining/run-key.ts'
 import { allowCopies } from './model-files/allowed-copies.ts'
-import { checkOwnData } from './progress/settle-run.ts'
+import { writeDataRecord } from './own-data/data-record.ts'
+import { type FounderInit, founderData } from './own-data/founder-data.ts'
+import { sharedSpecification } from './own-data/shared-specification.ts'
+import type { SiteData } from './own-data/site-data.ts'
+import { siteData } from './own-data/stored-data.ts'
 import { type RunPeerInit, type RunRole, runPeer } from './run-peer.ts'
 import { type FirstWeights, openFirstWeights } from './setup/first-weights.ts'
 import { identifyFiles } from './setup/identify-files.ts'
 import { identifyRouter, keepRouter } from './setup/run-router.ts'
+import { keepTokenizer } from './setup/run-tokenizer.ts'
 import { dataFiles } from './specification/data-files.ts'
 import { frozenModels } from './specification/frozen-models.ts'
+import { withModelFile } from './specification/model-file.ts'
 import { runId } from './specification/run-id.ts'
 import type { RunSpecification } from './specification/schema.ts'
 
-export interface LaunchInit extends RunPeerInit, HostingInit, TransportInit {
+export interface LaunchInit extends RunPeerInit, HostingInit, TransportInit, Pick<FounderInit, 'isStored'> {
   /** The run directory; made if missing, continued if it holds the same run. */
   directory: string
   network: NetworkInit
@@ -62,7 +68,7 @@ const KNOWN_RUN_MS = 3000
  */
 export async function startPeer(given: RunSpecification, init: StartInit, signal: AbortSignal): Promise<void> {
   await using resources = new AsyncDisposableStack()
-  const { router, ...own } = await openOwnRun(given, init, resources, signal)
+  const { router, files, ...own } = await openOwnRun(given, init, resources, signal)
   const { directory, specification } = own
   const run = runId(specification)
   const key = init.public ? undefined : await openRunKey(directory.paths, init.runKey)
@@ -87,7 +93,7 @@ export async function startPeer(given: RunSpecification, init: StartInit, signal
     partition,
     ...hosting,
   }
-  await runPeer({ ...role, stream: transport.id }, { ...init, onStatus }, signal)
+  await runPeer({ ...role, stream: transport.id }, { ...init, ...files, onStatus }, signal)
 }
 
 /**
@@ -121,12 +127,14 @@ export async function joinPeer(invitation: Invitation, init: JoinInit, signal: A
   const onStatus = await followMembers({ directory, transport }, init, resources, signal)
   const { introducer, specification } = await runOf(directory, transport, invitation, init, signal)
   init.onFound?.({ run: runId(specification), name: specification.name, ...(await joinerNeeds(specification)) })
-  const hasText = init.data !== undefined || dataFiles(specification).length === 0
+  const files = await siteData(directory.paths.root, specification, init)
+  const hasText = files.data !== undefined || dataFiles(specification).length === 0
   const place = { specification, directory, transport }
   const shared = await choosePart({ ...place, isFirst: false, hasText }, init, signal)
-  if (!shared?.part) requireOwnFiles(specification, init)
-  await checkOwnData(specification, init)
+  if (!shared?.part) requireOwnFiles(specification, { ...init, ...files })
+  await checkOwnData(specification, files, init.reading?.fields)
   await directory.claim(specification)
+  await writeDataRecord(directory.paths.root, { ...files, run: runId(specification) })
   await joinMachine(resources)
   const { partition } = init
   const fetch = (file: 'tokenizer' | 'router') => fileOf(transport, introducer, file, signal)
@@ -148,7 +156,7 @@ export async function joinPeer(invitation: Invitation, init: JoinInit, signal: A
   }
   await runPeer(
     { ...role, invitedAt: invitation.address, stream: transport.id },
-    { ...init, onStatus },
+    { ...init, ...files, onStatus },
     AbortSignal.any([signal, exclusion.signal]),
   )
   exclusion.signal.throwIfAborted() // alone, it would go on as if nothing had happened
@@ -200,7 +208,7 @@ export async function trainAlone(
   signal: AbortSignal,
 ): Promise<void> {
   await using resources = new AsyncDisposableStack()
-  const { router, ...own } = await openOwnRun(given, init, resources, signal)
+  const { router, files, ...own } = await openOwnRun(given, init, resources, signal)
   const hosting = await openHosting({ ...own, router }, init, signal)
   const transport = memoryNetwork().transport('alone')
   await transport.start()
@@ -208,37 +216,51 @@ export async function trainAlone(
   // Some models round differently with another number of threads: it stays the same, so that the run can be repeated.
   const compute = { ...init.compute, threads: init.compute.threads ?? (await threadShare()) }
   const partition = init.partition ?? 0
-  await runPeer({ ...own, transport, partition, ...hosting, alone: true }, { ...init, compute }, signal)
+  await runPeer({ ...own, transport, partition, ...hosting, alone: true }, { ...init, ...files, compute }, signal)
 }
 
 type OwnRun = Pick<
   RunRole,
   'specification' | 'directory' | 'continues' | 'continuedBy' | 'tokenizerSource' | 'weights'
-> & { router: Uint8Array | undefined }
+> & { router: Uint8Array | undefined; files: SiteData }
 
 /** The run of this user's own specification, in its directory. */
 async function openOwnRun(
   given: RunSpecification,
-  init: Pick<LaunchInit, 'directory' | 'weights' | 'data' | 'validation' | 'tokenizerFolder'>,
+  init: FounderInit & Pick<LaunchInit, 'weights' | 'tokenizerFolder'>,
   resources: AsyncDisposableStack,
   signal: AbortSignal,
 ): Promise<OwnRun> {
   const here = init.tokenizerFolder ?? process.cwd()
-  const place = { paths: runPaths(init.directory), data: init.data }
-  const { specification: asked, router } = await identifyRouter(
-    await identifyFiles(given, here, signal, init),
+  const { own, named, history } = await founderData(given, init)
+  const files = { ...own, model: own.model ?? withModelFile(given, undefined, '.').model }
+  const place = { paths: runPaths(init.directory), data: files.data }
+  const { specification: local, router } = await identifyRouter(
+    await identifyFiles(given, here, signal, { ...init, ...files }),
     place,
     signal,
   )
   // Checked before anything is written.
-  const weights = typeof init.weights === 'string' ? await openFirstWeights(init.weights, asked) : init.weights
+  const weights = typeof init.weights === 'string' ? await openFirstWeights(init.weights, local) : init.weights
+  const asked = await sharedSpecification(local, files, history)
   const { specification, directory: path, continues, continuedBy } = await placeRun(init.directory, asked)
   const directory = await openDirectory(path, resources)
   await directory.claim(specification)
+  await writeDataRecord(directory.paths.root, { ...files, named, run: runId(specification) })
+  await keepTokenizer(directory.paths, local, { directory: here })
   await joinMachine(resources)
   if (router) await keepRouter(directory.paths, specification, async () => router)
   for (const { file } of frozenModels(specification)) await allowCopies(directory.paths, file.sha256)
-  return { specification, directory, continues, continuedBy, tokenizerSource: { directory: here }, weights, router }
+  return {
+    specification,
+    directory,
+    continues,
+    continuedBy,
+    tokenizerSource: { directory: here },
+    weights,
+    router,
+    files,
+  }
 }
 
 async function fileOf(

@@ -42,7 +42,7 @@ test.serial('a custom model: every peer needs the same file', async t => {
   await writeFile(join(theirs, 'my-model.ts'), module)
   const withoutData = await join_('b').ended
   t.is(withoutData.code, 11, withoutData.err)
-  t.like(withoutData.last.error, { code: 'CORPUS_MISSING', details: { paths: files } })
+  t.like(withoutData.last.error, { code: 'CORPUS_MISSING', details: { paths: ['own:images'] } })
   const withoutModel = await join_('b', '--data', ...files).ended
   t.is(withoutModel.code, 14, withoutModel.err)
   t.like(withoutModel.last.error, { code: 'MODEL_MISSING', details: { path: './my-model.ts' } })

@@ -35,7 +35,7 @@ test.serial('a CNN learns the class folders of --data', async t => {
   t.regex(stdout, /"accuracy":1[,}]/)
 })
 
-test.serial('files beside run.yaml are found, and the run names them as they are written', async t => {
+test.serial('files beside run.yaml are found, and the run does not say where', async t => {
   const folder = folderWith({
     'own.yaml':
       'model: {layers: 1, width: 16, heads: 2, context: 8}\nepochs: 0.01\ndata: {paths: mine/, partitions: 1, tokenizer: {file: t.json}}',
@@ -45,9 +45,9 @@ test.serial('files beside run.yaml are found, and the run names them as they are
   })
   cpSync(await tinyModelFolder(t), join(folder, 'models/tiny'), { recursive: true })
   const own = await train(join(folder, 'own.yaml'))
-  t.like(own.stored?.data, { paths: ['mine/'], tokenizer: { file: 't.json' } })
+  t.like(own.stored?.data, { paths: ['own:documents'], tokenizer: { file: 't.json' } })
   t.true(own.stderr.includes(`Reading mine/ from ${join(folder, 'mine')}`))
-  t.is((await train(join(folder, 'tuned.yaml'))).stored?.base?.file, 'models/tiny')
+  t.is((await train(join(folder, 'tuned.yaml'))).stored?.base?.file, 'tiny')
 })
 
 test.serial('a child that is interrupted without a signal writes a checkpoint', async t => {

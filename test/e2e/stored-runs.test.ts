@@ -47,7 +47,7 @@ function background(t: ExecutionContext, ...args: string[]): RunningCommand {
   return command
 }
 
-for (const release of ['46fdce2', '54f69a79']) {
+for (const release of ['46fdce2', '54f69a79', 'd400c9fe']) {
   test.serial(`a run of ${release} is inspected, generates, evaluates, exports and serves`, async t => {
     await enter(t, release)
     const expected = await text('expected.txt')
@@ -128,3 +128,25 @@ test.serial('a private run of 54f69a79 keeps its ticket, its audit log and its s
   t.is(await text('private/privacy.json'), ledger)
   await t.notThrowsAsync(murmur('audit', 'verify', 'private'))
 })
+
+test.serial('a run of 54f69a79 that took a CSV file for raw text resumes so, under its id', async t => {
+  await enter(t, '54f69a79')
+  const run = await storedId('table')
+  for (const more of [[], [], ['--steps', '5']]) {
+    const printed = await objects('train', 'table.yaml', '-d', 'table', ...more, ...CPU)
+    t.like(printed[0], more.length > 0 ? { continues: { run } } : { run })
+    t.regex(JSON.stringify(printed), /text: 1 document, 1082 bytes/)
+  }
+})
+
+for (const [run, loss] of Object.entries({ lora: 1.24394, prompt: 5.54113 })) {
+  test.serial(`${run} of d400c9fe generates, evaluates and resumes as it did, with its validation set`, async t => {
+    await enter(t, 'd400c9fe')
+    const generated = await murmur('generate', run, ...GREEDY, '--prompt', 'Which shelf', '--tokens', '12')
+    t.is(generated, await text(`${run}.expected.txt`))
+    const validated = (await text(`${run}/events.jsonl`)).split('\n').findLast(line => line.includes('"evaluation"'))!
+    t.like(await objects('train', `${run}.yaml`, '-d', run, ...CPU), [{ run: await storedId(run) }])
+    for (const [expected, ...data] of [[JSON.parse(validated).loss], [loss, '--data', 'chats.jsonl']])
+      t.true(Math.abs(Number((await objects('evaluate', run, ...data, ...CPU))[0]?.validationLoss) - expected) < 1e-3)
+  })
+}

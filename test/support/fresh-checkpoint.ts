@@ -1,9 +1,12 @@
+import { dirname } from 'node:path'
 import { byteTokenizer } from '../../src/compute/data/byte-tokenizer.ts'
 import { createModel } from '../../src/compute/models/registry.ts'
 import { layoutParameters } from '../../src/core/layout.ts'
 import { sharedFloats } from '../../src/core/parameters.ts'
 import { random } from '../../src/core/random.ts'
 import { writeCheckpoint } from '../../src/peer/checkpoint/checkpoint.ts'
+import { writeDataRecord } from '../../src/peer/own-data/data-record.ts'
+import { dataFiles } from '../../src/peer/specification/data-files.ts'
 
 import { canonicalSpecification, runId } from '../../src/peer/specification/run-id.ts'
 import type { RunSpecification } from '../../src/peer/specification/schema.ts'
@@ -33,5 +36,7 @@ export async function freshCheckpoint(directory: string, specification: RunSpeci
     },
     { keep: 2 },
   )
+  const files = dataFiles(specification)
+  if (files.length > 0) await writeDataRecord(dirname(directory), { run: runId(specification), data: files })
   return written.path
 }

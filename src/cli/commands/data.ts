@@ -49,8 +49,12 @@ async function data(context: CommandContext, options: DataOptions, paths: string
     signal,
   )
   const hasModel = options.run !== undefined || overrides.some(({ key }) => !key.startsWith('data'))
+  const { isInRunDirectory } = await import('../../peer/checkpoint/run-directory.ts')
+  const isOwn =
+    !(options.run && isInRunDirectory(options.run)) || overrides.some(({ key }) => key.startsWith('data.fields'))
+  const ownFields = isOwn && given.data.kind === 'text' ? given.data.fields : undefined
   const report = await showTokenising(output, onProgress =>
-    reportData(specification, { data: paths, show: options.show, hasModel, signal, onProgress }),
+    reportData(specification, { data: paths, show: options.show, hasModel, ownFields, signal, onProgress }),
   )
   output.result(report, () => dataText(report, output.paint))
 }

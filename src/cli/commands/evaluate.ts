@@ -1,9 +1,6 @@
-import { resolve } from 'node:path'
 import type { Command } from 'commander'
 import type { ExpertData } from '../../compute/data/open-data.ts'
-import { MurmurError } from '../../core/errors.ts'
 import type { OpenedCheckpoint } from '../../peer/checkpoint/open-checkpoint.ts'
-import type { RunSpecification } from '../../peer/specification/schema.ts'
 import type { LanguageModel } from '../../pretrained/language-model.ts'
 import { integer } from '../arguments.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
@@ -50,7 +47,7 @@ async function evaluate(context: CommandContext, options: EvaluateOptions, path:
   const { openForeignModel } = await import('../../pretrained/foreign-model.ts')
   const foreign = await openForeignModel(path)
   if (!foreign) return await evaluateCheckpoint(context, options, path)
-  if (await reportExamples(context, options, await withSettings(undefined, options), async () => foreign)) return
+  if (await reportExamples(context, options, undefined, async () => foreign)) return
   const { evaluateText } = await import('../evaluate-text.ts')
   const measured = await evaluateText(foreign, { ...options, data: options.validation ?? options.data }, context.signal)
   report(context.output, { checkpoint: foreign.path, ...measured, metrics: {}, isText: true })
@@ -65,10 +62,10 @@ async function evaluateCheckpoint(context: CommandContext, options: EvaluateOpti
 
   const { allParts } = await import('../../peer/checkpoint/checkpoint-parts.ts')
   const held = await openCheckpoint(path, ({ message }) => output.warn(message))
-  const specification = await withSettings(held.specification, options)
+  const { specification } = held
   const { openLanguageModel } = await import('../../peer/language-model/open-language-model.ts')
   if (
-    await reportExamples(context, options, specification, () =>
+    await reportExamples(context, options, held, () =>
       openLanguageModel(path, { ...options, connect }, () => {}, signal),
     )
   )
@@ -76,14 +73,10 @@ async function evaluateCheckpoint(context: CommandContext, options: EvaluateOpti
   const found = await allParts({ connect }, held, options.from, signal)
   const { opened, experts } = await expertsOf(found, options.from, signal)
   const { path: checkpoint, state } = opened
+  const { evaluationData } = await import('../data/evaluation-data.ts')
   const config = await measuringConfig(
     { specification, partition: 0, stream: undefined, tokenizer: opened.tokenizer, experts },
-    {
-      data: options.data,
-      validation: options.validation,
-      model: options.model && resolve(options.model),
-      compute: computeInit(options),
-    },
+    { ...(await evaluationData(held, options)), compute: computeInit(options) },
   )
   const trainer = await showTokenising(output, onTokenising =>
     buildTrainer(
@@ -113,40 +106,20 @@ async function evaluateCheckpoint(context: CommandContext, options: EvaluateOpti
   }
 }
 
-/** A run's specification, or the default one, with what `--set` says about reading records. */
-async function withSettings(
-  run: RunSpecification | undefined,
-  { set = [] }: EvaluateOptions,
-): Promise<RunSpecification> {
-  const { parseSpecification } = await import('../../peer/specification/parse.ts')
-  const other = set.find(({ key }) => !/^data\.(fields|system)(\.|$)/.test(key))
-  if (other)
-    throw new MurmurError({
-      code: 'USAGE',
-      message: `Expected data.fields or data.system after --set, got ${other.key}`,
-    })
-  const given = parseSpecification('', { overrides: set })
-  if (run?.data.kind !== 'text' || given.data.kind !== 'text') return run ?? given
-  const { fields = run.data.fields, system = run.data.system } = given.data
-  return { ...run, data: { ...run.data, fields, system } }
-}
-
 /** @returns false if the user names no files of examples */
 async function reportExamples(
   context: CommandContext,
   options: EvaluateOptions,
-  { data: settings }: RunSpecification,
+  checkpoint: OpenedCheckpoint | undefined,
   open: () => Promise<LanguageModel & { path: string; step?: number }>,
 ): Promise<boolean> {
-  const paths = options.validation ?? options.data
-  if (!paths || settings.kind !== 'text') return false
-  const { findTextFiles } = await import('../../compute/data/text-input.ts')
-  const found = await findTextFiles({ paths, directory: process.cwd() }, settings)
-  if (found.content !== 'examples') return false
+  const { examplesToEvaluate } = await import('../data/evaluation-data.ts')
+  const examples = await examplesToEvaluate(context, checkpoint, options)
+  if (!examples) return false
   if (options.batches) context.output.warn('--batches has no effect: files of examples are measured whole')
   const { evaluateExamples } = await import('../evaluate-examples.ts')
   const model = await open()
-  const score = await evaluateExamples(context, model, { ...options, found, settings })
+  const score = await evaluateExamples(context, model, { ...options, ...examples })
   report(context.output, { ...score, checkpoint: model.path, step: model.step, isText: true })
   return true
 }

@@ -1,5 +1,6 @@
 import { join as joinPath } from 'node:path'
 import type { Command } from 'commander'
+import { placeholderContent } from '../../compute/data/own-placeholder.ts'
 import { MurmurError } from '../../core/errors.ts'
 import type { JoinInit } from '../../peer/launch.ts'
 import { openGate } from '../admission-options.ts'
@@ -10,6 +11,7 @@ import { formatBytes, formatCount } from '../format.ts'
 import { addPeerOptions, directoryOfHost, type PeerOptions, peerInit } from '../peer-options.ts'
 import { invitationFromEnvironment } from '../secrets.ts'
 import { addServeOption, type ServeOption } from '../serve-option.ts'
+import { type SettingOptions, setOption } from '../setting-options.ts'
 import { pairs } from '../table.ts'
 import { addSharedTextOption, type SharedTextOption } from '../web-option.ts'
 
@@ -36,12 +38,13 @@ export function addJoin(program: Command, run: Runner): void {
     '[invitation]',
     'What `murmur start` printed (default: MURMUR_INVITATION, or the file that MURMUR_INVITATION_FILE names)',
   )
+  command.addOption(setOption('How this site reads its own files: data.fields or data.format; repeatable'))
   addSharedTextOption(addServeOption(addDashboardOption(addEnergyOptions(addPeerOptions(command))))).action(run(join))
 }
 
 async function join(
   context: CommandContext,
-  options: PeerOptions & DashboardOption & ServeOption & SharedTextOption,
+  options: PeerOptions & DashboardOption & ServeOption & SharedTextOption & Pick<SettingOptions, 'set'>,
   argument: string | undefined,
 ): Promise<void> {
   const text = argument ?? invitationFromEnvironment()
@@ -57,6 +60,8 @@ async function join(
   const { parseInvitation } = await import('../../peer/joining/invitation.ts')
   const { joinPeer } = await import('../../peer/launch.ts')
   const { showPeer } = await import('../peer-session.ts')
+  const { readingOf } = await import('../data/reading-option.ts')
+  const reading = readingOf(['fields', 'format'], options.set)
   const invitation = parseInvitation(text)
   const onFound = (found: FoundRun) => {
     if (context.output.json) context.output.result({ type: 'needs', ...found }, () => '')
@@ -69,7 +74,7 @@ async function join(
   await showPeer(
     context,
     (hooks, webSockets) => {
-      const init = { ...peerInit(options, directory, webSockets), admission, ...hooks, onFound, onWaiting }
+      const init = { ...peerInit(options, directory, webSockets), reading, admission, ...hooks, onFound, onWaiting }
       return joinPeer(invitation, init, context.signal)
     },
     options,
@@ -78,7 +83,8 @@ async function join(
 
 /** What the user must bring and what it costs, before it starts. */
 function needsText({ run, name, data, model, models, parameters }: FoundRun): string {
-  const what = data.kind === 'text' ? `text (tokenizer ${data.tokenizer})` : 'labelled images'
+  const text = placeholderContent(data.files) === 'examples' ? 'examples with answers' : 'text'
+  const what = data.kind === 'text' ? `${text} (tokenizer ${data.tokenizer})` : 'labelled images'
   const size =
     parameters &&
     `, ${model.part ? `a ${model.part} of at most ` : ''}${formatCount(parameters.count)} parameters: ${formatBytes(parameters.fetchBytes)} to fetch`

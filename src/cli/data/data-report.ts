@@ -1,7 +1,8 @@
 import type { SkippedFile } from '../../compute/data/corpus-document.ts'
 import type { Example } from '../../compute/data/examples/encode-conversation.ts'
 import { ExampleSet } from '../../compute/data/examples/example-set.ts'
-import type { Columns } from '../../compute/data/files/record-schema.ts'
+import type { Columns, Fields } from '../../compute/data/files/record-schema.ts'
+import { requireFields } from '../../compute/data/files/survey-files.ts'
 import { openDocuments } from '../../compute/data/open-documents.ts'
 import { openText } from '../../compute/data/text-data.ts'
 import type { TextFiles, TextInput } from '../../compute/data/text-input.ts'
@@ -36,6 +37,8 @@ interface ReportInit extends OwnData {
   show: number
   /** Else the default model's context says nothing about the user's run, and no example counts as too long. */
   hasModel: boolean
+  /** `data.fields`, if this user wrote it. */
+  ownFields?: Fields | undefined
 }
 
 interface Contents {
@@ -53,6 +56,7 @@ export async function reportData(specification: RunSpecification, init: ReportIn
     throw new MurmurError({ code: 'USAGE', message: `Expected a run on text, got one on ${data.kind}` })
   const place = dataInit(await dataConfig(specification, init), 0, init)
   const { found, input } = await openText(data, place)
+  requireFields(found, init.ownFields)
   const { sizes, counts, trained, warnings, samples } =
     found.content === 'examples'
       ? await examplesOf(found, input, init.show, init.hasModel ? place.context : Infinity)

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { MurmurError } from '../../core/errors.ts'
 import { meanVector } from '../../core/vector.ts'
 import { runPaths } from '../../peer/checkpoint/run-directory.ts'
+import { sharedSpecification } from '../../peer/own-data/shared-specification.ts'
 import { dataFiles } from '../../peer/specification/data-files.ts'
 import { runId } from '../../peer/specification/run-id.ts'
 import type { RunSpecification } from '../../peer/specification/schema.ts'
@@ -50,7 +51,7 @@ export async function trainDemo(
   const failure = new AbortController()
   const signal = AbortSignal.any([context.signal, failure.signal])
   const { specification, model, directory, compare } = init
-  const run = runId(specification)
+  const run = runId(await sharedSpecification(specification))
   const specificationPath = join(directory, 'run.yaml')
   // JSON is YAML.
   await writeFile(specificationPath, storedYaml(specification))

@@ -4,6 +4,8 @@ import type { WeightFormat } from '../../compute/decoder/weight-format.ts'
 import { tensorOf } from '../../compute/models/model-memory.ts'
 import { rootMeanSquare } from '../../core/vector.ts'
 import type { OpenedLanguageModel } from '../../peer/language-model/open-language-model.ts'
+import { withReading } from '../../peer/own-data/site-data.ts'
+import { checkpointData } from '../../peer/own-data/stored-data.ts'
 import { parseSpecification } from '../../peer/specification/parse.ts'
 import type { RunSpecification } from '../../peer/specification/schema.ts'
 
@@ -36,8 +38,10 @@ export async function planTraining(
 ): Promise<RunSpecification> {
   const { weights, steps, learningRate = defaultRate(model, weights) } = init
   const run = model.run?.specification
-  const text = run?.data.kind === 'text' ? run.data : textData.settings.parse({ partitions: 1 })
-  const paths = init.data ?? text.paths
+  const own = run && (await checkpointData({ path: model.path, specification: run }, { data: init.data }))
+  const text =
+    run?.data.kind === 'text' ? withReading(run.data, own?.reading) : textData.settings.parse({ partitions: 1 })
+  const paths = init.data ?? own?.data ?? text.paths
   const { content } = await findTextFiles({ paths, directory: process.cwd() }, text)
   const context = run && 'context' in run.model ? run.model.context : Math.min(CONTEXT[content], model.model.context)
   return parseSpecification(

@@ -54,7 +54,7 @@ export async function makeFamily(
     !variants.some(({ removed, steps }) => removed === wanted.removed && steps === wanted.steps)
   const add = async (smaller: LanguageModel, variant: PlannedVariant) => {
     const whole = variant.removed === 0 ? undefined : model
-    const learned = variant.steps > 0 ? (dataOf(model, init.data).paths ?? [shippedText]) : undefined
+    const learned = variant.steps > 0 ? ((await dataOf(model, init.data)).paths ?? [shippedText]) : undefined
     put(
       variants,
       await writeVariant(smaller, variant, { ...init, source: source.sha256, text, whole, learned }, signal),

@@ -1,10 +1,12 @@
 import { readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { TokenizerConfig } from '../../compute/data/open-tokenizer.ts'
+import type { TextConfig } from '../../compute/data/text-data.ts'
 import { sha256Of } from '../../core/sha256.ts'
 import { makeDirectory } from '../../core/storage.ts'
 import type { NetworkInit } from '../../peer/connection/open-transport.ts'
 import type { OpenedLanguageModel } from '../../peer/language-model/open-language-model.ts'
+import { withReading } from '../../peer/own-data/site-data.ts'
+import { checkpointData } from '../../peer/own-data/stored-data.ts'
 import type { Variant } from '../../pretrained/variants/family-file.ts'
 import { retrainModel } from '../retrain-model.ts'
 
@@ -33,7 +35,7 @@ export async function retrainVariant(
   signal: AbortSignal,
 ): Promise<void> {
   const { name, folder, teacher, steps, threads, network, onInvitation, onProgress } = init
-  const data = dataOf(variant, init.data)
+  const data = await dataOf(variant, init.data)
   const own = join(folder, `retraining-${name}`)
   const run = sha256Of(JSON.stringify([teacher.sha256, steps, data.paths])).slice(0, 16)
   await makeDirectory(own)
@@ -63,12 +65,14 @@ async function removeFrom(folder: string, isUnwanted: (entry: string) => boolean
   await Promise.all(unwanted.map(entry => rm(join(folder, entry), { recursive: true })))
 }
 
-/** What a run says of its text; for a model from elsewhere the tokenizer is the teacher's. */
-export function dataOf(
-  { run }: OpenedLanguageModel,
+/** This site's text of a run, and how it is read; for a model from elsewhere the tokenizer is the teacher's. */
+export async function dataOf(
+  { run, path }: OpenedLanguageModel,
   paths: readonly string[] | undefined,
-): { paths: readonly string[] | undefined; tokenizer?: TokenizerConfig | undefined } {
+): Promise<Partial<TextConfig>> {
   const data = run?.specification.data
-  if (data?.kind !== 'text') return { paths }
-  return { paths: paths ?? data.paths, tokenizer: run?.tokenizer }
+  if (!run || data?.kind !== 'text') return { paths: paths && [...paths] }
+  const own = await checkpointData({ ...run, path }, { data: paths })
+  const { fields, format, reader, system } = withReading(data, own.reading)
+  return { paths: [...(own.data ?? data.paths)], fields, format, reader, system, tokenizer: run.tokenizer }
 }

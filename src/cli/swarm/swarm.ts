@@ -81,9 +81,9 @@ export class Swarm {
       const first = this.#startPeer(0, bootstrap, signal, listening.resolve)
       // The others give up when no peer of the run answers them in time, and on a busy machine a start takes long.
       first.then(() => listening.resolve(undefined), listening.reject)
-      const { ticket } = (await listening.promise) ?? {}
+      const { ticket, run = this.#init.run } = (await listening.promise) ?? {}
       const others = signal.aborted ? 0 : this.#init.peers - 1
-      const invitation = formatInvitation(bootstrap, this.#init.run, ticket)
+      const invitation = formatInvitation(bootstrap, run, ticket)
       const later = Array.from({ length: others }, (_, i) => this.#startPeer(i + 1, invitation, signal))
       return await Promise.all([first, ...later])
     } finally {

@@ -9,13 +9,14 @@ import type { Tokenizer } from './tokenizer.ts'
 export function documentSource(
   files: readonly DataFile[],
   tokenizer: Tokenizer,
-  { begins, ends }: TextFormat,
+  format: TextFormat,
   settings: ReadSettings,
 ): TokenSource {
+  const { begins, ends } = settings.reader === 1 ? { begins: [], ends: [] } : format
   const [before, after] = [Int32Array.from(begins), Int32Array.from(ends.slice(0, 1))]
   return {
     files,
-    id: JSON.stringify(['documents', tokenizer.id, begins, ends[0], settings.fields, settings.format]),
+    id: JSON.stringify(['documents', tokenizer.id, begins, ends[0], settings.fields, settings.format, settings.reader]),
     vocabulary: tokenizer.vocabulary,
     async write(file, sink) {
       const writeDocument = async (pieces: AsyncIterable<string> | Iterable<string>): Promise<void> => {

@@ -3,6 +3,7 @@ import { basename, isAbsolute, join, relative, resolve, sep } from 'node:path'
 import { MurmurError } from '../../core/errors.ts'
 import { expandHome } from '../../core/expand-home.ts'
 import type { CorpusDocument, SkippedFile } from './corpus-document.ts'
+import { requireRealPaths } from './own-placeholder.ts'
 import { packageDocuments } from './package-documents.ts'
 import { shippedTextFolder } from './shipped-files.ts'
 import { shippedText } from './shipped-text.ts'
@@ -24,6 +25,7 @@ export function findDocuments(
   onSkip: OnSkip = () => {},
 ): CorpusDocument[] {
   if (paths.length === 0) return packageDocuments()
+  requireRealPaths(paths)
   const seen = new Map<string, string>()
   const isNew = ({ path }: CorpusDocument): boolean => {
     const real = realpathSync.native(path)

@@ -3,7 +3,7 @@ import { configurable } from '../../core/settings/configurable.ts'
 import { keyDocumentation, path, settings } from '../../core/settings/setting.ts'
 import { documentData } from './document-data.ts'
 import { exampleData } from './examples/example-data.ts'
-import { fieldSettings } from './files/record-schema.ts'
+import { readSettings } from './files/read-settings.ts'
 import type { OpenData, OpenDataInit } from './open-data.ts'
 import { textTokenizer, tokenizer } from './open-tokenizer.ts'
 import { alpha, partitions, rejectAlpha, validation, withAlpha } from './peer-partition.ts'
@@ -16,16 +16,11 @@ const options = settings(
   {
     paths: z.array(path()).max(1000).default([shippedText]).register(keyDocumentation, {
       description:
-        'Files, folders and globs, relative to the folder murmur is started in. `builtin:moby-dick` ships with murmur; every peer has it. Empty: the documentation and declarations of the installed npm dependencies. Peers never send each other text: each joining peer names its own with `--data`, which does not change the run.',
+        'Files, folders and globs, relative to the folder murmur is started in. `builtin:moby-dick` ships with murmur; every peer has it. Empty: the documentation and declarations of the installed npm dependencies. Peers send each other neither text nor paths: the stored run says `own:examples` or `own:documents`, and each site names its files with `--data`.',
     }),
-    fields: fieldSettings.optional().register(keyDocumentation, {
-      description: 'Columns of records whose names are not recognised, such as `{prompt: text, completion: category}`.',
-    }),
+    ...readSettings,
     system: z.string().min(1).max(16_000).optional().register(keyDocumentation, {
       description: 'System message of every example that has none of its own.',
-    }),
-    format: z.enum(['text']).optional().register(keyDocumentation, {
-      description: '`text` reads JSON and CSV files as plain text, not as records.',
     }),
     tokenizer: tokenizer(),
     partitions: partitions(),

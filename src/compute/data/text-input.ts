@@ -4,6 +4,7 @@ import { invalidData } from './files/invalid-data.ts'
 import { type Survey, surveyFiles, surveyWarnings } from './files/survey-files.ts'
 import { findDocuments } from './find-documents.ts'
 import type { OpenDataInit } from './open-data.ts'
+import { placeholderContent } from './own-placeholder.ts'
 import type { TextFormat } from './text-format.ts'
 import type { TokenCacheInit } from './token-cache.ts'
 import type { Tokenizer } from './tokenizer.ts'
@@ -27,7 +28,7 @@ type TextPlaces = Pick<OpenDataInit, 'directory' | 'files' | 'validationPaths'> 
 /** @throws MurmurError `CORPUS_MISSING`, `DATA_INVALID` */
 export async function findTextFiles(
   { paths, files, directory, validationPaths }: TextPlaces,
-  settings: ReadSettings,
+  settings: ReadSettings & { paths?: readonly string[] },
 ): Promise<TextFiles> {
   const held = validationPaths && (await findTextFiles({ paths: validationPaths, directory }, settings))
   const passed: SkippedFile[] = []
@@ -48,8 +49,20 @@ export async function findTextFiles(
   return {
     ...survey,
     validation: held?.files,
-    warnings: [...surveyWarnings(survey, settings), ...(held?.warnings ?? [])],
+    warnings: [
+      ...new Set([
+        ...contentWarnings(survey, settings.paths),
+        ...surveyWarnings(survey, settings),
+        ...(held?.warnings ?? []),
+      ]),
+    ],
   }
+}
+
+function contentWarnings({ content }: Survey, paths: readonly string[] = []): string[] {
+  const expected = placeholderContent(paths) ?? content
+  if (expected === content) return []
+  return [`The run trains on ${expected}, but these files hold ${content}: training on them changes every site's model`]
 }
 
 const documentOf = (file: File): CorpusDocument => ({

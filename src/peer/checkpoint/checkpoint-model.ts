@@ -16,11 +16,13 @@ import { storedBase } from '../../pretrained/gguf/locate-tensors.ts'
 import type { LanguageModel } from '../../pretrained/language-model.ts'
 import { adaptedModel } from '../adapters/adapted-model.ts'
 import { keptModel } from '../model-files/kept-model.ts'
+import type { SiteData } from '../own-data/site-data.ts'
+import { checkpointData } from '../own-data/stored-data.ts'
 import { trainerConfig } from '../setup/trainer-settings.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { type OpenedCheckpoint, requireParameters } from './open-checkpoint.ts'
 
-/** Where this machine keeps what a checkpoint's model needs. @default where the specification names it */
+/** Where this machine keeps what a checkpoint's model needs. @default what its user named for the run */
 export interface ModelPlaces {
   data?: readonly string[]
   /** The file of a model that is a module. */
@@ -84,7 +86,9 @@ async function checkpointModel(opened: OpenedCheckpoint, places: ModelPlaces): P
   if (expertsOf(opened.specification.model) !== undefined)
     throw usage('Expected one expert of the model: see `onePath`')
   if (opened.specification.model.kind === 'adapter') return await adaptedModel(opened)
-  const model = await openModel(opened, places)
+  const { kind } = opened.specification.model
+  const needsFiles = kind !== 'external' && dataKindOf(kind) !== 'text'
+  const model = await openModel(opened, needsFiles ? await checkpointData(opened, places) : {})
   const layout = layoutModel(model.parameters, opened.specification.shards)
   requireParameters(opened, layout)
   const parameters = sharedFloats(layout.length)
@@ -119,7 +123,7 @@ export async function textModelOf(
 
 async function openModel(
   { specification, tokenizer }: Pick<OpenedCheckpoint, 'specification' | 'tokenizer'>,
-  places: ModelPlaces,
+  places: SiteData,
 ): Promise<Model> {
   if (dataKindOf(specification.model.kind) === 'text') {
     return await textModelOf(specification, await openTokenizer(tokenizer ?? { kind: 'bytes' }, process.cwd()))
@@ -127,7 +131,7 @@ async function openModel(
   const file = places.model === undefined ? undefined : resolve(places.model)
   const config = trainerConfig(
     { specification, tokenizer, partition: 0 },
-    { data: places.data, model: file, compute: { threads: 1 } },
+    { data: places.data, reading: places.reading, model: file, compute: { threads: 1 } },
   )
   const run = await openRun({ ...config, validationBatches: 1 })
   run.data.train.close()

@@ -55,7 +55,7 @@ function successorOf({ specification }: PlacedRun, runs: readonly PlacedRun[]): 
 }
 
 /** The run in a directory and those that continue it, in their order, and the next free directory. */
-async function runsFrom(path: string): Promise<{ runs: PlacedRun[]; next: string }> {
+export async function runsFrom(path: string): Promise<{ runs: PlacedRun[]; next: string }> {
   const runs: PlacedRun[] = []
   for (let number = 1; ; number++) {
     const directory = number === 1 ? path : `${path}-${number}`

@@ -1,8 +1,12 @@
 import { resolve } from 'node:path'
-import { shippedText } from '../../compute/data/shipped-text.ts'
+import { expectedFields, type Fields } from '../../compute/data/files/record-schema.ts'
+import { requireFields } from '../../compute/data/files/survey-files.ts'
+import { placeholderContent } from '../../compute/data/own-placeholder.ts'
+import { findTextFiles } from '../../compute/data/text-input.ts'
 import { externalModelError } from '../../compute/models/external.ts'
 import { verifyModule } from '../../compute/models/load-module.ts'
 import { MurmurError } from '../../core/errors.ts'
+import { type SiteData, withReading } from '../own-data/site-data.ts'
 import { dataFiles } from '../specification/data-files.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 
@@ -21,7 +25,7 @@ export function requireOwnFiles(
   if (files.length > 0 && data === undefined) {
     throw new MurmurError({
       code: 'CORPUS_MISSING',
-      message: `This run trains on ${specification.data.kind === 'text' ? 'text' : 'images and labels'} in files, which peers never send each other: pass yours with --data (the run names ${listed(files)})${offered(specification)}`,
+      message: missingData(specification),
       details: { paths: files.slice(0, MAX_LISTED) },
     })
   }
@@ -37,8 +41,31 @@ export function requireOwnFiles(
   verifyModule({ path: resolve(model), sha256: named.sha256 })
 }
 
-function offered({ data }: RunSpecification): string {
-  return data.kind === 'text' ? `, or --data ${shippedText} to train on the text that ships with murmur` : ''
+function missingData(specification: RunSpecification): string {
+  const { data } = specification
+  const files = dataFiles(specification)
+  const content = placeholderContent(files)
+  const what = data.kind === 'text' ? (content ?? 'text') : 'images and labels'
+  const message = `This run trains on ${what} in files, which peers never send each other: pass yours with --data`
+  if (!content) return `${message} (the run names ${listed(files)})`
+  return data.kind === 'text' && content === 'examples'
+    ? `${message}. Records need ${expectedFields(data.fields, true)}`
+    : message
+}
+
+/**
+ * Finds a wrong path, an unknown format or a misspelt column before a base is downloaded.
+ * @param fields that this user named for these files
+ * @throws MurmurError `CORPUS_MISSING`, `DATA_INVALID`
+ */
+export async function checkOwnData(
+  { base, data }: RunSpecification,
+  { data: paths, validation, reading }: SiteData,
+  fields: Fields | undefined,
+): Promise<void> {
+  if (!(base || fields) || !paths || data.kind !== 'text') return
+  const places = { paths, validationPaths: validation, directory: process.cwd() }
+  requireFields(await findTextFiles(places, withReading(data, reading)), fields)
 }
 
 const MAX_LISTED = 3

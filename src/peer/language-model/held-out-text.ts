@@ -8,6 +8,7 @@ import type { Batch } from '../../compute/engine/engine.ts'
 import { openPartition } from '../../compute/trainer/open-run.ts'
 import type { TrainerConfig } from '../../compute/trainer/trainer-config.ts'
 import { MurmurError } from '../../core/errors.ts'
+import { checkpointData } from '../own-data/stored-data.ts'
 import { trainerConfig } from '../setup/trainer-settings.ts'
 import type { OpenedLanguageModel } from './open-language-model.ts'
 
@@ -43,7 +44,7 @@ export async function heldOutText(
 ): Promise<HeldOutText> {
   const source = paths?.join(', ') ?? (model.run ? "the run's validation text" : 'Moby-Dick')
   const sequences = model.run
-    ? (await validationSet(configOf(model, paths))).map(({ tokens }) => Int32Array.from(tokens))
+    ? (await validationSet(await configOf(model, paths))).map(({ tokens }) => Int32Array.from(tokens))
     : await sequencesOf(model, { paths, length: LONGEST, count })
   return { source, sequences, tokens: sequences.reduce((sum, { length }) => sum + length - 1, 0) }
 }
@@ -58,12 +59,13 @@ export async function learnedText(
   paths: readonly string[] | undefined,
 ): Promise<Int32Array[]> {
   return model.run
-    ? await trainingText(configOf(model, paths))
+    ? await trainingText(await configOf(model, paths))
     : await sequencesOf(model, { paths, length: SHORT, from: 0.5 })
 }
 
-function configOf(model: OpenedLanguageModel, data: readonly string[] | undefined): TrainerConfig {
-  const config = trainerConfig({ ...model.run!, partition: 0 }, { data, compute: {} })
+async function configOf(model: OpenedLanguageModel, data: readonly string[] | undefined): Promise<TrainerConfig> {
+  const own = await checkpointData({ ...model.run!, path: model.path }, { data })
+  const config = trainerConfig({ ...model.run!, partition: 0 }, { ...own, compute: {} })
   return { ...config, own: { ...config.own, format: formatOfModel(model) } }
 }
 

@@ -61,7 +61,7 @@ export async function readSources(directory: string): Promise<ModelSources> {
 
 const noteOf = (cache: ModelCache, { file, sha256 }: ModelFile): string => cache.notePath('sources', [file, sha256])
 
-async function notedSource(cache: ModelCache, model: ModelFile): Promise<string> {
+export async function notedSource(cache: ModelCache, model: ModelFile): Promise<string> {
   const path = noteOf(cache, model)
   return checkTag('source', path, await readFile(path, 'utf8').catch(() => ''))
 }

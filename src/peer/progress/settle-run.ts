@@ -11,6 +11,7 @@ import { MurmurError } from '../../core/errors.ts'
 import { describeGguf } from '../../pretrained/gguf/open-gguf.ts'
 import type { DescribedModel } from '../../pretrained/load-model.ts'
 import { keptModel } from '../model-files/kept-model.ts'
+import { withReading } from '../own-data/site-data.ts'
 import { findTokenizer } from '../setup/run-tokenizer.ts'
 import { type TrainerMachine, trainerConfig } from '../setup/trainer-settings.ts'
 import { dataFiles } from '../specification/data-files.ts'
@@ -24,7 +25,7 @@ const CONTEXT = { examples: 1024, documents: 128 }
 const AUTO = { epochs: 3, leastSteps: 100, mostSteps: 2000 }
 
 /** Where the data of the peer that starts a run is. */
-export type OwnData = Pick<TrainerMachine, 'data' | 'validation'> &
+export type OwnData = Pick<TrainerMachine, 'data' | 'validation' | 'reading'> &
   TokeniseInit & { tokenizerFolder?: string | undefined }
 
 /**
@@ -62,12 +63,12 @@ async function withImageFormat(given: RunSpecification, own: OwnData): Promise<R
 /** Enough of a trainer's configuration to open the run's data, before it has a directory. No weights are read. */
 export async function dataConfig(
   specification: RunSpecification,
-  { data, validation, tokenizerFolder = '.' }: OwnData,
+  { data, validation, reading, tokenizerFolder = '.' }: OwnData,
 ): Promise<TrainerConfig> {
   const { base, teacher, data: text } = specification
   const source = teacher?.template ? teacher : base
   const described = source && (await describeGguf(await keptModel(source)))
-  const config = trainerConfig({ specification, partition: 0 }, { data, validation, compute: {} })
+  const config = trainerConfig({ specification, partition: 0 }, { data, validation, reading, compute: {} })
   const tokenizerContent =
     text.kind === 'text' && text.tokenizer.kind === 'file'
       ? await findTokenizer(text.tokenizer, { directory: tokenizerFolder }, specification)
@@ -75,7 +76,7 @@ export async function dataConfig(
   const format = described && formatOfModel(described)
   return {
     ...config,
-    model: await withContext(specification, described, data),
+    model: await withContext({ ...specification, data: withReading(text, reading) }, described, data),
     own: { ...config.own, tokenizerContent, format },
   }
 }
@@ -92,13 +93,4 @@ async function withContext(
   if (virtualTokens < longest) return { ...model, context: Math.min(CONTEXT[content], longest - virtualTokens) }
   const message = `Expected \`adapter.virtualTokens\` to be below ${longest}, the base's context, got ${virtualTokens}`
   throw new MurmurError({ code: 'SPECIFICATION_INVALID', message })
-}
-
-/** Finds a wrong path or an unknown format before a base is downloaded. @throws MurmurError `CORPUS_MISSING`, `DATA_INVALID` */
-export async function checkOwnData(
-  { base, data }: RunSpecification,
-  { data: paths, validation }: OwnData,
-): Promise<void> {
-  if (base && paths && data.kind === 'text')
-    await findTextFiles({ paths, validationPaths: validation, directory: process.cwd() }, data)
 }

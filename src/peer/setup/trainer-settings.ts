@@ -3,6 +3,7 @@ import type { TokenizerConfig } from '../../compute/data/open-tokenizer.ts'
 import type { FrozenModels } from '../../compute/models/frozen-model.ts'
 import type { PrivacyOptions } from '../../compute/privacy/privacy-settings.ts'
 import type { ComputeInit, TrainerConfig } from '../../compute/trainer/trainer-config.ts'
+import { type SiteData, withReading } from '../own-data/site-data.ts'
 import { divisionOf } from '../specification/division.ts'
 import { runFeatures } from '../specification/run-features.ts'
 import type { RunSpecification } from '../specification/schema.ts'
@@ -30,7 +31,7 @@ export interface TrainerRole {
 }
 
 /** What differs from machine to machine, and leaves the run what it is. */
-export interface TrainerMachine {
+export interface TrainerMachine extends Pick<SiteData, 'reading'> {
   /** Where the data is. @default where the specification names it */
   data?: readonly string[]
   /** Where the validation data is. @default a share of the data is held out */
@@ -52,7 +53,7 @@ export function trainerConfig(role: TrainerRole, machine: TrainerMachine): Train
     specification
   return {
     model,
-    data,
+    data: withReading(data, machine.reading),
     optimizer,
     schedule,
     batch,

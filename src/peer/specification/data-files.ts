@@ -1,3 +1,4 @@
+import { placeholderContent } from '../../compute/data/own-placeholder.ts'
 import { shippedText } from '../../compute/data/shipped-text.ts'
 import type { RunSpecification } from './schema.ts'
 
@@ -6,3 +7,7 @@ export function dataFiles({ data }: RunSpecification): readonly string[] {
   if (data.kind !== 'text') return [...new Set([data.images, data.labels ?? data.images])]
   return data.paths.every(path => path === shippedText) ? [] : data.paths
 }
+
+/** Whether the specification leaves it to each site to name its files. Runs of earlier releases name their founder's instead. */
+export const bringsOwnData = (specification: RunSpecification): boolean =>
+  placeholderContent(dataFiles(specification)) !== undefined

@@ -4,7 +4,7 @@ import { MurmurError } from '../../core/errors.ts'
 import { isMapping } from '../../core/settings/merge.ts'
 import { withoutVersion } from '../../core/stored-formats.ts'
 import { mayBeReceived, readRunSpecification, runPaths } from '../checkpoint/run-directory.ts'
-import { dataFiles } from './data-files.ts'
+import { bringsOwnData, dataFiles } from './data-files.ts'
 import { isEarlierRun } from './earlier-run.ts'
 import { withModelFile } from './model-file.ts'
 import type { Override } from './overrides.ts'
@@ -64,7 +64,7 @@ async function earlierText(text: string, path = 'run.yaml', directory?: string):
  */
 async function requireOwnPaths(path: string, specification: RunSpecification): Promise<void> {
   const files = dataFiles(specification)
-  if (files.length === 0 || !mayBeReceived(path)) return
+  if (files.length === 0 || bringsOwnData(specification) || !mayBeReceived(path)) return
   throw new MurmurError({
     code: 'CORPUS_MISSING',
     message: `${path} may come from another peer, so the files that it names are not read: pass yours with --data, or look at it and start a copy in another folder`,

@@ -21,6 +21,7 @@ import { allowsCopies } from '../../../src/peer/model-files/allowed-copies.ts'
 import { convertedFolder } from '../../../src/peer/model-files/converted-folder.ts'
 import { ModelCache } from '../../../src/peer/model-files/model-cache.ts'
 import { keepSources, readSources } from '../../../src/peer/model-files/model-sources.ts'
+import { readDataRecord } from '../../../src/peer/own-data/data-record.ts'
 import { readEvents } from '../../../src/peer/records/read-events.ts'
 import { keepRouter } from '../../../src/peer/setup/run-router.ts'
 import { parseSpecification } from '../../../src/peer/specification/parse.ts'
@@ -94,6 +95,11 @@ const cases: Record<StoredFormat, Case> = {
     read: async (_, { root }) => (await readSources(root)).base,
   },
   models: { fixture: '54f69a79/adapter/models.txt', newer: tagged, read: (_, paths) => allowsCopies(paths, BASE) },
+  'own-data': {
+    fixture: 'formats/own-data.json',
+    newer: json,
+    read: (_, { root }) => readDataRecord(root, 'a'.repeat(32)),
+  },
   privacy: { fixture: '54f69a79/private/privacy.json', newer: json, read: (_, paths) => openPrivacy(paths, undefined) },
   revocations: { fixture: 'formats/revoked.json', newer: json, read: (_, paths) => readRevocations(paths) },
   router: {

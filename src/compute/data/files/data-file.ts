@@ -15,6 +15,8 @@ export interface ReadSettings {
   fields?: Fields | undefined
   /** `text` takes JSON and CSV files for plain text, as in a corpus of source code. */
   format?: 'text' | undefined
+  /** For stored runs. 1: every file is raw text. 2: records, without splits, ratings, reasoning and exact values. */
+  reader?: number | undefined
 }
 
 export interface DataFile extends CorpusDocument {
@@ -23,6 +25,8 @@ export interface DataFile extends CorpusDocument {
   encoding?: Encoding | undefined
   /** Plain text whose start needs no decoding, so that its bytes can be read in place. */
   isVerbatim?: boolean
+  /** Taken for UTF-8 whatever it holds, with its line ends as they are. */
+  isRaw?: boolean
 }
 
 export interface DataRecord {
@@ -35,6 +39,7 @@ type OnRead = (bytes: number) => void
 
 /** Finds out from its first bytes and its name what a file holds. @throws MurmurError `CORPUS_MISSING`, `DATA_INVALID` */
 export async function sniffFile(document: CorpusDocument, settings: ReadSettings): Promise<DataFile> {
+  if (settings.reader === 1) return { ...document, format: 'text', isVerbatim: true, isRaw: true }
   const raw = await headOf(document)
   if (startsWith(raw, 'PAR1')) return { ...document, format: 'parquet' }
   const isZstd = startsWith(raw, '\x28\xb5\x2f\xfd') || startsWith(raw, '\x50\x2a\x4d\x18')
@@ -91,8 +96,10 @@ async function* readBytes(file: Omit<DataFile, 'format'>, onRead?: OnRead): Asyn
 }
 
 /** @param onRead called with the bytes of the file that have been read. @throws MurmurError `DATA_INVALID` */
-export function readText(file: DataFile, onRead?: OnRead): AsyncGenerator<string> {
-  return decodeText(readBytes(file, onRead), file.encoding ?? 'utf-8', file.path)
+export async function* readText(file: DataFile, onRead?: OnRead): AsyncGenerator<string> {
+  if (!file.isRaw) return yield* decodeText(readBytes(file, onRead), file.encoding ?? 'utf-8', file.path)
+  const decoder = new TextDecoder('utf-8', { ignoreBOM: true })
+  for await (const piece of readBytes(file, onRead)) yield decoder.decode(piece, { stream: true })
 }
 
 /** Records as they stand in the file, whatever their fields. @throws MurmurError `DATA_INVALID` */

@@ -1,5 +1,6 @@
 import * as z from 'zod'
 import { keyDocumentation } from '../../../core/settings/setting.ts'
+import { withoutEscapes } from './invalid-data.ts'
 
 const column = (description: string) =>
   z.string().min(1).max(200).optional().register(keyDocumentation, { description })
@@ -67,7 +68,10 @@ export function schemaOf(names: readonly string[], fields?: Fields): RecordSchem
 const normalised = (name: string): string => name.trim().toLowerCase().normalize()
 
 /** Completes "expected ...". */
-export function expectedFields(fields?: Fields): string {
-  if (fields) return `${Object.values(fields).join(' and ')}, which data.fields names`
-  return "text, messages, conversations, instruction and output, or prompt and completion; name others with --set 'data.fields={prompt: A, completion: B}'"
+export function expectedFields(fields?: Fields, isExample = fields !== undefined): string {
+  const named = fields
+    ? `${withoutEscapes(Object.values(fields).flat().join(' and '))}, which data.fields names, or else `
+    : ''
+  if (fields?.text) return `${named}text; name another with --set data.fields.text=A`
+  return `${named}${isExample ? '' : 'text, '}messages, conversations, instruction and output, or prompt and completion; name others with --set 'data.fields={prompt: A, completion: B}'`
 }

@@ -2,7 +2,7 @@ import { MurmurError } from '../../../core/errors.ts'
 import type { CorpusDocument, SkippedFile } from '../corpus-document.ts'
 import { type DataFile, fieldNames, type ReadSettings, readRawRecords, sniffFile, unknownFields } from './data-file.ts'
 import { invalidData, listSome, plural } from './invalid-data.ts'
-import { type RecordSchema, schemaOf } from './record-schema.ts'
+import { type Fields, type RecordSchema, schemaOf } from './record-schema.ts'
 
 export interface SurveyedFile extends DataFile {
   /** Of its first record; absent for plain text. */
@@ -83,6 +83,19 @@ async function surveyFile(document: CorpusDocument, settings: ReadSettings): Pro
     throw error
   }
   return { reason: 'no records', error: invalidData({ path }, 'has no records') }
+}
+
+/**
+ * Known formats stand in for another site's `data.fields`. A setting that fits none of its own author's files is a mistake.
+ * @throws MurmurError `DATA_INVALID`
+ */
+export function requireFields({ files }: Survey, fields: Fields | undefined): void {
+  if (!fields || files.some(({ schema }) => schema?.name === 'data.fields')) return
+  const { path, schema, ignored = [] } = files[0]!
+  const found = schema
+    ? `the fields ${listSome([...Object.values(schema.columns).flat(), ...ignored], 12)}`
+    : 'plain text'
+  throw invalidData({ path }, `found ${found}, but data.fields names ${listSome(Object.values(fields).flat(), 12)}`)
 }
 
 export const skipWarnings = (skipped: readonly SkippedFile[]): string[] =>

@@ -31,12 +31,12 @@ test('of a model in stages or slices, a joiner needs room for one of them', asyn
   }
 })
 
-test('files that the run names must come from the user, who is offered the text that ships with murmur', async t => {
+test('files that the run names must come from the user, who is not offered the text that ships with murmur', async t => {
   const specification = parseSpecification('data: {paths: [builtin:moby-dick, /etc/passwd]}')
   t.like(await joinerNeeds(specification), { data: { files: ['builtin:moby-dick', '/etc/passwd'] } })
   const error = t.throws(() => requireOwnFiles(specification, {}), { instanceOf: MurmurError })
   t.true(isErrorCode(error, 'CORPUS_MISSING'))
-  t.regex(error.message, /--data .*\/etc\/passwd.*--data builtin:moby-dick/)
+  t.regex(error.message, /--data .*\/etc\/passwd\)$/)
   t.notThrows(() => requireOwnFiles(specification, { data: ['builtin:moby-dick'] }))
 })
 

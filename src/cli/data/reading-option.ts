@@ -1,0 +1,21 @@
+import type { TextInput } from '../../compute/data/text-input.ts'
+import { MurmurError } from '../../core/errors.ts'
+import type { Override } from '../../peer/specification/overrides.ts'
+import { parseSpecification } from '../../peer/specification/parse.ts'
+
+type Reading = TextInput['settings']
+
+/**
+ * What `--set` says about reading files, in a command that cannot change the run.
+ * @param keys of `data` that the command takes
+ * @throws MurmurError `USAGE`, `SPECIFICATION_INVALID`
+ */
+export function readingOf(keys: readonly (keyof Reading)[], set: readonly Override[] = []): Reading {
+  const other = set.find(({ key }) => !keys.some(each => `${key}.`.startsWith(`data.${each}.`)))
+  if (other) {
+    const message = `Expected ${keys.map(key => `data.${key}`).join(' or ')} after --set, got ${other.key}`
+    throw new MurmurError({ code: 'USAGE', message })
+  }
+  const { data } = parseSpecification('', { overrides: set })
+  return Object.fromEntries(Object.entries(data).filter(([key]) => keys.includes(key as keyof Reading)))
+}

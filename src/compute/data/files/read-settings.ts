@@ -1,0 +1,16 @@
+import * as z from 'zod'
+import { keyDocumentation } from '../../../core/settings/setting.ts'
+import { fieldSettings } from './record-schema.ts'
+
+/** The keys of `data` that say how files are read. Each site may have its own. */
+export const readSettings = {
+  fields: fieldSettings.optional().register(keyDocumentation, {
+    description: 'Columns of records whose names are not recognised, such as `{prompt: text, completion: category}`.',
+  }),
+  format: z.enum(['text']).optional().register(keyDocumentation, {
+    description: '`text` reads JSON and CSV files as plain text, not as records.',
+  }),
+  reader: z.int().min(1).max(2).optional().register(keyDocumentation, {
+    description: 'Reads files as an earlier release did (docs/data.md#stored-runs). Its runs do so without this key.',
+  }),
+}

@@ -1,0 +1,23 @@
+import { MurmurError } from '../../core/errors.ts'
+
+export type DataContent = 'examples' | 'documents' | 'images'
+
+/**
+ * What a run's specification says in place of its founder's paths, which other members must neither learn nor read.
+ * @param round above 1 where the run continues one on other files
+ */
+export const ownPlaceholder = (content: DataContent, round = 1): string =>
+  `own:${content}${round > 1 ? `-${round}` : ''}`
+
+/** What each site has to bring; undefined for real paths. */
+export function placeholderContent([path = '']: readonly string[]): DataContent | undefined {
+  return /^own:(examples|documents|images)(-\d+)?$/.exec(path)?.[1] as DataContent | undefined
+}
+
+/** @throws MurmurError `CORPUS_MISSING` for a placeholder */
+export function requireRealPaths(paths: readonly string[]): void {
+  const content = placeholderContent(paths)
+  if (!content) return
+  const message = `Each site of this run brings its own ${content}: pass yours with --data`
+  throw new MurmurError({ code: 'CORPUS_MISSING', message, details: { paths } })
+}

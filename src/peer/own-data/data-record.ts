@@ -1,0 +1,63 @@
+import { existsSync } from 'node:fs'
+import { readFile, writeFile } from 'node:fs/promises'
+import { join, relative, resolve } from 'node:path'
+import * as z from 'zod'
+import { readSettings } from '../../compute/data/files/read-settings.ts'
+import { shippedText } from '../../compute/data/shipped-text.ts'
+import { expandHome } from '../../core/expand-home.ts'
+import { replaceFile } from '../../core/replace-file.ts'
+import { storageError } from '../../core/storage.ts'
+import { FORMAT_VERSIONS, parseStored } from '../../core/stored-formats.ts'
+import type { SiteData } from './site-data.ts'
+
+const FILE = 'own-data.json'
+
+const paths = z.array(z.string()).optional()
+const recordSchema = z.object({
+  run: z.string(),
+  directory: z.string(),
+  named: paths,
+  data: paths,
+  validation: paths,
+  model: z.string().optional(),
+  reading: z.object(readSettings).optional(),
+})
+
+/** What a run directory remembers of its user's files. */
+export interface DataRecord extends SiteData {
+  run: string
+  /** At a founder: the paths in its own settings, as written. Other ones ask for a continuation of the run. */
+  named?: readonly string[] | undefined
+}
+
+/** @throws MurmurError `STORAGE_FAILED` */
+export async function writeDataRecord(directory: string, record: DataRecord): Promise<void> {
+  const path = join(directory, FILE)
+  const stored = { version: FORMAT_VERSIONS['own-data'], directory, ...mapPaths(record, absolutePath) }
+  await replaceFile(path, temporary => writeFile(temporary, `${JSON.stringify(stored, null, 2)}\n`)).catch(error => {
+    throw storageError('write', path, error)
+  })
+}
+
+/**
+ * Undefined if it is missing or damaged, or was written for another run: files named for one run are never given to the next.
+ * @throws MurmurError `FORMAT_TOO_NEW`
+ */
+export async function readDataRecord(directory: string, run: string): Promise<DataRecord | undefined> {
+  const path = join(directory, FILE)
+  const text = await readFile(path, 'utf8').catch(() => '')
+  const { data: record } = recordSchema.safeParse(parseStored('own-data', path, text))
+  if (record?.run !== run) return undefined
+  // A project folder may have moved, with its runs and data in it.
+  return mapPaths(record, file => {
+    const moved = resolve(directory, relative(record.directory, file))
+    return !existsSync(file) && existsSync(moved) ? moved : file
+  })
+}
+
+export const absolutePath = (path: string): string => (path === shippedText ? path : resolve(expandHome(path)))
+
+function mapPaths(record: DataRecord, map: (path: string) => string): DataRecord {
+  const { run, named, data, validation, model, reading } = record
+  return { run, named, data: data?.map(map), validation: validation?.map(map), model: model && map(model), reading }
+}

@@ -1,0 +1,97 @@
+import { basename, dirname, resolve } from 'node:path'
+import { type DataContent, ownPlaceholder } from '../../compute/data/own-placeholder.ts'
+import { shippedText } from '../../compute/data/shipped-text.ts'
+import { findTextFiles } from '../../compute/data/text-input.ts'
+import { MurmurError } from '../../core/errors.ts'
+import { hasHubPrefix } from '../../pretrained/hub/hub-name.ts'
+import { hubNameOf } from '../../pretrained/locate-model.ts'
+import { ModelCache } from '../model-files/model-cache.ts'
+import { notedSource, noteSource } from '../model-files/model-sources.ts'
+import { bringsOwnData, dataFiles } from '../specification/data-files.ts'
+import { frozenModels } from '../specification/frozen-models.ts'
+import type { ModelFile } from '../specification/model-file-settings.ts'
+import type { RunSpecification } from '../specification/schema.ts'
+import { type SiteData, withReading } from './site-data.ts'
+
+/** The runs that a start may resume or continue. Their paths are known to their members, and part of their ids. */
+export interface RunHistory {
+  runs: readonly RunSpecification[]
+  /** The one that trained on the same data. */
+  sameData?: RunSpecification | undefined
+}
+
+/**
+ * A user's specification as all members get it, without the paths of this machine.
+ * @param local with the hashes of its files, by which members know them
+ */
+export async function sharedSpecification(
+  local: RunSpecification,
+  own: SiteData = {},
+  history: RunHistory = { runs: [] },
+): Promise<RunSpecification> {
+  const names = new Map(history.runs.flatMap(fileNames).map(name => [name, name]))
+  const shared = { ...local, data: await sharedData(local, own, history) }
+  for (const { key, file } of frozenModels(local)) {
+    names.set(file.file, names.get(file.file) ?? (await sharedModelName(file)))
+    Object.assign(shared, { [key]: { ...file, file: names.get(file.file) } })
+  }
+  const { data, model } = shared
+  if (data.kind === 'text' && data.tokenizer.kind === 'file') {
+    const { file } = data.tokenizer
+    const name = names.get(file) ?? (dirname(file) === '.' || hubNameOf(file) ? file : 'tokenizer.json')
+    shared.data = { ...data, tokenizer: { ...data.tokenizer, file: name } }
+  }
+  if (model.kind === 'module' && dirname(model.module) !== '.')
+    shared.model = { ...model, module: names.get(model.module) ?? basename(model.module) }
+  return shared
+}
+
+function fileNames(specification: RunSpecification): string[] {
+  const { data, model } = specification
+  return [
+    ...frozenModels(specification).map(({ file }) => file.file),
+    ...(data.kind === 'text' && data.tokenizer.kind === 'file' ? [data.tokenizer.file] : []),
+    ...(model.kind === 'module' ? [model.module] : []),
+  ]
+}
+
+/** A Hub name, or the last part of a path. The run directory later finds the model's source under that name. */
+async function sharedModelName(model: ModelFile): Promise<string> {
+  const cache = new ModelCache()
+  const source = await notedSource(cache, model)
+  if (source ? hasHubPrefix(source) : hubNameOf(model.file)) return model.file
+  const file = basename(resolve(model.file))
+  if (source) await noteSource(cache, { ...model, file, source })
+  return file
+}
+
+async function sharedData(
+  local: RunSpecification,
+  own: SiteData,
+  { runs, sameData }: RunHistory,
+): Promise<RunSpecification['data']> {
+  const { data } = local
+  const paths = own.data ?? dataFiles(local)
+  const isShipped = [...paths, ...dataFiles(local)].every(path => path === shippedText)
+  if (sameData ? !bringsOwnData(sameData) : isShipped) return data
+  const round = 1 + new Set(runs.filter(bringsOwnData).flatMap(dataFiles)).size
+  const name = sameData ? dataFiles(sameData)[0]! : ownPlaceholder(await contentOf(local, paths, own), round)
+  if (data.kind === 'text') return { ...data, paths: [name] }
+  const { labels: _, ...images } = data
+  return { ...images, images: name }
+}
+
+async function contentOf(
+  { data, base }: RunSpecification,
+  paths: readonly string[],
+  { reading }: SiteData,
+): Promise<DataContent> {
+  if (data.kind !== 'text') return 'images'
+  try {
+    return (await findTextFiles({ paths, directory: process.cwd() }, withReading(data, reading))).content
+  } catch (error) {
+    if (!(error instanceof MurmurError)) throw error
+    // `invite` and the host of a later stage need no data. A trainer that does reports the problem.
+    return base ? 'examples' : 'documents'
+  }
+}

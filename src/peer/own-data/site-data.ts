@@ -1,0 +1,28 @@
+import type { ReadSettings } from '../../compute/data/files/data-file.ts'
+import type { RunSpecification } from '../specification/schema.ts'
+
+/** The files that a site's own user named for a run. Other members learn none of this. */
+export interface SiteData {
+  data?: readonly string[] | undefined
+  validation?: readonly string[] | undefined
+  /** The file of a custom model. */
+  model?: string | undefined
+  /** How this site reads its files, where that differs from the run's settings. */
+  reading?: ReadSettings | undefined
+}
+
+/** The run's data settings as they apply at one site. */
+export function withReading<Data extends RunSpecification['data']>(data: Data, reading: ReadSettings = {}): Data {
+  const given = Object.entries(reading).filter(([, value]) => value !== undefined)
+  return data.kind === 'text' ? { ...data, ...Object.fromEntries(given) } : data
+}
+
+/** What the user names now has priority. Validation files belong to the data that they were named with. */
+export function withRemembered(given: SiteData, remembered: SiteData): SiteData {
+  return {
+    data: given.data ?? remembered.data,
+    validation: given.validation ?? (given.data ? undefined : remembered.validation),
+    model: given.model ?? remembered.model,
+    reading: { ...remembered.reading, ...given.reading },
+  }
+}

@@ -1,0 +1,55 @@
+import { existsSync } from 'node:fs'
+import { dirname, resolve } from 'node:path'
+import { locateModule } from '../../compute/models/load-module.ts'
+import { MurmurError } from '../../core/errors.ts'
+import { isInRunDirectory, mayBeReceived, runPaths } from '../checkpoint/run-directory.ts'
+import { bringsOwnData, dataFiles } from '../specification/data-files.ts'
+import { runId } from '../specification/run-id.ts'
+import type { RunSpecification } from '../specification/schema.ts'
+import { readDataRecord } from './data-record.ts'
+import { earlierReader } from './earlier-reader.ts'
+import { type SiteData, withRemembered } from './site-data.ts'
+
+// A stored or received specification may name any file of this machine, whose text could then be read out of the weights. Every command
+// therefore takes a run's files from here, never from its specification.
+
+/** The files that the user names now, or else named when this run last started in the directory. */
+export async function siteData(directory: string, specification: RunSpecification, given: SiteData): Promise<SiteData> {
+  const record = await readDataRecord(directory, runId(specification))
+  const reader = record ? undefined : await earlierReader(directory, specification, given.data)
+  return withRemembered(given, record ?? { reading: { reader } })
+}
+
+/**
+ * The same for the run of a checkpoint.
+ * @throws MurmurError `CORPUS_MISSING`, `MODEL_MISSING` if the run needs a file that the user never named
+ */
+export async function checkpointData(
+  { path, specification }: { path: string; specification: RunSpecification },
+  given: SiteData,
+): Promise<SiteData> {
+  const directory = dirname(dirname(resolve(path)))
+  const { model } = specification
+  const files = dataFiles(specification)
+  const isOwn = !(await readDataRecord(directory, runId(specification))) && wasFoundedIn(directory)
+  const written = {
+    data: isOwn && files.length > 0 && !bringsOwnData(specification) ? files : undefined,
+    model: isOwn && model.kind === 'module' && !given.model ? locateModule(model.module, '.') : undefined,
+  }
+  const own = await siteData(directory, specification, withRemembered(given, written))
+  if (files.length > 0 && !own.data) {
+    const message = `There is no record of which of your files belong to the run of ${path}: pass them with --data`
+    throw new MurmurError({ code: 'CORPUS_MISSING', message, details: { path } })
+  }
+  if (model.kind === 'module' && !own.model) {
+    const message = `The run of ${path} trains a custom model: pass your copy of ${model.module} with --model`
+    throw new MurmurError({ code: 'MODEL_MISSING', message, details: { path: model.module } })
+  }
+  return { ...own, model: own.model && resolve(own.model) }
+}
+
+/** Earlier releases kept no record, but the paths in a founder's specification are its user's own. */
+function wasFoundedIn(directory: string): boolean {
+  const { specification, runKey } = runPaths(directory)
+  return isInRunDirectory(specification) && (!mayBeReceived(specification) || existsSync(runKey))
+}
