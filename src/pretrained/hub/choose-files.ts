@@ -28,7 +28,7 @@ const MOST_SHOWN = 12
  */
 export function chooseGguf(name: HubName, paths: readonly string[]): string | undefined {
   const { file } = name
-  const all = [...new Set(paths.filter(path => path.endsWith('.gguf')).map(firstPart))]
+  const all = [...new Set(paths.filter(isGgufModel).map(firstPart))]
   if (file === undefined && (all.length === 0 || hasSafetensors(paths))) return undefined
   const matching =
     file === undefined ? all : all.filter(path => path === firstPart(file) || hasQuantization(unsplitPath(path), file))
@@ -70,6 +70,10 @@ export async function chooseWeights(model: string, folder: string, paths: readon
   if (missing !== undefined) throw invalidModel(model, `it lacks ${JSON.stringify(missing)}, which ${INDEX} names`)
   return shards
 }
+
+/** Vision projectors and importance matrices are GGUF files too. */
+const isGgufModel = (path: string): boolean =>
+  path.endsWith('.gguf') && !/(^|[-._])mmproj[-._]|^imatrix[-._]/i.test(basename(path))
 
 const firstPart = (path: string): string => splitPaths(path)[0]!
 

@@ -67,6 +67,7 @@ async function fetchRest(download: Download, file: HubFile, partial: string): Pr
     } catch (error) {
       if (into.length > before) failures = 0
       if (!isErrorCode(error, 'DOWNLOAD_FAILED') || failures === PAUSES.length) throw error
+      if (error.details.status === 429) throw error // it has been waited for already
       await clock.sleep(PAUSES[failures]!, signal)
     }
   }

@@ -46,7 +46,7 @@ export async function downloadModel(
     const message = `Found no model ${formatHubName(name)} as a path or complete in ${settings.cache}, and HF_HUB_OFFLINE forbids downloading it`
     throw new MurmurError({ code: 'MODEL_MISSING', message, details: { model: name.repository } })
   }
-  const repository = new HubRepository(settings, name)
+  const repository = new HubRepository({ ...settings, clock, onWarning: init.onWarning }, name)
   const list = (signal: AbortSignal) => repository.list(signal)
   let listing: Listing
   try {

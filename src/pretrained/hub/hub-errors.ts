@@ -1,5 +1,6 @@
 import type { IncomingMessage } from 'node:http'
 import { type ErrorCode, MurmurError, messageOf } from '../../core/errors.ts'
+import { ConnectError } from '../../core/outbound/connect-error.ts'
 import { formatHubName, type HubName } from './hub-name.ts'
 import type { HubSettings } from './hub-settings.ts'
 
@@ -23,15 +24,23 @@ export function refusal(settings: HubSettings, name: HubName, { statusCode, head
     const missing = `Found no model ${formatHubName(name)} on this machine or on ${endpoint.host} (HTTP ${statusCode})`
     return error('MODEL_MISSING', `${missing}: check the name; if it is private or gated, ${access}`)
   }
-  return downloadFailed(settings, name, statusCode === 429 ? 'HTTP 429, too many requests' : `HTTP ${statusCode}`)
+  if (statusCode === 429) {
+    const remedy = token ? 'try again later' : 'set HF_TOKEN, without which everyone at your address shares one limit'
+    return error(
+      'DOWNLOAD_FAILED',
+      `Could not download ${formatHubName(name)} from ${endpoint.host} (HTTP 429, too many requests): ${remedy}`,
+    )
+  }
+  return downloadFailed(settings, name, `HTTP ${statusCode}`)
 }
 
 export function downloadFailed({ endpoint }: HubSettings, name: HubName, cause: unknown): MurmurError {
   // A host with several addresses fails with one error for each, and no message of its own.
   const reason = messageOf(cause instanceof AggregateError ? cause.errors[0] : cause)
+  const remedy = cause instanceof ConnectError ? cause.remedy : 'check the network, HTTPS_PROXY and HF_ENDPOINT'
   return new MurmurError({
     code: 'DOWNLOAD_FAILED',
-    message: `Could not download ${formatHubName(name)} from ${endpoint.host} (${reason}): check the network, HTTPS_PROXY and HF_ENDPOINT; the same command resumes`,
+    message: `Could not download ${formatHubName(name)} from ${endpoint.host} (${reason}): ${remedy}; the same command resumes`,
     details: { model: name.repository, reason },
     cause,
   })

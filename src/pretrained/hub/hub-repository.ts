@@ -1,6 +1,7 @@
 import type { IncomingMessage, OutgoingHttpHeaders } from 'node:http'
 import * as z from 'zod'
 import { MurmurError } from '../../core/errors.ts'
+import { readJsonBody } from './http-request.ts'
 import { downloadFailed, refusal } from './hub-errors.ts'
 import { type HubName, isCommit, staysInside } from './hub-name.ts'
 import { hubRequest } from './hub-request.ts'
@@ -31,7 +32,6 @@ const treeSchema = z.array(
 )
 
 const HASH = /^([0-9a-f]{40}|[0-9a-f]{64})$/
-const LARGEST_JSON = 16 << 20
 const MOST_PAGES = 50
 
 /**
@@ -105,19 +105,4 @@ function filesIn(tree: z.output<typeof treeSchema>, commit: string): HubFile[] {
   return tree
     .filter(({ type, path }) => type === 'file' && staysInside(path))
     .map(({ path, size, oid, lfs }) => ({ commit, path, bytes: size, hash: HASH.exec(lfs?.oid ?? oid)?.[0] }))
-}
-
-async function readJsonBody<T>(response: AsyncIterable<Buffer>, schema: z.ZodType<T>): Promise<T> {
-  const chunks: Buffer[] = []
-  let bytes = 0
-  for await (const chunk of response) {
-    bytes += chunk.length
-    if (bytes > LARGEST_JSON) break
-    chunks.push(chunk)
-  }
-  try {
-    return schema.parse(JSON.parse(Buffer.concat(chunks).toString()))
-  } catch (cause) {
-    throw new Error("the response is not from the Hub's API", { cause })
-  }
 }

@@ -1,13 +1,21 @@
-import http, { type IncomingMessage, type OutgoingHttpHeaders } from 'node:http'
-import https from 'node:https'
+import type { IncomingMessage, OutgoingHttpHeaders } from 'node:http'
+import { abortable } from '../../core/abortable.ts'
+import { systemClock } from '../../core/clock.ts'
+import { send } from './http-request.ts'
 import type { HubSettings } from './hub-settings.ts'
+import { currentToken } from './renew-login.ts'
 
 const REDIRECTS = [301, 302, 303, 307, 308]
 const MOST_REDIRECTS = 10
 
+/** The Hub counts requests in windows of five minutes. */
+const RATE_LIMIT = { mostWaits: 5, longestSeconds: 600 }
+
+/** A login is renewed at most once for a download, and only if the Hub is asked at all. */
+const tokens = new WeakMap<HubSettings, Promise<string | undefined>>()
+
 /**
  * A GET that follows redirects. Weights come from other hosts, which must not see the token.
- * Not `fetch`, which knows no proxy and no idle timeout unless they are set for the whole process.
  * @param path relative to the endpoint
  */
 export async function hubRequest(
@@ -17,10 +25,11 @@ export async function hubRequest(
   signal: AbortSignal,
 ): Promise<IncomingMessage> {
   const { endpoint } = settings
-  let { token } = settings
+  if (!tokens.has(settings)) tokens.set(settings, currentToken(settings))
+  let token = await abortable(tokens.get(settings)!, signal)
   let url = new URL(path, endpoint)
   for (let hops = 0; hops <= MOST_REDIRECTS; hops++) {
-    const own = { 'user-agent': 'murmur-mesh', ...(token && { authorization: `Bearer ${token}` }) }
+    const own = token ? { authorization: `Bearer ${token}` } : {}
     const response = await get(settings, url, { ...own, 'accept-encoding': 'identity', ...headers }, signal)
     const { location } = response.headers
     if (!location || !REDIRECTS.includes(response.statusCode!)) return response
@@ -31,21 +40,27 @@ export async function hubRequest(
   throw new Error('too many redirects')
 }
 
-function get(
-  { timeout, proxyEnv }: HubSettings,
+/** Waits out a rate limit. */
+async function get(
+  settings: HubSettings,
   url: URL,
   headers: OutgoingHttpHeaders,
   signal: AbortSignal,
 ): Promise<IncomingMessage> {
-  const client = url.protocol === 'https:' ? https : http
-  return new Promise((resolve, reject) => {
-    const request = client.get(url, { headers, signal, timeout, agent: new client.Agent({ proxyEnv, timeout }) })
-    let open: { destroy(error: Error): unknown } = request
-    request.on('error', reject)
-    request.on('timeout', () => open.destroy(new Error(`no data for ${timeout / 1000} seconds`)))
-    request.on('response', response => {
-      open = response
-      resolve(response)
-    })
-  })
+  const { clock = systemClock, onWarning, token } = settings
+  for (let waits = 0; ; waits++) {
+    const response = await send(settings, url, { headers }, signal)
+    if (response.statusCode !== 429 || waits === RATE_LIMIT.mostWaits) return response
+    const seconds = secondsAskedFor(response) ?? 10 * 2 ** waits
+    if (seconds > RATE_LIMIT.longestSeconds) return response
+    response.destroy()
+    onWarning?.(`${url.host} limits requests: waiting ${seconds} s${token ? '' : '. Set HF_TOKEN for a higher limit'}`)
+    await clock.sleep(1000 * (seconds + 1), signal)
+  }
+}
+
+function secondsAskedFor({ headers }: IncomingMessage): number | undefined {
+  const asked = /;\s*r=0\s*;\s*t=(\d+)/.exec(String(headers.ratelimit))?.[1] ?? headers['retry-after'] ?? ''
+  const seconds = /^[\d.]+$/.test(asked) ? Number(asked) : (Date.parse(asked) - Date.now()) / 1000
+  return Number.isNaN(seconds) ? undefined : Math.max(0, Math.ceil(seconds))
 }

@@ -1,18 +1,24 @@
 import { join, resolve } from 'node:path'
 import { readEditedFile } from '../../compute/data/files/read-edited-file.ts'
+import type { Clock } from '../../core/clock.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { expandHome } from '../../core/expand-home.ts'
 
 export interface HubSettings {
   endpoint: URL
   token: string | undefined
+  /** Where the token was read, unless a variable gave it. */
+  tokenFile?: string | undefined
   /** The folder that all of Hugging Face's libraries download to. */
   cache: string
   offline: boolean
   /** Longest silence of a connection, in milliseconds. */
   timeout: number
-  /** Holds HTTPS_PROXY, HTTP_PROXY and NO_PROXY. */
+  /** Holds the proxy variables and SSL_CERT_FILE. */
   proxyEnv: NodeJS.ProcessEnv
+  clock?: Clock
+  /** Told of a rate limit, and of a login that could not be renewed. */
+  onWarning?: ((message: string) => void) | undefined
 }
 
 const TIMEOUT_SECONDS = 30
@@ -24,7 +30,7 @@ export async function hubSettings(env: NodeJS.ProcessEnv): Promise<HubSettings> 
   const seconds = Number(env.HF_HUB_DOWNLOAD_TIMEOUT)
   return {
     endpoint: parseEndpoint(env.HF_ENDPOINT || 'https://huggingface.co'),
-    token: isTrue(env.HF_HUB_DISABLE_IMPLICIT_TOKEN) ? undefined : await readToken(env, home),
+    ...(isTrue(env.HF_HUB_DISABLE_IMPLICIT_TOKEN) ? { token: undefined } : await readToken(env, home)),
     cache: expand(env.HF_HUB_CACHE || env.HUGGINGFACE_HUB_CACHE || join(home, 'hub')),
     offline: isTrue(env.HF_HUB_OFFLINE || env.TRANSFORMERS_OFFLINE),
     timeout: 1000 * (seconds > 0 ? Math.min(seconds, LONGEST_TIMEOUT_SECONDS) : TIMEOUT_SECONDS),
@@ -38,11 +44,11 @@ function parseEndpoint(text: string): URL {
   throw new MurmurError({ code: 'USAGE', message: 'Expected HF_ENDPOINT to begin with https:// or http://' })
 }
 
-async function readToken(env: NodeJS.ProcessEnv, home: string): Promise<string | undefined> {
+async function readToken(env: NodeJS.ProcessEnv, home: string): Promise<Pick<HubSettings, 'token' | 'tokenFile'>> {
   const given = (env.HF_TOKEN || env.HUGGING_FACE_HUB_TOKEN)?.trim()
   const path = expand(env.HF_TOKEN_PATH || join(home, 'token'))
   const token = given || (await readEditedFile(path).catch(() => '')).trim()
-  if (/^[!-~]*$/.test(token)) return token || undefined
+  if (/^[!-~]*$/.test(token)) return { token: token || undefined, tokenFile: given ? undefined : path }
   const message = `Expected one access token in ${given ? 'HF_TOKEN' : path}, found spaces or characters outside ASCII`
   throw new MurmurError({ code: 'USAGE', message })
 }
