@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto'
 import { link, readdir, readFile, realpath, rename, stat, symlink, writeFile } from 'node:fs/promises'
 import { dirname, join, relative, sep } from 'node:path'
 import { makeDirectory } from '../../core/storage.ts'
-import { isCommit } from './hub-name.ts'
+import { isCommit, withKind } from './hub-name.ts'
 import type { HubFile } from './hub-repository.ts'
 
 /** One repository in huggingface_hub's cache: `blobs/<hash>`, `snapshots/<commit>/<links to blobs>` and `refs/<revision>`. */
@@ -11,7 +11,7 @@ export class HubCache {
   readonly #locks: string
 
   constructor(cache: string, repository: string) {
-    const folder = `models--${repository.replace('/', '--')}`
+    const folder = withKind(repository).replaceAll('/', '--')
     this.#root = join(cache, folder)
     this.#locks = join(cache, '.locks', folder)
   }

@@ -1,6 +1,6 @@
 /** A model on the Hugging Face Hub. */
 export interface HubName {
-  /** `owner/name` */
+  /** `owner/name`, or `datasets/owner/name` for a data set. */
   repository: string
   /** A branch, tag or commit. */
   revision: string
@@ -33,6 +33,10 @@ export function parseHubName(text: string): HubName | undefined {
 export function formatHubName({ repository, revision, file }: HubName): string {
   return `${repository}${revision === 'main' ? '' : `@${revision}`}${file === undefined ? '' : `:${file}`}`
 }
+
+/** A repository with its kind in front, as the API and the cache name it. */
+export const withKind = (repository: string): string =>
+  repository.split('/').length > 2 ? repository : `models/${repository}`
 
 export const isCommit = (revision: string): boolean => /^[0-9a-f]{40}$/.test(revision)
 

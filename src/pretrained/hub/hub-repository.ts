@@ -3,7 +3,7 @@ import * as z from 'zod'
 import { MurmurError } from '../../core/errors.ts'
 import { readJsonBody } from './http-request.ts'
 import { downloadFailed, refusal } from './hub-errors.ts'
-import { type HubName, isCommit, staysInside } from './hub-name.ts'
+import { type HubName, isCommit, staysInside, withKind } from './hub-name.ts'
 import { hubRequest } from './hub-request.ts'
 import type { HubSettings } from './hub-settings.ts'
 
@@ -49,7 +49,7 @@ export class HubRepository {
 
   /** The commit that the revision points to now, and its files. */
   async list(signal: AbortSignal): Promise<Listing> {
-    const api = `api/models/${this.name.repository}`
+    const api = `api/${withKind(this.name.repository)}`
     try {
       const revision = await this.#get(`${api}/revision/${encodeURIComponent(this.name.revision)}`, {}, signal)
       const { sha: commit } = await readJsonBody(revision, revisionSchema)
