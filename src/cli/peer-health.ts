@@ -18,6 +18,8 @@ export class PeerHealth implements Probed {
   }
 
   write(event: TelemetryEvent): void {
+    // A site that waits for another is not stuck.
+    if (event.type === 'progress' && event.slowest) this.#progressAt = this.#clock.now()
     if (event.type !== 'state' && event.type !== 'step') return
     const now = this.#clock.now()
     if (event.type === 'state') this.#state = event.state

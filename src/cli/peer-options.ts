@@ -1,6 +1,6 @@
 import { hostname } from 'node:os'
 import { resolve } from 'node:path'
-import type { Command } from 'commander'
+import { type Command, Option } from 'commander'
 import type { PrivacyOptions } from '../compute/privacy/privacy-settings.ts'
 import type { NetworkInit } from '../peer/connection/open-transport.ts'
 import type { LaunchInit, StartInit } from '../peer/launch.ts'
@@ -27,6 +27,7 @@ export interface TrainingOptions extends ComputeOptions, EnergyOptions {
 /** Further options of commands whose peer joins a swarm. */
 export interface PeerOptions extends TrainingOptions, NetworkOptions {
   linger?: number
+  moments?: StartInit['moments']
   finalMean: boolean
   collect?: boolean
   waitFor: number
@@ -86,8 +87,14 @@ export function addSwarmOptions(command: Command): Command {
     )
     .option(
       '--linger <seconds>',
-      'Time to keep answering other peers after the last step (default: 30, with a base or PyTorch 600)',
+      'Longest wait for a site that is away, stalled or unfinished (default: 600; on a shared corpus 30)',
       number(0, 86_400),
+    )
+    .addOption(
+      new Option(
+        '--moments <which>',
+        'Optimizer moments that partners get; `second` reveals less about recent examples (default: both)',
+      ).choices(['both', 'second', 'none']),
     )
     .option('--no-final-mean', "Keep this peer's own parameters at the end, not the mean of all peers")
     .option('--region <name>', 'Region of this peer, for the `regions` topology', label)
@@ -150,6 +157,7 @@ export function peerInit(
     ...trainingInit(options, defaultDirectory),
     network: { ...networkInit(options), webSockets },
     linger,
+    moments: options.moments,
     finalMean,
     collect: options.collect,
     quorum: waitFor,

@@ -2,7 +2,8 @@ import { isExpert } from '../core/expert-layout.ts'
 import { runPaths } from '../peer/checkpoint/run-directory.ts'
 import type { LaunchInit } from '../peer/launch.ts'
 import { costOf } from '../peer/records/cost-totals.ts'
-import { servesOthers } from '../peer/records/run-length.ts'
+import { resultLines } from '../peer/records/result-text.ts'
+import { lengthFor, servesOthers } from '../peer/records/run-length.ts'
 import { type PeerSummary, summarize, tokensPerSecond, trainingShare } from '../peer/records/summary.ts'
 import type { Listening } from '../peer/run-peer.ts'
 import type { RunSpecification } from '../peer/specification/schema.ts'
@@ -157,6 +158,7 @@ function outcome(summary: PeerSummary) {
     cost: summary.cost && costOf(summary.cost),
     checkpoint: checkpoint?.path ?? null,
     warnings: warnings.reasons,
+    result: summary.result ?? null,
   }
 }
 
@@ -176,6 +178,7 @@ function outcomeText(summary: PeerSummary, { specification }: Listening): () => 
         `${exchanges.ok} of ${exchanges.tried} exchanges succeeded, ${formatBytes(bytesSent)} sent`,
       share !== undefined && `${formatPercent(share)} of the time in training steps`,
       cost && costText(cost),
+      ...(summary.result ? resultLines(summary.result) : []),
       checkpoint && `checkpoint ${checkpoint.path}`,
     ]
       .filter(Boolean)
@@ -184,7 +187,8 @@ function outcomeText(summary: PeerSummary, { specification }: Listening): () => 
 }
 
 /** "800 of 800 steps, 410k tokens", "1588 steps, 702k tokens; the swarm trained on 1.51M of 1.50M" */
-function lengthText(summary: PeerSummary, { steps, tokens }: RunSpecification): string {
+function lengthText(summary: PeerSummary, specification: RunSpecification): string {
+  const { steps, tokens } = lengthFor(summary, specification)
   const made = stepsDone(summary)
   const own = `${formatCount(summary.tokens)} tokens`
   if (servesOthers(summary)) return `${made} steps on the text of other peers`

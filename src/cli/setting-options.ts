@@ -8,6 +8,7 @@ export interface SettingOptions {
   epochs?: Override
   steps?: Override
   tokens?: Override
+  time?: Override
   batch?: Override
   learningRate?: Override
   seed?: Override
@@ -19,13 +20,20 @@ export function addSettingOptions(command: Command): Command {
     .addOption(setOption('Any key of run.yaml, such as optimizer.learningRate=0.002; repeatable'))
     .addOption(baseOption())
     .addOption(
-      setting('--epochs <n>', 'epochs', "Length of the run: passes over this peer's data").conflicts([
+      setting('--epochs <n>', 'epochs', "Length of the run: passes over the largest site's data").conflicts([
         'steps',
         'tokens',
       ]),
     )
     .addOption(setting('--steps <n>', 'steps', 'Length of the run: local steps of each peer').conflicts('tokens'))
     .addOption(setting('--tokens <n>', 'tokens', 'Length of the run: tokens of all peers together, such as 20M'))
+    .addOption(
+      setting(
+        '--time <time>',
+        'time',
+        'Length of the run: a duration such as 2h, in which no site waits for another',
+      ).conflicts(['steps', 'tokens', 'epochs']),
+    )
     .addOption(setting('--batch <n>', 'batch', 'Examples, windows of text or images in a batch'))
     .addOption(setting('--learning-rate <rate>', 'optimizer.learningRate', 'Peak learning rate'))
     .addOption(setting('--seed <n>', 'seed', 'Random seed: initial parameters, partitions, batches'))
@@ -38,11 +46,14 @@ export function overridesOf({
   epochs,
   steps,
   tokens,
+  time,
   batch,
   learningRate,
   seed,
 }: SettingOptions): Override[] {
-  return [base, ...set, epochs, steps, tokens, batch, learningRate, seed].filter(override => override !== undefined)
+  return [base, ...set, epochs, steps, tokens, time, batch, learningRate, seed].filter(
+    override => override !== undefined,
+  )
 }
 
 export function baseOption(): Option {

@@ -1,6 +1,7 @@
 import { relative } from 'node:path'
 import { listChanges } from '../core/settings/changes.ts'
 import type { Continuation, Successor } from '../peer/checkpoint/place-run.ts'
+import { stepsOfEpochs } from '../peer/progress/epochs.ts'
 import type { TrainingStart } from '../peer/run-peer.ts'
 import type { RunSpecification } from '../peer/specification/schema.ts'
 import { formatPercent } from './format.ts'
@@ -36,10 +37,12 @@ export function shareText(
 /** All peers make the same number of steps, so each has its own number of epochs. */
 export function epochsText(
   { trainer }: Pick<TrainingStart, 'trainer'>,
-  { base, steps }: RunSpecification,
+  { base, steps, sites }: RunSpecification,
 ): string | undefined {
   const { epochSteps } = trainer.description
   if (!base || !steps || !epochSteps) return undefined
   const text = `${steps} steps are ${Number((steps / epochSteps).toPrecision(2))} epochs of this peer's data`
+  if (sites?.epochs !== undefined && steps < epochSteps && steps < stepsOfEpochs(sites.epochs, epochSteps))
+    return `${text}; the run grows with its largest site`
   return steps >= epochSteps ? text : `${text}; a run with --steps ${Math.ceil(epochSteps)} would cover all of it`
 }

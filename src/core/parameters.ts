@@ -30,7 +30,23 @@ export interface ParameterHost {
    * undefined where there is no such batch. Absent where nothing can be computed.
    */
   tryOut?(offset: number, delta: Float32Array<SharedArrayBuffer>, scale: number): Promise<Trial | undefined>
+  /** Copies the optimizer's moments of the parameters from `offset`. Resolves with false if it has none yet. */
+  readMoments?(offset: number, into: Moments): Promise<boolean>
+  /** Moves the optimizer's moments towards a partner's at the next step boundary. */
+  mixMoments?(offset: number, partner: Moments, shares: MomentShares): Promise<void>
 }
+
+/**
+ * Running means of the gradient and of its square, bias-corrected so that optimizers of different ages can be compared. Where an
+ * optimizer keeps only momentum, `second` holds the mean square of that tensor's momentum, which gives its scale.
+ */
+export interface Moments {
+  first: Float32Array<SharedArrayBuffer>
+  second: Float32Array<SharedArrayBuffer>
+}
+
+/** How much of the way to a partner's moments to go, each in [0, 1). */
+export type MomentShares = Record<keyof Moments, number>
 
 /** Mean losses in nats per token. */
 export interface Trial {

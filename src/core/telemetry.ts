@@ -18,6 +18,8 @@ export type TelemetryEvent =
   | CheckpointEvent
   | EvaluationEvent
   | FinalMeanEvent
+  | ProgressEvent
+  | ResultEvent
   | WarningEvent
   | TrainerEvent
   | MemoryEvent
@@ -227,6 +229,54 @@ export interface FinalMeanEvent {
   /** Validation loss of this peer's own parameters and of the mean, nats per token; null if it was not measured. */
   before: number | null
   after: number | null
+}
+
+export interface NamedSite {
+  peer: string
+  name: string
+}
+
+/** How far a run has come whose sites train together, or which has a deadline. Recorded every few seconds. */
+export interface ProgressEvent {
+  type: 'progress'
+  /** Share of the run that is over at this site, in [0, 1]. */
+  done: number
+  /** This site's steps in all; absent with a deadline. */
+  steps?: number | undefined
+  millisecondsLeft?: number | undefined
+  /** The site that this one has lately waited for most. */
+  slowest?: (NamedSite & { done: number; isAway: boolean }) | undefined
+  /** Whether waiting for slower sites takes most of the time. */
+  mostlyWaits: boolean
+  /** Sites that the run goes on without. */
+  without: readonly NamedSite[]
+}
+
+/** A site whose data the model has forgotten, or never learned. */
+export interface MissingSite extends NamedSite {
+  reason: 'absent' | 'late' | 'slow' | 'stopped-early' | 'not-averaged'
+}
+
+/** The model that a site ends with. */
+export interface RunResult {
+  /** SHA-256 of its parameters, as little-endian float32. */
+  model: string
+  /** Whether it is the mean of several sites' models. */
+  finalMean: boolean
+  /** The other sites that end with the same model. */
+  sharedWith: readonly NamedSite[]
+  /** Those that end with another one, as far as is known here. */
+  notSharedWith: readonly NamedSite[]
+  /** May include this site. */
+  missing: readonly MissingSite[]
+  /** What to do about either; null if all is well. */
+  remedy: string | null
+  /** A checkpoint of the mean, if this site refused it. */
+  refusedMean?: string | undefined
+}
+
+interface ResultEvent extends RunResult {
+  type: 'result'
 }
 
 export interface WarningEvent {

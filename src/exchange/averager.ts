@@ -90,11 +90,27 @@ export interface AveragerComponents {
    * @default the mean
    */
   aggregate?: AggregationRule
+  /** Present at all peers of a run whose sites bring their own data, and else at none. */
+  contribution?: Contribution | undefined
   clock: Clock
   /** Absent where exchanges take no processor time, as in virtual time. */
   processorTime?: (() => ProcessorTime) | undefined
   random: Random
   telemetry: Telemetry
+}
+
+/** Which of its optimizer's moments a site sends to partners. With `none` it takes none either. */
+export type SharedMoments = 'both' | 'second' | 'none'
+
+/** How a site with its own data counts in the model. */
+export interface Contribution {
+  /** In a mean: its share of the model over its number of steps. Undefined if unknown, and then it counts like its partner. */
+  weight(): number | undefined
+  /** Most of the way to a partner that one exchange moves it, whatever weight that partner claims: in [1/2, 1). */
+  readonly furthest: number
+  /** Local steps after which `every: auto` exchanges a shard, even if that takes more of the processor than usual. */
+  period(): number
+  readonly moments: SharedMoments
 }
 
 /** Counts what an exchange came to. */

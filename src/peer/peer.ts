@@ -5,18 +5,22 @@ import { median } from '../core/median.ts'
 import { SingleFlight } from '../core/single-flight.ts'
 import { type StateEvent, warn } from '../core/telemetry.ts'
 import { allFinite } from '../core/vector.ts'
+import type { SharedMoments } from '../exchange/averager.ts'
 import type { Status } from '../network/membership/status.ts'
 import type { PeerId } from '../network/transport.ts'
 import { warnIfRelayed } from './connection/relay-warning.ts'
 import { VersionWatch } from './connection/version-watch.ts'
 import { warnIfAlone } from './connection/warn-if-alone.ts'
-import { DEFAULT_LINGER, type FinishInit, finishTogether } from './ending/finish.ts'
+import { conclude } from './ending/conclude.ts'
+import { DEFAULT_LINGER, ENDS_ALONE, type FinishInit, finishTogether, lingerMs } from './ending/finish.ts'
 import { type CollectionComponents, PartCollection } from './hosting/part-collection.ts'
 import type { Throttle } from './limits/cpu-throttle.ts'
 import { nextReason, type PauseReason, untilPause } from './limits/pauses.ts'
 import { Budget } from './progress/budget.ts'
 import type { PrivacyBudget } from './progress/privacy-budget.ts'
 import { ProgressMeter } from './progress/progress-meter.ts'
+import { contributionOf, RunProgress } from './progress/run-progress.ts'
+import type { SavedProgress } from './progress/saved-progress.ts'
 import type { TokenCounts } from './progress/swarm-tokens.ts'
 import { SwarmMember, type SwarmMemberInit } from './swarm-member.ts'
 
@@ -34,8 +38,15 @@ export interface PeerComponents extends CollectionComponents {
 export interface CheckpointStore {
   /** Durable once resolved. @throws MurmurError `STORAGE_FAILED` */
   write(
-    state: TrainerState & { tokens: number; othersTokens: TokenCounts; hosts: readonly string[] },
+    state: TrainerState & {
+      tokens: number
+      othersTokens: TokenCounts
+      hosts: readonly string[]
+      progress?: SavedProgress | undefined
+    },
   ): Promise<{ path: string; bytes: number; sha256?: string }>
+  /** Stores a final mean that the peer refuses, where no restart takes it. @default it is dropped */
+  writeRefused?(state: TrainerState): Promise<{ path: string }>
 }
 
 export interface PeerInit extends SwarmMemberInit, FinishInit {
@@ -44,6 +55,8 @@ export interface PeerInit extends SwarmMemberInit, FinishInit {
    * them. Must be >= 1. @default 1
    */
   quorum?: number
+  /** Which optimizer moments it sends to partners, where sites train together. @default 'both' */
+  moments?: SharedMoments | undefined
   /** Seconds to wait for the quorum instead. */
   waitTimeout?: number | undefined
   /** Others are there already, as far as it knows: says so if it finds none. @default false */
@@ -80,6 +93,9 @@ const SLOWEST_DISK = 20_000
 /** Milliseconds of this time that count, at most, while the process stands still: on a busy machine its checkpoint waits too. */
 const NAP_MS = 100
 
+/** Milliseconds that the others get to say which model they kept, however short the linger. */
+const LEAST_RESULTS_MS = 5000
+
 /** Milliseconds to wait for a quorum. */
 const QUORUM_MS = 60_000
 /** Joiners have to fetch the base first, or to load a model and data of their own. */
@@ -95,6 +111,7 @@ class TrainingPeer implements Peer {
   readonly #member: SwarmMember
   readonly #versions: VersionWatch
   readonly #collection: PartCollection
+  readonly #progress: RunProgress
   readonly #budget: Budget
   readonly #meter = new ProgressMeter()
   readonly #evaluation: SingleFlight
@@ -111,12 +128,15 @@ class TrainingPeer implements Peer {
     this.#init = init
     this.#versions = new VersionWatch({ ...components, members: () => this.#member.established() }, init)
     const { transport } = this.#versions
+    const contribution = contributionOf(init.specification, init.moments ?? 'both', () => this.#progress.plan)
     this.#member = new SwarmMember(
-      { ...components, transport, onStatus: (...status) => this.#onStatus(...status) },
+      { ...components, transport, contribution, onStatus: (...status) => this.#onStatus(...status) },
       init,
     )
     this.#collection = new PartCollection(components, this.#member, init)
-    this.#budget = new Budget(components, this.#member, init.specification)
+    this.#progress = new RunProgress(components, this.#member, init, lingerMs(init))
+    if (this.#progress.plan.isCoordinated) this.#member.course = this.#progress
+    this.#budget = new Budget({ ...components, plan: this.#progress.plan }, this.#member, init.specification)
     this.#evaluation = new SingleFlight(() => this.#warnIfFailing('evaluation-failed', () => this.#evaluate()))
     this.#checkpoint = new SingleFlight(() => this.#warnIfFailing('checkpoint-failed', () => this.#save()))
   }
@@ -128,7 +148,9 @@ class TrainingPeer implements Peer {
     let failure: { error: unknown } | undefined
     try {
       await this.#collection.start()
+      await this.#progress.reports.start()
       await this.#versions.follow(this.#member.join(signal))
+      this.#progress.onJoined()
       this.#c.trainer.onJoined?.()
       this.#watch(training.signal)
       await this.#train(signal).finally(async () => {
@@ -169,6 +191,7 @@ class TrainingPeer implements Peer {
     this.#member.membership.update({ state: 'training', ...this.#member.progress })
     await this.#awaitQuorum(signal)
     await this.#awaitExperts(signal)
+    await this.#progress.hear(signal)
     const { part } = this.#member
     // A run that has ended needs nobody, and might wait for ever.
     if (this.#member.progress.step < this.#budget.lastStep()) await part?.awaitHosts(signal)
@@ -253,15 +276,17 @@ class TrainingPeer implements Peer {
     const { privacy, throttle, trainer } = this.#c
     const over = this.#over(signal)
     this.#budget.followSwarm()
-    const advance = async (most: number): Promise<void> => {
+    const advance = async (permitted: number): Promise<void> => {
       const barrier = barriers?.after(finished()) ?? Infinity
       const affordable = finished() + ((await privacy?.reserve()) ?? Infinity)
-      const until = Math.min(barrier, this.#budget.lastStep(), affordable, finished() + most)
+      const until = Math.min(barrier, this.#budget.lastStep(), affordable, permitted)
       await trainer.run(until, report => this.#onStep(report), over, reduceGradient)
       if (finished() === barrier && !over.aborted) await barriers?.synchronize(barrier, over)
     }
-    do await (throttle ? throttle(() => advance(1), over) : advance(Infinity))
-    while (finished() < this.#budget.lastStep() && !over.aborted)
+    do {
+      const permitted = await this.#progress.permit(over)
+      await (throttle ? throttle(() => advance(finished() + 1), over) : advance(permitted))
+    } while (finished() < this.#budget.lastStep() && !over.aborted)
     if (privacy && this.#budget.endsEarly) this.#sayPrivacySpent(privacy)
   }
 
@@ -272,6 +297,7 @@ class TrainingPeer implements Peer {
 
   #onStatus(peer: PeerId, status: Status): void {
     this.#c.onStatus?.(peer, status)
+    this.#progress.onStatus(peer, status)
     if (this.#interrupted || this.#pause) this.#budget.followSwarm()
   }
 
@@ -299,6 +325,7 @@ class TrainingPeer implements Peer {
       staleness: median(averaging.averager.counters.staleness),
       tokensPerSecond: (own * 1000) / this.#meter.wallMs,
     })
+    this.#progress.onStep(report)
     this.#member.onStep(step)
     if (step % evaluation.every === 0) this.#evaluation.start()
     if (step % checkpoint.every === 0) this.#checkpoint.start()
@@ -307,13 +334,29 @@ class TrainingPeer implements Peer {
   /** Still a partner for the others. */
   async #finish(signal: AbortSignal): Promise<void> {
     if (signal.aborted) return
+    const progress = this.#progress
+    progress.onFinished()
+    await this.#checkpoint.idle()
+    // The wait for the others may be long, and the machine may not survive it.
+    if (progress.roster.sites.length > 0) this.#checkpoint.start()
     await this.#checkpoint.idle() // it reads the state that the final mean changes
     // Peers without text train on until those with text have finished.
     if (this.#member.part) this.#member.membership.update({ state: 'lingering' })
     const evaluate = () => this.#evaluateLast(signal)
-    const isMean =
-      this.#member.averages && (await finishTogether(this.#c, this.#member, { ...this.#init, evaluate }, signal))
-    if (!isMean) await evaluate()
+    const keep = async (state: TrainerState): Promise<string | undefined> => {
+      const failed = (error: unknown): undefined => void warn(this.#c.telemetry, 'checkpoint-failed', error)
+      return (await this.#c.checkpoints.writeRefused?.(state).catch(failed))?.path
+    }
+    const init = { ...this.#init, progress, evaluate, keep }
+    const ending = this.#member.averages ? await finishTogether(this.#c, this.#member, init, signal) : ENDS_ALONE
+    if (!ending.isMean) await evaluate()
+    progress.onFinished()
+    await conclude(
+      this.#c,
+      this.#member,
+      { ...init, ending, waitMs: Math.max(LEAST_RESULTS_MS, lingerMs(init)) },
+      signal,
+    )
     await this.#collection.finish(signal)
     await this.#member.part?.serveOut(this.#init.linger ?? DEFAULT_LINGER, signal)
   }
@@ -323,6 +366,7 @@ class TrainingPeer implements Peer {
     const hasTrained = this.#interrupted !== undefined
     if (failure === undefined) await this.#evaluation.idle()
     this.#enter('stopping')
+    this.#progress.reports.stop()
     await this.#member.leave()
     try {
       // A diverged model is no progress to keep: the next start had better go on from an earlier checkpoint.
@@ -372,7 +416,13 @@ class TrainingPeer implements Peer {
     if (!allFinite(state.parameters)) throw notFinite(`the parameters of step ${state.step}`)
     const { hosts, progress, others } = this.#member
     const { tokens } = progress
-    const written = await checkpoints.write({ ...state, tokens, othersTokens: others.counts(), hosts })
+    const written = await checkpoints.write({
+      ...state,
+      tokens,
+      othersTokens: others.counts(),
+      hosts,
+      progress: this.#progress.save(),
+    })
     telemetry.record({ type: 'checkpoint', step: state.step, ...written, ms: clock.now() - start })
   }
 

@@ -1,4 +1,5 @@
 import { hostname } from 'node:os'
+import { join } from 'node:path'
 import type { TokenizerConfig } from '../compute/data/open-tokenizer.ts'
 import { expertsOf, mixtureOf } from '../compute/models/registry.ts'
 import { trainingBytes } from '../compute/trainer/memory-limit.ts'
@@ -93,7 +94,7 @@ export interface RunPeerInit
     LimitsInit,
     Pick<EnergyInit, 'watts'>,
     Pick<SwarmMemberInit, 'hosts' | 'region'>,
-    Pick<PeerInit, 'linger' | 'finalMean' | 'collect' | 'quorum' | 'waitTimeout'> {
+    Pick<PeerInit, 'linger' | 'finalMean' | 'collect' | 'quorum' | 'waitTimeout' | 'moments'> {
   /** What others call it: letters, digits, `.`, `_`, `-` and spaces, 64 at most. @default the host's name */
   name?: string
   /** The user's own training loop, in place of the built-in trainer. `onReady` is then not called. */
@@ -248,6 +249,7 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
       collect,
       quorum,
       waitTimeout,
+      moments: init.moments,
       region,
       hosts,
       keeps,
@@ -354,6 +356,8 @@ function checkpointStore(
     router: experts?.router,
   }
   return {
+    writeRefused: state =>
+      writeCheckpoint(join(directory.paths.root, 'refused-mean'), { ...constant, ...state, tokens: 0 }, { keep: 1 }),
     async write(state) {
       const { problems, ...written } = await writeCheckpoint(
         directory.paths.checkpoints,

@@ -9,7 +9,7 @@ import type { ProcessorTime } from '../core/processor-time.ts'
 import type { Random } from '../core/random.ts'
 import { Reputation } from '../core/reputation.ts'
 import { type Telemetry, warn } from '../core/telemetry.ts'
-import type { AveragerFactory } from '../exchange/averager.ts'
+import type { AveragerFactory, Contribution } from '../exchange/averager.ts'
 import { createAverager } from '../exchange/averaging/registry.ts'
 import { Membership } from '../network/membership/membership.ts'
 import { isEstablished, type Status } from '../network/membership/status.ts'
@@ -20,11 +20,12 @@ import { type Circle, circlesOf, inPieces } from './ending/circles.ts'
 import { HostedAveraging } from './hosting/hosted-averaging.ts'
 import { hostedLayout } from './hosting/hosted-layout.ts'
 import { PartHosting } from './hosting/part-hosting.ts'
-import { type CatchUpInit, catchUp } from './joining/catch-up.ts'
+import { type CatchUpInit, type Course, catchUp } from './joining/catch-up.ts'
 import { ExpertHosting } from './joining/expert-hosting.ts'
 import { serveState } from './joining/serve-state.ts'
 import { MAX_COUNTS } from './joining/state-protocol.ts'
 import { serveWitness } from './joining/witnesses.ts'
+import type { SavedProgress } from './progress/saved-progress.ts'
 import { SwarmTokens, type TokenCounts } from './progress/swarm-tokens.ts'
 import { runId } from './specification/run-id.ts'
 import type { RunSpecification } from './specification/schema.ts'
@@ -55,7 +56,8 @@ export interface SwarmMemberInit {
   /** Averages in place of the algorithm that the specification names. All peers of a run need the same. @default that algorithm */
   averager?: AveragerFactory
   /** What an earlier session finished, and the shards that it hosted; the trainer already holds its state. @default nothing */
-  resumed?: Progress & Pick<SwarmMemberInit, 'hosts'> & { othersTokens?: TokenCounts | undefined }
+  resumed?: Progress &
+    Pick<SwarmMemberInit, 'hosts'> & { othersTokens?: TokenCounts | undefined; progress?: SavedProgress | undefined }
   /** Gets the swarm's parameters before training, from this peer first. @default trains from its own */
   introducer?: PeerId
   /** No other peer can reach it, so it looks for none. @default false */
@@ -99,6 +101,8 @@ export class SwarmMember {
   progress: Progress
   /** What the other peers have trained on. */
   readonly others: SwarmTokens
+  /** Set before `join`, where steps do not say how far a peer is. */
+  course: Course | undefined
   /** Steps before this session. */
   #firstStep: number
   readonly #c: SwarmMemberComponents
@@ -111,7 +115,7 @@ export class SwarmMember {
   #paused = false
 
   /** @throws MurmurError `USAGE` if `hosts` is empty or names a shard that the layout lacks */
-  constructor(components: SwarmMemberComponents, init: SwarmMemberInit) {
+  constructor(components: SwarmMemberComponents & { contribution?: Contribution | undefined }, init: SwarmMemberInit) {
     // After a pause, a new `MixtureHosting` answers in place of the former.
     this.#c = { ...components, transport: withReplaceableHandlers(components.transport) }
     this.#init = init
@@ -232,6 +236,15 @@ export class SwarmMember {
     await this.averaging.replace(this.shards)
   }
 
+  /** Takes the swarm's parameters in place of stale ones. The trainer must be idle. */
+  async rejoin(signal: AbortSignal): Promise<void> {
+    await this.averaging.stop()
+    await this.#catchUp({ specification: this.#init.specification, resumed: this.progress }, signal).finally(() =>
+      this.averaging.replace(this.shards),
+    )
+    this.#c.telemetry.record({ type: 'state', state: 'training', detail: 'rejoined the other sites' })
+  }
+
   /** Called when local steps are finished, `step` in all. Starts what is due and returns at once. */
   onStep(step: number): void {
     this.averaging.averager.onStep(step)
@@ -291,6 +304,7 @@ export class SwarmMember {
         membership: this.membership,
         established: () => this.established(),
         experts: this.experts,
+        course: this.course,
         layout: this.#layout,
         run: this.#run,
       },

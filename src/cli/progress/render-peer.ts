@@ -1,7 +1,7 @@
 import type { ExchangeCounts } from '../../core/exchange-counts.ts'
 import type { StepEvent } from '../../core/telemetry.ts'
 import type { SwarmState } from '../../dashboard/api/state.ts'
-import { millisecondsLeft, type RunLength, shareDone } from '../../peer/records/run-length.ts'
+import { lengthFor, millisecondsLeft, type RunLength, shareDone } from '../../peer/records/run-length.ts'
 import { stalenessQuantiles } from '../../peer/records/staleness-counts.ts'
 import { type PeerSummary, recentTokensPerSecond, trainingShare } from '../../peer/records/summary.ts'
 import { formatBytes, formatCount, formatDuration, formatLoss, formatPercent } from '../format.ts'
@@ -60,7 +60,7 @@ function progressLine(state: PeerSummary, length: RunLength, columns: number): S
   }
   const left = millisecondsLeft(state, length)
   return withBar(head, done, columns, [
-    [span(progressText(state, length))],
+    [span(progressText(state, lengthFor(state, length)))],
     left !== undefined && state.state === 'training' ? [span(`${formatDuration(left)} left`)] : undefined,
     detail,
   ])

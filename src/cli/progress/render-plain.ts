@@ -58,6 +58,8 @@ export function renderMoment(event: Recorded, nameOf: (peer: string) => string):
       return printable(`warning: ${event.message}`)
     case 'trainer':
       return event.memory && printable(event.memory)
+    case 'progress':
+    case 'result':
     case 'peer':
     case 'status':
     case 'memory':

@@ -16,7 +16,7 @@ import type { OptimizerConfig } from '../optim/registry.ts'
 import { DeviceVector } from './device-vector.ts'
 import { LossScale } from './loss-scale.ts'
 import { rehearse } from './rehearse.ts'
-import type { Replica, ReplicaVectors, UpdateInit, UpdateReport } from './replica.ts'
+import type { Replica, ReplicaVectors, StateRange, UpdateInit, UpdateReport } from './replica.ts'
 import { StepSessions } from './step-sessions.ts'
 
 export interface DeviceReplicaInit {
@@ -169,6 +169,19 @@ class DeviceReplica implements Replica {
 
   add(offset: number, delta: Float32Array, scale: number): Promise<void> {
     return this.#parameters.add(offset, delta, scale)
+  }
+
+  async visitState({ name, offset, length, writes }: StateRange, visit: (values: Float32Array) => void): Promise<void> {
+    const before = new Float32Array(length)
+    await this.#state[name]!.read(offset, before)
+    const values = writes ? before.slice() : before
+    visit(values)
+    if (writes)
+      await this.#state[name]!.add(
+        offset,
+        values.map((value, i) => value - before[i]!),
+        1,
+      )
   }
 
   async save(into: ReplicaVectors): Promise<void> {

@@ -17,7 +17,7 @@ import type { OptimizerFactory } from '../optim/optimizer.ts'
 import { Statistics } from '../optim/statistics.ts'
 import { ExpertFeedback } from './expert-feedback.ts'
 import { LossScale } from './loss-scale.ts'
-import type { Replica, ReplicaVectors, UpdateInit, UpdateReport } from './replica.ts'
+import type { Replica, ReplicaVectors, StateRange, UpdateInit, UpdateReport } from './replica.ts'
 import { TrainedRanges } from './trained-ranges.ts'
 
 export interface HostReplicaComponents {
@@ -171,6 +171,11 @@ export class HostReplica implements Replica {
 
   #range(offset: number, length: number): Float32Array {
     return this.#memory.parameters.subarray(offset, offset + length)
+  }
+
+  async visitState({ name, offset, length }: StateRange, visit: (values: Float32Array) => void): Promise<void> {
+    const vector = this.#trained.vector(name)
+    if (vector) visit(vector.subarray(offset, offset + length))
   }
 
   async save(into: ReplicaVectors): Promise<void> {

@@ -17,6 +17,13 @@ export interface ReplicaVectors {
   optimizer: Readonly<Record<string, StateVector>>
 }
 
+export interface StateRange {
+  name: string
+  offset: number
+  length: number
+  writes: boolean
+}
+
 export interface UpdateInit {
   learningRate: number
   /** Updates made since the optimizer's state was zero. */
@@ -74,6 +81,8 @@ export interface Replica {
    * gradients are kept. Absent where they are out of reach.
    */
   slope?(offset: number, delta: Float32Array): number | undefined
+  /** Shows `visit` a range of a vector of `optimizerState`, which it may change if `writes` is set. */
+  visitState?(range: StateRange, visit: (values: Float32Array) => void): Promise<void>
   /** Copies parameters and optimizer state. */
   save(into: ReplicaVectors): Promise<void>
   /**

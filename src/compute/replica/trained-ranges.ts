@@ -85,6 +85,12 @@ export class TrainedRanges {
     }
   }
 
+  /** A state vector in place; undefined where it is in several pieces. */
+  vector(name: string): Float32Array | undefined {
+    const [only, ...others] = this.#ranges
+    return others.length > 0 ? undefined : only?.state[Object.keys(only.optimizer.state).indexOf(name)]
+  }
+
   save(into: ReplicaVectors['optimizer']): void {
     this.#each((name, values, start) => into[name]!.values.set(values, start))
   }

@@ -9,6 +9,7 @@ import type { Model } from '../models/model.ts'
 import { createSchedule } from '../optim/schedule.ts'
 import type { Protection } from '../privacy/private-graph.ts'
 import type { Replica } from '../replica/replica.ts'
+import { ReplicaMoments } from '../replica/replica-moments.ts'
 import { LocalTrainer, type LocalTrainerComponents } from './local-trainer.ts'
 import type { Trainer } from './trainer.ts'
 import type { TrainerConfig } from './trainer-config.ts'
@@ -50,7 +51,8 @@ export function assembleTrainer(
   const { experts } = config.own
   const tokensPerStep = stepTokens(config, model, data)
   // A budget of the swarm has the schedule of one peer that trains on all of it.
-  const schedule = createSchedule(config.schedule)(stepsOf(config, tokensPerStep))
+  const length = stepsOf(config, tokensPerStep)
+  const scheduleOf = createSchedule(config.schedule)
   return new LocalTrainer(
     {
       clock,
@@ -60,7 +62,8 @@ export function assembleTrainer(
       slice,
       batches: data.train,
       validation: experts ? batchesOf(experts.hosted, data.validation) : data.validation,
-      schedule: position ? () => schedule(position()) : schedule,
+      schedule: (step, steps = length) => scheduleOf(steps)(position?.() ?? step),
+      moments: new ReplicaMoments(replica, config.optimizer),
     },
     {
       description: {
@@ -70,7 +73,8 @@ export function assembleTrainer(
         dataShare: data.share,
         dataWarnings: data.warnings,
         epochSteps: epochSteps(data, config.batch),
-        lossTolerance: data.lengths ? EXAMPLE_TOLERANCE : 0,
+        examples: data.examples?.count,
+        lossTolerance: data.lengths || config.hasOwnData ? EXAMPLE_TOLERANCE : 0,
         tokensPerStep,
         bytesPerToken: description.kind === 'text' ? description.bytesPerToken : undefined,
         feedback: replica.feedback !== undefined,

@@ -2,7 +2,15 @@ import type { Arena } from '../../core/arena.ts'
 import type { Clock } from '../../core/clock.ts'
 import { MurmurError } from '../../core/errors.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
-import { type Applied, type GradientReducer, type Stamp, sharedFloats, type Trial } from '../../core/parameters.ts'
+import {
+  type Applied,
+  type GradientReducer,
+  type MomentShares,
+  type Moments,
+  type Stamp,
+  sharedFloats,
+  type Trial,
+} from '../../core/parameters.ts'
 import type { SliceHost } from '../../core/slice-host.ts'
 import type { StageHost } from '../../core/stage-host.ts'
 import { allFinite, copyVector } from '../../core/vector.ts'
@@ -10,8 +18,8 @@ import { batchWeight } from '../data/batch-weight.ts'
 import type { BatchSource } from '../data/batches.ts'
 import type { Batch } from '../engine/engine.ts'
 import { type Measurement, meanMeasurement } from '../engine/measurement.ts'
-import type { Schedule } from '../optim/schedule.ts'
 import type { Replica, ReplicaVectors, UpdateInit } from '../replica/replica.ts'
+import type { ReplicaMoments } from '../replica/replica-moments.ts'
 import { BoundaryTasks } from './boundary-tasks.ts'
 import { SteadyParameters } from './steady-parameters.ts'
 import type { Evaluation, StepReport, Trainer, TrainerDescription, TrainerState } from './trainer.ts'
@@ -23,7 +31,9 @@ export interface LocalTrainerComponents {
   arena: Arena
   batches: BatchSource
   validation: readonly Batch[]
-  schedule: Schedule
+  /** @param steps the run's length, where it is not the configured one */
+  schedule(step: number, steps?: number): number
+  moments?: ReplicaMoments
   /** Of `replica`, if that is one of several stages, or of several slices. */
   stage?: StageHost | undefined
   slice?: SliceHost | undefined
@@ -58,6 +68,7 @@ export class LocalTrainer implements Trainer {
   #step = 0
   /** Steps by which the schedule is ahead of `#step`. */
   #lead = 0
+  #steps: number | undefined
   #optimizerAge = 0
   #previousEnd: number | undefined
   #running: Promise<void> | undefined
@@ -141,7 +152,7 @@ export class LocalTrainer implements Trainer {
   ): Promise<Omit<StepReport, 'stepMs' | 'wallMs'> | undefined> {
     const { replica, batches, schedule } = this.#c
     const rewarm = Math.min(1, (this.#optimizerAge + 1) / Math.max(1, this.#init.warmup))
-    const learningRate = this.#init.learningRate * Math.min(schedule(this.#step + this.#lead), rewarm)
+    const learningRate = this.#init.learningRate * Math.min(schedule(this.#step + this.#lead, this.#steps), rewarm)
     const seed = (this.#init.seed + this.#step) | 0
     const position = batches.save()
     this.#lastBatch = batches.next()
@@ -173,7 +184,8 @@ export class LocalTrainer implements Trainer {
     return { step: this.#step, loss, learningRate, gradientNorm }
   }
 
-  leadSchedule(lead: number): void {
+  leadSchedule(lead: number, steps?: number): void {
+    this.#steps = steps
     this.#lead = lead
   }
 
@@ -222,6 +234,14 @@ export class LocalTrainer implements Trainer {
       const after = await replica.evaluate(batch).finally(() => this.#putBack(offset, kept))
       return { before, after: after.loss, ...this.#tolerance(scale) }
     })
+  }
+
+  readMoments(offset: number, into: Moments): Promise<boolean> {
+    return this.#atBoundary(() => this.#c.moments?.read(offset, into, this.#optimizerAge) ?? false)
+  }
+
+  mixMoments(offset: number, partner: Moments, shares: MomentShares): Promise<void> {
+    return this.#atBoundary(() => this.#c.moments?.mix(offset, partner, shares, this.#optimizerAge))
   }
 
   #tolerance(scale: number): { tolerance?: number } {

@@ -36,6 +36,8 @@ export interface TrainerConfig {
   quantization?: WeightFormat | undefined
   /** Whether peers average their gradients, which the backend must then hand out. @default false */
   averagesGradients?: boolean | undefined
+  /** Whether partners have other data, so that honest ones may raise this peer's loss. @default only on examples */
+  hasOwnData?: boolean | undefined
   /** Batches of one evaluation. */
   validationBatches: number
   /** Settings of this peer alone. */

@@ -49,8 +49,9 @@ interface Scheduling {
   /**
    * From the next step on, the learning rate is the schedule's for a peer that has made `lead` more steps than this one.
    * @param lead an integer; 0 at first
+   * @param steps the length of the schedule. @default the configured one
    */
-  leadSchedule(lead: number): void
+  leadSchedule(lead: number, steps?: number): void
 }
 
 interface Evaluating {
@@ -104,6 +105,10 @@ export interface TrainerDescription {
   dataWarnings?: readonly string[] | undefined
   /** Steps in which it sees its data once; 0 if that is unknown. */
   epochSteps?: number
+  /** Training examples, windows of text or images. @default unknown */
+  examples?: number | undefined
+  /** Steps that a user's own loop is going to make. @default unknown */
+  totalSteps?: number | undefined
   /** Nats by which honest peers with other data may raise its loss, however low that is. @default 0 */
   lossTolerance?: number
   /** Predicted symbols per step; of examples, the mean number of tokens. */

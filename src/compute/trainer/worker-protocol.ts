@@ -1,7 +1,7 @@
 import type { Arena, VectorLocation } from '../../core/arena.ts'
 import type { ErrorData } from '../../core/errors.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
-import type { Applied, Stamp, Trial } from '../../core/parameters.ts'
+import type { Applied, MomentShares, Stamp, Trial } from '../../core/parameters.ts'
 import type { SliceHost } from '../../core/slice-host.ts'
 import type { StageHost } from '../../core/stage-host.ts'
 import type { Tokenising } from '../data/tokenise.ts'
@@ -31,7 +31,9 @@ export interface TrainerCalls {
     request: { call: PartCall; values: VectorLocation; answer: VectorLocation }
     reply: unknown
   }
-  leadSchedule: { request: { lead: number }; reply: null }
+  readMoments: { request: MomentsLocation; reply: boolean }
+  mixMoments: { request: MomentsLocation & { shares: MomentShares }; reply: null }
+  leadSchedule: { request: { lead: number; steps: number | undefined }; reply: null }
   evaluate: { request: null; reply: Evaluation }
   save: { request: null; reply: TrainerState }
   restore: { request: TrainerState; reply: null }
@@ -40,6 +42,12 @@ export interface TrainerCalls {
   takeFeedback: { request: { expert: string; into: VectorLocation }; reply: null }
   applyFeedback: { request: { expert: string; feedback: VectorLocation; weight: number }; reply: null }
   close: { request: null; reply: null }
+}
+
+interface MomentsLocation {
+  offset: number
+  first: VectorLocation
+  second: VectorLocation
 }
 
 /** Which part of a model the trainer computes: what its own thread knows of it. */

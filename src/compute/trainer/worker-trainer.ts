@@ -1,7 +1,7 @@
 import { type Arena, createArena, type VectorLocation } from '../../core/arena.ts'
 import { errorFromData, MurmurError } from '../../core/errors.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
-import type { Applied, GradientReducer, Stamp, Trial } from '../../core/parameters.ts'
+import type { Applied, GradientReducer, MomentShares, Moments, Stamp, Trial } from '../../core/parameters.ts'
 import type { PartHost } from '../../core/part-host.ts'
 import type { SliceHost } from '../../core/slice-host.ts'
 import type { StageHost } from '../../core/stage-host.ts'
@@ -153,6 +153,7 @@ class WorkerTrainer implements Trainer {
   /** Deltas that are not applied yet: a copy that is asked for later has them. */
   #applying = 0
   #lead = 0
+  #steps: number | undefined
   #closing: Promise<void> | undefined
 
   constructor(
@@ -198,10 +199,11 @@ class WorkerTrainer implements Trainer {
     }
   }
 
-  leadSchedule(lead: number): void {
-    if (lead === this.#lead) return
+  leadSchedule(lead: number, steps?: number): void {
+    if (lead === this.#lead && steps === this.#steps) return
+    this.#steps = steps
     this.#lead = lead
-    this.#calls.call('leadSchedule', { lead }).catch(() => {}) // `run` reports a thread that died
+    this.#calls.call('leadSchedule', { lead, steps }).catch(() => {}) // `run` reports a thread that died
   }
 
   allocate(length: number): Float32Array<SharedArrayBuffer> {
@@ -237,6 +239,16 @@ class WorkerTrainer implements Trainer {
 
   async tryOut(offset: number, delta: Float32Array<SharedArrayBuffer>, scale: number): Promise<Trial | undefined> {
     return await this.#calls.call('tryOut', { offset, delta: this.#arena.locate(delta), scale })
+  }
+
+  async readMoments(offset: number, { first, second }: Moments): Promise<boolean> {
+    const arena = this.#arena
+    return await this.#calls.call('readMoments', { offset, first: arena.locate(first), second: arena.locate(second) })
+  }
+
+  async mixMoments(offset: number, { first, second }: Moments, shares: MomentShares): Promise<void> {
+    const arena = this.#arena
+    await this.#calls.call('mixMoments', { offset, first: arena.locate(first), second: arena.locate(second), shares })
   }
 
   async evaluate(signal?: AbortSignal): Promise<Evaluation> {

@@ -114,6 +114,13 @@ function responder(trainer: Trainer, arena: Arena, { onStep, reduceGradient }: S
         return await trainer.apply(request.offset, arena.at(request.delta), request.scale, request.withSlope)
       case 'tryOut':
         return await trainer.tryOut?.(request.offset, arena.at(request.delta), request.scale)
+      case 'readMoments':
+      case 'mixMoments': {
+        const moments = { first: arena.at(request.first), second: arena.at(request.second) }
+        if (method === 'readMoments') return (await trainer.readMoments?.(request.offset, moments)) ?? false
+        await trainer.mixMoments?.(request.offset, moments, request.shares)
+        return null
+      }
       case 'pass': {
         const { call, ...places } = request
         const [values, answer] = [arena.at(places.values), arena.at(places.answer)]
@@ -121,7 +128,7 @@ function responder(trainer: Trainer, arena: Arena, { onStep, reduceGradient }: S
         return await trainer.stage!.pass(call, values, answer, signal)
       }
       case 'leadSchedule':
-        trainer.leadSchedule(request.lead)
+        trainer.leadSchedule(request.lead, request.steps)
         return null
       case 'evaluate':
         return await trainer.evaluate(signal)

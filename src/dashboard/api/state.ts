@@ -21,7 +21,21 @@ export interface SwarmState {
  */
 export type Presence = 'live' | 'lost' | 'left'
 
+/** What a peer knows of the other sites, where each has its own data. */
+interface SitesState {
+  /** The site that it waits for most. */
+  slowest: { name: string; isAway: boolean } | null
+  mostlyWaits: boolean
+  /** Names of the sites that the run goes on without, or that its model lacks. */
+  missing: readonly string[]
+  /** Whether sites ended with different models. */
+  isSplit: boolean
+  /** Share of the run that is over; null if unknown. */
+  done: number | null
+}
+
 export interface PeerState {
+  sites?: SitesState
   id: string
   /** Short, and unique among the peers: the folder of its records, else the end of its id. */
   name: string

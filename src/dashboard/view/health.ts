@@ -20,17 +20,35 @@ export function healthOf(states: readonly PeerState[], alerts: readonly Alert[],
   if (states.length === 0) return verdict('waiting', 'Waiting for the first peer')
   const live = states.filter(({ presence }) => presence === 'live')
   const left = states.filter(({ presence }) => presence === 'left')
-  if (live.length === 0 && left.length > 0) return ended(states, left, alerts, run)
+  const loss = lostContribution(states)
+  if (live.length === 0 && left.length > 0) {
+    const end = ended(states, left, alerts, run)
+    return loss ? { ...end, level: 'warning', sentence: `${end.sentence}. ${loss}` } : end
+  }
   const [worst] = alerts
+  const paces = live.flatMap(({ sites }) => (sites?.slowest ? { ...sites, ...sites.slowest } : []))
+  const away = paces.find(({ isAway }) => isAway)
+  if (live.length > 0 && worst?.level !== 'critical' && (loss || away))
+    return verdict('warning', loss ?? `Waiting for ${away!.name}, which is away`)
   if (worst) return { ...reason(states, alerts, worst), level: live.length === 0 ? 'critical' : worst.level }
   const paused = live.filter(({ state }) => state === 'paused').length
   if (paused > 0 && paused === live.length) return verdict('waiting', `Paused: ${peers(paused)}`)
   if (live.some(({ step, state }) => step > 0 || state === 'training' || state === 'serving')) {
     if (paused > 0) return verdict('healthy', `Healthy; ${peers(paused)} paused`)
+    const pace = paces.find(({ mostlyWaits }) => mostlyWaits) ?? paces[0]
+    const advice = pace?.mostlyWaits ? '. Faster sites mostly wait; with --time they would not' : ''
+    if (pace) return verdict('healthy', `Healthy; ${pace.name} sets the pace${advice}`)
     const alone = live.length === 1 && left.length > 0
     return verdict('healthy', alone ? 'Healthy; alone: all other peers left' : 'Healthy')
   }
   return verdict('waiting', `Starting: ${peers(live.length)}`)
+}
+
+function lostContribution(states: readonly PeerState[]): string | undefined {
+  const names = [...new Set(states.flatMap(({ sites }) => sites?.missing ?? []))]
+  if (names.length > 0)
+    return `Missing from the model: ${names.length > 3 ? `${names.length} sites` : names.join(', ')}`
+  return states.some(({ sites }) => sites?.isSplit) ? 'The sites have different models' : undefined
 }
 
 function verdict(level: Health['level'], sentence: string): Health {
@@ -46,8 +64,14 @@ function ended(
 ): Health {
   const steps = Math.max(...left.map(({ step }) => step))
   const share = totalTokens ? states.reduce((sum, { tokens }) => sum + tokens, 0) / totalTokens : 1
-  const finished = steps >= (totalSteps ?? 0) && share >= 1
-  const missing = totalTokens ? `${Math.floor(100 * share)}% of the tokens` : `${steps} of ${totalSteps} steps`
+  const done = Math.max(-1, ...left.map(({ sites }) => sites?.done ?? -1))
+  const finished = done >= 0 ? done >= 1 : steps >= (totalSteps ?? 0) && share >= 1
+  const missing =
+    done >= 0 && !totalSteps
+      ? `${Math.floor(100 * done)}% of the run`
+      : totalTokens
+        ? `${Math.floor(100 * share)}% of the tokens`
+        : `${steps} of ${totalSteps} steps`
   const sentence = finished
     ? `Finished: ${peers(left.length)}${steps > 0 || totalSteps ? `, ${steps} steps` : ''}`
     : `Stopped: ${peers(left.length)}, ${missing}`

@@ -56,8 +56,24 @@ export function peerState(swarm: Swarm, record: PeerRecord, at: number, context:
       summary?.bytesReceived ?? (reported ? reported.bytesReceived + answered.received : witnessed.received),
     memory: memoryState(record),
     cost: summary?.cost ? costOf(summary.cost) : null,
+    ...sitesState(record),
     warnings: summary?.warnings.total ?? 0,
     lastWarning: summary?.warnings.last ? shortened(summary.warnings.last.message) : null,
+  }
+}
+
+function sitesState({ summary }: PeerRecord): Pick<PeerState, 'sites'> {
+  const { progress, result } = summary ?? {}
+  if (!progress && !result?.remedy) return {}
+  const slowest = result ? undefined : progress?.slowest
+  return {
+    sites: {
+      slowest: slowest ? { name: shortened(slowest.name), isAway: slowest.isAway } : null,
+      mostlyWaits: progress?.mostlyWaits ?? false,
+      missing: (result?.missing ?? progress?.without ?? []).map(({ name }) => shortened(name)),
+      isSplit: Boolean(result?.remedy && result.notSharedWith.length > 0),
+      done: progress?.done ?? null,
+    },
   }
 }
 

@@ -32,7 +32,10 @@ export function viewContext(run: {
 }
 
 /** The swarm at a moment, in an order that depends on its peers alone. Pure. */
-export function swarmState(swarm: Swarm, at: number, context: SwarmViewContext): SwarmState {
+export function swarmState(swarm: Swarm, at: number, given: SwarmViewContext): SwarmState {
+  // A run of epochs grows with its largest site.
+  const planned = Array.from(swarm.peers.values(), ({ summary }) => summary?.progress?.steps ?? 0)
+  const context = { ...given, totalSteps: given.totalSteps && Math.max(given.totalSteps, ...planned) }
   const peers = peerStates(swarm, at, context)
   const edges = Array.from(swarm.edges.values(), edgeState)
   const alerts = raiseAlerts(swarm, peers, context)

@@ -76,7 +76,7 @@ function shareDone(
   { totalSteps, totalTokens }: ViewContext,
 ): number | null {
   if (totalTokens !== undefined) return Math.min(1, tokens / totalTokens)
-  if (totalSteps === undefined || peers.length === 0) return null
+  if (totalSteps === undefined || peers.length === 0) return mean(peers.map(({ sites }) => sites?.done ?? null))
   return peers.reduce((sum, { step }) => sum + Math.min(step, totalSteps), 0) / (totalSteps * peers.length)
 }
 

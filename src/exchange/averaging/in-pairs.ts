@@ -1,13 +1,14 @@
 import type { Shard } from '../../core/layout.ts'
 import type { PartnerTrust } from '../aggregation/partner-trust.ts'
 import type { StalenessPolicy } from '../aggregation/staleness.ts'
-import { type AveragerComponents, countOutcome, type ExchangeOutcome } from '../averager.ts'
+import { type AveragerComponents, type Contribution, countOutcome, type ExchangeOutcome } from '../averager.ts'
 import type { CodecId, NamedCodec } from '../compression/codecs.ts'
 import { wireFormat } from '../compression/wire-format.ts'
 import { aggregatedViews } from '../pairing/aggregated-views.ts'
 import { Initiator } from '../pairing/initiator.ts'
 import { AVERAGE_PROTOCOL, type PairOffer } from '../pairing/protocol.ts'
 import { Responder } from '../pairing/responder.ts'
+import { SiteSwap } from '../pairing/site-swap.ts'
 import { Swap } from '../pairing/swap.ts'
 import type { View } from '../pairing/view.ts'
 import type { PartnerChoice } from '../topology/partner-choice.ts'
@@ -21,6 +22,8 @@ export interface PairsInit extends PartnerChoice {
   policy: StalenessPolicy
   /** Bounds what a partner can do, unless the program has a rule of its own for that. @default each counts in full */
   trust?: PartnerTrust | undefined
+  /** Where views are of the parameters themselves. @default all sites weigh the same, and keep their moments */
+  contribution?: Contribution | undefined
   /** Values of the longest view. @default those of the longest shard */
   longest?: number
   /** What to exchange of a shard that is due. */
@@ -37,7 +40,8 @@ export function inPairs(components: AveragerComponents, context: ExchangeContext
   const longestView = init.longest ?? longest
   const aggregated = aggregatedViews(components, longestView)
   const trust = components.aggregate ? undefined : init.trust
-  const swap = new Swap(components, { longest: longestView, codec: shared.codec.encoding, trust })
+  const site = init.contribution && new SiteSwap(components, init.contribution)
+  const swap = new Swap(components, { longest: longestView, codec: shared.codec.encoding, trust, site })
   /** Milliseconds of the fastest exchange that this peer initiated. */
   let fastest = Infinity
   const slow = () => Math.max(LEAST_SLOW_MS, SLOW * fastest)
@@ -64,6 +68,7 @@ export function inPairs(components: AveragerComponents, context: ExchangeContext
   /** One slow link would otherwise take most of the time of its fast partners. */
   const restOfSlow = (outcome: ExchangeOutcome, ms: number) => {
     if (outcome === 'ok') fastest = Math.min(fastest, ms)
+    if (site) return 0 // no other partner can stand in for a site's data
     return context.isPaced && outcome !== 'cancelled' && ms > slow() ? REST * ms : 0
   }
   return {

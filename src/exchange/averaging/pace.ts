@@ -2,6 +2,7 @@ import * as z from 'zod'
 import type { Clock } from '../../core/clock.ts'
 import type { ProcessorTime } from '../../core/processor-time.ts'
 import { count, keyDocumentation } from '../../core/settings/setting.ts'
+import type { Contribution } from '../averager.ts'
 import type { Traffic } from '../metered-channel.ts'
 
 /** The settings of an algorithm whose peers find the time between exchanges themselves. */
@@ -56,6 +57,7 @@ export interface PaceInit {
 }
 
 interface PaceComponents {
+  contribution?: Pick<Contribution, 'period'> | undefined
   clock: Clock
   /** Absent where exchanges take no processor time, as in virtual time. */
   processorTime?: (() => ProcessorTime) | undefined
@@ -71,13 +73,15 @@ export class Pace {
   readonly #processor: Account
   readonly #link: Account
   readonly #budget: Account | undefined
+  readonly #period: () => number
   readonly #throughputs: number[] = []
   /** Local steps finished when each shard's last exchange began. */
   readonly #begun: number[]
   /** Of each shard: the usual distance to a partner, and whether the last one was far away. */
   readonly #distances = new Map<number, { usual: number; isFar: boolean }>()
 
-  constructor({ clock, processorTime }: PaceComponents, { shards, budget }: PaceInit) {
+  constructor({ clock, processorTime, contribution }: PaceComponents, { shards, budget }: PaceInit) {
+    this.#period = () => contribution?.period() ?? Infinity
     this.#processor = new Account(PROCESSOR_SHARE, () => processorTime?.().process ?? 0)
     this.#link = new Account(2 * LINK_SHARE, () => clock.now())
     this.#budget = budget === undefined ? undefined : new Account(budget / 3_600_000, () => clock.now())
@@ -90,7 +94,7 @@ export class Pace {
     const waited = step - oldest
     const shard = this.#begun.indexOf(oldest)
     const haste = this.#distances.get(shard)?.isFar ? 2 : 1
-    const isPaid = this.#processor.owed(haste) <= 0 && this.#link.owed(haste) <= 0
+    const isPaid = (this.#processor.owed(haste) <= 0 || waited >= this.#period()) && this.#link.owed(haste) <= 0
     const isWithinBudget = !this.#budget || this.#budget.owed() <= 0
     if (waited <= 0 || !isWithinBudget || !(isPaid || waited >= LONGEST_PERIOD)) return undefined
     this.#begun[shard] = step
@@ -105,12 +109,17 @@ export class Pace {
 
   /** Whether others have had so much of this peer's link and processor that it refuses their offers for a while. */
   get isOverdrawn(): boolean {
-    return [this.#processor, this.#link, this.#budget].some(account => account?.isOverdrawn)
+    return this.#limits.some(account => account?.isOverdrawn)
   }
 
   /** Milliseconds after which this peer can afford another exchange besides the one under way, and not be overdrawn. */
   get rest(): number {
-    return Math.max(...[this.#processor, this.#link, this.#budget].map(account => account?.rest ?? 0))
+    return Math.max(...this.#limits.map(account => account?.rest ?? 0))
+  }
+
+  /** A site with a period answers its partners whatever that costs its processor, since they have one too. */
+  get #limits(): (Account | undefined)[] {
+    return [this.#period() < Infinity ? undefined : this.#processor, this.#link, this.#budget]
   }
 
   charge({ bytesSent, bytesReceived, processorMs = 0, throughput }: Traffic): void {

@@ -38,6 +38,7 @@ export const pairwiseGossip = algorithm(options, init => {
       return inPairs(components, context, {
         codec: init.codec,
         policy,
+        contribution: components.contribution,
         trust: init.aggregation === 'clipping' ? new PartnerTrust() : undefined,
         ...partnerChoice(init.topology, components),
         view: shard => views.get(shard.name)!,

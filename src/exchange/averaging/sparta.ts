@@ -49,6 +49,7 @@ export const sparta = algorithm(options, init => {
       return inPairs(components, context, {
         codec,
         policy,
+        contribution: components.contribution,
         trust: init.aggregation === 'clipping' ? new PartnerTrust() : undefined,
         longest: drawLength(context.longest, fraction),
         ...partnerChoice(init.topology, components),

@@ -11,6 +11,7 @@ import type { MeteredChannel } from '../metered-channel.ts'
 import { AdaptivePair } from './adaptive-pair.ts'
 import { DecodedPair } from './decoded-pair.ts'
 import type { Difference, PairValues } from './pair-values.ts'
+import type { SiteSwap } from './site-swap.ts'
 import type { Precision, View } from './view.ts'
 
 /** What both sides of a pair have after they sent each other their values. */
@@ -27,6 +28,8 @@ export interface SwapInit {
   codec: Codec
   /** Bounds what a partner can do. @default each counts in full */
   trust?: PartnerTrust | undefined
+  /** @default both sides weigh the same, and send only values */
+  site?: SiteSwap | undefined
 }
 
 /** Sends a peer's values to its partner and receives the partner's at the same time. One pair at a time. */
@@ -34,12 +37,14 @@ export class Swap {
   readonly #clock: Clock
   readonly #values: PairValues
   readonly #trust: PartnerTrust | undefined
+  readonly #site: SiteSwap | undefined
   #latest: Correction | undefined
 
-  constructor(components: Pick<AveragerComponents, 'parameters' | 'clock'>, { longest, codec, trust }: SwapInit) {
+  constructor(components: Pick<AveragerComponents, 'parameters' | 'clock'>, { longest, codec, trust, site }: SwapInit) {
     this.#clock = components.clock
     this.#values = codec === int8 ? new AdaptivePair(components, longest) : new DecodedPair(components, longest, codec)
     this.#trust = trust
+    this.#site = site
   }
 
   /** Before the first run: takes note of the values with which this peer begins. */
@@ -65,7 +70,7 @@ export class Swap {
     this.#latest = undefined
     const [sent, arrived] = await Promise.allSettled([
       this.#send(channel, view, signal, onRead),
-      this.#values.receive(channel, view.length, signal),
+      this.#receive(channel, view, signal),
     ])
     if (sent.status === 'rejected') throw sent.reason
     if (arrived.status === 'rejected') throw arrived.reason
@@ -82,19 +87,32 @@ export class Swap {
   }
 
   /** Moves this peer by its half of a correction, and notes what that did to it. */
-  async apply(partner: PeerId, view: View, correction: Correction, weight: number): Promise<Stamp> {
-    const applied = await view.apply(correction.half, -weight, this.#trust !== undefined)
+  async apply(partner: PeerId, view: View, correction: Correction, agreed: number): Promise<Stamp> {
+    const weighted = 2 * agreed * (this.#site?.share ?? 1 / 2)
+    // A claimed weight does not lift the bound of the defence.
+    const weight = correction.weight < 1 ? Math.min(weighted, correction.weight) : weighted
+    const [applied] = await Promise.all([
+      view.apply(correction.half, -weight, this.#trust !== undefined),
+      this.#site?.mixMoments(partner, view, weight / 2),
+    ])
     // A gradient from before the snapshot says nothing about the way: this peer has followed it already.
     const harm = applied.step > correction.step && applied.slope !== undefined ? applied.slope / weight : undefined
     this.#trust?.followed(partner, view, correction, weight, harm, (applied.tolerance ?? 0) / weight)
     return applied
   }
 
+  async #receive(channel: MeteredChannel, view: View, signal: AbortSignal): Promise<void> {
+    await this.#values.receive(channel, view.length, signal)
+    if (this.#site) await this.#site.receive(channel, view, signal)
+  }
+
   /** Returns the local steps finished before the snapshot. */
   async #send(channel: MeteredChannel, view: View, signal: AbortSignal, onRead?: () => void): Promise<number> {
     try {
+      if (this.#site) await this.#site.prepare(view)
       const { step, chunks } = await this.#values.encode(view, channel).finally(onRead)
       await sendChunks(channel, chunks, this.#clock, signal)
+      if (this.#site) await this.#site.send(channel, view, signal)
       return step
     } catch (error) {
       channel.abort(asError(error)) // the partner would take whatever follows for values

@@ -1,3 +1,4 @@
+import { blend } from '../../core/vector.ts'
 import { plausibleDistance } from '../aggregation/plausible.ts'
 import { type AveragerComponents, type ExchangeOutcome, zeroCounters } from '../averager.ts'
 import { fingerprint } from './fingerprint.ts'
@@ -19,6 +20,7 @@ export interface FinalMeanOutcome {
   outcome: ExchangeOutcome
   /** Whose mean it is, this one included. */
   peers: number
+  members: readonly string[]
   /** Root mean square of the change; an upper bound if it took several rounds. */
   distance: number
 }
@@ -63,13 +65,13 @@ export class FinalMean {
     await this.#rounds.exclude(peers, signal)
   }
 
-  /** Puts the mean in place of `values`, or leaves them as they are. Never rejects. */
-  async take(values: Float32Array, signal: AbortSignal): Promise<FinalMeanOutcome> {
+  /** Puts the mean in place of `values`, or leaves them as they are. Never rejects. @param weight given by all members or by none */
+  async take(values: Float32Array, signal: AbortSignal, weight?: number): Promise<FinalMeanOutcome> {
     const ring = ringAllReduce(() => new Float32Array(values.length), 'float32')
     const mean = values.slice()
     let taken: FinalMeanOutcome | undefined
     for (let rounds = 0; rounds < MOST_ROUNDS; rounds++) {
-      const round = await this.#round(ring, values, mean, signal)
+      const round = await this.#round(ring, { values, mean, weight }, signal)
       // A peer that has the mean, but cannot find out whether the others do, has done its part.
       if (round.alike || round.outcome !== 'ok') return taken ?? round
       values.set(mean)
@@ -80,20 +82,22 @@ export class FinalMean {
 
   async #round(
     ring: GroupMean,
-    values: Float32Array,
-    mean: Float32Array,
+    { values, mean, weight }: { values: Float32Array; mean: Float32Array; weight: number | undefined },
     signal: AbortSignal,
   ): Promise<FinalMeanOutcome & { alike: boolean }> {
-    let [alike, peers, distance] = [false, 1, 0]
+    let [alike, distance] = [false, 0]
+    let members: readonly string[] = []
     const outcome = await this.#rounds.runRound(async group => {
-      alike = await ring.mean(group, NOTHING, fingerprint(values))
+      const weights = weight === undefined ? NOTHING : Float32Array.of(weight)
+      alike = await ring.mean(group, weights, fingerprint(values))
       mean.set(values)
+      if (!alike && weight !== undefined) blend(mean, weight / weights[0]!, mean, 0)
       if (!alike) await ring.mean(group, mean)
-      peers = group.members.length
+      members = group.members
       distance = plausibleDistance('the other peers', mean, values)
       return distance
     }, signal)
-    return { outcome, alike, peers, distance }
+    return { outcome, alike, peers: Math.max(1, members.length), members, distance }
   }
 }
 

@@ -20,6 +20,7 @@ import {
   type StoredTensor,
 } from '../../pretrained/huggingface/safetensors.ts'
 import { readAll, readHeader } from '../../pretrained/huggingface/safetensors-file.ts'
+import { type SavedProgress, savedProgress } from '../progress/saved-progress.ts'
 
 /** Everything a peer needs to continue exactly where it was. */
 export interface CheckpointState {
@@ -41,6 +42,7 @@ export interface CheckpointState {
   tokens: number
   /** Tokens that each of the other peers had trained on. @default none */
   othersTokens?: Readonly<Record<string, number>>
+  progress?: SavedProgress | undefined
   /** Content of the router, where the model has experts. */
   router?: Uint8Array | undefined
   /** Where the batch source stands. */
@@ -81,6 +83,7 @@ const metadataSchema = z.object({
   optimizerAge: whole,
   tokens: whole,
   othersTokens: listed(z.record(z.string(), z.int().nonnegative())).optional(),
+  progress: listed(savedProgress).optional(),
   batches: listed(z.tuple([word, word, word, word])),
   optimizer: listed(z.array(z.string().regex(/^\w+$/)).max(16)),
   hosts: listed(z.array(z.string())).optional(),
@@ -112,6 +115,7 @@ export async function writeCheckpointFile(
         optimizerAge: String(state.optimizerAge),
         tokens: String(state.tokens),
         ...(state.othersTokens && { othersTokens: JSON.stringify(state.othersTokens) }),
+        ...(state.progress && { progress: JSON.stringify(state.progress) }),
         batches: JSON.stringify(state.batches),
         optimizer: JSON.stringify(Object.keys(state.optimizer)),
         ...(state.hosts && { hosts: JSON.stringify(state.hosts) }),

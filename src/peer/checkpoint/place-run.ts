@@ -103,6 +103,7 @@ async function writeStart(
 function stateFor(state: CheckpointState, before: RunSpecification, after: RunSpecification): CheckpointState {
   return {
     ...state,
+    progress: undefined,
     runId: runId(after),
     specification: canonicalSpecification(after),
     ...(after.tokens !== undefined && { tokens: 0, othersTokens: earlierTokens(state) }),
@@ -123,7 +124,12 @@ function earlierTokens(state: CheckpointState): Record<string, number> {
 }
 
 function changesOf(before: RunSpecification, after: RunSpecification): Change[] {
-  return changesBetween({ ...before, parent: undefined }, { ...after, parent: undefined })
+  // The command that began a run before there were `sites` still resumes it.
+  const isImplied = !before.sites && after.sites?.pace === 'auto' && after.sites.weights === 'equal'
+  return changesBetween(
+    { ...before, parent: undefined },
+    { ...after, parent: undefined, ...(isImplied && { sites: undefined }) },
+  )
 }
 
 /** Settings that give parameters their meaning, and those that ask for another run. */

@@ -1,23 +1,25 @@
+import type { TrainerState } from '../../compute/trainer/trainer.ts'
 import { warn } from '../../core/telemetry.ts'
 import { rootMeanSquare } from '../../core/vector.ts'
-import type { RefusedPartners } from '../../exchange/aggregation/refused-partners.ts'
-import { HostedValues } from '../../exchange/averaging/hosted-values.ts'
-import { FinalMean, type FinalMeanOutcome } from '../../exchange/rounds/final-mean.ts'
+import type { FinalMeanOutcome } from '../../exchange/rounds/final-mean.ts'
+import type { PeerId } from '../../network/transport.ts'
+import type { RunProgress } from '../progress/run-progress.ts'
 import { runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
+import { hasDistinctSites, trainsTogether } from '../specification/sites.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
-import type { Circle } from './circles.ts'
+import { CircleMean } from './circle-mean.ts'
 
 /** Seconds. */
 export const DEFAULT_LINGER = 30
 
-/** Steps on a pretrained base take seconds, so sites of similar speed finish minutes apart. */
-const FINE_TUNING_LINGER = 600
+/** Long enough for a restart, and for sites whose steps take seconds. */
+const SITE_LINGER = 600
 
 export interface FinishInit {
   /**
-   * Seconds that a peer goes on answering exchanges after its last step, at most; it leaves earlier when no other peer has
-   * steps to make. @default 30, and 600 in a run with a base
+   * Seconds that a peer waits for others. Where sites train together: for one that is away or makes no progress. Elsewhere: after its
+   * last step, in all. @default 600 with a base or where sites train together, else 30
    */
   linger?: number
   /** Ends with the mean of the parameters of all peers, if they finish together. @default true */
@@ -27,47 +29,72 @@ export interface FinishInit {
 }
 
 export function lingerMs({ specification, linger }: FinishInit & { specification: RunSpecification }): number {
-  return 1000 * (linger ?? (specification.base ? FINE_TUNING_LINGER : DEFAULT_LINGER))
+  return 1000 * (linger ?? (specification.base || trainsTogether(specification) ? SITE_LINGER : DEFAULT_LINGER))
 }
 
-/** A final mean whose loss is this many times one's own is not taken: somebody has lied, and a ring does not say who. */
+/** A final mean whose loss is this many times one's own is suspect: somebody may have lied, and a ring does not say who. */
 const WORSE = 1.1
 
 /** Without a validation loss, the mean may be this share of the parameters' size away: that of two unrelated models is 0.7. */
 const FURTHEST_UNCHECKED = 0.5
 
+/** An honest mean is at most this many times as far away as the partners of recent exchanges were. */
+const AS_PARTNERS = 1.5
+
+/** A site was left behind if another went on for this share of its steps, and this many. */
+const LEFT_BEHIND = { share: 0.1, steps: 10 }
+
 interface FinishSettings extends FinishInit {
   specification: RunSpecification
+  progress: RunProgress
   /** Measures the validation loss; null if that failed. */
   evaluate(): Promise<number | null>
+  /** Stores a mean that this peer refuses. @returns its path */
+  keep(state: TrainerState): Promise<string | undefined>
 }
+
+export interface Ending {
+  /** Whether the run is meant to end with a mean. */
+  expectsMean: boolean
+  /** The sites that computed one, this one included. */
+  members: readonly PeerId[]
+  /** Whether this site holds it. */
+  isMean: boolean
+  refusedMean?: string | undefined
+  /** Whether others trained on for long after this site's last step. */
+  isEarly: boolean
+}
+
+export const ENDS_ALONE: Ending = { expectsMean: false, members: [], isMean: false, isEarly: false }
 
 /**
  * What a peer does after its last step: it answers the others until they have finished too, and then all set their parameters to
  * their mean. Rejects with the signal's reason.
- * @returns whether this peer has the mean now
  */
 export async function finishTogether(
   components: SwarmMemberComponents,
   member: SwarmMember,
   init: FinishSettings,
   signal: AbortSignal,
-): Promise<boolean> {
+): Promise<Ending> {
+  const { specification } = init
   components.telemetry.record({ type: 'state', state: 'lingering' })
   member.membership.update({ state: 'lingering' })
   await member.mixture?.settle()
-  if (init.finalMean === false || isSecure(init.specification) || init.specification.heartbeat.scope === 'neighbours') {
-    await awaitOthers(components, member, init, signal)
-    await member.mixture?.renew(signal)
-    return false
-  }
-  const means = member.circles.map(circle => new CircleMean(components, member, circle, runId(init.specification)))
+  const expectsMean =
+    init.finalMean !== false && !isSecure(specification) && specification.heartbeat.scope !== 'neighbours'
+  const means = (expectsMean ? member.circles : []).map(
+    circle => new CircleMean(components, member, circle, runId(specification)),
+  )
   for (const mean of means) await mean.start() // others may be ready before this peer
   try {
-    await awaitOthers(components, member, init, signal)
+    const isEarly = await linger(components, member, init, signal)
     await member.mixture?.renew(signal)
-    if (!isTogether(components, member, init)) return false
-    return await takeMeans(components, member, { ...init, means }, signal)
+    const taken =
+      expectsMean &&
+      isTogether(member, init) &&
+      (await takeMeans(components, member, { ...init, means, isEarly }, signal))
+    return { ...ENDS_ALONE, expectsMean, isEarly, ...taken }
   } finally {
     for (const mean of means) mean.stop()
   }
@@ -78,108 +105,100 @@ function isSecure({ averaging }: RunSpecification): boolean {
   return 'secure' in averaging && averaging.secure
 }
 
-/** The mean of some shards over the peers that host them. */
-class CircleMean {
-  readonly #circle: Circle
-  readonly #hosted: HostedValues
-  readonly #mean: FinalMean
-
-  constructor(components: SwarmMemberComponents, { membership, reputation }: SwarmMember, circle: Circle, run: string) {
-    this.#circle = circle
-    this.#hosted = new HostedValues(components.trainer, circle.shards)
-    this.#mean = new FinalMean(
-      {
-        ...components,
-        run,
-        others: () => circle.finished(),
-        recheck: peers => membership.recheck(peers),
-        reputation,
-      },
-      { circle: circle.name, length: this.#hosted.length },
-    )
-  }
-
-  start(): Promise<void> {
-    return this.#mean.start()
-  }
-
-  stop(): void {
-    this.#mean.stop()
-  }
-
-  exclude(refused: RefusedPartners, signal: AbortSignal): Promise<void> {
-    const peers = this.#circle.finished().filter(peer => refused.has(peer))
-    return this.#mean.exclude(peers, signal)
-  }
-
-  /** Puts the mean in place of this peer's own values in `parameters`. @param furthest as a share of their size */
-  async take(parameters: Float32Array, furthest: number, signal: AbortSignal): Promise<FinalMeanOutcome> {
-    if (this.#circle.finished().length === 0) return { outcome: 'no-partner', peers: 1, distance: 0 }
-    const values = new Float32Array(this.#hosted.length)
-    this.#hosted.read(parameters, values)
-    const size = rootMeanSquare(values)
-    const taken = await this.#mean.take(values, signal)
-    if (size > 0 && taken.distance > furthest * size) return { ...taken, outcome: 'too-far' }
-    if (taken.outcome === 'ok') this.#hosted.write(values, parameters)
-    return taken
-  }
-}
-
-/** Waits until no other peer trains any more, or for as long as a peer lingers. */
-async function awaitOthers(
-  { clock }: SwarmMemberComponents,
+/** Waits for the others. @returns whether they went on for long, in which case this site has gone back to its own last parameters */
+async function linger(
+  { clock, trainer }: SwarmMemberComponents,
   member: SwarmMember,
   init: FinishSettings,
   signal: AbortSignal,
-): Promise<void> {
+): Promise<boolean> {
+  const { plan, roster, pacer } = init.progress
+  const isInStep = (done = 0): boolean => plan.needsEverySite && done >= 1 - LEFT_BEHIND.share
+  const others = hasDistinctSites(init.specification) ? roster.followed() : []
+  const behind = others.filter(site => !site.hasFinished && !site.isExcused && !isInStep(site.done))
+  // A heartbeat may be many steps old, so counting begins with the next.
+  const seen = new Map(behind.map(site => [site, site.status]))
+  const state = behind.length > 0 ? await trainer.save() : undefined
   const end = clock.now() + lingerMs(init)
-  while (clock.now() < end && member.unfinished() > 0) {
-    await clock.sleep(init.specification.heartbeat.interval * 500, signal)
+  const beat = init.specification.heartbeat.interval * 1000
+  const first = new Map<PeerId, number>()
+  const note = (): void => {
+    for (const [{ peer, status }, before] of seen)
+      if (status !== before && !first.has(peer)) first.set(peer, status!.step)
   }
+  while (
+    clock.now() < end &&
+    member.unfinished() > 0 &&
+    (!plan.needsEverySite || behind.some(site => roster.isPresent(site) && !first.has(site.peer)))
+  ) {
+    await clock.sleep(beat / 2, signal)
+    note()
+  }
+  if (plan.needsEverySite) await pacer.awaitEnd(signal)
+  signal.throwIfAborted()
+  const isEarly = behind.some(({ peer, status, counts }) => {
+    const made = status!.step - (first.get(peer) ?? Infinity)
+    return counts && made > Math.max(LEFT_BEHIND.steps, LEFT_BEHIND.share * status!.step)
+  })
+  if (!state || !isEarly) return false
+  // Averaging without training has pulled it towards sites that have forgotten its data.
+  await member.averaging.stop()
+  await trainer.restore(state)
+  return true
 }
 
-/** With a budget of the swarm all finish at one time, and a peer that does not is not waited for. */
-function isTogether(
-  { telemetry }: SwarmMemberComponents,
-  member: SwarmMember,
-  { specification }: FinishSettings,
-): boolean {
+/** Where all finish at one time, a peer that does not is not waited for. */
+function isTogether(member: SwarmMember, { progress: { plan } }: FinishSettings): boolean {
   if (member.circles.every(circle => circle.finished().length === 0)) return false
-  const stragglers = member.stragglers()
-  if (stragglers === 0 || specification.tokens !== undefined) return true
-  warn(telemetry, 'final-mean-missed', new Error(`Keeps its own parameters: ${stragglers} other peers still train`))
-  return false
+  return member.stragglers() === 0 || plan.hasDeadline || plan.needsEverySite
 }
 
 async function takeMeans(
   { trainer, telemetry }: SwarmMemberComponents,
   member: SwarmMember,
-  { means, evaluate }: FinishSettings & { means: readonly CircleMean[] },
+  init: FinishSettings & { means: readonly CircleMean[]; isEarly: boolean },
   signal: AbortSignal,
-): Promise<boolean> {
+): Promise<Partial<Ending>> {
+  const { means, evaluate } = init
   await member.averaging.stop()
   await Promise.all(means.map(mean => mean.exclude(member.averaging.refused, signal)))
   const before = await evaluate()
   const state = await trainer.save()
   const own = before === null ? undefined : state.parameters.slice()
-  const furthest = own ? Infinity : FURTHEST_UNCHECKED
+  const limits = { furthest: own ? Infinity : FURTHEST_UNCHECKED, weight: init.progress.finalWeight() }
   const taken: FinalMeanOutcome[] = []
-  for (const mean of means) taken.push(await mean.take(state.parameters, furthest, signal))
+  for (const mean of means) taken.push(await mean.take(state.parameters, limits, signal))
   signal.throwIfAborted()
   for (const { outcome } of taken) {
     if (outcome === 'ok' || outcome === 'no-partner') continue
-    warn(telemetry, 'final-mean-failed', new Error(`Keeps its own parameters: the final mean ended as ${outcome}`))
+    warn(telemetry, 'final-mean-failed', `This site keeps its own parameters: the final mean ended as ${outcome}`)
   }
-  const [largest] = taken.filter(({ outcome }) => outcome === 'ok').toSorted((a, b) => b.peers - a.peers)
-  if (!largest) return false
+  const [largest] = taken.filter(({ members }) => members.length > 0).toSorted((a, b) => b.peers - a.peers)
+  if (!largest) return {}
+  const { members, peers, distance } = largest
+  if (taken.some(({ outcome }) => outcome === 'too-far')) return { members, refusedMean: await init.keep(state) }
   await trainer.restore(state)
   const after = await evaluate()
-  telemetry.record({ type: 'final-mean', peers: largest.peers, distance: largest.distance, before, after })
   const { lossTolerance = 0 } = trainer.description
-  if (!own || before === null || after === null || after <= WORSE * before + lossTolerance) return true
+  const isWorse = own && before !== null && after !== null && after > WORSE * before + lossTolerance
+  if (!isWorse || taken.every(mean => mean.distance <= honestDistance(member, init, own))) {
+    telemetry.record({ type: 'final-mean', peers, distance, before, after })
+    return { members, isMean: true }
+  }
+  const refusedMean = await init.keep(state)
   state.parameters.set(own)
   await trainer.restore(state)
-  const message = `Keeps its own parameters: those of all peers together have a loss of ${after.toFixed(3)} instead of ${before.toFixed(3)}`
-  warn(telemetry, 'final-mean-worse', new Error(message))
-  return false
+  const message = `This site keeps its own parameters: the final mean is far from them, and has a loss of ${after.toFixed(3)} instead of ${before.toFixed(3)}`
+  warn(telemetry, 'final-mean-worse', message)
+  return { members, refusedMean }
+}
+
+/** How far an honest mean can be. It fits all sites' data, so a higher loss on one site's is no evidence against it. */
+function honestDistance(member: SwarmMember, init: FinishSettings & { isEarly: boolean }, own: Float32Array): number {
+  const { distances } = member.averaging
+  const { roster, plan } = init.progress
+  const stoppedEarly = roster.missing(plan.position).some(({ reason }) => reason === 'stopped-early')
+  const wereApart = distances.length === 0 || init.isEarly || stoppedEarly
+  if (wereApart && hasDistinctSites(init.specification)) return FURTHEST_UNCHECKED * rootMeanSquare(own)
+  return AS_PARTNERS * Math.max(0, ...distances)
 }

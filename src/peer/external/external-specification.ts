@@ -9,7 +9,7 @@ import type { ExternalModel } from './external-trainer.ts'
 import { averagedTensors, encodeTensorList } from './tensor-list.ts'
 
 /** The other sections of run.yaml describe the built-in training loop. */
-const SECTIONS = ['name', 'averaging', 'shards', 'heartbeat', 'checkpoint', 'evaluation', 'limits']
+const SECTIONS = ['name', 'time', 'sites', 'averaging', 'shards', 'heartbeat', 'checkpoint', 'evaluation', 'limits']
 
 /** Steps between checkpoints and between evaluations. Longer than the built-in defaults, because GPUs step faster. */
 const PERIOD = 1000

@@ -8,7 +8,7 @@ import type { Reputation } from '../../core/reputation.ts'
 import { type ReusedVectors, reusedVectors } from '../../core/reused-vectors.ts'
 import { ALL_PEERS, type Telemetry, type TelemetryEvent, warn } from '../../core/telemetry.ts'
 import { RefusedPartners } from '../../exchange/aggregation/refused-partners.ts'
-import type { Averager, AveragerFactory } from '../../exchange/averager.ts'
+import type { Averager, AveragerFactory, Contribution } from '../../exchange/averager.ts'
 import type { Membership } from '../../network/membership/membership.ts'
 import { idWithPath } from '../../network/membership/status.ts'
 import { withReplaceableHandlers } from '../../network/replaceable-handlers.ts'
@@ -25,6 +25,7 @@ interface HostedAveragingComponents {
   telemetry: Telemetry
   membership: Membership
   reputation: Reputation
+  contribution?: Contribution | undefined
 }
 
 interface HostedAveragingInit {
@@ -38,6 +39,8 @@ interface HostedAveragingInit {
   lastExchangeMs: number
 }
 
+const RECENT = 32
+
 /** Averages the shards that this peer hosts. When those change, another averager follows. */
 export class HostedAveraging {
   averager: Averager
@@ -46,6 +49,8 @@ export class HostedAveraging {
   readonly #init: HostedAveragingInit
   readonly #transport: Transport
   readonly #vectors: ReusedVectors
+  /** How far the partners of the latest exchanges were, as far as they were followed. */
+  readonly distances: number[] = []
   #count = 0
 
   constructor(components: HostedAveragingComponents, init: HostedAveragingInit, shards: readonly Shard[]) {
@@ -94,6 +99,7 @@ export class HostedAveraging {
       progress: peer => membership.get(peer)?.step ?? 0,
       recheck: peers => membership.recheck(peers),
       reputation,
+      contribution: this.#c.contribution,
       clock,
       processorTime,
       random: count === 0 ? random : random.fork(count), // exchanges must not repeat the ids of former ones
@@ -105,6 +111,7 @@ export class HostedAveraging {
   #onEvent(event: TelemetryEvent): void {
     this.#c.telemetry.record(event)
     if (event.type !== 'exchange') return
+    if (event.outcome === 'ok' && this.distances.push(event.weight * event.distance) > RECENT) this.distances.shift()
     // Not rounds, which name no shard: they fail for all members, whoever is to blame.
     if (event.partner !== ALL_PEERS && this.averager.hosts.includes(event.shard)) this.refused.note(event)
     if (event.role !== 'initiator') return

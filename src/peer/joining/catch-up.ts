@@ -33,6 +33,17 @@ export interface CatchUpComponents {
   run: string
   /** Undefined for a model without experts. */
   experts?: ExpertHosting | undefined
+  /** @default steps say how far a peer is */
+  course?: Course | undefined
+}
+
+/** Where sites compare shares of the run, because their steps differ. */
+export interface Course {
+  /** Waits until the others' progress is known. */
+  hear(signal: AbortSignal): Promise<void>
+  isStale(): boolean
+  /** Moves ahead to where the others are. @returns the step to go on from */
+  skip(): number
 }
 
 export interface CatchUpInit {
@@ -101,7 +112,7 @@ class Latecomer {
   /** Without experts, stages and slices, the introducer has all that is needed. */
   async begin(introducer: PeerId, signal: AbortSignal): Promise<SwarmProgress | undefined> {
     const scattered = this.#hosts.filter(name => isExpert(name) || partOf(name) !== undefined)
-    if (scattered.length > 0) await this.#awaitHosts(scattered, signal)
+    if (scattered.length > 0 || this.#c.course) await this.#awaitHosts(scattered, signal)
     if (this.#lacksHost()) return await this.#takePartOver(signal)
     return await this.adopt([introducer], signal)
   }
@@ -165,7 +176,7 @@ class Latecomer {
       const message = `Keeps its own values of ${name}: those that it was sent are over ${LARGEST_EXPERT} times as large as the trunk's`
       warn(telemetry, 'expert-refused', new Error(message))
     }
-    const step = Math.max(fetched.step, this.#step)
+    const step = this.#c.course?.skip() ?? Math.max(fetched.step, this.#step)
     await trainer.adopt(parameters, step)
     return { step, counts: fetched.counts }
   }
@@ -227,7 +238,8 @@ class Latecomer {
     if (peers.length === 0) return undefined
     const keepsOwn = this.#init.resumed !== undefined && this.#added.length === 0
     try {
-      return keepsOwn ? await this.#adoptBetter(peers, signal) : await this.adopt(peers, signal)
+      // A site's own parameters fit its own data best, so that loss cannot choose: witnesses do.
+      return keepsOwn && !this.#c.course ? await this.#adoptBetter(peers, signal) : await this.adopt(peers, signal)
     } catch (error) {
       const isTooSlow = keepsOwn && isErrorCode(error, 'TIMED_OUT')
       if (!isTooSlow && !isErrorCode(error, 'STATE_UNAVAILABLE')) throw error
@@ -249,6 +261,7 @@ class Latecomer {
     const over = AbortSignal.any([signal, heard.signal])
     await this.#c.clock.sleep(1000 * (introducer ? timeout : 2 * interval), over).catch(() => signal.throwIfAborted())
     unwatch()
+    await this.#c.course?.hear(signal)
   }
 
   /** Whether the inviting peer, or else any, has sent its status, and so have hosts of these shards. */
@@ -264,7 +277,8 @@ class Latecomer {
    * peer may claim any number of steps.
    */
   #peersToFollow(): PeerId[] {
-    const { membership } = this.#c
+    const { membership, course, established } = this.#c
+    if (course && this.#init.resumed) return course.isStale() ? [...established()] : []
     const tolerated = this.#toleratedLag()
     const peers = membership.peers().filter(({ shards }) => this.#hosts.some(name => shards.includes(name)))
     const isAhead = (step: number) => step - this.#step > tolerated

@@ -1,34 +1,39 @@
 import type { PeerTrainer } from '../../compute/trainer/trainer.ts'
 import type { RunSpecification } from '../specification/schema.ts'
+import { STEPS_OF_TIME } from '../specification/sites.ts'
 import type { SwarmMember } from '../swarm-member.ts'
 import type { PrivacyBudget } from './privacy-budget.ts'
+import type { SitePlan } from './site-plan.ts'
 
 /** An explicit reason: the exception that `abort` makes by default says less. */
 const SPENT = 'the budget is spent'
 
 export interface BudgetComponents {
   trainer: PeerTrainer
+  plan: SitePlan
   /** Of a peer that protects its data. */
   privacy?: PrivacyBudget | undefined
 }
 
 /**
- * How long a peer trains: for a number of its own steps, or until the swarm has trained on a number of tokens; and not for longer than its
+ * How long a peer trains: for a number of its own steps, for a time, or until the swarm has trained on a number of tokens; and not for longer than its
  * data stays private.
  */
 export class Budget {
   readonly #trainer: PeerTrainer
+  readonly #plan: SitePlan
   readonly #member: SwarmMember
-  readonly #length: Pick<RunSpecification, 'steps' | 'tokens'>
+  readonly #length: Pick<RunSpecification, 'time' | 'tokens'>
   readonly #privacy: PrivacyBudget | undefined
   readonly #spent = new AbortController()
 
   constructor(
-    { trainer, privacy }: BudgetComponents,
+    { trainer, plan, privacy }: BudgetComponents,
     member: SwarmMember,
-    length: Pick<RunSpecification, 'steps' | 'tokens'>,
+    length: Pick<RunSpecification, 'time' | 'tokens'>,
   ) {
     this.#trainer = trainer
+    this.#plan = plan
     this.#privacy = privacy
     this.#member = member
     this.#length = length
@@ -53,26 +58,32 @@ export class Budget {
   #lastOfRun(): number {
     if (this.#trainer.finished) return Infinity
     if (this.#member.part?.hasText === false) return Infinity // until those with text are done
-    const { steps, tokens = 0 } = this.#length
+    const { time, tokens = 0 } = this.#length
     const { step } = this.#member.progress
+    const { steps, hasDeadline, done } = this.#plan
+    if (hasDeadline && done >= 1) return step
+    if (time !== undefined) return Infinity
     const left = Math.max(0, tokens - this.#swarmTokens())
     return steps ?? step + Math.ceil(left / this.#trainer.description.tokensPerStep)
   }
 
   /** With a budget of tokens, the schedule follows what all peers have trained on, and training ends with the budget. */
   followSwarm(): { swarmTokens?: number } {
-    const { tokens } = this.#length
+    const { time, tokens } = this.#length
+    const plan = this.#plan
     const { part, progress } = this.#member
     const servesOthers = part?.hasText === false
     if (servesOthers && part.isOver()) this.#spent.abort(SPENT)
+    if (plan.hasDeadline && plan.done >= 1 && !servesOthers) this.#spent.abort(SPENT)
     if (tokens === undefined) {
       if (servesOthers) this.#trainer.leadSchedule?.(part.step - progress.step)
+      else if (time !== undefined) this.#trainer.leadSchedule?.(Math.floor(plan.done * STEPS_OF_TIME) - progress.step)
+      else if (plan.isCoordinated) this.#trainer.leadSchedule?.(0, plan.steps)
       return {}
     }
-    const swarmTokens = this.#swarmTokens()
+    const swarmTokens = Math.max(this.#swarmTokens(), Math.floor(plan.done * tokens))
     const steps = Math.floor(swarmTokens / this.#trainer.description.tokensPerStep)
     this.#trainer.leadSchedule?.(steps - progress.step)
-    if (swarmTokens >= tokens && !servesOthers) this.#spent.abort(SPENT)
     return { swarmTokens }
   }
 

@@ -17,38 +17,43 @@ import { type TrainerMachine, trainerConfig } from '../setup/trainer-settings.ts
 import { dataFiles } from '../specification/data-files.ts'
 import { longestWarmup } from '../specification/derived-defaults.ts'
 import { isSettled, type RunSpecification } from '../specification/schema.ts'
+import { obstacleToPacing, siteSettings, trainsTogether } from '../specification/sites.ts'
+import { stepsOfEpochs } from './epochs.ts'
 
 /** An example costs only its own length, but every window of a document costs the whole context. */
 const CONTEXT = { examples: 1024, documents: 128 }
-
-/** `epochs: auto`. Fewer steps would end before a second site has joined; more take hours on a CPU. */
-const AUTO = { epochs: 3, leastSteps: 100, mostSteps: 2000 }
 
 /** Where the data of the peer that starts a run is. */
 export type OwnData = Pick<TrainerMachine, 'data' | 'validation' | 'reading'> &
   TokeniseInit & { tokenizerFolder?: string | undefined }
 
 /**
- * Fills in what depends on the founder's base and data: the classes and size of images, an adapter's context, and `steps` for `epochs`. All peers then share one
- * learning-rate schedule and finish together, however much data each has.
+ * Fills in what depends on the founder's base and data: the classes and size of images, an adapter's context, and `steps` for `epochs`.
  * @param written with the hashes of its files
  * @throws MurmurError see `openPartition`
  */
 export async function settleRun(written: RunSpecification, own: OwnData): Promise<RunSpecification> {
-  const given = await withImageFormat(written, own)
+  const given = withSites(await withImageFormat(written, own), own)
   if (isSettled(given)) return given
   const config = await dataConfig(given, own)
   const { epochs, ...specification } = { ...given, model: config.model }
   if (epochs === undefined) return specification
   const data = await openPartition(config, 0, { signal: own.signal, onProgress: own.onProgress })
   data.train.close()
-  const stepsFor = (count: number): number => Math.ceil(count * epochSteps(data, config.batch))
-  const steps =
-    epochs === 'auto' ? Math.min(AUTO.mostSteps, Math.max(AUTO.leastSteps, stepsFor(AUTO.epochs))) : stepsFor(epochs)
+  const steps = stepsOfEpochs(epochs, epochSteps(data, config.batch))
   const { schedule, optimizer } = specification
   const isDefault = schedule.warmup === createSchedule.settings.parse({ kind: schedule.kind }).warmup
   const warmup = isDefault ? Math.min(schedule.warmup, longestWarmup(optimizer, steps)) : schedule.warmup
-  return { ...specification, steps, schedule: { ...schedule, warmup } }
+  const sites = trainsTogether(specification) && { sites: { ...specification.sites!, epochs } }
+  return { ...specification, ...sites, steps, schedule: { ...schedule, warmup } }
+}
+
+/** Sites bring their own data, unless the run's file names one corpus and cuts it into partitions. */
+function withSites(run: RunSpecification, own: OwnData): RunSpecification {
+  const namesFiles = own.data !== undefined || dataFiles(run).length > 0
+  const isCorpus = run.data.partitions > 1 && dataFiles(run).length > 0 && run.data.kind === 'text'
+  const isOwn = run.model.kind === 'external' || (namesFiles && !isCorpus)
+  return isOwn && !run.sites && !obstacleToPacing(run) ? { ...run, sites: siteSettings.parse({}) } : run
 }
 
 async function withImageFormat(given: RunSpecification, own: OwnData): Promise<RunSpecification> {

@@ -30,6 +30,21 @@ export function isOutcome(text: string): text is 'ok' | ExchangeFailure {
 
 const expertTransfer = { shard: text, partner: text, outcome: z.enum(['ok', ...failures]), ms: real }
 const path = z.enum(['direct', 'relayed']).optional()
+const site = z.object({ peer: text, name: text })
+const share = z.number().min(0).max(1)
+
+export const missingReason = z.enum(['absent', 'late', 'slow', 'stopped-early', 'not-averaged'])
+
+export const resultSchema = z.object({
+  model: text,
+  finalMean: z.boolean(),
+  sharedWith: z.array(site).readonly(),
+  notSharedWith: z.array(site).readonly(),
+  missing: z.array(site.extend({ reason: missingReason })).readonly(),
+  remedy: text.nullable(),
+  refusedMean: text.optional(),
+})
+
 const stamp = { time: z.number(), by: text }
 
 /**
@@ -132,6 +147,17 @@ export const recordedSchema = z.discriminatedUnion('type', [
     before: z.number().nullable(),
     after: z.number().nullable(),
   }),
+  z.object({
+    ...stamp,
+    type: z.literal('progress'),
+    done: share,
+    steps: count.optional(),
+    millisecondsLeft: z.number().min(0).optional(),
+    slowest: site.extend({ done: share, isAway: z.boolean() }).optional(),
+    mostlyWaits: z.boolean(),
+    without: z.array(site),
+  }),
+  resultSchema.extend({ ...stamp, type: z.literal('result') }),
   z.object({ ...stamp, type: z.literal('copy'), ...expertTransfer, age: count }),
   z.object({ ...stamp, type: z.literal('feedback'), ...expertTransfer }),
   z.object({

@@ -13,7 +13,8 @@ export function servesOthers({ shards }: Pick<PeerSummary, 'shards'>): boolean {
 }
 
 /** The run's length, for one of its peers. */
-export function lengthFor(peer: Pick<PeerSummary, 'shards'>, length: RunLength): RunLength {
+export function lengthFor(peer: Pick<PeerSummary, 'shards' | 'progress'>, length: RunLength): RunLength {
+  if (peer.progress?.steps !== undefined) return { steps: peer.progress.steps }
   return servesOthers(peer) ? {} : length
 }
 
@@ -23,12 +24,13 @@ export function shareDone(peer: PeerSummary, length: RunLength): number | undefi
   const { steps, tokens } = lengthFor(peer, length)
   if (steps !== undefined && step > 0) return Math.min(1, step / steps)
   const { swarmTokens } = lastStep ?? {}
-  return tokens === undefined || swarmTokens === undefined ? undefined : Math.min(1, swarmTokens / tokens)
+  return tokens === undefined || swarmTokens === undefined ? peer.progress?.done : Math.min(1, swarmTokens / tokens)
 }
 
 /** Milliseconds until the run is over at the pace of the last half minute; undefined before the first steps. */
 export function millisecondsLeft(peer: PeerSummary, length: RunLength): number | undefined {
   const { pace, step } = peer
+  if (peer.progress?.millisecondsLeft !== undefined) return peer.progress.millisecondsLeft
   const { steps, tokens } = lengthFor(peer, length)
   if (!pace.marks || pace.recentWallMs === undefined) return undefined
   const [before, , latest] = pace.marks

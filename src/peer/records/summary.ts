@@ -7,7 +7,9 @@ import {
   type ExchangeEvent,
   type FinalMeanEvent,
   type MembershipEvent,
+  type ProgressEvent,
   type Recorded,
+  type RunResult,
   type StateEvent,
   type StepEvent,
   type WarningEvent,
@@ -52,6 +54,10 @@ export interface PeerSummary extends ExchangeTotals {
   readonly checkpoint: CheckpointEvent | undefined
   /** Undefined until the run is over, and where this peer kept its own parameters. */
   readonly finalMean: FinalMeanEvent | undefined
+  /** Only where sites train together, or until a deadline. */
+  readonly progress?: ProgressEvent | undefined
+  /** Undefined until the run is over. */
+  readonly result?: RunResult | undefined
   readonly warnings: WarningSummary
 }
 
@@ -191,6 +197,12 @@ function changes(state: PeerSummary, event: Recorded): Partial<PeerSummary> {
       return { validation: afterEvaluation(state.validation, event) }
     case 'final-mean':
       return { finalMean: event }
+    case 'progress':
+      return { progress: event }
+    case 'result': {
+      const { type: _type, time: _time, by: _by, ...result } = event
+      return { result }
+    }
     case 'copy':
       return { copies: afterCopy(state.copies, event) }
     case 'calls':

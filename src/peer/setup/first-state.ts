@@ -32,10 +32,10 @@ export async function resume(
   // The snapshot of a running swarm has no optimizer state.
   const isWhole = !mayDiffer && Object.keys(found.state.optimizer).length > 0
   await trainer.restore(isWhole ? found.state : await fittedState(found.state, trainer))
-  const { step, tokens, othersTokens, hosts } = found.state
+  const { step, tokens, othersTokens, hosts, progress } = found.state
   const detail = `continues from step ${step} (${found.path})`
   telemetry.record({ type: 'state', state: 'starting', detail, resumed: { step, tokens } })
-  return { step, tokens, othersTokens, hosts }
+  return { step, tokens, othersTokens, hosts, ...(progress && { progress }) }
 }
 
 /** What the trainer's parameters have in common with those of a checkpoint; the others keep their initial values. */

@@ -7,6 +7,7 @@ import { type SiteData, withReading } from '../own-data/site-data.ts'
 import { divisionOf } from '../specification/division.ts'
 import { runFeatures } from '../specification/run-features.ts'
 import type { RunSpecification } from '../specification/schema.ts'
+import { STEPS_OF_TIME, trainsTogether } from '../specification/sites.ts'
 import { trainerFolders } from './trainer-folders.ts'
 
 /** A peer's part in a run. */
@@ -57,8 +58,9 @@ export function trainerConfig(role: TrainerRole, machine: TrainerMachine): Train
     optimizer,
     schedule,
     batch,
-    steps,
+    steps: specification.time === undefined ? steps : STEPS_OF_TIME,
     tokens,
+    hasOwnData: trainsTogether(specification),
     gradientClip,
     seed,
     shards,

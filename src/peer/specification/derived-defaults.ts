@@ -8,6 +8,7 @@ interface Given extends RateSettings {
   model: ModelConfig
   schedule: ScheduleConfig
   averaging: { algorithm: string; timeout?: number }
+  time?: number | undefined
   base?: ModelFile | undefined
   teacher?: ModelFile | undefined
 }
@@ -23,6 +24,9 @@ const INNER_BY_WIDTH = 3
 /** Longest warm-up, as a share of the run. With Muon, a tenth costs 0.01 nats in 500 steps. */
 const WARMUP_SHARE: Record<OptimizerConfig['kind'], number> = { muon: 0.02, adamw: 0.1, sgd: 0.1 }
 
+/** Steps. A slow site may make only a few dozen before the deadline. */
+const TIMED_WARMUP = 4
+
 export const longestWarmup = ({ kind }: Pick<OptimizerConfig, 'kind'>, steps: number): number =>
   Math.round(WARMUP_SHARE[kind] * steps)
 
@@ -36,7 +40,7 @@ export function derivedDefaults(given: Given): Readonly<Record<string, unknown>>
     ...(read && { data: { kind: 'text', tokenizer: { kind: 'file', file: read.file } } }),
     schedule: {
       kind: schedule.kind,
-      warmup: Math.min(schedule.warmup, longestWarmup(optimizer, steps)),
+      warmup: Math.min(schedule.warmup, given.time === undefined ? longestWarmup(optimizer, steps) : TIMED_WARMUP),
     },
     ...(learningRate !== undefined && { optimizer: { kind: optimizer.kind, learningRate } }),
     ...(model.kind === 'adapter' &&

@@ -26,7 +26,7 @@ export function overridden(value: unknown, overrides: readonly Override[]): unkn
 }
 
 /** The ways to say how long a run is: one replaces the others. */
-export const LENGTHS = ['steps', 'tokens', 'epochs']
+export const LENGTHS = ['steps', 'tokens', 'epochs', 'time']
 
 function mergedRun(base: unknown, over: unknown): unknown {
   if (!isMapping(base) || !isMapping(over) || !LENGTHS.some(key => over[key] !== undefined)) return merged(base, over)

@@ -1,3 +1,4 @@
+import { isMapping } from '../../core/settings/merge.ts'
 import { sha256Of } from '../../core/sha256.ts'
 import { type FormerDefault, withoutDefaults } from './former-defaults.ts'
 import type { RunSpecification } from './schema.ts'
@@ -15,7 +16,12 @@ export type StoredSpecification = RunSpecification & { [ADDED_LATER]?: readonly 
  * began the run. Two files that mean the same run have the same.
  */
 export function canonicalSpecification(specification: StoredSpecification): string {
-  return canonicalJson(withoutDefaults(specification, specification[ADDED_LATER] ?? []))
+  return canonicalJson(withVersion(withoutDefaults(specification, specification[ADDED_LATER] ?? [])))
+}
+
+/** Earlier releases lack these keys. The version makes them ask for an upgrade instead of reporting a damaged run. */
+export function withVersion(value: unknown): unknown {
+  return isMapping(value) && (value.sites ?? value.time) !== undefined ? { ...value, version: 2 } : value
 }
 
 export function canonicalJson(value: unknown): string {

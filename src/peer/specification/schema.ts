@@ -14,6 +14,7 @@ import { derivedDefaults } from './derived-defaults.ts'
 import { expectedScope, heartbeatScope } from './heartbeat-scope.ts'
 import { baseFile, modelFileSettings } from './model-file-settings.ts'
 import { runFeatures } from './run-features.ts'
+import { epochCount, obstacleToPacing, siteSettings } from './sites.ts'
 
 /** Most bytes of a specification, as a file and on the wire. */
 export const MAXIMUM_BYTES = 64 * 1024
@@ -130,17 +131,23 @@ export const specificationSchema = z
         'Length of the run, for all peers together, instead of `steps`: the more peers, the sooner it is over. `20M` is short for 20000000.',
       unit: 'tokens or images',
     }),
-    epochs: z
-      .union([z.literal('auto'), z.number().gt(0).max(10_000)])
-      .optional()
-      .register(keyDocumentation, {
-        description:
-          'Length of the run, instead of `steps`: passes over the data of the peer that starts it. `auto`, which `--base` implies: 3, but 100 to 2000 steps.',
-        unit: 'epochs',
-      }),
+    epochs: epochCount().optional().register(keyDocumentation, {
+      description:
+        'Length of the run, instead of `steps`: passes over the data of the largest site. `auto`, which `--base` implies: 3, but 100 to 2000 steps.',
+      unit: 'epochs',
+    }),
+    time: z.number().min(1).max(1e9).optional().register(keyDocumentation, {
+      description:
+        'Length of the run, instead of `steps`: all peers train for this long. Also written `90s`, `30m`, `2h` or `7d`.',
+      unit: 'seconds',
+    }),
+    sites: siteSettings.optional().register(keyDocumentation, {
+      description:
+        'How sites with their own data count (docs/sites.md). New runs on such data have it; without it, peers train freely.',
+    }),
     optimizer: createOptimizer.settings
       .prefault({})
-      .register(keyDocumentation, { description: 'How gradients become steps. Its state is never averaged.' }),
+      .register(keyDocumentation, { description: 'How gradients become steps.' }),
     gradientClip: z.number().min(0).max(1_000_000).default(1).register(keyDocumentation, {
       description: 'Largest Euclidean norm of a gradient; 0 is off.',
       source: 'Brown et al. 2020, arXiv:2005.14165, appendix B',
@@ -184,6 +191,21 @@ export const specificationSchema = z
     if (steps !== undefined && tokens !== undefined) {
       refuse(['tokens'], tokens, 'left out where `steps` is given: a run has one length')
     }
+    const { time, sites } = specification
+    if (time !== undefined && (steps ?? tokens ?? specification.epochs) !== undefined)
+      refuse(['time'], time, 'left out where `steps`, `tokens` or `epochs` is given: a run has one length')
+    if (time !== undefined && (stages ?? slices) !== undefined) refuse(['time'], time, 'left out with stages or slices')
+    const obstacle = obstacleToPacing(specification)
+    if (sites?.pace === 'together' && obstacle) refuse(['sites', 'pace'], sites.pace, `free with ${obstacle}`)
+    if (
+      sites?.weights === 'examples' &&
+      (obstacle || sites.pace === 'free' || !['pairwise', 'sparta'].includes(averaging.algorithm))
+    )
+      refuse(
+        ['sites', 'weights'],
+        sites.weights,
+        'equal, unless sites train together with pairwise or sparta averaging',
+      )
     for (const { key = 'model', message } of conflictsOf(runFeatures(specification))) {
       const path = key.split('.')
       refuse(path, valueAt(specification, path), message)
@@ -238,7 +260,7 @@ export function checkSpecification(given: unknown): { specification: RunSpecific
 
 /** Before the check, so that a specification has its keys in one order. */
 export function withLength(given: unknown): unknown {
-  if (!isMapping(given) || given.steps !== undefined || given.tokens !== undefined || given.epochs !== undefined)
+  if (!isMapping(given) || [given.steps, given.tokens, given.epochs, given.time].some(length => length !== undefined))
     return given
   if (isMapping(given.model) && given.model.kind === 'external') return given // each loop ends by itself
   return { ...given, steps: DEFAULT_STEPS }
@@ -273,6 +295,7 @@ export function withoutShorthands(specification: unknown): unknown {
     ...rest,
     ...(typeof base === 'string' && { base: { file: base } }),
     ...(typeof teacher === 'string' && { teacher: { file: teacher } }),
+    ...(typeof rest.time === 'string' && { time: fullTime(rest.time) }),
     ...(typeof tokens === 'string' && { tokens: fullCount(tokens) }),
     ...(isMapping(model) && 'module' in model && { model: { kind: 'module', ...model } }),
     ...(adapter !== undefined && {
@@ -288,6 +311,14 @@ const UNITS: Readonly<Record<string, number>> = { k: 1e3, M: 1e6, G: 1e9, B: 1e9
 function fullCount(text: string): number | string {
   const [, value, unit] = /^(\d+(?:\.\d+)?) ?([kMGBT])$/.exec(text) ?? []
   return value !== undefined && unit !== undefined ? Math.round(Number(value) * UNITS[unit]!) : text
+}
+
+const SECONDS: Readonly<Record<string, number>> = { s: 1, m: 60, min: 60, h: 3600, d: 86_400 }
+
+/** The seconds of "1.5h"; any other text as it is. */
+function fullTime(text: string): number | string {
+  const [, value, unit] = /^(\d+(?:\.\d+)?) ?(s|m|min|h|d)$/.exec(text) ?? []
+  return unit === undefined ? text : Number(value) * SECONDS[unit]!
 }
 
 /** One path stands for a list, one side for a square, and a number for the class folder of that name. */
@@ -307,7 +338,7 @@ function fullTokenizer(value: unknown): unknown {
   return isMapping(value) && 'file' in value && !('kind' in value) ? { kind: 'file', ...value } : value
 }
 
-/** A validated specification with every default filled in. Once it is settled, it has either `steps` or `tokens`, unless its model is external. */
+/** A validated specification with every default filled in. Once it is settled, it has `steps`, `tokens` or `time`, unless its model is external. */
 export type RunSpecification = z.output<typeof specificationSchema>
 
 /** False while something depends on the founder's base or data: see `settleRun`. */

@@ -1,5 +1,5 @@
 import { stringify } from 'yaml'
-import { canonicalJson, canonicalSpecification, idOfCanonical, runId } from './run-id.ts'
+import { canonicalJson, canonicalSpecification, idOfCanonical, runId, withVersion } from './run-id.ts'
 import type { RunSpecification } from './schema.ts'
 
 /** The run.yaml of a run directory. Every later release reads it as the same run. */
@@ -14,5 +14,5 @@ export function storedYaml(specification: RunSpecification): string {
  */
 export function isStoredYaml(text: string, value: unknown): boolean {
   const [, id] = /^\uFEFF?# Run ([0-9a-f]{32}),/m.exec(text) ?? []
-  return id !== undefined && id === idOfCanonical(canonicalJson(value))
+  return id !== undefined && id === idOfCanonical(canonicalJson(withVersion(value)))
 }

@@ -1,0 +1,27 @@
+import type { Clock } from './clock.ts'
+
+/** Wakes those who wait for something to change. */
+export class News {
+  readonly #clock: Pick<Clock, 'sleep'>
+  readonly #waiting = new Set<() => void>()
+
+  constructor(clock: Pick<Clock, 'sleep'>) {
+    this.#clock = clock
+  }
+
+  announce(): void {
+    for (const wake of this.#waiting) wake()
+  }
+
+  /** Resolves at the next announcement, after `ms`, or when the signal fires. */
+  async next(ms: number, signal: AbortSignal): Promise<void> {
+    if (signal.aborted) return
+    const alarm = new AbortController()
+    const wake = (): void => alarm.abort('woken')
+    this.#waiting.add(wake)
+    signal.addEventListener('abort', wake)
+    await this.#clock.sleep(ms, alarm.signal).catch(() => {}) // woken early
+    signal.removeEventListener('abort', wake)
+    this.#waiting.delete(wake)
+  }
+}

@@ -1,0 +1,133 @@
+import { rawBytes } from '../../core/raw-bytes.ts'
+import { Semaphore } from '../../core/semaphore.ts'
+import { sha256Of } from '../../core/sha256.ts'
+import { type MissingSite, type RunResult, warn } from '../../core/telemetry.ts'
+import type { Site } from '../progress/roster.ts'
+import type { RunProgress } from '../progress/run-progress.ts'
+import { MOST_LISTED } from '../progress/site-report.ts'
+import { missingText, namesText } from '../records/result-text.ts'
+import { hasDistinctSites } from '../specification/sites.ts'
+import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../swarm-member.ts'
+import type { Ending } from './finish.ts'
+
+/** Milliseconds between two questions to a site that is still validating the mean, and streams that are open at once. */
+const ASKING = { everyMs: 1000, atOnce: 8 }
+
+/** Sites that are all asked. In a larger swarm, members of the mean count as holding it unless they say otherwise. */
+const ALL_ASKED = 32
+
+interface ConcludeInit extends Pick<SwarmMemberInit, 'specification' | 'name'> {
+  progress: RunProgress
+  ending: Ending
+  /** Longest wait for the others' results. */
+  waitMs: number
+}
+
+/** Finds out who ends with the same model and whose data it lacks, and records that. */
+export async function conclude(
+  components: SwarmMemberComponents,
+  member: SwarmMember,
+  init: ConcludeInit,
+  signal: AbortSignal,
+): Promise<void> {
+  const { trainer, telemetry, transport } = components
+  const { progress, ending } = init
+  const { roster } = progress
+  await member.averaging.stop()
+  const model = sha256Of(rawBytes((await trainer.save()).parameters))
+  const isDistinct = hasDistinctSites(init.specification)
+  const others = isDistinct ? missingOthers(member, init) : []
+  progress.outcome = { model, missing: others.slice(0, MOST_LISTED).map(({ peer, reason }) => ({ peer, reason })) }
+  await askOthers(components, init, signal)
+  // A finished run that is started again has met nobody, and its model is what it was.
+  const earlier = progress.result?.model === model ? progress.result : undefined
+  const isWhole = !member.part && !member.experts && !member.mixture
+  const shares = ({ peer, report }: Site): boolean =>
+    report?.result && isWhole
+      ? report.result.model === model
+      : (ending.isMean && ending.members.includes(peer)) ||
+        (earlier?.sharedWith.some(site => site.peer === peer) ?? false)
+  const matters = (site: Site): boolean =>
+    isWhole && site.counts && (isDistinct || roster.isPresent(site) || ending.members.includes(site.peer))
+  const reason = isDistinct
+    ? (ownAbsence(transport.id, init) ?? progress.result?.missing.find(({ peer }) => peer === transport.id)?.reason)
+    : undefined
+  const found = {
+    model,
+    finalMean: ending.isMean || (earlier?.finalMean ?? false),
+    sharedWith: [
+      ...roster.sites.filter(shares).map(({ peer }) => roster.named(peer)),
+      ...(earlier?.sharedWith.filter(({ peer }) => !roster.get(peer)) ?? []),
+    ],
+    notSharedWith: roster.sites.filter(site => matters(site) && !shares(site)).map(({ peer }) => roster.named(peer)),
+    missing: [...(reason ? [{ peer: transport.id, name: init.name ?? 'this site', reason }] : []), ...others],
+    refusedMean: ending.refusedMean ?? earlier?.refusedMean,
+  }
+  const remedy = remedyFor(found, init)
+  progress.result = { ...found, remedy }
+  if (ending.expectsMean && found.notSharedWith.length > 0) {
+    const message = `There is no common final mean with ${namesText(found.notSharedWith)}, so the sites end with different models`
+    warn(telemetry, 'final-mean-missed', found.missing.length > 0 ? message : `${message}. ${remedy}`)
+  }
+  if (found.missing.length > 0)
+    warn(telemetry, 'site-missing', `The model may lack the data of ${missingText(found.missing)}. ${remedy}`)
+  telemetry.record({ type: 'result', ...progress.result })
+}
+
+function missingOthers(member: SwarmMember, { progress: { roster, plan } }: ConcludeInit): MissingSite[] {
+  const missing = roster.missing(plan.position)
+  const refused = roster.sites.filter(
+    ({ peer }) => member.averaging.refused.has(peer) && !missing.some(site => site.peer === peer),
+  )
+  return [...missing, ...refused.map(({ peer }) => ({ ...roster.named(peer), reason: 'not-averaged' as const }))]
+}
+
+/** Why the model lacks this site's own data. Only the others know whether they waited for it. */
+function ownAbsence(self: string, { progress, ending }: ConcludeInit): MissingSite['reason'] | undefined {
+  if (progress.isLate) return 'late'
+  if (!ending.isMean) return undefined
+  if (ending.isEarly) return 'stopped-early'
+  const results = progress.roster.sites.flatMap(({ report }) => report?.result ?? [])
+  const reasons = results.flatMap(({ missing }) => missing.find(({ peer }) => peer === self)?.reason ?? [])
+  return 2 * reasons.length > results.length ? reasons[0] : undefined
+}
+
+async function askOthers(
+  { clock }: SwarmMemberComponents,
+  { progress, ending, waitMs }: ConcludeInit,
+  signal: AbortSignal,
+): Promise<void> {
+  const { roster, reports } = progress
+  const asked = ending.members.length > ALL_ASKED && ending.isMean ? roster.followed() : roster.sites
+  const end = clock.now() + waitMs
+  const streams = new Semaphore(ASKING.atOnce)
+  const ask = async (site: Site): Promise<void> => {
+    const swap = async (): Promise<boolean> =>
+      clock.now() < end && roster.isPresent(site) && (await reports.swap(site.peer, signal))
+    while ((await streams.run(swap)) && !site.report?.result) {
+      const next = clock.now() + ASKING.everyMs
+      while (!site.report?.result && clock.now() < next && !signal.aborted)
+        await roster.news.next(ASKING.everyMs, signal)
+      if (site.report?.result) return
+    }
+  }
+  const isEnding = (site: Site): boolean =>
+    ending.expectsMean ? ending.members.includes(site.peer) : site.hasFinished && site.counts
+  await Promise.all(asked.filter(isEnding).map(ask))
+}
+
+function remedyFor(
+  { missing, notSharedWith, sharedWith, refusedMean }: Omit<RunResult, 'remedy'>,
+  { progress: { plan }, ending }: ConcludeInit,
+): string | null {
+  const sites = 1 + sharedWith.length + notSharedWith.length
+  const together = plan.isOwnLoop ? `wait_for=${sites}` : `--wait-for ${sites}`
+  if (refusedMean) return `Compare this model with the refused mean, ${refusedMean}, on data of all sites.`
+  if (missing.length > 0 && plan.isOwnLoop)
+    return `To include every site, train again with total_steps= and ${together} at each of them.`
+  if (missing.length > 0)
+    return `To include every site, continue the run with more --steps or --time and ${together}, and let all join again.`
+  if (notSharedWith.length === 0 || !ending.expectsMean) return null
+  if (plan.isOwnLoop && !plan.needsEverySite) return 'To finish together, pass total_steps= at every site.'
+  return `To share one model, run the same command again at every site, with ${together}.`
+}

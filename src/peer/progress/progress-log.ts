@@ -1,0 +1,72 @@
+import type { Clock } from '../../core/clock.ts'
+import type { Telemetry } from '../../core/telemetry.ts'
+import type { Roster, Site } from './roster.ts'
+import type { SitePlan } from './site-plan.ts'
+import { MOST_LISTED } from './site-report.ts'
+
+/** Milliseconds between two events, and over which waiting and speed are averaged. */
+const MS = { every: 2000, memory: 30_000 }
+
+/** Shares of the time spent waiting at which another site sets the pace, and at which a deadline would be better. Each ends lower than it begins. */
+const WAITING = { paced: [0.3, 0.15], mostly: [0.6, 0.4] } as const
+
+interface ProgressLogComponents {
+  clock: Clock
+  telemetry: Telemetry
+  plan: SitePlan
+  roster: Roster
+}
+
+/** Records how far the run is, when it will end, and who sets its pace. */
+export class ProgressLog {
+  readonly #c: ProgressLogComponents
+  /** Decaying sums. */
+  readonly #waits = new Map<Site, number>()
+  #recent = { ms: 0, done: 0 }
+  #last: { at: number; done: number; isPaced: boolean; mostlyWaits: boolean } | undefined
+
+  constructor(components: ProgressLogComponents) {
+    this.#c = components
+  }
+
+  onWait(site: Site, ms: number): void {
+    const isPresent = this.#c.roster.isPresent(site)
+    if (isPresent) this.#waits.set(site, (this.#waits.get(site) ?? 0) + ms)
+    this.note({ away: isPresent ? undefined : site })
+  }
+
+  /** @param now whether to record even if the last event is recent */
+  note({ away, now = false }: { away?: Site | undefined; now?: boolean } = {}): void {
+    const { clock, telemetry, plan, roster } = this.#c
+    const [at, last, { done, steps }] = [clock.now(), this.#last, plan]
+    if (last && !now && at - last.at < MS.every) return
+    const ms = last && !away ? at - last.at : 0
+    const recent = { ms: this.#recent.ms + ms, done: this.#recent.done + Math.max(0, done - (last?.done ?? done)) }
+    const waits = [...this.#waits].filter(([site]) => !site.isExcused).sort(([, a], [, b]) => b - a)
+    const waiting = waits.reduce((sum, [, waited]) => sum + waited, 0) / Math.max(MS.every, recent.ms)
+    const isPaced = waiting > WAITING.paced[last?.isPaced ? 1 : 0]
+    const mostlyWaits = waiting > WAITING.mostly[last?.mostlyWaits ? 1 : 0]
+    const slowest = away ?? (isPaced ? waits[0]?.[0] : undefined)
+    const isOut = (site: Site): boolean =>
+      site.isExcused || (plan.hasDeadline && site.counts && !site.hasFinished && !roster.isPresent(site))
+    telemetry.record({
+      type: 'progress',
+      done,
+      steps,
+      millisecondsLeft: recent.done > 1e-9 ? Math.round(((1 - done) * recent.ms) / recent.done) : undefined,
+      slowest: slowest && { ...roster.named(slowest.peer), done: slowest.done ?? 0, isAway: away !== undefined },
+      mostlyWaits,
+      without: plan.needsEverySite
+        ? roster.sites
+            .filter(isOut)
+            .slice(0, MOST_LISTED)
+            .map(({ peer }) => roster.named(peer))
+        : [],
+    })
+    const decay = Math.exp(-ms / MS.memory)
+    this.#waits.clear()
+    for (const [site, waited] of waits) this.#waits.set(site, decay * waited)
+    this.#recent = { ms: decay * recent.ms, done: decay * recent.done }
+    this.#last = { at, done, isPaced, mostlyWaits }
+  }
+}

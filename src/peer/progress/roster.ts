@@ -1,0 +1,164 @@
+import type { Clock } from '../../core/clock.ts'
+import { lowerMedian } from '../../core/median.ts'
+import { News } from '../../core/news.ts'
+import type { MissingSite, NamedSite } from '../../core/telemetry.ts'
+import { isEstablished, type Status } from '../../network/membership/status.ts'
+import type { PeerId } from '../../network/transport.ts'
+import type { KnownSite } from './saved-progress.ts'
+import type { SiteReport } from './site-report.ts'
+
+/** In a larger swarm a site follows log2(n) others, and the pace reaches it through them. */
+const ALL_FOLLOWED = 8
+
+/** A site is missing from the model if it was out for this share of the run and these steps, and came back for little of the rest. */
+const MISSED = { share: 0.05, steps: 3, ofRest: 0.8 }
+
+/** @param from @param to shares of the run between which the others trained without it */
+export const isForgotten = (from: number, to: number): boolean =>
+  to - from > MISSED.share && to - from > MISSED.ofRest * (1 - from)
+
+export interface Site extends KnownSite {
+  report?: SiteReport
+  /** Its latest heartbeat in this session. */
+  status?: Status
+  /** When it was last there to train, on the local clock. */
+  seenAt: number
+  /** Whether it is more than a heartbeat: it has averaged with this site, or reported its progress. */
+  counts: boolean
+  /** Milliseconds that this site has waited for it. */
+  heldMs: number
+}
+
+interface RosterComponents {
+  self: PeerId
+  clock: Clock
+  isLive(peer: PeerId): boolean
+  isProven(peer: PeerId): boolean
+}
+
+/** The other sites of a run. Unlike membership, it remembers those that are gone, since the model still needs their data. */
+export class Roster {
+  readonly news: News
+  readonly #c: RosterComponents
+  readonly #most: number
+  readonly #sites = new Map<PeerId, Site>()
+  /** This site's steps in this session, between two positions. */
+  #trained: { from: number; to: number; steps: number } | undefined
+
+  constructor(
+    components: RosterComponents,
+    { most, known = [] }: { most: number; known?: readonly KnownSite[] | undefined },
+  ) {
+    this.#c = components
+    this.#most = most
+    this.news = new News(components.clock)
+    for (const site of known)
+      this.#sites.set(site.peer, { ...site, seenAt: components.clock.now(), counts: true, heldMs: 0 })
+  }
+
+  get sites(): Site[] {
+    return [...this.#sites.values()]
+  }
+
+  get(peer: PeerId): Site | undefined {
+    return this.#sites.get(peer)
+  }
+
+  /** Sites on one machine share their default name. */
+  named(peer: PeerId): NamedSite {
+    const name = this.#sites.get(peer)?.name
+    const isAmbiguous = this.sites.some(other => other.name === name && other.peer !== peer)
+    return { peer, name: name && !isAmbiguous ? name : [name, peer.slice(-6)].filter(Boolean).join('-') }
+  }
+
+  /** @returns whether the site is new, or in another state */
+  onStatus(peer: PeerId, status: Status): boolean {
+    const site = this.#sites.get(peer) ?? (status.state === 'serving' ? undefined : this.#add(peer))
+    if (!site) return false
+    const isNews = site.status?.state !== status.state
+    if (site.status && site.status.startedAt !== status.startedAt) delete site.report?.result
+    site.status = status
+    site.name = status.name ?? ''
+    site.counts ||= this.#c.isProven(peer)
+    if (status.state === 'training' || status.state === 'lingering') {
+      site.hasFinished = status.state === 'lingering'
+      site.seenAt = this.#c.clock.now()
+    }
+    if (isNews) this.news.announce()
+    return isNews
+  }
+
+  onReport(peer: PeerId, report: SiteReport): void {
+    const site = this.#sites.get(peer)
+    if (!site) return
+    site.report = report
+    if (report.progress) site.done = report.progress.done
+    site.counts ||= site.done !== undefined
+    this.news.announce()
+  }
+
+  /** Whether it is live and holds the swarm's parameters. */
+  isPresent({ peer, status }: Site): boolean {
+    return status !== undefined && isEstablished(status) && this.#c.isLive(peer)
+  }
+
+  /** The present sites whose progress this one follows. */
+  followed(): Site[] {
+    const present = this.sites.filter(site => this.isPresent(site))
+    if (present.length <= ALL_FOLLOWED) return present
+    const place = ({ peer }: Site): string => (peer > this.#c.self ? 'a' : 'b') + peer
+    return present.sort((a, b) => (place(a) < place(b) ? -1 : 1)).filter((_, i) => (i & (i + 1)) === 0)
+  }
+
+  /** How far the others are. Half of them cannot raise it by lying. */
+  front(): number {
+    return lowerMedian(this.followed().flatMap(({ report, done }) => (report?.progress ? (done ?? []) : 0)))
+  }
+
+  /** Notes who missed a step of this site, which took it from one position to another. */
+  onStep(from: number, to: number): void {
+    this.#trained = { from: this.#trained?.from ?? from, to, steps: (this.#trained?.steps ?? 0) + 1 }
+    for (const site of this.#sites.values()) {
+      const reason = this.#whyOut(site)
+      if (!reason) continue
+      const { gap } = site
+      // A return for less time than it had been away does not make up for it.
+      const goesOn = gap && from - gap.to <= (gap.to - gap.from) / 4
+      site.gap = goesOn ? { ...gap, to, steps: gap.steps + 1 } : { from, to, steps: 1, reason }
+    }
+  }
+
+  /** @param end this site's position after its last step */
+  missing(end: number): MissingSite[] {
+    return this.sites.flatMap(({ peer, gap, counts }) =>
+      counts && gap && gap.steps >= MISSED.steps && isForgotten(gap.from / end, gap.to / end)
+        ? { ...this.named(peer), reason: gap.reason }
+        : [],
+    )
+  }
+
+  save(): KnownSite[] {
+    return this.sites
+      .filter(({ counts }) => counts)
+      .map(({ peer, name, done, hasFinished, isExcused, gap }) => ({ peer, name, done, hasFinished, isExcused, gap }))
+  }
+
+  #whyOut(site: Site): MissingSite['reason'] | undefined {
+    if (site.hasFinished) return 'stopped-early'
+    if (!this.isPresent(site)) return 'absent'
+    return site.isExcused ? 'slow' : undefined
+  }
+
+  #add(peer: PeerId): Site | undefined {
+    if (this.#sites.size >= this.#most) {
+      const gone = this.sites.find(site => !this.#c.isLive(site.peer) && (!site.counts || site.isExcused))
+      if (!gone) return undefined
+      this.#sites.delete(gone.peer)
+    }
+    const gap = this.#trained && { ...this.#trained, reason: 'late' as const }
+    const seenAt = this.#c.clock.now()
+    const site = { peer, name: '', hasFinished: false, isExcused: false, gap, seenAt, counts: false, heldMs: 0 }
+    this.#sites.set(peer, site)
+    return site
+  }
+}

@@ -1,0 +1,286 @@
+import type { StepReport } from '../../compute/trainer/trainer.ts'
+import { median } from '../../core/median.ts'
+import { type RunResult, warn } from '../../core/telemetry.ts'
+import type { Contribution, SharedMoments } from '../../exchange/averager.ts'
+import type { Status } from '../../network/membership/status.ts'
+import type { PeerId } from '../../network/transport.ts'
+import type { Course } from '../joining/catch-up.ts'
+import { runId } from '../specification/run-id.ts'
+import type { RunSpecification } from '../specification/schema.ts'
+import { hasDistinctSites, trainsTogether } from '../specification/sites.ts'
+import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../swarm-member.ts'
+import { Pacer } from './pacer.ts'
+import { ProgressLog } from './progress-log.ts'
+import { isForgotten, Roster, type Site } from './roster.ts'
+import type { SavedProgress } from './saved-progress.ts'
+import { SitePlan } from './site-plan.ts'
+import type { SiteReport } from './site-report.ts'
+import { SiteReports } from './site-reports.ts'
+
+/** A site reports after this share of the run or these steps. Both are well within the lead, or two sites could wait for each other. */
+const REPORTED = { share: 0.002, steps: 8 }
+
+/** A site that is behind by this share of the run and two steps has stale parameters, and takes the others'. */
+const STALE = 0.05
+
+/** Exchanges of each shard that a site begins over a run, at least, if its link allows; but only one in so many steps. */
+const EXCHANGES = { least: 50, steps: 2 }
+
+/** Under a deadline a fast site has to follow a slow one almost all the way: docs/decisions/unequal-sites.md. */
+const FURTHEST = { paced: 0.5, deadline: 0.9 }
+
+/** In the final mean, a site's weight is within this factor of the median. */
+const WEIGHT_RANGE = 16
+
+const FIRST_REPORTS_MS = 5000
+
+/** @param plan is asked only after the averager was created */
+export function contributionOf(
+  run: RunSpecification,
+  moments: SharedMoments,
+  plan: () => SitePlan,
+): Contribution | undefined {
+  if (!trainsTogether(run)) return undefined
+  return {
+    weight: () => plan().weight,
+    furthest: (run.time ?? run.tokens) === undefined ? FURTHEST.paced : FURTHEST.deadline,
+    period: () => Math.max(EXCHANGES.steps, Math.floor(plan().stepsPerRun / EXCHANGES.least)),
+    get moments() {
+      return plan().needsEverySite ? moments : 'none'
+    },
+  }
+}
+
+/** A site's place in its run: connects its own plan with what the other sites report. */
+export class RunProgress implements Course {
+  readonly plan: SitePlan
+  readonly roster: Roster
+  readonly reports: SiteReports
+  readonly pacer: Pacer
+  /** Of this session, or of the checkpoint. */
+  result: RunResult | undefined
+  /** Set for the others to read, when this site has its final model. */
+  outcome: SiteReport['result']
+  /** Whether this site first joined when the run was almost over. */
+  isLate = false
+  readonly #c: SwarmMemberComponents
+  readonly #member: SwarmMember
+  readonly #init: SwarmMemberInit
+  readonly #log: ProgressLog
+  #phase: 'joining' | 'training' | 'finished' = 'joining'
+  /** After its last step, or when it last took the swarm's parameters. */
+  #fresh = { done: 0, position: 0 }
+  #reported = { done: 0, step: 0 }
+
+  constructor(components: SwarmMemberComponents, member: SwarmMember, init: SwarmMemberInit, lingerMs: number) {
+    this.#c = components
+    this.#member = member
+    this.#init = init
+    const { specification: run } = init
+    const saved = init.resumed?.progress
+    const { membership, reputation, others, averaging } = member
+    const counters = { step: () => member.progress.step, swarmTokens: () => member.progress.tokens + others.total }
+    const plan = new SitePlan({ ...components, ...counters }, run, saved)
+    const roster = new Roster(
+      {
+        self: components.transport.id,
+        clock: components.clock,
+        isLive: peer => membership.get(peer) !== undefined,
+        isProven: peer => reputation.isProven(peer),
+      },
+      { most: run.limits.peers, known: init.alone ? [] : saved?.sites },
+    )
+    this.plan = plan
+    this.roster = roster
+    this.result = saved?.result
+    this.reports = new SiteReports({
+      ...components,
+      run: runId(run),
+      own: () => this.#report(),
+      onReport: (...report) => this.#onReport(...report),
+    })
+    this.#log = new ProgressLog({ ...components, plan, roster })
+    this.pacer = new Pacer(
+      { ...components, plan, roster, onWait: (...wait) => this.#onWait(...wait) },
+      {
+        patienceMs: { away: lingerMs, present: Math.max(lingerMs, 1000 * run.heartbeat.timeout) },
+        isSynchronous: averaging.averager.barriers !== undefined,
+      },
+    )
+    this.#refresh()
+    membership.watch(() => this.#follow())
+  }
+
+  onStatus(peer: PeerId, status: Status): void {
+    if (this.roster.onStatus(peer, status)) this.#follow()
+  }
+
+  /** Waits a moment for the first reports of the sites that are present. */
+  async hear(signal: AbortSignal): Promise<void> {
+    const { clock } = this.#c
+    const end = clock.now() + FIRST_REPORTS_MS
+    while (
+      this.plan.isCoordinated &&
+      this.roster.followed().some(({ report }) => !report?.progress) &&
+      clock.now() < end
+    ) {
+      await this.roster.news.next(Math.ceil(end - clock.now()), signal)
+      signal.throwIfAborted()
+    }
+  }
+
+  isStale(): boolean {
+    const steps = Math.min(
+      this.plan.stepsPerRun,
+      ...this.roster.followed().map(({ report }) => report?.plan.steps ?? Infinity),
+    )
+    return this.roster.front() - this.#fresh.done > STALE + 2 / steps
+  }
+
+  skip(): number {
+    return this.plan.skipTo(this.roster.front())
+  }
+
+  /** It holds the swarm's parameters. */
+  onJoined(): void {
+    const { plan } = this
+    const { specification, resumed } = this.#init
+    const say = (reason: string, message: string): void => warn(this.#c.telemetry, reason, message)
+    this.#phase = 'training'
+    this.#refresh()
+    this.isLate = !resumed && hasDistinctSites(specification) && isForgotten(0, plan.done)
+    if (this.isLate)
+      say(
+        'joined-late',
+        `This site joined at ${Math.floor(100 * plan.done)}% of the run, too late for its data to count. It still gets the model`,
+      )
+    if (specification.sites?.weights === 'examples' && plan.examples === undefined)
+      say(
+        'weight-unknown',
+        'This run weighs sites by their examples: pass examples= to start() or join(), or this site weighs as much as each partner',
+      )
+    const { algorithm } = specification.averaging
+    if (
+      plan.needsEverySite &&
+      plan.hasDeadline &&
+      !this.#member.averaging.averager.barriers &&
+      !['pairwise', 'sparta'].includes(algorithm)
+    )
+      say(
+        'weight-unused',
+        `${algorithm} averaging cannot weigh sites, so faster sites count more: use pairwise averaging, or --steps`,
+      )
+  }
+
+  /** Waits for slower sites, or catches up with faster ones. @returns the last step that this site may make before it asks again */
+  async permit(signal: AbortSignal): Promise<number> {
+    const { plan } = this
+    if (!plan.isCoordinated) return Infinity
+    plan.begin()
+    const { barriers } = this.#member.averaging.averager
+    if (!barriers && this.isStale()) {
+      await this.#member.rejoin(signal).catch((error: unknown) => {
+        if (!signal.aborted) throw error
+      })
+      this.#refresh()
+    }
+    this.#log.note()
+    const { step } = this.#member.progress
+    const soon = step + Math.ceil(Math.min(100, plan.stepsPerRun / EXCHANGES.least))
+    if (plan.hasDeadline) return barriers ? Infinity : soon
+    if (step >= plan.steps!) return Infinity
+    const last = await this.pacer.permit(step, signal)
+    // Alone, it looks again soon, since a site may join.
+    return barriers ? Infinity : Math.min(last, soon)
+  }
+
+  onStep(report: StepReport): void {
+    const { plan } = this
+    plan.onStep(report)
+    const { done, position } = plan
+    if (hasDistinctSites(this.#init.specification)) this.roster.onStep(this.#fresh.position, position)
+    // A step in which the machine slept leaves the parameters stale, though the clock has kept up.
+    const hasSlept =
+      plan.hasDeadline && done - this.#fresh.done > STALE + 2 / plan.stepsPerRun && this.roster.sites.length > 0
+    this.#fresh = { done: hasSlept ? this.#fresh.done : done, position }
+    if (!plan.isCoordinated) return
+    if (plan.isOwnLoop && report.step === plan.steps! + 1)
+      warn(
+        this.#c.telemetry,
+        'plan-exceeded',
+        `The loop goes on beyond total_steps=${plan.steps}, so it trains alone and the model forgets the other sites. A resumed loop should start at swarm.steps`,
+      )
+    const isDue =
+      done - this.#reported.done >= REPORTED.share ||
+      (!plan.hasDeadline && report.step - this.#reported.step >= REPORTED.steps)
+    if (isDue) this.#publish()
+    this.#log.note()
+  }
+
+  /** After its last step, and again when the wait for the others is over. */
+  onFinished(): void {
+    this.#phase = 'finished'
+    this.#publish()
+    if (this.plan.isCoordinated) this.#log.note({ now: true })
+  }
+
+  /** Its weight in the final mean; undefined in a run without weights. */
+  finalWeight(): number | undefined {
+    if (!trainsTogether(this.#init.specification) || this.#member.averaging.averager.barriers) return undefined
+    const own = this.plan.weight
+    if (own === undefined) return 1
+    const usual = median([own, ...this.roster.followed().flatMap(({ report }) => report?.plan.weight ?? [])])
+    return Math.min(WEIGHT_RANGE, Math.max(1 / WEIGHT_RANGE, own / usual))
+  }
+
+  save(): SavedProgress | undefined {
+    const { plan, roster, result } = this
+    const sites = hasDistinctSites(this.#init.specification) ? roster.save() : []
+    if (plan.isCoordinated) return { done: plan.done, steps: plan.steps, sites, result }
+    return sites.length > 0 || result?.finalMean ? { sites, result } : undefined
+  }
+
+  #refresh(): void {
+    this.#fresh = { done: Math.max(this.plan.done, this.roster.front()), position: this.plan.position }
+    this.#publish()
+  }
+
+  #publish(): void {
+    this.#reported = { done: this.plan.done, step: this.#member.progress.step }
+    this.reports.publish()
+  }
+
+  #report(): SiteReport {
+    const { steps, examples, weight, done, isCoordinated } = this.plan
+    const progress = this.#phase === 'joining' ? undefined : { done: isCoordinated ? done : undefined }
+    return { version: 1, plan: { steps, examples, weight }, progress, result: this.outcome }
+  }
+
+  #onReport(peer: PeerId, report: SiteReport): void {
+    const { plan, roster } = this
+    const isNewPlan = roster.get(peer)?.report?.plan.examples !== report.plan.examples
+    roster.onReport(peer, report)
+    if (!plan.isCoordinated || this.#phase === 'finished') return
+    if (plan.hasDeadline && this.#phase === 'training') plan.skipTo(roster.front())
+    // Once a site has finished, a longer run would leave it behind.
+    if (!isNewPlan || roster.sites.some(({ hasFinished }) => hasFinished)) return
+    plan.fit(roster.sites.flatMap(site => site.report?.plan.examples ?? []))
+    this.#publish()
+  }
+
+  #follow(): void {
+    if (this.plan.isCoordinated) this.reports.follow(this.roster.followed().map(({ peer }) => peer))
+  }
+
+  #onWait(site: Site, ms: number, waitedMs: number): void {
+    this.#log.onWait(site, ms)
+    // Steps begin exchanges, so a waiting site begins its own: after 2, 4, 8 ... seconds, as there is less and less to mix.
+    const doublings = (waited: number): number => Math.floor(Math.log2(Math.max(1, waited / 1000)))
+    const { averaging } = this.#init.specification
+    const { averager } = this.#member.averaging
+    const isFree = 'every' in averaging && averaging.every === 'auto' && !('budget' in averaging && averaging.budget)
+    if (!isFree || this.#phase === 'finished' || doublings(waitedMs) === doublings(waitedMs - ms)) return
+    for (const shard of averager.hosts)
+      if (this.#member.membership.hosts(shard).length > 0) void averager.exchange(shard)
+  }
+}

@@ -1,0 +1,28 @@
+import * as z from 'zod'
+import { missingReason, resultSchema } from '../records/event-schema.ts'
+
+const share = z.number().min(0).max(1)
+
+const knownSite = z.object({
+  peer: z.string(),
+  name: z.string(),
+  /** As it last reported; absent for a site that is not paced. */
+  done: share.optional(),
+  /** Whether it has made its last step. */
+  hasFinished: z.boolean(),
+  /** Whether the run goes on without it, until it has caught up. */
+  isExcused: z.boolean(),
+  /** The latest stretch of this site's training that the other one missed, as positions of `SitePlan`. */
+  gap: z.object({ from: z.number(), to: z.number(), steps: z.int(), reason: missingReason }).optional(),
+})
+
+/** What a checkpoint keeps beside the step, so that a restart neither forgets a site nor starts the clock again. */
+export const savedProgress = z.object({
+  done: share.optional(),
+  steps: z.int().min(1).optional(),
+  sites: z.array(knownSite),
+  result: resultSchema.optional(),
+})
+
+export type KnownSite = z.output<typeof knownSite>
+export type SavedProgress = z.output<typeof savedProgress>

@@ -1,0 +1,138 @@
+import type { PeerTrainer, StepReport } from '../../compute/trainer/trainer.ts'
+import type { Clock } from '../../core/clock.ts'
+import type { RunSpecification } from '../specification/schema.ts'
+import { trainsTogether } from '../specification/sites.ts'
+import { stepsOfSites } from './epochs.ts'
+import type { SavedProgress } from './saved-progress.ts'
+
+/** Steps over which a site's speed is measured. */
+const RECENT = 16
+
+/** Keeps a share that is a whole number of steps from being rounded down. */
+const ROUNDING = 1e-6
+
+interface SitePlanComponents {
+  trainer: PeerTrainer
+  clock: Clock
+  /** The trainer's step counter. */
+  step(): number
+  /** Trained on by all sites. */
+  swarmTokens(): number
+}
+
+/** What a site has set out to do, and how much of the run that leaves. Sites compare this share, never their step counters. */
+export class SitePlan {
+  /** The step after which it is done; undefined with a deadline, and for a loop that does not say. */
+  steps: number | undefined
+  /** Milliseconds that its steps have taken in this session. */
+  computeMs = 0
+  /** Whether all sites end at one moment, by time or tokens, whatever steps they have made. */
+  readonly hasDeadline: boolean
+  readonly #c: SitePlanComponents
+  readonly #run: RunSpecification
+  readonly #recentMs: number[] = []
+  /** Where counting goes on from: the start, a checkpoint, or where this site rejoined the others. */
+  #origin: { done: number; step: number; time?: number | undefined } = { done: 0, step: 0 }
+
+  constructor(components: SitePlanComponents, run: RunSpecification, saved?: SavedProgress) {
+    this.#c = components
+    this.#run = run
+    this.hasDeadline = (run.time ?? run.tokens) !== undefined
+    const { totalSteps } = components.trainer.description
+    if (!this.hasDeadline) this.steps = this.isOwnLoop ? totalSteps : (saved?.steps ?? run.steps)
+    if (saved?.done !== undefined && (this.hasDeadline || (this.isOwnLoop && saved.steps === totalSteps)))
+      this.#origin = { done: saved.done, step: components.step() }
+  }
+
+  /** Whether a user's loop makes the steps. It cannot be told to skip or add any. */
+  get isOwnLoop(): boolean {
+    return this.#c.trainer.finished !== undefined
+  }
+
+  /** Whether it waits for the others, or weighs them. */
+  get needsEverySite(): boolean {
+    return trainsTogether(this.#run) && (this.hasDeadline || this.steps !== undefined)
+  }
+
+  /** Whether it keeps to the other sites' progress. */
+  get isCoordinated(): boolean {
+    return this.#run.time !== undefined || this.needsEverySite
+  }
+
+  /** Share of the run that is over, in [0, 1]; 0 for a loop without a known end. */
+  get done(): number {
+    const { clock, step, swarmTokens } = this.#c
+    const { time, tokens } = this.#run
+    const origin = this.#origin
+    if (tokens !== undefined) return Math.min(1, Math.max(origin.done, swarmTokens() / tokens))
+    // Only durations are compared, so the sites' dates do not matter.
+    if (time !== undefined)
+      return Math.min(1, origin.done + (origin.time === undefined ? 0 : (clock.now() - origin.time) / (1000 * time)))
+    if (step() >= (this.steps ?? Infinity)) return 1
+    return Math.min(1, origin.done + (step() - origin.step) / this.stepsPerRun)
+  }
+
+  /** Grows with every step, also where the end is unknown or moves. */
+  get position(): number {
+    return this.hasDeadline ? this.done : this.#c.step()
+  }
+
+  /** Steps that a whole run would have at its present rate; Infinity if that is unknown. */
+  get stepsPerRun(): number {
+    const { time, tokens } = this.#run
+    if (time !== undefined) return (1000 * time) / this.#stepMs
+    if (tokens !== undefined) return this.#c.step() / this.done || Infinity
+    return Math.max(1, (this.steps ?? Infinity) - this.#origin.step) / Math.max(ROUNDING, 1 - this.#origin.done)
+  }
+
+  /** Differential privacy does not cover their exact number. */
+  get examples(): number | undefined {
+    const { examples, privacy } = this.#c.trainer.description
+    return examples && privacy ? Number(examples.toPrecision(2)) : examples
+  }
+
+  /** Gossip keeps the weighted sum of all updates, so a site's influence is its weight times its steps. */
+  get weight(): number | undefined {
+    const share = this.#run.sites?.weights === 'examples' ? (this.examples ?? 0) : 1
+    return (this.hasDeadline ? share * this.#stepMs : share / this.stepsPerRun) || undefined
+  }
+
+  /** Starts the clock. */
+  begin(): void {
+    this.#origin.time ??= this.#c.clock.now()
+  }
+
+  onStep({ stepMs, wallMs }: StepReport): void {
+    this.computeMs += stepMs
+    if (this.#recentMs.push(wallMs) > RECENT) this.#recentMs.shift()
+  }
+
+  /** The last step that does not take it beyond this share of the run. */
+  stepAt(done: number): number {
+    return this.#origin.step + Math.floor((done - this.#origin.done) * this.stepsPerRun + ROUNDING)
+  }
+
+  /** Lengthens a run of `epochs` for the other sites' numbers of examples. A privacy budget is laid out for the founder's steps. */
+  fit(examples: readonly number[]): void {
+    if (this.steps === undefined || this.isOwnLoop || this.#c.trainer.description.privacy) return
+    this.steps = Math.max(this.steps, stepsOfSites(this.#run, [this.examples ?? 0, ...examples]))
+  }
+
+  /**
+   * Moves ahead to where the others are. The built-in trainer skips steps; a user's loop spreads its remaining ones over the rest.
+   * @returns the step to go on from
+   */
+  skipTo(done: number): number {
+    const step = this.#c.step()
+    if (done <= this.done) return step
+    if (!this.hasDeadline && !this.isOwnLoop) return this.stepAt(done)
+    this.#origin = { done, step, time: this.#c.clock.now() }
+    return step
+  }
+
+  /** Without the slowest step, in which the machine may have slept. 0 before the first. */
+  get #stepMs(): number {
+    const times = this.#recentMs.toSorted((a, b) => b - a).slice(this.#recentMs.length > 2 ? 1 : 0)
+    return times.reduce((sum, ms) => sum + ms / times.length, 0)
+  }
+}

@@ -1,0 +1,35 @@
+import * as z from 'zod'
+import { missingReason } from '../records/event-schema.ts'
+
+export const SITE_PROTOCOL = '/murmuration/site/1.0.0'
+
+export const MOST_LISTED = 64
+
+/** What a site says about itself: claims, all of them. Later versions may add fields, which are dropped here. */
+export const siteReport = z.object({
+  version: z.int().min(1),
+  plan: z.object({
+    steps: z.int().min(1).optional(),
+    examples: z.int().min(0).optional(),
+    /** See `Contribution.weight`. */
+    weight: z.number().min(1e-30).max(1e30).optional(),
+  }),
+  /** Absent until it holds the swarm's parameters. */
+  progress: z
+    .object({
+      /** Share of the run that is over there; absent if its loop has no known end. */
+      done: z.number().min(0).max(1).optional(),
+    })
+    .optional(),
+  result: z
+    .object({
+      model: z.string().regex(/^[0-9a-f]{64}$/),
+      missing: z.array(z.object({ peer: z.string().max(128), reason: missingReason.catch('absent') })).max(MOST_LISTED),
+    })
+    .optional(),
+})
+
+export type SiteReport = z.output<typeof siteReport>
+
+/** Opens a stream. The answer is a report, and with `follow` another one whenever there is news. */
+export const reportRequest = z.object({ run: z.string().max(128), follow: z.boolean(), report: siteReport })

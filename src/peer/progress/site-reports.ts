@@ -1,0 +1,124 @@
+import type { Clock } from '../../core/clock.ts'
+import { withDeadline } from '../../core/deadline.ts'
+import { News } from '../../core/news.ts'
+import { receiveMessage, sendMessage } from '../../network/messages.ts'
+import { Quota } from '../../network/quota.ts'
+import { request } from '../../network/request.ts'
+import type { Channel, PeerId, Transport } from '../../network/transport.ts'
+import { reportRequest, SITE_PROTOCOL, type SiteReport, siteReport } from './site-report.ts'
+
+/** Milliseconds: least and most between two reports on a stream, for an answer, and until a broken stream is opened again. */
+const MS = { least: 10, most: 5000, answer: 15_000, retry: 500 }
+
+interface SiteReportsComponents {
+  transport: Transport
+  clock: Clock
+  run: string
+  own(): SiteReport
+  onReport(peer: PeerId, report: SiteReport): void
+}
+
+/** Carries site reports on direct streams. Heartbeats would not do: one of them is hundreds of steps of a fast site. */
+export class SiteReports {
+  readonly #c: SiteReportsComponents
+  readonly #news: News
+  readonly #quota: Quota
+  readonly #stopped = new AbortController()
+  readonly #followed = new Map<PeerId, AbortController>()
+  /** One stream for each: a new one ends the former. */
+  readonly #followers = new Map<PeerId, Channel>()
+  #edition = 0
+
+  constructor(components: SiteReportsComponents) {
+    this.#c = components
+    this.#news = new News(components.clock)
+    this.#quota = new Quota(components.clock, { most: 20, ms: 1000 })
+  }
+
+  async start(): Promise<void> {
+    await this.#c.transport.handle(SITE_PROTOCOL, (channel, signal) =>
+      this.#answer(channel, AbortSignal.any([signal, this.#stopped.signal])),
+    )
+  }
+
+  stop(): void {
+    this.follow([])
+    this.#stopped.abort('stopped')
+  }
+
+  /** Sends this site's report to its followers. */
+  publish(): void {
+    this.#edition++
+    this.#news.announce()
+  }
+
+  /** From now on receives the reports of these sites. */
+  follow(peers: readonly PeerId[]): void {
+    if (this.#stopped.signal.aborted) return
+    for (const [peer, following] of this.#followed) {
+      if (peers.includes(peer)) continue
+      following.abort('no longer followed')
+      this.#followed.delete(peer)
+    }
+    for (const peer of peers.filter(each => !this.#followed.has(each))) {
+      const following = new AbortController()
+      this.#followed.set(peer, following)
+      this.#keepFollowing(peer, following.signal).catch(() => {}) // no longer followed
+    }
+  }
+
+  /** Sends one report and receives one. @returns false if the site did not answer, as those of earlier releases do not */
+  async swap(peer: PeerId, signal: AbortSignal): Promise<boolean> {
+    return await this.#ask(peer, false, signal)
+  }
+
+  async #keepFollowing(peer: PeerId, signal: AbortSignal): Promise<never> {
+    for (let failures = 0; ; ) {
+      failures = (await this.#ask(peer, true, signal)) ? 0 : failures + 1
+      await this.#c.clock.sleep(Math.min(MS.most, MS.retry * 2 ** failures), signal)
+    }
+  }
+
+  /** @returns whether any report came */
+  async #ask(peer: PeerId, follow: boolean, signal: AbortSignal): Promise<boolean> {
+    const { transport, clock, run, own, onReport } = this.#c
+    let hasAnswered = false
+    const stream = this.#soon(signal, inner => transport.open(peer, SITE_PROTOCOL, inner))
+    await request(stream, async channel => {
+      await this.#soon(signal, inner => sendMessage(channel, { run, follow, report: own() }, inner))
+      for (;;) {
+        onReport(peer, await this.#soon(signal, inner => receiveMessage(channel, siteReport, inner)))
+        hasAnswered = true
+        if (!follow) return
+        await clock.sleep(MS.least / 2, signal) // a flood only fills the sender's buffers
+      }
+    }).catch(() => {}) // membership finds out whether the site is gone
+    return hasAnswered
+  }
+
+  async #answer(channel: Channel, signal: AbortSignal): Promise<void> {
+    const { clock, run, own, onReport } = this.#c
+    const { peer } = channel
+    if (!this.#quota.admits(peer)) return
+    const asked = await this.#soon(signal, inner => receiveMessage(channel, reportRequest, inner))
+    if (asked.run !== run) return
+    onReport(peer, asked.report)
+    const send = (): Promise<void> => this.#soon(signal, inner => sendMessage(channel, own(), inner))
+    if (!asked.follow) return await send()
+    this.#followers.set(peer, channel)
+    try {
+      while (this.#followers.get(peer) === channel) {
+        const edition = this.#edition
+        await send()
+        await clock.sleep(MS.least, signal)
+        if (edition === this.#edition) await this.#news.next(MS.most, signal)
+      }
+    } finally {
+      if (this.#followers.get(peer) === channel) this.#followers.delete(peer)
+    }
+  }
+
+  #soon<T>(signal: AbortSignal, task: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    return withDeadline(this.#c.clock, MS.answer, 'a site report', signal, task)
+  }
+}
