@@ -46,6 +46,7 @@ def main() -> None:
     optimizer = torch.optim.SGD(model.parameters(), lr=0.02)
 
     options: murmur_mesh.Options = {"wait_for": args.wait_for, "listen": args.listen, "mdns": False}
+    options |= {"total_steps": args.steps, "examples": len(own), "skip_steps": True}
     with (
         murmur_mesh.join(model, optimizer, args.invitation, **options)
         if args.invitation

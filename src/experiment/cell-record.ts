@@ -27,6 +27,8 @@ const sampleSchema = z.object({
   lossOfPeersMean: real,
   /** Of the worst peer. */
   lossOfWorstPeer: real,
+  /** The lowest of any peer, if the model measures it. */
+  accuracyOfWorstPeer: real.optional(),
   /** Xi = (1/n) sum ||x_i - xbar||^2 over the live peers. */
   consensusDistance: real,
   /** Xi / ||xbar||^2. */

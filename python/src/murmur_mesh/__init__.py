@@ -4,12 +4,13 @@ from importlib import import_module
 from typing import TYPE_CHECKING
 
 from ._errors import MurmurError, MurmurWarning
+from ._result import Result
 
 if TYPE_CHECKING:
     from ._callback import MurmurCallback as MurmurCallback
     from ._swarm import Options, Swarm, describe, join, start
 
-__all__ = ["MurmurError", "MurmurWarning", "Options", "Swarm", "describe", "join", "start"]
+__all__ = ["MurmurError", "MurmurWarning", "Options", "Result", "Swarm", "describe", "join", "start"]
 
 
 def __getattr__(name: str) -> object:

@@ -11,7 +11,7 @@ from transformers import TrainerCallback, TrainerControl, TrainerState, Training
 from typing_extensions import Unpack
 
 from ._errors import warn
-from ._joining import Joining, advance
+from ._joining import Joining, advance, examples_of
 from ._model import unsupported
 from ._swarm import Options, Swarm
 
@@ -44,7 +44,8 @@ class MurmurCallback(TrainerCallback):
             )
         self._abandon()
         model = kwargs["model"]
-        defaults: Options = {"step": state.global_step or None}
+        defaults: Options = {"step": state.global_step or None, "total_steps": state.max_steps, "skip_steps": True}
+        defaults["examples"] = examples_of(kwargs.get("train_dataloader"))
         self.swarm = self._resources.enter_context(self._joining.open(model, kwargs["optimizer"], defaults))
         self._is_open = True
         if (skipped := min(self.swarm.steps, state.max_steps) - state.global_step) > 0:
@@ -67,6 +68,7 @@ class MurmurCallback(TrainerCallback):
             loss *= args.world_size
         self.swarm.step(loss, self._tokens)
         self._losses, self._tokens = [], 0
+        control.should_training_stop |= self.swarm.progress >= 1  # the deadline of a run with a `time`
         if control.should_training_stop:
             self._finish(args, control)
 

@@ -29,6 +29,14 @@ class Joining:
         return join(model, optimizer, self.invitation, **options)
 
 
+def examples_of(loader: object) -> int | None:
+    """None for a stream."""
+    try:
+        return len(getattr(loader, "dataset", ())) or None
+    except TypeError:
+        return None
+
+
 def advance(scheduler: LRScheduler | None, steps: int) -> None:
     """Moves a schedule past the steps that a resumed or late site does not make."""
     if scheduler is None or isinstance(scheduler, ReduceLROnPlateau):

@@ -153,7 +153,7 @@ def _parameter_entry(name: str, value: nn.Parameter) -> Entry:
         raise MurmurError(f"{name} is not supported: expected a dense real tensor, got {value.dtype} ({value.layout})")
     if not value.isfinite().all():
         raise MurmurError(f"{name} holds NaN or infinity")
-    return Entry(WRAPPERS.sub("", name), value.detach)
+    return Entry(WRAPPERS.sub("", name), lambda: value)
 
 
 def _is_plain(value: Tensor) -> bool:

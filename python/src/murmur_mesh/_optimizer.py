@@ -1,4 +1,4 @@
-"""Watches the user's optimizer, and keeps its state between sessions. That state never travels."""
+"""Watches the user's optimizer, and keeps its state between sessions."""
 
 import math
 from collections.abc import Sequence

@@ -105,7 +105,7 @@ class Parameters:
     def read(self, offset: int, length: int) -> Floats:
         values = np.empty(length, np.float32)
         with self._lock:
-            parts = list(self._split(offset, values))
+            parts = list(self.split(offset, values))
             fetched = self._gather({index: span for index, span, _ in parts})
             for index, span, part in parts:
                 part[:] = self.pieces[index].read(span, fetched.get(index))
@@ -113,13 +113,13 @@ class Parameters:
 
     def add(self, offset: int, delta: Floats) -> None:
         with self._lock:
-            for index, span, part in self._split(offset, delta):
+            for index, span, part in self.split(offset, delta):
                 self.pieces[index].add(span, part)
                 self._changed.add(index)
 
     def write(self, offset: int, values: Floats) -> None:
         with self._lock:
-            for index, span, part in self._split(offset, values):
+            for index, span, part in self.split(offset, values):
                 self.pieces[index].write(span, part)
                 self._changed.add(index)
 
@@ -158,7 +158,7 @@ class Parameters:
                 fetched[index] = part.numpy()
         return fetched
 
-    def _split(self, offset: int, values: Floats) -> Iterator[tuple[int, slice, Floats]]:
+    def split(self, offset: int, values: Floats) -> Iterator[tuple[int, slice, Floats]]:
         index = bisect_right(self.pieces, offset, key=lambda piece: piece.offset) - 1
         start = offset - self.pieces[index].offset
         while len(values) > 0:

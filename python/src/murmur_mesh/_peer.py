@@ -18,6 +18,7 @@ from typing import Any
 import numpy as np
 
 from ._errors import MurmurError
+from ._moments import Moments
 from ._node import murmur_command
 from ._parameters import Floats, Parameters
 
@@ -31,14 +32,20 @@ class Peer:
     """Threads answer the child, so the loop never blocks on it, and partners never wait for the loop."""
 
     def __init__(
-        self, options: Mapping[str, object], hello: Mapping[str, object], parameters: Parameters, *, quiet: bool
+        self,
+        options: Mapping[str, object],
+        hello: Mapping[str, object],
+        parameters: Parameters,
+        *,
+        quiet: bool,
+        moments: Moments | None = None,
     ) -> None:
         if sys.platform == "win32":
             raise MurmurError("Windows is not supported: use WSL")
         self.latest: dict[str, dict[str, Any]] = {}  # the last notification of each type
         self.evaluations: deque[int] = deque()
         self.news = threading.Event()
-        self._parameters = parameters
+        self._parameters, self._moments = parameters, moments
         self._outbox: SimpleQueue[tuple[Mapping[str, object], Floats | None] | None] = SimpleQueue()
         self._heard = time.monotonic()
         self._cause = ""
@@ -114,6 +121,11 @@ class Peer:
                 self.send(reply)
             case "write":
                 self._parameters.write(message["offset"], values)
+                self.send(reply)
+            case "read-moment" if self._moments:
+                self.send(reply, self._moments.read(message["moment"], message["offset"], message["length"]))
+            case "mix-moment" if self._moments:
+                self._moments.mix(message["moment"], message["offset"], values, message["share"])
                 self.send(reply)
             case "evaluate":
                 self.evaluations.append(message["id"])

@@ -5,6 +5,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from ._errors import MurmurError, warn
+from ._moments import Moments
 from ._parameters import Parameters
 from ._peer import Peer
 
@@ -16,9 +17,16 @@ class Session:
     """Each `has_...` and `may_...` method is a condition that the loop polls; none blocks."""
 
     def __init__(
-        self, options: Mapping[str, object], hello: dict[str, Any], parameters: Parameters, *, quiet: bool
+        self,
+        options: Mapping[str, object],
+        hello: dict[str, Any],
+        parameters: Parameters,
+        *,
+        quiet: bool,
+        moments: Moments | None = None,
     ) -> None:
-        self.peer: Peer | None = Peer(options, hello, parameters, quiet=quiet)
+        self.peer: Peer | None = Peer(options, hello, parameters, quiet=quiet, moments=moments)
+        self._moments = moments
         self.known: dict[str, dict[str, Any]] = {}  # notifications, also of earlier processes
         self.fixed: dict[str, str] = {}  # too large for `known`, which every step sends to all ranks
         self.step = 0
@@ -52,7 +60,7 @@ class Session:
             self.peer.send({"type": "step", "step": self.step, "tokens": tokens, **measurements})
 
     def may_continue(self) -> bool:
-        """False while a synchronous algorithm averages."""
+        """False while a synchronous algorithm averages, or slower sites catch up."""
         if self._awaited is None:
             return True
         self._supervise()
@@ -67,7 +75,9 @@ class Session:
 
     def has_left(self) -> bool:
         if self.peer and self.peer.has_ended():
-            end = self.close()
+            latest, end = self.peer.latest, self.close()
+            if "result" in latest:
+                self.known["result"] = latest["result"]
             if end and end.exit_code != 0:
                 warn(f"The peer failed while leaving, so the model may lack the final mean: {end}")
         return self.peer is None
@@ -106,7 +116,9 @@ class Session:
         trainer = {**self._hello["trainer"], "progress": {"step": self.step, "tokens": self._tokens}}
         options = {**self._options, "wait_for": None}
         try:
-            self.peer = Peer(options, {**self._hello, "trainer": trainer}, self._parameters, quiet=self._quiet)
+            self.peer = Peer(
+                options, {**self._hello, "trainer": trainer}, self._parameters, quiet=self._quiet, moments=self._moments
+            )
         except OSError as error:
             self._back_off()
             warn(f"The peer process could not be restarted: {error}")

@@ -16,9 +16,11 @@ from typing_extensions import Self, Unpack
 
 from ._errors import MurmurError, warn
 from ._model import announcement, meanings, model_entries, unwrap, vector_entries
+from ._moments import Key, Moments
 from ._optimizer import Optimizers, WatchedOptimizer
 from ._parameters import Parameters
 from ._peer import Peer
+from ._result import Result, result_of
 from ._roles import Role, Roles
 from ._session import Session
 from ._site import Site
@@ -35,6 +37,12 @@ class Options(TypedDict, total=False):
     """Holds identity, records and checkpoints; the same one resumes. Default: a new one below runs/."""
     evaluate: Callable[[], SupportsFloat] | None
     """Returns the validation loss. It is recorded, and protects against a poisoned final mean."""
+    total_steps: int | None
+    """Optimizer steps of the whole loop. With it, sites keep pace with each other and share optimizer moments."""
+    examples: int | None
+    """This site's training examples, for a run that weighs sites by them."""
+    skip_steps: bool
+    """True if the loop starts at `swarm.steps`. A late site then skips what is over, instead of making all steps."""
     step: int | None
     """For a loop that has restored a checkpoint of its own: the peer's checkpoint is then not loaded."""
     local: str | Sequence[str]
@@ -55,6 +63,7 @@ class Options(TypedDict, total=False):
     health: str | int
     linger: float
     final_mean: bool
+    moments: str
     listen: str | Sequence[str] | None
     announce: str | Sequence[str] | None
     bootstrap: str | Sequence[str] | None
@@ -71,6 +80,7 @@ class Swarm:
     def __init__(
         self, model: nn.Module, optimizer: Optimizers | None, run: Mapping[str, object], options: Options
     ) -> None:
+        plan = _plan(options)
         self._model = unwrap(model)
         entries = model_entries(self._model, Roles(options.pop("local", ()), options.pop("roles", None)))
         declared = meanings(self._model, entries, options.pop("labels", None), options.pop("features", None))
@@ -84,6 +94,7 @@ class Swarm:
         }
         self._site = Site(entries[0].get().device)
         self._optimizer = None if optimizer is None else WatchedOptimizer(optimizer, self._model)
+        self._moments = Moments(self._parameters, lambda: self._optimizer.optimizers if self._optimizer else [])
         self._shares_loss = options.pop("share_loss", not (self._optimizer and self._optimizer.is_private))
         self._evaluate = options.pop("evaluate", None)
         if self._evaluate and not self._shares_loss:
@@ -95,7 +106,7 @@ class Swarm:
         self._accumulated = _Batches()
         self._has_trained = self._is_closed = False
         self.steps = 0
-        """Optimizer steps so far. A late joiner begins at the swarm's count, a resumed peer at its own."""
+        """Optimizer steps so far. A resumed peer begins at its own count; for a late one, see `skip_steps`."""
         step, quiet = options.pop("step", None), options.pop("quiet", False)
         self._restore_sigterm = exit_on_sigterm()
         try:
@@ -105,11 +116,13 @@ class Swarm:
             has_own_state = bool(step) or (step == 0 and "invitation" not in run)
             if self._site.is_leader:
                 trainer = {**announcement(self._model, entries), "evaluates": self._evaluate is not None}
-                trainer |= {**declared, "fixed": self._state.describe()}
+                trainer |= {**declared, "fixed": self._state.describe(), "plan": plan, "moments": True}
                 if step or (has_own_state and not is_new):
                     trainer["progress"] = {"step": step, "tokens": 0}
                 flags = {"linger": LINGER_SECONDS, **options, "directory": directory}
-                self._session = Session(flags, {**run, "trainer": trainer}, self._parameters, quiet=quiet)
+                self._session = Session(
+                    flags, {**run, "trainer": trainer}, self._parameters, quiet=quiet, moments=self._moments
+                )
             self._wait(Session.has_joined)
             fixed = self._site.share(self._session.fixed if self._session else {})
             self._state.copy_constants(fixed, has_trained=has_own_state)
@@ -147,6 +160,16 @@ class Swarm:
     def exchanges(self) -> int:
         """Successful exchanges since the peer process started, as of the last step."""
         return int(self._known.get("status", {}).get("exchanges", 0))
+
+    @property
+    def progress(self) -> float:
+        """The share of the run that is over, a few seconds ago. In a run with a `time`, loop until it is 1."""
+        return float(self._known.get("status", {}).get("done", 0))
+
+    @property
+    def result(self) -> Result | None:
+        """The model's hash, who shares it and who is missing from it. None until the run has ended in order."""
+        return result_of(self._known["result"]) if "result" in self._known else None
 
     def step(self, loss: SupportsFloat, tokens: SupportsInt = 0) -> None:
         """Reports a batch of `tokens` tokens or images, and adds what partners have sent to the model.
@@ -214,6 +237,8 @@ class Swarm:
             self.steps, self._known = turn.steps, turn.known
             for index in turn.changed if self._site.size > 1 else ():
                 self._site.share_tensor(self._parameters.pieces[index].tensor())
+            for key in turn.mixed if self._site.size > 1 else ():
+                self._site.share_tensor(self._moments.tensor(key))
             if turn.evaluation is not None:
                 loss = self._validation_loss()
                 if session and session.peer:
@@ -232,7 +257,9 @@ class Swarm:
         except MurmurError as error:
             return error
         evaluation = session.peer.evaluations.popleft() if session.peer and session.peer.evaluations else None
-        return _Turn(is_last, evaluation, self._parameters.commit(), session.step, session.known)
+        return _Turn(
+            is_last, evaluation, self._parameters.commit(), self._moments.commit(), session.step, session.known
+        )
 
     def _validation_loss(self) -> float:
         assert self._evaluate
@@ -299,6 +326,7 @@ class _Turn:
     is_last: bool
     evaluation: int | None
     changed: list[int]
+    mixed: list[Key]
     steps: int
     known: dict[str, dict[str, Any]]
 
@@ -332,6 +360,17 @@ def describe(invitation: str) -> dict[str, Any]:
     if "specification" not in peer.latest:
         raise end
     return dict(peer.latest["specification"]["specification"])
+
+
+def _plan(options: Options) -> dict[str, int]:
+    plan: dict[str, int] = {"skips": bool(options.pop("skip_steps", False))}
+    for name, count in ("total_steps", options.pop("total_steps", None)), ("examples", options.pop("examples", None)):
+        if count is None:
+            continue
+        if not hasattr(count, "__float__") or not 1 <= count < 2**53 or count != int(count):
+            raise MurmurError(f"Expected {name} to be a whole number of at least 1, got {count!r}")
+        plan[name.removeprefix("total_")] = int(count)
+    return plan
 
 
 def _new_directory() -> str:

@@ -1,4 +1,6 @@
 import * as z from 'zod'
+import type { Moments } from '../../core/parameters.ts'
+import type { RunResult } from '../../core/telemetry.ts'
 import { tensorListSchema } from '../../peer/external/tensor-list.ts'
 import type { RunSpecification } from '../../peer/specification/schema.ts'
 
@@ -19,6 +21,10 @@ const real = z
 const trainerSchema = tensorListSchema.extend({
   backend: z.string().max(64).optional(),
   base: z.string().optional(),
+  plan: z
+    .object({ steps: count.min(1).optional(), examples: count.min(1).optional(), skips: z.boolean().optional() })
+    .optional(),
+  moments: z.boolean().optional(),
   evaluates: z.boolean().default(false),
   progress: z.object({ step: count, tokens: count }).optional(),
 })
@@ -55,6 +61,8 @@ export type PeerRequest =
   | { type: 'read'; offset: number; length: number }
   | { type: 'add'; offset: number; scale: number }
   | { type: 'write'; offset: number }
+  | { type: 'read-moment'; moment: keyof Moments; offset: number; length: number }
+  | { type: 'mix-moment'; moment: keyof Moments; offset: number; share: number }
   | { type: 'evaluate' }
 
 export type PeerMessage =
@@ -64,4 +72,5 @@ export type PeerMessage =
   | { type: 'fixed'; data: Record<string, string> }
   | { type: 'ready'; step: number }
   | { type: 'run'; until: number | null }
-  | { type: 'status'; peers: number; exchanges: number; checkpoints: number }
+  | { type: 'status'; peers: number; exchanges: number; checkpoints: number; done?: number }
+  | ({ type: 'result' } & RunResult)

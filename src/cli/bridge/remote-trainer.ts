@@ -1,4 +1,5 @@
 import { abortable } from '../../core/abortable.ts'
+import type { Moments } from '../../core/parameters.ts'
 import type { ExternalStep, ExternalTrainer } from '../../peer/external/external-trainer.ts'
 import type { Frames } from './frames.ts'
 import { type AnnouncedTrainer, clientMessageSchema, MAX_VALUES, type PeerRequest } from './protocol.ts'
@@ -20,6 +21,8 @@ export class RemoteTrainer implements ExternalTrainer {
   readonly base: ExternalTrainer['base']
   readonly progress: ExternalTrainer['progress']
   readonly evaluate: ExternalTrainer['evaluate']
+  readonly plan: ExternalTrainer['plan']
+  readonly readMoment: ExternalTrainer['readMoment']
   readonly #frames: Frames
   readonly #lost = new AbortController()
   readonly #awaited = new Map<number, { into: Float32Array | undefined; resolve(loss: number): void }>()
@@ -38,6 +41,8 @@ export class RemoteTrainer implements ExternalTrainer {
     this.backend = announced.backend
     this.base = announced.base
     this.progress = announced.progress
+    this.plan = announced.plan
+    if (announced.moments) this.readMoment = (...read) => this.#readMoment(...read)
     if (announced.evaluates) this.evaluate = (signal = this.lost) => abortable(this.#ask({ type: 'evaluate' }), signal)
     this.#listen(onStop).catch((error: unknown) => this.#lost.abort(error))
   }
@@ -58,6 +63,16 @@ export class RemoteTrainer implements ExternalTrainer {
 
   async write(start: number, values: Float32Array): Promise<void> {
     for (const [offset, sent] of chunks(start, values)) await this.#ask({ type: 'write', offset }, { sent })
+  }
+
+  async #readMoment(moment: keyof Moments, start: number, values: Float32Array): Promise<void> {
+    for (const [offset, into] of chunks(start, values))
+      await this.#ask({ type: 'read-moment', moment, offset, length: into.length }, { into })
+  }
+
+  async mixMoment(moment: keyof Moments, start: number, values: Float32Array, share: number): Promise<void> {
+    for (const [offset, sent] of chunks(start, values))
+      await this.#ask({ type: 'mix-moment', moment, offset, share }, { sent })
   }
 
   onFixed(data: Record<string, string>): void {

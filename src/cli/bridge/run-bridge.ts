@@ -87,14 +87,18 @@ async function receiveHello(frames: Frames): Promise<Hello> {
 /** The status also tells the program that this process does not hang. */
 function statusSink(frames: Frames): RecordSink & { send(): void } {
   const status = { peers: 1, exchanges: 0, checkpoints: 0 }
+  let done: number | undefined
   return {
     write(event) {
       if (event.type === 'membership') status.peers = event.live
       if (event.type === 'exchange' && event.outcome === 'ok') status.exchanges++
       if (event.type === 'checkpoint') status.checkpoints++
+      if (event.type === 'progress') done = event.done
+      if (event.type === 'progress' && done === 1) this.send()
+      if (event.type === 'result') frames.send(event)
     },
     send() {
-      if (!frames.isBackedUp) frames.send({ type: 'status', ...status })
+      if (!frames.isBackedUp) frames.send({ type: 'status', ...status, done })
     },
   }
 }

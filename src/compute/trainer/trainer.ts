@@ -109,6 +109,8 @@ export interface TrainerDescription {
   examples?: number | undefined
   /** Steps that a user's own loop is going to make. @default unknown */
   totalSteps?: number | undefined
+  /** Whether that loop can leave out its first steps. @default false */
+  skipsSteps?: boolean | undefined
   /** Nats by which honest peers with other data may raise its loss, however low that is. @default 0 */
   lossTolerance?: number
   /** Predicted symbols per step; of examples, the mean number of tokens. */

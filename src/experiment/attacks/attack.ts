@@ -1,5 +1,7 @@
 import type { TrainingGraph } from '../../compute/engine/engine.ts'
+import type { Moments } from '../../core/parameters.ts'
 import type { Random } from '../../core/random.ts'
+import type { SiteReport } from '../../peer/progress/site-report.ts'
 
 /** What attackers know: everything. No defence may rest on a secret. */
 export interface Knowledge {
@@ -18,6 +20,12 @@ export interface Attack {
    * does not train, and says that it applied what it did not apply. @default the truth
    */
   claim?(values: Float32Array, offset: number): void
+  /** Overwrites the optimizer moments that it sends. @default the truth */
+  moments?(moments: Moments): void
+  /** What it reports of its plan and progress. @default the truth */
+  report?(truth: SiteReport): SiteReport
+  /** How many examples it claims. @default the truth */
+  examples?: number
   /** Trains otherwise. @default as everybody @param gradients those that the graph writes */
   train?(graph: TrainingGraph, gradients: Float32Array): TrainingGraph
 }

@@ -3,6 +3,7 @@ import { aLittleIsEnough } from './a-little-is-enough.ts'
 import type { CreateAttack } from './attack.ts'
 import { betrayal } from './betrayal.ts'
 import { collusion } from './collusion.ts'
+import { falseMoments, falseSize, rushing, stalling } from './false-claims.ts'
 import { freeRiding } from './free-riding.ts'
 import { gradientAscent } from './gradient-ascent.ts'
 import { innerProduct } from './inner-product.ts'
@@ -25,6 +26,10 @@ export const attacks = {
   'gradient-ascent': gradientAscent,
   collusion,
   betrayal,
+  'false-moments': falseMoments,
+  'false-size': falseSize,
+  stalling,
+  rushing,
 } satisfies Record<string, CreateAttack>
 
 export const attackSchema = z.strictObject({

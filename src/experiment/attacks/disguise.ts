@@ -1,20 +1,47 @@
 import type { TrainingGraph } from '../../compute/engine/engine.ts'
 import type { Trainer } from '../../compute/trainer/trainer.ts'
 import { meanVector } from '../../core/vector.ts'
+import { deriveTransport } from '../../network/derived-transport.ts'
+import { parseJson } from '../../network/messages.ts'
+import type { Transport } from '../../network/transport.ts'
+import { SITE_PROTOCOL, siteReport } from '../../peer/progress/site-report.ts'
 import type { Attack, Knowledge } from './attack.ts'
 
 /** The ports of an attacker, in place of those that an honest peer gets. */
 export interface Disguise {
   graph(graph: TrainingGraph, gradients: Float32Array): TrainingGraph
   trainer(trainer: Trainer): Trainer
+  transport(transport: Transport): Transport
 }
 
 export function disguise(attack: Attack, knowledge: Pick<Knowledge, 'honest'>): Disguise {
   const { claim, train = claim ? idle : undefined } = attack
   return {
     graph: (graph, gradients) => train?.(graph, gradients) ?? graph,
-    trainer: trainer => (claim ? claiming(trainer, claim, knowledge) : trainer),
+    trainer: trainer => (claim ? claiming(trainer, claim, knowledge) : boasting(trainer, attack)),
+    transport: transport => (attack.report ? misreporting(transport, attack.report) : transport),
   }
+}
+
+function boasting(trainer: Trainer, { moments, examples }: Attack): Trainer {
+  if (examples) trainer.description.examples = examples
+  const read = trainer.readMoments?.bind(trainer)
+  if (moments && read) trainer.readMoments = (offset, into) => read(offset, into).finally(() => moments(into))
+  return trainer
+}
+
+/** Changes the reports that its followers get. */
+function misreporting(transport: Transport, change: NonNullable<Attack['report']>): Transport {
+  const changed = (bytes: Uint8Array): Uint8Array =>
+    Buffer.from(JSON.stringify(change(siteReport.parse(parseJson(bytes)))))
+  return deriveTransport(transport, {
+    handle: (protocol, handler) =>
+      transport.handle(protocol, (channel, signal) => {
+        const send = channel.send.bind(channel)
+        if (protocol === SITE_PROTOCOL) channel.send = (bytes, inner) => send(changed(bytes), inner)
+        return handler(channel, signal)
+      }),
+  })
 }
 
 /** Makes steps that cost nothing and change nothing. */

@@ -9,9 +9,9 @@ import type { RunSpecification } from '../../peer/specification/schema.ts'
 /** What the peers of a simulated run share, with the router that the first of them would make. */
 export async function openPool(
   specification: RunSpecification,
-  { peers, privacy }: { peers: number; privacy?: PrivacyOptions | undefined },
+  { peers, privacy, data }: { data?: string[] | undefined; peers: number; privacy?: PrivacyOptions | undefined },
 ): Promise<TrainerPool> {
-  const config = trainerConfig({ specification, partition: 0 }, { compute: { threads: 1 }, privacy })
+  const config = trainerConfig({ specification, partition: 0 }, { compute: { threads: 1 }, privacy, data })
   const experts = expertsOf(specification.model)
   if (experts === undefined) return await TrainerPool.open(config)
   if (peers < experts) {

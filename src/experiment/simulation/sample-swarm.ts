@@ -38,15 +38,18 @@ export async function sampleSwarm(
     .map(({ parameters, expert = 0 }) => ({ parameters: parameters.slice(), expert }))
   const pairs = comparePairs(some.map(({ parameters }) => parameters.subarray(0, pool.trunkLength)))
   const losses: number[] = []
+  const accuracies: number[] = []
   for (const { parameters, expert } of some) {
-    const { loss } = await pool.evaluate(asked => (asked === expert ? parameters : undefined))
+    const { loss, metrics } = await pool.evaluate(asked => (asked === expert ? parameters : undefined))
     if (Number.isFinite(loss)) losses.push(loss)
+    if (metrics.accuracy !== undefined) accuracies.push(metrics.accuracy)
   }
   return {
     // What an expert without a live host knew is lost: the mean of the others takes its place.
     lossMean: (await pool.evaluate(expert => groups.get(expert)?.mean ?? everywhere)).loss,
     lossOfPeersMean: losses.reduce((sum, loss) => sum + loss, 0) / losses.length,
     lossOfWorstPeer: Math.max(...losses),
+    ...(accuracies.length > 0 && { accuracyOfWorstPeer: Math.min(...accuracies) }),
     consensusDistance: distance,
     relativeConsensusDistance: squares > 0 ? distance / squares : 0,
     ...pairs,

@@ -1,3 +1,6 @@
+import { mkdtempDisposable } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { expertsOf, mixtureOf } from '../../compute/models/registry.ts'
 import type { PrivacyOptions } from '../../compute/privacy/privacy-settings.ts'
 import { PartTrainers } from '../../compute/trainer/part-trainers.ts'
@@ -18,6 +21,7 @@ import type { CellRecord, CellSample } from '../cell-record.ts'
 import { CellTotals } from '../cells/cell-totals.ts'
 import { type CellOutcome, judgeTarget } from '../cells/outcome.ts'
 import { type FaultsInit, faultSchedule } from '../faults/fault-schedule.ts'
+import { DRAWN_DIGITS, writeDrawnDigits } from './drawn-digits.ts'
 import { openPool } from './open-pool.ts'
 import { type PeerSample, sampleSwarm } from './sample-swarm.ts'
 import { VirtualFaults } from './virtual-faults.ts'
@@ -28,8 +32,8 @@ export interface Scenario {
   /** Peers that begin together. */
   peers: number
   /**
-   * Of every peer. With `steps`, the swarm makes `peers` times as many, counted exactly and at once, so that algorithms are compared
-   * at equal tokens. With `tokens`, the peers count them by heartbeats and end by themselves, as in a real run.
+   * Of every peer. Peers pace themselves and end as in a real run. Only with `steps` on evenly mixed data, and without `sites`, does
+   * the swarm make `peers` times as many, counted exactly, so that algorithms are compared at equal tokens.
    */
   run: RunSpecification
   compute: ComputeTimeInit
@@ -77,7 +81,9 @@ const STEPS_WITHOUT_END = 1_000_000_000
 export async function simulate(scenario: Scenario, init: SimulateInit = {}): Promise<CellOutcome> {
   const { run, seed } = scenario
   const specification = { ...run, seed }
-  const pool = await openPool(specification, scenario)
+  const isDrawn = run.data.kind === 'images' && run.data.images === DRAWN_DIGITS
+  await using folder = isDrawn ? await mkdtempDisposable(join(tmpdir(), 'murmur-digits-')) : undefined
+  const pool = await openPool(specification, { ...scenario, data: folder && (await writeDrawnDigits(folder.path)) })
   try {
     return await new Simulation(pool, scenario, init).run()
   } finally {
@@ -110,6 +116,8 @@ class Simulation {
   readonly #samples: CellSample[] = []
   readonly #budget: number
   readonly #endThemselves: boolean
+  /** Whether the last sample is of the models that the peers leave with, after lingering and the final mean. */
+  readonly #runsToEnd: boolean
   readonly #over = Promise.withResolvers<Pick<CellRecord, 'status' | 'reason'>>()
   /** Milliseconds of virtual time at which each life began, by peer. */
   readonly #upSince = new Map<string, number>()
@@ -122,7 +130,8 @@ class Simulation {
     const { run, seed, attack, ownSteps = false } = scenario
     const honest = scenario.peers - (attack?.attackers ?? 0)
     const { steps: share = 0, tokens } = run
-    const endThemselves = ownSteps || tokens !== undefined
+    this.#runsToEnd = (run.sites ?? run.time) !== undefined || run.data.partition === 'dirichlet'
+    const endThemselves = ownSteps || tokens !== undefined || this.#runsToEnd
     const division = divisionOf(run)
     this.#parts = division && new PartTrainers(pool, division)
     const withText = Math.ceil(honest / (division?.count ?? 1))
@@ -182,7 +191,7 @@ class Simulation {
     const { attack } = this.#scenario
     const knowledge = {
       honest: () => this.#honest.flatMap(({ sample }) => sample?.parameters ?? []),
-      progress: () => this.#ledger.tokens / this.#budget,
+      progress: () => this.#done(),
       random: this.#random.fork('attack'),
     }
     return attack && disguise(attacks[attack.kind](knowledge), knowledge)
@@ -255,6 +264,8 @@ class Simulation {
 
   #onEnd(id: string, error: unknown): void {
     this.#wentDown(id)
+    if (this.#runsToEnd && error === undefined && this.#honest.every(({ last }) => last))
+      this.#sample().then(() => this.#over.resolve(this.#finished()), this.#over.reject)
     if (this.#endThemselves && error === undefined) return
     const what = error instanceof Error ? error.message : 'it ended before the run'
     this.#over.resolve({ status: 'failed', reason: `${id}: ${what}` })
@@ -262,9 +273,9 @@ class Simulation {
 
   #onStep(): void {
     const { samples } = this.#scenario
-    const { tokens } = this.#ledger
-    this.#init.onProgress?.(Math.min(1, tokens / this.#budget))
-    if (this.#sampling || tokens < (this.#samples.length * this.#budget) / samples) return
+    this.#init.onProgress?.(Math.min(1, this.#done()))
+    if (this.#sampling || this.#done() < this.#samples.length / samples) return
+    if (this.#runsToEnd && this.#samples.length >= samples) return
     this.#sampling = true
     this.#sample().then(
       () => {
@@ -278,12 +289,20 @@ class Simulation {
   #isDone(): boolean {
     const { target, stopAtTarget } = this.#scenario
     if (stopAtTarget && judgeTarget(this.#samples, target).summary.target?.reached) return true
-    return this.#ledger.tokens >= this.#budget
+    return !this.#runsToEnd && this.#done() >= 1
+  }
+
+  #done(): number {
+    const { time } = this.#scenario.run
+    if (time === undefined) return this.#ledger.tokens / this.#budget
+    return (this.#time.now() - (this.#started ?? this.#time.now())) / (1000 * time)
   }
 
   /** Takes no virtual time. */
   async #sample(): Promise<void> {
-    const live = await this.#completed(this.#honest.flatMap(({ sample }) => sample ?? []))
+    const live = await this.#completed(
+      this.#honest.flatMap(({ sample, last }) => sample ?? (this.#runsToEnd && last ? last : [])),
+    )
     const spent = { tokens: this.#ledger.tokens, time: this.#time.now() / 1000, bytes: this.#bytesSent() }
     const peers = live.length > 0 ? live : await this.#initialPeers()
     const measured = await this.#time.busy(sampleSwarm(this.#pool, peers))
@@ -312,7 +331,7 @@ class Simulation {
   }
 
   #giveUp(): void {
-    const done = Math.floor((100 * this.#ledger.tokens) / this.#budget)
+    const done = Math.floor(100 * this.#done())
     const reason = `${this.#scenario.timeLimit} virtual seconds were over with ${done}% of the tokens`
     // With a target, what counts is whether and when the peers reached it.
     const judged = this.#scenario.target === undefined ? ({ status: 'failed' } as const) : this.#finished()

@@ -71,6 +71,8 @@ export class VirtualPeer {
   isDiskFull = false
   /** Milliseconds by which its date is wrong. */
   clockOffset = 0
+  /** The parameters with which it ended by itself. */
+  last: PeerSample | undefined
   readonly #c: VirtualPeerComponents
   readonly #init: VirtualPeerInit
   #trainer: OpenedTrainer | undefined
@@ -128,7 +130,7 @@ export class VirtualPeer {
     this.#trainer = opened
     const peer = createPeer(
       {
-        transport,
+        transport: disguise?.transport(transport) ?? transport,
         trainer: disguise?.trainer(trainer) ?? trainer,
         checkpoints: { write: state => this.#keep({ ...state, tensors: trainer.layout.tensors }) },
         clock,
@@ -198,6 +200,7 @@ export class VirtualPeer {
 
   #end(dead: AbortSignal, error: unknown): void {
     if (dead.aborted) return
+    this.last = this.sample
     this.#trainer = undefined
     this.#init.onEnd(error)
   }

@@ -19,6 +19,8 @@ const modelled = z.strictObject({
     .tuple([positive, positive])
     .refine(([least, most]) => least <= most, 'two numbers, the lesser first')
     .default([1, 1]),
+  /** Steps after which a peer's speed is drawn anew. @default never */
+  changeEvery: z.int().min(1).optional(),
   /** Speeds of some peers, by name, in the place of drawn ones: 0.2 is five times slower. */
   speeds: z.record(z.string(), positive).default({}),
   /** Standard deviation of the logarithm of a step's time. @default 0.2 */
@@ -73,7 +75,7 @@ export function computeTime(init: ComputeTimeInit, random: Random, peers: readon
 
 /** T = (base / speed_i) e^N(-s^2/2, s^2) (1 + m Bern(p)), so that the mean is (base / speed_i) (1 + p mean(m)). */
 function modelledTime(given: z.output<typeof modelled>, random: Random): ComputeTime {
-  const { base, speed: bounds, speeds, spread, stragglers } = given
+  const { base, speed: bounds, speeds, spread, stragglers, changeEvery = Infinity } = given
   const { probability, slowdown } = stragglers
   const speed = (peer: PeerId) =>
     speeds[peer] ??
@@ -84,9 +86,10 @@ function modelledTime(given: z.output<typeof modelled>, random: Random): Compute
   return {
     speed,
     steps(peer, life = 0) {
-      const usual = base / speed(peer)
+      let [usual, step] = [base / speed(peer), 0]
       const stream = random.fork('steps').fork(peer).fork(life)
       return () => {
+        if (++step % changeEvery === 0) usual = base / (speeds[peer] ?? stream.lognormal(...bounds))
         const factor = Math.exp(spread * stream.normal() - (spread * spread) / 2)
         const slow = stream.next() < probability
         const extra = slowdown[0] + (slowdown[1] - slowdown[0]) * stream.next()

@@ -10,7 +10,7 @@ import type { Clock } from '../../core/clock.ts'
 import { collectGarbage } from '../../core/collect-garbage.ts'
 import { MurmurError } from '../../core/errors.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
-import type { Stamp } from '../../core/parameters.ts'
+import type { MomentShares, Moments, Stamp } from '../../core/parameters.ts'
 import { random } from '../../core/random.ts'
 import { Semaphore } from '../../core/semaphore.ts'
 import { allFinite } from '../../core/vector.ts'
@@ -23,6 +23,9 @@ const LARGE = 2 ** 25
 
 /** Nats. Its validation data may have nothing in common with its partners' data, so an honest mean can be somewhat worse. */
 const LOSS_TOLERANCE = 0.5
+
+/** A step may fall between the two. With a partner's first moment over a faint second one, it would be huge. */
+const MOMENTS = ['second', 'first'] as const
 
 /** Presents an `ExternalTrainer` to the peer. Keeps no copy of the parameters, and lets no NaN pass in either direction. */
 export class ExternalHost implements PeerTrainer {
@@ -49,9 +52,17 @@ export class ExternalHost implements PeerTrainer {
     this.#clock = clock
     this.#spans = new SpanMap(spans)
     this.#step = trainer.progress?.step ?? 0
-    const { backend = 'external' } = trainer
+    const { backend = 'external', plan } = trainer
     const data = { data: 'its own', dataShare: 1, lossTolerance: LOSS_TOLERANCE }
-    this.description = { backend, threads: 1, tokensPerStep: 0, ...data }
+    this.description = {
+      backend,
+      threads: 1,
+      tokensPerStep: 0,
+      ...data,
+      totalSteps: plan?.steps,
+      examples: plan?.examples,
+      skipsSteps: plan?.skips,
+    }
     const evaluate = trainer.evaluate?.bind(trainer)
     if (evaluate)
       this.evaluate = async signal => ({ loss: await evaluate(signal), metrics: {}, step: this.#step, tokens: 0 })
@@ -92,6 +103,24 @@ export class ExternalHost implements PeerTrainer {
       throw new MurmurError({ code: 'VALUES_INVALID', message: 'Expected a delta of finite values' })
     await this.#turns.run(() => this.#spans.write(offset, delta, (own, part) => this.#trainer.add(own, part, scale)))
     return { step: this.#step }
+  }
+
+  async readMoments(offset: number, into: Moments): Promise<boolean> {
+    if (!this.#trainer.readMoment) return false
+    for (const moment of MOMENTS)
+      await this.#turns.run(() =>
+        this.#spans.read(offset, into[moment], (own, part) => this.#trainer.readMoment!(moment, own, part)),
+      )
+    return into.second.some(value => value > 0) && allFinite(into.second)
+  }
+
+  async mixMoments(offset: number, partner: Moments, shares: MomentShares): Promise<void> {
+    for (const moment of MOMENTS.filter(each => shares[each] > 0))
+      await this.#turns.run(() =>
+        this.#spans.write(offset, partner[moment], (own, part) =>
+          this.#trainer.mixMoment?.(moment, own, part, shares[moment]),
+        ),
+      )
   }
 
   /** Without optimizer and data position, which belong to the loop. Shard by shard, so that exchanges go on meanwhile. */

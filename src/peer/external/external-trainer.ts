@@ -1,4 +1,5 @@
 import type { StepReport } from '../../compute/trainer/trainer.ts'
+import type { Moments } from '../../core/parameters.ts'
 
 export interface ExternalTensor {
   name: string
@@ -33,6 +34,14 @@ export interface ExternalModel {
   readonly features?: readonly string[] | undefined
 }
 
+interface ExternalPlan {
+  /** The step after which the loop ends. */
+  steps?: number | undefined
+  examples?: number | undefined
+  /** Whether the loop starts at the step that `onReady` names, so that a late one can skip some. @default it makes all */
+  skips?: boolean | undefined
+}
+
 export type ExternalStep = Pick<StepReport, 'step' | 'loss'> & Partial<StepReport>
 
 /**
@@ -47,6 +56,14 @@ export interface ExternalTrainer extends ExternalModel {
   readonly base?: string | undefined
   /** Given if the loop has trained already: its parameters are then newer than the peer's checkpoint. */
   readonly progress?: { step: number; tokens: number } | undefined
+  /** Given with `steps`, the loop keeps pace with the other sites (docs/sites.md). */
+  readonly plan?: ExternalPlan | undefined
+  /** Copies a bias-corrected moment of the optimizer, with zeros where it has none. Needs `mixMoment`. */
+  readMoment?: ((moment: keyof Moments, offset: number, into: Float32Array) => void | Promise<void>) | undefined
+  /** Moves that moment `share` of the way to these values. */
+  mixMoment?:
+    | ((moment: keyof Moments, offset: number, values: Float32Array, share: number) => void | Promise<void>)
+    | undefined
   read(offset: number, into: Float32Array): void | Promise<void>
   add(offset: number, delta: Float32Array, scale: number): void | Promise<void>
   write(offset: number, values: Float32Array): void | Promise<void>

@@ -39,7 +39,7 @@ export class ProgressLog {
   note({ away, now = false }: { away?: Site | undefined; now?: boolean } = {}): void {
     const { clock, telemetry, plan, roster } = this.#c
     const [at, last, { done, steps }] = [clock.now(), this.#last, plan]
-    if (last && !now && at - last.at < MS.every) return
+    if (last && !now && (done < 1 || last.done === 1) && at - last.at < MS.every) return
     const ms = last && !away ? at - last.at : 0
     const recent = { ms: this.#recent.ms + ms, done: this.#recent.done + Math.max(0, done - (last?.done ?? done)) }
     const waits = [...this.#waits].filter(([site]) => !site.isExcused).sort(([, a], [, b]) => b - a)

@@ -44,7 +44,7 @@ export class SitePlan {
       this.#origin = { done: saved.done, step: components.step() }
   }
 
-  /** Whether a user's loop makes the steps. It cannot be told to skip or add any. */
+  /** Whether a user's loop makes the steps. It cannot be told to add any. */
   get isOwnLoop(): boolean {
     return this.#c.trainer.finished !== undefined
   }
@@ -119,13 +119,14 @@ export class SitePlan {
   }
 
   /**
-   * Moves ahead to where the others are. The built-in trainer skips steps; a user's loop spreads its remaining ones over the rest.
+   * Moves ahead to where the others are. A trainer that cannot skip steps spreads its remaining ones over the rest.
    * @returns the step to go on from
    */
   skipTo(done: number): number {
     const step = this.#c.step()
     if (done <= this.done) return step
-    if (!this.hasDeadline && !this.isOwnLoop) return this.stepAt(done)
+    const canSkip = !this.isOwnLoop || (this.#c.trainer.description.skipsSteps && this.#origin.time === undefined)
+    if (!this.hasDeadline && canSkip) return this.stepAt(done)
     this.#origin = { done, step, time: this.#c.clock.now() }
     return step
   }
