@@ -3,8 +3,9 @@ import { layoutParameters } from '../core/layout.ts'
 import type { Experiment, Settings } from './specification/experiment.ts'
 
 /** Peers' steps, or rounds of mixing: cells of one experiment take time in proportion to it. */
-export function workOf({ peers, run, mixing }: Settings): number {
+export function workOf({ peers, run, mixing, compute }: Settings): number {
   if (mixing) return peers * mixing.rounds
+  if (run.time !== undefined) return peers * Math.ceil((1000 * run.time) / ('base' in compute ? compute.base : 100))
   return run.steps === undefined ? stepsFor(run) : peers * run.steps
 }
 
@@ -64,7 +65,8 @@ export class DurationEstimate {
 }
 
 /** What a peer computes in a step, in multiplications of a token with a parameter. */
-async function stepSize({ model, batch }: Settings['run']): Promise<number> {
+async function stepSize({ model, batch, data }: Settings['run']): Promise<number> {
+  if (data.kind === 'images') return OVERHEAD.step
   const { createModel } = await import('../compute/models/registry.ts')
   const created = await createModel(model)({ data: BYTES, seed: 0, file: '' })
   return OVERHEAD.step + created.tokens(batch) * (OVERHEAD.token + layoutParameters(created.parameters).length)
@@ -77,7 +79,12 @@ async function measureStep({ run, compute, links }: Settings, signal: AbortSigna
   const times: number[] = []
   const onProgress = () => times.push(systemClock.now())
   const { simulate } = await import('./simulation/simulate.ts')
-  const scenario = { peers: SMALL.peers, run: { ...run, steps: SMALL.steps, tokens: undefined }, compute, links }
+  const scenario = {
+    peers: SMALL.peers,
+    run: { ...run, steps: SMALL.steps, tokens: undefined, time: undefined },
+    compute,
+    links,
+  }
   await simulate({ ...scenario, seed: 0, samples: 1, timeLimit: 1e6 }, { onProgress, ...(signal && { signal }) })
   return (times.at(-1)! - times[0]!) / (times.length - 1)
 }

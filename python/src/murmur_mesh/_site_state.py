@@ -36,7 +36,7 @@ class SiteState:
         fixed: dict[str, dict[str, Any]] = {}
         room = COPIED_BYTES
         for entry in self._constants:
-            value = entry.get()
+            value = entry.get().detach()
             fixed[entry.name] = {"shape": list(value.shape), "sample": sample_of(value, SAMPLE)}
             if _is_copied(entry) and len(data := b64encode(zlib.compress(_wide(value).numpy().tobytes()))) <= room:
                 fixed[entry.name]["data"] = data.decode()

@@ -1,3 +1,4 @@
+import { usesDrawnDigits } from '../../experiment/simulation/drawn-digits.ts'
 import type { Experiment, Treatment } from '../../experiment/specification/experiment.ts'
 import type { RunOrigin } from '../../peer/model-files/own-models.ts'
 import { identifyFiles } from '../../peer/setup/identify-files.ts'
@@ -26,6 +27,10 @@ export async function identifyRuns(
   for (const treatment of experiment.treatments) {
     const candidates: Treatment['candidates'][number][] = []
     for (const settings of treatment.candidates) {
+      if (usesDrawnDigits(settings.run)) {
+        candidates.push(settings)
+        continue
+      }
       const fetched = await fetchModels(context, locateFiles(settings.run, origin, report), {})
       candidates.push({ ...settings, run: await identifyFiles(fetched, '.', context.signal) })
     }

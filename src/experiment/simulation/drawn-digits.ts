@@ -1,9 +1,11 @@
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { random } from '../../core/random.ts'
+import type { RunSpecification } from '../../peer/specification/schema.ts'
 
-/** As `data.images` of a simulated run: labelled data that needs no download. */
-export const DRAWN_DIGITS = 'builtin:digits'
+/** Whether a simulated run trains on labelled images that need no download. */
+export const usesDrawnDigits = ({ data }: RunSpecification): boolean =>
+  data.kind === 'images' && data.images === 'builtin:digits'
 
 const COUNT = 6000
 const SIDE = 10

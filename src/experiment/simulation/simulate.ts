@@ -21,7 +21,7 @@ import type { CellRecord, CellSample } from '../cell-record.ts'
 import { CellTotals } from '../cells/cell-totals.ts'
 import { type CellOutcome, judgeTarget } from '../cells/outcome.ts'
 import { type FaultsInit, faultSchedule } from '../faults/fault-schedule.ts'
-import { DRAWN_DIGITS, writeDrawnDigits } from './drawn-digits.ts'
+import { usesDrawnDigits, writeDrawnDigits } from './drawn-digits.ts'
 import { openPool } from './open-pool.ts'
 import { type PeerSample, sampleSwarm } from './sample-swarm.ts'
 import { VirtualFaults } from './virtual-faults.ts'
@@ -81,8 +81,7 @@ const STEPS_WITHOUT_END = 1_000_000_000
 export async function simulate(scenario: Scenario, init: SimulateInit = {}): Promise<CellOutcome> {
   const { run, seed } = scenario
   const specification = { ...run, seed }
-  const isDrawn = run.data.kind === 'images' && run.data.images === DRAWN_DIGITS
-  await using folder = isDrawn ? await mkdtempDisposable(join(tmpdir(), 'murmur-digits-')) : undefined
+  await using folder = usesDrawnDigits(run) ? await mkdtempDisposable(join(tmpdir(), 'murmur-digits-')) : undefined
   const pool = await openPool(specification, { ...scenario, data: folder && (await writeDrawnDigits(folder.path)) })
   try {
     return await new Simulation(pool, scenario, init).run()

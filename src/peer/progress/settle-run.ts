@@ -51,7 +51,7 @@ export async function settleRun(written: RunSpecification, own: OwnData): Promis
 /** Sites bring their own data, unless the run's file names one corpus and cuts it into partitions. */
 function withSites(run: RunSpecification, own: OwnData): RunSpecification {
   const namesFiles = own.data !== undefined || dataFiles(run).length > 0
-  const isCorpus = run.data.partitions > 1 && dataFiles(run).length > 0 && run.data.kind === 'text'
+  const isCorpus = run.data.partitions > 1 && dataFiles(run).length > 0 && (run.data.kind === 'text' || !own.data)
   const isOwn = run.model.kind === 'external' || (namesFiles && !isCorpus)
   return isOwn && !run.sites && !obstacleToPacing(run) ? { ...run, sites: siteSettings.parse({}) } : run
 }
