@@ -12,7 +12,7 @@ run:
   model: { kind: mlp, hidden: [48] }
   data: { kind: images, images: 'builtin:digits', partition: dirichlet, alpha: 0.01, partitions: 4 }
   batch: 16
-  optimizer: { kind: adamw, learningRate: 0.02 }
+  optimizer: { kind: adamw, learningRate: 0.05 }
   evaluation: { every: 1000000000, batches: 32 }
   checkpoint: { every: 1000000000 }
   heartbeat: { interval: 4, timeout: 20 }

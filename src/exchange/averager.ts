@@ -111,6 +111,8 @@ export interface Contribution {
   /** Local steps after which `every: auto` exchanges a shard, even if that takes more of the processor than usual. */
   period(): number
   readonly moments: SharedMoments
+  /** Whether the run gives all sites the same steps and weight. */
+  readonly hasEqualSteps: boolean
 }
 
 /** Counts what an exchange came to. */

@@ -147,7 +147,8 @@ function failing(live: readonly PeerRecord[], threshold: number): Condition | un
 /** The loss of the last quarter of the run so far against the quarter before, in the mean over the peers. */
 function stagnating(live: readonly PeerRecord[], threshold: number): Condition | undefined {
   const falls = live.flatMap(({ summary }) => {
-    const [before, last] = summary ? lastQuarters(summary.lossCurve) : []
+    // On a site's own data the loss may rise while the model improves on everybody's.
+    const [before, last] = summary && !summary.progress ? lastQuarters(summary.lossCurve) : []
     if (!before || !last || before.mean <= 0) return []
     return {
       fall: (before.mean - last.mean) / before.mean,

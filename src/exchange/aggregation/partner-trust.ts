@@ -5,6 +5,7 @@ import { keyDocumentation } from '../../core/settings/setting.ts'
 import type { PeerId } from '../../network/transport.ts'
 import { ClippingRadius, FAR, type OwnValues } from './clipping-radius.ts'
 import { PartnerRecord } from './partner-record.ts'
+import { RollbackWatch } from './rollback-watch.ts'
 
 /** The setting of an algorithm of pairs. */
 export const pairAggregation = () =>
@@ -60,6 +61,7 @@ interface ShardTrust {
   record: PartnerRecord
   /** The latest `RECENT_RADII`. */
   radii: number[]
+  rollback?: RollbackWatch
 }
 
 /** What is to be corrected. */
@@ -85,14 +87,23 @@ export class PartnerTrust {
   /** Local steps that all trials so far have used up. */
   #paid = -TRIALS.saved * TRIALS.every
 
+  readonly #hasEqualSteps: boolean
+
+  /** @param hasEqualSteps whether all sites keep to the same step */
+  constructor(hasEqualSteps = false) {
+    this.#hasEqualSteps = hasEqualSteps
+  }
+
   /** Takes note of the values with which this peer begins. */
   begin({ shard, draw }: Subject, own: Float32Array): void {
     if (draw === undefined) this.#of(shard).radius.begin(own)
+    if (draw === undefined && this.#hasEqualSteps) this.#of(shard).rollback = new RollbackWatch(own)
   }
 
   /** The weight of a correction, in [0, 1]. */
   async weigh(partner: PeerId, subject: Subject, { half, distance, own, step }: Offered) {
-    const { radius: near, record, radii } = this.#of(subject.shard)
+    const { radius: near, record, radii, rollback } = this.#of(subject.shard)
+    if (rollback?.isRollingBack(partner, own.values, half)) return 0
     const radius = near.for(partner, own)
     if (radii.push(radius) > RECENT_RADII) radii.shift()
     near.met(partner, distance)
@@ -149,6 +160,8 @@ export class PartnerTrust {
     if (this.#paid + TRIALS.every > step) return this.#failed.has(name) ? 'harms' : 'unproven'
     const trial = await tryOut?.(half, -GENTLE)
     if (!trial) return distance > HOSTILE_SIZES * size ? 'harms' : 'untried'
+    // A site's own few classes cannot vouch for an unrelated model: a multiple of its own is only more confident.
+    if (trial.tolerance && distance > FAR.sizes * size) trial.after = Infinity
     this.#failed.delete(name)
     const tolerance = accepted === ACCEPTED.related ? (trial.tolerance ?? 0) : 0
     const isAccepted = trial.after <= accepted * trial.before + tolerance

@@ -1,6 +1,7 @@
 import type { Clock } from '../../core/clock.ts'
 import { lowerMedian } from '../../core/median.ts'
 import { News } from '../../core/news.ts'
+import { PEER_ID } from '../../core/peer-name.ts'
 import type { MissingSite, NamedSite } from '../../core/telemetry.ts'
 import { isEstablished, type Status } from '../../network/membership/status.ts'
 import type { PeerId } from '../../network/transport.ts'
@@ -68,7 +69,10 @@ export class Roster {
   named(peer: PeerId): NamedSite {
     const name = this.#sites.get(peer)?.name
     const isAmbiguous = this.sites.some(other => other.name === name && other.peer !== peer)
-    return { peer, name: name && !isAmbiguous ? name : [name, peer.slice(-6)].filter(Boolean).join('-') }
+    return {
+      peer,
+      name: name && !isAmbiguous ? name : [name, PEER_ID.test(peer) ? peer.slice(-6) : peer].filter(Boolean).join('-'),
+    }
   }
 
   /** @returns whether the site is new, or in another state */

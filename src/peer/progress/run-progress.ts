@@ -45,6 +45,7 @@ export function contributionOf(
     weight: () => plan().weight,
     furthest: (run.time ?? run.tokens) === undefined ? FURTHEST.paced : FURTHEST.deadline,
     period: () => Math.max(EXCHANGES.steps, Math.floor(plan().stepsPerRun / EXCHANGES.least)),
+    hasEqualSteps: run.steps !== undefined && run.sites?.weights === 'equal',
     get moments() {
       return plan().needsEverySite ? moments : 'none'
     },
