@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 from typing_extensions import Unpack
 
 from ._errors import warn
-from ._joining import Joining, advance
+from ._joining import Joining, advance, examples_of
 from ._swarm import Options, Swarm
 
 # The two distributions have classes of their own, and each refuses the other's.
@@ -45,7 +45,9 @@ class MurmurCallback(pl.Callback):
         self._total = total if (total := trainer.estimated_stepping_batches) > 0 else math.inf
         if trainer.max_steps > 0:
             self._total = min(self._total, math.ceil(trainer.max_steps / len(trainer.optimizers)))
-        defaults: Options = {"step": done or None}
+        defaults: Options = {"step": done or None, "examples": examples_of(trainer.train_dataloader)}
+        if self._total < math.inf:
+            defaults |= {"total_steps": int(self._total), "skip_steps": True}
         self.swarm = self._resources.enter_context(self._joining.open(module, trainer.optimizers, defaults))
         self._is_open = True
         skipped = min(self.swarm.steps, self._total) - done
@@ -62,7 +64,7 @@ class MurmurCallback(pl.Callback):
         loss = outputs.get("loss") if isinstance(outputs, Mapping) else outputs
         self.swarm.step(math.nan if loss is None else float(loss) * trainer.accumulate_grad_batches)
         # Lightning does not know of the steps that a resumed or late site has skipped.
-        is_due = self._stops_early and self.swarm.steps >= self._total
+        is_due = (self._stops_early and self.swarm.steps >= self._total) or self.swarm.progress >= 1
         is_last_batch = (
             batch_idx + 1 == trainer.num_training_batches and trainer.current_epoch + 1 == trainer.max_epochs
         )

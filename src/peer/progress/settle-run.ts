@@ -1,6 +1,7 @@
 import { isFolder } from '../../compute/data/images/find-images.ts'
 import { surveyImages } from '../../compute/data/images/survey-images.ts'
 import { epochSteps } from '../../compute/data/open-data.ts'
+import { shippedText } from '../../compute/data/shipped-text.ts'
 import { formatOfModel } from '../../compute/data/text-format.ts'
 import { findTextFiles } from '../../compute/data/text-input.ts'
 import type { TokeniseInit } from '../../compute/data/tokenise.ts'
@@ -50,7 +51,7 @@ export async function settleRun(written: RunSpecification, own: OwnData): Promis
 
 /** Sites bring their own data, unless the run's file names one corpus and cuts it into partitions. */
 function withSites(run: RunSpecification, own: OwnData): RunSpecification {
-  const namesFiles = own.data !== undefined || dataFiles(run).length > 0
+  const namesFiles = (own.data ?? dataFiles(run)).some(path => path !== shippedText)
   const isCorpus = run.data.partitions > 1 && dataFiles(run).length > 0 && (run.data.kind === 'text' || !own.data)
   const isOwn = run.model.kind === 'external' || (namesFiles && !isCorpus)
   return isOwn && !run.sites && !obstacleToPacing(run) ? { ...run, sites: siteSettings.parse({}) } : run

@@ -6,11 +6,10 @@ export const epochCount = () => z.union([z.literal('auto'), z.number().gt(0).max
 
 export const siteSettings = z.strictObject({
   pace: z.enum(['auto', 'together', 'free']).default('auto').register(keyDocumentation, {
-    description:
-      '`together`: every site counts until the end, and partners share optimizer moments. `free`: each trains at its own speed. `auto`: together if the run allows it.',
+    description: 'Whether all count until the end; `auto`: if the run allows it.',
   }),
   weights: z.enum(['equal', 'examples']).default('equal').register(keyDocumentation, {
-    description: 'Whether all sites weigh the same in the model, or each by its number of examples.',
+    description: 'What each site weighs in the model.',
   }),
   epochs: epochCount().optional().register(keyDocumentation, {
     description: 'Filled in from `epochs`: `steps` grows until the largest site makes this many.',

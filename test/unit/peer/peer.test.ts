@@ -401,12 +401,17 @@ test('a peer keeps its own parameters if somebody ruins the final mean', async t
   })
   await Promise.all([a.ended, b.ended, liar.ended])
   for (const peer of [a, b]) {
-    const { before, after } = peer.all('final-mean')[0]!
+    const [before, after, kept] = peer
+      .all('evaluation')
+      .slice(-3)
+      .map(({ loss }) => loss)
     t.true(after! > 1.1 * before!)
-    t.is(peer.all('evaluation').at(-1)!.loss, before!)
+    t.is(kept, before)
+    t.deepEqual(peer.all('final-mean'), [])
+    t.like(peer.all('result')[0], { finalMean: false, sharedWith: [] })
     t.deepEqual(
       peer.all('warning').map(({ reason }) => reason),
-      ['final-mean-worse'],
+      ['final-mean-worse', 'final-mean-missed'],
     )
   }
 })
