@@ -39,7 +39,12 @@ withKubernetes('the chart installs, and its pods train, survive an eviction, ser
   })
   await plane.run('helm', 'install', 'lab', CHART, '--values', values)
   const site = 'image=murmur,training.join=true,bootstrap.serviceType=LoadBalancer,bootstrap.announce=example.org:4001'
-  await t.notThrowsAsync(plane.run('helm', 'install', 'site', CHART, '--set', site))
+  const more = 'bootstrap.ingress.host=relay.example.org,training.resources.requests.cpu=2500m'
+  await t.notThrowsAsync(plane.run('helm', 'install', 'site', CHART, '--set', `${site},${more}`))
+  const installed = await plane.run('helm', 'get', 'manifest', 'site')
+  t.regex(installed, /--announce=https:\/\/relay\.example\.org/)
+  t.regex(installed, /"--threads=3"/)
+  t.regex(await plane.run('kubectl', 'get', 'ingress/site-bootstrap'), /relay\.example\.org/)
 
   const services = { 'lab-bootstrap': 'boot', 'lab-serving': 'boot', 'lab-dashboard': 'u3' } as const
   const kubelet = new ProcessKubelet(hosts, plane, { data: folder }, services)

@@ -19,6 +19,13 @@ bootstrap:
   # LoadBalancer admits peers from outside the cluster. Then put its public host:port into `announce`.
   serviceType: ClusterIP
   announce: ""
+  # With a host, peers outside the cluster can use --bootstrap https://<host>, also through proxies.
+  ingress:
+    host: ""
+    className: ""
+    # The Secret with the host's certificate. Default: the controller's own certificate.
+    tlsSecret: ""
+    annotations: {}
   resources:
     requests: { cpu: 100m, memory: 256Mi }
 
@@ -42,6 +49,7 @@ training:
   runtimeClassName: ""
   nodeSelector: {}
   tolerations: []
+  # A peer computes with as many threads as its CPU limit, or else its request.
   resources:
     requests: { cpu: "1", memory: 2Gi }
 

@@ -118,3 +118,15 @@ readinessProbe:
   timeoutSeconds: 5
   periodSeconds: 5
 {{- end }}
+
+{{/* Takes a component's values. A container sees its CPU limit but not its request, and would use every core of its node. */}}
+{{- define "murmur.args" -}}
+{{- $args := toStrings .args }}
+{{- $resources := .resources | default dict }}
+{{- $cpu := toString (($resources.requests).cpu | default "") }}
+{{- if and $cpu (not ($resources.limits).cpu) }}
+{{- $cores := divf (trimSuffix "m" $cpu) (ternary 1000 1 (hasSuffix "m" $cpu)) }}
+{{- $args = prepend $args (printf "--threads=%d" (max 1 (ceil $cores))) }}
+{{- end }}
+{{- toJson $args }}
+{{- end }}

@@ -25,6 +25,9 @@ spec:
             {{- with .Values.bootstrap.announce }}
             - {{ printf "--announce=%s" . | quote }}
             {{- end }}
+            {{- with .Values.bootstrap.ingress.host }}
+            - {{ printf "--announce=https://%s" . | quote }}
+            {{- end }}
           ports:
             - {name: peers, containerPort: {{ $port }}, protocol: TCP}
             - {name: stun, containerPort: {{ $port }}, protocol: UDP}
@@ -45,4 +48,28 @@ spec:
   ports:
     - {name: peers, port: {{ $port }}, targetPort: peers, protocol: TCP}
     - {name: stun, port: {{ $port }}, targetPort: stun, protocol: UDP}
+{{- with .Values.bootstrap.ingress }}
+{{- if .host }}
+---
+apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata:
+  {{- include "murmur.metadata" $pod | nindent 2 }}
+  annotations: {{ toJson .annotations }}
+spec:
+  {{- with .className }}
+  ingressClassName: {{ quote . }}
+  {{- end }}
+  tls:
+    - {hosts: [{{ quote .host }}], secretName: {{ quote .tlsSecret }}}
+  rules:
+    - host: {{ quote .host }}
+      http:
+        paths:
+          - path: /
+            pathType: Prefix
+            backend:
+              service: {name: {{ $.Release.Name }}-bootstrap, port: {name: peers}}
+{{- end }}
+{{- end }}
 {{- end }}

@@ -21,7 +21,7 @@ spec:
       containers:
         - name: serve
           command: [murmur, serve, {{ quote $serving.model }}, --host=0.0.0.0, --port=8788, "--health=0.0.0.0:8786"]
-          args: {{ toStrings $serving.args | toJson }}
+          args: {{ include "murmur.args" $serving }}
           ports:
             - {name: http, containerPort: 8788}
             - {name: health, containerPort: 8786}

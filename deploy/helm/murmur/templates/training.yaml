@@ -56,7 +56,7 @@ spec:
             - --no-mdns
             - --health=0.0.0.0:8786
             - --fail-on-interrupt
-          args: {{ toStrings $training.args | toJson }}
+          args: {{ include "murmur.args" $training }}
           ports:
             - {name: peers, containerPort: 4001}
             - {name: health, containerPort: 8786}
