@@ -1,8 +1,9 @@
 import { isIP } from 'node:net'
 import { Option } from 'commander'
+import { fromUrl } from '../network/url-address.ts'
 import { address } from './arguments.ts'
 
-/** An option for a list of multiaddrs or `host:port` pairs. Commas separate them too, as a variable needs. */
+/** An option for a list of multiaddrs, URLs or `host:port` pairs. Commas separate them too, as a variable needs. */
 export function addressOption(flags: string, description: string): Option {
   const option = new Option(flags, description)
   return option.argParser((text, before: string[] | undefined) => {
@@ -15,9 +16,9 @@ export function addressOption(flags: string, description: string): Option {
   })
 }
 
-/** Anything but `host:port` is left for the transport to check. */
+/** Anything but a URL or `host:port` is left for the transport to check. */
 function toMultiaddr(text: string): string {
-  if (!/^[^/]+:\d+$/.test(text)) return text
+  if (!/^[^/]+:\d+$/.test(text)) return fromUrl(text)
   const { host = '', port } = address(text)
   return `/${isIP(host) ? `ip${isIP(host)}` : 'dns'}/${host}/tcp/${port}`
 }

@@ -21,7 +21,7 @@ export function addNetworkOptions(command: Command): Command {
     .addOption(
       addressOption(
         '-b, --bootstrap <multiaddr...>',
-        'Peers or bootstrap nodes to find other peers through; host:port is enough',
+        'Peers or bootstrap nodes to find other peers through; host:port or https://host is enough',
       ).env('MURMUR_BOOTSTRAP'),
     )
     .option('--no-mdns', 'Do not look for peers on the local network')
@@ -50,7 +50,7 @@ export function listenOption(port: number): Option {
 export function announceOption(): Option {
   return addressOption(
     '--announce <multiaddr...>',
-    'Addresses to announce instead, for example behind port forwarding',
+    'Addresses to announce instead, for example behind port forwarding, or https://host behind a web server',
   ).env('MURMUR_ANNOUNCE')
 }
 

@@ -17,6 +17,7 @@ export function deriveTransport(transport: Transport, changes: Partial<Omit<Tran
     publish: (topic, data) => transport.publish(topic, data),
     subscribe: (topic, validate) => transport.subscribe(topic, validate),
     watch: listener => transport.watch(listener),
+    watchProblems: listener => transport.watchProblems?.(listener) ?? (() => {}),
     ...changes,
   }
 }

@@ -3,6 +3,8 @@
  * implementation. One compliance suite holds them all to this page.
  */
 
+import type { NetworkProblem } from './problems.ts'
+
 /** A peer's identity in its printable form. For libp2p: the base58 peer id. */
 export type PeerId = string
 
@@ -45,6 +47,8 @@ export interface Transport {
   subscribe(topic: string, validate: TopicValidator): Promise<void>
   /** Calls back on every first connection to and last disconnection from a peer. Returns a function that stops it. */
   watch(listener: (change: ConnectionChange) => void): () => void
+  /** Calls back with each problem, past or to come. Returns a function that stops it. @default there are none */
+  watchProblems?(listener: (problem: NetworkProblem) => void): () => void
 }
 
 export interface ConnectionChange {

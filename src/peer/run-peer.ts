@@ -170,6 +170,7 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
   const speed = new ComputingSpeed()
   const author = { paths: directory.paths, run, peer: transport.id, sign: peer.sign }
   const telemetry = withPaths(await openRecords(author, [...init.sinks, speed], resources), transport)
+  resources.defer(transport.watchProblems?.(problem => telemetry.record({ type: 'warning', ...problem })) ?? (() => {}))
   const tokenizer = await keepTokenizer(directory.paths, specification, peer.tokenizerSource)
   const assignments = assignmentsOf(peer)
   if (peer.experts) await serveFile({ transport, clock: systemClock }, 'router', peer.experts.router)

@@ -1,4 +1,8 @@
+import { spawn } from 'node:child_process'
 import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { fileURLToPath } from 'node:url'
 import type { ExecutionContext } from 'ava'
 import type { MemberReport } from '../../src/cli/doctor/examine-invitation.ts'
 import { exitCodeOf } from '../../src/cli/exit-codes.ts'
@@ -120,4 +124,36 @@ withHosts('an IPv6-only and an IPv4-only host meet at a bootstrap node that has 
   )
   t.is((await refused.ended).code, exitCodeOf('PEER_UNREACHABLE'))
   await enter('u2', invitations[0]!).event('exchange', okWith(peer))
+})
+
+withHosts('one stream on the direct channel survives ten cuts of the link, and a long stall', async t => {
+  const { hosts, bootstrap } = await openScene(t)
+  await hosts.run('rate', 'rb', '6', '6')
+  const relay = (await bootstrap())[0]!
+  const program = fileURLToPath(import.meta.resolve('../support/endless-transfer.ts'))
+  const linesOf = (host: string, ...args: string[]): AsyncIterator<string> => {
+    const [command, ...rest] = [...hosts.on(host), process.execPath, program, relay, ...args]
+    const { stdout } = spawn(command!, rest, { stdio: ['ignore', 'pipe', 'ignore'] })
+    return createInterface({ input: stdout })[Symbol.asyncIterator]()
+  }
+  const blocks = linesOf('b', (await linesOf('a').next()).value)
+  const receive = async (count: number): Promise<void> => {
+    for (let i = 0; i < count; i++) t.regex((await blocks.next()).value ?? 'The transfer broke', /\/udp\/\d+\/webrtc\//)
+  }
+  for (let cut = 0; cut < 10; cut++) {
+    await receive(4)
+    await hosts.run('on', 'wan', 'sh', '-c', 'ip link set to-ra nomaster; sleep 0.5; ip link set to-ra master br0')
+  }
+  // A cut stalls the channel only now and then. This does for certain, and for longer than the keepalive allows.
+  await hosts.run('udp', 'b', 'blocked')
+  await sleep(8000)
+  await hosts.run('udp', 'b', 'open')
+  await receive(64)
+})
+
+withHosts('a proxy that is of no use does not keep apart hosts that reach each other', async t => {
+  const { start, doctor } = await openScene(t)
+  const { invitations } = await start('u1').listening()
+  const env = { https_proxy: '198.51.100.13:3128' }
+  t.is((await memberOf(t, doctor('u2', invitations[0]!, { env }))).path, 'direct')
 })

@@ -29,6 +29,7 @@ export function addBootstrap(program: Command, run: Runner): void {
       ['murmur bootstrap', 'Listen on TCP and UDP port 4001 of all interfaces'],
       ['murmur bootstrap --listen /ip4/127.0.0.1/tcp/0', 'Listen on any free port, for this machine only'],
       ['murmur bootstrap --announce /dns4/murmur.example.org/tcp/4001', 'Run behind port forwarding'],
+      ['murmur bootstrap --announce https://relay.example.org', 'Run behind nginx, Caddy or an ingress'],
     ],
   })
   command

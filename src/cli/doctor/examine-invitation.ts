@@ -1,7 +1,9 @@
 import { systemClock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
 import { isErrorCode, MurmurError, messageOf } from '../../core/errors.ts'
-import { endpointOf, parseDialAddress } from '../../network/libp2p/addresses.ts'
+import type { ConnectStep } from '../../core/outbound/connect-error.ts'
+import { endpointOf, isWebSocket, parseDialAddress } from '../../network/libp2p/addresses.ts'
+import { hasProxy } from '../../network/libp2p/dial-socket.ts'
 import { iceProblem } from '../../network/libp2p/ice/ice-problem.ts'
 import { answersStun } from '../../network/libp2p/ice/stun.ts'
 import { PEERS_PROTOCOL } from '../../network/libp2p/peers-protocol.ts'
@@ -24,6 +26,9 @@ export interface AddressReport {
   address: string
   /** Why it does not answer; absent if it does. */
   problem?: string
+  /** The step that failed. */
+  step?: ConnectStep
+  remedy?: string
 }
 
 export interface MemberReport {
@@ -32,7 +37,7 @@ export interface MemberReport {
   run: string
   path: NetworkPath
   /** What keeps the path relayed, as far as this side can tell. */
-  obstacle?: 'library' | 'stun' | 'nat'
+  obstacle?: 'library' | 'stun' | 'nat' | 'proxy' | 'front'
   /** Absent if the peer takes no measurements, as while it starts. */
   link?: MeasuredLink
 }
@@ -68,7 +73,7 @@ function unreachable(message: string, cause?: unknown): MurmurError {
 }
 
 /** With a transport of its own: a shared one would reuse its connection to the same peer. */
-async function examineAddress(address: string, signal: AbortSignal): Promise<AddressReport> {
+export async function examineAddress(address: string, signal: AbortSignal): Promise<AddressReport> {
   const transport = await libp2pTransport({ listen: [], neighbours: 0, relay: { holePunching: false } })
   try {
     await transport.start()
@@ -76,10 +81,9 @@ async function examineAddress(address: string, signal: AbortSignal): Promise<Add
     return { address }
   } catch (error) {
     signal.throwIfAborted()
-    return {
-      address,
-      problem: isErrorCode(error, 'PEER_UNREACHABLE') ? String(error.details.reason) : messageOf(error),
-    }
+    if (!isErrorCode(error, 'PEER_UNREACHABLE')) return { address, problem: messageOf(error), step: 'peer' }
+    const { step, remedy }: Partial<AddressReport> = error.details
+    return { address, problem: String(error.details.reason), step, remedy }
   } finally {
     await transport.stop()
   }
@@ -115,7 +119,10 @@ async function findObstacle(
     request(transport.open(peer, PEERS_PROTOCOL, until), async ({ address }) => relaysOf(address)),
   )
   if (!relay) return undefined
-  const endpoint = endpointOf(parseDialAddress(relay).address)
+  const { address } = parseDialAddress(relay)
+  if (isWebSocket(address)) return hasProxy(address) ? 'proxy' : 'front'
+  const endpoint = endpointOf(address)
   const answers = withDeadline(systemClock, STUN_MS, 'STUN', signal, until => answersStun(endpoint, until))
-  return (await answers.catch(() => false)) ? 'nat' : 'stun'
+  if (await answers.catch(() => false)) return 'nat'
+  return hasProxy(address) ? 'proxy' : 'stun'
 }

@@ -6,12 +6,19 @@ import type { AddressReport, InvitationReport, MemberReport } from './examine-in
 import type { Finding } from './finding.ts'
 
 const FORWARD = 'forward a TCP port to either peer and --announce it'
+const SET_PROXY = 'if this network requires a proxy, set HTTPS_PROXY'
 const ASK_AGAIN = 'ask a running member for its invitation'
 
 const OBSTACLES: Record<NonNullable<MemberReport['obstacle']>, Pick<Finding, 'found' | 'remedy'>> = {
   library: {
     found: 'relayed: node-datachannel does not load on this machine',
-    remedy: `reinstall with optional dependencies, or ${FORWARD}`,
+    remedy: `run \`murmur doctor\` for the cause, or ${FORWARD}`,
+  },
+  proxy: { found: 'relayed, as is usual behind a proxy' },
+  front: {
+    found: 'relayed over HTTPS',
+    remedy:
+      'training works through the relay; a direct path needs UDP on both sides, and a relay that also announces its own port',
   },
   stun: {
     found: 'relayed: the relay does not answer over UDP',
@@ -31,8 +38,8 @@ export function explainInvitation({ addresses, member }: InvitationReport): Find
   return findings.map(finding => ({ ...finding, found: printable(finding.found) }))
 }
 
-function explainAddress(
-  { address, problem }: AddressReport,
+export function explainAddress(
+  { address, problem, step = 'peer', remedy }: AddressReport,
   all: readonly AddressReport[],
   isReached: boolean,
 ): Finding {
@@ -40,13 +47,14 @@ function explainAddress(
   const host = address.replace(/\/p2p\/.*/, '')
   const subject = relay ? `peer ${shortPeer(address.split('/').at(-1)!)} through ${host}` : host
   if (!problem) return { name: 'address', status: 'ok', found: `${subject} answers` }
-  const found = `${subject} does not answer: ${problem}`
+  const name = remedy ? step : 'address'
+  const found = printable(`${subject} ${step === 'peer' ? 'does not answer' : 'was not reached'}: ${problem}`)
   // One address is enough.
-  if (isReached) return { name: 'address', status: 'missing', found }
-  if (!relay) return { name: 'address', status: 'problem', found, remedy: remedyFor(address, problem) }
+  if (isReached) return { name, status: 'missing', found }
+  if (!relay) return { name, status: 'problem', found, remedy: remedy ?? remedyFor(address, problem) }
   const isRelayUp = all.some(each => each.address === relay && !each.problem)
   return {
-    name: 'address',
+    name,
     status: 'problem',
     found,
     ...(isRelayUp && { remedy: `the peer has left its relay: ${ASK_AGAIN}` }),
@@ -56,7 +64,7 @@ function explainAddress(
 function remedyFor(address: string, problem: string): string {
   const reach = reachOf(address)
   if (problem === 'another peer answered') return `the peer there has a new identity: ${ASK_AGAIN}`
-  if (problem === 'no such host') return 'check the host name and your DNS'
+  if (problem === 'no such host') return `check the host name and your DNS; ${SET_PROXY}`
   if (reach === 'machine')
     return "this address works only on the inviter's machine, while its peer runs: check its --listen"
   if (problem === 'connection refused') return `nothing listens on that port: start the peer again, or ${ASK_AGAIN}`
@@ -64,7 +72,7 @@ function remedyFor(address: string, problem: string): string {
     return "this is a private address: join the inviter's network, or have it start with --bootstrap <a public node>"
   }
   const ipv6 = address.startsWith('/ip6/') ? 'this machine has IPv6, ' : ''
-  return `check that ${ipv6}the host is up and its firewall admits that TCP port`
+  return `check that ${ipv6}the host is up and its firewall admits that TCP port; ${SET_PROXY}`
 }
 
 function explainMember({ peer, run, obstacle, link }: MemberReport): Finding[] {
@@ -72,7 +80,7 @@ function explainMember({ peer, run, obstacle, link }: MemberReport): Finding[] {
   return [
     { name: 'run', status: 'ok', found: `peer ${shortPeer(peer)} of "${run}" accepts the invitation` },
     obstacle
-      ? { name: 'path', status: 'problem', ...OBSTACLES[obstacle] }
+      ? { name: 'path', status: obstacle === 'proxy' ? 'ok' : 'problem', ...OBSTACLES[obstacle] }
       : { name: 'path', status: 'ok', found: 'direct' },
     link
       ? { name: 'link', status: 'ok', found: `round trip ${Math.ceil(link.roundTrip)} ms${rate}` }

@@ -2,23 +2,33 @@ import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { createServer } from 'node:net'
 import { errorToData } from '../../core/errors.ts'
+import { ConnectError } from '../../core/outbound/connect-error.ts'
+import { authorityOf, configuredProxy } from '../../core/outbound/proxy-rule.ts'
 import { iceProblem } from '../../network/libp2p/ice/ice-problem.ts'
 import type { Finding, Probe } from './finding.ts'
 
 const MDNS = { address: '224.0.0.251', port: 5353 }
 
 /** Whether peers can listen, and can discover each other on the local network. */
-export const probeNetwork: Probe = async signal => [await tcp(signal), await multicast(signal), await ice()]
+export const probeNetwork: Probe = async signal => [await tcp(signal), await multicast(signal), await ice(), ...proxy()]
+
+/** Reads the setting, and connects to nothing. */
+function proxy(): Finding[] {
+  try {
+    const server = configuredProxy(process.env)
+    if (!server) return []
+    const found = `${server.variable} names ${authorityOf(server)}; \`murmur doctor <relay's URL>\` tests it`
+    return [{ name: 'proxy', status: 'ok', found }]
+  } catch (error) {
+    if (!(error instanceof ConnectError)) throw error
+    return [{ name: 'proxy', status: 'problem', found: error.message, remedy: error.remedy }]
+  }
+}
 
 async function ice(): Promise<Finding> {
-  const found = await iceProblem()
-  if (found === undefined) return { name: 'ice', status: 'ok', found: 'can try direct connections through NAT' }
-  return {
-    name: 'ice',
-    status: 'missing',
-    found,
-    remedy: 'reinstall with optional dependencies, or traffic through NAT stays relayed',
-  }
+  const problem = await iceProblem()
+  if (problem) return { name: 'ice', status: 'missing', ...problem }
+  return { name: 'ice', status: 'ok', found: 'can try direct connections through NAT' }
 }
 
 async function tcp(signal: AbortSignal): Promise<Finding> {

@@ -6,11 +6,13 @@ import {
   CODE_TCP,
   CODE_WEBRTC,
   CODE_WS,
+  CODE_WSS,
   type Multiaddr,
   multiaddr,
 } from '@multiformats/multiaddr'
 import { MurmurError } from '../../core/errors.ts'
 import { byReach } from '../reach.ts'
+import { fromUrl } from '../url-address.ts'
 
 /** Addresses kept of one peer, at most, and characters of each: untrusted claims must not fill the memory. */
 export const MAX_ADDRESSES = 8
@@ -34,12 +36,13 @@ export function parseInvitation(text: string): { address: Multiaddr; peer: strin
 }
 
 /**
- * Also accepts a bare TCP address: a scheduler knows hosts and ports before any peer has an id. Whoever answers there must still
+ * Also accepts a URL or a bare address: a scheduler knows hosts and ports before any peer has an id. Whoever answers there must still
  * show a ticket to take part in a private run.
  * @throws MurmurError `INVITATION_MALFORMED`
  */
-export function parseDialAddress(text: string): { address: Multiaddr; peer?: string } {
-  const address = /^\/(ip|dns)[46]?\/[^/]+\/tcp\/\d+$/.test(text) && tryParse(text)
+export function parseDialAddress(given: string): { address: Multiaddr; peer?: string } {
+  const text = fromUrl(given)
+  const address = /^\/(ip|dns)[46]?\/[^/]+\/tcp\/\d+(\/(ws|wss|tls\/ws))?$/.test(text) && tryParse(text)
   return address ? { address } : parseInvitation(text)
 }
 
@@ -48,7 +51,7 @@ export function parseDialAddress(text: string): { address: Multiaddr; peer?: str
  * @throws MurmurError `USAGE`
  */
 export function parseOwnAddress(text: string, option: 'listen' | 'announce' | 'webSockets'): Multiaddr {
-  const address = tryParse(text)
+  const address = tryParse(fromUrl(text))
   if (!address) {
     throw new MurmurError({
       code: 'USAGE',
@@ -57,6 +60,20 @@ export function parseOwnAddress(text: string, option: 'listen' | 'announce' | 'w
     })
   }
   return address
+}
+
+/** The TCP addresses to bind: WebSockets arrive on the same ports. @throws MurmurError `USAGE` */
+export function portsToBind(listen: readonly Multiaddr[]): Multiaddr[] {
+  const secure = listen.find(each => isSecureWebSocket(each) && !isRelayed(each))
+  if (secure) {
+    const message = `Cannot listen on ${secure}: put nginx, Caddy or an ingress in front of a TCP port, and pass its URL with --announce`
+    throw new MurmurError({ code: 'USAGE', message })
+  }
+  return listen.flatMap(address => {
+    if (!String(address).endsWith('/ws')) return [address]
+    const tcp = address.decapsulateCode(CODE_WS)
+    return listen.some(other => other.equals(tcp)) ? [] : [tcp]
+  })
 }
 
 /** The usable ones of the addresses that a peer claims: well-formed, few, and naming that peer or none. */
@@ -94,7 +111,11 @@ export function isRelayed(address: Multiaddr): boolean {
 }
 
 export function isWebSocket(address: Multiaddr): boolean {
-  return address.getComponents().some(component => component.code === CODE_WS)
+  return address.getComponents().some(({ code }) => code === CODE_WS || code === CODE_WSS)
+}
+
+export function isSecureWebSocket(address: Multiaddr): boolean {
+  return /\/tcp\/\d+\/(wss|tls\/ws)\b/.test(String(address))
 }
 
 export function isWebRtc(address: Multiaddr): boolean {
@@ -133,7 +154,7 @@ export function byDialOrder(a: Multiaddr, b: Multiaddr): number {
     if (String(address).startsWith('/ip6/')) return isRelayed(address) ? 2 : 3
     return Number(isRelayed(address))
   }
-  return byReach(String(a), String(b)) || rank(a) - rank(b)
+  return byReach(String(a), String(b)) || rank(a) - rank(b) || kindOf(a) - kindOf(b)
 }
 
 /** Where a connection comes from, as an IP address. All through one relay come from there. */

@@ -4,12 +4,14 @@ import { mdns } from '@libp2p/mdns'
 import { noise } from '@libp2p/noise'
 import type { Libp2pOptions } from 'libp2p'
 import type { Registry } from 'prom-client'
+import { frontServer } from './front-server.ts'
 import { stunService } from './ice/stun-service.ts'
 import { InterfaceAddresses } from './interface-addresses.ts'
 import { MAX_PENDING } from './open-connections.ts'
 import { Places } from './places.ts'
-import { type AcceptTls, sharedTcp } from './shared-tcp.ts'
-import type { WebSocketGate } from './web-socket-gate.ts'
+import { type AcceptSocket, sharedTcp } from './shared-tcp.ts'
+import { webSocketDialer } from './web-socket-dialer.ts'
+import { WebSocketGate } from './web-socket-gate.ts'
 
 export interface RelayLimits {
   /**
@@ -36,8 +38,10 @@ export interface CarriersInit {
   /** Limits of the relay this node is for others; undefined: it is none. */
   relayServer: RelayLimits | undefined
   /** Takes connections to the listen addresses that begin with a TLS handshake. @default refuses them */
-  acceptTls?: AcceptTls
+  acceptTls?: AcceptSocket
   webSockets?: WebSocketGate
+  /** The node listens on or announces a WebSocket address. A relay accepts WebSockets on its TCP ports in any case. */
+  hasFront?: boolean
   onWarning?(message: string): void
 }
 
@@ -58,15 +62,18 @@ export async function carriers(init: CarriersInit): Promise<Carriers> {
   // through long before it is the oldest, while silence keeps nobody out.
   const pending = new Places({ total: MAX_PENDING, ofHost: MAX_PENDING / 2 })
   const { service, announceFilter } = new InterfaceAddresses()
+  const { acceptTls: tls = socket => socket.destroy(), hasFront = false } = init
+  const front = hasFront || init.relayServer ? new WebSocketGate([]) : undefined
   return {
     announceFilter,
-    transports: [sharedTcp(init.acceptTls ?? (socket => socket.destroy()), pending)],
+    transports: [sharedTcp({ tls, http: front && frontServer(front, hasFront) }, pending), webSocketDialer],
     connectionEncrypters: [noise()],
     peerDiscovery: init.mdns ? [mdns({ serviceTag: '_murmuration._udp.local' })] : [],
     ...(init.metrics && { metrics: await nodeMetrics(init.metrics) }),
     services: {
       interfaceAddresses: service,
       ...(init.webSockets && { webSockets: init.webSockets.serve(pending) }),
+      ...(front && { front: front.serve(pending) }),
       // No AutoNAT: to test a public address, it takes the open connection to that peer and then closes it.
       ...(init.relayServer && { relay: relayFor(init.relayServer), stun: stunService(init.onWarning) }),
     },

@@ -5,10 +5,12 @@ import { type Clock, systemClock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
 import { isErrorCode } from '../../core/errors.ts'
 import type { Random } from '../../core/random.ts'
+import type { Problems } from '../problems.ts'
 import { Quota } from '../quota.ts'
 import { request } from '../request.ts'
 import type { PeerId, Transport } from '../transport.ts'
-import { furthestFirst, isRelayed, MAX_ADDRESSES, usableAddresses } from './addresses.ts'
+import { furthestFirst, isRelayed, isSecureWebSocket, MAX_ADDRESSES, usableAddresses } from './addresses.ts'
+import { dialFailure } from './failures.ts'
 import type { MurmurNode } from './node.ts'
 import { PastPeers } from './past-peers.ts'
 import { answerWithPeers, askForPeers, type KnownPeer, MAX_PEERS, PEERS_PROTOCOL } from './peers-protocol.ts'
@@ -28,6 +30,7 @@ export interface DiscoveryComponents {
   transport: Transport
   random: Random
   clock?: Clock
+  problems?: Problems
 }
 
 /** Questions for peers that one peer may ask: others ask every few seconds, and at each new topic. */
@@ -50,6 +53,7 @@ export class Discovery {
   readonly #transport: Transport
   readonly #random: Random
   readonly #clock: Clock
+  readonly #problems: Problems | undefined
   readonly #init: DiscoveryInit
   readonly #running = new Set<Promise<void>>()
   #signal = AbortSignal.abort()
@@ -57,11 +61,12 @@ export class Discovery {
   /** Who last answered at each bootstrap address. */
   readonly #introducers = new Map<Multiaddr, PeerId>()
 
-  constructor({ node, transport, random, clock }: DiscoveryComponents, init: DiscoveryInit) {
+  constructor({ node, transport, random, clock, problems }: DiscoveryComponents, init: DiscoveryInit) {
     this.#node = node
     this.#transport = transport
     this.#random = random
     this.#clock = clock ?? systemClock
+    this.#problems = problems
     this.#init = init
   }
 
@@ -135,11 +140,19 @@ export class Discovery {
         const since = this.#clock.now()
         await this.#untilLost(peer, signal)
         retryMs = this.#clock.now() - since < STEADY_MS ? Math.min(retryMs * 2, LAST_RETRY_MS) : FIRST_RETRY_MS
-      } catch {
+      } catch (error) {
+        if (!signal.aborted) this.#explain(address, error)
         retryMs = Math.min(retryMs * 2, LAST_RETRY_MS)
       }
       await this.#clock.sleep(retryMs * (0.5 + this.#random.next()), signal)
     }
+  }
+
+  /** A peer that is not up yet or has left is nothing unusual, but a proxy or web server in the way is. */
+  #explain(address: Multiaddr, error: unknown): void {
+    if (isRelayed(address) || this.#transport.connected().length > 0) return
+    const { message, details } = dialFailure(String(address), error)
+    if (details.step !== 'peer' || isSecureWebSocket(address)) this.#problems?.report('bootstrap-unreachable', message)
   }
 
   #untilLost(peer: PeerId, signal: AbortSignal): Promise<void> {

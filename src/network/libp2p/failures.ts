@@ -1,4 +1,5 @@
 import { MurmurError, messageOf } from '../../core/errors.ts'
+import { ConnectError } from '../../core/outbound/connect-error.ts'
 
 /** A failed listen as one line. libp2p reports all addresses in one long text. */
 export function listenFailure(addresses: readonly string[], error: unknown): unknown {
@@ -10,6 +11,10 @@ export function listenFailure(addresses: readonly string[], error: unknown): unk
       : /EACCES/.test(text)
         ? 'needs more privileges'
         : undefined
+  if (!reason && /UnsupportedListenAddressError/.test(text)) {
+    const message = `Expected TCP addresses to listen on, such as /ip4/0.0.0.0/tcp/4001, got ${addresses.join(', ')}`
+    return new MurmurError({ code: 'USAGE', message, cause: error })
+  }
   if (!reason) return error
   // The operating system names the one address that failed as `1.2.3.4:5`.
   const socket = /E[A-Z]+:? [a-z ]*(\S+:\d+)/.exec(text)?.[1]
@@ -25,15 +30,22 @@ export function listenFailure(addresses: readonly string[], error: unknown): unk
 
 /** A failed dial as one line: what was tried and what happened. */
 export function dialFailure(target: string, error: unknown): MurmurError {
+  const { step = 'peer', remedy } = failedStep(error) ?? {}
   return new MurmurError({
     code: 'PEER_UNREACHABLE',
-    message: `Could not reach ${target}: ${dialReason(error)}`,
-    details: { address: target, reason: dialReason(error) },
+    message: `Could not reach ${target}: ${dialReason(error)}${remedy ? `; ${remedy}` : ''}`,
+    details: { address: target, reason: dialReason(error), step, ...(remedy && { remedy }) },
     cause: error,
   })
 }
 
+function failedStep(error: unknown): ConnectError | undefined {
+  if (error instanceof AggregateError) return error.errors.map(failedStep).find(Boolean)
+  return error instanceof ConnectError ? error : undefined
+}
+
 function dialReason(error: unknown): string {
+  if (error instanceof ConnectError) return error.message
   if (error instanceof AggregateError && error.errors.length > 0) {
     return [...new Set(error.errors.map(dialReason))].join('; ')
   }
@@ -47,7 +59,8 @@ function dialReason(error: unknown): string {
   if (/ECONNREFUSED/.test(text)) return 'connection refused'
   if (/EHOSTUNREACH|ENETUNREACH|EADDRNOTAVAIL|EAFNOSUPPORT/.test(text)) return 'no route to that host'
   if (/ENOTFOUND|EAI_AGAIN/.test(text)) return 'no such host'
-  if (/self/.test(text)) return 'it is this peer'
+  if (/self/.test(text))
+    return 'it is this peer, or has its identity from a duplicate run directory (see `murmur identity --rotate`)'
   if (name === 'TimeoutError' || name === 'AbortError' || /ETIMEDOUT|aborted|timed out/i.test(text)) {
     return 'no answer in time'
   }

@@ -9,7 +9,7 @@ import { receiveMessage, sendMessage } from '../messages.ts'
 import { isPlainTcp } from './addresses.ts'
 import { IdleLanes, onNextStream } from './idle-lanes.ts'
 import type { MurmurNode } from './node.ts'
-import type { AcceptTls } from './shared-tcp.ts'
+import type { AcceptSocket } from './shared-tcp.ts'
 import { libp2pByteStream } from './stream.ts'
 import {
   dialTls,
@@ -56,7 +56,7 @@ export class Lanes {
   readonly #idle = new WeakMap<Connection, IdleLanes>()
 
   /** Takes over a TCP connection that begins with a TLS handshake. */
-  readonly accept: AcceptTls = (socket, opened) => this.#listener.accept(socket, opened)
+  readonly accept: AcceptSocket = (socket, opened) => this.#listener.accept(socket, opened)
 
   async serve(node: MurmurNode): Promise<void> {
     await node.handle(TICKET_PROTOCOL, async (stream, connection) => {

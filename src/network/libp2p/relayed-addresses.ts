@@ -3,6 +3,7 @@ import { CODE_P2P, type Multiaddr } from '@multiformats/multiaddr'
 import { systemClock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
 import { reachOf } from '../reach.ts'
+import { isHttps } from '../url-address.ts'
 import { isRelayed, isWebSocket } from './addresses.ts'
 import type { MurmurNode } from './node.ts'
 
@@ -30,7 +31,9 @@ export async function relayedAddresses(
       .filter(each => isRelayed(each) && !isWebSocket(each))
       .map(String)
       .find(each => each.startsWith('/ip4/') && reachOf(each) === 'internet')
-    return address.startsWith('/ip6/') && byIpv4 ? [byIpv4, address] : [address]
+    // A joiner behind a proxy may have no other way to the relay.
+    const byHttps = isHttps(address) ? [] : node.getMultiaddrs().filter(isRelayed).map(String).filter(isHttps)
+    return [...(address.startsWith('/ip6/') && byIpv4 ? [byIpv4] : []), address, ...byHttps.slice(0, 1)]
   } catch {
     signal.throwIfAborted()
     return []

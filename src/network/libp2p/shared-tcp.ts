@@ -1,11 +1,16 @@
 import { Socket } from 'node:net'
 import type { CreateListenerOptions, MultiaddrConnection, Transport } from '@libp2p/interface'
 import { tcp } from '@libp2p/tcp'
+import type { Multiaddr } from '@multiformats/multiaddr'
 import { pEvent } from 'p-event'
+import { dialSocket, hasProxy } from './dial-socket.ts'
 import type { Places } from './places.ts'
 
 /** The first byte of a TLS handshake; libp2p's own begins with the length of a protocol's name, 19. */
 const TLS_HANDSHAKE = 0x16
+
+/** The first bytes of GET, HEAD and OPTIONS. */
+const HTTP_REQUEST = Buffer.from('GHO')
 
 /** How long a new connection may send nothing. */
 const SILENT_MS = 10_000
@@ -13,32 +18,57 @@ const SILENT_MS = 10_000
 type Tcp = ReturnType<typeof tcp>
 
 /**
- * Takes over a TCP connection that begins with a TLS handshake.
+ * Takes over a TCP connection that speaks another protocol than libp2p's.
  * @param opened to be called when the other side has proven who it is
  */
-export type AcceptTls = (socket: Socket, opened: () => void) => void
+export type AcceptSocket = (socket: Socket, opened: () => void) => void
+
+interface OtherProtocols {
+  tls: AcceptSocket
+  http?: AcceptSocket | undefined
+}
+
+/** Private in libp2p, which has no other way to bring a socket. */
+interface Connector {
+  _connect(address: Multiaddr, options: { signal: AbortSignal }): Promise<Socket>
+}
 
 /**
- * libp2p's TCP, whose port serves TLS too: connections that begin with a TLS handshake go to `accept`.
+ * libp2p's TCP, whose port serves TLS and HTTP too, and which dials through the proxy of the environment.
  * @param pending places for those whose other side has not proven yet who it is
  */
-export function sharedTcp(accept: AcceptTls, pending: Places): Tcp {
+export function sharedTcp(others: OtherProtocols, pending: Places): Tcp {
   return components => {
     const transport = tcp()(components)
     const createListener: Transport['createListener'] = transport.createListener.bind(transport)
     transport.createListener = options =>
-      createListener({ ...options, upgrader: sorting(options.upgrader, accept, pending) })
+      createListener({ ...options, upgrader: sorting(options.upgrader, others, pending) })
+    const connector = transport as unknown as Connector
+    const connect = connector._connect.bind(connector)
+    connector._connect = async (address, options) =>
+      hasProxy(address) ? resettable(await dialSocket(address, options.signal)) : await connect(address, options)
     return transport
   }
 }
 
-function sorting(upgrader: CreateListenerOptions['upgrader'], accept: AcceptTls, pending: Places): typeof upgrader {
+/** libp2p aborts with a TCP reset, which throws on the TLS connection to an https:// proxy. */
+function resettable(socket: Socket): Socket {
+  if ('encrypted' in socket) socket.resetAndDestroy = () => socket.destroy()
+  return socket
+}
+
+function sorting(
+  upgrader: CreateListenerOptions['upgrader'],
+  others: OtherProtocols,
+  pending: Places,
+): typeof upgrader {
   const upgradeInbound: typeof upgrader.upgradeInbound = async (connection: MultiaddrConnection, options) => {
     const { socket } = connection as { socket?: unknown } // private in libp2p; without it, TLS fails in libp2p's handshake
     if (!(socket instanceof Socket)) return await upgrader.upgradeInbound(connection, options)
     const opened = pending.add(socket.remoteAddress ?? '', () => socket.destroy())
     try {
-      if (await beginsWithTls(socket)) await handOver(socket, accept, opened)
+      const accept = await otherProtocol(socket, others)
+      if (accept) await handOver(socket, accept, opened)
       else await upgrader.upgradeInbound(connection, options)
     } finally {
       opened()
@@ -47,24 +77,24 @@ function sorting(upgrader: CreateListenerOptions['upgrader'], accept: AcceptTls,
   return Object.create(upgrader, { upgradeInbound: { value: upgradeInbound } })
 }
 
-/** Whether the first bytes are TLS. If so, they are put back and nobody reads the socket any more. */
-async function beginsWithTls(socket: Socket): Promise<boolean> {
+/** Who takes the socket, if libp2p does not. Its first bytes are then put back and nobody reads the socket any more. */
+async function otherProtocol(socket: Socket, { tls, http }: OtherProtocols): Promise<AcceptSocket | undefined> {
   const first = pEvent(socket, 'data', { rejectionEvents: ['close', 'error'], timeout: SILENT_MS })
-  let tls = false
+  let accept: AcceptSocket | undefined
   socket.once('data', (chunk: Buffer) => {
-    if (chunk[0] !== TLS_HANDSHAKE) return
-    tls = true
-    socket.removeAllListeners('data').pause().unshift(chunk)
+    if (chunk[0] === TLS_HANDSHAKE) accept = tls
+    else if (HTTP_REQUEST.includes(chunk[0]!)) accept = http
+    if (accept) socket.removeAllListeners('data').pause().unshift(chunk)
   })
   await first
-  return tls
+  return accept
 }
 
 /** Does not return: libp2p's listener closes the connection then. */
-async function handOver(socket: Socket, accept: AcceptTls, opened: () => void): Promise<never> {
+async function handOver(socket: Socket, accept: AcceptSocket, opened: () => void): Promise<never> {
   socket.setTimeout(0)
   const closed = pEvent(socket, 'close', { rejectionEvents: [] })
   accept(socket, opened)
   await closed
-  throw new Error('The TLS connection is closed')
+  throw new Error('The connection is closed')
 }

@@ -1,8 +1,9 @@
-import type { Stream, StreamCloseEvent, StreamMessageEvent } from '@libp2p/interface'
+import type { Connection, Stream, StreamCloseEvent, StreamMessageEvent } from '@libp2p/interface'
 import { pipe } from 'it-pipe'
 import { systemClock } from '../../core/clock.ts'
 import { type ByteStream, channelBroken } from '../byte-stream.ts'
-import type { PeerId } from '../transport.ts'
+import { FramedChannel } from '../framed-channel.ts'
+import type { Channel, PeerId } from '../transport.ts'
 import { sendWindowOf } from './muxer.ts'
 import type { SendWindow } from './send-window.ts'
 import { CLOSE_MS, StreamState } from './stream-state.ts'
@@ -24,6 +25,13 @@ export function libp2pByteStream(peer: PeerId, stream: Stream): ByteStream {
   const bytes = new Libp2pByteStream(peer, stream)
   bytes.attach()
   return bytes
+}
+
+/** A stream on this very connection, where `Transport.open` takes a peer's best. */
+export async function openChannel(connection: Connection, protocol: string, signal: AbortSignal): Promise<Channel> {
+  const peer = String(connection.remotePeer)
+  const stream = await connection.newStream(protocol, { signal, runOnLimitedConnection: true })
+  return new FramedChannel(peer, String(connection.remoteAddr), libp2pByteStream(peer, stream))
 }
 
 class Libp2pByteStream implements ByteStream {

@@ -5,6 +5,7 @@ import { getNetConfig } from '@libp2p/utils'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { pEvent } from 'p-event'
 import * as z from 'zod'
+import { dialSocket, hasProxy } from './dial-socket.ts'
 
 /** Milliseconds for a handshake. */
 export const HANDSHAKE_MS = 5_000
@@ -110,7 +111,9 @@ export async function dialTls(
   signal: AbortSignal,
 ): Promise<TLSSocket> {
   const { host, port } = getNetConfig(address)
+  const tunnel = hasProxy(address) ? await dialSocket(address, signal) : undefined
   const tls = connect({
+    socket: tunnel?.setKeepAlive(true, KEEP_ALIVE_MS),
     secureContext,
     ...{ host, port: port!, noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS },
     ALPNProtocols: [protocol + REUSABLE, protocol],

@@ -1,18 +1,16 @@
 import { type Message, TopicValidatorResult } from '@libp2p/gossipsub'
-import type { Connection, PeerId as Libp2pPeerId, PrivateKey, Stream } from '@libp2p/interface'
+import type { Connection, PeerId as Libp2pPeerId, Stream } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
-import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
-import type { Registry } from 'prom-client'
+import type { Multiaddr } from '@multiformats/multiaddr'
 import { systemClock } from '../../core/clock.ts'
 import { asError, MurmurError } from '../../core/errors.ts'
 import { random } from '../../core/random.ts'
-import { AdmissionGate, type AdmissionRequest } from '../admission.ts'
+import { AdmissionGate } from '../admission.ts'
 import type { ByteStream } from '../byte-stream.ts'
 import { FramedChannel } from '../framed-channel.ts'
-import { hostOf } from '../host.ts'
 import { Offences } from '../offences.ts'
+import { Problems } from '../problems.ts'
 import { protocolMismatch } from '../protocol-mismatch.ts'
-import { Quota } from '../quota.ts'
 import { relaysOf } from '../reach.ts'
 import {
   type Channel,
@@ -29,14 +27,15 @@ import {
   furthestFirst,
   isRelayed,
   isWebRtc,
-  originOf,
+  isWebSocket,
   parseDialAddress,
   parseOwnAddress,
+  portsToBind,
   usableAddresses,
 } from './addresses.ts'
 import { bestConnection } from './best-connection.ts'
-import type { RelayLimits } from './carriers.ts'
 import { Discovery } from './discovery.ts'
+import { watchForDuplicates } from './duplicates.ts'
 import { dialFailure, listenFailure } from './failures.ts'
 import { gossipDirectly, renewGossip } from './gossip-renewal.ts'
 import { DirectConnections } from './ice/direct-connections.ts'
@@ -45,56 +44,14 @@ import { Lanes } from './lanes.ts'
 import { createNode, type MurmurNode } from './node.ts'
 import { OpenConnections } from './open-connections.ts'
 import { relayedAddresses } from './relayed-addresses.ts'
+import { strangerLimit } from './stranger-limit.ts'
 import { libp2pByteStream } from './stream.ts'
-import type { WebSocketGate } from './web-socket-gate.ts'
+import type { Libp2pTransportInit } from './transport-init.ts'
 
 /** Streams expected to carry this many bytes get a lane: opening one takes a round trip or two more than a stream of libp2p. */
 const LANE_BYTES = 1024 * 1024
 
-/** Streams that all strangers of one address may open: to be introduced takes two or three. */
-const STRANGERS_STREAMS = { most: 600, ms: 60_000 }
-
-export interface Libp2pTransportInit {
-  /** File of this peer's Ed25519 key, made if missing. Without it and without `privateKey`: a new key each time. */
-  identityPath?: string
-  privateKey?: PrivateKey
-  /**
-   * Addresses to listen on; none for a peer that only dials.
-   * @default ['/ip4/0.0.0.0/tcp/0', '/ip6/::/tcp/0']: any free port
-   */
-  listen?: readonly string[]
-  /** Addresses to announce instead of those listened on, for a peer behind a port forwarding. @default [] */
-  announce?: readonly string[]
-  /** Addresses of peers that introduce others, tried until each answers and again when it is lost. @default [] */
-  bootstrap?: readonly string[]
-  /** Finds peers of the local network by multicast. @default false */
-  mdns?: boolean
-  relay?: {
-    /** Be reachable through a relay among the known peers. @default false */
-    client?: boolean
-    /** Replace relayed connections with direct ones by ICE, where the routers permit it. @default true */
-    holePunching?: boolean
-    /** Relay for others, within limits, and answer STUN. @default only with `webSockets`, so that peers without them and pages reach each other */
-    server?: boolean | RelayLimits
-  }
-  /** Where libp2p's own metrics go: connections, streams, bytes by protocol. @default nowhere */
-  metrics?: Registry
-  /**
-   * Neighbours to look for, each a subscriber of one of this peer's topics: none before the first subscription.
-   * Must be >= 0. @default 8
-   */
-  neighbours?: number
-  /** Milliseconds between questions for more neighbours, give or take a third. Must be >= 50. @default 5000 */
-  discoveryMs?: number
-  /** Accepts browsers. @default accepts none */
-  webSockets?: WebSocketGate
-  /** Decides which peers may connect, open streams and publish to this one. @default admits all */
-  admission?: AdmissionGate
-  /** Others get no published messages, are introduced to nobody, and do not count as neighbours. @default all are members */
-  isMember?(peer: PeerId): boolean
-  /** Told of what fails without stopping the transport, such as a STUN port that is in use. */
-  onWarning?(message: string): void
-}
+export type { Libp2pTransportInit }
 
 /**
  * The real mesh: TCP, noise, yamux and gossipsub, with native TLS for large transfers.
@@ -104,7 +61,8 @@ export interface Libp2pTransportInit {
 export async function libp2pTransport(init: Libp2pTransportInit = {}): Promise<Transport> {
   const neighbours = atLeast('neighbours', init.neighbours ?? 8, 0)
   const intervalMs = atLeast('discoveryMs', init.discoveryMs ?? 5000, 50)
-  const listen = (init.listen ?? ['/ip4/0.0.0.0/tcp/0', '/ip6/::/tcp/0']).map(each => parseOwnAddress(each, 'listen'))
+  const wanted = (init.listen ?? ['/ip4/0.0.0.0/tcp/0', '/ip6/::/tcp/0']).map(each => parseOwnAddress(each, 'listen'))
+  const listen = portsToBind(wanted)
   const announce = (init.announce ?? []).map(each => parseOwnAddress(each, 'announce'))
   // The relay of an invitation introduces the other peers, and outlives the inviting one.
   const introducers = new Set(init.bootstrap?.flatMap(each => [each, ...relaysOf(each)]))
@@ -115,17 +73,14 @@ export async function libp2pTransport(init: Libp2pTransportInit = {}): Promise<T
   const lanes = new Lanes()
   const offences = new Offences(systemClock)
   const { isMember = () => true } = init
-  const strangers = new Quota(systemClock, STRANGERS_STREAMS)
-  const isModest = (request: AdmissionRequest) =>
-    request.kind !== 'stream' ||
-    isMember(request.peer) ||
-    strangers.admits(hostOf(originOf(multiaddr(request.address))))
+  const isModest = strangerLimit(systemClock, isMember)
   const admission = new AdmissionGate(
     request => !offences.isBarred(request.peer) && isModest(request) && init.admission?.admits(request) !== false,
   )
   const node = await createNode({
     acceptTls: lanes.accept,
     webSockets: init.webSockets,
+    hasFront: [...wanted, ...announce].some(each => isWebSocket(each) && !isRelayed(each)),
     privateKey,
     listen,
     announce,
@@ -144,10 +99,13 @@ export async function libp2pTransport(init: Libp2pTransportInit = {}): Promise<T
   // Announced addresses replace all others.
   const relays = init.relay?.client && announce.length === 0 ? bootstrap.map(({ address }) => address) : []
   const own = { listen: listen.map(String), relays }
-  const transport = new Libp2pTransport({ node, lanes, connections, offences }, own, inner => {
-    const components = { node, transport: admission.guard(inner), random: random(seed) }
+  const problems = new Problems()
+  problems.watch(({ message }) => init.onWarning?.(message))
+  const transport = new Libp2pTransport({ node, lanes, connections, offences, problems }, own, inner => {
+    const components = { node, transport: admission.guard(inner), random: random(seed), problems }
     const punches = init.relay?.holePunching ?? true
     return {
+      startChecks: signal => watchForDuplicates(components, signal),
       discovery: new Discovery(components, { bootstrap, neighbours, intervalMs, isMember: init.isMember }),
       direct: punches ? new DirectConnections(components, { isMember, bindAddress: confinedTo(listen) }) : undefined,
     }
@@ -169,10 +127,19 @@ interface Libp2pComponents {
   lanes: Lanes
   connections: OpenConnections
   offences: Offences
+  problems: Problems
+}
+
+interface Services {
+  discovery: Discovery
+  direct?: DirectConnections
+  startChecks(signal: AbortSignal): Promise<void>
 }
 
 class Libp2pTransport implements Transport {
   readonly id: PeerId
+  readonly watchProblems: Problems['watch']
+  readonly #startChecks: Services['startChecks']
   readonly #node: MurmurNode
   readonly #lanes: Lanes
   readonly #connections: OpenConnections
@@ -187,9 +154,9 @@ class Libp2pTransport implements Transport {
   #stopped: Promise<void> | undefined
 
   constructor(
-    { node, lanes, connections, offences }: Libp2pComponents,
+    { node, lanes, connections, offences, problems }: Libp2pComponents,
     { listen, relays }: { listen: readonly string[]; relays: readonly Multiaddr[] },
-    makeServices: (transport: Transport) => { discovery: Discovery; direct?: DirectConnections },
+    makeServices: (transport: Transport) => Services,
   ) {
     this.id = node.peerId.toString()
     this.#node = node
@@ -198,7 +165,9 @@ class Libp2pTransport implements Transport {
     this.#offences = offences
     this.#listen = listen
     this.#relays = relays
-    const { discovery, direct } = makeServices(this)
+    const { discovery, direct, startChecks } = makeServices(this)
+    this.watchProblems = problems.watch
+    this.#startChecks = startChecks
     this.#discovery = discovery
     this.#direct = direct
   }
@@ -221,6 +190,7 @@ class Libp2pTransport implements Transport {
     for (const topic of this.#node.services.pubsub.topicValidators.keys()) this.#node.services.pubsub.subscribe(topic)
     renewGossip(this.#node, this.#stopping.signal)
     gossipDirectly(this.#node, this.#stopping.signal)
+    await this.#startChecks(this.#stopping.signal)
     await this.#direct?.start(this.#stopping.signal)
     await this.#discovery.start(this.#stopping.signal)
   }

@@ -4,7 +4,10 @@ import { AbstractMultiaddrConnection, type AbstractMultiaddrConnectionInit, type
 import { pEvent } from 'p-event'
 import type { WebSocket } from 'ws'
 
-/** An inbound WebSocket as libp2p's connections are. Unlike libp2p's own, it holds the sender back. */
+/** A larger message ends its connection: noise sends at most 64 KiB in one piece. */
+export const MAX_MESSAGE_BYTES = 256 * 1024
+
+/** A WebSocket as libp2p's connections are. Unlike libp2p's own, it holds the sender back. */
 export class WebSocketConnection extends AbstractMultiaddrConnection {
   readonly #webSocket: WebSocket
   readonly #socket: Duplex
@@ -21,12 +24,15 @@ export class WebSocketConnection extends AbstractMultiaddrConnection {
 
   sendData(chunks: Iterable<Uint8Array>): SendResult {
     let sentBytes = 0
+    // Noise's length prefix is a chunk of its own, and must not become a packet of its own.
+    this.#socket.cork()
     for (const chunk of chunks) {
       this.#webSocket.send(chunk)
       sentBytes += chunk.byteLength
-      if (this.#socket.writableNeedDrain) return { sentBytes, canSendMore: false }
+      if (this.#socket.writableNeedDrain) break
     }
-    return { sentBytes, canSendMore: true }
+    this.#socket.uncork()
+    return { sentBytes, canSendMore: !this.#socket.writableNeedDrain }
   }
 
   async sendClose(options?: AbortOptions): Promise<void> {

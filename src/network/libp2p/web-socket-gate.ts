@@ -7,10 +7,7 @@ import { type WebSocket, WebSocketServer } from 'ws'
 import { unmapped } from '../host.ts'
 import { parseOwnAddress } from './addresses.ts'
 import type { Places } from './places.ts'
-import { WebSocketConnection } from './web-socket-connection.ts'
-
-/** A larger message ends its connection: noise sends at most 64 KiB in one piece. */
-const MAX_MESSAGE_BYTES = 256 * 1024
+import { MAX_MESSAGE_BYTES, WebSocketConnection } from './web-socket-connection.ts'
 
 export interface GateComponents {
   upgrader: Upgrader
@@ -29,7 +26,7 @@ export class WebSocketGate {
     clientTracking: false,
     maxPayload: MAX_MESSAGE_BYTES,
   })
-  #accept: ((webSocket: WebSocket, socket: IncomingMessage['socket']) => void) | undefined
+  #accept: ((webSocket: WebSocket, socket: IncomingMessage['socket'], client?: string) => void) | undefined
 
   /**
    * @param addresses where browsers reach the HTTP server: /ip4/192.0.2.1/tcp/8789/tls/ws
@@ -39,10 +36,11 @@ export class WebSocketGate {
     this.addresses = addresses.map(each => parseOwnAddress(each, 'webSockets'))
   }
 
-  /** For the `upgrade` event of the HTTP server. */
-  readonly upgrade = (request: IncomingMessage, socket: Duplex, head: Buffer): void => {
+  /** For the `upgrade` event of the HTTP server. @param client its IP address, if a front has forwarded the request */
+  readonly upgrade = (request: IncomingMessage, socket: Duplex, head: Buffer, client?: string): void => {
     const accept = this.#accept
-    if (accept) this.#server.handleUpgrade(request, socket, head, webSocket => accept(webSocket, request.socket))
+    if (accept)
+      this.#server.handleUpgrade(request, socket, head, webSocket => accept(webSocket, request.socket, client))
     else socket.on('error', () => {}).destroy() // the peer has not started, or has stopped
   }
 
@@ -57,10 +55,10 @@ export class WebSocketGate {
       return {
         start: () => {
           stopping = new AbortController()
-          this.#accept = (webSocket, socket) => {
+          this.#accept = (webSocket, socket, client) => {
             const { remoteAddress, remotePort } = socket
             if (remoteAddress === undefined || remotePort === undefined) return webSocket.terminate() // gone already
-            const host = unmapped(remoteAddress)
+            const host = client ?? unmapped(remoteAddress)
             const remoteAddr = ipPortToMultiaddr(host, remotePort).encapsulate('/ws')
             const connection = new WebSocketConnection(webSocket, socket, { remoteAddr, log, direction: 'inbound' })
             const leave = pending.add(host, () => webSocket.terminate())

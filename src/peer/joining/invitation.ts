@@ -67,7 +67,7 @@ export function parseInvitation(text: string): Invitation {
   const [run, ticket, ...more] = admission?.split('.') ?? []
   const excess = rest.length + more.length > 0 || addresses.length > MAX_ADDRESSES
   // With neither a run id nor a peer id, nothing would say whether the right peer has answered.
-  const isPinned = run === undefined ? !/\/tcp\/\d+$/.test(address) : /^[0-9a-f]{32}$/.test(run)
+  const isPinned = run === undefined ? !/\/(tcp\/\d+|wss?)$/.test(address) : /^[0-9a-f]{32}$/.test(run)
   if (excess || !isPinned || !addresses.every(each => each.startsWith('/'))) throw malformed(text)
   return {
     address,

@@ -1,6 +1,7 @@
 import type { Ticket } from '../../network/access/ticket.ts'
 import { byReach, reachOf, relaysOf } from '../../network/reach.ts'
 import type { Transport } from '../../network/transport.ts'
+import { fromUrl, isHttps } from '../../network/url-address.ts'
 import { formatInvitation, MAX_ADDRESSES } from './invitation.ts'
 
 export interface OwnInvitationsInit {
@@ -34,12 +35,18 @@ export async function ownInvitations(
     Map.groupBy(direct, address => address.split('/')[1]).values(),
     ([address]) => address!,
   )
-  const first = withAlternates(best, [...introducers.slice(0, 2), ...ofEachFamily])
+  const first = withAlternates(best, [
+    ...[...relayed, ...own].filter(isHttps).slice(0, 1),
+    ...introducers.slice(0, 2).map(fromUrl),
+    ...ofEachFamily,
+  ])
   return [...new Set([first, ...own].map(address => formatInvitation(address, run, ticket)))]
 }
 
 /** The addresses of one invitation. A relay is implied by an address through it. */
 export function withAlternates(address: string, candidates: readonly string[]): string[] {
-  const useful = candidates.filter(each => reachOf(each) !== 'machine' && !relaysOf(address).includes(each))
+  const isImplied = (each: string): boolean =>
+    relaysOf(address).includes(each) || (isHttps(each) && address.startsWith(`${each}/p2p/`))
+  const useful = candidates.filter(each => reachOf(each) !== 'machine' && !isImplied(each))
   return [...new Set([address, ...useful])].slice(0, MAX_ADDRESSES)
 }

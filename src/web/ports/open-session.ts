@@ -1,4 +1,3 @@
-import type { AbstractMultiaddrConnectionInit } from '@libp2p/utils'
 import { ChannelConnection } from '../../network/libp2p/ice/channel-connection.ts'
 import { GATHERING_MS, type IceSession, type SessionInit } from '../../network/libp2p/ice/session.ts'
 import type { DirectMessage, DirectReply, DirectRequest } from '../api/direct-protocol.ts'
@@ -13,7 +12,7 @@ export async function openSession(init: SessionInit): Promise<IceSession> {
 /** One WebRTC connection, which this worker's page holds. */
 class PageSession implements IceSession {
   readonly #port: MessagePort
-  readonly #init: AbstractMultiaddrConnectionInit
+  readonly #init: SessionInit['connection']
   readonly #channel = Promise.withResolvers<ChannelConnection>()
   readonly #description = Promise.withResolvers<string>()
   readonly #ended = new AbortController()

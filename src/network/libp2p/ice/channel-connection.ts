@@ -2,6 +2,7 @@ import type { AbortOptions } from '@libp2p/interface'
 import { AbstractMultiaddrConnection, type AbstractMultiaddrConnectionInit, type SendResult } from '@libp2p/utils'
 import { pEvent } from 'p-event'
 import { asError } from '../../../core/errors.ts'
+import { type Detours, PAYLOAD_BYTES, ResumableLink } from './resumable-link.ts'
 
 /** What every browser takes as one message. */
 const MESSAGE_BYTES = 64 * 1024
@@ -9,8 +10,19 @@ const MESSAGE_BYTES = 64 * 1024
 /** Bytes that wait in the channel: sending pauses at the most, and goes on at the least. Heartbeats queue behind them. */
 const QUEUED = { least: 128 * 1024, most: 256 * 1024 }
 
+/** Reached only by a peer that sends and never reads its acknowledgements. */
+const OVERFLOW_BYTES = 4 << 20
+
 /** ICE takes 30 seconds to notice a dead path, by when the swarm has given the peer up. Empty messages notice it in time. */
 const KEEPALIVE = { ms: 1_000, mostMissed: 6 }
+
+/** Without a relay to fall back on, a stall is waited out. */
+const MOST_MISSED_ALONE = 25
+
+export interface ChannelInit extends AbstractMultiaddrConnectionInit {
+  /** Undefined if the other side is of a release whose messages are bare bytes. */
+  detours?: Detours | undefined
+}
 
 /** The part of `RTCDataChannel` that is used here: Node has no such type. */
 export interface DataChannel extends EventTarget {
@@ -24,22 +36,27 @@ export interface DataChannel extends EventTarget {
 
 /** A WebRTC data channel as libp2p's connections are. */
 export class ChannelConnection extends AbstractMultiaddrConnection {
+  readonly link: ResumableLink | undefined
+  readonly #detours: Detours | undefined
   readonly #channel: DataChannel
   /** Counted in timer ticks, so that a stall of this process is not held against the path. */
   #missed = 0
 
-  constructor(channel: DataChannel, init: AbstractMultiaddrConnectionInit) {
-    super({ ...init, maxMessageSize: MESSAGE_BYTES })
+  constructor(channel: DataChannel, { detours, ...init }: ChannelInit) {
+    super({ ...init, maxMessageSize: detours ? PAYLOAD_BYTES : MESSAGE_BYTES })
     this.#channel = channel
+    this.#detours = detours
+    this.link = detours && this.#linkWith(detours)
     channel.binaryType = 'arraybuffer'
     channel.bufferedAmountLowThreshold = QUEUED.least
     channel.addEventListener('message', event => {
       const { data } = event as MessageEvent
       this.#missed = 0
-      if (data instanceof ArrayBuffer) this.onData(new Uint8Array(data))
-      else this.abort(new Error('Expected bytes, got text'))
+      if (!(data instanceof ArrayBuffer)) this.abort(new Error('Expected bytes, got text'))
+      else if (this.link) this.#receiveFrame(new Uint8Array(data))
+      else this.onData(new Uint8Array(data))
     })
-    channel.addEventListener('bufferedamountlow', () => this.safeDispatchEvent('drain'))
+    channel.addEventListener('bufferedamountlow', () => this.#drainIfRoom())
     channel.addEventListener('close', () => this.onTransportClosed())
   }
 
@@ -51,20 +68,63 @@ export class ChannelConnection extends AbstractMultiaddrConnection {
     this.addEventListener('close', () => clearInterval(timer))
   }
 
+  #linkWith(detours: Detours): ResumableLink {
+    this.addEventListener('close', () => this.link?.endDetour())
+    const onPayload = (payload: Uint8Array): void => {
+      this.#missed = 0
+      this.onData(payload)
+    }
+    const onAcknowledged = (): void => {
+      this.#missed = 0
+      this.#drainIfRoom()
+    }
+    return new ResumableLink({ sendDirectly: frame => this.#sendDirectly(frame), onPayload, onAcknowledged }, detours)
+  }
+
   #keepAlive(): void {
-    if (++this.#missed > KEEPALIVE.mostMissed) this.abort(new Error('The direct path has gone silent'))
-    else this.sendData(new Uint8Array())
+    const most = this.#detours?.isAvailable() === false ? MOST_MISSED_ALONE : KEEPALIVE.mostMissed
+    if (++this.#missed > most) this.abort(new Error('The direct path has gone silent'))
+    else if (this.link) this.#guarded(() => this.link?.tick())
+    else this.#sendDirectly(new Uint8Array())
   }
 
   sendData(data: { subarray(): Uint8Array }): SendResult {
     const message = data.subarray() as Uint8Array<ArrayBuffer>
+    if (this.link) this.link.send(message)
+    else this.#sendDirectly(message)
+    return { sentBytes: message.length, canSendMore: this.#hasRoom() }
+  }
+
+  #sendDirectly(message: Uint8Array<ArrayBuffer>): void {
+    this.#guarded(() => this.#channel.send(message))
+  }
+
+  #receiveFrame(frame: Uint8Array): void {
+    const reply = this.#guarded(() => this.link?.receive(frame))
     try {
-      this.#channel.send(message)
-      return { sentBytes: message.length, canSendMore: this.#channel.bufferedAmount < QUEUED.most }
+      if (this.#channel.bufferedAmount > OVERFLOW_BYTES) this.abort(new Error('The peer reads nothing'))
+      else if (reply) this.#channel.send(reply)
+    } catch {
+      // Messages can precede the `open` event, and follow the channel's end. Aborting would discard the peer's last ones.
+    }
+  }
+
+  #hasRoom(): boolean {
+    if (this.link?.hasRoom === false) return false
+    return this.link?.isDetoured || this.#guarded(() => this.#channel.bufferedAmount < QUEUED.most) === true
+  }
+
+  #drainIfRoom(): void {
+    if (this.writableNeedsDrain && this.#hasRoom()) this.safeDispatchEvent('drain')
+  }
+
+  /** A channel closes on another thread, before its event arrives. The layers above send from event listeners, where nobody catches. */
+  #guarded<T>(action: () => T): T | undefined {
+    try {
+      return action()
     } catch (error) {
-      // A channel closes on another thread, before its event arrives. The layers above send from event listeners, where nobody catches.
       queueMicrotask(() => this.abort(asError(error)))
-      return { sentBytes: 0, canSendMore: false }
+      return undefined
     }
   }
 

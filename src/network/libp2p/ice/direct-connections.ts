@@ -1,19 +1,33 @@
 import type { Connection, IdentifyResult } from '@libp2p/interface'
+import { peerIdFromString } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
 import * as z from 'zod'
 import { systemClock } from '../../../core/clock.ts'
 import { withDeadline } from '../../../core/deadline.ts'
 import { receiveMessage, sendMessage } from '../../messages.ts'
+import type { Problems } from '../../problems.ts'
 import { Quota } from '../../quota.ts'
 import { request } from '../../request.ts'
 import type { Channel, PeerId, Transport } from '../../transport.ts'
 import type { MurmurNode } from '../node.ts'
+import { openChannel } from '../stream.ts'
 import { MAX_SESSIONS, openSession } from './open-session.ts'
-import type { IceSession } from './session.ts'
+import type { Detours, ResumableLink } from './resumable-link.ts'
+import { explainLoadFailure, type IceSession } from './session.ts'
 import { stunEndpoint } from './stun-endpoint.ts'
 
 /** Over a relayed connection: one offer, one answer, both JSON. */
 const PROTOCOL = '/murmuration/webrtc/1.0.0'
+
+/** The same, for a channel that carries the frames of a `ResumableLink`. */
+const RESUMABLE_PROTOCOL = '/murmuration/webrtc/2.0.0'
+
+/** Over a relayed connection: those frames, while the channel stalls. */
+const DETOUR_PROTOCOL = '/murmuration/detour/1.0.0'
+
+interface Attempt extends Pick<Channel, 'peer' | 'address'> {
+  protocol: string
+}
 
 const Description = z.strictObject({
   sdp: z
@@ -48,6 +62,8 @@ export interface DirectConnectionsInit {
 export class DirectConnections {
   readonly #node: MurmurNode
   readonly #transport: Transport
+  readonly #problems: Problems
+  readonly #links = new Map<PeerId, ResumableLink>()
   readonly #init: DirectConnectionsInit
   readonly #attempts = new Quota(systemClock, MOST_ATTEMPTS)
   readonly #sessions = new Set<IceSession>()
@@ -56,22 +72,32 @@ export class DirectConnections {
   readonly #maintained = new WeakSet<Connection>()
 
   /** @param transport the node behind its admission gate */
-  constructor({ node, transport }: { node: MurmurNode; transport: Transport }, init: DirectConnectionsInit) {
+  constructor(
+    { node, transport, problems }: { node: MurmurNode; transport: Transport; problems: Problems },
+    init: DirectConnectionsInit,
+  ) {
     this.#node = node
     this.#transport = transport
+    this.#problems = problems
     this.#init = init
   }
 
   /** Makes connections until the signal fires. */
   async start(signal: AbortSignal): Promise<void> {
-    await this.#transport.handle(PROTOCOL, channel => this.#answer(channel, signal))
+    await this.#transport.handle(PROTOCOL, channel => this.#answer(channel, PROTOCOL, signal))
+    await this.#transport.handle(RESUMABLE_PROTOCOL, channel => this.#answer(channel, RESUMABLE_PROTOCOL, signal))
+    await this.#transport.handle(
+      DETOUR_PROTOCOL,
+      async (channel, over) => await this.#links.get(channel.peer)?.serve(channel, over),
+    )
     const onIdentify = ({ detail: { connection, protocols } }: CustomEvent<IdentifyResult>): void => {
       const isOfferer = this.#transport.id < connection.remotePeer.toString()
       if (!isOfferer || connection.direct || !protocols.includes(PROTOCOL) || this.#maintained.has(connection)) return
       this.#maintained.add(connection)
       const closed = new AbortController()
       connection.addEventListener('close', () => closed.abort())
-      this.#maintain(connection, AbortSignal.any([signal, closed.signal])).catch(() => {}) // only the signal ends it
+      const protocol = protocols.includes(RESUMABLE_PROTOCOL) ? RESUMABLE_PROTOCOL : PROTOCOL
+      this.#maintain(connection, protocol, AbortSignal.any([signal, closed.signal])).catch(() => {}) // only the signal ends it
     }
     this.#node.addEventListener('peer:identify', onIdentify, { signal })
   }
@@ -91,11 +117,12 @@ export class DirectConnections {
     await whileSettling(relayed, isOver, signal)
   }
 
-  async #maintain(relayed: Connection, signal: AbortSignal): Promise<void> {
+  async #maintain(relayed: Connection, protocol: string, signal: AbortSignal): Promise<void> {
     const peer = relayed.remotePeer.toString()
     await whileSettling(relayed, () => this.#init.isMember(peer), signal)
     for (let pause = RETRY.firstMs; relayed.status === 'open'; ) {
-      if (!this.#isDirect(peer)) await this.#offer(peer, relayed.remoteAddr.toString(), signal).catch(() => {})
+      if (!this.#isDirect(peer))
+        await this.#offer({ peer, address: String(relayed.remoteAddr), protocol }, signal).catch(() => {})
       await systemClock.sleep(pause, signal)
       pause = this.#isDirect(peer) ? RETRY.firstMs : Math.min(pause * RETRY.factor, RETRY.lastMs)
     }
@@ -105,17 +132,18 @@ export class DirectConnections {
     return this.#transport.pathTo?.(peer) === 'direct'
   }
 
-  #offer(peer: PeerId, address: string, signal: AbortSignal): Promise<void> {
-    return this.#connect({ peer, address }, 'outbound', signal, (session, until) =>
-      request(this.#transport.open(peer, PROTOCOL, until), async channel => {
+  #offer(attempt: Attempt, signal: AbortSignal): Promise<void> {
+    return this.#connect(attempt, 'outbound', signal, (session, until) =>
+      request(this.#transport.open(attempt.peer, attempt.protocol, until), async channel => {
         await sendMessage(channel, { sdp: await session.describe() }, until)
         session.accept((await receiveMessage(channel, Description, until)).sdp)
       }),
     )
   }
 
-  #answer(channel: Channel, signal: AbortSignal): Promise<void> {
-    return this.#connect(channel, 'inbound', signal, async (session, until) => {
+  #answer(channel: Channel, protocol: string, signal: AbortSignal): Promise<void> {
+    const { peer, address } = channel
+    return this.#connect({ peer, address, protocol }, 'inbound', signal, async (session, until) => {
       const { sdp } = await receiveMessage(channel, Description, until)
       await sendMessage(channel, { sdp: await session.describe(sdp) }, until)
       await channel.close()
@@ -123,7 +151,7 @@ export class DirectConnections {
   }
 
   async #connect(
-    { peer, address }: Pick<Channel, 'peer' | 'address'>,
+    { peer, address, protocol }: Attempt,
     direction: Connection['direction'],
     signal: AbortSignal,
     negotiate: (session: IceSession, signal: AbortSignal) => Promise<void>,
@@ -131,12 +159,14 @@ export class DirectConnections {
     if (!this.#mayConnect(peer)) throw new Error(`No direct connection to peer ${peer} now`)
     this.#connecting.add(peer)
     try {
-      const session = await this.#openSession(address, direction)
+      const detours = protocol === RESUMABLE_PROTOCOL ? this.#detoursTo(peer) : undefined
+      const session = await this.#openSession(address, direction, detours)
       const over = AbortSignal.any([signal, session.ended])
       await withDeadline(systemClock, CONNECT_MS, 'A direct connection', over, async until => {
         await negotiate(session, until)
         const { upgrader } = this.#node.services.internals
         const connection = await session.opened(until)
+        if (connection.link) this.#keepLink(peer, connection.link, session.ended)
         if (direction === 'inbound') await upgrader.upgradeInbound(connection, { signal: until })
         else await upgrader.upgradeOutbound(connection, { signal: until })
       }).catch((error: unknown) => {
@@ -148,20 +178,43 @@ export class DirectConnections {
     }
   }
 
+  #detoursTo(peer: PeerId): Detours {
+    const id = peerIdFromString(peer)
+    const relayed = (): Connection | undefined => this.#node.getConnections(id).findLast(({ direct }) => !direct)
+    return {
+      isAvailable: () => relayed() !== undefined,
+      open: async signal => {
+        const connection = relayed()
+        if (!connection) throw new Error(`No relay leads to peer ${peer}`)
+        return await openChannel(connection, DETOUR_PROTOCOL, signal)
+      },
+    }
+  }
+
+  #keepLink(peer: PeerId, link: ResumableLink, ended: AbortSignal): void {
+    this.#links.set(peer, link)
+    ended.addEventListener('abort', () => this.#links.get(peer) === link && this.#links.delete(peer))
+  }
+
   #mayConnect(peer: PeerId): boolean {
     const isRoom = this.#sessions.size + this.#connecting.size < MAX_SESSIONS
     const isNeeded = !this.#isDirect(peer) && !this.#connecting.has(peer)
     return isRoom && isNeeded && this.#init.isMember(peer) && this.#attempts.admits(peer)
   }
 
-  async #openSession(relayed: string, direction: Connection['direction']): Promise<IceSession> {
+  async #openSession(relayed: string, direction: Connection['direction'], detours?: Detours): Promise<IceSession> {
     const stun = await stunEndpoint(this.#node, multiaddr(relayed))
     // The address ends with the peer's id, which the handshake then demands.
     const remoteAddr = multiaddr(relayed.replace('/p2p-circuit/', '/p2p-circuit/webrtc/'))
     const log = this.#node.logger.forComponent('murmuration:direct')
     // A swarm on loopback opens no port to the network.
     const bindAddress = this.#init.bindAddress ?? (stun?.host === '127.0.0.1' ? stun.host : undefined)
-    const session = await openSession({ connection: { remoteAddr, direction, log }, stun, bindAddress })
+    const connection = { remoteAddr, direction, log, detours }
+    const session = await openSession({ connection, stun, bindAddress }).catch((error: unknown) => {
+      const { found, remedy } = explainLoadFailure(error)
+      this.#problems.report('no-ice', `Direct connections through NAT are unavailable (${found}): ${remedy}`)
+      throw error
+    })
     this.#sessions.add(session)
     session.ended.addEventListener('abort', () => this.#sessions.delete(session))
     return session

@@ -1,11 +1,11 @@
-import { messageOf } from '../../../core/errors.ts'
+import { explainLoadFailure, type LoadFailure } from './session.ts'
 
 /** Why this machine cannot connect by ICE; undefined if it can. */
-export async function iceProblem(): Promise<string | undefined> {
+export async function iceProblem(): Promise<LoadFailure | undefined> {
   try {
     await import('node-datachannel')
     return undefined
   } catch (error) {
-    return messageOf(error).split('\n')[0]
+    return explainLoadFailure(error)
   }
 }

@@ -1,0 +1,29 @@
+/** Something that the user should mend, and that does not stop the transport. */
+export interface NetworkProblem {
+  /** A stable name, for counting. */
+  reason: string
+  message: string
+}
+
+/** Other peers can cause problems, and must not fill the log. */
+const MOST_PER_REASON = 8
+
+/** Tells each problem once, also to listeners that come later: a transport starts before its peer keeps records. */
+export class Problems {
+  readonly #known: NetworkProblem[] = []
+  readonly #listeners = new Set<(problem: NetworkProblem) => void>()
+
+  report(reason: string, message: string): void {
+    const alike = this.#known.filter(each => each.reason === reason)
+    if (alike.length >= MOST_PER_REASON || alike.some(each => each.message === message)) return
+    this.#known.push({ reason, message })
+    for (const listener of this.#listeners) listener({ reason, message })
+  }
+
+  /** @returns a function that stops it */
+  readonly watch = (listener: (problem: NetworkProblem) => void): (() => void) => {
+    for (const problem of this.#known) listener(problem)
+    this.#listeners.add(listener)
+    return () => this.#listeners.delete(listener)
+  }
+}
