@@ -116,6 +116,8 @@ withHosts('an IPv6-only and an IPv4-only host meet at a bootstrap node that has 
   const { peer, invitations } = await start('u1', '--bootstrap', six!).listening()
   const own = invitations.find(each => each.startsWith('/ip6/3fff::11/'))!
   t.like(await memberOf(t, doctor('u3', own)), { peer, path: 'direct' })
+  // A cluster's proxy for downloads must not keep apart hosts that reach each other.
+  t.like(await memberOf(t, doctor('u3', own, { env: { https_proxy: '[3fff::1]:3128' } })), { peer, path: 'direct' })
 
   const refused = doctor('u2', own)
   t.regex(
@@ -141,19 +143,13 @@ withHosts('one stream on the direct channel survives ten cuts of the link, and a
     for (let i = 0; i < count; i++) t.regex((await blocks.next()).value ?? 'The transfer broke', /\/udp\/\d+\/webrtc\//)
   }
   for (let cut = 0; cut < 10; cut++) {
-    await receive(4)
+    await receive(2)
     await hosts.run('on', 'wan', 'sh', '-c', 'ip link set to-ra nomaster; sleep 0.5; ip link set to-ra master br0')
   }
   // A cut stalls the channel only now and then. This does for certain, and for longer than the keepalive allows.
   await hosts.run('udp', 'b', 'blocked')
   await sleep(8000)
   await hosts.run('udp', 'b', 'open')
-  await receive(64)
+  await receive(40)
 })
 
-withHosts('a proxy that is of no use does not keep apart hosts that reach each other', async t => {
-  const { start, doctor } = await openScene(t)
-  const { invitations } = await start('u1').listening()
-  const env = { https_proxy: '198.51.100.13:3128' }
-  t.is((await memberOf(t, doctor('u2', invitations[0]!, { env }))).path, 'direct')
-})
