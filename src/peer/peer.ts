@@ -281,13 +281,24 @@ class TrainingPeer implements Peer {
       const affordable = finished() + ((await privacy?.reserve()) ?? Infinity)
       const until = Math.min(barrier, this.#budget.lastStep(), affordable, permitted)
       await trainer.run(until, report => this.#onStep(report), over, reduceGradient)
-      if (finished() === barrier && !over.aborted) await barriers?.synchronize(barrier, over)
+      if (finished() !== barrier || over.aborted) return
+      await barriers?.synchronize(barrier, over)
+      if (barrier % this.#init.specification.evaluation.every === 0 && this.#evaluatesAfterRound(barrier))
+        this.#evaluation.start()
     }
     do {
       const permitted = await this.#progress.permit(over)
       await (throttle ? throttle(() => advance(finished() + 1), over) : advance(permitted))
     } while (finished() < this.#budget.lastStep() && !over.aborted)
     if (privacy && this.#budget.endsEarly) this.#sayPrivacySpent(privacy)
+  }
+
+  /** Experiments compare external runs by these losses, and a site's model is at its worst just before a round. */
+  #evaluatesAfterRound(step: number): boolean {
+    return (
+      this.#init.specification.model.kind === 'external' &&
+      this.#member.averaging.averager.barriers?.after(step - 1) === step
+    )
   }
 
   #sayPrivacySpent({ epsilon, plan }: PrivacyBudget): void {
@@ -327,7 +338,7 @@ class TrainingPeer implements Peer {
     })
     this.#progress.onStep(report)
     this.#member.onStep(step)
-    if (step % evaluation.every === 0) this.#evaluation.start()
+    if (step % evaluation.every === 0 && !this.#evaluatesAfterRound(step)) this.#evaluation.start()
     if (step % checkpoint.every === 0) this.#checkpoint.start()
   }
 

@@ -3,6 +3,7 @@ question: What does gossip do to my model?
 command: python train.py
 baseline: local SGD
 seeds: 3
+samples: 10
 peers: 2
 run: {steps: 200}
 links: {kind: uniform, latency: 25, up: 100, down: 100}

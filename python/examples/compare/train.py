@@ -29,7 +29,7 @@ def loss_on(inputs: Tensor, labels: Tensor) -> Tensor:
 
 validation = examples(torch.arange(CLASSES), 1000)
 torch.manual_seed(1000 * SEED + SITE)
-with murmur_mesh.start(model, optimizer, evaluate=lambda: loss_on(*validation)) as swarm:
+with murmur_mesh.start(model, optimizer, evaluate=lambda: loss_on(*validation), total_steps=STEPS) as swarm:
     for _ in range(STEPS):
         loss = loss_on(*examples(torch.arange(SITE % CLASSES, CLASSES, SITES), BATCH))
         loss.backward()

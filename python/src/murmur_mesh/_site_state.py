@@ -67,7 +67,10 @@ class SiteState:
     def begin(self, *, is_new: bool) -> None:
         """Called once the model holds the run's values."""
         if is_new and (names := self._changed()):
-            warn(f"Joining replaced this site's {_listed(names)} with the run's: local=[{names[0]!r}] keeps a tensor")
+            warn(
+                f"Joining replaced this site's {_listed(names)} with the run's. That is right if the weights depend on "
+                "it; name a site's own choice, such as class weights, in local=[...] at every site"
+            )
         self._samples = _samples([entry for entry in self._constants if entry.get().is_floating_point()])
 
     def save(self, directory: Path) -> None:

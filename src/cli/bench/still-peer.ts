@@ -43,7 +43,7 @@ export async function stillPeer(
 ): Promise<StillPeer> {
   const transport = await libp2pTransport({ listen: [`/ip4/${ip}/tcp/0`] })
   await transport.start()
-  const { host, drift } = stillParameters(parameters, transport.id)
+  const { host, drift, fill } = stillParameters(parameters, transport.id)
   const components = {
     transport,
     parameters: host,
@@ -63,6 +63,7 @@ export async function stillPeer(
   const options = { codec, every: 1, timeout: TIMEOUT }
   const [pairs, group] = [pairwiseGossip(options)(components), localSgd(options)(components)]
   await pairs.start()
+  fill('trained') // values that have hardly moved since the start would travel in a finer codec than int8
   await group.start()
   return { transport, pairs, group, drift }
 }
@@ -71,7 +72,10 @@ export async function stillPeer(
 const DRIFT_PERIOD = 65_536
 
 /** All peers begin with the same values, as in a run. */
-function stillParameters(length: number, seed: string): { host: ParameterHost; drift(): void } {
+function stillParameters(
+  length: number,
+  seed: string,
+): { host: ParameterHost; drift(): void; fill(seed: string): void } {
   const arena = createArena()
   const [values, change] = [arena.floats(length), arena.floats(DRIFT_PERIOD)]
   fillUniformly(values, 0.01, 'initial')
@@ -95,6 +99,7 @@ function stillParameters(length: number, seed: string): { host: ParameterHost; d
         return now
       },
     },
+    fill: common => fillUniformly(values, 0.01, common),
     drift() {
       for (let at = 0; at < length; at += DRIFT_PERIOD) addScaled(values.subarray(at, at + DRIFT_PERIOD), change, 1)
     },

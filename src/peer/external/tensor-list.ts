@@ -62,9 +62,7 @@ const hasRoles = ({ tensors }: ExternalModel): boolean => tensors.some(({ role }
 
 /** Undefined if the content is damaged. @throws MurmurError `FORMAT_TOO_NEW` */
 export function decodeTensorList(content: Uint8Array, from: string): TensorList | undefined {
-  return tensorListSchema.safeParse(
-    parseStored('tensors', from, new TextDecoder().decode(content).replace(/^\{"version":2,/, '{')),
-  ).data
+  return tensorListSchema.safeParse(parseStored('tensors', from, new TextDecoder().decode(content))).data
 }
 
 /** A built-in LoRA adapter as an external trainer must have it. */
