@@ -20,7 +20,7 @@ const BYTES_PER_VALUE = { both: 2, second: 1, none: 0 }
 const CHUNK_BYTES = 64 * 1024
 
 /** Moments go with one in so many exchanges of a shard: more often gained nothing (docs/decisions/unequal-sites.md). */
-const MOMENTS_EVERY = 3
+const MOMENTS_EVERY = 4
 
 /** Partners whose moments set the bound for another's. */
 const REMEMBERED = 8
