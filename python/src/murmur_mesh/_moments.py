@@ -43,7 +43,11 @@ class Moments:
     def mix(self, moment: str, offset: int, values: Floats, share: float) -> None:
         with self._lock:
             for index, span, part in self._parameters.split(offset, values):
-                self._pending[(index, moment), span.start] = part, share
+                # Dropping an earlier partner's second moment would leave its first one without a bound.
+                place = (index, moment), span.start
+                earlier, taken = self._pending.get(place, (part, 0.0))
+                both = share + (1 - share) * taken
+                self._pending[place] = earlier + (part - earlier) * np.float32(share / both), both
 
     def commit(self) -> list[Key]:
         """Moves what has arrived into the optimizer. Returns what changed."""

@@ -68,6 +68,7 @@ export class LocalTrainer implements Trainer {
   #step = 0
   /** Steps by which the schedule is ahead of `#step`. */
   #lead = 0
+  #scale = 1
   #steps: number | undefined
   #optimizerAge = 0
   #previousEnd: number | undefined
@@ -152,7 +153,8 @@ export class LocalTrainer implements Trainer {
   ): Promise<Omit<StepReport, 'stepMs' | 'wallMs'> | undefined> {
     const { replica, batches, schedule } = this.#c
     const rewarm = Math.min(1, (this.#optimizerAge + 1) / Math.max(1, this.#init.warmup))
-    const learningRate = this.#init.learningRate * Math.min(schedule(this.#step + this.#lead, this.#steps), rewarm)
+    const learningRate =
+      this.#scale * this.#init.learningRate * Math.min(schedule(this.#step + this.#lead, this.#steps), rewarm)
     const seed = (this.#init.seed + this.#step) | 0
     const position = batches.save()
     this.#lastBatch = batches.next()
@@ -184,7 +186,8 @@ export class LocalTrainer implements Trainer {
     return { step: this.#step, loss, learningRate, gradientNorm }
   }
 
-  leadSchedule(lead: number, steps?: number): void {
+  leadSchedule(lead: number, steps?: number, scale = 1): void {
+    this.#scale = scale
     this.#steps = steps
     this.#lead = lead
   }

@@ -50,8 +50,9 @@ interface Scheduling {
    * From the next step on, the learning rate is the schedule's for a peer that has made `lead` more steps than this one.
    * @param lead an integer; 0 at first
    * @param steps the length of the schedule. @default the configured one
+   * @param scale a factor of the learning rate. @default 1
    */
-  leadSchedule(lead: number, steps?: number): void
+  leadSchedule(lead: number, steps?: number, scale?: number): void
 }
 
 interface Evaluating {

@@ -33,7 +33,7 @@ export interface TrainerCalls {
   }
   readMoments: { request: MomentsLocation; reply: boolean }
   mixMoments: { request: MomentsLocation & { shares: MomentShares }; reply: null }
-  leadSchedule: { request: { lead: number; steps: number | undefined }; reply: null }
+  leadSchedule: { request: { lead: number; steps: number | undefined; scale: number }; reply: null }
   evaluate: { request: null; reply: Evaluation }
   save: { request: null; reply: TrainerState }
   restore: { request: TrainerState; reply: null }

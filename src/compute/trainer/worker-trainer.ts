@@ -153,6 +153,7 @@ class WorkerTrainer implements Trainer {
   /** Deltas that are not applied yet: a copy that is asked for later has them. */
   #applying = 0
   #lead = 0
+  #scale = 1
   #steps: number | undefined
   #closing: Promise<void> | undefined
 
@@ -199,11 +200,12 @@ class WorkerTrainer implements Trainer {
     }
   }
 
-  leadSchedule(lead: number, steps?: number): void {
-    if (lead === this.#lead && steps === this.#steps) return
+  leadSchedule(lead: number, steps?: number, scale = 1): void {
+    if (lead === this.#lead && steps === this.#steps && scale === this.#scale) return
+    this.#scale = scale
     this.#steps = steps
     this.#lead = lead
-    this.#calls.call('leadSchedule', { lead, steps }).catch(() => {}) // `run` reports a thread that died
+    this.#calls.call('leadSchedule', { lead, steps, scale }).catch(() => {}) // `run` reports a thread that died
   }
 
   allocate(length: number): Float32Array<SharedArrayBuffer> {

@@ -128,7 +128,7 @@ function responder(trainer: Trainer, arena: Arena, { onStep, reduceGradient }: S
         return await trainer.stage!.pass(call, values, answer, signal)
       }
       case 'leadSchedule':
-        trainer.leadSchedule(request.lead, request.steps)
+        trainer.leadSchedule(request.lead, request.steps, request.scale)
         return null
       case 'evaluate':
         return await trainer.evaluate(signal)

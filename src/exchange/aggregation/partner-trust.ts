@@ -42,6 +42,8 @@ const RECENT_RADII = 8
  */
 const HOSTILE_SIZES = 3
 
+const MOST_SLACK = 8
+
 /** A correction that is about to be weighed. */
 interface Offered {
   /** Half of the way from the partner's values to one's own. */
@@ -100,11 +102,14 @@ export class PartnerTrust {
     if (draw === undefined && this.#hasEqualSteps) this.#of(shard).rollback = new RollbackWatch(own)
   }
 
-  /** The weight of a correction, in [0, 1]. */
-  async weigh(partner: PeerId, subject: Subject, { half, distance, own, step }: Offered) {
+  /** The weight of a correction, in [0, 1]. @param imbalance the larger of the two sites' weights over the smaller */
+  async weigh(partner: PeerId, subject: Subject, { half, distance, own, step }: Offered, imbalance = 1) {
     const { radius: near, record, radii, rollback } = this.#of(subject.shard)
     if (rollback?.isRollingBack(partner, own.values, half)) return 0
-    const radius = near.for(partner, own)
+    const usual = near.for(partner, own)
+    // The lighter of two sites makes that many more steps between exchanges, so it is further from the other than either expects.
+    const slack = this.#hasEqualSteps ? 1 : Math.min(MOST_SLACK, imbalance)
+    const radius = Math.max(usual, Math.min(slack * usual, FAR.sizes * own.size))
     if (radii.push(radius) > RECENT_RADII) radii.shift()
     near.met(partner, distance)
     const standing = record.standing(partner, step)

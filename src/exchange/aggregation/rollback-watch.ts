@@ -1,10 +1,10 @@
-import { median } from '../../core/median.ts'
+import { lowerMedian, median } from '../../core/median.ts'
 import { remember } from '../../core/remember.ts'
 import { distanceBetween } from './distances.ts'
 import { sampleOf } from './value-sample.ts'
 
 /** Shares of the way to a partner that lead back to the start: above the first it is suspect, if the usual partner is below the second. */
-const BACKWARDS = { suspect: 0.7, usual: 0.3 }
+const BACKWARDS = { suspect: 0.7, usual: 0.5 }
 
 /** Meetings that are needed, and remembered. */
 const MEETINGS = { least: 3, most: 8 }
@@ -32,6 +32,6 @@ export class RollbackWatch {
     remember(this.#shares, partner, shares, MOST_PARTNERS)
     const others = [...this.#shares].flatMap(([peer, each]) => (peer === partner ? [] : median(each)))
     if (shares.length < MEETINGS.least || others.length < 2) return false
-    return Math.min(share, median(shares)) > BACKWARDS.suspect && median(others) < BACKWARDS.usual
+    return Math.min(share, median(shares)) > BACKWARDS.suspect && lowerMedian(others) < BACKWARDS.usual
   }
 }

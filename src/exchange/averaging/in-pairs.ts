@@ -52,7 +52,7 @@ export function inPairs(components: AveragerComponents, context: ExchangeContext
       stepMs,
       isOverdrawn,
       rest,
-      patience: () => (context.isPaced ? slow() : Infinity),
+      patience: () => (context.isPaced ? slow() + (site ? SLOW * stepMs() : 0) : Infinity),
       find: offer => {
         const view = init.find(offer)
         return view && aggregated(view)

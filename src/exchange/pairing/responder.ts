@@ -55,6 +55,8 @@ export class Responder {
   #prepared: Prepared | undefined
   /** Of the latest exchange answered. */
   #partner: PeerId | undefined
+  /** Id of the latest exchange refused for its values. Its commit may have crossed the refusal, and comes again. */
+  #tooFar: string | undefined
 
   constructor(components: ResponderComponents, init: ResponderInit) {
     this.#components = components
@@ -109,6 +111,7 @@ export class Responder {
     const { peer } = channel
     this.#partner = peer
     const correction = await this.#swap(channel, view, part, signal)
+    if (correction.weight === 0) this.#tooFar = id
     if (correction.weight === 0) return await refuse(channel, 'too-far', signal)
     this.#prepared = { peer, id, view, correction }
     report.distance = correction.distance
@@ -180,6 +183,7 @@ export class Responder {
   }
 
   #unknown(peer: PeerId, id: string): CommitAnswer {
+    if (id === this.#tooFar) return { type: 'refused', reason: 'too-far' }
     this.#components.telemetry.record({
       type: 'warning',
       reason: 'commit-unknown',

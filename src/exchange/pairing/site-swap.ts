@@ -92,6 +92,12 @@ export class SiteSwap {
     return partner * Math.min(1 / (own + partner), this.#site.furthest / Math.max(own, partner))
   }
 
+  /** The larger weight over the smaller. */
+  get imbalance(): number {
+    const [own, partner] = [this.#own.weight, this.#partner.weight]
+    return own && partner ? Math.max(own / partner, partner / own) : 1
+  }
+
   /** Mixes in the moments that came with the last swap, scaled down to the largest of any other site. */
   async mixMoments(partner: PeerId, view: View, share: number): Promise<void> {
     const { own, partners, offset, length } = this.#shards.get(view.shard)!

@@ -76,7 +76,7 @@ export class Swap {
     if (arrived.status === 'rejected') throw arrived.reason
     const difference = await channel.meter(() => this.#values.difference(channel.peer, view.length))
     const offered = { ...difference, step: sent.value }
-    const weight = (await this.#trust?.weigh(channel.peer, view, offered)) ?? 1
+    const weight = (await this.#trust?.weigh(channel.peer, view, offered, this.#site?.imbalance)) ?? 1
     this.#latest = { ...offered, weight }
     return this.#latest
   }

@@ -77,13 +77,14 @@ export class Budget {
     if (plan.hasDeadline && plan.done >= 1 && !servesOthers) this.#spent.abort(SPENT)
     if (tokens === undefined) {
       if (servesOthers) this.#trainer.leadSchedule?.(part.step - progress.step)
-      else if (time !== undefined) this.#trainer.leadSchedule?.(Math.floor(plan.done * STEPS_OF_TIME) - progress.step)
+      else if (time !== undefined)
+        this.#trainer.leadSchedule?.(Math.floor(plan.done * STEPS_OF_TIME) - progress.step, undefined, plan.damping)
       else if (plan.isCoordinated) this.#trainer.leadSchedule?.(0, plan.steps)
       return {}
     }
     const swarmTokens = Math.max(this.#swarmTokens(), Math.floor(plan.done * tokens))
     const steps = Math.floor(swarmTokens / this.#trainer.description.tokensPerStep)
-    this.#trainer.leadSchedule?.(steps - progress.step)
+    this.#trainer.leadSchedule?.(steps - progress.step, undefined, plan.damping)
     return { swarmTokens }
   }
 

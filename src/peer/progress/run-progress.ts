@@ -71,6 +71,7 @@ export class RunProgress implements Course {
   #phase: 'joining' | 'training' | 'finished' = 'joining'
   /** After its last step, or when it last took the swarm's parameters. */
   #fresh = { done: 0, position: 0 }
+  #rejoinedAt = -Infinity
   #reported = { done: 0, step: 0 }
 
   constructor(components: SwarmMemberComponents, member: SwarmMember, init: SwarmMemberInit, lingerMs: number) {
@@ -131,6 +132,7 @@ export class RunProgress implements Course {
   }
 
   isStale(): boolean {
+    if (this.#isOutcast()) return true
     const steps = Math.min(
       this.plan.stepsPerRun,
       ...this.roster.followed().map(({ report }) => report?.plan.steps ?? Infinity),
@@ -184,10 +186,16 @@ export class RunProgress implements Course {
         if (!signal.aborted) throw error
       })
       this.#refresh()
+      this.#rejoinedAt = plan.done
     }
     this.#log.note()
     const { step } = this.#member.progress
-    const soon = step + Math.ceil(Math.min(100, plan.stepsPerRun / EXCHANGES.least))
+    const soon = step + Math.ceil(Math.min(100, step + 1, plan.stepsPerRun / EXCHANGES.least))
+    if (plan.hasDeadline && !barriers && plan.needsEverySite) {
+      const training = this.roster.followed().filter(({ done, hasFinished }) => done !== undefined && !hasFinished)
+      // A site in its first step has taken at least as long as this one so far.
+      plan.slowestMs = Math.max(0, ...training.map(({ report }) => report?.progress?.stepMs || plan.computeMs))
+    }
     if (plan.hasDeadline) return barriers ? Infinity : soon
     if (step >= plan.steps!) return Infinity
     const last = await this.pacer.permit(step, signal)
@@ -241,6 +249,15 @@ export class RunProgress implements Course {
     return sites.length > 0 || result?.finalMean ? { sites, result } : undefined
   }
 
+  /** A site that all others refuse only drifts further, so it starts again from their model. One partner alone may be the one at fault. */
+  #isOutcast(): boolean {
+    const others = this.roster.followed()
+    const { refused } = this.#member.averaging
+    return (
+      others.length >= 2 && this.plan.done - this.#rejoinedAt > STALE && others.every(({ peer }) => refused.has(peer))
+    )
+  }
+
   #refresh(): void {
     this.#fresh = { done: Math.max(this.plan.done, this.roster.front()), position: this.plan.position }
     this.#publish()
@@ -252,8 +269,9 @@ export class RunProgress implements Course {
   }
 
   #report(): SiteReport {
-    const { steps, examples, weight, done, isCoordinated } = this.plan
-    const progress = this.#phase === 'joining' ? undefined : { done: isCoordinated ? done : undefined }
+    const { steps, examples, weight, done, isCoordinated, hasDeadline, stepMs } = this.plan
+    const progress =
+      this.#phase === 'joining' ? undefined : { done: isCoordinated ? done : undefined, ...(hasDeadline && { stepMs }) }
     return { version: 1, plan: { steps, examples, weight }, progress, result: this.outcome }
   }
 
@@ -275,8 +293,8 @@ export class RunProgress implements Course {
 
   #onWait(site: Site, ms: number, waitedMs: number): void {
     this.#log.onWait(site, ms)
-    // Steps begin exchanges, so a waiting site begins its own: after 2, 4, 8 ... seconds, as there is less and less to mix.
-    const doublings = (waited: number): number => Math.floor(Math.log2(Math.max(1, waited / 1000)))
+    // Steps begin exchanges, so a waiting site begins its own: after 8, 16, 32 ... seconds, as there is less and less to mix.
+    const doublings = (waited: number): number => Math.floor(Math.log2(Math.max(1, waited / 4000)))
     const { averaging } = this.#init.specification
     const { averager } = this.#member.averaging
     const isFree = 'every' in averaging && averaging.every === 'auto' && !('budget' in averaging && averaging.budget)

@@ -11,6 +11,12 @@ const RECENT = 16
 /** Keeps a share that is a whole number of steps from being rounded down. */
 const ROUNDING = 1e-6
 
+/** Weighed by examples, a site counts at most this many times as much as the next largest. */
+const LARGEST_SHARE = 10
+
+/** Under a deadline, a site lowers its learning rate beyond this multiple of the slowest one's speed, but not below this factor. */
+const DAMPED = { beyond: 4, least: 1 / 16 }
+
 interface SitePlanComponents {
   trainer: PeerTrainer
   clock: Clock
@@ -26,10 +32,13 @@ export class SitePlan {
   steps: number | undefined
   /** Milliseconds that its steps have taken in this session. */
   computeMs = 0
+  /** Milliseconds of a step at the slowest other site, where means are weighted by speed. */
+  slowestMs = 0
   /** Whether all sites end at one moment, by time or tokens, whatever steps they have made. */
   readonly hasDeadline: boolean
   readonly #c: SitePlanComponents
   readonly #run: RunSpecification
+  #mostExamples = Infinity
   readonly #recentMs: number[] = []
   /** Where counting goes on from: the start, a checkpoint, or where this site rejoined the others. */
   #origin: { done: number; step: number; time?: number | undefined } = { done: 0, step: 0 }
@@ -80,7 +89,7 @@ export class SitePlan {
   /** Steps that a whole run would have at its present rate; Infinity if that is unknown. */
   get stepsPerRun(): number {
     const { time, tokens } = this.#run
-    if (time !== undefined) return (1000 * time) / this.#stepMs
+    if (time !== undefined) return (1000 * time) / this.stepMs
     if (tokens !== undefined) return this.#c.step() / this.done || Infinity
     return Math.max(1, (this.steps ?? Infinity) - this.#origin.step) / Math.max(ROUNDING, 1 - this.#origin.done)
   }
@@ -93,8 +102,14 @@ export class SitePlan {
 
   /** Gossip keeps the weighted sum of all updates, so a site's influence is its weight times its steps. */
   get weight(): number | undefined {
-    const share = this.#run.sites?.weights === 'examples' ? (this.examples ?? 0) : 1
-    return (this.hasDeadline ? share * this.#stepMs : share / this.stepsPerRun) || undefined
+    const share = this.#run.sites?.weights === 'examples' ? Math.min(this.examples ?? 0, this.#mostExamples) : 1
+    return (this.hasDeadline ? (share * this.stepMs) / this.damping : share / this.stepsPerRun) || undefined
+  }
+
+  /** A factor of the learning rate. At the full rate, a much faster site forgets the others between two of its exchanges. */
+  get damping(): number {
+    if (this.isOwnLoop || this.slowestMs === 0 || this.stepMs === 0) return 1
+    return Math.min(1, Math.max(DAMPED.least, (DAMPED.beyond * this.stepMs) / this.slowestMs))
   }
 
   /** Starts the clock. */
@@ -114,6 +129,7 @@ export class SitePlan {
 
   /** Lengthens a run of `epochs` for the other sites' numbers of examples. A privacy budget is laid out for the founder's steps. */
   fit(examples: readonly number[]): void {
+    this.#mostExamples = LARGEST_SHARE * Math.max(0, ...examples) || Infinity
     if (this.steps === undefined || this.isOwnLoop || this.#c.trainer.description.privacy) return
     this.steps = Math.max(this.steps, stepsOfSites(this.#run, [this.examples ?? 0, ...examples]))
   }
@@ -131,8 +147,9 @@ export class SitePlan {
     return step
   }
 
-  /** Without the slowest step, in which the machine may have slept. 0 before the first. */
-  get #stepMs(): number {
+  /** Without the slowest step, in which the machine may have slept. The first takes at least the time so far. */
+  get stepMs(): number {
+    if (this.#recentMs.length === 0) return Math.max(0, this.#c.clock.now() - (this.#origin.time ?? Infinity))
     const times = this.#recentMs.toSorted((a, b) => b - a).slice(this.#recentMs.length > 2 ? 1 : 0)
     return times.reduce((sum, ms) => sum + ms / times.length, 0)
   }

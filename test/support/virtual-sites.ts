@@ -1,0 +1,105 @@
+import { random } from '../../src/core/random.ts'
+import type { TelemetryEvent } from '../../src/core/telemetry.ts'
+import { VirtualTime } from '../../src/core/virtual-time.ts'
+import { type AttackInit, attacks } from '../../src/experiment/attacks/attacks.ts'
+import { disguise } from '../../src/experiment/attacks/disguise.ts'
+import { writeDrawnDigits } from '../../src/experiment/simulation/drawn-digits.ts'
+import { openPool } from '../../src/experiment/simulation/open-pool.ts'
+import { VirtualPeer } from '../../src/experiment/simulation/virtual-peer.ts'
+import { DisturbedLinks } from '../../src/network/simulation/disturbed-links.ts'
+import { createLinks } from '../../src/network/simulation/links.ts'
+import { simulatedNetwork } from '../../src/network/simulation/simulated-network.ts'
+import { parseSpecification } from '../../src/peer/specification/parse.ts'
+import { processFolder } from './tiny-text.ts'
+
+/** Times are virtual seconds. */
+export interface VirtualSite {
+  /** Of a step. @default 0.2 */
+  step?: number
+  joins?: number
+  sleeps?: [from: number, to: number]
+  dies?: number
+  restarts?: number
+  clockOffset?: number
+  attack?: AttackInit['kind']
+}
+
+const data = await writeDrawnDigits(processFolder())
+
+/** Sites with different digits train a classifier in virtual time. Each is judged on all digits, by the model that it ends with. */
+export async function trainSites(sites: Record<string, VirtualSite>, settings: object = {}) {
+  const ids = Object.keys(sites)
+  const specification = parseSpecification(
+    JSON.stringify({
+      seed: 1,
+      model: { kind: 'mlp', hidden: [32] },
+      data: { kind: 'images', images: data[0], labels: data[1], partition: 'dirichlet', alpha: 0.01, partitions: 3 },
+      batch: 32,
+      steps: 200,
+      sites: {},
+      optimizer: { kind: 'adamw', learningRate: 0.05 },
+      evaluation: { every: 1e6, batches: 16 },
+      checkpoint: { every: 50 },
+      heartbeat: { interval: 2, timeout: 10 },
+      ...settings,
+    }),
+  )
+  const pool = await openPool(specification, { peers: ids.length })
+  const [time, stream] = [new VirtualTime(), random('sites')]
+  const links = new DisturbedLinks(time, createLinks({ kind: 'uniform', latency: 10 }, ids, stream.fork('links')))
+  const network = simulatedNetwork({ time, random: stream.fork('network'), links })
+  const events: (TelemetryEvent & { by: string; at: number })[] = []
+  const ends: Promise<void>[] = []
+  const peers: VirtualPeer[] = ids.map((id, i) => {
+    const { step = 0.2, joins, sleeps, dies, restarts, clockOffset = 0, attack } = sites[id]!
+    const end = Promise.withResolvers<void>()
+    if (!attack && (dies === undefined || restarts !== undefined)) ends.push(end.promise)
+    const honest = () => peers.flatMap(peer => (sites[peer.id]!.attack ? [] : (peer.sample?.parameters ?? [])))
+    const knowledge = { honest, progress: () => 0, random: stream.fork('attack') }
+    const peer = new VirtualPeer(
+      { time, network, pool, random: stream.fork('peers') },
+      {
+        id,
+        specification,
+        partition: i % 3,
+        expert: 0,
+        part: 0,
+        region: 'here',
+        quorum: joins ? 1 : Object.values(sites).filter(site => !site.joins).length,
+        steps: () => () => 1000 * step + links.pausedFor(id),
+        keepsCheckpoints: true,
+        disguise: attack && disguise(attacks[attack](knowledge), knowledge),
+        onEvent: event => void events.push({ ...event, by: id, at: time.now() / 1000 }),
+        onEnd: error => (error ? end.reject(error) : end.resolve()),
+      },
+    )
+    peer.clockOffset = 1000 * clockOffset
+    const at = (seconds: number | undefined, task: () => void) =>
+      seconds !== undefined && time.schedule(1000 * seconds, task)
+    at(joins ?? 0, () => time.busy(peer.start(joins ? ids[0] : undefined)))
+    at(sleeps?.[0], () => links.pause(id, 1000 * (sleeps![1] - sleeps![0])))
+    at(dies, () => peer.kill())
+    at(restarts, () => time.busy(peer.start()))
+    return peer
+  })
+  try {
+    await time.run(Promise.all(ends))
+    const accuracy: Record<string, number> = {}
+    for (const { id, last } of peers)
+      if (last) accuracy[id] = (await pool.evaluate(() => last.parameters)).metrics.accuracy!
+    const all = <K extends TelemetryEvent['type']>(id: string, type: K) =>
+      events.filter(
+        (event): event is Extract<(typeof events)[0], { type: K }> => event.by === id && event.type === type,
+      )
+    return {
+      accuracy,
+      seconds: time.now() / 1000,
+      all,
+      result: (id: string) => all(id, 'result').at(-1)!,
+      warnings: (id: string) => all(id, 'warning').map(({ reason }) => reason),
+    }
+  } finally {
+    for (const peer of peers) peer.kill()
+    await pool.close()
+  }
+}
