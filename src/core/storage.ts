@@ -3,8 +3,8 @@ import { dirname } from 'node:path'
 import { MurmurError } from './errors.ts'
 
 const advice: Readonly<Record<string, string>> = {
-  ENOSPC: 'the disk is full: free some space and start again',
-  EDQUOT: 'the disk quota is used up: free some space and start again',
+  ENOSPC: 'the disk is full: free some space',
+  EDQUOT: 'the disk quota is used up: free some space',
   EROFS: 'the file system is read-only: choose another folder',
   EACCES: 'permission denied: give this user access or choose another folder',
   EPERM: 'not permitted: give this user access or choose another folder',

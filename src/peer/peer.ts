@@ -11,6 +11,7 @@ import type { PeerId } from '../network/transport.ts'
 import { warnIfRelayed } from './connection/relay-warning.ts'
 import { VersionWatch } from './connection/version-watch.ts'
 import { warnIfAlone } from './connection/warn-if-alone.ts'
+import { saveWhenThereIsSpace } from './ending/await-space.ts'
 import { conclude } from './ending/conclude.ts'
 import { DEFAULT_LINGER, ENDS_ALONE, type FinishInit, finishTogether, lingerMs } from './ending/finish.ts'
 import { type CollectionComponents, PartCollection } from './hosting/part-collection.ts'
@@ -381,7 +382,10 @@ class TrainingPeer implements Peer {
     await this.#member.leave()
     try {
       // A diverged model is no progress to keep: the next start had better go on from an earlier checkpoint.
-      await this.#finishCheckpoints(hasTrained && !isErrorCode(failure, 'VALUES_INVALID'))
+      const save = (): Promise<void> => this.#finishCheckpoints(hasTrained && !isErrorCode(failure, 'VALUES_INVALID'))
+      await (this.#interrupted && failure === undefined
+        ? saveWhenThereIsSpace(this.#c, save, this.#interrupted)
+        : save())
     } finally {
       this.#enter('stopped')
     }

@@ -24,6 +24,9 @@ export interface EventLogComponents {
 
 const CLOSE_MS = 2000
 
+/** The newest of each outlasts a full disk, or a finished run would look unfinished. */
+const OUTCOME: readonly Recorded['type'][] = ['step', 'evaluation', 'final-mean', 'result']
+
 /** Appends recorded events to a file, one JSON object a line. Losing events never disturbs the peer that records them. */
 export class EventLog implements RecordSink {
   readonly #path: string
@@ -33,6 +36,7 @@ export class EventLog implements RecordSink {
   readonly #closing = new AbortController()
   #file: FileHandle | undefined
   #pending: Recorded[] = []
+  #outcome: Recorded[] = []
   #timer = false
   #writing: Promise<void> = Promise.resolve()
   /** Bytes of whole lines in the file; undefined if it is no regular file but a pipe or a device. */
@@ -99,7 +103,8 @@ export class EventLog implements RecordSink {
     const events = this.#pending
     if (!file || events.length === 0) return
     this.#pending = []
-    const lines = events.map(event => `${JSON.stringify(event)}\n`)
+    const all = [...this.#outcome.splice(0), ...events]
+    const lines = all.map(event => `${JSON.stringify(event)}\n`)
     const last = events.at(-1)!
     const unreported = this.#unreportedLosses
     if (unreported > 0) lines.unshift(`${JSON.stringify(eventsLost(unreported, last))}\n`)
@@ -110,6 +115,8 @@ export class EventLog implements RecordSink {
       this.#unreportedLosses -= unreported // more may have been lost during the write
       if (this.#size !== undefined) this.#size += bytes.length
     } catch (error) {
+      const newest = OUTCOME.map(type => all.findLast(event => event.type === type))
+      this.#outcome = all.filter(event => newest.includes(event))
       this.#loseTo(events.length, error)
       await this.#cutTornLine()
     }

@@ -440,3 +440,20 @@ test('a peer alone spends a budget to the step, with the schedule of as many ste
   t.is(rates[0]!.length, 30)
   t.deepEqual(rates[1], rates[0])
 })
+
+test('a finished model waits in memory for space on the disk, until the user gives up', async t => {
+  const full = new MurmurError({ code: 'STORAGE_FAILED', message: 'full', details: { cause: 'ENOSPC' } })
+  for (const isFreed of [true, false]) {
+    let hasSpace = false
+    const write = () => (hasSpace ? Promise.resolve({ path: 'saved', bytes: 1 }) : Promise.reject(full))
+    const a = await new SwarmInProcess(t, tinySpecification(text, { steps: 3 })).add('a', { write })
+    await a.event('warning', ({ reason }) => reason === 'waiting-for-space')
+    hasSpace = isFreed
+    if (!isFreed) a.stop()
+    await (isFreed ? a.ended : t.throwsAsync(a.ended, { is: full }))
+    t.deepEqual(
+      a.all('checkpoint').map(({ step }) => step),
+      isFreed ? [3] : [],
+    )
+  }
+})

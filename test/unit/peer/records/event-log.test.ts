@@ -1,7 +1,8 @@
 import { existsSync } from 'node:fs'
-import { appendFile, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { appendFile, mkdtemp, open, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { mock } from 'node:test'
 import test, { type ExecutionContext } from 'ava'
 import { systemClock } from '../../../../src/core/clock.ts'
 import type { MurmurError } from '../../../../src/core/errors.ts'
@@ -141,4 +142,16 @@ test('reads a diverged loss as NaN, and events of a newer version', async t => {
   const { events, damaged } = await readAll(path)
   t.is(damaged, 0)
   t.deepEqual(events, [stepEvent({ loss: Number.NaN, gradientNorm: Number.NaN }), stepEvent()])
+})
+
+test.serial('the last step is recorded once a full disk has space again', async t => {
+  const path = await temporaryPath(t)
+  const { log } = await openLog(t, { path })
+  await using file = await open(path)
+  mock.method(Object.getPrototypeOf(file), 'appendFile', () => Promise.reject(new Error('ENOSPC')), { times: 1 })
+  for (const step of [1, 2]) log.write({ ...stepEvent(), step })
+  await log.flush()
+  log.write(exchangeEvent())
+  await log.close()
+  t.like((await readAll(path)).events, [{ type: 'warning' }, { type: 'step', step: 2 }, { type: 'exchange' }])
 })
