@@ -170,7 +170,6 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
   const speed = new ComputingSpeed()
   const author = { paths: directory.paths, run, peer: transport.id, sign: peer.sign }
   const telemetry = withPaths(await openRecords(author, [...init.sinks, speed], resources), transport)
-  resources.defer(transport.watchProblems?.(problem => telemetry.record({ type: 'warning', ...problem })) ?? (() => {}))
   const tokenizer = await keepTokenizer(directory.paths, specification, peer.tokenizerSource)
   const assignments = assignmentsOf(peer)
   if (peer.experts) await serveFile({ transport, clock: systemClock }, 'router', peer.experts.router)
@@ -190,6 +189,8 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
     invitations,
   })
   telemetry.record({ type: 'peer', name })
+  // Not sooner: a terminal shows events only from `onListening` on.
+  resources.defer(transport.watchProblems?.(problem => telemetry.record({ type: 'warning', ...problem })) ?? (() => {}))
   telemetry.record({ type: 'state', state: 'starting' })
   let starting = true
   resources.defer(() => {

@@ -35,5 +35,6 @@ withFirewall('doctor names the step that failed, and so does a founder', async t
   const founder = site(['start', yaml, '--wait-for', '2', '-b', 'https://relay.example.org'], {
     HTTPS_PROXY: '192.168.2.1:3128',
   })
-  await founder.event('warning', ({ message }) => message.includes('requires a password'))
+  const warning = await founder.event('warning', ({ message }) => message.includes('requires a password'))
+  t.true(warning.time >= (await founder.event('peer')).time, 'a terminal shows no earlier events')
 })
