@@ -27,6 +27,7 @@ import { MAX_COUNTS } from './joining/state-protocol.ts'
 import { serveWitness } from './joining/witnesses.ts'
 import type { SavedProgress } from './progress/saved-progress.ts'
 import { SwarmTokens, type TokenCounts } from './progress/swarm-tokens.ts'
+import { heartbeatGrows } from './specification/heartbeat-scope.ts'
 import { runId } from './specification/run-id.ts'
 import type { RunSpecification } from './specification/schema.ts'
 
@@ -346,6 +347,7 @@ export class SwarmMember {
         timeoutMs: heartbeat.timeout * 1000,
         maxPeers: limits.peers,
         scope: heartbeat.scope,
+        grows: heartbeatGrows(this.#init.specification),
       },
     )
   }

@@ -78,6 +78,8 @@ const specification = parseSpecification(
     model: { layers: 1, width: 16, heads: 2, context: 16 },
     batch: 4,
     shards: 1,
+    sites: {},
+    steps: 1000,
     averaging: { every: EXCHANGE_EVERY },
     heartbeat: { interval, timeout: 5 * interval, scope },
   }),

@@ -15,6 +15,7 @@ const ENVELOPE_BYTES = 245
 const NEIGHBOURS = 8
 
 export async function measure({ peers, scope, interval, seconds }: Setup): Promise<Cost[]> {
+  const grows = interval === 1 && scope === 'swarm'
   const time = new VirtualTime()
   const draw = random('scale')
   const ids = Array.from({ length: peers }, (_, i) => `12D3KooW${String(i).padStart(44, '0')}`)
@@ -32,7 +33,7 @@ export async function measure({ peers, scope, interval, seconds }: Setup): Promi
     })
     const membership = new Membership(
       { transport, clock: time, random: draw.fork(id) },
-      { run: 'scale', heartbeatMs: 1000 * interval, scope },
+      { run: 'scale', heartbeatMs: 1000 * interval, scope, grows },
     )
     const progress = { step: 100, tokens: 6400, loss: 3 + draw.next(), tokensPerSecond: 63 + draw.next() }
     membership.update({ name: 'peer', state: 'training', shards: ['model'], backend: 'onnx-cpu', ...progress })
@@ -65,7 +66,7 @@ export async function measure({ peers, scope, interval, seconds }: Setup): Promi
       exchange(member).catch(error => {
         if (!signal.aborted) throw error
       })
-    await time.sleep(1750 * interval) // peers answer newcomers with an early heartbeat
+    await time.sleep(grows ? 250 * peers : 1750 * interval) // peers answer newcomers with an early heartbeat
     const before = ids.map(id => ({ sent: bytes(id, 'sent'), received: bytes(id, 'received') }))
     await time.sleep(1000 * seconds)
     const megabytes = (heap() - heapBefore) / peers / 1e6

@@ -42,7 +42,7 @@ interface Witnessed extends Traffic {
 interface Published {
   readonly time: number
   /** Without addresses if another peer recorded it. */
-  readonly status: Omit<StatusEvent, 'type' | 'peer'> & Partial<Pick<Status, 'addresses'>>
+  readonly status: Omit<StatusEvent, 'type' | 'peer'> & Partial<Pick<Status, 'addresses' | 'intervalMs'>>
   /** Whether it was received here: then each of its heartbeats is, and silence means something. */
   readonly direct: boolean
 }

@@ -1,3 +1,4 @@
+import { allowedSilence } from '../../network/membership/status.ts'
 import type { Presence } from '../api/state.ts'
 import type { PeerRecord, Sighting } from '../timeline/peer-record.ts'
 import { lastSeenAt, ownLastTime, type Swarm } from '../timeline/swarm-record.ts'
@@ -51,7 +52,7 @@ function lostFrom(swarm: Swarm, record: PeerRecord, at: number, timeoutMs: numbe
 }
 
 function patience({ heartbeat }: PeerRecord, timeoutMs: number): number {
-  return heartbeat?.direct ? timeoutMs : Math.max(timeoutMs, RECORDS_MS)
+  return heartbeat?.direct ? allowedSilence(heartbeat.status, timeoutMs) : Math.max(timeoutMs, RECORDS_MS)
 }
 
 /** A peer known from others' records alone is what they last saw. Once these peers have ended, it counts as left. */

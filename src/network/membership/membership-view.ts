@@ -1,6 +1,6 @@
 import type { Reputation } from '../../core/reputation.ts'
 import type { PeerId } from '../transport.ts'
-import { isEstablished, type Status, sameItems } from './status.ts'
+import { allowedSilence, isEstablished, type Status, sameItems } from './status.ts'
 
 /** Another live peer with its latest status. */
 export interface Member extends Readonly<Status> {
@@ -72,6 +72,16 @@ export class MembershipView {
     )
   }
 
+  /** The number of members, or 0 if one of them would take a longer interval for silence. */
+  countIfPatient(): number {
+    let count = 0
+    for (const { status, answers } of this.#entries.values()) {
+      if (status.intervalMs === undefined) return 0
+      if (answers !== false) count++
+    }
+    return count
+  }
+
   /** Those that have not answered yet. A silent one is asked again when it has rested. */
   unanswered(): PeerId[] {
     const isResting = (peer: PeerId) => this.#init.reputation?.isResting(peer) ?? false
@@ -115,7 +125,7 @@ export class MembershipView {
     const last = known?.status ?? this.#left.get(peer)?.status
     if (last && !isNewer(status, last)) return 'stale'
     if (status.state === 'leaving') return this.#leave(peer, status, now)
-    const deadline = now + this.#init.timeoutMs
+    const deadline = now + allowedSilence(status, this.#init.timeoutMs)
     if (known) {
       if (known.doubted || !isHostingTheSame(known.status, status)) this.#invalidate()
       known.status = status
@@ -147,7 +157,7 @@ export class MembershipView {
     if (!entry) return
     if (entry.doubted) this.#invalidate()
     entry.doubted = false
-    entry.deadline = entry.receivedAt + this.#init.timeoutMs
+    entry.deadline = entry.receivedAt + allowedSilence(entry.status, this.#init.timeoutMs)
   }
 
   /** Removes and returns one peer that was silent for too long; undefined if there is none. */

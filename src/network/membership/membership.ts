@@ -8,6 +8,7 @@ import { Probes } from '../probes.ts'
 import { Quota } from '../quota.ts'
 import type { PeerId, TopicValidator, Transport } from '../transport.ts'
 import { ChangeLog } from './change-log.ts'
+import { grownInterval, hasForgotten } from './heartbeat-interval.ts'
 import { type Member, type MembershipChange, MembershipView } from './membership-view.ts'
 import { OwnStatus, type Statement } from './own-status.ts'
 import {
@@ -36,6 +37,8 @@ export interface MembershipInit {
   run: string
   /** Milliseconds between statuses, give or take a tenth. Must be >= 10. @default 2000 */
   heartbeatMs?: number
+  /** Lets the interval, and the timeout with it, grow with the swarm. @default false */
+  grows?: boolean
   /**
    * Milliseconds of silence after which a peer counts as lost; one and a half heartbeats if its connection broke.
    * Must be at least twice `heartbeatMs`. @default five heartbeats
@@ -73,6 +76,9 @@ const PROBED = { atOnce: 8, enough: 32 }
 /** Statuses of one peer that are read in a heartbeat: newcomers and changes of state bring the next one forward, ten times at most. */
 const MOST_STATUSES = 20
 
+/** Heartbeats at the short interval for a new neighbour, which takes a moment to subscribe. */
+const EAGER_BEATS = 3
+
 /** An explicit reason: the exception that `abort` makes by default costs more than the wake-up. */
 const WOKEN = 'woken'
 
@@ -88,6 +94,7 @@ export class Membership {
   readonly #onStatus: MembershipComponents['onStatus']
   readonly #topic: string
   readonly #heartbeatMs: number
+  readonly #grows: boolean
   readonly #relays: boolean
   readonly #view: MembershipView
   readonly #reputation: Reputation
@@ -101,6 +108,10 @@ export class Membership {
   readonly #dropped: Record<string, number> = {}
   #startedAt = 0
   #nextBeat = 0
+  /** New neighbours that have sent no status, such as dashboards, with the early heartbeats that they still get. */
+  readonly #strangers = new Map<PeerId, number>()
+  /** As last announced. */
+  #intervalMs = 0
   #alarm = new AbortController()
   #running = false
   #unwatch = () => {}
@@ -120,6 +131,7 @@ export class Membership {
     this.#probes = new Probes({ ...components, reputation: this.#reputation }, PROBE_PROTOCOL)
     this.#topic = statusTopic(init.run)
     this.#heartbeatMs = heartbeatMs
+    this.#grows = init.grows ?? false
     this.#relays = init.scope !== 'neighbours'
     this.#quota = new Quota(components.clock, { most: MOST_STATUSES, ms: heartbeatMs })
     this.#changes = new ChangeLog(components.clock, this.#telemetry)
@@ -265,9 +277,29 @@ export class Membership {
     this.#beatWithin(this.#heartbeatMs * (0.1 + 0.15 * this.#random.next()))
   }
 
+  /** In a large swarm only a newcomer's neighbours answer at once, and the others within a quarter of their interval. */
+  #greet(peer: PeerId): void {
+    const ms = this.#interval()
+    if (ms === this.#heartbeatMs || this.#transport.connected().includes(peer)) this.#advanceHeartbeat()
+    else this.#beatWithin(ms * (0.05 + 0.2 * this.#random.next()))
+  }
+
+  #interval(): number {
+    return this.#grows ? grownInterval(this.#heartbeatMs, this.#view.countIfPatient()) : this.#heartbeatMs
+  }
+
   async #publish(): Promise<void> {
-    this.#nextBeat = this.#clock.now() + this.#heartbeatMs * (0.9 + 0.2 * this.#random.next())
+    this.#intervalMs = this.#interval()
+    for (const [peer, beats] of this.#strangers) {
+      if (beats === 0 || this.#view.get(peer)) this.#strangers.delete(peer)
+      else this.#strangers.set(peer, beats - 1)
+    }
+    const ms = this.#strangers.size > 0 ? this.#heartbeatMs : this.#intervalMs
+    this.#nextBeat = this.#clock.now() + ms * (0.9 + 0.2 * this.#random.next())
     const status = this.#own.next({ startedAt: this.#startedAt, addresses: this.#transport.addresses() })
+    if (this.#grows) status.intervalMs = Math.round(this.#intervalMs)
+    // Otherwise a status would grow with the interval, and save nothing.
+    if (this.#intervalMs > 4 * this.#heartbeatMs) status.exchanges &&= status.exchanges.slice(-1)
     try {
       await this.#transport.publish(this.#topic, encodeStatus(status))
     } catch (error) {
@@ -287,18 +319,18 @@ export class Membership {
       // Another version is no fault, but this peer cannot vouch for it.
       return status === 'version' ? 'ignore' : 'reject'
     }
-    const before = this.#view.get(from)?.addresses
+    const before = this.#view.get(from)
     const effect = this.#view.receive(from, status, this.#clock.now())
     if (effect === 'stale') {
       this.#count(effect)
       return 'ignore'
     }
     if (effect === 'full') this.#count(effect)
-    if (effect === 'joined') this.#advanceHeartbeat()
+    if (effect === 'joined' || (before && this.#grows && hasForgotten(before, status))) this.#greet(from)
     // First, so that the announcement of a new peer finds its name.
     if (effect !== 'full') this.#onStatus?.(from, status)
     if (effect === 'joined' || effect === 'left') this.#announce(effect, from)
-    if (this.#view.get(from) && !(before && sameItems(before, status.addresses))) {
+    if (this.#view.get(from) && !(before && sameItems(before.addresses, status.addresses))) {
       this.#transport.learn(from, status.addresses).catch(() => {}) // without it the peer is harder to reach, no more
     }
     return this.#relays ? 'accept' : 'ignore'
@@ -308,9 +340,13 @@ export class Membership {
     if (connected) {
       this.#view.trust(peer)
       // Most new connections of a large swarm are exchanges between members, which know each other.
-      if (!this.#view.get(peer)) this.#advanceHeartbeat()
+      if (this.#view.get(peer)) return
+      this.#strangers.set(peer, EAGER_BEATS)
+      this.#advanceHeartbeat()
     } else {
       this.#view.doubt(peer, this.#clock.now())
+      // The other side doubts this one too, and waits no longer than in a small swarm.
+      if (this.#intervalMs > this.#heartbeatMs && this.#view.get(peer)) this.#advanceHeartbeat()
       this.#alarm.abort(WOKEN)
     }
   }

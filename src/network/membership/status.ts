@@ -108,16 +108,33 @@ const Status = z.strictObject({
 
 type WireStatus = z.infer<typeof Status>
 
-export type Status = Omit<WireStatus, 'state'> & { state: WireStatus['state'] | 'paused' }
+export type Status = Omit<WireStatus, 'state'> & {
+  state: WireStatus['state'] | 'paused'
+  /** Milliseconds until its next heartbeat. Absent if its interval is fixed, and then it expects the same of all others. */
+  intervalMs?: number
+}
+
+export const MAX_INTERVAL_MS = 200_000
+
+/** Milliseconds of silence after this status by which its peer is lost: one heartbeat may go missing. */
+export function allowedSilence({ intervalMs = 0 }: Pick<Status, 'intervalMs'>, timeoutMs: number): number {
+  return Math.max(timeoutMs, 2.5 * intervalMs)
+}
+
+/** The interval travels as a last address, which released peers skip because they cannot parse it. */
+const INTERVAL = /^\/interval\/(\d+)$/
 
 /** Released peers reject a new state. So `paused` travels as `joining`, which they do not average with, and this suffix of the backend. */
 const PAUSED = ' (paused)'
 
-function toWire(status: Status): Status {
+function toWire({ intervalMs, ...status }: Status): Status {
+  if (intervalMs) status.addresses = [...status.addresses.slice(0, MAX_STATUS_ADDRESSES - 1), `/interval/${intervalMs}`]
   return status.state === 'paused' ? { ...status, state: 'joining', backend: status.backend + PAUSED } : status
 }
 
-function fromWire(status: WireStatus): Status {
+function fromWire(wire: WireStatus): Status {
+  const intervalMs = Math.min(MAX_INTERVAL_MS, Number(INTERVAL.exec(wire.addresses.at(-1) ?? '')?.[1]))
+  const status = intervalMs ? { ...wire, intervalMs, addresses: wire.addresses.slice(0, -1) } : wire
   if (status.state !== 'joining' || !status.backend.endsWith(PAUSED)) return status
   return { ...status, state: 'paused', backend: status.backend.slice(0, -PAUSED.length) }
 }

@@ -11,7 +11,18 @@ export const heartbeatScope = () =>
 type Run = Parameters<typeof runFeatures>[0] & {
   tokens?: number | undefined
   averaging: { topology?: string | { kind: string } }
-  heartbeat: { scope?: string | undefined }
+  heartbeat: { interval: number; scope?: string | undefined }
+}
+
+/**
+ * Whether the default interval of a second grows with the swarm. Not where heartbeats carry what training waits for: token counts, the
+ * steps of others, or the hosts of a split model.
+ */
+export function heartbeatGrows(run: Run): boolean {
+  const { stages, slices, experts, copies } = runFeatures(run)
+  const isUrgent =
+    run.tokens !== undefined || run.averaging.algorithm === 'parameter-server' || stages || slices || experts || copies
+  return run.heartbeat.interval === 1 && run.heartbeat.scope !== 'neighbours' && !isUrgent
 }
 
 /** What `heartbeat.scope` has to be instead, if the run needs every peer to know every other. */

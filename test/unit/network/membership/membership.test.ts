@@ -264,3 +264,41 @@ test('with the scope of neighbours, a peer knows only those that it is connected
   await swarm.clock.advance(2 * TIMEOUT)
   t.deepEqual([swarm.seenBy('a'), swarm.seenBy('b')], [['b'], ['a', 'c']])
 })
+
+async function grownSwarm(): Promise<{ swarm: Swarm; first: Membership }> {
+  const swarm = new Swarm()
+  for (let i = 0; i < 25; i++) await swarm.peer(`p${i}`, i > 0 ? [`p${i - 1}`] : [], { grows: true })
+  await swarm.clock.advance(20_000)
+  return { swarm, first: swarm.memberships.get('p0')! }
+}
+
+const losses = ({ events }: Swarm): number => events.filter(each => 'change' in each && each.change === 'lost').length
+
+test('heartbeats of a large swarm are rare, while newcomers and new states are heard soon', async t => {
+  const { swarm, first } = await grownSwarm()
+  const before = first.get('p9')!
+  t.like(before, { intervalMs: 12_000, addresses: ['/memory/p9'] })
+  await swarm.clock.advance(60_000)
+  t.true(first.get('p9')!.sequence - before.sequence <= 6)
+  swarm.memberships.get('p9')!.update({ state: 'lingering' })
+  await swarm.peer('new', ['p3'], { grows: true })
+  await swarm.clock.advance(300)
+  t.is(first.get('p9')!.state, 'lingering')
+  t.true(swarm.seenBy('new').includes('p3'))
+  await swarm.clock.advance(3500)
+  t.is(swarm.seenBy('new').length, 25)
+  t.is(losses(swarm), 0)
+  await swarm.transports.get('p24')!.stop()
+  await swarm.clock.advance(35_000)
+  t.false(swarm.seenBy('p0').includes('p24'))
+})
+
+test('a peer of an earlier release brings a large swarm back to the interval that it expects', async t => {
+  const { swarm } = await grownSwarm()
+  const old = await swarm.peer('old', ['p3'])
+  await swarm.clock.advance(2 * HEARTBEAT)
+  t.deepEqual(
+    old.peers().map(({ intervalMs }) => intervalMs),
+    Array(25).fill(HEARTBEAT),
+  )
+})
