@@ -21,7 +21,7 @@ export function writingModelArgument(name = '<model>'): Argument {
 export function dataOption(): Option {
   return new Option(
     '--data <path...>',
-    'Your data: files, folders or globs (default: what you named for this run before, or in run.yaml)',
+    'Your data: files, folders, globs or hf://datasets/owner/name (default: what you named for this run before, or in run.yaml)',
   )
 }
 

@@ -16,6 +16,7 @@ import { locateFiles } from '../peer/specification/locate-files.ts'
 import { runId } from '../peer/specification/run-id.ts'
 import { isSettled, type RunSpecification } from '../peer/specification/schema.ts'
 import type { CommandContext } from './command.ts'
+import { fetchData } from './data/fetch-data.ts'
 import { fetchModels } from './fetch-models.ts'
 import { directoryOfHost, type TrainingOptions } from './peer-options.ts'
 import { showTokenising } from './progress/tokenising.ts'
@@ -40,7 +41,7 @@ export async function prepareRun(
 }
 
 async function ownFiles(
-  { output }: CommandContext,
+  context: CommandContext,
   given: RunSpecification,
   { path = '', directory, located }: RunOrigin & { directory: string; located: RunSpecification },
   options: OwnData,
@@ -48,14 +49,15 @@ async function ownFiles(
   const home = runPaths(dirname(path))
   const stored = path && isInRunDirectory(path) ? await readRunSpecification(home) : undefined
   const isStored = stored !== undefined && runId({ ...stored, parent: given.parent }) === runId(given)
+  const local = options.data ?? (await fetchData(context, dataFiles(located)))
   const named = {
-    data: isDeepStrictEqual(dataFiles(located), dataFiles(given)) ? options.data : dataFiles(located),
+    data: isDeepStrictEqual(local, dataFiles(given)) ? options.data : local,
     validation: options.validation,
   }
   const asked = stored && bringsOwnData(given) ? await siteData(home.root, stored, named) : named
   const { data, validation, reading } = (await founderData(given, { ...asked, directory, isStored })).own
   const isRemembered = data && !named.data && !isDeepStrictEqual(data, dataFiles(given))
-  if (isRemembered) output.line(`Reading ${data.join(', ')}, as at the last start of this run`)
+  if (isRemembered) context.output.line(`Reading ${data.join(', ')}, as at the last start of this run`)
   const fields = stored || reading?.reader ? undefined : fieldsOf(given)
   // A node that hosts a later stage or slice need not have the files of run.yaml.
   if (named.data || (fields && !divisionOf(given))) await checkOwnData(given, { data, validation, reading }, fields)

@@ -28,6 +28,7 @@ import { addSnapshot } from './commands/snapshot.ts'
 import { addStart } from './commands/start.ts'
 import { addStatus } from './commands/status.ts'
 import { addTrain } from './commands/train.ts'
+import { withLocalData } from './data/fetch-data.ts'
 import type { Output } from './output.ts'
 import { version } from './version.ts'
 
@@ -37,7 +38,8 @@ export interface ProgramComponents {
 }
 
 /** The command line: every command adds itself. Nothing heavy is imported before a command runs. */
-export function createProgram({ run, output }: ProgramComponents): Command {
+export function createProgram({ run: runner, output }: ProgramComponents): Command {
+  const run = withLocalData(runner)
   const program = new Command('murmur')
     .description(
       'Decentralized training: peers find each other, train on their own data, and average their parameters with random peers.',

@@ -1,6 +1,7 @@
 import type { Command } from 'commander'
 import { integer } from '../arguments.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
+import { fetchData } from '../data/fetch-data.ts'
 import { fetchModels } from '../fetch-models.ts'
 import { baseOption, overridesOf, type SettingOptions, setOption } from '../setting-options.ts'
 
@@ -24,7 +25,7 @@ export function addData(program: Command, run: Runner): void {
       ['murmur data texts/ --run run.yaml', 'Use the tokenizer and context of a run'],
     ],
   })
-    .argument('<paths...>', 'Files, folders and globs')
+    .argument('<paths...>', 'Files, folders, globs and hf://datasets/owner/name')
     .addOption(baseOption())
     .option('--run <run.yaml>', 'Run specification whose settings apply')
     .addOption(setOption('Any key of run.yaml, such as data.system=Classify.; repeatable'))
@@ -32,7 +33,8 @@ export function addData(program: Command, run: Runner): void {
     .action(run(data))
 }
 
-async function data(context: CommandContext, options: DataOptions, paths: string[]): Promise<void> {
+async function data(context: CommandContext, options: DataOptions, named: string[]): Promise<void> {
+  const paths = await fetchData(context, named)
   const { output, signal } = context
   const { loadSpecification } = await import('../../peer/specification/load.ts')
   const { locateFiles } = await import('../../peer/specification/locate-files.ts')

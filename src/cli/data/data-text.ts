@@ -14,7 +14,7 @@ export function dataText(report: DataReport, paint: Paint): string {
     .map(({ path, format, schema, fields = {}, count }) => [
       relative('.', path).startsWith('..') ? path : relative('.', path),
       schema ? `${format}: ${schema}` : format,
-      Object.values(fields).join(', '),
+      Object.values(fields).flat().join(', '),
       count,
     ])
   const totals = pairs([

@@ -6,6 +6,7 @@ import { checkpointData } from '../../peer/own-data/stored-data.ts'
 import type { CommandContext } from '../command.ts'
 import type { SettingOptions } from '../setting-options.ts'
 import { readingOf } from './reading-option.ts'
+import { warnOfTrained } from './trained-examples.ts'
 
 type EvaluationOptions = SiteData & Pick<SettingOptions, 'set'>
 
@@ -17,7 +18,7 @@ export const evaluationData = (checkpoint: OpenedCheckpoint, options: Evaluation
 
 /** Undefined if the user names no files of examples. @throws MurmurError `CORPUS_MISSING`, `DATA_INVALID` */
 export async function examplesToEvaluate(
-  _context: CommandContext,
+  context: CommandContext,
   checkpoint: OpenedCheckpoint | undefined,
   options: EvaluationOptions,
 ): Promise<{ found: TextFiles; settings: TextInput['settings'] } | undefined> {
@@ -27,8 +28,12 @@ export async function examplesToEvaluate(
   if (!paths || data?.kind === 'images') return undefined
   const own = checkpoint && (await evaluationData(checkpoint, { ...options, data: paths }))
   const settings = data ? withReading(data, own?.reading) : given
-  const found = await findTextFiles({ paths, directory: process.cwd() }, { ...settings, paths })
+  const found = await findTextFiles(
+    { paths, directory: process.cwd(), purpose: options.validation ? 'validation' : 'test' },
+    { ...settings, paths },
+  )
   requireFields(found, given.fields)
   if (found.content !== 'examples') return undefined
+  if (checkpoint) await warnOfTrained(context, checkpoint, found.files, settings)
   return { found, settings }
 }

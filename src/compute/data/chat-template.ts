@@ -22,6 +22,7 @@ export interface TemplateMessage {
   content: string
   tool_calls?: readonly ToolCall[] | undefined
   tool_call_id?: string | undefined
+  reasoning_content?: string | undefined
 }
 
 export interface ChatOptions {
@@ -29,6 +30,10 @@ export interface ChatOptions {
   addGenerationPrompt?: boolean
   /** A template may ignore them: see `renderChat`. */
   tools?: readonly Tool[]
+  /** Further variables of the template, such as `enable_thinking`. */
+  variables?: Readonly<Record<string, unknown>> | undefined
+  /** For templates that print the date. @default the time of the call */
+  now?: Date
 }
 
 /** Writes a conversation as the text that a model continues with its answer. */

@@ -72,7 +72,7 @@ export async function documentData(
     validation: router ? sortBatches(even, shape, router) : even,
     share: lengthOf(own) / tokens.length,
     // The documentation of packages is not the user's to mend.
-    warnings: paths.length === 0 ? [] : [...found.warnings, ...warnings],
+    warnings: paths.length === 0 ? [] : [...new Set([...found.warnings, ...warnings])],
     describe: () => ({
       kind: 'text',
       vocabulary: tokenizer.vocabulary,

@@ -26,7 +26,8 @@ export function documentSource(
         sink.endDocument()
       }
       if (file.format === 'text') return await writeDocument(readText(file, sink.onRead))
-      for await (const { values, schema, place } of readRecords(file, settings, sink.onRead)) {
+      for await (const { values, schema, place, unread } of readRecords(file, settings, sink.onRead)) {
+        sink.noteUnread(unread)
         const text = textOf(values[schema.columns.text!], schema.columns.text!, place)
         if (text.trim() === '') await sink.note('empty', place)
         else await writeDocument([text])

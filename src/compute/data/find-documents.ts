@@ -104,9 +104,12 @@ function fixedPart(pattern: string): string {
 
 function missing(path: string, directory: string): MurmurError {
   const where = isAbsolute(path) ? '' : ` in ${directory}`
+  const [, name] = /^(?:https:\/\/huggingface\.co\/datasets\/)?(\w[\w.-]*\/\w[\w.-]*)$/.exec(path) ?? []
+  const hint =
+    name && !/\.[a-z]+$/i.test(name) ? `; for a data set on the Hugging Face Hub, write hf://datasets/${name}` : ''
   return new MurmurError({
     code: 'CORPUS_MISSING',
-    message: `No text at data path ${JSON.stringify(path)}${where}: expected a file, a folder or a glob with at least one non-empty file, or ${shippedText}`,
+    message: `No text at data path ${JSON.stringify(path)}${where}: expected a file, a folder or a glob with at least one non-empty file, or ${shippedText}${hint}`,
     details: { path, directory },
   })
 }

@@ -11,10 +11,12 @@ const RENDERING_MS = 5000
  * @throws Error if it is not valid
  */
 export function jinjaChat(source: string, tokens: TemplateTokens): ChatTemplate {
-  const template = new Template(source)
-  const write: ChatTemplate = (messages, { addGenerationPrompt = true, tools } = {}) => {
+  // The engine's own function names months in the machine's language, and cannot be replaced by a variable.
+  const template = new Template(`{% set strftime_now = english_strftime %}\n${source}`)
+  const write: ChatTemplate = (messages, { addGenerationPrompt = true, tools, variables, now = new Date() } = {}) => {
+    const own = { ...tokens, ...variables, english_strftime: (format: string) => strftime(now, format) }
     const render = () =>
-      template.render({ ...tokens, messages, ...(tools && { tools }), add_generation_prompt: addGenerationPrompt })
+      template.render({ ...own, messages, ...(tools && { tools }), add_generation_prompt: addGenerationPrompt })
     try {
       return runWithin(RENDERING_MS, render)
     } catch (cause) {
@@ -24,4 +26,19 @@ export function jinjaChat(source: string, tokens: TemplateTokens): ChatTemplate 
     }
   }
   return Object.assign(write, { source: { jinja: source, ...tokens } })
+}
+
+const MONTHS = 'January February March April May June July August September October November December'.split(' ')
+
+function strftime(date: Date, format: string): string {
+  const month = MONTHS[date.getMonth()]!
+  const numbers = {
+    Y: date.getFullYear(),
+    m: date.getMonth() + 1,
+    d: date.getDate(),
+    H: date.getHours(),
+    M: date.getMinutes(),
+  }
+  const parts: Record<string, number | string> = { ...numbers, B: month, b: month.slice(0, 3) }
+  return format.replaceAll(/%([YmdHMBb%])/g, (_, key: string) => (key === '%' ? key : `${parts[key]}`.padStart(2, '0')))
 }

@@ -22,6 +22,8 @@ export interface OpenData {
   readonly lengths?: ExampleLengths | undefined
   /** Files and records that were left out, a line each. */
   readonly warnings?: readonly string[]
+  /** The `contentHash` of each example that is not held out. */
+  trainedHashes?(): number[]
   describe(): DataDescription
 }
 

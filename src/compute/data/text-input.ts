@@ -1,6 +1,7 @@
 import type { CorpusDocument, SkippedFile } from './corpus-document.ts'
 import type { ReadSettings } from './files/data-file.ts'
 import { invalidData } from './files/invalid-data.ts'
+import { type Split, splitFiles } from './files/split-files.ts'
 import { type Survey, surveyFiles, surveyWarnings } from './files/survey-files.ts'
 import { findDocuments } from './find-documents.ts'
 import type { OpenDataInit } from './open-data.ts'
@@ -23,14 +24,19 @@ export interface TextFiles extends Survey {
   warnings: string[]
 }
 
-type TextPlaces = Pick<OpenDataInit, 'directory' | 'files' | 'validationPaths'> & { paths: readonly string[] }
+type TextPlaces = Pick<OpenDataInit, 'directory' | 'files' | 'validationPaths'> & {
+  paths: readonly string[]
+  /** The split to take where a folder has several. @default 'train' */
+  purpose?: Split
+}
 
 /** @throws MurmurError `CORPUS_MISSING`, `DATA_INVALID` */
 export async function findTextFiles(
-  { paths, files, directory, validationPaths }: TextPlaces,
+  { paths, files, directory, validationPaths, purpose = 'train' }: TextPlaces,
   settings: ReadSettings & { paths?: readonly string[] },
 ): Promise<TextFiles> {
-  const held = validationPaths && (await findTextFiles({ paths: validationPaths, directory }, settings))
+  const held =
+    validationPaths && (await findTextFiles({ paths: validationPaths, directory, purpose: 'validation' }, settings))
   const passed: SkippedFile[] = []
   const documents = files ? files.map(documentOf) : findDocuments(paths, directory, file => passed.push(file))
   // A folder often holds its validation file too.
@@ -45,17 +51,17 @@ export async function findTextFiles(
       `holds ${held.content}, but the training data holds ${found.content}`,
     )
   }
-  const survey = { ...found, skipped: [...passed, ...found.skipped] }
+  const split = settings.reader ? undefined : splitFiles(found.files, purpose, purpose === 'train' && !held)
+  const survey = {
+    ...found,
+    files: split?.files ?? found.files,
+    skipped: [...passed, ...found.skipped, ...(split?.skipped ?? [])],
+  }
+  const warnings = [contentWarnings(survey, settings.paths), surveyWarnings(survey), split?.warnings, held?.warnings]
   return {
     ...survey,
-    validation: held?.files,
-    warnings: [
-      ...new Set([
-        ...contentWarnings(survey, settings.paths),
-        ...surveyWarnings(survey, settings),
-        ...(held?.warnings ?? []),
-      ]),
-    ],
+    validation: split?.validation.length ? split.validation : held?.files,
+    warnings: warnings.flatMap(lines => lines ?? []),
   }
 }
 

@@ -10,7 +10,7 @@ const BLOCK = 1 << 16
  * @param isWanted the others are not read, and get distinct negative numbers
  */
 export function hashDocuments(
-  tokens: TokenSequence,
+  tokens: Pick<TokenSequence, 'read'>,
   sizes: readonly number[],
   seed: number,
   isWanted: (size: number) => boolean = () => true,
@@ -32,6 +32,16 @@ export function hashDocuments(
     }
     return (high >>> 12) * 2 ** 32 + (low >>> 0)
   })
+}
+
+/** Other hashes for each seed, equal where the given ones are. */
+export function rehash(hashes: readonly number[], seed: number): Float64Array {
+  const read = (at: number, into: Int32Array): void => into.set([hashes[at / 2]! / 2 ** 26, hashes[at / 2]! % 2 ** 26])
+  return hashDocuments(
+    { read },
+    hashes.map(() => 2),
+    seed,
+  )
 }
 
 function mix(value: number, factor: number): number {

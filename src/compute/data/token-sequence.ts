@@ -17,12 +17,16 @@ export interface TokenisedCorpus extends TokenSequence {
 }
 
 /** Why a record is not trained on, or only in part. */
-export type Omission = 'empty' | 'tooLong' | 'shortened'
+export type Omission = 'empty' | 'tooLong' | 'shortened' | 'rejected' | 'reasoning'
 
 /** What tokenising found out. It is cached with the tokens, so that every start reports it. */
 export interface TokenNotes extends Partial<Record<Omission, { count: number; first: string; longest: number }>> {
   /** Documents or examples from each file. */
   counts: number[]
+  /** Columns, message keys and sheets that were not read. */
+  unread?: string[]
+  /** Of each example's content. */
+  hashes?: number[]
   /** Of their text in UTF-8. */
   bytes: number
   /** Tokens of examples that the loss counts: in all, and the most in one. */

@@ -1,9 +1,11 @@
 import { nextTurn } from '../../core/next-turn.ts'
 import type { DataFile } from './files/data-file.ts'
-import { describePlace, type Place, plural, withoutEscapes } from './files/invalid-data.ts'
+import { describePlace, listSome, type Place, plural, withoutEscapes } from './files/invalid-data.ts'
 import type { Omission, TokenNotes } from './token-sequence.ts'
 
 const REPORT_BYTES = 16 * 1024
+/** Records may have any number of keys. */
+const MOST_UNREAD = 200
 
 /** Progress of tokenisation. */
 export interface Tokenising {
@@ -41,8 +43,9 @@ export interface TokenSource {
 export interface TokenSink {
   /** @param text that the tokens stand for */
   add(tokens: Int32Array, text?: string): Promise<void>
-  /** @param trained of an example: the tokens that the loss counts */
-  endDocument(trained?: number): void
+  /** @param example the tokens that the loss counts, and the hash of its content */
+  endDocument(example?: { trained: number; hash: number }): void
+  noteUnread(names: readonly string[]): void
   /** @param length tokens of context that the record needs */
   note(omission: Omission, place: Place, length?: number): Promise<void>
   /** Takes the bytes of the current file that have been read. */
@@ -57,6 +60,7 @@ export async function tokenise(
 ): Promise<TokenNotes> {
   const total = source.files.reduce((sum, { bytes }) => sum + bytes, 0)
   const notes: TokenNotes = { counts: [], bytes: 0 }
+  const unread = new Set<string>()
   let [before, done, reported] = [0, 0, 0]
   const report = async (): Promise<void> => {
     if (done - reported < Math.min(REPORT_BYTES, Math.max(1, total - reported))) return
@@ -71,11 +75,17 @@ export async function tokenise(
       await writer.add(tokens)
       await report()
     },
-    endDocument(trained) {
+    endDocument(example) {
       writer.endDocument()
       notes.counts[notes.counts.length - 1]!++
+      if (!example) return
       const { total = 0, most = 0 } = notes.trained ?? {}
-      if (trained !== undefined) notes.trained = { total: total + trained, most: Math.max(most, trained) }
+      notes.trained = { total: total + example.trained, most: Math.max(most, example.trained) }
+      notes.hashes ??= []
+      notes.hashes.push(example.hash)
+    },
+    noteUnread(names) {
+      for (const name of names) if (unread.size < MOST_UNREAD) unread.add(name.slice(0, 200))
     },
     async note(omission, place, length = 0) {
       const { count = 0, first = withoutEscapes(describePlace(place)), longest = 0 } = notes[omission] ?? {}
@@ -91,7 +101,7 @@ export async function tokenise(
     await source.write(file, sink)
     before += file.bytes
   }
-  return notes
+  return unread.size > 0 ? { ...notes, unread: [...unread] } : notes
 }
 
 /** Without encoding it, which allocates for every record. */
@@ -105,10 +115,22 @@ function utf8Length(text: string): number {
 }
 
 /** A line for each kind of record that is not trained on in full. @param context that examples had to fit */
-export function noteWarnings({ empty, tooLong, shortened }: TokenNotes, context?: number): string[] {
+export function noteWarnings(
+  { empty, tooLong, shortened, rejected, reasoning, unread }: TokenNotes,
+  context?: number,
+): string[] {
   const long = (verb: string, { count, first, longest }: NonNullable<typeof tooLong>): string =>
     `${verb} ${plural(count, 'example')} longer than the context of ${context} tokens (first: ${first}); model.context=${longest} would fit all`
+  const names = unread && listSome(unread, MOST_UNREAD)
   return [
+    unread &&
+      (context
+        ? `Not read: ${names}. To use other columns, pass --set 'data.fields={system: A, prompt: [B, C], completion: D}'`
+        : `Only the text is read, not ${names}: to train on answers, pass --set 'data.fields={prompt: text, completion: COLUMN}'`),
+    rejected &&
+      `Skipped ${plural(rejected.count, 'record')} whose label is false, which marks a bad answer (first: ${rejected.first})`,
+    reasoning &&
+      `The chat template has no place for the reasoning_content of ${plural(reasoning.count, 'example')} (first: ${reasoning.first}); to train on it, put it into the content`,
     empty &&
       `Skipped ${plural(empty.count, 'record')} ${context ? 'without a prompt or answer' : 'without text'} (first: ${empty.first})`,
     tooLong && long('Skipped', tooLong),

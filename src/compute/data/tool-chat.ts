@@ -1,5 +1,6 @@
 import type { ChatOptions, ChatTemplate, TemplateMessage, Tool, ToolCall } from './chat-template.ts'
 import { CALL_SYNTAXES, type CallSyntax, callText, HERMES, spacedJson } from './tool-syntax.ts'
+import { withNumbers } from './written-numbers.ts'
 
 /** What a template renders by itself. */
 interface ToolSupport {
@@ -7,6 +8,12 @@ interface ToolSupport {
   /** Undefined if it drops calls, or spells them in a way that we cannot parse. */
   calls: CallSyntax | undefined
   results: boolean
+}
+
+export const RESULT = { open: '<tool_response>\n', close: '\n</tool_response>' }
+export const DEFINITIONS = {
+  open: 'You can call these functions:\n<tools>\n',
+  close: `</tools>\nTo call one, answer with:\n${HERMES.open}<name>${HERMES.middle}<JSON object>${HERMES.close}\n\n`,
 }
 
 const probed = new WeakMap<ChatTemplate, ToolSupport>()
@@ -20,6 +27,10 @@ export function renderChat(
   messages: readonly TemplateMessage[],
   options: ChatOptions = {},
 ): string {
+  return withNumbers(renderWithTools(chat, messages, options))
+}
+
+function renderWithTools(chat: ChatTemplate, messages: readonly TemplateMessage[], options: ChatOptions): string {
   const { tools = [], ...others } = options
   if (tools.length === 0 && !messages.some(({ role, tool_calls }) => role === 'tool' || tool_calls))
     return chat(messages, others)
@@ -41,7 +52,7 @@ export function messageText(chat: ChatTemplate, { content, tool_calls: calls }: 
   return [content, ...calls.map(call => callText(syntax, call.function))].filter(Boolean).join(syntax.separator)
 }
 
-function supportOf(chat: ChatTemplate): ToolSupport {
+export function supportOf(chat: ChatTemplate): ToolSupport {
   if (!probed.has(chat)) probed.set(chat, probe(chat))
   return probed.get(chat)!
 }
@@ -73,7 +84,7 @@ function probe(chat: ChatTemplate): ToolSupport {
 function withPlainResults(messages: readonly TemplateMessage[]): TemplateMessage[] {
   const plain: TemplateMessage[] = []
   for (const [i, message] of messages.entries()) {
-    const content = `<tool_response>\n${message.content}\n</tool_response>`
+    const content = RESULT.open + message.content + RESULT.close
     if (message.role !== 'tool') plain.push(message)
     else if (messages[i - 1]?.role === 'tool') plain.at(-1)!.content += `\n${content}`
     else plain.push({ role: 'user', content })
@@ -83,15 +94,10 @@ function withPlainResults(messages: readonly TemplateMessage[]): TemplateMessage
 
 /** In the first user message: a system message would displace the template's default one, and some templates refuse any. */
 function withPlainDefinitions(messages: readonly TemplateMessage[], tools: readonly Tool[]): TemplateMessage[] {
-  const definitions = [
-    'You can call these functions:',
-    `<tools>\n${tools.map(spacedJson).join('\n')}\n</tools>`,
-    'To call one, answer with:',
-    `${HERMES.open}<name>${HERMES.middle}<JSON object>${HERMES.close}`,
-  ].join('\n')
+  const definitions = `${DEFINITIONS.open}${tools.map(spacedJson).join('\n')}\n${DEFINITIONS.close}`
   const at = Math.max(
     0,
     messages.findIndex(({ role }) => role === 'user'),
   )
-  return messages.map((each, i) => (i === at ? { ...each, content: `${definitions}\n\n${each.content}` } : each))
+  return messages.map((each, i) => (i === at ? { ...each, content: definitions + each.content } : each))
 }

@@ -1,3 +1,5 @@
+import { withNumbers } from './written-numbers.ts'
+
 /** How a model spells a tool call: `open`, the name, `middle`, the arguments in JSON, `close`. */
 export interface CallSyntax {
   open: string
@@ -30,4 +32,4 @@ export const callText = (syntax: CallSyntax, call: { name: string; arguments: ob
 
 /** JSON on one line, with the spaces of the `tojson` filter in transformers' templates. */
 export const spacedJson = (value: object): string =>
-  JSON.stringify(value, null, 1).replaceAll(/(,?)\n */g, (_, comma) => comma && ', ')
+  withNumbers(JSON.stringify(value, null, 1)).replaceAll(/(,?)\n */g, (_, comma) => comma && ', ')

@@ -1,16 +1,26 @@
 import type { ChatTemplate } from '../../compute/data/chat-template.ts'
 import { jinjaChat } from '../../compute/data/jinja-chat.ts'
+import { placeholderContent } from '../../compute/data/own-placeholder.ts'
+import { plainTemplate, systemPreamble, toolPreamble } from '../../compute/data/own-templates.ts'
+import type { TextConfig } from '../../compute/data/text-data.ts'
+import type { ModelTokens } from '../../pretrained/language-model.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 
 /**
- * The base's chat template with `data.system` as its default system message: the adapter has never seen the base's own. It is part of the
- * template's source, so that exported models have it too.
+ * The template that gives the prompts which a run has trained on: with `data.system` as the default system message, and with tools. All of
+ * it is in the template's source, so that exported models have it too.
  */
-export function trainedChat(chat: ChatTemplate, { data }: Pick<RunSpecification, 'data'>): ChatTemplate {
-  if (!chat.source || data.kind !== 'text' || data.system === undefined) return chat
-  const { jinja, ...tokens } = chat.source
-  // Jinja engines agree on few escapes.
-  const literal = `'${data.system.replaceAll(/['\\]/g, '\\$&').replaceAll('\n', '\\n').replaceAll('\r', '\\r')}'`
-  const system = `{% if messages[0]['role'] != 'system' %}{% set messages = [{'role': 'system', 'content': ${literal}}] + messages %}{% endif %}\n`
-  return jinjaChat(system + jinja, tokens)
+export function trainedChat(model: ModelTokens | ChatTemplate, { data }: Pick<RunSpecification, 'data'>): ChatTemplate {
+  const chat = 'chat' in model ? model.chat : model
+  if (data.kind !== 'text' || !hasExamples(data)) return chat
+  const source = chat.source ?? ('chat' in model && { jinja: plainTemplate(model.tokenizer, model) })
+  if (!source) return chat
+  const { jinja, ...tokens } = source
+  return jinjaChat((data.system ? systemPreamble(data.system) : '') + toolPreamble(chat) + jinja, tokens)
+}
+
+/** Runs of earlier releases do not say so, but their settings and file names do. */
+function hasExamples({ paths, system, fields }: TextConfig): boolean {
+  if (system !== undefined || placeholderContent(paths) === 'examples') return true
+  return fields ? !fields.text : paths.some(path => /\.jsonl?\b/i.test(path))
 }

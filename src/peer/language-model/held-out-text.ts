@@ -38,7 +38,7 @@ export interface HeldOutText {
  * @throws MurmurError `CORPUS_MISSING`, `CORPUS_TOO_SMALL`; see `openPartition`
  */
 export async function heldOutText(
-  model: OpenedLanguageModel,
+  model: Omit<OpenedLanguageModel, 'memory'>,
   paths: readonly string[] | undefined,
   count?: number,
 ): Promise<HeldOutText> {
@@ -63,7 +63,10 @@ export async function learnedText(
     : await sequencesOf(model, { paths, length: SHORT, from: 0.5 })
 }
 
-async function configOf(model: OpenedLanguageModel, data: readonly string[] | undefined): Promise<TrainerConfig> {
+async function configOf(
+  model: Omit<OpenedLanguageModel, 'memory'>,
+  data: readonly string[] | undefined,
+): Promise<TrainerConfig> {
   const own = await checkpointData({ ...model.run!, path: model.path }, { data })
   const config = trainerConfig({ ...model.run!, partition: 0 }, { ...own, compute: {} })
   return { ...config, own: { ...config.own, format: formatOfModel(model) } }
@@ -130,7 +133,7 @@ interface SpreadInit {
 
 /** Sequences from all over a text. */
 async function sequencesOf(
-  { model, tokenizer, begins }: OpenedLanguageModel,
+  { model, tokenizer, begins }: Omit<OpenedLanguageModel, 'memory'>,
   { paths = [shippedText], length: most, count: wanted, from = 0 }: SpreadInit,
 ): Promise<Int32Array[]> {
   const length = Math.min(most, model.context)

@@ -12,3 +12,4 @@ const refuse =
 export const csvRecords = refuse('CSV')
 export const decompress = refuse('compressed files')
 export const parquetRecords = refuse('Parquet')
+export const xlsxRecords = refuse('Excel workbooks')

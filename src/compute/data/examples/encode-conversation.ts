@@ -1,8 +1,10 @@
-import { type ChatTemplate, plainChat, type Tool } from '../chat-template.ts'
+import { type ChatOptions, type ChatTemplate, plainChat } from '../chat-template.ts'
 import type { Turn } from '../files/record-content.ts'
+import { plainTemplate } from '../own-templates.ts'
 import type { TextFormat } from '../text-format.ts'
 import type { Tokenizer } from '../tokenizer.ts'
 import { messageText, renderChat } from '../tool-chat.ts'
+import { withReasoning } from './reasoning.ts'
 
 export interface Example {
   tokens: number[]
@@ -26,18 +28,24 @@ export class ConversationEncoder {
   readonly #tokenizer: Tokenizer
   readonly #chat: ChatTemplate
   readonly #format: TextFormat
+  readonly #isEarlier: boolean
+  /** The renderings of a conversation must agree, also at midnight. */
+  readonly #now = new Date()
 
-  private constructor(tokenizer: Tokenizer, chat: ChatTemplate, format: TextFormat) {
+  private constructor(tokenizer: Tokenizer, chat: ChatTemplate, format: TextFormat, isEarlier: boolean) {
+    this.#isEarlier = isEarlier
     this.#tokenizer = tokenizer
     this.#chat = chat
     this.#format = format
   }
 
-  static async open(tokenizer: Tokenizer, format: TextFormat): Promise<ConversationEncoder> {
-    if (!format.template) return new ConversationEncoder(tokenizer, plainChat, format)
+  /** @param isEarlier as `data.reader: 2` asks */
+  static async open(tokenizer: Tokenizer, format: TextFormat, isEarlier = false): Promise<ConversationEncoder> {
+    const isPlain = isEarlier || format.begins.length + format.ends.length === 0
+    if (!format.template && isPlain) return new ConversationEncoder(tokenizer, plainChat, format, isEarlier)
     const { jinjaChat } = await import('../jinja-chat.ts')
-    const { jinja, ...tokens } = format.template
-    return new ConversationEncoder(tokenizer, jinjaChat(jinja, tokens), { ...format, begins: [] })
+    const { jinja, ...tokens } = format.template ?? { jinja: plainTemplate(tokenizer, format) }
+    return new ConversationEncoder(tokenizer, jinjaChat(jinja, tokens), { ...format, begins: [] }, isEarlier)
   }
 
   /**
@@ -45,18 +53,32 @@ export class ConversationEncoder {
    * @returns `needed`, the context that all of it needs, if that is more
    * @throws Error if the template refuses the conversation, or rewrites its earlier turns beyond recognition
    */
-  encode(turns: readonly Turn[], context: number, tools: readonly Tool[] = []): Example & { needed?: number } {
+  encode(
+    turns: readonly Turn[],
+    context: number,
+    options: ChatOptions = {},
+  ): Example & { needed?: number; lacksReasoning?: boolean } {
     const messages = turns.map(({ isTrained: _, ...message }) => message)
     const render = (count: number, addGenerationPrompt = false): string =>
-      renderChat(this.#chat, messages.slice(0, count), { tools, addGenerationPrompt })
+      renderChat(this.#chat, messages.slice(0, count), { ...options, now: this.#now, addGenerationPrompt })
     let history: History = { tokens: [], text: '', tail: [] }
     let trained: boolean[] = []
+    let lacksReasoning = false
     for (const [i, turn] of turns.entries()) {
       if (!turn.isTrained) continue
-      const [before, text, content] = [render(i, true), render(i + 1), messageText(this.#chat, turn)]
+      const [before, rendered, content] = [render(i, true), render(i + 1), messageText(this.#chat, turn)]
+      const { reasoning_content: reasoning } = turn
+      const text = this.#isEarlier
+        ? rendered
+        : withReasoning({ before, text: rendered, content }, reasoning, this.#chat.source?.jinja)
+      const isDropped = !text.includes(reasoning?.trim() ?? '')
+      lacksReasoning ||= isDropped
       const alone = this.#tokens(before)
       const prompt = this.#continued(history, before, alone)
-      const { answer, tail } = this.#upToEnd(this.#after({ text: before, tokens: alone }, text, content), content)
+      const { answer, tail } = this.#upToEnd(
+        this.#after({ text: before, tokens: alone }, text, content),
+        isDropped ? content : (reasoning ?? '') + content,
+      )
       const tokens = [...prompt, ...answer]
       // The last token is a target only.
       if (tokens.length - 1 > context) {
@@ -67,7 +89,7 @@ export class ConversationEncoder {
       trained = tokens.map((_, at) => at >= Math.max(1, prompt.length) || (trained[at] ?? false))
       history = { tokens, text, tail }
     }
-    return { tokens: history.tokens, trained }
+    return { tokens: history.tokens, trained, lacksReasoning }
   }
 
   #tokens(text: string): number[] {

@@ -2,6 +2,7 @@ import { MurmurError } from '../../../core/errors.ts'
 import type { Random } from '../../../core/random.ts'
 import type { BatchSource } from '../batches.ts'
 import { listSome, plural } from '../files/invalid-data.ts'
+import { columnsRead } from '../files/record-schema.ts'
 import type { Examples, OpenData, OpenDataInit } from '../open-data.ts'
 import { batchOrder, describePartition, fingerprint, splitInit } from '../peer-partition.ts'
 import type { TextFiles, TextInput } from '../text-input.ts'
@@ -38,8 +39,9 @@ export async function exampleData(
   try {
     own = found.validation && (await ExampleSet.open(found.validation, input, init.context))
     const seed = splitInit(config, init).random.integer(2 ** 31)
-    const split = own ? splitOff(set.hashes(seed), own.hashes(seed)) : holdOut(set.hashes(seed), config.validation)
-    const warnings = [...found.warnings, ...set.warnings, ...(own?.warnings ?? []), ...split.warnings]
+    const hashesOf = (each: ExampleSet): Float64Array => each.hashes(seed, input.settings.reader !== undefined)
+    const split = own ? splitOff(hashesOf(set), hashesOf(own)) : holdOut(hashesOf(set), config.validation)
+    const warnings = [...new Set([...found.warnings, ...set.warnings, ...(own?.warnings ?? []), ...split.warnings])]
     return viewOf({ set, heldSet: own ?? set, ...split, warnings }, found, input, init)
   } catch (error) {
     set.close()
@@ -77,12 +79,15 @@ function splitOff(hashes: Float64Array, held: Float64Array): ExampleSplit {
 function viewOf(
   { set, heldSet, train, held, warnings }: ExampleSplit & { set: ExampleSet; heldSet: ExampleSet },
   { files }: TextFiles,
-  { tokenizer }: TextInput,
+  { tokenizer, settings }: TextInput,
   init: OpenDataInit,
 ): OpenData {
   const { batchSize, partition } = init
   if (train.length < partition.count) throw tooFew(train.length, partition.count, warnings)
-  const own = train.filter((_, i) => i % partition.count === partition.index)
+  // With ranges, an example that is too long at one peer only does not move all others to another partition.
+  const partitionAt = (i: number): number =>
+    settings.reader ? i % partition.count : Math.floor((i * partition.count) / train.length)
+  const own = train.filter((_, i) => partitionAt(i) === partition.index)
   const examples: Examples = { count: own.length, batch: indices => exampleBatch(indices.map(i => set.at(own[i]!))) }
   const validation = Array.from(
     { length: Math.min(init.validationBatches, Math.ceil(held.length / batchSize)) },
@@ -95,13 +100,14 @@ function viewOf(
     ...epochs(examples, batchSize, batchOrder({ ...init, stream })),
     close: () => set.close(),
   })
-  const columns = listSome([...new Set(files.flatMap(({ schema }) => Object.values(schema!.columns)))])
+  const columns = listSome([...new Set(files.flatMap(({ schema }) => columnsRead(schema!)))])
   return {
     train: batches(init.stream),
     reordered: batches,
     examples,
     validation,
     warnings,
+    trainedHashes: () => Array.from(train, index => set.notes.hashes![index]!),
     share: own.length / set.sizes.length,
     lengths: {
       mean: trainTokens / own.length - 1,

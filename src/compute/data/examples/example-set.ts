@@ -1,15 +1,15 @@
 import { MurmurError } from '../../../core/errors.ts'
-import type { Tool } from '../chat-template.ts'
 import { startsOf } from '../corpus.ts'
-import { type DataFile, readRecords } from '../files/data-file.ts'
-import { invalidData, type Place } from '../files/invalid-data.ts'
-import { conversationOf, offeredTools, type Turn, withSystem } from '../files/record-content.ts'
+import type { DataFile } from '../files/data-file.ts'
+import { invalidData } from '../files/invalid-data.ts'
+import { withSystem } from '../files/record-content.ts'
 import type { TextInput } from '../text-input.ts'
 import { tokenisedCorpus } from '../token-cache.ts'
-import { hashDocuments } from '../token-hashes.ts'
+import { hashDocuments, rehash } from '../token-hashes.ts'
 import type { TokenisedCorpus, TokenNotes } from '../token-sequence.ts'
 import { noteWarnings, type TokenSink, type TokenSource } from '../tokenise.ts'
 import { ConversationEncoder, type Example } from './encode-conversation.ts'
+import { type Conversation, contentHash, readExamples } from './read-examples.ts'
 
 /** Tokenised examples, read from the token cache by index. It stores twice each token, plus one if the loss counts it. */
 export class ExampleSet {
@@ -43,9 +43,9 @@ export class ExampleSet {
     return { tokens: Array.from(stored, value => value >> 1), trained: Array.from(stored, value => value % 2 === 1) }
   }
 
-  /** Equal for equal examples. */
-  hashes(seed: number): Float64Array {
-    return hashDocuments(this.#file, this.sizes, seed)
+  /** Equal for equal examples. @param byTokens as stored runs split their data, though a template may print the date */
+  hashes(seed: number, byTokens: boolean): Float64Array {
+    return byTokens ? hashDocuments(this.#file, this.sizes, seed) : rehash(this.notes.hashes!, seed)
   }
 
   close(): void {
@@ -58,43 +58,35 @@ async function exampleSource(
   { tokenizer, format, settings }: TextInput,
   context: number,
 ): Promise<TokenSource> {
-  const encoder = await ConversationEncoder.open(tokenizer, format)
-  const encode = (turns: Turn[], tools: Tool[], place: Place): ReturnType<typeof encoder.encode> => {
+  const encoder = await ConversationEncoder.open(tokenizer, format, settings.reader !== undefined)
+  const encode = ({ turns, tools, variables, place }: Conversation): ReturnType<typeof encoder.encode> => {
     try {
-      return encoder.encode(withSystem(turns, settings.system), context, tools)
+      return encoder.encode(withSystem(turns, settings.system), context, { tools, variables })
     } catch (cause) {
       throw invalidData(place, (cause as Error).message, cause)
     }
   }
-  const writeExample = async (turns: Turn[], tools: Tool[], place: Place, sink: TokenSink): Promise<void> => {
+  const writeExample = async (example: Conversation, sink: TokenSink): Promise<void> => {
+    const { turns, place } = example
+    sink.noteUnread(example.unread)
+    if (example.isRejected) return await sink.note('rejected', place)
     if (!turns.some(({ isTrained }) => isTrained)) return await sink.note('empty', place)
-    const { tokens, trained, needed } = encode(turns, tools, place)
+    const { tokens, trained, needed, lacksReasoning } = encode(example)
+    if (lacksReasoning) await sink.note('reasoning', place)
     if (needed) await sink.note(tokens.length > 0 ? 'shortened' : 'tooLong', place, needed)
     if (tokens.length === 0) return
     await sink.add(
       new Int32Array(tokens.map((token, i) => 2 * token + (trained[i] ? 1 : 0))),
       turns.map(({ content }) => content).join(''),
     )
-    sink.endDocument(trained.filter(Boolean).length)
+    sink.endDocument({ trained: trained.filter(Boolean).length, hash: contentHash(example) })
   }
   return {
     files,
-    id: JSON.stringify(['examples', tokenizer.id, format, settings.fields, settings.system, context]),
+    id: JSON.stringify(['examples', tokenizer.id, format, settings.fields, settings.system, context, settings.reader]),
     vocabulary: 2 * tokenizer.vocabulary,
     async write(file, sink) {
-      for await (const { values, schema, place } of readRecords(file, settings, sink.onRead)) {
-        const turns = answersOnly(conversationOf(values, schema.columns, place))
-        await writeExample(turns, offeredTools(values, schema.columns, place), place, sink)
-      }
+      for await (const example of readExamples(file, settings, sink.onRead)) await writeExample(example, sink)
     },
   }
-}
-
-/** An empty message, or one that answers nothing, is not worth learning. */
-function answersOnly(turns: readonly Turn[]): Turn[] {
-  const first = turns.findIndex(({ role, content }) => role !== 'system' && content.trim() !== '')
-  return turns.map((turn, i) => ({
-    ...turn,
-    isTrained: turn.isTrained && i > first && (turn.content.trim() !== '' || 'tool_calls' in turn),
-  }))
 }

@@ -5,7 +5,7 @@ import { invalidData, type Place, plural } from './invalid-data.ts'
 import { MAX_RECORD_CHARACTERS, type RawRecord, RECORD_TOO_LONG, type Recognises } from './raw-record.ts'
 
 /** Spreadsheets may have a title and notes above the header. */
-const MAX_HEADER_LINE = 30
+export const MAX_HEADER_LINE = 30
 
 export interface CsvInit {
   path: string
@@ -78,7 +78,12 @@ function recordOf(given: readonly string[], { names, delimiter }: Header, place:
       `found ${plural(cells.length, 'cell')} where the header has ${names.length}: put a cell that contains ${JSON.stringify(delimiter)} or a line break in double quotes`,
     )
   }
-  return { value: Object.fromEntries(names.flatMap((name, i) => (name === '' ? [] : [[name, given[i]]]))), place }
+  const unread = names.flatMap((name, i) => (name === '' && cells[i] ? `the unnamed column ${i + 1}` : []))
+  return {
+    unread,
+    value: Object.fromEntries(names.flatMap((name, i) => (name === '' ? [] : [[name, given[i]]]))),
+    place,
+  }
 }
 
 function findHeader({ path, head, recognises }: CsvInit): Header {
@@ -98,11 +103,15 @@ function findHeader({ path, head, recognises }: CsvInit): Header {
     rows.find(({ names }) => recognises(names)) ??
     rows.find(({ names }) => names.filter(Boolean).length > 1) ??
     rows[0]!
-  const names = header.names.map(name => name.toLowerCase())
-  const twice = names.find((name, i) => name !== '' && names.indexOf(name) !== i)
-  if (twice && recognises(header.names))
-    throw invalidData({ path, line: header.above + 1 }, `two columns are named ${JSON.stringify(twice)}`)
+  if (recognises(header.names)) requireDistinct(header.names, { path, line: header.above + 1 })
   return header
+}
+
+/** @throws MurmurError `DATA_INVALID` */
+export function requireDistinct(columns: readonly string[], place: Place): void {
+  const names = columns.map(name => name.trim().toLowerCase())
+  const twice = names.find((name, i) => name !== '' && names.indexOf(name) !== i)
+  if (twice) throw invalidData(place, `two columns are named ${JSON.stringify(twice)}`)
 }
 
 const widest = (headers: readonly Header[]): Header =>

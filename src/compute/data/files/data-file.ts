@@ -2,12 +2,13 @@ import type { MurmurError } from '../../../core/errors.ts'
 import { isMapping } from '../../../core/settings/merge.ts'
 import { Corpus } from '../corpus.ts'
 import type { CorpusDocument } from '../corpus-document.ts'
+import { parseAsWritten } from '../written-numbers.ts'
 import { decodeText, type Encoding, encodingOf, startsWith } from './decode-text.ts'
 import { filePieces, PIECE_BYTES } from './file-pieces.ts'
 import { invalidData, listSome, type Place } from './invalid-data.ts'
 import { jsonRecords } from './json-records.ts'
 import type { RawRecord } from './raw-record.ts'
-import { expectedFields, type Fields, type RecordSchema, schemaOf } from './record-schema.ts'
+import { columnsRead, expectedFields, type Fields, type RecordSchema, schemaOf } from './record-schema.ts'
 
 // The one way into a data file: decompress, decode, parse records.
 
@@ -20,7 +21,7 @@ export interface ReadSettings {
 }
 
 export interface DataFile extends CorpusDocument {
-  format: 'text' | 'json' | 'csv' | 'parquet' | 'binary'
+  format: 'text' | 'json' | 'csv' | 'parquet' | 'xlsx' | 'binary'
   compression?: 'gzip' | 'zstd' | undefined
   encoding?: Encoding | undefined
   /** Plain text whose start needs no decoding, so that its bytes can be read in place. */
@@ -33,6 +34,8 @@ export interface DataRecord {
   values: Readonly<Record<string, unknown>>
   schema: RecordSchema
   place: Place
+  /** Its fields that the schema does not use. */
+  unread: readonly string[]
 }
 
 type OnRead = (bytes: number) => void
@@ -42,6 +45,8 @@ export async function sniffFile(document: CorpusDocument, settings: ReadSettings
   if (settings.reader === 1) return { ...document, format: 'text', isVerbatim: true, isRaw: true }
   const raw = await headOf(document)
   if (startsWith(raw, 'PAR1')) return { ...document, format: 'parquet' }
+  if (startsWith(raw, 'PK\x03\x04') && /\.xls[xm]$/i.test(document.name) && !settings.reader)
+    return { ...document, format: 'xlsx' }
   const isZstd = startsWith(raw, '\x28\xb5\x2f\xfd') || startsWith(raw, '\x50\x2a\x4d\x18')
   const compression = startsWith(raw, '\x1f\x8b') ? 'gzip' : isZstd ? 'zstd' : undefined
   const head = compression ? await headOf({ ...document, compression }) : raw
@@ -63,14 +68,14 @@ function formatOf(name: string, head: string, fields: Fields | undefined): DataF
   // Notepad appends .txt to any name, and Excel's "Unicode Text" is a table in a .txt file.
   if (/^\s*\[?\s*\{\s*"/.test(head)) {
     const keys = Array.from(head.matchAll(/"([^"\n]{1,200})"\s*:/g), match => match[1]!)
-    return schemaOf(keys, fields) ? 'json' : 'text'
+    return schemaOf(keys, { fields }) ? 'json' : 'text'
   }
   const cells = head
     .split(/[\r\n]/, 1)[0]!
     .replaceAll('"', '')
     .split(/[\t,;]/)
   const isHeader = cells.length > 1 && cells.every(cell => cell.length < 40 && !cell.startsWith(' '))
-  return isHeader && schemaOf(cells, fields) ? 'csv' : 'text'
+  return isHeader && schemaOf(cells, { fields }) ? 'csv' : 'text'
 }
 
 async function headOf(file: Omit<DataFile, 'format'>): Promise<Uint8Array> {
@@ -105,24 +110,28 @@ export async function* readText(file: DataFile, onRead?: OnRead): AsyncGenerator
 /** Records as they stand in the file, whatever their fields. @throws MurmurError `DATA_INVALID` */
 export async function* readRawRecords(
   file: DataFile,
-  { fields }: ReadSettings,
+  settings: ReadSettings,
   onRead?: OnRead,
 ): AsyncGenerator<RawRecord> {
   const { path, format, encoding } = file
-  const recognises = (names: readonly string[]): boolean => schemaOf(names, fields) !== undefined
-  if (format === 'json') return yield* jsonRecords(readText(file, onRead), path, recognises)
-  const { csvRecords, parquetRecords } = await import('./node-readers.ts')
+  const recognises = (names: readonly string[]): boolean => schemaOf(names, settings) !== undefined
+  const isEarlier = settings.reader !== undefined
+  if (format === 'json')
+    return yield* jsonRecords(readText(file, onRead), path, recognises, isEarlier ? JSON.parse : parseAsWritten)
+  const { csvRecords, parquetRecords, xlsxRecords } = await import('./node-readers.ts')
   if (format === 'csv') {
     const head = new TextDecoder(encoding).decode(await headOf(file))
     return yield* csvRecords(readText(file, onRead), { path, head, recognises })
   }
   const source = new Corpus([file])
+  const select = (names: readonly string[]): string[] => {
+    const schema = schemaOf(names, settings)
+    return schema ? columnsRead(schema).concat(schema.rating ?? []) : []
+  }
   try {
-    yield* parquetRecords(source, {
-      path,
-      onRead,
-      select: names => Object.values(schemaOf(names, fields)?.columns ?? {}),
-    })
+    yield* format === 'xlsx'
+      ? xlsxRecords(source, { path, recognises })
+      : parquetRecords(source, { path, onRead, select, isEarlier })
   } finally {
     source.close()
   }
@@ -137,13 +146,17 @@ export async function* readRecords(
   let last: { names: string; schema: RecordSchema } | undefined
   for await (const record of readRawRecords(file, settings, onRead)) {
     const names = fieldNames(record).join('\0')
-    const schema = names === last?.names ? last.schema : schemaOf(fieldNames(record), settings.fields)
+    const schema = names === last?.names ? last.schema : schemaOf(fieldNames(record), settings)
     if (!schema) throw unknownFields(record, settings)
     if (last && !last.schema.columns.text !== !schema.columns.text) {
       throw invalidData(record.place, `expected ${last.schema.name} as in the records before, found ${schema.name}`)
     }
     last = { names, schema }
-    yield { values: record.value as DataRecord['values'], schema, place: record.place }
+    const read = columnsRead(schema)
+    const unread = fieldNames(record)
+      .filter(name => !read.includes(name))
+      .concat(record.unread ?? [])
+    yield { values: record.value as DataRecord['values'], schema, place: record.place, unread }
   }
 }
 
@@ -152,5 +165,8 @@ export const fieldNames = ({ value }: RawRecord): string[] => (isMapping(value) 
 export function unknownFields(record: RawRecord, { fields }: ReadSettings): MurmurError {
   const names = fieldNames(record)
   const found = names.length > 0 ? `the fields ${listSome(names, 8)}` : 'no fields'
-  return invalidData(record.place, `found ${found}; expected ${expectedFields(fields)}`)
+  return invalidData(
+    record.place,
+    `found ${found}; expected ${expectedFields(fields)}${fields ? '' : ', or read plain text with --set data.format=text'}`,
+  )
 }

@@ -5,9 +5,11 @@ export interface Place {
   path: string
   line?: number
   row?: number
+  sheet?: string
 }
 
-export function describePlace({ path, line, row }: Place): string {
+export function describePlace({ path, line, row, sheet }: Place): string {
+  if (sheet !== undefined) return `${path}, sheet ${sheet}, row ${row}`
   if (line !== undefined) return `${path}, line ${line}`
   return row === undefined ? path : `${path}, row ${row}`
 }

@@ -13,8 +13,9 @@ export async function* jsonRecords(
   text: AsyncIterable<string>,
   path: string,
   recognises: Recognises,
+  parse: (json: string) => unknown = JSON.parse,
 ): AsyncGenerator<RawRecord> {
-  const splitter = new ObjectSplitter(path)
+  const splitter = new ObjectSplitter(path, parse)
   let mayWrap = !/\.jsonl\b/i.test(path)
   for await (const piece of text) {
     for (const record of splitter.push(piece)) {
@@ -30,14 +31,16 @@ function unwrapped(record: RawRecord, recognises: Recognises): RawRecord[] {
   const { value, place } = record
   if (!isMapping(value) || recognises(Object.keys(value))) return [record]
   const lists = Object.values(value).filter((list): list is unknown[] => Array.isArray(list) && isMapping(list[0]))
+  const unread = Object.keys(value).filter(key => value[key] !== lists[0])
   return lists.length === 1
-    ? lists[0]!.map((inner, i) => ({ value: inner, place: { path: place.path, row: i + 1 } }))
+    ? lists[0]!.map((inner, i) => ({ value: inner, place: { path: place.path, row: i + 1 }, unread }))
     : [record]
 }
 
 /** Finds where top-level objects end, so that `JSON.parse` sees one at a time and errors have a line. */
 class ObjectSplitter {
   readonly #path: string
+  readonly #parseJson: (json: string) => unknown
   #line = 1
   #startLine = 1
   #depth = 0
@@ -47,7 +50,8 @@ class ObjectSplitter {
   /** The current object's text from earlier pieces. */
   #held = ''
 
-  constructor(path: string) {
+  constructor(path: string, parse: (json: string) => unknown) {
+    this.#parseJson = parse
     this.#path = path
   }
 
@@ -116,7 +120,7 @@ class ObjectSplitter {
     const text = this.#held
     this.#held = ''
     try {
-      return { value: JSON.parse(text), place: this.#place }
+      return { value: this.#parseJson(text), place: this.#place }
     } catch (cause) {
       // V8 counts lines within the record, which would contradict the file's.
       throw invalidData(this.#place, `invalid JSON: ${(cause as Error).message.replace(/ \(line \d+.*$/, '')}`, cause)

@@ -2,3 +2,4 @@
 export { csvRecords } from './csv-records.ts'
 export { decompress } from './decompress.ts'
 export { parquetRecords } from './parquet-records.ts'
+export { xlsxRecords } from './xlsx-records.ts'

@@ -3,6 +3,7 @@ import { type AsyncBuffer, type Compressors, parquetMetadataAsync, parquetReadOb
 import { MurmurError } from '../../../core/errors.ts'
 import type { Corpus } from '../corpus.ts'
 import { invalidData } from './invalid-data.ts'
+import { asWritten, classNames, exactParsers, withUnscaledDecimals } from './parquet-values.ts'
 import type { RawRecord } from './raw-record.ts'
 
 /** A row group is decoded whole. The Hub writes about 100 MB a group. */
@@ -22,6 +23,8 @@ export interface ParquetInit {
   path: string
   /** Which of the file's columns to decode; the others, which may hold images or embeddings, are undefined. */
   select(names: readonly string[]): readonly string[]
+  /** Gives values as hyparquet decodes them, for stored runs. */
+  isEarlier: boolean
   /** Called with the share of the file that has been read, as bytes. */
   onRead?: ((bytes: number) => void) | undefined
 }
@@ -29,7 +32,7 @@ export interface ParquetInit {
 /** The rows of a Parquet file, one row group at a time. @throws MurmurError `DATA_INVALID` */
 export async function* parquetRecords(
   source: Pick<Corpus, 'bytes' | 'read'>,
-  { path, select, onRead }: ParquetInit,
+  { path, select, isEarlier, onRead }: ParquetInit,
 ): AsyncGenerator<RawRecord> {
   const file: AsyncBuffer = {
     byteLength: source.bytes,
@@ -41,10 +44,20 @@ export async function* parquetRecords(
   }
   try {
     const metadata = await parquetMetadataAsync(file)
-    const names = parquetSchema(metadata).children.map(({ element }) => element.name)
+    const { children } = parquetSchema(metadata)
+    const names = children.map(({ element }) => element.name)
     const unread = Object.fromEntries(names.map(name => [name, undefined]))
-    const columns = [...select(names)]
+    const columns = [...new Set(select(names))]
     if (columns.length === 0) return yield { value: unread, place: { path } }
+    const classes = classNames(metadata)
+    const cellOf = (value: unknown, name: string): unknown => {
+      if (isEarlier) return value
+      // A row without a label has -1.
+      return classes.has(name)
+        ? classes.get(name)![Number(value ?? -1)]
+        : asWritten(value, children[names.indexOf(name)]!)
+    }
+    const decoding = isEarlier ? { metadata } : { metadata: withUnscaledDecimals(metadata), parsers: exactParsers }
     let row = 0
     for (const group of metadata.row_groups) {
       const chunks = group.columns.flatMap(({ meta_data: chunk }) =>
@@ -57,9 +70,10 @@ export async function* parquetRecords(
         )
       }
       const rows = { rowStart: row, rowEnd: row + Number(group.num_rows) }
-      for (const value of await parquetReadObjects({ file, metadata, columns, compressors, ...rows })) {
+      for (const value of await parquetReadObjects({ file, ...decoding, columns, compressors, ...rows })) {
         onRead?.(Math.floor((source.bytes * (row + 1)) / Number(metadata.num_rows)))
-        yield { value: { ...unread, ...value }, place: { path, row: ++row } }
+        const cells = Object.fromEntries(columns.map(name => [name, cellOf(value[name], name)]))
+        yield { value: { ...unread, ...cells }, place: { path, row: ++row } }
       }
     }
   } catch (cause) {

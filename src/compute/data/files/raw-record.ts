@@ -4,6 +4,8 @@ import type { Place } from './invalid-data.ts'
 export interface RawRecord {
   value: unknown
   place: Place
+  /** What its file has beside it, and is not in `value`. */
+  unread?: readonly string[]
 }
 
 /** Whether a record with these field names can be trained on. */

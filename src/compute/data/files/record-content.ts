@@ -1,5 +1,6 @@
 import { isMapping } from '../../../core/settings/merge.ts'
 import type { ChatMessage, TemplateMessage, Tool } from '../chat-template.ts'
+import { parseAsWritten, withNumbers } from '../written-numbers.ts'
 import { invalidData, type Place } from './invalid-data.ts'
 import type { Columns } from './record-schema.ts'
 import { callsOf, toolsOf } from './record-tools.ts'
@@ -19,24 +20,73 @@ const ROLES = new Map<string, Turn['role']>([
   ...['tool', 'function', 'observation', 'ipython'].map(name => [name, 'tool'] as const),
 ])
 
+const MESSAGE_KEYS = ['role', 'from', 'content', 'value', 'tool_calls', 'function_call', 'tool_call_id']
+const REASONING_KEYS = ['reasoning_content', 'reasoning', 'thinking']
+/** `false` excludes an answer in the files of axolotl and ms-swift. */
+const TRAINING_KEYS = ['train', 'training', 'loss']
+
+interface Reading {
+  /** As `data.reader: 2` asks. */
+  isEarlier: boolean
+  onUnread?(name: string): void
+}
+
+type Role = Exclude<keyof Columns, 'context'>
+
 /** @throws MurmurError `DATA_INVALID` */
-export function conversationOf(record: Values, columns: Columns, place: Place): Turn[] {
-  const at = (role: keyof Columns): unknown => (columns[role] === undefined ? undefined : record[columns[role]])
-  const text = (role: keyof Columns): string => textOf(at(role), columns[role] ?? role, place)
-  const list = (role: keyof Columns): Turn[] => turnsOf(at(role), columns[role]!, place)
-  const pair = (): Turn[] => {
-    const prompt = Array.isArray(at('prompt'))
-      ? list('prompt').map(each => ({ ...each, isTrained: false }))
-      : [turn('user', [text('prompt'), text('input')].filter(part => part.trim() !== '').join('\n\n'))]
-    const completion = Array.isArray(at('completion')) ? list('completion') : [turn('assistant', text('completion'))]
-    return [...historyOf(at('history'), place), ...prompt, ...completion]
+export function conversationOf(
+  record: Values,
+  columns: Columns,
+  place: Place,
+  reading: Reading = { isEarlier: false },
+): Turn[] {
+  const at = (role: Role): unknown => (columns[role] === undefined ? undefined : record[columns[role]])
+  const text = (role: Role): string => textOf(at(role), columns[role] ?? role, place)
+  const list = (role: Role): Turn[] => turnsOf(at(role), columns[role]!, place, reading)
+  const more = [columns.input ?? [], columns.context ?? []].flat()
+  const prompt = (): Turn[] => {
+    if (Array.isArray(at('prompt'))) {
+      for (const name of more) reading.onUnread?.(name)
+      return untrained(list('prompt'))
+    }
+    const parts = [text('prompt'), ...more.map(name => textOf(record[name], name, place))]
+    return [turn('user', parts.filter(part => part.trim() !== '').join('\n\n'))]
   }
-  return withSystem(columns.messages ? list('messages') : pair(), text('system'))
+  const pair = (): Turn[] => {
+    const asked = [...historyOf(at('history'), place), ...prompt()]
+    const completion = Array.isArray(at('completion')) ? list('completion') : [turn('assistant', text('completion'))]
+    return reading.isEarlier ? [...asked, ...completion] : joined(asked, completion)
+  }
+  const turns = withSystem(columns.messages ? list('messages') : pair(), text('system'))
+  if (text('system') && turns[0]?.content !== text('system'))
+    reading.onUnread?.(`${columns.system} beside a system message`)
+  return turns
+}
+
+const untrained = (turns: readonly Turn[]): Turn[] => turns.map(each => ({ ...each, isTrained: false }))
+
+/** In preference data, `chosen` is often the whole conversation, with the prompt in it. */
+function joined(prompt: readonly Turn[], completion: readonly Turn[]): Turn[] {
+  const question = prompt.at(-1)?.content.trim()
+  const repeated =
+    completion[0]?.role === 'assistant'
+      ? 0
+      : 1 + completion.findLastIndex(({ role, content }) => role === 'user' && content.trim() === question)
+  return [
+    ...(repeated > prompt.length ? untrained(completion.slice(0, repeated)) : prompt),
+    ...completion.slice(repeated),
+  ]
 }
 
 /** The tools that a record offers. @throws MurmurError `DATA_INVALID` */
-export function offeredTools(record: Values, { tools, functions }: Columns, place: Place): Tool[] {
-  return [tools, functions].flatMap(column => (column === undefined ? [] : toolsOf(record[column], place)))
+export function offeredTools(record: Values, { tools, functions }: Columns, place: Place, isEarlier: boolean): Tool[] {
+  return [tools, functions].flatMap(column => (column === undefined ? [] : toolsOf(record[column], place, isEarlier)))
+}
+
+/** Tables hold booleans as text. Undefined for any other value. */
+export function booleanOf(value: unknown): boolean | undefined {
+  const text = typeof value === 'object' ? '' : String(value).trim().toLowerCase()
+  return text === 'true' || text === 'false' ? text === 'true' : undefined
 }
 
 /** A conversation's own system message has priority. */
@@ -47,14 +97,14 @@ export function withSystem(turns: Turn[], system: string | undefined): Turn[] {
 /** Class labels are often numbers. A missing value is empty. @throws MurmurError `DATA_INVALID` */
 export function textOf(value: unknown, field: string, place: Place): string {
   if (value === null || value === undefined) return ''
-  if (typeof value !== 'object') return String(value).replaceAll(/\r\n?/g, '\n').toWellFormed()
+  if (typeof value !== 'object') return withNumbers(String(value)).replaceAll(/\r\n?/g, '\n').toWellFormed()
   throw invalidData(place, `expected text in "${field}", found ${Array.isArray(value) ? 'a list' : 'an object'}`)
 }
 
 const turn = (role: ChatMessage['role'], content: string): Turn => ({ role, content, isTrained: role === 'assistant' })
 
-function turnsOf(given: unknown, field: string, place: Place): Turn[] {
-  const list = parsedCell(given)
+function turnsOf(given: unknown, field: string, place: Place, reading: Reading): Turn[] {
+  const list = parsedCell(given, reading.isEarlier)
   if (!Array.isArray(list) || !list.every(isMapping))
     throw invalidData(place, `expected a JSON list of messages in "${field}"`)
   return list.map((message, i) => {
@@ -67,17 +117,40 @@ function turnsOf(given: unknown, field: string, place: Place): Turn[] {
       )
     return {
       role,
-      ...bodyOf(message, name, i + 1, place),
-      isTrained: role === 'assistant' && Number(message.weight ?? 1) !== 0,
+      ...bodyOf(message, name, i + 1, { ...reading, place }),
+      ...extrasOf(message, role === 'assistant', { ...reading, place }),
     }
   })
 }
 
-function bodyOf(message: Values, role: string, number: number, place: Place): Omit<TemplateMessage, 'role'> {
+/** What a message's further keys say. */
+function extrasOf(
+  message: Values,
+  isAnswer: boolean,
+  { place, isEarlier, onUnread }: Reading & { place: Place },
+): Pick<Turn, 'isTrained' | 'reasoning_content'> {
+  const weight = Number(typeof message.weight === 'string' ? withNumbers(message.weight) : (message.weight ?? 1))
+  const flags = isEarlier ? [] : TRAINING_KEYS.filter(key => booleanOf(message[key]) !== undefined)
+  const thought = isAnswer && !isEarlier && REASONING_KEYS.find(key => message[key] && typeof message[key] === 'string')
+  const read = [...MESSAGE_KEYS, ...flags, thought, (weight === 0 || weight === 1) && 'weight']
+  for (const [key, value] of Object.entries(message))
+    if ((value ?? '') !== '' && !read.includes(key)) onUnread?.(`${key} in messages`)
+  return {
+    ...(thought && { reasoning_content: textOf(message[thought], thought, place) }),
+    isTrained: isAnswer && weight !== 0 && flags.every(key => booleanOf(message[key])),
+  }
+}
+
+function bodyOf(
+  message: Values,
+  role: string,
+  number: number,
+  { place, isEarlier }: Reading & { place: Place },
+): Omit<TemplateMessage, 'role'> {
   const given = message.content ?? message.value
   // ShareGPT gives calls a role of their own.
   const isCall = role.trim().toLowerCase() === 'function_call'
-  const calls = callsOf(isCall ? given : (message.function_call ?? message.tool_calls), number, place)
+  const calls = callsOf(isCall ? given : (message.function_call ?? message.tool_calls), number, place, isEarlier)
   if (calls.length === 0 && !('content' in message || 'value' in message))
     throw invalidData(place, `message ${number} has no "content"`)
   return {
@@ -106,9 +179,9 @@ function historyOf(given: unknown, place: Place): Turn[] {
 }
 
 /** A table holds lists as JSON text. */
-function parsedCell(value: unknown): unknown {
+export function parsedCell(value: unknown, isEarlier = false): unknown {
   try {
-    return typeof value === 'string' ? JSON.parse(value) : value
+    return typeof value === 'string' ? (isEarlier ? JSON.parse : parseAsWritten)(value) : value
   } catch {
     return undefined
   }

@@ -2,33 +2,48 @@ import * as z from 'zod'
 import { keyDocumentation } from '../../../core/settings/setting.ts'
 import { withoutEscapes } from './invalid-data.ts'
 
-const column = (description: string) =>
-  z.string().min(1).max(200).optional().register(keyDocumentation, { description })
+const name = () => z.string().min(1).max(200)
+const column = (description: string) => name().optional().register(keyDocumentation, { description })
 
 /** The setting that names columns which are not recognised by themselves. */
 export const fieldSettings = z
   .strictObject({
-    prompt: column("Column of the user's message."),
+    prompt: z
+      .union([name(), z.array(name()).min(1).max(50)])
+      .optional()
+      .register(keyDocumentation, {
+        description: "Column of the user's message, or several, which are joined by empty lines.",
+      }),
     completion: column('Column of the answer to train on.'),
     messages: column('Column of a whole conversation.'),
+    system: column('Column of the system message.'),
     text: column('Column of a document.'),
   })
-  .refine(fields => ['completion,prompt', 'messages', 'text'].includes(Object.keys(fields).toSorted().join()), {
-    message: '`prompt` and `completion`, or `messages`, or `text`',
+  .refine(fields => /^((completion,prompt|messages)(,system)?|text)$/.test(Object.keys(fields).toSorted().join()), {
+    message: '`prompt` and `completion`, or `messages`, or `text`; the first two may have `system`',
   })
 
 export type Fields = z.output<typeof fieldSettings>
 
 /** The field of a record for each role. `input` follows the prompt, as in Alpaca. */
-export type Columns = Partial<Record<keyof Fields | 'input' | 'system' | 'history' | 'tools' | 'functions', string>>
+type Roles = Partial<Record<keyof Fields | 'input' | 'history' | 'tools' | 'functions' | 'variables', string>>
+
+export interface Columns extends Roles {
+  /** Further parts of the prompt. */
+  context?: string[]
+}
 
 export interface RecordSchema {
   name: string
   columns: Columns
+  /** A column in which `false` marks a bad answer, as in unpaired preferences. */
+  rating?: string | undefined
 }
 
+export const columnsRead = ({ columns }: RecordSchema): string[] => Object.values(columns).flat()
+
 /** In order of precedence: Alpaca files often have a rendered `text` too, and chat files a `prompt`. */
-const KNOWN: readonly (RecordSchema & { optional?: Columns })[] = [
+const KNOWN: readonly { name: string; columns: Roles; optional?: Roles }[] = [
   { name: 'OpenAI messages', columns: { messages: 'messages' } },
   { name: 'ShareGPT', columns: { messages: 'conversations' } },
   {
@@ -47,23 +62,44 @@ const KNOWN: readonly (RecordSchema & { optional?: Columns })[] = [
  * How to read a record with these field names, in any letter case. Sites bring different files, so one without the run's `fields` may
  * have a known schema instead, if that gives the same kind of data.
  */
-export function schemaOf(names: readonly string[], fields?: Fields): RecordSchema | undefined {
-  const present = (columns: Columns): Columns =>
+export function schemaOf(
+  names: readonly string[],
+  { fields, reader }: { fields?: Fields | undefined; reader?: number | undefined },
+): RecordSchema | undefined {
+  const find = (wanted: string): string[] => {
+    const name = names.find(each => each === wanted) ?? names.find(each => normalised(each) === normalised(wanted))
+    return name === undefined ? [] : [name]
+  }
+  const present = (roles: Roles): Roles =>
     Object.fromEntries(
-      Object.entries(columns).flatMap(([role, wanted]) => {
-        const name = names.find(each => each === wanted) ?? names.find(each => normalised(each) === normalised(wanted))
-        return name === undefined ? [] : [[role, name]]
-      }),
+      Object.entries(roles).flatMap(([role, wanted]) => (wanted ? find(wanted) : []).map(name => [role, name])),
     )
-  const candidates: typeof KNOWN = fields
-    ? [{ name: 'data.fields', columns: fields }, ...KNOWN.filter(({ columns }) => !columns.text === !fields.text)]
-    : KNOWN
-  const found = candidates.find(({ columns }) => Object.keys(present(columns)).length === Object.keys(columns).length)
-  if (!found) return undefined
-  const optional = found.columns.text || found.columns === fields ? {} : { system: 'system', ...found.optional }
-  const tools = found.columns.messages || 'system' in optional ? { tools: 'tools', functions: 'functions' } : {}
-  return { name: found.name, columns: present({ ...found.columns, ...optional, ...tools }) }
+  const fits = (wanted: Fields): boolean =>
+    Object.values(wanted)
+      .flat()
+      .every(name => find(name).length > 0)
+  const [prompt, ...more] = [fields?.prompt ?? []].flat()
+  const isNamed = fields !== undefined && fits(fields)
+  const found: (typeof KNOWN)[number] | undefined = isNamed
+    ? { name: 'data.fields', columns: { ...fields, prompt } }
+    : KNOWN.find(({ columns }) => (!fields || !columns.text === !fields.text) && fits(columns))
+  if (!found || found.columns.text) return found && { name: found.name, columns: present(found.columns) }
+  const columns = present({
+    ...found.columns,
+    ...(!isNamed && { system: 'system', ...found.optional }),
+    ...((!isNamed || fields.messages) && { tools: 'tools', functions: 'functions' }),
+    ...(!reader && { variables: 'chat_template_kwargs' }),
+  })
+  const unused = (wanted: readonly string[]): string[] =>
+    wanted.flatMap(find).filter(name => !Object.values(columns).includes(name))
+  const context = unused(isNamed ? more : found.name === 'Alpaca' && !reader ? ['context'] : [])
+  const [rating] = reader ? [] : unused(ratingColumns(columns)).filter(name => !context.includes(name))
+  return { name: found.name, columns: { ...columns, ...(context.length > 0 && { context }) }, rating }
 }
+
+/** Beside an explanation or a category, `label` may state a fact about the prompt instead. */
+const ratingColumns = ({ completion = 'completion' }: Roles): string[] =>
+  /^(completion|response|output|answer)$/.test(normalised(completion)) ? ['label', 'kto_tag'] : []
 
 const normalised = (name: string): string => name.trim().toLowerCase().normalize()
 

@@ -1,17 +1,42 @@
 import { isMapping } from '../../../core/settings/merge.ts'
-import type { Tool, ToolCall } from '../chat-template.ts'
+import type { TemplateMessage, Tool, ToolCall } from '../chat-template.ts'
+import { parseAsWritten } from '../written-numbers.ts'
 import { invalidData, type Place } from './invalid-data.ts'
 
 /** Tool definitions, with or without OpenAI's wrapper around each function. @throws MurmurError `DATA_INVALID` */
-export function toolsOf(given: unknown, place: Place): Tool[] {
-  return functionsOf(given, 'the tools', place).map(each => ({ type: 'function', function: each.function }))
+export function toolsOf(given: unknown, place: Place, isEarlier: boolean): Tool[] {
+  return functionsOf(given, 'the tools', place, isEarlier).map(each =>
+    isEarlier ? { type: 'function', function: each.function } : toolOf(each.function),
+  )
+}
+
+/** Files that have been through Arrow give each tool the keys of all others, as null. Typed clients send null for what is unset. */
+export function toolOf(definition: Tool['function']): Tool {
+  const kept = (key: string, value: unknown): unknown =>
+    key === 'default' || key === 'const' ? value : (value ?? undefined)
+  return { type: 'function', function: JSON.parse(JSON.stringify(definition, kept)) }
+}
+
+/** The same for calls: null counts only for a parameter that the tool has. */
+export function withoutForeignArguments<Message extends TemplateMessage>(
+  message: Message,
+  tools: readonly Tool[],
+): Message {
+  const calls = message.tool_calls?.map(call => {
+    const parameters = tools.find(tool => tool.function.name === call.function.name)?.function.parameters
+    const declared = isMapping(parameters) && parameters.properties
+    if (!isMapping(declared)) return call
+    const own = Object.entries(call.function.arguments).filter(([key, value]) => value !== null || key in declared)
+    return { ...call, function: { ...call.function, arguments: Object.fromEntries(own) } }
+  })
+  return calls ? { ...message, tool_calls: calls } : message
 }
 
 /** OpenAI's files hold arguments as JSON text, and Hugging Face's as objects. @throws MurmurError `DATA_INVALID` */
-export function callsOf(given: unknown, message: number, place: Place): ToolCall[] {
+export function callsOf(given: unknown, message: number, place: Place, isEarlier: boolean): ToolCall[] {
   const where = `the tool calls of message ${message}`
-  return functionsOf(given, where, place).map(({ id, function: called }) => {
-    const values = parsed((called.arguments ?? called.parameters) || {}, where, place)
+  return functionsOf(given, where, place, isEarlier).map(({ id, function: called }) => {
+    const values = parsed((called.arguments ?? called.parameters) || {}, where, place, isEarlier)
     if (!isMapping(values)) throw invalidData(place, `expected a JSON object as "arguments" in ${where}`)
     return {
       ...(typeof id === 'string' && { id }),
@@ -21,9 +46,14 @@ export function callsOf(given: unknown, message: number, place: Place): ToolCall
   })
 }
 
-function functionsOf(given: unknown, where: string, place: Place): { id: unknown; function: Tool['function'] }[] {
-  return [parsed(given || [], where, place) ?? []].flat().map(item => {
-    const outer = parsed(item, where, place)
+function functionsOf(
+  given: unknown,
+  where: string,
+  place: Place,
+  isEarlier: boolean,
+): { id: unknown; function: Tool['function'] }[] {
+  return [parsed(given || [], where, place, isEarlier) ?? []].flat().map(item => {
+    const outer = parsed(item, where, place, isEarlier)
     const inner = isMapping(outer) && (outer.function ?? outer)
     if (!isMapping(outer) || !isMapping(inner) || typeof inner.name !== 'string')
       throw invalidData(place, `expected functions with a "name" in ${where}`)
@@ -31,11 +61,13 @@ function functionsOf(given: unknown, where: string, place: Place): { id: unknown
   })
 }
 
-/** Tables hold JSON as text, and Parquet gives integers as BigInt. */
-function parsed(value: unknown, where: string, place: Place): unknown {
+/** Tables hold JSON as text, some files encode it twice, and Parquet gives integers as BigInt. */
+function parsed(value: unknown, where: string, place: Place, isEarlier: boolean): unknown {
   const plain = (_: string, each: unknown): unknown => (typeof each === 'bigint' ? Number(each) : each)
   try {
-    return JSON.parse(typeof value === 'string' ? value : JSON.stringify(value, plain))
+    const parse = isEarlier ? JSON.parse : parseAsWritten
+    const once = parse(typeof value === 'string' ? value : JSON.stringify(value, plain))
+    return typeof once === 'string' && /^\s*[{[]/.test(once) ? parse(once) : once
   } catch (cause) {
     throw invalidData(place, `expected valid JSON in ${where}`, cause)
   }

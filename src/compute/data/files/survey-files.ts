@@ -2,7 +2,7 @@ import { MurmurError } from '../../../core/errors.ts'
 import type { CorpusDocument, SkippedFile } from '../corpus-document.ts'
 import { type DataFile, fieldNames, type ReadSettings, readRawRecords, sniffFile, unknownFields } from './data-file.ts'
 import { invalidData, listSome, plural } from './invalid-data.ts'
-import { type Fields, type RecordSchema, schemaOf } from './record-schema.ts'
+import { columnsRead, type Fields, type RecordSchema, schemaOf } from './record-schema.ts'
 
 export interface SurveyedFile extends DataFile {
   /** Of its first record; absent for plain text. */
@@ -17,6 +17,8 @@ export interface Survey {
   content: 'documents' | 'examples'
   files: SurveyedFile[]
   skipped: SkippedFile[]
+  /** What would make skipped data usable. */
+  advice?: string | undefined
 }
 
 /** Why a file cannot be trained on: in short where it is skipped, and as an error where the user named it. */
@@ -30,7 +32,7 @@ interface Unusable {
  * @throws MurmurError `DATA_INVALID`, `CORPUS_MISSING`
  */
 export async function surveyFiles(documents: readonly CorpusDocument[], settings: ReadSettings): Promise<Survey> {
-  const usable: SurveyedFile[] = []
+  let usable: SurveyedFile[] = []
   const skipped: (SkippedFile & Unusable)[] = []
   const skip = ({ path, isNamed }: CorpusDocument, why: Unusable): void => {
     if (isNamed) throw why.error
@@ -41,7 +43,19 @@ export async function surveyFiles(documents: readonly CorpusDocument[], settings
     if ('error' in found) skip(document, found)
     else usable.push(found)
   }
-  if (usable.length === 0) throw (skipped.find(({ reason }) => reason !== 'binary') ?? skipped[0])?.error ?? noFiles()
+  const [lost] = ['Arrow', 'spreadsheet', 'unknown fields'].flatMap(wanted =>
+    skipped.filter(({ reason }) => reason === wanted),
+  )
+  if (!settings.reader && isDataSet(usable, skipped)) {
+    for (const file of usable.filter(isCard))
+      skip(file, {
+        reason: 'describes the data',
+        error: invalidData({ path: file.path }, 'only describes the data, and no other file can be read'),
+      })
+    usable = usable.filter(file => !isCard(file))
+  }
+  if (usable.length === 0)
+    throw (lost ?? skipped.find(({ reason }) => reason !== 'binary') ?? skipped[0])?.error ?? noFiles()
   const examples = usable.filter(hasExamples)
   for (const file of examples.length > 0 ? usable.filter(each => !hasExamples(each)) : []) {
     const problem = `holds documents, but ${examples[0]!.path} holds examples: a peer trains on one kind`
@@ -51,8 +65,16 @@ export async function surveyFiles(documents: readonly CorpusDocument[], settings
     content: examples.length > 0 ? 'examples' : 'documents',
     files: examples.length > 0 ? examples : usable,
     skipped: skipped.map(({ path, reason }) => ({ path, reason })),
+    advice: lost?.error.message,
   }
 }
+
+const isCard = ({ name, format, isNamed }: DataFile): boolean =>
+  format === 'text' && !isNamed && /(^|\/)(README|LICEN[CS]E|CITATION|NOTICE)(\.\w+)?$/i.test(name)
+
+/** Whether the only plain text is about other files. Beside examples, all documents are skipped anyway. */
+const isDataSet = (usable: readonly SurveyedFile[], skipped: readonly SkippedFile[]): boolean =>
+  usable.every(file => isCard(file) || file.schema?.columns.text) && (skipped.length > 0 || !usable.every(isCard))
 
 const hasExamples = ({ schema }: SurveyedFile): boolean => schema !== undefined && !schema.columns.text
 
@@ -62,19 +84,15 @@ async function surveyFile(document: CorpusDocument, settings: ReadSettings): Pro
   const { path } = document
   const file = await sniffFile(document, settings)
   if (file.format === 'text') return file
-  if (file.format === 'binary') {
-    const problem = 'is a binary file: expected text, JSONL, JSON, CSV or TSV, plain or in gzip or zstd, or Parquet'
-    const hint = /\.(png|jpe?g)$/i.test(path) ? '. To classify folders of images, pass --set model.kind=cnn' : ''
-    return { reason: 'binary', error: invalidData({ path }, problem + hint) }
-  }
+  if (file.format === 'binary') return binaryFile(path)
   try {
     for await (const record of readRawRecords(file, settings)) {
-      const schema = schemaOf(fieldNames(record), settings.fields)
+      const schema = schemaOf(fieldNames(record), settings)
       if (!schema) return { reason: 'unknown fields', error: unknownFields(record, settings) }
       return {
         ...file,
         schema,
-        ignored: fieldNames(record).filter(name => !Object.values(schema.columns).includes(name)),
+        ignored: fieldNames(record).filter(name => !columnsRead(schema).includes(name)),
       }
     }
   } catch (error) {
@@ -85,6 +103,25 @@ async function surveyFile(document: CorpusDocument, settings: ReadSettings): Pro
   return { reason: 'no records', error: invalidData({ path }, 'has no records') }
 }
 
+function binaryFile(path: string): Unusable {
+  if (/\.arrow$/i.test(path)) {
+    const folder = path.replace(/[\\/][^\\/]*$/, '')
+    const line = `datasets.load_from_disk(${JSON.stringify(folder)}).to_parquet(${JSON.stringify(`${folder}.parquet`)})`
+    return {
+      reason: 'Arrow',
+      error: invalidData({ path }, `is an Arrow file: convert each split in Python, with ${line}`),
+    }
+  }
+  if (/\.(xls[xmb]?|ods|numbers)$/i.test(path) && !/[\\/]~\$/.test(path)) {
+    const problem = 'is a spreadsheet that cannot be read: save it as CSV UTF-8, or as .xlsx without a password'
+    return { reason: 'spreadsheet', error: invalidData({ path }, problem) }
+  }
+  const problem =
+    'is a binary file: expected text, JSONL, JSON, CSV or TSV, plain or in gzip or zstd, or Parquet or .xlsx'
+  const hint = /\.(png|jpe?g)$/i.test(path) ? '. To classify folders of images, pass --set model.kind=cnn' : ''
+  return { reason: 'binary', error: invalidData({ path }, problem + hint) }
+}
+
 /**
  * Known formats stand in for another site's `data.fields`. A setting that fits none of its own author's files is a mistake.
  * @throws MurmurError `DATA_INVALID`
@@ -92,9 +129,7 @@ async function surveyFile(document: CorpusDocument, settings: ReadSettings): Pro
 export function requireFields({ files }: Survey, fields: Fields | undefined): void {
   if (!fields || files.some(({ schema }) => schema?.name === 'data.fields')) return
   const { path, schema, ignored = [] } = files[0]!
-  const found = schema
-    ? `the fields ${listSome([...Object.values(schema.columns).flat(), ...ignored], 12)}`
-    : 'plain text'
+  const found = schema ? `the fields ${listSome([...columnsRead(schema), ...ignored], 12)}` : 'plain text'
   throw invalidData({ path }, `found ${found}, but data.fields names ${listSome(Object.values(fields).flat(), 12)}`)
 }
 
@@ -104,11 +139,5 @@ export const skipWarnings = (skipped: readonly SkippedFile[]): string[] =>
       `Skipped ${plural(group.length, 'file')} (${reason}): ${listSome(group.map(({ path }) => path))}`,
   )
 
-/** What the user should know about files and columns that are left out, a line each. */
-export function surveyWarnings({ content, files, skipped }: Survey, { fields }: ReadSettings): string[] {
-  const lines = skipWarnings(skipped)
-  const ignored = [...new Set(files.flatMap(file => file.ignored ?? []))].filter(name => !/^_?id$/i.test(name))
-  if (content === 'examples' || fields || ignored.length === 0) return lines
-  const remedy = `--set 'data.fields={prompt: text, completion: COLUMN}'`
-  return [...lines, `Only the field text is read, not ${listSome(ignored)}: to train on answers, pass ${remedy}`]
-}
+/** What the user should know about files that are left out, a line each. */
+export const surveyWarnings = ({ skipped, advice }: Survey): string[] => skipWarnings(skipped).concat(advice ?? [])

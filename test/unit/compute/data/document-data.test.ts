@@ -71,7 +71,8 @@ test('twelve documents give the same tokens in any format, each with the end tok
   for (const name of ['', '.jsonl', '.jsonl.gz', '.jsonl.zst', '.parquet', '.csv']) {
     const data = await open(name)
     t.like(data.describe(), { documents: 12, bytes: 1220, tokens: 314 + 12 }, name)
-    t.deepEqual([data.train.next(), data.warnings], [expected, []], name)
+    t.deepEqual(data.train.next(), expected, name)
+    t.regex(data.warnings!.join('\n'), /^(Only the text is read, not id: .*)?$/, name)
   }
 })
 

@@ -1,0 +1,71 @@
+import type { SkippedFile } from '../corpus-document.ts'
+import type { DataFile } from './data-file.ts'
+import { listSome } from './invalid-data.ts'
+
+export type Split = 'train' | 'validation' | 'test'
+
+/** The words by which `datasets` recognises splits. */
+const WORDS: readonly (readonly [Split, string])[] = [
+  ['train', 'train|training'],
+  ['validation', 'validation|valid|val|dev'],
+  ['test', 'test|testing|eval|evaluation'],
+]
+const patterns = (around: (words: string) => string): (readonly [Split, RegExp])[] =>
+  WORDS.map(([split, words]) => [split, new RegExp(around(`(${words})([-_ ]?(set|data))?`), 'i')])
+const WHOLE_NAME = patterns(words => `^${words}([-_ \\d]|of)*(\\.|$)`)
+const PART_OF_NAME = patterns(words => `(^|[-._ \\d])${words}([-._ \\d]|$)`)
+
+/** @param name of a file with its folders, or of a sheet */
+export function splitOfName(name: string, forms = [WHOLE_NAME, PART_OF_NAME]): Split | undefined {
+  const parts = name.split('/').toReversed()
+  return forms.flatMap(form => parts.flatMap(part => form.filter(([, pattern]) => pattern.test(part))))[0]?.[0]
+}
+
+export interface SplitFiles<File> {
+  files: File[]
+  validation: File[]
+  skipped: SkippedFile[]
+  warnings: string[]
+}
+
+/**
+ * The files of a data set that serve a purpose. A file that the user named is always among them.
+ * @param needsValidation whether a validation split is wanted beside them
+ */
+export function splitFiles<File extends DataFile>(
+  all: readonly File[],
+  purpose: Split,
+  needsValidation: boolean,
+): SplitFiles<File> {
+  const splits = splitsOf(all)
+  const found = (split: Split): File[] => all.filter(file => !file.isNamed && splits.get(file) === split)
+  const order: Split[] = purpose === 'test' ? ['test', 'validation'] : [purpose]
+  const wanted = order.find(split => all.some(file => splits.get(file) === split))
+  const files = all.filter(file => file.isNamed || wanted === undefined || splits.get(file) === wanted)
+  const validation = needsValidation && wanted ? found('validation') : []
+  const used = new Set([...files, ...validation])
+  const misused = purpose === 'train' ? files.filter(file => splits.get(file) !== 'train') : []
+  const listed = (some: readonly File[]): string => listSome(some.map(({ path }) => path))
+  return {
+    files,
+    validation,
+    skipped: all
+      .filter(file => !used.has(file))
+      .map(file => ({ path: file.path, reason: `${splits.get(file)} split` })),
+    warnings: [
+      ...(validation.length > 0 ? [`Used for validation, not for training: ${listed(validation)}`] : []),
+      ...(misused.length > 0 ? [`Used for training, though named as test or validation data: ${listed(misused)}`] : []),
+    ],
+  }
+}
+
+/** blood_test.csv is a split only beside a training split, and the tests in a corpus of source code never are. */
+function splitsOf(files: readonly DataFile[]): Map<DataFile, Split> {
+  const isData = ({ format, name }: DataFile): boolean => format !== 'text' || /\.(txt|raw|tokens)(\.\w+)?$/i.test(name)
+  const hasTrain = files.some(file => isData(file) && splitOfName(file.name) === 'train')
+  const splitOf = (file: DataFile): Split | undefined => {
+    if (hasTrain) return isData(file) ? splitOfName(file.name) : undefined
+    return file.format === 'text' ? undefined : splitOfName(file.name, [WHOLE_NAME])
+  }
+  return new Map(files.map(file => [file, splitOf(file) ?? 'train']))
+}

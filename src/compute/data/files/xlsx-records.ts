@@ -1,0 +1,57 @@
+import type { Corpus } from '../corpus.ts'
+import { MAX_HEADER_LINE, requireDistinct } from './csv-records.ts'
+import type { RawRecord, Recognises } from './raw-record.ts'
+import { splitOfName } from './split-files.ts'
+import type { Sheet } from './xlsx-sheets.ts'
+
+interface Table {
+  sheet: Sheet
+  /** The number of the header's row. */
+  header: number
+}
+
+/**
+ * The rows of every visible sheet with known column names, except sheets named as a test or validation split.
+ * @throws MurmurError `DATA_INVALID`
+ */
+export async function* xlsxRecords(
+  source: Pick<Corpus, 'bytes' | 'read'>,
+  { path, recognises }: { path: string; recognises: Recognises },
+): AsyncGenerator<RawRecord> {
+  const { xlsxSheets } = await import('./xlsx-sheets.ts')
+  const sheets = (await xlsxSheets(source, path)).filter(({ rows }) => rows.size > 0)
+  const known = tablesIn(sheets, recognises)
+  const training = known.filter(({ sheet }) => (splitOfName(sheet.name) ?? 'train') === 'train')
+  // Without known names, the likeliest header lets the caller say which columns there are.
+  const likely = [...tablesIn(sheets, names => names.length > 1), ...tablesIn(sheets, () => true)].slice(0, 1)
+  const tables = [training, known].find(({ length }) => length > 0) ?? likely
+  const unread = sheets
+    .filter(sheet => !tables.some(table => table.sheet === sheet))
+    .map(({ name }) => `the sheet ${name}`)
+  for (const table of tables) yield* recordsOf(table, path, unread)
+}
+
+function tablesIn(sheets: readonly Sheet[], isHeader: Recognises): Table[] {
+  return sheets.flatMap(sheet => {
+    const first = sheet.rows.entries().take(MAX_HEADER_LINE)
+    const [header] = first.find(([, cells]) => isHeader(Object.values(cells))) ?? []
+    return header === undefined || sheet.isHidden ? [] : { sheet, header }
+  })
+}
+
+function* recordsOf({ sheet, header }: Table, path: string, unread: readonly string[]): Generator<RawRecord> {
+  const names = sheet.rows.get(header)!
+  const columns = Object.entries(names)
+  requireDistinct(Object.values(names), { path, sheet: sheet.name, row: header })
+  for (const [row, cells] of sheet.rows) {
+    if (row <= header || columns.every(([column, name]) => cells[column] === name)) continue
+    yield {
+      value: Object.fromEntries(columns.map(([column, name]) => [name.trim(), cells[column] ?? ''])),
+      place: { path, sheet: sheet.name, row },
+      unread: [
+        ...unread,
+        ...Object.keys(cells).flatMap(column => (column in names ? [] : `the unnamed column ${column}`)),
+      ],
+    }
+  }
+}

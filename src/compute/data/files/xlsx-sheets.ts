@@ -1,0 +1,96 @@
+import { inflateRawSync } from 'node:zlib'
+import { convertBinary, type Workbook } from '@borgar/xlsx-convert'
+import { format, getFormatInfo } from 'numfmt'
+import { MurmurError, messageOf } from '../../../core/errors.ts'
+import { sha256Of } from '../../../core/sha256.ts'
+import type { Corpus } from '../corpus.ts'
+import { invalidData } from './invalid-data.ts'
+
+/** A workbook is parsed whole, which takes many times the size of its XML. */
+const MAX_BYTES = 64e6
+
+export interface Sheet {
+  name: string
+  isHidden: boolean
+  /** The text of the cells that have any, by row number and column letters. */
+  rows: Map<number, Record<string, string>>
+}
+
+type Worksheet = Workbook['sheets'][number]
+
+/** A start looks at its files several times. */
+let last: { hash: string; sheets: Sheet[] } | undefined
+
+/** @throws MurmurError `DATA_INVALID` */
+export async function xlsxSheets(source: Pick<Corpus, 'bytes' | 'read'>, path: string): Promise<Sheet[]> {
+  try {
+    const bytes = Buffer.alloc(source.bytes > MAX_BYTES ? 0 : source.bytes)
+    source.read(0, bytes)
+    const hash = sha256Of(bytes)
+    if (last?.hash === hash) return last.sheets
+    if (source.bytes > MAX_BYTES || !unpacksWithinLimit(bytes))
+      throw invalidData({ path }, `unpacks to more than the limit of ${MAX_BYTES / 1e6} MB: save it as CSV UTF-8`)
+    const book = await convertBinary(bytes, path, { skipMerged: false })
+    last = { hash, sheets: book.sheets.map(sheet => sheetOf(sheet, book)) }
+    return last.sheets
+  } catch (cause) {
+    if (cause instanceof MurmurError) throw cause
+    throw invalidData(
+      { path },
+      `cannot be read as an Excel workbook (${messageOf(cause)}): save it as CSV UTF-8`,
+      cause,
+    )
+  }
+}
+
+/** The library inflates without a limit, and the sizes that an archive states may be false. */
+function unpacksWithinLimit(zip: Buffer): boolean {
+  const [header, deflated] = ['PK\x03\x04', 8]
+  let left = MAX_BYTES
+  try {
+    for (let at = zip.indexOf(header); at >= 0 && left > 0; at = zip.indexOf(header, at + 1)) {
+      if (zip.readUInt16LE(at + 8) !== deflated) continue
+      const start = at + 30 + zip.readUInt16LE(at + 26) + zip.readUInt16LE(at + 28)
+      left -= inflateRawSync(zip.subarray(start), { maxOutputLength: left }).length
+    }
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ERR_BUFFER_TOO_LARGE') return false
+    throw error
+  }
+  return left > 0
+}
+
+function sheetOf({ name, hidden, cells, merges = [] }: Worksheet, book: Workbook): Sheet {
+  const rows: Sheet['rows'] = new Map()
+  for (const [address, cell] of Object.entries(cells)) {
+    const [column, row] = positionOf(address)
+    const text = cellText(cell, book)
+    if (text.trim() !== '') rows.set(row, Object.assign(rows.get(row) ?? {}, { [column]: text }))
+  }
+  // A cell that spans several rows, such as their common category, is stored in the first only.
+  for (const range of merges) {
+    const [column, top] = positionOf(range)
+    const [, bottom] = positionOf(range.split(':').at(-1)!)
+    const text = rows.get(top)?.[column]
+    for (let row = top; text && row <= bottom; row++) if (rows.has(row)) rows.get(row)![column] = text
+  }
+  return { name, isHidden: Boolean(hidden), rows }
+}
+
+function positionOf(address: string): [column: string, row: number] {
+  const [, column, row] = /([A-Z]+)(\d+)/.exec(address)!
+  return [column!, Number(row)]
+}
+
+/** Numbers as the sheet shows them, such as 00501 or 15%. Dates in ISO form, because their look depends on the viewer's country. */
+function cellText({ v: value, t: type, s: style = 0 }: Worksheet['cells'][string], book: Workbook): string {
+  if (typeof value !== 'number') return type === 'e' ? '' : String(value ?? '')
+  const pattern = book.styles?.[style]?.numberFormat ?? 'General'
+  const kind = getFormatInfo(pattern).type
+  if (kind === 'date' || kind === 'datetime') {
+    const days = value + (book.calculationProperties?.epoch === 1904 ? 1462 : 0)
+    return format(kind === 'date' || Number.isInteger(days) ? 'yyyy-mm-dd' : 'yyyy-mm-dd hh:mm:ss', days)
+  }
+  if (!['general', 'text', 'error'].includes(kind)) return format(pattern, value, { nbsp: false }).trim()
+  return String(Number.isInteger(value) ? value : Number(value.toPrecision(15)))
+}

@@ -1,0 +1,207 @@
+import { readFileSync } from 'node:fs'
+import { basename, join } from 'node:path'
+import { deflateRawSync } from 'node:zlib'
+import test from 'ava'
+import { ExampleSet } from '../../../../../src/compute/data/examples/example-set.ts'
+import { requireFields } from '../../../../../src/compute/data/files/survey-files.ts'
+import { openText, type TextConfig, textData } from '../../../../../src/compute/data/text-data.ts'
+import { findTextFiles } from '../../../../../src/compute/data/text-input.ts'
+import { dataInit, fileWith, folderWith, inputs, jsonl, openFiles } from '../../../../support/data-files.ts'
+
+const directory = join(inputs, 'meaning')
+const named = (prompt: string | string[], completion: string, more = {}) => ({
+  fields: { prompt, completion, ...more },
+})
+
+/** Each example as text, with «what is trained» marked. */
+async function read(path: string, settings: Partial<TextConfig> = {}, jinja?: string) {
+  const format = jinja ? { template: { jinja }, begins: [], ends: ['$'.charCodeAt(0)] } : undefined
+  const { found, input } = await openText(textData.settings.parse(settings), dataInit(path, { directory, format }))
+  requireFields(found, settings.fields)
+  const set = await ExampleSet.open(found.files, input, 2000)
+  const texts = set.sizes.map((_, i) => {
+    const { tokens, trained } = set.at(i)
+    const mark = (at: number): string => (!trained[at] === !trained[at + 1] ? '' : trained[at] ? '»' : '«')
+    return Buffer.from(tokens.flatMap((token, at) => [token, ...Buffer.from(mark(at))])).toString()
+  })
+  set.close()
+  const answers = texts.map(text => /«(.*)»/s.exec(text)![1])
+  return { texts, answers, warnings: [...found.warnings, ...set.warnings].join('\n') }
+}
+
+for (const [path, settings, first, warnings] of [
+  ['context.jsonl', {}, 'Which shelf holds the box?\n\nBox 1 went to shelf 2.«Shelf 2.»', /^$/],
+  ['context.jsonl', { reader: 2 }, 'Which shelf holds the box?«Shelf 2.»', /^Not read: context\./],
+  ['alpaca.jsonl', named('instruction', 'output'), 'Name the shelf.«Shelf 2.»', /^Not read: input, text\./],
+  ['system-column.jsonl', named('question', 'answer'), 'Which shelf holds box 1?«Étagère 2.»', /^Not read: system\./],
+  [
+    'system-column.jsonl',
+    named('question', 'answer', { system: 'system' }),
+    'Answer in French.\nWhich shelf holds box 1?«Étagère 2.»',
+    /^$/,
+  ],
+  [
+    'sql.jsonl',
+    named(['context', 'question'], 'answer'),
+    'CREATE TABLE boxes_1 (shelf INT)\n\nHow many boxes?«SELECT COUNT(*) FROM boxes_1»',
+    /^$/,
+  ],
+  ['train-false.jsonl', {}, 'Which shelf holds box 1?Wrong.\nAgain?«Shelf 2.»', /^$/],
+  ['preferences.jsonl', named('prompt', 'chosen'), 'Which shelf holds box 1?«Shelf 2.»', /^Not read: rejected\./],
+  ['reasoning.jsonl', {}, 'Which shelf holds box 1?«Shelf 2.»', /no place for the reasoning_content of 12 examples/],
+  ['numbers.jsonl', { reader: 2 }, 'Tracking number of parcel 1?«9400111899223458000»', /^$/],
+] as const) {
+  test(`${path} with ${JSON.stringify(settings)}`, async t => {
+    const found = await read(path, settings)
+    t.is(found.texts[0], first)
+    t.regex(found.warnings, warnings)
+  })
+}
+
+test('keys of later records, keys of messages and unnamed columns are named', async t => {
+  const messages = [
+    { role: 'user', content: 'a', name: 'n' },
+    { role: 'assistant', content: 'b', weight: 0.5 },
+  ]
+  const path = fileWith(
+    'a.jsonl',
+    jsonl([
+      { prompt: 'a', completion: 'b' },
+      { messages, label: 3 },
+    ]),
+  )
+  t.regex((await read(path)).warnings, /^Not read: label, name in messages, weight in messages\./)
+  t.regex((await read(fileWith('a.csv', 'prompt,,completion\na,x,b'))).warnings, /^Not read: the unnamed column 2\./)
+})
+
+test('answers that are marked as bad are left out', async t => {
+  const { answers, warnings } = await read('thumbs.jsonl')
+  t.deepEqual(new Set(answers), new Set(['Shelf 2.', 'Shelf 4.']))
+  t.regex(warnings, /^Skipped 6 records whose label is false/)
+  t.deepEqual(
+    (await read(fileWith('a.csv', 'prompt,completion,Label\na,good,TRUE\nb,bad,False\nc,unrated,'))).answers,
+    ['good', 'unrated'],
+  )
+  t.deepEqual((await read('thumbs.jsonl', named('prompt', 'label'))).answers.slice(0, 2), ['true', 'false'])
+})
+
+test('values stay as written', async t => {
+  t.like((await read('numbers.jsonl')).answers, ['9400111899223456781', '4.50', '3.10'])
+  t.regex((await read('long-argument.jsonl')).texts[0]!, /\{"parcel": 9400111899223456001, "kg": 2\.0\}/)
+  t.regex((await read('twice-encoded.jsonl')).answers[0]!, /"arguments": \{"level": 1\}/)
+  t.deepEqual(await read('tools.parquet'), await read('tools.jsonl'))
+  t.deepEqual(await read('lists.csv'), await read('lists.jsonl'))
+  t.is((await read('scores.parquet')).answers[0], '0.1')
+  t.is((await read('date.parquet')).answers[0], '2025-01-01')
+  const labels = await read('labels.parquet', named('text', 'label'))
+  t.deepEqual([...new Set(labels.answers)].sort(), ['billing', 'delivery', 'returns'])
+  t.regex(labels.warnings, /^Skipped 1 record without a prompt or answer/)
+  const types = {
+    price: '-0.50',
+    wide: '12345678901234567890.10',
+    long: '9007199254740993',
+    whole: '2.0',
+    small: '7',
+    stamp: '1969-01-02 03:04:05.000006',
+    zoned: '2025-01-02 00:00:00+00:00',
+    time: '03:04:00',
+  }
+  for (const [column, text] of Object.entries(types))
+    t.deepEqual((await read('types.parquet', named('prompt', column))).answers, [text])
+})
+
+test('a workbook gives its cells as they are shown, and names what it leaves out', async t => {
+  const { answers, warnings } = await read('formats.xlsx')
+  t.deepEqual(answers, [
+    '00501',
+    '4.50',
+    '15%',
+    '123456789012345',
+    '0.3',
+    '2025-01-02',
+    '2025-01-02 03:04:05',
+    ' a\nb & é',
+    'both',
+    'both',
+    'More',
+  ])
+  t.regex(warnings, /^Not read: the sheet Notes, the sheet test, the unnamed column D\..*sheet Cases, row 12/s)
+  t.is((await read('sheet.xlsx')).answers[0], 'Shelf 2.')
+})
+
+test('refusals name the way forward', async t => {
+  const header = Buffer.from('PK\x03\x04\0\0\0\0\x08'.padEnd(30, '\0'))
+  for (const [path, message] of [
+    ['dataset-clone', /found the fields question, answer.*data\.fields/],
+    ['saved', /load_from_disk\(".*train"\)\.to_parquet/],
+    ['acme/tickets', /write hf:\/\/datasets\/acme\/tickets$/],
+    [fileWith('a.csv', `prompt,completion\na,"[{'role': 'assistant', 'content': 'b'}]"`), /line 2.*json\.dumps/],
+    [fileWith('a.xlsx', readFileSync(join(directory, 'sheet.xlsx')).subarray(0, 900)), /cannot be read as an Excel/],
+    [fileWith('a.xlsx', Buffer.concat([header, deflateRawSync(Buffer.alloc(65e6), { level: 1 })])), /limit of 64 MB/],
+  ] as const)
+    await t.throwsAsync(read(path), { message })
+  await t.throwsAsync(read('corrected.csv', named('prompt', 'corected')), {
+    message: /corrected, but data.fields names prompt, corected$/,
+  })
+})
+
+test('split files mean what they say', async t => {
+  const data = await openFiles('splits', {}, { directory })
+  t.regex(data.describe().summary, /8 for training, 2 for validation/)
+  t.regex(data.warnings!.join(), /\(test split\): .*test\.jsonl/)
+  t.regex((await openFiles('splits', { reader: 2 }, { directory })).describe().summary, /^12 examples/)
+  t.regex((await read('splits/test.jsonl')).warnings, /Used for training, though/)
+  for (const [train, others] of [
+    ['data/train-00000-of-00001.jsonl', 'data/test-00000-of-00001.jsonl README.md'],
+    ['train/blood_test.jsonl', 'dev/0.jsonl test/0.jsonl'],
+    ['wiki.train.txt', 'wiki.valid.txt wiki.test.txt'],
+    ['blood_test.jsonl latest.jsonl', 'Test.jsonl'],
+    ['test/a.py train.py', 'empty.bin'],
+  ] as const) {
+    const content = (name: string): string =>
+      name.endsWith('.jsonl') ? '{"text": "a"}' : name.endsWith('.bin') ? '' : 'a'
+    const folder = folderWith(Object.fromEntries(`${train} ${others}`.split(' ').map(name => [name, content(name)])))
+    t.is((await findTextFiles({ paths: [folder], directory }, {})).files.map(({ name }) => name).join(' '), train)
+  }
+  const { files } = await findTextFiles({ paths: ['splits'], directory, purpose: 'test' }, {})
+  t.deepEqual(
+    files.map(({ path }) => basename(path)),
+    ['test.jsonl'],
+  )
+})
+
+test.serial('the date in a prompt does not decide what is held out', async t => {
+  const jinja = "{{ strftime_now('%d %b %Y') }} {% for m in messages %}{{ m.content }}{% endfor %}"
+  const heldOutOn = async (zone: string): Promise<string> => {
+    process.env.TZ = zone
+    const init = {
+      directory,
+      format: { template: { jinja }, begins: [], ends: [] },
+      cache: { directory: folderWith({}) },
+    }
+    const { validation } = await openFiles('doubles.csv', {}, init)
+    return String.fromCharCode(...validation.flatMap(({ tokens }) => [...tokens!]))
+  }
+  const [east, west] = [await heldOutOn('Etc/GMT-14'), await heldOutOn('Etc/GMT+12')]
+  const date = /\d\d [A-Z][a-z]{2} \d{4}/g
+  t.not(east, west)
+  t.is(east.replaceAll(date, ''), west.replaceAll(date, ''))
+})
+
+test('a thought is opened and closed once, also where the template drops it', async t => {
+  const template = (prompt: string): string =>
+    `{% for m in messages %}{{ m.role[0] }}:{{ m.content.split('</think>')[-1] }}{{ '$' if m.role == 'assistant' else ' ' }}{% endfor %}{{ '${prompt}' if add_generation_prompt else '' }}`
+  const answers = [{ content: 'B', reasoning_content: 'R' }, { content: '<think>\nR\n</think>\n\nB' }, { content: 'B' }]
+  const path = fileWith(
+    'a.jsonl',
+    jsonl(answers.map(each => ({ prompt: 'A', completion: [{ role: 'assistant', ...each }] }))),
+  )
+  const closed = '\n</think>\n\nB$'
+  t.deepEqual((await read(path, {}, template('a:<think>\\n'))).answers, [`R${closed}`, `R${closed}`, closed])
+  t.deepEqual((await read(path, {}, template('a:'))).answers, [`<think>\nR${closed}`, `<think>\nR${closed}`, 'B$'])
+})
+
+test('documents that join a run on examples get a warning', async t => {
+  const { warnings } = await findTextFiles({ paths: ['builtin:moby-dick'], directory }, { paths: ['own:examples'] })
+  t.regex(warnings[0]!, /^The run trains on examples, but these files hold documents/)
+})
