@@ -30,7 +30,7 @@ export interface AnswerRouteComponents {
 export interface AnswerRouteInit {
   format: AnswerFormat
   /** Makes a question of a request's body. @throws Refusal */
-  read(body: unknown, models: ServedModels): Question
+  read(body: unknown, models: ServedModels, json: string): Question
   /** Most tokens of an answer. */
   longest: number
 }
@@ -57,7 +57,8 @@ export class AnswerRoute {
     const stop = stopWith(outgoing, signal)
     const count = (status: number) => metrics.answered(outgoing.closed ? CLIENT_LEFT : status)
     try {
-      const question = this.#init.read(await jsonBody(c.env.incoming), models)
+      const { body, json } = await jsonBody(c.env.incoming)
+      const question = this.#init.read(body, models, json)
       const response = await this.#answer(c, question, stop)
       count(200)
       return response

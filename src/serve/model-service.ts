@@ -47,6 +47,9 @@ const STOP_MS = 5000
 /** Milliseconds for saying that an answer was cut. */
 const CUT_MS = 1000
 
+const NO_RESPONSES =
+  'The Responses API is not supported: use chat completions (POST /v1/chat/completions, client.chat.completions.create)'
+
 /** All that is served of a model: OpenAI's API, its health, metrics and the page. */
 export class ModelService implements Probed {
   readonly routes: Routes = new Hono()
@@ -78,6 +81,7 @@ export class ModelService implements Probed {
     routes.notFound(c => c.json(errorBody('not_found', 'Nothing is served at this path'), 404))
     routes.post('/v1/chat/completions', c => this.#answer(c, chat))
     routes.post('/v1/completions', c => this.#answer(c, completion))
+    routes.all('/v1/responses/*', c => c.json(errorBody('not_found', NO_RESPONSES), 404))
     this.#addModels()
     routes.get('/health', c => {
       const { status, ready } = this.health()

@@ -5,6 +5,8 @@ import type { Escalation } from './escalation/escalation.ts'
 /** What answers under one name. Its generator may hold the weights in another form than the model. */
 export interface ServedModel extends Pick<LanguageModel, 'name' | 'tokenizer' | 'chat' | 'begins' | 'ends'> {
   generator: TokenGenerator
+  /** The Hub name or path that it was opened by, which requests may use too. */
+  alias?: string | undefined
   /** Number of parameters. */
   parameters: number
   /** Undefined where the model answers alone. */

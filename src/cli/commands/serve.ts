@@ -55,7 +55,11 @@ export function addServe(program: Command, run: Runner): void {
   addEscalationOptions(addAnsweringOptions(addWriterOptions(command, `this machine's cores, at most ${MOST_CORES}`)))
     .addOption(healthOption())
     .addOption(wattsOption())
-    .action(run(serve))
+    .action(
+      run((context, options: ServeOptions, path?: string) =>
+        serve(context, { ...options, alias: command.args[0] }, path),
+      ),
+    )
 }
 
 async function serve(context: CommandContext, options: ServeOptions, path: string | undefined): Promise<void> {

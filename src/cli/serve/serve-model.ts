@@ -26,6 +26,8 @@ export interface ServeOptions extends WriterOptions, AnsweringOptions, Escalatio
   maxTokens?: number
   watts?: number
   adapter?: string[]
+  /** The model as the user named it. */
+  alias?: string | undefined
 }
 
 /**
@@ -45,7 +47,12 @@ export async function serveModel(
   const { model, adapted = [], answering } = await openModel(context, path, { ...options, cost }, resources)
   resources.use(reportCost(context, cost, answering?.telemetry))
   const init = { host, port, cors, places: parallel, waiting: queue, longest: maxTokens, cost }
-  const { guests, ...service } = await openService(context, byName(model, ...adapted), init, resources)
+  const { guests, ...service } = await openService(
+    context,
+    byName({ ...model, alias: options.alias }, ...adapted),
+    init,
+    resources,
+  )
   output.result({ type: 'serving', ...service }, () => service.url)
   if (service.remoteUrl) output.line(`From other machines: ${service.remoteUrl}`)
   if (share) await answering?.share(model, guests)

@@ -5,6 +5,8 @@ export interface GivenSchema {
   schema: unknown
   /** Its place in the request, for error messages. */
   field: string
+  /** Assertions that no grammar can enforce are ignored, not refused. @default false */
+  isLenient?: boolean
 }
 
 /** What an answer may consist of, as plain data that threads can share. */

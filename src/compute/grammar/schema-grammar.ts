@@ -5,6 +5,8 @@ import type { GivenSchema } from './constraint.ts'
 import { numberGrammar } from './number-grammar.ts'
 import { choice, literal, type Rules, repeat, Unsupported } from './rules.ts'
 import {
+  CONCESSIONS,
+  conceded,
   intersection,
   isNever,
   JSON_TYPES,
@@ -48,9 +50,7 @@ export class SchemaGrammar {
   #value(schema: unknown, at: string, also: Keywords = {}): string {
     const { field } = this.#root
     try {
-      return this.#rules.once(JSON.stringify([field, schema, also]), () =>
-        choice(this.#alternatives(schema, also).flatMap(keywords => this.#options(keywords, at))),
-      )
+      return this.#rules.once(JSON.stringify([field, schema, also]), () => this.#body(schema, at, also))
     } catch (error) {
       if (!(error instanceof Unsupported)) throw error
       const message = `Cannot enforce \`${field}\` at ${at.slice(0, 200)}: ${error.message}`
@@ -58,17 +58,26 @@ export class SchemaGrammar {
     }
   }
 
+  #body(schema: unknown, at: string, also: Keywords, concessions = 0): string {
+    try {
+      return choice(this.#alternatives(schema, also, concessions).flatMap(keywords => this.#options(keywords, at)))
+    } catch (error) {
+      if (!(error instanceof Unsupported && this.#root.isLenient) || concessions === CONCESSIONS.length) throw error
+      return this.#body(schema, at, also, concessions + 1)
+    }
+  }
+
   /** Resolves references, unions and intersections to a list of plain schemas. */
-  #alternatives(schema: unknown, also: Keywords, hops = 0): Keywords[] {
+  #alternatives(schema: unknown, also: Keywords, concessions: number, hops = 0): Keywords[] {
     if (hops > MOST_HOPS) throw new Unsupported('`$ref` leads in a circle')
-    const { $ref, allOf = [], anyOf, oneOf, ...own } = keywordsOf(schema)
+    const { $ref, allOf = [], anyOf, oneOf, ...own } = keywordsOf(conceded(schema, concessions))
     const parts = $ref === undefined ? allOf : [this.#resolve($ref), ...allOf]
     let all = [intersection(own, also)]
     for (const union of [...parts.map(part => [part]), anyOf, oneOf].filter(each => each !== undefined)) {
       const branches = union
         .filter(branch => !isNever(branch))
-        .map(branch => all.flatMap(each => this.#alternatives(branch, each, hops + 1)))
-      if (union === oneOf) requireDisjoint(branches)
+        .map(branch => all.flatMap(each => this.#alternatives(branch, each, concessions, hops + 1)))
+      if (union === oneOf && concessions === 0) requireDisjoint(branches)
       all = branches.flat()
       if (all.length > 1000) throw new Unsupported('unions have more than 1000 alternatives')
     }

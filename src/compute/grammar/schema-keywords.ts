@@ -53,6 +53,19 @@ const FAMILIES = [
   ['prefixItems', 'items', 'additionalItems'],
 ]
 
+/** What a lenient schema gives up at one place, step by step, until the rest can be enforced. */
+export const CONCESSIONS: readonly (readonly string[])[] = [
+  REFUSED,
+  ['format', 'pattern', 'propertyNames'],
+  ['minLength', 'maxLength', 'minItems', 'maxItems', 'minimum', 'maximum', 'exclusiveMinimum', 'exclusiveMaximum'],
+]
+
+export function conceded(schema: unknown, steps: number): unknown {
+  if (steps === 0 || !isMapping(schema)) return schema
+  const ignored = CONCESSIONS.slice(0, steps).flat()
+  return Object.fromEntries(Object.entries(schema).filter(([key]) => !ignored.includes(key)))
+}
+
 /** Whether a schema says that no value is allowed. */
 export const isNever = (schema: unknown): boolean => schema === false || isDeepStrictEqual(schema, { not: {} })
 

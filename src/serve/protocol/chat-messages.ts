@@ -1,5 +1,6 @@
 import * as z from 'zod'
 import type { TemplateMessage, ToolCall } from '../../compute/data/chat-template.ts'
+import { parseAsWritten } from '../../compute/data/written-numbers.ts'
 import { isMapping } from '../../core/settings/merge.ts'
 import { requireShallow, unsupported } from './fields.ts'
 import { invalidField } from './refusal.ts'
@@ -20,12 +21,13 @@ export const messageFields = z.object({
     .optional(),
   tool_calls: z.array(call).optional(),
   tool_call_id: z.string().optional(),
+  reasoning_content: z.string().optional(),
   function_call: unsupported(() => false),
 })
 
 /** `developer` is the newer name of `system`. @throws Refusal */
 export function chatMessage(given: z.output<typeof messageFields>, index: number): TemplateMessage {
-  const { role, content = [], tool_calls: calls = [], tool_call_id } = given
+  const { role, content = [], tool_calls: calls = [], tool_call_id, reasoning_content } = given
   if (given.content === undefined && role !== 'assistant') throw invalidField(`messages.${index}.content`, 'a text')
   if (calls.length > 0 && role !== 'assistant')
     throw invalidField(`messages.${index}.role`, 'assistant, as it has `tool_calls`')
@@ -37,6 +39,7 @@ export function chatMessage(given: z.output<typeof messageFields>, index: number
       tool_calls: calls.map((each, i) => toolCall(each, `messages.${index}.tool_calls.${i}`)),
     }),
     ...(tool_call_id !== undefined && { tool_call_id }),
+    ...(reasoning_content && { reasoning_content }),
   }
 }
 
@@ -50,7 +53,7 @@ function toolCall({ id, function: { name, arguments: given } }: z.output<typeof 
 
 function parsed(text: string): unknown {
   try {
-    return JSON.parse(text)
+    return parseAsWritten(text)
   } catch {
     return undefined
   }

@@ -66,10 +66,10 @@ export function chatConstraint(
 
 function toolSchemas(tools: ToolFields['tools']): CallConstraint['tools'] {
   bounded(tools, 'tools')
-  return tools.map(({ function: { name, parameters = { properties: {} } } }, i) => {
+  return tools.map(({ function: { name, strict, parameters = { properties: {} } } }, i) => {
     if (tools.findIndex(other => other.function.name === name) < i)
       throw invalidField(`tools.${i}.function.name`, 'unique')
-    return { name, schema: parameters, field: `tools.${i}.function.parameters` }
+    return { name, schema: parameters, field: `tools.${i}.function.parameters`, isLenient: strict !== true }
   })
 }
 

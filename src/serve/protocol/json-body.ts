@@ -7,10 +7,11 @@ const MAX_BYTES = 4 << 20
 const DROPPED_BYTES = 64 << 20
 
 /** The body of a request, whether or not it says its length. @throws Refusal if it is too large or no JSON */
-export async function jsonBody(request: IncomingMessage): Promise<unknown> {
+export async function jsonBody(request: IncomingMessage): Promise<{ body: unknown; json: string }> {
   if (Number(request.headers['content-length']) > DROPPED_BYTES) throw tooLarge()
   try {
-    return JSON.parse(await textOf(request))
+    const json = await textOf(request)
+    return { body: JSON.parse(json), json }
   } catch (error) {
     throw error instanceof Refusal ? error : notJson()
   }

@@ -3,7 +3,10 @@ import { Refusal } from './refusal.ts'
 
 /** @param name undefined for the first model @throws Refusal if there is none of that name */
 export function modelNamed(models: ServedModels, name: string | undefined): ServedModel {
-  const model = name === undefined ? models.values().next().value : models.get(name)
+  const model =
+    name === undefined
+      ? models.values().next().value
+      : (models.get(name) ?? models.values().find(({ alias }) => alias === name))
   if (model) return model
   const known = Array.from(models.keys(), other => JSON.stringify(other)).join(', ')
   const message = `Unknown model ${JSON.stringify(name?.slice(0, 80))}: expected ${known}`

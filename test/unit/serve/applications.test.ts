@@ -154,7 +154,7 @@ test('a request that cannot be enforced gets a 400 with the cause, also as a str
     [{ response_format: { type: 'xml' } }, 'response_format.type', /json_object/],
     [{ ...format({}), stop: '}' }, 'stop', /cut the JSON/],
     [
-      { tools: [{ type: 'function', function: { name: 'f', parameters: { minProperties: 1 } } }] },
+      { tools: [{ type: 'function', function: { name: 'f', strict: true, parameters: { minProperties: 1 } } }] },
       'tools.0.function.parameters',
       /`minProperties`/,
     ],
@@ -189,4 +189,32 @@ test('without fetch metadata, as over plain HTTP, the origin decides', async t =
     (await fetch(`${url}v1/completions`, { method: 'POST', headers: { origin }, body: '{"prompt": "a"}' })).status
   const origins = [new URL(url).origin, 'http://app.example', 'http://app.example:81', 'null']
   t.deepEqual(await Promise.all(origins.map(status)), [200, 200, 403, 403])
+})
+
+test('a tool that is not strict is held to as much of its schema as can be enforced', async t => {
+  const { answer } = await scripted(t)
+  const properties = {
+    file: { anyOf: [{ type: 'string', format: 'path' }, { type: 'null' }] },
+    tags: { type: 'array', items: { enum: ['a'] }, uniqueItems: true },
+  }
+  const fields = { tools: [{ type: 'function', function: { name: 'open', parameters: { properties } } }] }
+  const json = '{"file": "/x", "tags": ["a"]}'
+  t.is((await answer(call('open', json.replace('"a"', '"b"')), fields))[2], `open${json}`)
+})
+
+test('template variables, reasoning, numbers and an unfinished message reach the prompt', async t => {
+  const source =
+    "{% for m in messages %}[{{ m.reasoning_content }}{{ m.content }}]{% endfor %}{% if add_generation_prompt %}[{{ 'quick' if enable_thinking is false else '' }}{% endif %}"
+  const { client, generator } = await scripted(t, { chat: jinjaChat(source, {}) })
+  const after = (message: object) => ({ messages: [...question.messages, { role: 'assistant', ...message }] })
+  await ask(client, { chat_template_kwargs: { enable_thinking: false, messages: [] } })
+  await ask(client, { ...after({ content: 'He', reasoning_content: 'R' }), continue_final_message: true })
+  const json = '{"id": 9400111899223456001, "kg": 2.0}'
+  await ask(client, after({ tool_calls: [{ function: { name: 'f', arguments: json } }] }))
+  t.deepEqual(generator.prompts, ['[Hi][quick', '[Hi][RHe', `[Hi][${call('f', json)}][`])
+  const tool = '{"type": "function", "function": {"parameters": {"default": 1.0}, "name": "f"}}'
+  const body = `{"messages": [{"role": "user", "content": "Hi"}], "tools": [${tool}]}`
+  await fetch(`${client.baseURL}/chat/completions`, { method: 'POST', body })
+  t.true(generator.prompts[3]!.includes(tool))
+  await t.throwsAsync(client.responses.create({ input: 'Hi' }), { message: /^404 .*chat\/completions/ })
 })
