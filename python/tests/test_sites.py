@@ -1,0 +1,114 @@
+"""Sites that differ in classes, size and speed, judged by the model that each ends with."""
+
+import time
+
+import numpy as np
+import pytest
+import torch
+from support import LOCAL, PATIENT, together
+from torch import nn
+from torch.nn.functional import cross_entropy
+
+import murmur_mesh
+from murmur_mesh._model import Entry
+from murmur_mesh._moments import Moments
+from murmur_mesh._parameters import Parameters
+
+CENTRES = 0.7 * torch.randn(6, 20, generator=torch.Generator().manual_seed(7))
+
+
+def examples(count, classes):
+    generator = torch.Generator().manual_seed(count)
+    labels = torch.tensor(classes)[torch.randint(len(classes), (count,), generator=generator)]
+    return CENTRES[labels] + torch.randn(count, 20, generator=generator), labels
+
+
+class Site:
+    def __init__(self, classes, steps, pause=0.0):
+        torch.manual_seed(0)
+        self.model = nn.Sequential(nn.Linear(20, 32), nn.ReLU(), nn.Linear(32, 6))
+        self.optimizer = torch.optim.AdamW(self.model.parameters(), 0.01)
+        self.inputs, self.labels = examples(16 * steps, classes)
+        self.steps, self.pause, self.swarm = steps, pause, None
+
+    def loss(self, rows=slice(None)):
+        return cross_entropy(self.model(self.inputs[rows]), self.labels[rows])
+
+    def train(self):
+        schedule = torch.optim.lr_scheduler.LinearLR(self.optimizer, 1, 0.02, self.steps)
+        for rows in torch.arange(len(self.labels)).split(16):
+            self.optimizer.zero_grad()
+            (loss := self.loss(rows)).backward()
+            self.optimizer.step()
+            schedule.step()
+            time.sleep(self.pause)
+            if self.swarm:
+                self.swarm.step(loss)
+        if self.swarm:
+            self.swarm.close()
+
+    def accuracy(self, classes=range(6)):
+        inputs, labels = examples(3000, list(classes))
+        return (self.model(inputs).argmax(1) == labels).float().mean().item()
+
+
+def run(sites, options, settings=None):
+    for name, site in zip("abc", sites, strict=False):
+        own = {**LOCAL, "name": name, "wait_for": len(sites), **options(site)}
+        if name == "a":
+            site.swarm = murmur_mesh.start(site.model, site.optimizer, settings=PATIENT | (settings or {}), **own)
+        else:
+            site.swarm = murmur_mesh.join(site.model, site.optimizer, sites[0].swarm.invitation, **own)
+    together(Site.train, sites)
+    return [site.swarm.result for site in sites]
+
+
+def test_unequal_sites_end_with_one_model_near_the_pooled_one():
+    sites = [Site([0, 1], 400), Site([2, 3], 200, 0.02), Site([4, 5], 80, 0.2)]
+    results = run(sites, lambda site: {"total_steps": site.steps, "examples": len(site.labels), "evaluate": site.loss})
+    (pooled := Site(list(range(6)), 680)).train()
+    assert min(site.accuracy() for site in sites) > pooled.accuracy() - 0.05
+    assert len({result.model for result in results}) == 1
+    assert (sorted(results[0].shared_with), results[0].missing, results[0].remedy) == (["b", "c"], {}, None)
+
+
+def test_a_loop_without_a_plan_keeps_its_work_and_both_sites_are_told():
+    sites = [Site([0, 1, 2], 60, 0.02), Site([3, 4, 5], 500, 0.02)]
+    early, late = run(sites, lambda _: {"linger": 3})
+    assert sites[0].accuracy([0, 1, 2]) > 0.5
+    assert (early.final_mean, early.not_shared_with, late.missing) == (False, ["b"], {"a": "stopped-early"})
+    assert "total_steps=" in early.remedy
+    assert "total_steps=" in late.remedy
+
+
+def test_sites_that_validate_on_their_own_classes_take_the_mean():
+    sites = [Site([0, 1, 2], 95), Site([3, 4, 5], 95)]
+    results = run(sites, lambda site: {"evaluate": site.loss}, {"averaging.algorithm": "diloco"})
+    assert [result.shared_with for result in results] == [["b"], ["a"]]
+
+
+def test_a_loop_finds_the_deadline_in_its_progress():
+    with murmur_mesh.start(nn.Linear(2, 2), None, settings={"time": "1s"}, **LOCAL) as swarm:
+        while swarm.progress < 1 and swarm.steps < 6000:
+            time.sleep(0.01)
+            swarm.step(1.0)
+        assert swarm.progress == 1
+
+
+@pytest.mark.parametrize("count", [0, 2.5, "7", float("nan")])
+def test_a_plan_must_be_a_count(count):
+    with pytest.raises(murmur_mesh.MurmurError, match="total_steps to be a whole number"):
+        murmur_mesh.start(nn.Linear(2, 2), None, total_steps=count, **LOCAL)
+
+
+def test_moments_are_bias_corrected_and_two_partners_within_a_step_both_count():
+    weight = nn.Parameter(torch.zeros(2))
+    optimizer = torch.optim.Adam([weight])
+    moments = Moments(Parameters([Entry("weight", lambda: weight)]), lambda: [optimizer])
+    weight.grad = torch.tensor([2.0, -4.0])
+    optimizer.step()
+    assert moments.read("first", 0, 2) == pytest.approx([2, -4])
+    moments.mix("second", 0, np.float32([100, 0]), 0.5)
+    moments.mix("second", 0, np.float32([0, 0]), 0.5)
+    moments.commit()
+    assert moments.read("second", 0, 2) == pytest.approx([26, 4])

@@ -1,0 +1,40 @@
+import test from 'ava'
+import { WatchedSwarm } from '../../../../src/cli/progress/watched-swarm.ts'
+import type { TelemetryEvent } from '../../../../src/core/telemetry.ts'
+
+const laptop = { peer: 'b', name: 'laptop' }
+const progress = { type: 'progress', done: 0.5, millisecondsLeft: 9000, mostlyWaits: false, without: [] } as const
+
+function stateAfter(...events: TelemetryEvent[]) {
+  const swarm = new WatchedSwarm(undefined)
+  for (const event of [{ type: 'state', state: 'training' } as const, ...events])
+    swarm.add({ ...event, by: 'a', time: 1000 })
+  return swarm.state()
+}
+
+test('the verdict names who sets the pace, and suggests a deadline', t => {
+  const { health, totals } = stateAfter({
+    ...progress,
+    mostlyWaits: true,
+    slowest: { ...laptop, done: 0.4, isAway: false },
+  })
+  t.regex(health.sentence, /^Healthy; laptop sets the pace.*--time/)
+  t.like(totals, { done: 0.5, millisecondsLeft: 9000 })
+})
+
+test('a run that lacks a site is not healthy, while it runs or afterwards', t => {
+  t.like(stateAfter({ ...progress, without: [laptop] }).health, {
+    level: 'warning',
+    sentence: 'Missing from the model: laptop',
+  })
+  const result = {
+    model: '0',
+    finalMean: false,
+    sharedWith: [],
+    notSharedWith: [laptop],
+    missing: [],
+    remedy: 'Again.',
+  }
+  const { health } = stateAfter({ type: 'result', ...result }, { type: 'state', state: 'stopped' })
+  t.like(health, { level: 'warning', sentence: 'Finished: 1 peer. The sites have different models' })
+})
