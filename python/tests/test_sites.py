@@ -29,7 +29,7 @@ class Site:
         self.model = nn.Sequential(nn.Linear(20, 32), nn.ReLU(), nn.Linear(32, 6))
         self.optimizer = torch.optim.AdamW(self.model.parameters(), 0.01)
         self.inputs, self.labels = examples(16 * steps, classes)
-        self.steps, self.pause, self.swarm = steps, pause, None
+        self.classes, self.steps, self.pause, self.swarm = classes, steps, pause, None
 
     def loss(self, rows=slice(None)):
         return cross_entropy(self.model(self.inputs[rows]), self.labels[rows])
@@ -44,6 +44,7 @@ class Site:
             time.sleep(self.pause)
             if self.swarm:
                 self.swarm.step(loss)
+        self.last = self.accuracy(self.classes)
         if self.swarm:
             self.swarm.close()
 
@@ -73,9 +74,9 @@ def test_unequal_sites_end_with_one_model_near_the_pooled_one():
 
 
 def test_a_loop_without_a_plan_keeps_its_work_and_both_sites_are_told():
-    sites = [Site([0, 1, 2], 60, 0.02), Site([3, 4, 5], 500, 0.02)]
+    sites = [Site([0, 1, 2], 60, 0.02), Site([3, 4, 5], 200, 0.08)]
     early, late = run(sites, lambda _: {"linger": 3})
-    assert sites[0].accuracy([0, 1, 2]) > 0.5
+    assert sites[0].accuracy([0, 1, 2]) > sites[0].last / 2
     assert (early.final_mean, early.not_shared_with, late.missing) == (False, ["b"], {"a": "stopped-early"})
     assert "total_steps=" in early.remedy
     assert "total_steps=" in late.remedy

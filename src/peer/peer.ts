@@ -17,6 +17,7 @@ import { DEFAULT_LINGER, ENDS_ALONE, type FinishInit, finishTogether, lingerMs }
 import { type CollectionComponents, PartCollection } from './hosting/part-collection.ts'
 import type { Throttle } from './limits/cpu-throttle.ts'
 import { nextReason, type PauseReason, untilPause } from './limits/pauses.ts'
+import { awaitExperts, awaitQuorum } from './progress/await-start.ts'
 import { Budget } from './progress/budget.ts'
 import type { PrivacyBudget } from './progress/privacy-budget.ts'
 import { ProgressMeter } from './progress/progress-meter.ts'
@@ -96,14 +97,6 @@ const NAP_MS = 100
 
 /** Milliseconds that the others get to say which model they kept, however short the linger. */
 const LEAST_RESULTS_MS = 5000
-
-/** Milliseconds to wait for a quorum. */
-const QUORUM_MS = 60_000
-/** Joiners have to fetch the base first, or to load a model and data of their own. */
-const LONG_QUORUM_MS = 1_800_000
-
-/** Milliseconds to wait for a host of every expert, which somebody may have to start by hand. */
-const HOSTS_MS = 3_600_000
 
 /** A member of the swarm that trains: steps, barriers, evaluations and checkpoints. */
 class TrainingPeer implements Peer {
@@ -190,8 +183,8 @@ class TrainingPeer implements Peer {
     const reason = this.#c.pauseReason && (await this.#c.pauseReason())
     if (reason && !(await this.#sitOut(reason, signal))) return
     this.#member.membership.update({ state: 'training', ...this.#member.progress })
-    await this.#awaitQuorum(signal)
-    await this.#awaitExperts(signal)
+    await awaitQuorum(this.#c, this.#member, this.#init, signal)
+    await awaitExperts(this.#c, this.#member, this.#init, signal)
     await this.#progress.hear(signal)
     const { part } = this.#member
     // A run that has ended needs nobody, and might wait for ever.
@@ -240,35 +233,6 @@ class TrainingPeer implements Peer {
   #over(signal: AbortSignal): AbortSignal {
     const { part } = this.#member
     return AbortSignal.any([signal, this.#budget.spent, ...(part ? [part.moving] : [])])
-  }
-
-  /** Peers that begin together have the same steps before them, and none is done before another has begun. */
-  async #awaitQuorum(signal: AbortSignal): Promise<void> {
-    const { clock, telemetry } = this.#c
-    const { quorum = 1, specification, waitTimeout } = this.#init
-    // A paused peer has come, and may not train for hours.
-    const missing = () => quorum - 1 - this.#member.membership.peers().filter(({ state }) => state !== 'joining').length
-    const usualMs = specification.base || specification.model.kind === 'external' ? LONG_QUORUM_MS : QUORUM_MS
-    const end = clock.now() + (waitTimeout === undefined ? usualMs : waitTimeout * 1000)
-    if (missing() > 0) telemetry.record({ type: 'state', state: 'connecting', detail: `waiting for ${quorum} peers` })
-    while (missing() > 0 && clock.now() < end) await clock.sleep(specification.heartbeat.interval * 500, signal)
-    if (missing() > 0) warn(telemetry, 'quorum-missed', new Error(`${missing()} of ${quorum} peers have not come`))
-  }
-
-  /** A run with experts begins when each has a host: else one that comes late would have seen less text than the others. */
-  async #awaitExperts(signal: AbortSignal): Promise<void> {
-    const { clock, telemetry } = this.#c
-    const { membership, progress } = this.#member
-    const begins = () => progress.step === 0 && membership.peers().every(({ step }) => step === 0)
-    const end = clock.now() + HOSTS_MS
-    for (let said = ''; begins() && clock.now() < end; ) {
-      const missing = this.#member.experts?.orphans().join(', ') ?? ''
-      if (missing === '') return
-      const message = `Waits for a host of ${missing}: start more peers, or host more here with --host`
-      if (missing !== said) warn(telemetry, 'expert-missing', new Error(message))
-      said = missing
-      await clock.sleep(this.#init.specification.heartbeat.interval * 500, signal)
-    }
   }
 
   async #takeSteps(signal: AbortSignal): Promise<void> {
@@ -348,18 +312,17 @@ class TrainingPeer implements Peer {
     if (signal.aborted) return
     const progress = this.#progress
     progress.onFinished()
-    await this.#checkpoint.idle()
-    // The wait for the others may be long, and the machine may not survive it.
-    if (progress.roster.sites.length > 0) this.#checkpoint.start()
     await this.#checkpoint.idle() // it reads the state that the final mean changes
     // Peers without text train on until those with text have finished.
-    if (this.#member.part) this.#member.membership.update({ state: 'lingering' })
+    if (this.#member.part && !this.#member.averages) this.#member.membership.update({ state: 'lingering' })
     const evaluate = () => this.#evaluateLast(signal)
     const keep = async (state: TrainerState): Promise<string | undefined> => {
       const failed = (error: unknown): undefined => void warn(this.#c.telemetry, 'checkpoint-failed', error)
       return (await this.#c.checkpoints.writeRefused?.(state).catch(failed))?.path
     }
-    const init = { ...this.#init, progress, evaluate, keep }
+    const save = (state?: TrainerState): Promise<void> =>
+      this.#warnIfFailing('checkpoint-failed', () => this.#save(state))
+    const init = { ...this.#init, progress, evaluate, keep, save }
     const ending = this.#member.averages ? await finishTogether(this.#c, this.#member, init, signal) : ENDS_ALONE
     if (!ending.isMean) await evaluate()
     progress.onFinished()
@@ -424,10 +387,10 @@ class TrainingPeer implements Peer {
     this.#validationLoss = evaluation.loss
   }
 
-  async #save(): Promise<void> {
+  async #save(taken?: TrainerState): Promise<void> {
     const { clock, trainer, checkpoints, telemetry } = this.#c
     const start = clock.now()
-    const state = await trainer.save()
+    const state = taken ?? (await trainer.save())
     if (!allFinite(state.parameters)) throw notFinite(`the parameters of step ${state.step}`)
     const { hosts, progress, others } = this.#member
     const { tokens } = progress

@@ -3,12 +3,12 @@ import { warn } from '../../core/telemetry.ts'
 import { rootMeanSquare } from '../../core/vector.ts'
 import type { FinalMeanOutcome } from '../../exchange/rounds/final-mean.ts'
 import type { PeerId } from '../../network/transport.ts'
-import type { RunProgress } from '../progress/run-progress.ts'
 import { runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { hasDistinctSites, trainsTogether } from '../specification/sites.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
 import { CircleMean } from './circle-mean.ts'
+import { type LingerInit, linger } from './linger.ts'
 
 /** Seconds. */
 export const DEFAULT_LINGER = 30
@@ -41,12 +41,7 @@ const FURTHEST_UNCHECKED = 0.5
 /** An honest mean is at most this many times as far away as the partners of recent exchanges were. */
 const AS_PARTNERS = 1.5
 
-/** A site was left behind if another went on for this share of its steps, and this many. */
-const LEFT_BEHIND = { share: 0.1, steps: 10 }
-
-interface FinishSettings extends FinishInit {
-  specification: RunSpecification
-  progress: RunProgress
+interface FinishSettings extends FinishInit, LingerInit {
   /** Measures the validation loss; null if that failed. */
   evaluate(): Promise<number | null>
   /** Stores a mean that this peer refuses. @returns its path */
@@ -78,17 +73,19 @@ export async function finishTogether(
   signal: AbortSignal,
 ): Promise<Ending> {
   const { specification } = init
-  components.telemetry.record({ type: 'state', state: 'lingering' })
-  member.membership.update({ state: 'lingering' })
-  await member.mixture?.settle()
   const expectsMean =
     init.finalMean !== false && !isSecure(specification) && specification.heartbeat.scope !== 'neighbours'
-  const means = (expectsMean ? member.circles : []).map(
-    circle => new CircleMean(components, member, circle, runId(specification)),
-  )
-  for (const mean of means) await mean.start() // others may be ready before this peer
+  const means: CircleMean[] = []
+  const announce = async (): Promise<void> => {
+    components.telemetry.record({ type: 'state', state: 'lingering' })
+    member.membership.update({ state: 'lingering' })
+    await member.mixture?.settle()
+    for (const circle of expectsMean ? member.circles : [])
+      means.push(new CircleMean(components, member, circle, runId(specification)))
+    for (const mean of means) await mean.start() // others may be ready before this peer
+  }
   try {
-    const isEarly = await linger(components, member, init, signal)
+    const isEarly = await linger(components, member, { ...init, ms: lingerMs(init), announce }, signal)
     await member.mixture?.renew(signal)
     const taken =
       expectsMean &&
@@ -103,48 +100,6 @@ export async function finishTogether(
 /** The last mean would show each peer's parameters to another. */
 function isSecure({ averaging }: RunSpecification): boolean {
   return 'secure' in averaging && averaging.secure
-}
-
-/** Waits for the others. @returns whether they went on for long, in which case this site has gone back to its own last parameters */
-async function linger(
-  { clock, trainer }: SwarmMemberComponents,
-  member: SwarmMember,
-  init: FinishSettings,
-  signal: AbortSignal,
-): Promise<boolean> {
-  const { plan, roster, pacer } = init.progress
-  const isInStep = (done = 0): boolean => plan.needsEverySite && done >= 1 - LEFT_BEHIND.share
-  const others = hasDistinctSites(init.specification) ? roster.followed() : []
-  const behind = others.filter(site => !site.hasFinished && !site.isExcused && !isInStep(site.done))
-  // A heartbeat may be many steps old, so counting begins with the next.
-  const seen = new Map(behind.map(site => [site, site.status]))
-  const state = behind.length > 0 ? await trainer.save() : undefined
-  const end = clock.now() + lingerMs(init)
-  const beat = init.specification.heartbeat.interval * 1000
-  const first = new Map<PeerId, number>()
-  const note = (): void => {
-    for (const [{ peer, status }, before] of seen)
-      if (status !== before && !first.has(peer)) first.set(peer, status!.step)
-  }
-  while (
-    clock.now() < end &&
-    member.unfinished() > 0 &&
-    (!plan.needsEverySite || behind.some(site => roster.isPresent(site) && !first.has(site.peer)))
-  ) {
-    await clock.sleep(beat / 2, signal)
-    note()
-  }
-  if (plan.needsEverySite) await pacer.awaitEnd(signal)
-  signal.throwIfAborted()
-  const isEarly = behind.some(({ peer, status, counts }) => {
-    const made = status!.step - (first.get(peer) ?? Infinity)
-    return counts && made > Math.max(LEFT_BEHIND.steps, LEFT_BEHIND.share * status!.step)
-  })
-  if (!state || !isEarly) return false
-  // Averaging without training has pulled it towards sites that have forgotten its data.
-  await member.averaging.stop()
-  await trainer.restore(state)
-  return true
 }
 
 /** Where all finish at one time, a peer that does not is not waited for. */

@@ -271,7 +271,9 @@ export class RunProgress implements Course {
   #report(): SiteReport {
     const { steps, examples, weight, done, isCoordinated, hasDeadline, stepMs } = this.plan
     const progress =
-      this.#phase === 'joining' ? undefined : { done: isCoordinated ? done : undefined, ...(hasDeadline && { stepMs }) }
+      this.#phase === 'joining'
+        ? undefined
+        : { step: this.#member.progress.step, done: isCoordinated ? done : undefined, ...(hasDeadline && { stepMs }) }
     return { version: 1, plan: { steps, examples, weight }, progress, result: this.outcome }
   }
 

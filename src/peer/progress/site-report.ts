@@ -17,6 +17,7 @@ export const siteReport = z.object({
   /** Absent until it holds the swarm's parameters. */
   progress: z
     .object({
+      step: z.int().min(0).optional(),
       /** Under a deadline: milliseconds from one step to the next. */
       stepMs: z.number().min(0).optional(),
       /** Share of the run that is over there; absent if its loop has no known end. */

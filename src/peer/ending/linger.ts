@@ -1,0 +1,56 @@
+import type { TrainerState } from '../../compute/trainer/trainer.ts'
+import type { RunProgress } from '../progress/run-progress.ts'
+import type { RunSpecification } from '../specification/schema.ts'
+import { hasDistinctSites } from '../specification/sites.ts'
+import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
+
+/** A site has stopped early if another goes on for this share of its steps, and this many. */
+const EARLY = { share: 0.1, steps: 10 }
+
+export interface LingerInit {
+  specification: RunSpecification
+  progress: RunProgress
+  /** Writes a checkpoint, of this state if given. Never rejects. */
+  save(state?: TrainerState): Promise<void>
+}
+
+/**
+ * After a site's last step: saves, announces that it has finished, and answers the others until they have too.
+ * @returns whether they went on for long, in which case this site has gone back to its own last parameters
+ */
+export async function linger(
+  { clock, trainer }: SwarmMemberComponents,
+  member: SwarmMember,
+  init: LingerInit & { ms: number; announce(): Promise<void> },
+  signal: AbortSignal,
+): Promise<boolean> {
+  const { plan, roster, pacer, reports } = init.progress
+  const isInStep = (done = 0): boolean => plan.needsEverySite && done >= 1 - EARLY.share
+  const others = hasDistinctSites(init.specification) ? roster.followed() : []
+  const behind = others.filter(site => !site.hasFinished && !site.isExcused && !isInStep(site.done))
+  const own = behind.length > 0 ? await trainer.save() : undefined
+  // A heartbeat may be many steps old.
+  const steps = behind.map(
+    async site => ((await reports.swap(site.peer, signal)) && site.report?.progress?.step) || site.status!.step,
+  )
+  // The wait may be long, and the machine may not survive it.
+  if (roster.sites.length > 0) await init.save(own)
+  await init.announce()
+  const end = clock.now() + init.ms
+  if (plan.needsEverySite) await pacer.awaitEnd(signal)
+  else
+    while (clock.now() < end && member.unfinished() > 0)
+      await clock.sleep(init.specification.heartbeat.interval * 500, signal)
+  signal.throwIfAborted()
+  if (!own) return false
+  const before = await Promise.all(steps)
+  const isEarly = behind.some(
+    ({ status, counts, hasFinished }, i) =>
+      counts && status!.step - before[i]! > Math.max(EARLY.steps, hasFinished ? EARLY.share * status!.step : 0),
+  )
+  if (!isEarly) return false
+  // Averaging without training has pulled it towards sites that have forgotten its data.
+  await member.averaging.stop()
+  await trainer.restore(own)
+  return true
+}
