@@ -46,6 +46,8 @@ export interface MurmurProcess {
 export interface SpawnInit {
   /** Code to run before murmur does, as a module. */
   preload?: string
+  /** An installed `murmur` to run instead of this source. */
+  program?: string | undefined
   cwd?: string
   /** A command that runs the rest of the command line, such as `Hosts.on`. */
   via?: readonly string[]
@@ -81,11 +83,12 @@ export const INTERRUPT = `process.kill(process.pid, 'SIGINT')`
 
 export function spawnMurmur(t: ExecutionContext, args: readonly string[], init: SpawnInit = {}): MurmurProcess {
   const options = init.preload ? ['--import', `data:text/javascript,${encodeURIComponent(init.preload)}`] : []
-  const [command, ...rest] = [...(init.via ?? []), process.execPath, ...options, bin, ...args, '--json']
+  const murmur = init.program ? [init.program] : [process.execPath, ...options, bin]
+  const [command, ...rest] = [...(init.via ?? []), ...murmur, ...args, '--json']
   const child = spawn(command!, rest, {
     stdio: ['ignore', 'pipe', 'pipe'],
     cwd: init.cwd,
-    env: { ...process.env, ...bundled, ...init.env },
+    env: { ...process.env, ...(!init.program && bundled), ...init.env },
   })
   t.teardown(async () => {
     child.kill('SIGKILL')
