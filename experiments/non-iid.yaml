@@ -18,6 +18,7 @@ run:
   heartbeat: { interval: 2, timeout: 10 }
   data: { paths: [], partitions: 8 }
   steps: 300
+  sites: {}
   schedule: { kind: cosine, warmup: 30 }
   optimizer: { learningRate: 0.03 }
 compute: { base: 100 }

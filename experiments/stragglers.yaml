@@ -3,10 +3,11 @@
 name: stragglers
 question: Which algorithm reaches a target loss first if one peer is slow?
 description: >-
-  Eight peers on fast links, all equally fast or one of them five times slower. The swarm has one budget of tokens: faster peers
-  make more steps.
+  Eight peers on fast links, all equally fast or one of them five times slower. Each makes its own steps, as in a real run.
+  Paced gossip waits for the slow peer, as sites with their own data do.
 baseline: all-reduce
 target: 2.7
+stopAtTarget: true
 seeds: 5
 samples: 40
 peers: 8
@@ -19,6 +20,7 @@ run:
   heartbeat: { interval: 2, timeout: 10 }
   data: { paths: [], partitions: 8 }
   steps: 300
+  sites: { pace: free }
   schedule: { kind: constant, warmup: 30 }
   optimizer: { learningRate: 0.03 }
 compute: { base: 100, stragglers: { probability: 0 } }
@@ -30,6 +32,8 @@ arms:
     run: { averaging: { algorithm: local-sgd, every: 10 } }
   - name: gossip
     run: { averaging: { algorithm: pairwise, every: 5 } }
+  - name: paced gossip
+    run: { sites: { pace: together }, averaging: { algorithm: pairwise, every: 5 } }
 conditions:
   one peer:
     as fast as the others: {}
