@@ -86,7 +86,7 @@ test('a site that stays away is awaited once, and then named as missing', async 
 })
 
 test('a site that returns after the others have gone on counts again', async t => {
-  const run = await trainSites({ a: {}, b: {}, c: { dies: 6, restarts: LINGER + 12 } })
+  const run = await trainSites({ a: {}, b: {}, c: { step: 0.8, dies: 6, restarts: LINGER + 12 } }, {}, 150)
   endAlike(t, run)
   t.true(run.warnings('a').includes('site-dropped'))
 })
@@ -97,6 +97,13 @@ test('sites that take turns remember each other, and say that they share no mode
     t.like(run.result(id!), { finalMean: false, missing: [{ peer: other }], notSharedWith: [{ peer: other }] })
     t.true(run.warnings(id!).includes('final-mean-missed'))
   }
+})
+
+test('fast sites on slow links wait for exchanges', async t => {
+  const fast = { step: 0.001 }
+  const run = await trainSites({ a: fast, b: fast, c: fast }, {}, 200)
+  endAlike(t, run, { within: 0.15 })
+  t.true(run.all('a', 'exchange').length >= 19)
 })
 
 test('a late site trains for the rest of the run', async t => {

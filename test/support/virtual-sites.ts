@@ -27,7 +27,7 @@ export interface VirtualSite {
 const data = await writeDrawnDigits(processFolder())
 
 /** Sites with different digits train a classifier in virtual time. Each is judged on all digits, by the model that it ends with. */
-export async function trainSites(sites: Record<string, VirtualSite>, settings: object = {}) {
+export async function trainSites(sites: Record<string, VirtualSite>, settings: object = {}, latency = 10) {
   const ids = Object.keys(sites)
   const specification = parseSpecification(
     JSON.stringify({
@@ -46,7 +46,7 @@ export async function trainSites(sites: Record<string, VirtualSite>, settings: o
   )
   const pool = await openPool(specification, { peers: ids.length })
   const [time, stream] = [new VirtualTime(), random('sites')]
-  const links = new DisturbedLinks(time, createLinks({ kind: 'uniform', latency: 10 }, ids, stream.fork('links')))
+  const links = new DisturbedLinks(time, createLinks({ kind: 'uniform', latency }, ids, stream.fork('links')))
   const network = simulatedNetwork({ time, random: stream.fork('network'), links })
   const events: (TelemetryEvent & { by: string; at: number })[] = []
   const ends: Promise<void>[] = []

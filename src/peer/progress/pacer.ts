@@ -10,8 +10,11 @@ const LEAD = { first: 0.02, last: 0.005, steps: 32 }
 /** Over a whole run, a site waits for another at most this many times its patience, plus this many times its own computing. */
 const IN_ALL = { patiences: 3, computing: 100 }
 
-/** Progress for which a finished site waits anew. Less would let a member hold it for ever. */
+/** Progress for which a site waits anew. Less would let a member hold it for ever. */
 const PROGRESS = 0.005
+
+/** Share of the run by which a site may lag when it counts again. */
+const NEAR = 0.1
 
 const TICK_MS = 500
 
@@ -35,6 +38,7 @@ interface PacerInit {
 export class Pacer {
   readonly #c: PacerComponents
   readonly #init: PacerInit
+  readonly #excusedAt = new WeakMap<Site, number>()
   readonly #announced = new WeakSet<Site>()
 
   constructor(components: PacerComponents, init: PacerInit) {
@@ -45,8 +49,7 @@ export class Pacer {
   /** Waits until this site may make another step. @returns the last step that it may make */
   async permit(step: number, signal: AbortSignal): Promise<number> {
     const behind = (): Site[] => this.#pacing().filter(site => this.#limitBy(site) <= step)
-    for (const site of this.#c.roster.sites)
-      if (site.isExcused && this.#c.roster.isPresent(site) && this.#limitBy(site) > step - 1) site.isExcused = false
+    this.#readmit()
     await this.#await(behind, () => 0, signal)
     return Math.max(step + 1, Math.min(...this.#pacing().map(site => this.#limitBy(site))))
   }
@@ -60,8 +63,7 @@ export class Pacer {
       if (site.hasFinished && (site.status?.state ?? 'leaving') === 'leaving') return false
       return site.done !== undefined && clock.now() - site.seenAt < this.#init.patienceMs.away
     }
-    for (const site of roster.sites)
-      if (roster.isPresent(site) && this.#limitBy(site) >= this.#c.plan.stepAt(1) - 1) site.isExcused = false
+    this.#readmit()
     const progress = (): number =>
       Math.min(
         1,
@@ -71,6 +73,20 @@ export class Pacer {
           .map(({ done = 1 }) => done),
       )
     await this.#await(() => roster.sites.filter(isAwaited), progress, signal)
+  }
+
+  /** A slow site cannot catch up by itself, so it counts again once it has moved and is near. */
+  #readmit(): void {
+    const { roster, plan } = this.#c
+    for (const site of roster.sites.filter(each => each.isExcused && roster.isPresent(each))) {
+      const { done = 0 } = site
+      const hasMoved = done >= (this.#excusedAt.get(site) ?? 0) + PROGRESS
+      if (hasMoved && done > plan.done - NEAR && !this.#hasHeldTooLong(site)) site.isExcused = false
+    }
+  }
+
+  #hasHeldTooLong({ heldMs }: Site): boolean {
+    return heldMs > IN_ALL.patiences * this.#init.patienceMs.present + IN_ALL.computing * this.#c.plan.computeMs
   }
 
   #pacing(): Site[] {
@@ -110,15 +126,16 @@ export class Pacer {
   }
 
   #keepsWaiting(site: Site, waitedMs: number): boolean {
-    const { roster, telemetry, plan } = this.#c
+    const { roster, telemetry } = this.#c
     const isPresent = roster.isPresent(site)
     const patience = this.#init.patienceMs[isPresent ? 'present' : 'away']
-    const isOver = waitedMs >= patience || site.heldMs > IN_ALL.patiences * patience + IN_ALL.computing * plan.computeMs
+    const isOver = waitedMs >= patience || this.#hasHeldTooLong(site)
     if (isPresent && !isOver) this.#announced.delete(site)
     if (!isOver && (isPresent || this.#announced.has(site))) return true
     const who = `${roster.named(site.peer).name} (${Math.floor(100 * (site.done ?? 0))}%)`
     if (isOver) {
       site.isExcused = true
+      this.#excusedAt.set(site, site.done ?? 0)
       const why = isPresent
         ? 'is too slow to wait for; a run with --time waits for nobody'
         : 'did not come back in time; --linger sets that time'

@@ -1,4 +1,5 @@
 import type { StepReport } from '../../compute/trainer/trainer.ts'
+import { abortable } from '../../core/abortable.ts'
 import { median } from '../../core/median.ts'
 import { type RunResult, warn } from '../../core/telemetry.ts'
 import type { Contribution, SharedMoments } from '../../exchange/averager.ts'
@@ -31,6 +32,9 @@ const FURTHEST = { paced: 0.5, deadline: 0.9 }
 
 /** In the final mean, a site's weight is within this factor of the median. */
 const WEIGHT_RANGE = 16
+
+/** Share of the run after which a paced site waits for an exchange, if it has had none. */
+const UNMIXED = 0.05
 
 const FIRST_REPORTS_MS = 5000
 
@@ -71,6 +75,7 @@ export class RunProgress implements Course {
   #phase: 'joining' | 'training' | 'finished' = 'joining'
   /** After its last step, or when it last took the swarm's parameters. */
   #fresh = { done: 0, position: 0 }
+  #mixed = { done: 0, exchanges: 0 }
   #rejoinedAt = -Infinity
   #reported = { done: 0, step: 0 }
 
@@ -199,6 +204,7 @@ export class RunProgress implements Course {
     if (plan.hasDeadline) return barriers ? Infinity : soon
     if (step >= plan.steps!) return Infinity
     const last = await this.pacer.permit(step, signal)
+    await this.#awaitMixing(signal)
     // Alone, it looks again soon, since a site may join.
     return barriers ? Infinity : Math.min(last, soon)
   }
@@ -297,11 +303,30 @@ export class RunProgress implements Course {
     this.#log.onWait(site, ms)
     // Steps begin exchanges, so a waiting site begins its own: after 8, 16, 32 ... seconds, as there is less and less to mix.
     const doublings = (waited: number): number => Math.floor(Math.log2(Math.max(1, waited / 4000)))
+    if (this.#phase !== 'finished' && doublings(waitedMs) !== doublings(waitedMs - ms)) void this.#exchangeAll()
+  }
+
+  /** Fast sites on slow links would keep pace and yet train alone. */
+  async #awaitMixing(signal: AbortSignal): Promise<void> {
+    const { counters, hosts } = this.#member.averaging.averager
+    const exchanges = (): number => counters.ok + counters.served
+    if (exchanges() - this.#mixed.exchanges < hosts.length) {
+      if (this.plan.done - this.#mixed.done < UNMIXED) return
+      await abortable(this.#exchangeAll(), signal).catch(() => {}) // stopped
+    }
+    this.#mixed = { done: this.plan.done, exchanges: exchanges() }
+  }
+
+  /** Not where the user has set a period or a budget. */
+  async #exchangeAll(): Promise<void> {
     const { averaging } = this.#init.specification
-    const { averager } = this.#member.averaging
-    const isFree = 'every' in averaging && averaging.every === 'auto' && !('budget' in averaging && averaging.budget)
-    if (!isFree || this.#phase === 'finished' || doublings(waitedMs) === doublings(waitedMs - ms)) return
-    for (const shard of averager.hosts)
-      if (this.#member.membership.hosts(shard).length > 0) void averager.exchange(shard)
+    if (!('every' in averaging) || averaging.every !== 'auto' || ('budget' in averaging && averaging.budget)) return
+    const {
+      averaging: { averager },
+      membership,
+    } = this.#member
+    await Promise.all(
+      averager.hosts.filter(shard => membership.hosts(shard).length > 0).map(shard => averager.exchange(shard)),
+    )
   }
 }

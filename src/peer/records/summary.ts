@@ -188,6 +188,7 @@ function changes(state: PeerSummary, event: Recorded): Partial<PeerSummary> {
         fraction: event.fraction,
         ...(event.state === 'starting' ? { pace: noPace } : {}),
         ...(event.state === 'paused' && { pace: { ...state.pace, marks: undefined } }),
+        ...(event.state === 'starting' && state.result && { result: undefined }),
         ...event.resumed,
         ...(event.shards && { shards: event.shards }),
       }
