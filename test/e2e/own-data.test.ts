@@ -71,6 +71,11 @@ test.serial('sites name their own columns, and learn none of the paths of the fo
   )
   t.deepEqual(leaks, [])
   t.regex(await joinBriefly(invitation, '-d', 'y'), /20 examples \(Frage, Antwort\)/)
+  rmSync('ward-7/site-a.csv')
+  t.regex(
+    (await murmur('shrink', 'y', '--steps', '1', '--remove', '0.25', '--threads', '1', '-o', 'family')).stdout,
+    /minus-25/,
+  )
 })
 
 test.serial("no command opens the paths in a joiner's run of an earlier release", async t => {

@@ -8,7 +8,7 @@ import type { SettingOptions } from '../setting-options.ts'
 import { readingOf } from './reading-option.ts'
 import { warnOfTrained } from './trained-examples.ts'
 
-type EvaluationOptions = SiteData & Pick<SettingOptions, 'set'>
+type EvaluationOptions = SiteData & Pick<SettingOptions, 'set'> & { from?: string[] }
 
 const readingIn = ({ set }: EvaluationOptions): TextInput['settings'] => readingOf(['fields', 'system'], set)
 

@@ -1,5 +1,4 @@
 import { join } from 'node:path'
-import { shippedText } from '../../compute/data/shipped-text.ts'
 import type { WeightFormat } from '../../compute/decoder/weight-format.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { hashFile } from '../../core/hash-file.ts'
@@ -54,7 +53,7 @@ export async function makeFamily(
     !variants.some(({ removed, steps }) => removed === wanted.removed && steps === wanted.steps)
   const add = async (smaller: LanguageModel, variant: PlannedVariant) => {
     const whole = variant.removed === 0 ? undefined : model
-    const learned = variant.steps > 0 ? ((await dataOf(model, init.data)).paths ?? [shippedText]) : undefined
+    const learned = variant.steps > 0 ? await dataOf(model, init.data) : undefined
     put(
       variants,
       await writeVariant(smaller, variant, { ...init, source: source.sha256, text, whole, learned }, signal),

@@ -26,7 +26,9 @@ export async function measureConfidence(
 ): Promise<ConfidenceCurve> {
   const context = Math.min(LONGEST, smaller.model.context)
   const count = Math.floor(context / 3)
-  const length = context - count
+  const longest = Math.max(...sequences.map(tokens => tokens.length))
+  // Examples may all be shorter than that, and nothing follows a whole one.
+  const length = longest < context - count ? Math.ceil(longest / 2) : context - count
   const prompts = sequences.flatMap(tokens =>
     Array.from({ length: Math.floor(tokens.length / length) }, (_, i) => [
       ...tokens.subarray(i * length, (i + 1) * length),

@@ -1,4 +1,6 @@
 import { join } from 'node:path'
+import { shippedText } from '../../compute/data/shipped-text.ts'
+import type { TextConfig } from '../../compute/data/text-data.ts'
 import type { WeightFormat } from '../../compute/decoder/weight-format.ts'
 import { hashFile } from '../../core/hash-file.ts'
 import type { HeldOutText } from '../../peer/language-model/held-out-text.ts'
@@ -22,8 +24,8 @@ export interface WriteVariantInit {
   /** That it is compared with; undefined for itself. */
   whole: LanguageModel | undefined
   text: HeldOutText
-  /** Paths of the text that it learned from after it was pruned; undefined if from none. */
-  learned: readonly string[] | undefined
+  /** The text that it learned from after it was pruned; undefined if from none. */
+  learned: Partial<TextConfig> | undefined
   onProgress(task: string, done: number): void
 }
 
@@ -43,7 +45,7 @@ export async function writeVariant(
   onProgress(`writing ${name}`, 0)
   const metadata = { [SOURCE]: { type: 'string', value: source } } as const
   await writeGguf(path, await planGguf(model, weights, metadata), signal)
-  await noteTextKind(path, learned)
+  await noteTextKind(path, learned && (learned.paths ?? [shippedText]), learned)
   const onMeasured = (done: number) => onProgress(`measuring ${name}`, done)
   const measure = { weights, threads, sequences: text.sequences, onProgress: onMeasured }
   const written = await openGguf(path)

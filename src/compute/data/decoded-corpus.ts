@@ -1,6 +1,7 @@
 import { Corpus } from './corpus.ts'
-import { type DataFile, readRecords, readText } from './files/data-file.ts'
+import { type DataFile, type ReadSettings, readRecords, readText } from './files/data-file.ts'
 import { conversationOf, textOf } from './files/record-content.ts'
+import type { Split } from './files/split-files.ts'
 import { findTextFiles } from './text-input.ts'
 
 /** Characters that are decoded, of all files together. */
@@ -10,12 +11,16 @@ const MOST = 16_000_000
  * Text in UTF-8 to draw samples from. Files that need decoding cannot be read by position, so each gives only its start.
  * @throws MurmurError `CORPUS_MISSING`, `DATA_INVALID`
  */
-export async function decodedCorpus(paths: readonly string[]): Promise<Pick<Corpus, 'bytes' | 'read' | 'close'>> {
-  const { files } = await findTextFiles({ paths, directory: process.cwd() }, {})
+export async function decodedCorpus(
+  paths: readonly string[],
+  settings: ReadSettings = {},
+  purpose: Split = 'train',
+): Promise<Pick<Corpus, 'bytes' | 'read' | 'close'>> {
+  const { files } = await findTextFiles({ paths, directory: process.cwd(), purpose }, settings)
   if (files.every(({ isVerbatim }) => isVerbatim)) return new Corpus(files)
   let text = ''
   for (const [i, file] of files.entries()) {
-    for await (const piece of file.format === 'text' ? readText(file) : recordTexts(file)) {
+    for await (const piece of file.format === 'text' ? readText(file) : recordTexts(file, settings)) {
       if (text.length > (MOST * (i + 1)) / files.length) break
       text += piece
     }
@@ -28,12 +33,12 @@ export async function decodedCorpus(paths: readonly string[]): Promise<Pick<Corp
   }
 }
 
-async function* recordTexts(file: DataFile): AsyncGenerator<string> {
+async function* recordTexts(file: DataFile, settings: ReadSettings): AsyncGenerator<string> {
   for await (const {
     values,
     schema: { columns },
     place,
-  } of readRecords(file, {})) {
+  } of readRecords(file, settings)) {
     if (columns.text) yield textOf(values[columns.text], columns.text, place)
     else for (const { content } of conversationOf(values, columns, place)) yield `${content}\n`
   }

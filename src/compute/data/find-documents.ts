@@ -103,6 +103,10 @@ function fixedPart(pattern: string): string {
 }
 
 function missing(path: string, directory: string): MurmurError {
+  if (path.startsWith('hf://')) {
+    const message = `Only --data, and data.paths in \`murmur start\` and \`murmur train\`, download a Hub data set: give a local copy of ${path}`
+    return new MurmurError({ code: 'CORPUS_MISSING', message, details: { path } })
+  }
   const where = isAbsolute(path) ? '' : ` in ${directory}`
   const [, name] = /^(?:https:\/\/huggingface\.co\/datasets\/)?(\w[\w.-]*\/\w[\w.-]*)$/.exec(path) ?? []
   const hint =

@@ -1,6 +1,7 @@
 import { decodedCorpus } from '../../compute/data/decoded-corpus.ts'
 import type { Example } from '../../compute/data/examples/encode-conversation.ts'
 import { examplesIn } from '../../compute/data/examples/example-batch.ts'
+import type { Split } from '../../compute/data/files/split-files.ts'
 import { shippedText } from '../../compute/data/shipped-text.ts'
 import { formatOfModel } from '../../compute/data/text-format.ts'
 import { asExample } from '../../compute/decoder/sequence-loss.ts'
@@ -45,7 +46,7 @@ export async function heldOutText(
   const source = paths?.join(', ') ?? (model.run ? "the run's validation text" : 'Moby-Dick')
   const sequences = model.run
     ? (await validationSet(await configOf(model, paths))).map(({ tokens }) => Int32Array.from(tokens))
-    : await sequencesOf(model, { paths, length: LONGEST, count })
+    : await sequencesOf(model, { paths, length: LONGEST, count, purpose: 'test' })
   return { source, sequences, tokens: sequences.reduce((sum, { length }) => sum + length - 1, 0) }
 }
 
@@ -129,16 +130,18 @@ interface SpreadInit {
   count?: number | undefined
   /** Where a sequence begins in its part of the text, from 0 to 1. @default 0 */
   from?: number
+  /** The split to take where a folder has several. @default 'train' */
+  purpose?: Split
 }
 
 /** Sequences from all over a text. */
 async function sequencesOf(
   { model, tokenizer, begins }: Omit<OpenedLanguageModel, 'memory'>,
-  { paths = [shippedText], length: most, count: wanted, from = 0 }: SpreadInit,
+  { paths = [shippedText], length: most, count: wanted, from = 0, purpose }: SpreadInit,
 ): Promise<Int32Array[]> {
   const length = Math.min(most, model.context)
   const count = wanted ?? Math.ceil(TOKENS / length)
-  const corpus = await decodedCorpus(paths)
+  const corpus = await decodedCorpus(paths, {}, purpose)
   const span = Math.floor(corpus.bytes / count)
   const bytes = new Uint8Array(Math.min(span, BYTES_PER_TOKEN * length))
   const sequences = Array.from({ length: count }, (_, i) => {

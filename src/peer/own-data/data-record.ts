@@ -43,16 +43,20 @@ export async function writeDataRecord(directory: string, record: DataRecord): Pr
  * Undefined if it is missing or damaged, or was written for another run: files named for one run are never given to the next.
  * @throws MurmurError `FORMAT_TOO_NEW`
  */
-export async function readDataRecord(directory: string, run: string): Promise<DataRecord | undefined> {
+export async function readDataRecord(
+  directory: string,
+  run: string,
+): Promise<(DataRecord & { hasMoved: boolean }) | undefined> {
   const path = join(directory, FILE)
   const text = await readFile(path, 'utf8').catch(() => '')
   const { data: record } = recordSchema.safeParse(parseStored('own-data', path, text))
   if (record?.run !== run) return undefined
   // A project folder may have moved, with its runs and data in it.
-  return mapPaths(record, file => {
+  const found = mapPaths(record, file => {
     const moved = resolve(directory, relative(record.directory, file))
     return !existsSync(file) && existsSync(moved) ? moved : file
   })
+  return { ...found, hasMoved: record.directory !== resolve(directory) }
 }
 
 export const absolutePath = (path: string): string => (path === shippedText ? path : resolve(expandHome(path)))

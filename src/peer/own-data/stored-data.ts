@@ -26,7 +26,7 @@ export async function siteData(directory: string, specification: RunSpecificatio
  */
 export async function checkpointData(
   { path, specification }: { path: string; specification: RunSpecification },
-  given: SiteData,
+  given: SiteData & { from?: readonly string[] | undefined },
 ): Promise<SiteData> {
   const directory = dirname(dirname(resolve(path)))
   const { model } = specification
@@ -36,7 +36,8 @@ export async function checkpointData(
     data: isOwn && files.length > 0 && !bringsOwnData(specification) ? files : undefined,
     model: isOwn && model.kind === 'module' && !given.model ? locateModule(model.module, '.') : undefined,
   }
-  const own = await siteData(directory, specification, withRemembered(given, written))
+  const here = await siteData(directory, specification, withRemembered(given, written))
+  const own = here.data ? here : withRemembered(here, await neighbourData(given.from ?? [], specification))
   if (files.length > 0 && !own.data) {
     const message = `There is no record of which of your files belong to the run of ${path}: pass them with --data`
     throw new MurmurError({ code: 'CORPUS_MISSING', message, details: { path } })
@@ -46,6 +47,12 @@ export async function checkpointData(
     throw new MurmurError({ code: 'MODEL_MISSING', message, details: { path: model.module } })
   }
   return { ...own, model: own.model && resolve(own.model) }
+}
+
+/** The host of a later stage has no data, but this user's peer in `--from` may. A directory copied from another site does not count. */
+async function neighbourData(places: readonly string[], specification: RunSpecification): Promise<SiteData> {
+  const records = await Promise.all(places.map(place => readDataRecord(place, runId(specification))))
+  return records.find(record => record?.data && !record.hasMoved) ?? {}
 }
 
 /** Earlier releases kept no record, but the paths in a founder's specification are its user's own. */

@@ -1,6 +1,7 @@
 import { readFile, rm, writeFile } from 'node:fs/promises'
 import * as z from 'zod'
 import { decodedCorpus } from '../../compute/data/decoded-corpus.ts'
+import type { ReadSettings } from '../../compute/data/files/data-file.ts'
 import { HASHES, type TextKind, textKindOf } from '../../compute/data/text-kind.ts'
 import { decodeBase64, encodeBase64 } from '../../core/base64.ts'
 import { refuseNewer } from '../../core/refuse-newer.ts'
@@ -21,11 +22,15 @@ const schema = z.object({
  * @param text paths; undefined if it learned from none
  * @throws MurmurError `CORPUS_MISSING`, `STORAGE_FAILED`
  */
-export async function noteTextKind(model: string, text: readonly string[] | undefined): Promise<void> {
+export async function noteTextKind(
+  model: string,
+  text: readonly string[] | undefined,
+  reading?: ReadSettings,
+): Promise<void> {
   const path = pathFor(model)
   await refuseNewer('text-kind', path)
   if (!text) return await rm(path, { force: true }) // of an earlier variant with this name
-  const corpus = await decodedCorpus(text)
+  const corpus = await decodedCorpus(text, reading)
   const { costs, ...rest } = textKindOf(corpus)
   corpus.close()
   const json = `${JSON.stringify({ version: FORMAT_VERSIONS['text-kind'], ...rest, costs: encodeBase64(costs) })}\n`

@@ -7,7 +7,7 @@ import type { Corpus } from '../corpus.ts'
 import { invalidData } from './invalid-data.ts'
 
 /** A workbook is parsed whole, which takes many times the size of its XML. */
-const MAX_BYTES = 64e6
+const MAX_BYTES = 32e6
 
 export interface Sheet {
   name: string

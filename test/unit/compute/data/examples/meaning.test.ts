@@ -137,7 +137,7 @@ test('refusals name the way forward', async t => {
     ['acme/tickets', /write hf:\/\/datasets\/acme\/tickets$/],
     [fileWith('a.csv', `prompt,completion\na,"[{'role': 'assistant', 'content': 'b'}]"`), /line 2.*json\.dumps/],
     [fileWith('a.xlsx', readFileSync(join(directory, 'sheet.xlsx')).subarray(0, 900)), /cannot be read as an Excel/],
-    [fileWith('a.xlsx', Buffer.concat([header, deflateRawSync(Buffer.alloc(65e6), { level: 1 })])), /limit of 64 MB/],
+    [fileWith('a.xlsx', Buffer.concat([header, deflateRawSync(Buffer.alloc(33e6), { level: 1 })])), /limit of 32 MB/],
   ] as const)
     await t.throwsAsync(read(path), { message })
   await t.throwsAsync(read('corrected.csv', named('prompt', 'corected')), {
