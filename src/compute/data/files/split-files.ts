@@ -1,8 +1,9 @@
-import type { SkippedFile } from '../corpus-document.ts'
-import type { DataFile } from './data-file.ts'
+import type { CorpusDocument, SkippedFile } from '../corpus-document.ts'
 import { listSome } from './invalid-data.ts'
 
 export type Split = 'train' | 'validation' | 'test'
+
+type Candidate = CorpusDocument & { format: string }
 
 /** The words by which `datasets` recognises splits. */
 const WORDS: readonly (readonly [Split, string])[] = [
@@ -32,7 +33,7 @@ export interface SplitFiles<File> {
  * The files of a data set that serve a purpose. A file that the user named is always among them.
  * @param needsValidation whether a validation split is wanted beside them
  */
-export function splitFiles<File extends DataFile>(
+export function splitFiles<File extends Candidate>(
   all: readonly File[],
   purpose: Split,
   needsValidation: boolean,
@@ -60,10 +61,11 @@ export function splitFiles<File extends DataFile>(
 }
 
 /** blood_test.csv is a split only beside a training split, and the tests in a corpus of source code never are. */
-function splitsOf(files: readonly DataFile[]): Map<DataFile, Split> {
-  const isData = ({ format, name }: DataFile): boolean => format !== 'text' || /\.(txt|raw|tokens)(\.\w+)?$/i.test(name)
+function splitsOf(files: readonly Candidate[]): Map<Candidate, Split> {
+  const isData = ({ format, name }: Candidate): boolean =>
+    format !== 'text' || /\.(txt|raw|tokens)(\.\w+)?$/i.test(name)
   const hasTrain = files.some(file => isData(file) && splitOfName(file.name) === 'train')
-  const splitOf = (file: DataFile): Split | undefined => {
+  const splitOf = (file: Candidate): Split | undefined => {
     if (hasTrain) return isData(file) ? splitOfName(file.name) : undefined
     return file.format === 'text' ? undefined : splitOfName(file.name, [WHOLE_NAME])
   }
