@@ -1,30 +1,31 @@
 import { ExampleSet } from '../compute/data/examples/example-set.ts'
 import { formatOfModel } from '../compute/data/text-format.ts'
 import type { TextFiles, TextInput } from '../compute/data/text-input.ts'
-import { type OpenGeneratorInit, openGenerator } from '../compute/decoder/open-generator.ts'
 import { answersOf, type ExampleScore, greedyAnswer, scoreExamples } from '../compute/generate/score-examples.ts'
 import { trainerFolders } from '../peer/setup/trainer-folders.ts'
-import type { LanguageModel } from '../pretrained/language-model.ts'
+import type { AnyModel } from '../pretrained/streamed-model.ts'
 import type { CommandContext } from './command.ts'
+import { openScorer, type ScorerOptions } from './open-scorer.ts'
 import { showTokenising } from './progress/tokenising.ts'
 
 /** Tokens of a sample answer, and of room for an answer that is tokenised differently. */
 const SAMPLE_TOKENS = 16
 
-export interface EvaluateExamplesInit extends Pick<OpenGeneratorInit, 'backend' | 'threads' | 'strict'> {
+export interface EvaluateExamplesInit extends ScorerOptions {
   found: TextFiles
   settings: TextInput['settings']
   /** Indices of the examples whose generated answers are returned. @default none */
   samples?: readonly number[]
 }
 
-/** Measures a model on every example of some files, in float32. @throws MurmurError see `ExampleSet.open`, `openGenerator` */
+/** Measures a model on every example of some files. @throws MurmurError see `ExampleSet.open`, `openScorer` */
 export async function evaluateExamples(
-  { output, signal }: CommandContext,
-  model: LanguageModel,
+  command: CommandContext,
+  model: AnyModel,
   init: EvaluateExamplesInit,
-): Promise<ExampleScore & { answers: string[] }> {
-  const { found, settings, samples = [], backend, threads, strict } = init
+): Promise<ExampleScore & { answers: string[]; weights: string }> {
+  const { output, signal } = command
+  const { found, settings, samples = [] } = init
   await using resources = new AsyncDisposableStack()
   const set = await showTokenising(output, onProgress => {
     const cache = { directory: trainerFolders().cache, signal, onProgress }
@@ -37,7 +38,7 @@ export async function evaluateExamples(
   resources.defer(() => set.close())
   for (const warning of [...found.warnings, ...set.warnings]) output.warn(warning)
   const context = Math.min(model.model.context, set.sizes.reduce((a, b) => Math.max(a, b)) + SAMPLE_TOKENS)
-  const generator = await openGenerator(model, { backend, threads, strict, context, weights: 'float32', signal })
+  const { generator, weights } = await openScorer(command, model, init, context)
   resources.defer(() => generator.close())
   const view = await output.taskProgress()
   resources.defer(() => view.stop())
@@ -48,5 +49,5 @@ export async function evaluateExamples(
   const answers: string[] = []
   for (const index of samples)
     answers.push(await greedyAnswer(answering, answersOf(set.at(index))[0]!.prompt, SAMPLE_TOKENS, signal))
-  return { ...score, answers }
+  return { ...score, answers, weights }
 }

@@ -5,6 +5,7 @@ import { offloadOf } from './borrow-layers.ts'
 import type { CommandContext } from './command.ts'
 import { connect } from './connect.ts'
 import { openVariant } from './open-variant.ts'
+import { showFetching } from './progress/fetching.ts'
 import type { WriterOptions } from './writer-options.ts'
 
 interface WriterRoom extends Pick<OpenGeneratorInit, 'context' | 'sequences'> {
@@ -33,7 +34,9 @@ export async function openWriter(
   const { backend, threads, strict, weights } = options
   const offload = offloadOf(context, options, resources)
   const init = { ...own, backend, threads, strict, weights, offload, signal, onNotice }
-  const { opened, generator } = await openGeneratingModel(path, { ...options, connect }, init)
+  const { opened, generator } = await showFetching(context, shown =>
+    openGeneratingModel(path, { ...options, connect }, { ...init, ...shown }),
+  )
   resources.defer(() => generator.close())
   return { opened, generator }
 }

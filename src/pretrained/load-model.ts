@@ -1,5 +1,6 @@
 import { createModel } from '../compute/models/registry.ts'
 import { isSequenceModel } from '../compute/models/sequence-model.ts'
+import type { GgufWeightFormat } from '../compute/weights/tensor-format.ts'
 import { layoutParameters, type ParameterLayout, type TensorSpec } from '../core/layout.ts'
 import { sharedFloats } from '../core/parameters.ts'
 import { requireFreeMemory } from '../core/require-free-memory.ts'
@@ -14,12 +15,15 @@ export interface DescribedModel extends Omit<LanguageModel, 'settings' | 'model'
   settings: Readonly<Record<string, unknown>>
   /** Tokens with an embedding: often more than the tokenizer has. */
   vocabulary: number
+  /** The format nearest to that of most of its weights. */
+  precision: GgufWeightFormat
   /**
    * Fills `into` with the layout's tensors.
    * @param whole of all that the files must hold
+   * @param skip values to pass over, where the layout is some rows of a token table. @default 0
    * @throws MurmurError if they do not fit
    */
-  read(layout: ParameterLayout, into: Float32Array, whole: ParameterLayout): Promise<void>
+  read(layout: ParameterLayout, into: Float32Array, whole: ParameterLayout, skip?: number): Promise<void>
 }
 
 /** For a model that does not fit. */
@@ -36,7 +40,7 @@ export async function loadModel(
   isNeeded: (tensor: TensorSpec) => boolean = () => true,
   spare?: SharedArrayBuffer,
 ): Promise<LanguageModel & { path: string }> {
-  const { vocabulary, read, ...rest } = described
+  const { vocabulary, precision, read, ...rest } = described
   const { settings, model } = await createDescribed(described)
   const layout = layoutParameters(model.parameters.filter(isNeeded))
   const bytes = layout.length * Float32Array.BYTES_PER_ELEMENT

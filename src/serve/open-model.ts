@@ -38,7 +38,11 @@ export async function openModel(name: string, init: OpenModelInit = {}): Promise
   const path = await findModel(name, { ...init, signal })
   const onNotice = ({ message }: { message: string }) => onWarning?.(message)
   const sizes = { weights, threads, context, sequences: parallel }
-  const { opened, generator } = await openGeneratingModel(path, { ...init, connect }, { ...sizes, signal, onNotice })
+  const { opened, generator } = await openGeneratingModel(
+    path,
+    { ...init, connect },
+    { ...sizes, signal, onNotice, onWarning, onProgress: init.onProgress },
+  )
   const close = () => generator.close()
   return { ...servedModel(opened, generator), close, [Symbol.asyncDispose]: close }
 }

@@ -32,12 +32,16 @@ export function addExport(program: Command, run: Runner): void {
     .option('--peft <folder>', "Write only the LoRA adapter or soft prompt, for PEFT; needs none of the base's weights")
     .option('--gguf <file>', 'Write a model for llama.cpp and Ollama')
     .addOption(
-      new Option('--weights <format>', 'Precision of the GGUF file (default: float16)').choices([
-        'float32',
-        'float16',
-        'int8',
-        'int4',
-      ]),
+      new Option(
+        '--weights <format>',
+        "Precision of the GGUF file; base is the nearest to the base model's (default: float16)",
+      ).choices(['float32', 'float16', 'bfloat16', 'int8', 'int4', 'base']),
+    )
+    .addOption(
+      new Option(
+        '--dtype <type>',
+        "Precision of the Hugging Face folder; base keeps the base model's (default: float32)",
+      ).choices(['float32', 'float16', 'bfloat16', 'base']),
     )
     .addOption(dataOption())
     .addOption(modelOption())
@@ -59,7 +63,16 @@ async function runExport(
     throw new MurmurError({ code: 'USAGE', message })
   }
   if (options.weights !== undefined && options.gguf === undefined) {
-    throw new MurmurError({ code: 'USAGE', message: 'Expected --gguf beside --weights: the other formats are float32' })
+    throw new MurmurError({
+      code: 'USAGE',
+      message: 'Expected --gguf beside --weights: for --huggingface, use --dtype',
+    })
+  }
+  if (options.dtype !== undefined && options.huggingface === undefined) {
+    throw new MurmurError({
+      code: 'USAGE',
+      message: 'Expected --huggingface beside --dtype: for --gguf, use --weights',
+    })
   }
   const { modelfileOf } = await import('../export/write-gguf-model.ts')
   if (options.gguf !== undefined) targets.push(modelfileOf(options.gguf))

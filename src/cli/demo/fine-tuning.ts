@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises'
 import { join, relative } from 'node:path'
 import { shippedExamplesFolder } from '../../compute/data/shipped-files.ts'
 import { findTextFiles } from '../../compute/data/text-input.ts'
-import { adaptedModel } from '../../peer/adapters/adapted-model.ts'
+import { streamAdapted } from '../../peer/adapters/adapted-model.ts'
 import { openCheckpoint } from '../../peer/checkpoint/open-checkpoint.ts'
 import type { Override } from '../../peer/specification/overrides.ts'
 import { type CommandContext, commandName } from '../command.ts'
@@ -75,7 +75,7 @@ export async function runFineTuningDemo(context: CommandContext, init: DemoInit)
   for (const [arm, parameters] of arms) {
     if (!parameters) continue
     output.line(`Evaluating the ${TITLES[arm]} ...`)
-    const model = await adaptedModel({ ...opened, state: { ...opened.state, parameters } })
+    const model = await streamAdapted({ ...opened, state: { ...opened.state, parameters } })
     const { metrics, answers } = await evaluateExamples(context, model, { found, settings, samples })
     outcome.accuracy[arm] = metrics.exactMatch
     for (const [i, answer] of answers.entries()) outcome.answers[i]![arm] = answer

@@ -1,6 +1,7 @@
 import { expertsOf } from '../../compute/models/registry.ts'
 import type { GgufWeightFormat } from '../../compute/weights/tensor-format.ts'
 import { MurmurError } from '../../core/errors.ts'
+import { streamAdapted } from '../../peer/adapters/adapted-model.ts'
 import { trainedChat } from '../../peer/adapters/trained-chat.ts'
 import { onePath } from '../../peer/checkpoint/checkpoint-experts.ts'
 import { textModel } from '../../peer/checkpoint/checkpoint-model.ts'
@@ -9,9 +10,10 @@ import { type OpenedCheckpoint, openCheckpoint } from '../../peer/checkpoint/ope
 import { runLanguageModel } from '../../peer/language-model/run-language-model.ts'
 import { describeBase } from '../../peer/model-files/kept-model.ts'
 import { describeForeignModel } from '../../pretrained/foreign-model.ts'
-import type { LanguageModel } from '../../pretrained/language-model.ts'
-import { createDescribed, loadModel } from '../../pretrained/load-model.ts'
+import type { FloatDtype } from '../../pretrained/huggingface/write-files.ts'
+import { createDescribed } from '../../pretrained/load-model.ts'
 import { softPromptRefusal } from '../../pretrained/refuse-soft-prompt.ts'
+import { type AnyModel, isStreamed, streamModel } from '../../pretrained/streamed-model.ts'
 import type { CommandContext } from '../command.ts'
 import { connect } from '../connect.ts'
 import { type WrittenGguf, writeGgufModel } from './write-gguf-model.ts'
@@ -23,7 +25,8 @@ export interface ExportOptions extends OnnxOptions {
   huggingface?: string
   peft?: string
   gguf?: string
-  weights?: GgufWeightFormat
+  weights?: GgufWeightFormat | 'base'
+  dtype?: FloatDtype | 'base'
   expert?: string
   prompt?: string
   from?: string[]
@@ -45,7 +48,7 @@ export async function exportModel(context: CommandContext, path: string, options
   if (pretrained) {
     const flag = (['onnx', 'peft', 'expert', 'prompt', 'from'] as const).find(name => options[name] !== undefined)
     if (flag) throw usage(`--${flag}: expected a run or a checkpoint, got the pretrained model ${path}`)
-    return { checkpoint: path, ...(await writeLanguageModel(context, await loadModel(pretrained), options)) }
+    return { checkpoint: path, ...(await writeLanguageModel(context, await streamModel(pretrained), options)) }
   }
   const opened = await wholeCheckpoint(context, path, options)
   const { model } = opened.specification
@@ -80,8 +83,9 @@ async function writeAdapter(opened: OpenedCheckpoint, folder: string, signal: Ab
   return await writeAdapterFolder(folder, model, opened, signal)
 }
 
-async function languageModelOf(opened: OpenedCheckpoint): Promise<LanguageModel> {
+async function languageModelOf(opened: OpenedCheckpoint): Promise<AnyModel> {
   const { kind } = opened.specification.model
+  if (kind === 'adapter') return await streamAdapted(opened)
   const text = kind === 'module' ? undefined : await textModel(opened, {})
   if (text) return runLanguageModel(opened.specification, text)
   const message = `Expected a checkpoint of a gpt or llama, got one of kind ${kind}: it can be exported as ONNX`
@@ -90,14 +94,28 @@ async function languageModelOf(opened: OpenedCheckpoint): Promise<LanguageModel>
 
 async function writeLanguageModel(
   context: CommandContext,
-  model: LanguageModel,
-  { huggingface, gguf, weights = 'float16' }: ExportOptions,
+  model: AnyModel,
+  { huggingface, gguf, weights = 'float16', dtype = 'float32' }: ExportOptions,
   checkpoint?: OpenedCheckpoint,
 ): Promise<Partial<Exported>> {
   const written: Partial<Exported> = {}
+  const own = isStreamed(model) ? model.base.precision : 'float32'
+  const ownDtype = own === 'int8' || own === 'int4' ? 'float16' : own
   if (huggingface !== undefined)
-    written.huggingface = await writeModelFolder(huggingface, model, checkpoint, context.signal)
-  if (gguf !== undefined) written.gguf = await writeGgufModel(context, gguf, model, weights)
+    written.huggingface = await writeModelFolder(
+      huggingface,
+      model,
+      checkpoint,
+      context.signal,
+      dtype === 'base' ? ownDtype : dtype,
+    )
+  if (gguf === undefined) return written
+  // With --force, the folder that was just written may be the one that is read.
+  const source =
+    isStreamed(model) && !checkpoint && huggingface !== undefined
+      ? await streamModel((await describeForeignModel(model.path))!)
+      : model
+  written.gguf = await writeGgufModel(context, gguf, source, weights === 'base' ? own : weights)
   return written
 }
 

@@ -5,7 +5,7 @@ import { ollamaModelfile } from '../../pretrained/gguf/ollama-modelfile.ts'
 import { planGguf } from '../../pretrained/gguf/plan-gguf.ts'
 import { writeGguf } from '../../pretrained/gguf/write-gguf.ts'
 import { writeFiles } from '../../pretrained/huggingface/write-files.ts'
-import type { LanguageModel } from '../../pretrained/language-model.ts'
+import { type AnyModel, isStreamed } from '../../pretrained/streamed-model.ts'
 import type { CommandContext } from '../command.ts'
 
 export interface WrittenGguf {
@@ -22,11 +22,13 @@ export const modelfileOf = (gguf: string): string => `${gguf.replace(/\.gguf$/i,
 export async function writeGgufModel(
   { output, signal }: CommandContext,
   path: string,
-  model: LanguageModel,
+  model: AnyModel,
   weights: GgufWeightFormat,
 ): Promise<WrittenGguf> {
   const planned = await planGguf(model, weights)
   for (const warning of planned.warnings) output.warn(warning)
+  if (weights === 'int4' && isStreamed(model) && model.lora)
+    output.warn('Rounding to int4 can erase much of what the adapter learned: evaluate the file, or use --weights int8')
   await writeGguf(path, planned, signal)
   const content = ollamaModelfile(basename(path), model) ?? null
   if (content === null) output.warn('No Modelfile can be derived for this model: for Ollama, write one with a TEMPLATE')

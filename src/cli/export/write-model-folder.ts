@@ -6,10 +6,12 @@ import type { OpenedCheckpoint } from '../../peer/checkpoint/open-checkpoint.ts'
 import { readSources } from '../../peer/model-files/model-sources.ts'
 import { modelFolderOf } from '../../pretrained/huggingface/model-folder.ts'
 import { tokenizerFiles } from '../../pretrained/huggingface/tokenizer-files.ts'
+import type { FloatDtype } from '../../pretrained/huggingface/write-files.ts'
 import { writeHuggingFace } from '../../pretrained/huggingface/write-folder.ts'
 import { type PeftBase, writePeft } from '../../pretrained/huggingface/write-peft.ts'
 import type { LanguageModel } from '../../pretrained/language-model.ts'
 import { hubNameOf } from '../../pretrained/locate-model.ts'
+import { type AnyModel, tensorReader } from '../../pretrained/streamed-model.ts'
 
 /**
  * Writes a model for transformers. A LoRA run's adapter goes into a folder of its own as well: where transformers finds an adapter, it
@@ -18,9 +20,10 @@ import { hubNameOf } from '../../pretrained/locate-model.ts'
  */
 export async function writeModelFolder(
   folder: string,
-  model: LanguageModel,
+  model: AnyModel,
   checkpoint: OpenedCheckpoint | undefined,
   signal: AbortSignal,
+  dtype: FloatDtype = 'float32',
 ): Promise<string[]> {
   const { settings, memory } = model
   // The very bytes of a run's own file, so that it keeps its hash.
@@ -28,8 +31,8 @@ export async function writeModelFolder(
     checkpoint?.tokenizer && !checkpoint.specification.base
       ? await tokenizerJson(checkpoint.tokenizer, process.cwd())
       : Buffer.from(JSON.stringify(model.tokenizer.json()))
-  const state = { tensors: memory.layout.tensors, parameters: memory.parameters }
-  const files = await writeHuggingFace(folder, { model: settings, state, tokenizer, roles: model }, signal)
+  const state = { tensors: memory.layout.tensors, read: tensorReader(model) }
+  const files = await writeHuggingFace(folder, { model: settings, state, tokenizer, dtype, roles: model }, signal)
   if (checkpoint?.specification.model.kind !== 'adapter') return files
   return [...files, ...(await writeAdapterFolder(join(folder, 'adapter'), model, checkpoint, signal))]
 }

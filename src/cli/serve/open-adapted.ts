@@ -1,33 +1,35 @@
-import { type OpenGeneratorInit, openGenerator } from '../../compute/decoder/open-generator.ts'
+import type { OpenGeneratorInit } from '../../compute/decoder/open-generator.ts'
 import { AdaptedGenerator } from '../../compute/generate/adapted-generator.ts'
 import { openAdapters } from '../../peer/adapters/open-adapters.ts'
 import { trainedChat } from '../../peer/adapters/trained-chat.ts'
-import { openLanguageModel } from '../../peer/language-model/open-language-model.ts'
+import { streamLanguageModel } from '../../peer/language-model/open-language-model.ts'
+import { generatorOf } from '../../pretrained/open-model.ts'
 import { type ServedModel, servedModel } from '../../serve/served-model.ts'
 import type { CommandContext } from '../command.ts'
 import { connect } from '../connect.ts'
+import { showFetching } from '../progress/fetching.ts'
 import type { WriterOptions } from '../writer-options.ts'
 
 /**
  * Opens a model and its adapters until `resources` are disposed of. They share its weights.
  * @param paths of the adapters
  * @returns the model's file, and what answers: the model as it is, and with each adapter
- * @throws MurmurError see `openLanguageModel`, `openAdapters` and `openGenerator`
+ * @throws MurmurError see `streamLanguageModel`, `openAdapters` and `generatorOf`
  */
 export async function openAdapted(
-  { output, signal }: CommandContext,
+  { output, signal, clock }: CommandContext,
   path: string,
   paths: readonly string[],
   options: WriterOptions & Pick<OpenGeneratorInit, 'context' | 'sequences'>,
   resources: AsyncDisposableStack,
 ): Promise<{ file: string; model: ServedModel; adapted: readonly ServedModel[] }> {
   const onNotice = ({ message }: { message: string }) => output.warn(message)
-  const opened = await openLanguageModel(path, { ...options, connect }, onNotice, signal)
+  const opened = await streamLanguageModel(path, { ...options, connect }, onNotice, signal)
   const runs = await openAdapters(paths, opened, onNotice, signal)
   const adapters = new Map(Array.from(runs, ([name, { changes }]) => [name, changes]))
   const { backend, threads, strict, weights, context, sequences } = options
   const init = { backend, threads, strict, weights, context, sequences, adapters, signal, onNotice }
-  const generator = await openGenerator(opened, init)
+  const generator = await showFetching({ output, signal, clock }, shown => generatorOf(opened, { ...init, ...shown }))
   resources.defer(() => generator.close())
   const model = servedModel(opened, generator)
   const adapted = Array.from(runs, ([name, { specification }]) => {

@@ -1,7 +1,9 @@
-import { openGenerator } from '../../compute/decoder/open-generator.ts'
 import { shareTrained } from '../../peer/answering/share-model.ts'
-import { NewestParameters } from '../../peer/language-model/newest-parameters.ts'
-import { type TrainedModelInit, trainedLanguageModel } from '../../peer/language-model/trained-language-model.ts'
+import {
+  followTraining,
+  type TrainedModelInit,
+  trainedLanguageModel,
+} from '../../peer/language-model/trained-language-model.ts'
 import type { TrainingStart } from '../../peer/run-peer.ts'
 import { runId } from '../../peer/specification/run-id.ts'
 import { byName, servedModel } from '../../serve/served-model.ts'
@@ -16,7 +18,7 @@ const PLACES = 2
 /** The peer that trains, as far as others can ask it. */
 export type SharingPeer = Pick<TrainingStart, 'transport' | 'telemetry'>
 
-/** @returns its address @throws MurmurError `USAGE`, `PORT_IN_USE` for an address of another machine; see `openGenerator` */
+/** @returns its address @throws MurmurError `USAGE`, `PORT_IN_USE` for an address of another machine; see `generatorOf` */
 export async function openTrained(
   context: CommandContext,
   { host = '127.0.0.1', port, share, cors }: Address & { share?: true | undefined; cors?: string[] | undefined },
@@ -25,10 +27,7 @@ export async function openTrained(
 ): Promise<string> {
   const { output, signal } = context
   const model = await trainedLanguageModel(trained)
-  const generator = new NewestParameters({
-    generator: await openGenerator(model, { weights: 'float32', sequences: PLACES, signal }),
-    read: model.read,
-  })
+  const generator = await followTraining(model, { sequences: PLACES, signal })
   resources.defer(() => generator.close())
   const init = { host, port: port ?? SERVE_PORT, anyPort: true, cors, places: PLACES }
   const served = servedModel(model, generator)

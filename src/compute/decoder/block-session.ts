@@ -5,7 +5,8 @@ import type { ModelMemory } from '../models/model-memory.ts'
 import { AdaptedWeights } from './adapted-weights.ts'
 import { AdapterMemory } from './adapter-memory.ts'
 import { decoderGraph, type GraphResult, names } from './decoder-graph.ts'
-import { LiveWeights } from './graph-weights.ts'
+import { FileWeights, type WeightsFile } from './file-weights.ts'
+import { type GraphWeights, LiveWeights } from './graph-weights.ts'
 import { KeyValueMemory } from './key-value-memory.ts'
 import type { Network } from './network.ts'
 import { QuantizedWeights } from './quantized-weights.ts'
@@ -17,6 +18,8 @@ export interface BlockSessionInit {
   network: Network
   /** Holds at least the tensors of these. */
   memory: ModelMemory
+  /** See `DecoderInit`. */
+  file?: WeightsFile | undefined
   weights: WeightFormat
   threads: number
   sequences: number
@@ -51,7 +54,7 @@ export class BlockSession implements LentBlocks {
   private constructor(
     { network, sequences, context, result }: BlockSessionInit,
     session: ModelSession,
-    weights: LiveWeights | QuantizedWeights,
+    weights: GraphWeights,
     adapters: AdapterMemory | undefined,
   ) {
     this.#adapters = adapters
@@ -68,12 +71,14 @@ export class BlockSession implements LentBlocks {
 
   /** @throws MurmurError `BACKEND_UNAVAILABLE`; `USAGE` if the system does not provide the memory */
   static async open(init: BlockSessionInit): Promise<BlockSession> {
-    const { network, memory, weights: format, context, threads, sequences, result, adapterRank = 0 } = init
-    const weights =
-      format === 'float32' ? new LiveWeights(memory) : new QuantizedWeights(memory, format === 'int8' ? 8 : 4)
-    const adapters = adapterRank > 0 ? new AdapterMemory(network, memory.layout, sequences, adapterRank) : undefined
+    const { network, memory, file, weights: format, context, threads, sequences, result, adapterRank = 0 } = init
+    const bits = format === 'int8' ? 8 : 4
+    const inMemory = format === 'float32' ? new LiveWeights(memory) : new QuantizedWeights(memory, bits)
+    const weights = file ? new FileWeights(file, network, memory, bits) : inMemory
+    const adapters =
+      adapterRank > 0 ? new AdapterMemory(network, (file ?? memory).layout, sequences, adapterRank) : undefined
     const all = adapters ? new AdaptedWeights(weights, adapters) : weights
-    const session = await ModelSession.open(decoderGraph(network, all, context, result), threads)
+    const session = await ModelSession.open(decoderGraph(network, all, context, result), threads, file?.folder)
     return new BlockSession(init, session, weights, adapters)
   }
 

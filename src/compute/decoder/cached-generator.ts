@@ -82,6 +82,7 @@ export class CachedGenerator implements TokenGenerator {
 
   forget(): void {
     this.#version++
+    this.#decoder.refresh()
   }
 
   /** Fails what is under way. */

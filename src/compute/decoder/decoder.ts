@@ -1,10 +1,11 @@
 import { MurmurError } from '../../core/errors.ts'
 import type { LentBlocks } from '../../core/lent-blocks.ts'
-import { type Adapter, isSoftPrompt } from '../models/adapter-changes.ts'
+import { type Adapter, type AdapterChanges, isSoftPrompt } from '../models/adapter-changes.ts'
 import type { ModelMemory } from '../models/model-memory.ts'
 import type { SoftPrompt } from '../models/soft-prompt.ts'
 import { BlockSession } from './block-session.ts'
 import { Embedding } from './embedding.ts'
+import type { WeightsFile } from './file-weights.ts'
 import { type Network, weightBytes } from './network.ts'
 import type { WeightFormat } from './weight-format.ts'
 
@@ -12,6 +13,8 @@ export interface DecoderInit {
   /** Its blocks are those that the decoder computes itself. */
   network: Network
   memory: ModelMemory
+  /** Holds the token embedding and all matrices in the format of `weights`. `memory` then needs only the rest. */
+  file?: WeightsFile | undefined
   /** `float32` reads the memory in place, and so follows its changes; the others are copies. @default 'float32' */
   weights?: WeightFormat | undefined
   /** @default 1 */
@@ -24,6 +27,8 @@ export interface DecoderInit {
   adapters?: ReadonlyMap<string, Adapter> | undefined
   /** That of sequences without one of `adapters`. @default none */
   softPrompt?: SoftPrompt | undefined
+  /** The same for LoRA that is not merged. @default none */
+  lora?: AdapterChanges | undefined
   /** Computes the blocks before these. @default there are none */
   before?: LentBlocks | undefined
   /** Bytes of quantized weights in one ONNX model, which must stay below 2 GiB. @default 512 MiB */
@@ -60,6 +65,7 @@ export class Decoder {
   readonly #sessions: readonly BlockSession[]
   readonly #adapters: DecoderInit['adapters']
   readonly #softPrompt: SoftPrompt | undefined
+  readonly #lora: AdapterChanges | undefined
   /** The name of each sequence's adapter. */
   readonly #adapted: (string | undefined)[] = []
 
@@ -70,21 +76,24 @@ export class Decoder {
     this.vocabulary = network.vocabulary
     this.sequences = sequences
     this.#width = network.width
-    this.#embedding = new Embedding(network, memory, weights === 'float32')
+    this.#embedding = new Embedding(network, memory, weights === 'float32', init.file)
     this.#before = before
     this.#adapters = init.adapters
     this.#softPrompt = init.softPrompt
     this.#sessions = sessions
+    this.#lora = init.lora
+    this.refresh()
   }
 
   /** @throws MurmurError `BACKEND_UNAVAILABLE` */
   static async open(init: DecoderInit): Promise<Decoder> {
     const { network, weights = 'float32', threads = 1, sequences = 1, context = network.context, adapters } = init
-    const ranks = [...(adapters?.values() ?? [])].flatMap(each =>
+    const ranks = [...(adapters?.values() ?? []), ...(init.lora ? [init.lora] : [])].flatMap(each =>
       isSoftPrompt(each) ? [] : Array.from(each.values(), ({ rank }) => rank),
     )
     const own = { weights, threads, sequences, context, adapterRank: Math.max(0, ...ranks) } as const
-    const parts = weights === 'float32' ? [network] : cutNetwork(network, weights, init.sessionBytes ?? 2 ** 29)
+    const parts =
+      weights === 'float32' || init.file ? [network] : cutNetwork(network, weights, init.sessionBytes ?? 2 ** 29)
     const sessions: BlockSession[] = []
     for (const part of parts) {
       const result = part === parts.at(-1) ? 'logits' : 'states'
@@ -112,9 +121,15 @@ export class Decoder {
    * @param name undefined for the model without one
    */
   adapt(sequence: number, name: string | undefined): void {
-    const adapter = name === undefined ? undefined : this.requireAdapter(name)
+    const adapter = name === undefined ? this.#lora : this.requireAdapter(name)
     for (const session of this.#sessions) session.adapt(sequence, isSoftPrompt(adapter) ? undefined : adapter)
     this.#adapted[sequence] = name
+  }
+
+  /** Reads `lora` again, whose values a trainer may have changed. */
+  refresh(): void {
+    if (!this.#lora) return
+    for (let sequence = 0; sequence < this.sequences; sequence++) this.adapt(sequence, this.#adapted[sequence])
   }
 
   /** A sequence with this adapter must begin with a placeholder for each virtual token. @throws MurmurError see `requireAdapter` */
@@ -132,6 +147,7 @@ export class Decoder {
 
   async close(): Promise<void> {
     for (const session of this.#sessions) await session.close()
+    this.#embedding.close()
   }
 
   #embed({ first, lengths, tokens }: DecoderStep): Float32Array {

@@ -1,17 +1,30 @@
 import { type ModelMemory, tensorOf } from '../models/model-memory.ts'
 import type { SoftPrompt } from '../models/soft-prompt.ts'
+import type { WeightsFile } from './file-weights.ts'
 import type { Network } from './network.ts'
+
+/** Not imported, because browsers bundle the decoder too. They never have a `WeightsFile`. */
+const fileSystem = (): typeof import('node:fs') => process.getBuiltinModule('node:fs')
 
 /** Looks up the vectors of tokens, so that the table is neither copied into the runtime nor rounded to blocks. */
 export class Embedding {
   readonly #width: number
   readonly #scale: number
+  /** With a file, room for one row. */
   readonly #tokens: Float32Array | Float16Array
+  /** Stays open, so that the cache may be cleared meanwhile. */
+  #file: number | undefined
   readonly #positions: Float32Array | undefined
 
   /** @param isLive reads the parameters where they are; otherwise keeps a copy of half the size */
-  constructor({ width, embeddings: { tokens, positions, scale = 1 } }: Network, memory: ModelMemory, isLive: boolean) {
-    const table = tensorOf(memory, tokens)
+  constructor(
+    { width, embeddings: { tokens, positions, scale = 1 } }: Network,
+    memory: ModelMemory,
+    isLive: boolean,
+    file?: WeightsFile,
+  ) {
+    const table = file ? new Float32Array(width) : tensorOf(memory, tokens)
+    this.#file = file && fileSystem().openSync(`${file.folder}/${file.name}`, 'r')
     const learned = positions === undefined ? undefined : tensorOf(memory, positions)
     this.#width = width
     this.#scale = scale
@@ -22,10 +35,22 @@ export class Embedding {
   /** Writes the vector of a token at a position. A soft prompt takes the place of the first tokens. */
   write(token: number, position: number, into: Float32Array, prompt?: SoftPrompt): void {
     const width = this.#width
-    const [table, row] = prompt && position < prompt.virtualTokens ? [prompt.values, position] : [this.#tokens, token]
-    into.set(table.subarray(row * width, (row + 1) * width))
+    const isVirtual = prompt && position < prompt.virtualTokens
+    into.set(isVirtual ? prompt.values.subarray(position * width, (position + 1) * width) : this.#rowOf(token))
     if (this.#scale !== 1) for (let i = 0; i < width; i++) into[i]! *= this.#scale
     if (!this.#positions) return
     for (let i = 0; i < width; i++) into[i]! += this.#positions[position * width + i]!
+  }
+
+  close(): void {
+    if (this.#file !== undefined) fileSystem().closeSync(this.#file)
+    this.#file = undefined
+  }
+
+  #rowOf(token: number): ArrayLike<number> {
+    const table = this.#tokens
+    if (this.#file === undefined) return table.subarray(token * this.#width, (token + 1) * this.#width)
+    fileSystem().readSync(this.#file, new Uint8Array(table.buffer), { position: token * table.byteLength })
+    return table
   }
 }

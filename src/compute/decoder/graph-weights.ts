@@ -1,6 +1,7 @@
 import type { ModelWriter } from '../engine/onnx/model-writer.ts'
 import type { Matrix } from '../models/description.ts'
 import { type ModelMemory, slotOf, tensorOf } from '../models/model-memory.ts'
+import { BLOCK, type CodeBits } from './weight-blocks.ts'
 
 /** How a graph reads the parameters of a model. */
 export interface GraphWeights {
@@ -49,6 +50,19 @@ export class LiveWeights implements GraphWeights {
     this.inputs.set(name, input)
     return name
   }
+}
+
+/** The product with a matrix of `WeightBlocks`. @param factors the input, the codes and the scales */
+export function blockProduct(
+  writer: ModelWriter,
+  weights: GraphWeights,
+  factors: readonly string[],
+  { inputs: K, outputs: N, bias }: Matrix,
+  bits: CodeBits,
+): string {
+  const added = bias === undefined ? [] : ['', '', weights.vector(writer, bias)]
+  // Accuracy level 4 lets the kernel round the activations to int8 too, which makes it several times faster.
+  return writer.add('MatMulNBits', [...factors, ...added], { K, N, bits, block_size: BLOCK, accuracy_level: 4 })
 }
 
 export const nameOf = ({ tensors }: Matrix): string => tensors.join('+')

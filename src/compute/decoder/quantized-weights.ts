@@ -1,8 +1,8 @@
 import type { ModelWriter } from '../engine/onnx/model-writer.ts'
 import type { Matrix } from '../models/description.ts'
 import { type ModelMemory, tensorOf } from '../models/model-memory.ts'
-import { type GraphWeights, nameOf, valuesOf } from './graph-weights.ts'
-import { BLOCK, type CodeBits, quantize } from './weight-blocks.ts'
+import { blockProduct, type GraphWeights, nameOf, valuesOf } from './graph-weights.ts'
+import { type CodeBits, quantize } from './weight-blocks.ts'
 
 /** Writes the parameters into the graph, its matrices in blocks of integers. */
 export class QuantizedWeights implements GraphWeights {
@@ -21,13 +21,10 @@ export class QuantizedWeights implements GraphWeights {
   }
 
   multiply(writer: ModelWriter, x: string, matrix: Matrix): string {
-    const { inputs: K, outputs: N, bias, leastBits: bits = this.#bits } = matrix
+    const { leastBits: bits = this.#bits } = matrix
     const name = nameOf(matrix)
     const { codes, scales, shape } = quantize(valuesOf(this.#memory, matrix), matrix, bits)
     const weight = [writer.constant(`${name}.codes`, codes, shape), writer.constant(`${name}.scales`, scales)]
-    const added = bias === undefined ? [] : ['', '', this.vector(writer, bias)]
-    // Accuracy level 4 lets the kernel round the activations to int8 too, which makes it several times faster.
-    const attributes = { K, N, bits, block_size: BLOCK, accuracy_level: 4 }
-    return writer.add('MatMulNBits', [x, ...weight, ...added], attributes)
+    return blockProduct(writer, this, [x, ...weight], matrix, bits)
   }
 }

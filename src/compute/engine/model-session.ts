@@ -23,9 +23,12 @@ export class ModelSession {
   }
 
   /** @throws MurmurError `BACKEND_UNAVAILABLE` if onnxruntime's native library does not load */
-  static async open(model: Uint8Array, threads: number): Promise<ModelSession> {
+  static async open(model: Uint8Array, threads: number, weightsFolder?: string): Promise<ModelSession> {
     const runtime = await loadRuntime()
-    return new ModelSession(runtime, await openNativeSession(runtime, model, { provider: 'cpu', threads }))
+    return new ModelSession(
+      runtime,
+      await openNativeSession(runtime, model, { provider: 'cpu', threads, weightsFolder }),
+    )
   }
 
   place(tensors: Iterable<readonly [name: string, tensor: PlacedTensor]>): Placed {

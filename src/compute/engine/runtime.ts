@@ -14,6 +14,8 @@ export interface NativeSessionInit {
   threads: number
   /** Outputs that stay on the device. @default [] */
   resident?: readonly string[]
+  /** Holds the files of the model's external constants. */
+  weightsFolder?: string | undefined
 }
 
 /** Whether a run reads and writes the memory that it is given. In browsers it copies it. */
@@ -66,6 +68,7 @@ export function sessionOptions({
   provider,
   threads,
   resident = [],
+  weightsFolder,
 }: NativeSessionInit): InferenceSession.SessionOptions {
   const location = provider === 'webgpu' ? 'gpu-buffer' : 'cpu'
   return {
@@ -81,7 +84,10 @@ export function sessionOptions({
     preferredOutputLocation: Object.fromEntries(resident.map(name => [name, location])),
     // Threads that wait for the next step must not spin, so that the network and other peers can use the cores.
     extra: {
-      session: { force_spinning_stop: '1' },
+      session: {
+        force_spinning_stop: '1',
+        ...(weightsFolder && { model_external_initializers_file_folder_path: weightsFolder }),
+      },
       // Its inverse, `transposeLeftFactors`, is faster.
       optimization: { disable_specified_optimizers: 'MatmulTransposeFusion' },
     },

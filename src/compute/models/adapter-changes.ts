@@ -1,3 +1,4 @@
+import { createArena } from '../../core/arena.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { addScaled } from '../../core/vector.ts'
 import { type AdapterSettings, adaptedLayers } from './adapter.ts'
@@ -54,20 +55,28 @@ export function adapterChanges(
   )
 }
 
-/** Adds the changes to the base's parameters, in place. */
+/** Adds the changes to those of the base's parameters that are in memory, in place. */
 export function addChanges(memory: ModelMemory, changes: AdapterChanges): void {
-  for (const [name, change] of changes) addChange(tensorOf(memory, name), change)
+  for (const { name } of memory.layout.tensors) {
+    const change = changes.get(name)
+    if (change) addChange(tensorOf(memory, name), change)
+  }
 }
 
+/** In an arena, where `addScaled` has SIMD loops. */
+let scratch: Float32Array = new Float32Array(0)
+
 /** Row by row, so that each is read and written once. */
-function addChange(matrix: Float32Array, { rank, inputs, outputs, a, b, isInputsFirst }: LowRankChange): void {
+export function addChange(matrix: Float32Array, { rank, inputs, outputs, a, b, isInputsFirst }: LowRankChange): void {
   const [rows, columns] = isInputsFirst ? [inputs, outputs] : [outputs, inputs]
   const [left, right] = isInputsFirst ? [transposed(a, rank), transposed(b, outputs)] : [b, a]
+  if (scratch.length < (rank + 1) * columns) scratch = createArena().floats((rank + 1) * columns)
+  scratch.set(right, columns)
+  const [sum, ...terms] = Array.from({ length: rank + 1 }, (_, i) => scratch.subarray(i * columns, (i + 1) * columns))
   for (let row = 0; row < rows; row++) {
-    const values = matrix.subarray(row * columns, (row + 1) * columns)
-    for (let i = 0; i < rank; i++) {
-      addScaled(values, right.subarray(i * columns, (i + 1) * columns), left[row * rank + i]!)
-    }
+    sum!.set(matrix.subarray(row * columns, (row + 1) * columns))
+    for (let i = 0; i < rank; i++) addScaled(sum!, terms[i]!, left[row * rank + i]!)
+    matrix.set(sum!, row * columns)
   }
 }
 

@@ -192,7 +192,9 @@ const bitsOf = (values: Float32Array): Uint32Array => new Uint32Array(values.buf
 /** Truncates: only values that `losslessFormat` found to fit are written so. */
 function toUpperHalves(values: Float32Array, into: DataView): void {
   const bits = bitsOf(values)
-  for (let i = 0; i < bits.length; i++) into.setUint16(2 * i, bits[i]! >>> 16, true)
+  // To the nearest, and ties to even, as PyTorch rounds.
+  for (let i = 0; i < bits.length; i++)
+    into.setUint16(2 * i, (bits[i]! + 0x7fff + ((bits[i]! >>> 16) & 1)) >>> 16, true)
 }
 
 /** The number of the smallest format that holds these values exactly. */

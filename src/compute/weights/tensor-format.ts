@@ -2,14 +2,15 @@ import type { WeightFormat } from '../decoder/weight-format.ts'
 import type { Model } from '../models/model.ts'
 import { blockFormats, formatNumbers } from './block-formats.ts'
 
-export type GgufWeightFormat = WeightFormat | 'float16'
+export type GgufWeightFormat = WeightFormat | 'float16' | 'bfloat16'
 
-const { F32, F16, Q8_0, Q4_0 } = formatNumbers
+const { F32, F16, BF16, Q8_0, Q4_0 } = formatNumbers
 
 /** Of the matrices between layers, and of the token embedding and the head. */
 const formats = {
   float32: { matrix: F32, table: F32 },
   float16: { matrix: F16, table: F16 },
+  bfloat16: { matrix: BF16, table: BF16 },
   int8: { matrix: Q8_0, table: Q8_0 },
   // Rounding the embedding or the head more costs more than its bytes save.
   int4: { matrix: Q4_0, table: Q8_0 },
@@ -28,4 +29,13 @@ export function tensorFormat(
   if (matrices === undefined && !isTable) return F32
   const format = formats[weights][isTable ? 'table' : 'matrix']
   return shape[inputsAxis]! % blockFormats[format]!.values === 0 ? format : F16
+}
+
+/** The format that can be written and is nearest to that of most matrices. Formats are named as in GGUF and safetensors. */
+export function precisionOf(tensors: readonly { shape: readonly number[]; format: string }[]): GgufWeightFormat {
+  const matrices = tensors.filter(({ shape }) => shape.length > 1)
+  const groups = [...Map.groupBy(matrices, ({ format }) => format)]
+  const name = groups.toSorted(([, a], [, b]) => b.length - a.length)[0]?.[0] ?? 'F32'
+  const floats: Record<string, GgufWeightFormat> = { F32: 'float32', F16: 'float16', BF16: 'bfloat16' }
+  return floats[name] ?? (/Q[1-4]/.test(name) ? 'int4' : 'int8')
 }

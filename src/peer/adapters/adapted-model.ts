@@ -1,26 +1,37 @@
-import { addChanges, isSoftPrompt } from '../../compute/models/adapter-changes.ts'
+import { type Adapter, isSoftPrompt } from '../../compute/models/adapter-changes.ts'
 import type { SoftPrompt } from '../../compute/models/soft-prompt.ts'
-import { openGguf } from '../../pretrained/gguf/open-gguf.ts'
+import { describeGguf } from '../../pretrained/gguf/open-gguf.ts'
 import type { LanguageModel } from '../../pretrained/language-model.ts'
+import { type AnyModel, loadWhole, type StreamedModel, streamModel } from '../../pretrained/streamed-model.ts'
 import type { OpenedCheckpoint } from '../checkpoint/open-checkpoint.ts'
 import { keptModel } from '../model-files/kept-model.ts'
+import type { RunSpecification } from '../specification/schema.ts'
 import { changesIn } from './open-adapter.ts'
 import { trainedChat } from './trained-chat.ts'
 
 /**
- * The base of an adapter with what the adapter adds to it: LoRA is merged, and a soft prompt stays beside it.
- * @throws MurmurError `MODEL_MISSING` without the base on this machine; see `openGguf`
+ * The base of a checkpoint with its adapter. No weights of the base are read.
+ * @throws MurmurError `MODEL_MISSING` without the base on this machine; see `describeGguf`
  */
-export async function adaptedModel(opened: OpenedCheckpoint): Promise<LanguageModel> {
-  const { name, base: file } = opened.specification
-  const base = await openGguf(await keptModel(file!))
-  const tuned = { ...base, chat: trainedChat(base.chat, opened.specification), name }
-  const adapter = changesIn(opened, base.model)
-  if (isSoftPrompt(adapter)) return promptedModel(tuned, adapter)
-  addChanges(base.memory, adapter)
-  return tuned
+export async function streamAdapted(opened: OpenedCheckpoint): Promise<StreamedModel> {
+  const base = await streamBase(opened.specification)
+  return withAdapter({ ...base, path: opened.path }, changesIn(opened, base.model))
 }
 
-export function promptedModel(base: LanguageModel, softPrompt: SoftPrompt): LanguageModel {
+/** The same in memory as float32: LoRA is merged, and a soft prompt stays beside it. */
+export async function adaptedModel(opened: OpenedCheckpoint): Promise<LanguageModel> {
+  return await loadWhole(await streamAdapted(opened))
+}
+
+/** A run's base, with the name and the chat template of the run. */
+export async function streamBase(specification: RunSpecification): Promise<StreamedModel> {
+  const base = await streamModel(await describeGguf(await keptModel(specification.base!)))
+  return { ...base, chat: trainedChat(base.chat, specification), name: specification.name }
+}
+
+const withAdapter = (base: StreamedModel, adapter: Adapter): StreamedModel =>
+  isSoftPrompt(adapter) ? promptedModel(base, adapter) : { ...base, lora: adapter }
+
+export function promptedModel<Base extends AnyModel>(base: Base, softPrompt: SoftPrompt): Base {
   return { ...base, softPrompt, model: { ...base.model, context: base.model.context - softPrompt.virtualTokens } }
 }

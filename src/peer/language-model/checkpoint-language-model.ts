@@ -1,5 +1,6 @@
 import { MurmurError } from '../../core/errors.ts'
-import type { LanguageModel } from '../../pretrained/language-model.ts'
+import type { AnyModel } from '../../pretrained/streamed-model.ts'
+import { streamAdapted } from '../adapters/adapted-model.ts'
 import { type ExpertChoice, onePath } from '../checkpoint/checkpoint-experts.ts'
 import { type ModelPlaces, textModel } from '../checkpoint/checkpoint-model.ts'
 import { allParts } from '../checkpoint/checkpoint-parts.ts'
@@ -24,14 +25,15 @@ export async function openCheckpointModel(
   path: string,
   places: CheckpointPlaces,
   signal: AbortSignal,
-): Promise<LanguageModel & { path: string; step: number; run: Pick<OpenedCheckpoint, 'specification' | 'tokenizer'> }> {
+): Promise<AnyModel & { path: string; step: number; run: Pick<OpenedCheckpoint, 'specification' | 'tokenizer'> }> {
   const found = await openCheckpoint(path, onProblem)
   const whole = await allParts({ connect }, found, places.from, signal)
   const opened = await onePath({ connect }, whole, places, signal)
   const { path: from, specification, state, tokenizer } = opened
+  const run = { specification, tokenizer }
+  if (specification.model.kind === 'adapter') return { ...(await streamAdapted(opened)), step: state.step, run }
   const text = await textModel(opened, places)
   if (!text) throw noText(from, specification.model.kind)
-  const run = { specification, tokenizer }
   return { ...runLanguageModel(specification, text), path: from, step: state.step, run }
 }
 

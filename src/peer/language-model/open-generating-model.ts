@@ -1,18 +1,17 @@
-import { openGenerator } from '../../compute/decoder/open-generator.ts'
-import { type GeneratingModel, type OpenPretrainedInit, openPretrained } from '../../pretrained/open-model.ts'
-import { type LanguageModelPlaces, openLanguageModel } from './open-language-model.ts'
+import { requireDivisible } from '../../pretrained/blocks/divisible-model.ts'
+import { type GeneratingModel, type GeneratorInit, generatorOf } from '../../pretrained/open-model.ts'
+import { type LanguageModelPlaces, streamLanguageModel } from './open-language-model.ts'
 
 /**
  * Opens any language model on this machine with a generator: pretrained, or trained in a run.
- * @throws MurmurError see `openPretrained`, `openLanguageModel` and `openGenerator`
+ * @throws MurmurError see `streamLanguageModel`, `requireDivisible` and `generatorOf`
  */
 export async function openGeneratingModel(
   path: string,
   places: LanguageModelPlaces,
-  init: OpenPretrainedInit & { onNotice(notice: { message: string }): void },
+  init: GeneratorInit & { onNotice(notice: { message: string }): void },
 ): Promise<GeneratingModel> {
-  const pretrained = await openPretrained(path, init)
-  if (pretrained) return pretrained
-  const opened = await openLanguageModel(path, places, init.onNotice, init.signal)
-  return { opened, generator: await openGenerator(opened, init) }
+  if (init.offload) await requireDivisible(path)
+  const opened = await streamLanguageModel(path, places, init.onNotice, init.signal)
+  return { opened, generator: await generatorOf(opened, init) }
 }

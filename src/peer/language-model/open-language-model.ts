@@ -1,6 +1,7 @@
 import type { MurmurError } from '../../core/errors.ts'
-import { openForeignModel } from '../../pretrained/foreign-model.ts'
+import { describeForeignModel } from '../../pretrained/foreign-model.ts'
 import type { LanguageModel } from '../../pretrained/language-model.ts'
+import { type AnyModel, isStreamed, loadWhole, streamModel } from '../../pretrained/streamed-model.ts'
 import type { OpenedCheckpoint } from '../checkpoint/open-checkpoint.ts'
 import type { Connect } from '../joining/fetch-shards.ts'
 import { type CheckpointPlaces, openCheckpointModel } from './checkpoint-language-model.ts'
@@ -11,7 +12,9 @@ export interface LanguageModelPlaces extends CheckpointPlaces {
   connect: Connect
 }
 
-export interface OpenedLanguageModel extends LanguageModel {
+export type OpenedLanguageModel = LanguageModel & ModelOrigin
+
+export interface ModelOrigin {
   /** The file or folder that its parameters come from. */
   readonly path: string
   /** Steps that it was trained for, if it is a checkpoint. */
@@ -21,16 +24,25 @@ export interface OpenedLanguageModel extends LanguageModel {
 }
 
 /**
- * Opens a language model: a run directory, a checkpoint, a folder of Hugging Face's transformers or a GGUF file.
+ * Opens a language model: a run directory, a checkpoint, a folder of Hugging Face's transformers or a GGUF file. The weights of a
+ * pretrained or fine-tuned one stay in their files.
  * @param onProblem called for what was passed over, such as a damaged checkpoint
  * @throws MurmurError `CHECKPOINT_INVALID`, `TOKENIZER_INVALID`, `STORAGE_FAILED`; `USAGE` for a model of something else than text
  */
-export async function openLanguageModel(
+export async function streamLanguageModel(
   path: string,
   { connect, ...places }: LanguageModelPlaces,
   onProblem: (problem: MurmurError) => void,
   signal: AbortSignal,
+): Promise<AnyModel & ModelOrigin> {
+  const foreign = await describeForeignModel(path)
+  return await (foreign ? streamModel(foreign) : openCheckpointModel({ connect, onProblem }, path, places, signal))
+}
+
+/** The same with all weights in memory as float32. */
+export async function openLanguageModel(
+  ...source: Parameters<typeof streamLanguageModel>
 ): Promise<OpenedLanguageModel> {
-  const foreign = await openForeignModel(path)
-  return foreign ?? (await openCheckpointModel({ connect, onProblem }, path, places, signal))
+  const model = await streamLanguageModel(...source)
+  return isStreamed(model) ? { ...(await loadWhole(model)), path: model.path } : model
 }

@@ -1,18 +1,19 @@
 import { openTokenizer, type TokenizerConfig } from '../../compute/data/open-tokenizer.ts'
+import { networkOf } from '../../compute/decoder/network-of.ts'
+import type { TokenGenerator } from '../../compute/generate/token-generator.ts'
 import { expertsOf } from '../../compute/models/registry.ts'
 import { isSequenceModel } from '../../compute/models/sequence-model.ts'
 import { emptySoftPrompt } from '../../compute/models/soft-prompt.ts'
 import type { Trainer } from '../../compute/trainer/trainer.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { sharedFloats } from '../../core/parameters.ts'
-import { openGguf } from '../../pretrained/gguf/open-gguf.ts'
-import type { LanguageModel } from '../../pretrained/language-model.ts'
-import { promptedModel } from '../adapters/adapted-model.ts'
-import { GrowingAdapter } from '../adapters/growing-adapter.ts'
-import { trainedChat } from '../adapters/trained-chat.ts'
+import { type GeneratorInit, generatorOf } from '../../pretrained/open-model.ts'
+import { type AnyModel, isStreamed, loadWhole, merged } from '../../pretrained/streamed-model.ts'
+import { promptedModel, streamBase } from '../adapters/adapted-model.ts'
+import { growingAdapter } from '../adapters/growing-adapter.ts'
 import { textModelOf } from '../checkpoint/checkpoint-model.ts'
-import { keptModel } from '../model-files/kept-model.ts'
 import type { RunSpecification } from '../specification/schema.ts'
+import { NewestParameters } from './newest-parameters.ts'
 import { runLanguageModel } from './run-language-model.ts'
 
 export interface TrainedModelInit {
@@ -22,8 +23,8 @@ export interface TrainedModelInit {
   trainer: Trainer
 }
 
-export interface TrainedLanguageModel extends LanguageModel {
-  /** Puts the trainer's newest parameters into `memory`. Calls must not overlap. */
+export type TrainedLanguageModel = AnyModel & {
+  /** Puts the trainer's newest parameters into `memory`, or into the adapter. Calls must not overlap. */
   read(): Promise<unknown>
 }
 
@@ -41,14 +42,12 @@ export async function trainedLanguageModel(init: TrainedModelInit): Promise<Trai
   }
   const { kind } = specification.model
   if (specification.model.kind === 'adapter') {
-    const base = await openGguf(await keptModel(specification.base!))
-    const tuned = { ...base, chat: trainedChat(base.chat, specification), name: specification.name }
+    const base = await streamBase(specification)
     if (specification.model.virtualTokens) {
       const prompt = emptySoftPrompt(base.model, specification.model.virtualTokens)
-      return { ...promptedModel(tuned, prompt), read: () => trainer.snapshot(0, prompt.values) }
+      return { ...promptedModel(base, prompt), read: () => trainer.snapshot(0, prompt.values) }
     }
-    const adapter = new GrowingAdapter(base, specification.model, trainer)
-    return { ...tuned, read: () => adapter.update() }
+    return { ...base, ...growingAdapter(base.model, specification.model, trainer) }
   }
   const notText = () => usage(`Expected a language model to answer questions, such as gpt, got one of kind ${kind}`)
   if (!config) throw notText()
@@ -58,6 +57,22 @@ export async function trainedLanguageModel(init: TrainedModelInit): Promise<Trai
   const memory = { layout, parameters: sharedFloats(layout.length) }
   const opened = runLanguageModel(specification, { model, memory, tokenizer })
   return { ...opened, read: () => trainer.snapshot(0, memory.parameters) }
+}
+
+/** A generator that begins each request with the trainer's newest parameters. @throws MurmurError see `generatorOf` */
+export async function followTraining(model: TrainedLanguageModel, init: GeneratorInit): Promise<TokenGenerator> {
+  if (isStreamed(model) && !networkOf(model.settings, model.model.vocabulary)) {
+    // Without a KV cache there is no place for an adapter beside the weights.
+    const whole = await loadWhole(model)
+    const { layout, parameters } = whole.memory
+    const read = (): Promise<void> => model.read().then(() => merged(model).read(layout, parameters, layout))
+    return await followTraining({ ...whole, read }, init)
+  }
+  const generator = await generatorOf(
+    model,
+    isStreamed(model) ? { ...init, isLive: true } : { ...init, weights: 'float32' },
+  )
+  return new NewestParameters({ generator, read: model.read })
 }
 
 function usage(message: string): MurmurError {

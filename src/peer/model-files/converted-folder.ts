@@ -1,10 +1,10 @@
-import { readdir, readFile, realpath, rm, stat, writeFile } from 'node:fs/promises'
-import { join } from 'node:path'
+import { readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { systemClock } from '../../core/clock.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { madeOnce } from '../../core/made-once.ts'
 import { storageError } from '../../core/storage.ts'
 import { checkTag } from '../../core/stored-formats.ts'
+import { fingerprint } from '../../pretrained/fingerprint.ts'
 import { folderToGguf } from '../../pretrained/gguf/folder-to-gguf.ts'
 import { hashGguf } from '../../pretrained/gguf/gguf-file.ts'
 import { folderName, isModelFolder } from '../../pretrained/huggingface/model-folder.ts'
@@ -50,19 +50,4 @@ export async function modelHash(path: string, signal: AbortSignal): Promise<stri
   if ((await stat(path)).isFile()) return (await hashGguf(path, signal)).sha256
   if (await isModelFolder(path)) return (await convertedFolder(path, new ModelCache(), { signal })).sha256
   throw new MurmurError({ code: 'USAGE', message: `Expected a GGUF file or a folder with config.json, got ${path}` })
-}
-
-/** With ctime, because `cp -p` and `rsync -a` can replace weights by others of the same size and mtime. */
-async function fingerprint(folder: string): Promise<unknown> {
-  const names = await readdir(folder).catch((error: unknown) => {
-    throw storageError('read the model', folder, error)
-  })
-  const files = names
-    .filter(name => /\.(json|jinja|safetensors)$/.test(name))
-    .toSorted()
-    .map(async name => {
-      const stats = await stat(join(folder, name)).catch(() => undefined)
-      return [name, stats?.size, stats?.mtimeMs, stats?.ctimeMs]
-    })
-  return [await realpath(folder), await Promise.all(files)]
 }

@@ -1,10 +1,11 @@
 import type { Network } from '../../compute/decoder/network.ts'
 import { networkOf } from '../../compute/decoder/network-of.ts'
-import { layoutParameters, type ParameterLayout } from '../../core/layout.ts'
+import type { ParameterLayout } from '../../core/layout.ts'
 import { describeForeignModel } from '../foreign-model.ts'
 import { invalidModel } from '../invalid-model.ts'
 import type { LanguageModel } from '../language-model.ts'
-import { createDescribed, type DescribedModel } from '../load-model.ts'
+import type { DescribedModel } from '../load-model.ts'
+import { streamModel } from '../streamed-model.ts'
 
 /** What its file says of a model whose blocks can be read, and computed, apart from each other. */
 export interface DivisibleModel {
@@ -29,11 +30,9 @@ export type WritingLanguageModel = Omit<LanguageModel, 'memory'> & {
 export async function describeDivisible(path: string): Promise<DivisibleModel | undefined> {
   const described = await describeForeignModel(path)
   if (!described) return undefined
-  const { settings, model } = await createDescribed(described)
-  const network = networkOf(settings, model.vocabulary)
-  const memory = { layout: layoutParameters(model.parameters) }
-  const { vocabulary: _, read: __, ...rest } = described
-  return network && { path: described.path, described, network, opened: { ...rest, settings, model, memory } }
+  const opened = await streamModel(described)
+  const network = networkOf(opened.settings, opened.model.vocabulary)
+  return network && { path: described.path, described, network, opened }
 }
 
 /** A model whose blocks several peers can compute. @throws MurmurError `CHECKPOINT_INVALID` for another one; see `describeForeignModel` */

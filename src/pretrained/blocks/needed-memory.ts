@@ -28,6 +28,10 @@ export function neededMemory(network: Network, weights: WeightFormat, { blocks, 
   return RUNTIME + held + embedding + IN_TRANSIT * Math.max(largest, hasEnds ? width * vocabulary : 0)
 }
 
+/** The same for a whole model from `convertedWeights`. While the runtime repacks the head, that is there twice. */
+export const convertedMemory = (network: Network, weights: WeightFormat): number =>
+  RUNTIME + weightBytes(network, weights) + weightBytes({ ...network, blocks: [] }, weights)
+
 /** Of their matrices. */
 export function parametersOf(blocks: Network['blocks']): number {
   const matrices = blocks.flatMap(({ attention, feedForward }) => [...attention, ...feedForward])

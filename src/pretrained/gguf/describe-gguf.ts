@@ -1,3 +1,4 @@
+import { precisionOf } from '../../compute/weights/tensor-format.ts'
 import type { ReadableFile } from '../../core/readable-file.ts'
 import { invalidModel } from '../invalid-model.ts'
 import type { DescribedModel } from '../load-model.ts'
@@ -26,9 +27,10 @@ export async function describeGgufSource({ name, path, use }: GgufSource): Promi
     ...(await ggufTokens(metadata, path)),
     settings: stored.settings,
     vocabulary: tensors.get('token_embd.weight')?.shape[0] ?? 0,
-    read: async (layout, into, whole) => {
+    precision: precisionOf(Array.from(tensors.values(), ({ shape, format }) => ({ shape, format: format.name }))),
+    read: async (layout, into, whole, skip) => {
       requireTensors({ path, tensors, stored }, whole)
-      await use(file => readGgufTensors({ file, path, tensors, stored }, layout, into))
+      await use(file => readGgufTensors({ file, path, tensors, stored }, layout, into, skip))
     },
   }
 }

@@ -41,11 +41,14 @@ export async function readGgufTensors(
   weights: GgufWeights,
   layout: ParameterLayout,
   into: Float32Array,
+  skip = 0,
 ): Promise<void> {
   const { tensors, stored, path } = weights
   for (const { name, offset, length } of layout.tensors) {
     const own = stored.nameOf(name)
-    const tensor = tensors.get(own)!
+    const { shape, format, begin } = tensors.get(own)!
+    const columns = shape.at(-1)!
+    const tensor = { format, shape: [length / columns, columns], begin: begin + (skip / format.values) * format.bytes }
     const rows = new StoredRows(stored.orderOf(name), tensor.shape, into.subarray(offset, offset + length))
     for await (const { first, values } of chunksOf(weights, tensor, rows)) {
       if (!allFinite(values)) throw invalidModel(path, `tensor ${own} has values that are not finite`)

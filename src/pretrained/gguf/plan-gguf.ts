@@ -1,9 +1,11 @@
 import { variationsOf } from '../../compute/models/llama-variations.ts'
+import { tensorOf } from '../../compute/models/model-memory.ts'
 import { type BlockFormat, blockFormats, formatNumbers, losslessFormat } from '../../compute/weights/block-formats.ts'
 import { StoredRows } from '../../compute/weights/row-order.ts'
 import { type GgufWeightFormat, tensorFormat } from '../../compute/weights/tensor-format.ts'
 import type { LanguageModel } from '../language-model.ts'
 import { refuseSoftPrompt } from '../refuse-soft-prompt.ts'
+import { type AnyModel, type StreamedModel, tensorReader } from '../streamed-model.ts'
 import { type StoredArchitecture, storeArchitecture } from './architectures.ts'
 import { type DescribedTensor, encodeGgufHeader, type StoredValues } from './header-bytes.ts'
 import type { StoredModel, Vectors } from './stored-model.ts'
@@ -21,13 +23,12 @@ export interface PlannedGguf {
 
 export interface PlannedTensor extends DescribedTensor {
   format: BlockFormat
-  rows: StoredRows
-  /** Fills `rows`, if tensors take turns in one buffer. */
-  load?(): Promise<unknown>
+  /** Its rows in order. Tensors may take turns in one buffer. */
+  pieces(): AsyncIterable<StoredRows> | Iterable<StoredRows>
 }
 
 /** The file's number for a model that has mostly such matrices. */
-const fileTypes = { float32: 0, float16: 1, int8: 7, int4: 2 } as const
+const fileTypes = { float32: 0, float16: 1, bfloat16: 32, int8: 7, int4: 2 } as const
 
 /**
  * Plans a GGUF file, which llama.cpp reads as well. Integers are for matrices, in blocks of 32, and have at least 8 bits in the embedding of
@@ -36,7 +37,7 @@ const fileTypes = { float32: 0, float16: 1, int8: 7, int4: 2 } as const
  * @throws MurmurError `USAGE` for a model that is no GPT or Llama; `TOKENIZER_INVALID`
  */
 export async function planGguf(
-  model: LanguageModel,
+  model: AnyModel,
   weights: GgufWeightFormat,
   more: StoredValues = {},
 ): Promise<PlannedGguf> {
@@ -52,7 +53,7 @@ export async function planGguf(
     ...tokens.metadata,
   }
   return {
-    ...planned(model, architecture, metadata, weights),
+    ...planned(model, architecture, metadata, name => tensorFormat(model.model, name, weights)),
     warnings: [...architecture.warnings, ...tokens.warnings],
   }
 }
@@ -62,21 +63,24 @@ export async function planGguf(
  * @throws MurmurError `USAGE` for a model that is no GPT or Llama
  */
 export function planLosslessGguf(model: LanguageModel): PlannedGguf {
-  return planned(model, ...losslessHeader(model), 'lossless')
+  return planned(model, ...losslessHeader(model), name => losslessFormat(tensorOf(model.memory, name)))
 }
 
-/** The same file for a model that need not fit into memory. @param loaders each reads one tensor, always to the same place */
-export async function planStreamedGguf(
-  model: Omit<LanguageModel, 'memory'>,
-  loaders: readonly (() => Promise<LanguageModel['memory']>)[],
-): Promise<PlannedGguf> {
-  const [{ stored, vectors = {} }, metadata] = losslessHeader(model)
-  const tensors = planVectors(vectors)
-  for (const load of loaders) {
-    const [tensor] = planTensors({ ...model, memory: await load() }, stored, 'lossless')
-    tensors.push({ ...tensor!, load })
+/** The same file for a model that need not fit into memory. It reads all weights once, to find the format of each tensor. */
+export async function planStreamedGguf(model: StreamedModel, signal: AbortSignal): Promise<PlannedGguf> {
+  const { BF16, F16, F32 } = formatNumbers
+  const read = tensorReader(model)
+  const isAll = async (name: string, test: (values: Float32Array) => boolean): Promise<boolean> => {
+    signal.throwIfAborted()
+    for await (const values of read(name)) if (!test(values)) return false
+    return true
   }
-  return withHeader(metadata, tensors)
+  const types = new Map<string, number>()
+  for (const { name } of model.memory.layout.tensors) {
+    if (await isAll(name, values => losslessFormat(values) === BF16)) types.set(name, BF16)
+    else if (await isAll(name, values => values.every(value => Math.f16round(value) === value))) types.set(name, F16)
+  }
+  return planned(model, ...losslessHeader(model), name => types.get(name) ?? F32)
 }
 
 function losslessHeader(model: Omit<LanguageModel, 'memory'>): [StoredArchitecture, StoredValues] {
@@ -88,15 +92,16 @@ function losslessHeader(model: Omit<LanguageModel, 'memory'>): [StoredArchitectu
   return [architecture, metadata]
 }
 
-type Precision = GgufWeightFormat | 'lossless'
+/** The number of a parameter's format. */
+type TypeOf = (parameter: string) => number
 
 function planned(
-  model: LanguageModel,
+  model: AnyModel,
   { stored, vectors = {} }: StoredArchitecture,
   metadata: StoredValues,
-  weights: Precision,
+  typeOf: TypeOf,
 ): PlannedGguf {
-  return withHeader(metadata, [...planVectors(vectors), ...planTensors(model, stored, weights)])
+  return withHeader(metadata, [...planVectors(vectors), ...planTensors(model, stored, typeOf)])
 }
 
 function withHeader(metadata: StoredValues, tensors: readonly PlannedTensor[]): PlannedGguf {
@@ -108,18 +113,19 @@ function planVectors(vectors: Vectors): PlannedTensor[] {
   return Object.entries(vectors).map(([name, numbers]) => {
     const [values, shape, type] = [Float32Array.from(numbers), [numbers.length], formatNumbers.F32]
     const rows = new StoredRows({ kind: 'same' }, shape, values)
-    return { name, shape, type, format: blockFormats[type]!, bytes: values.byteLength, rows }
+    return { name, shape, type, format: blockFormats[type]!, bytes: values.byteLength, pieces: () => [rows] }
   })
 }
 
-function planTensors({ model, memory }: LanguageModel, stored: StoredModel, weights: Precision): PlannedTensor[] {
-  return memory.layout.tensors.map(slot => {
-    const { shape, offset, length } = slot
+function planTensors(model: AnyModel, stored: StoredModel, typeOf: TypeOf): PlannedTensor[] {
+  const read = tensorReader(model)
+  return model.memory.layout.tensors.map(slot => {
+    const { shape, length } = slot
     const name = stored.nameOf(slot.name)
     const order = stored.orderOf(slot.name)
     const own = order.kind === 'transposed' ? shape.toReversed() : shape
-    const values = memory.parameters.subarray(offset, offset + length)
-    const type = weights === 'lossless' ? losslessFormat(values) : tensorFormat(model, slot.name, weights)
+    const columns = own.at(-1)!
+    const type = typeOf(slot.name)
     const format = blockFormats[type]!
     return {
       name,
@@ -127,7 +133,10 @@ function planTensors({ model, memory }: LanguageModel, stored: StoredModel, weig
       type,
       format,
       bytes: (length / format.values) * format.bytes,
-      rows: new StoredRows(order, own, values),
+      async *pieces() {
+        for await (const values of read(slot.name))
+          yield new StoredRows(order, [values.length / columns, columns], values)
+      },
     }
   })
 }

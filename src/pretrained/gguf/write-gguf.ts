@@ -1,8 +1,10 @@
 import { type FileHandle, open } from 'node:fs/promises'
+import type { BlockFormat } from '../../compute/weights/block-formats.ts'
+import type { StoredRows } from '../../compute/weights/row-order.ts'
 import { replaceFile } from '../../core/replace-file.ts'
 import { storageError } from '../../core/storage.ts'
 import { padding } from './header-bytes.ts'
-import type { PlannedGguf, PlannedTensor } from './plan-gguf.ts'
+import type { PlannedGguf } from './plan-gguf.ts'
 
 /** Values converted at a time, about. */
 const CHUNK = 1 << 20
@@ -13,7 +15,10 @@ export async function writeGguf(path: string, { header, tensors }: PlannedGguf, 
     const file = await open(temporary, 'w')
     try {
       await file.writeFile(header)
-      for (const tensor of tensors) await writeTensor(file, tensor, signal)
+      for (const { pieces, format, bytes } of tensors) {
+        for await (const rows of pieces()) await writeRows(file, rows, format, signal)
+        await file.writeFile(padding(bytes))
+      }
       await file.sync()
     } finally {
       await file.close()
@@ -24,8 +29,7 @@ export async function writeGguf(path: string, { header, tensors }: PlannedGguf, 
   })
 }
 
-async function writeTensor(file: FileHandle, { rows, format, bytes, load }: PlannedTensor, signal: AbortSignal) {
-  await load?.()
+async function writeRows(file: FileHandle, rows: StoredRows, format: BlockFormat, signal: AbortSignal): Promise<void> {
   const atOnce = Math.min(rows.rows, Math.ceil(CHUNK / rows.columns))
   const values = new Float32Array(atOnce * rows.columns)
   const blocks = new Uint8Array((values.length / format.values) * format.bytes)
@@ -37,5 +41,4 @@ async function writeTensor(file: FileHandle, { rows, format, bytes, load }: Plan
     format.encode!(some, new DataView(blocks.buffer))
     await file.writeFile(blocks.subarray(0, (some.length / format.values) * format.bytes))
   }
-  await file.writeFile(padding(bytes))
 }

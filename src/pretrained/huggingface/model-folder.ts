@@ -39,6 +39,7 @@ export async function describeModelFolder(path: string): Promise<DescribedModel>
     ...(await folderTokens(path, config)),
     settings,
     vocabulary,
-    read: (layout, into, whole) => weights.read(layout, into, whole),
+    precision: weights.precision,
+    read: (...what) => weights.read(...what),
   }
 }

@@ -3,7 +3,7 @@ import { MurmurError } from '../../core/errors.ts'
 
 /**
  * The header of a safetensors file (github.com/huggingface/safetensors): a length in 8 bytes, little-endian, then JSON,
- * then the tensors' values, little-endian as every machine Node runs on. Murmuration writes float32 alone.
+ * then the tensors' values, little-endian as every machine Node runs on.
  */
 export interface SafetensorsHeader {
   metadata: Readonly<Record<string, string>>
@@ -60,12 +60,14 @@ const metadataSchema = z.record(z.string(), z.string())
 export function encodeHeader({
   tensors,
   metadata,
-}: Pick<SafetensorsHeader, 'metadata'> & { tensors: readonly StoredTensor[] }): Uint8Array<ArrayBuffer> {
+}: Pick<SafetensorsHeader, 'metadata'> & {
+  tensors: readonly (StoredTensor & { dtype?: TensorDtype })[]
+}): Uint8Array<ArrayBuffer> {
   let end = 0
-  const entries = tensors.map(({ name, shape }) => {
+  const entries = tensors.map(({ name, shape, dtype = 'F32' }) => {
     const begin = end
-    end += 4 * elements(shape)
-    return `${JSON.stringify(name)}:${JSON.stringify({ dtype: 'F32', shape, data_offsets: [begin, end] })}`
+    end += elementBytes[dtype] * elements(shape)
+    return `${JSON.stringify(name)}:${JSON.stringify({ dtype, shape, data_offsets: [begin, end] })}`
   })
   const json = new TextEncoder().encode(`{${[`"__metadata__":${JSON.stringify(metadata)}`, ...entries].join(',')}}`)
   const padded = Math.ceil(json.length / 8) * 8

@@ -1,4 +1,5 @@
 import type { ModelConfig } from '../../compute/models/registry.ts'
+import { type GgufWeightFormat, precisionOf } from '../../compute/weights/tensor-format.ts'
 import type { MurmurError } from '../../core/errors.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
 import { storageError } from '../../core/storage.ts'
@@ -62,21 +63,25 @@ export class Weights {
     this.model = model
   }
 
+  get precision(): GgufWeightFormat {
+    return precisionOf(Array.from(this.#tensors.values(), ({ shape, dtype }) => ({ shape, format: dtype })))
+  }
+
   /**
    * Fills `into` with the values of the layout's tensors, as float32.
    * @param whole of all tensors that the model has. @default the same
    * @throws MurmurError `CHECKPOINT_INVALID` naming the first tensor that does not fit, `STORAGE_FAILED`
    */
-  async read(layout: ParameterLayout, into: Float32Array, whole = layout): Promise<void> {
+  async read(layout: ParameterLayout, into: Float32Array, whole = layout, skip = 0): Promise<void> {
     this.#requireFitting(whole)
     const gainOffset = this.model?.gainOffset
     try {
       for (const { name, offset, length } of layout.tensors) {
         const values = into.subarray(offset, offset + length)
-        await this.#readTensor(this.#tensors.get(name)!, values)
+        await this.#readTensor(this.#tensors.get(name)!, values, skip)
         if (gainOffset && isGain(name)) values.set(values.map(value => value + gainOffset))
       }
-      await this.#requireTied(layout, into, whole)
+      await this.#requireTied(layout, into, whole, skip)
     } catch (error) {
       throw storageError('read the weights', this.path, error)
     }
@@ -111,7 +116,7 @@ export class Weights {
     if (strange !== undefined) throw this.#misfit(`the model has no tensor ${strange}`)
   }
 
-  async #readTensor({ file, name, dtype, begin }: FiledTensor, into: Float32Array) {
+  async #readTensor({ file, name, dtype, begin }: FiledTensor, into: Float32Array, skip: number) {
     const converter = converters[dtype]
     if (!converter) {
       const known = Object.keys(converters).join(', ')
@@ -122,7 +127,7 @@ export class Weights {
       for (let done = 0; done < into.length; done += CHUNK) {
         const values = into.subarray(done, done + CHUNK)
         const encoded = bytes.subarray(0, values.length * converter.bytes)
-        await readAll(handle, encoded, begin + done * converter.bytes, file)
+        await readAll(handle, encoded, begin + (skip + done) * converter.bytes, file)
         converter.convert(bytes, values)
         if (!allFinite(values)) throw invalidCheckpoint(file, `tensor ${name} has values that are not finite`)
       }
@@ -130,14 +135,15 @@ export class Weights {
   }
 
   /** The model uses the token embedding as its head: a separate head would be lost silently. */
-  async #requireTied(layout: ParameterLayout, parameters: Float32Array, whole: ParameterLayout) {
+  async #requireTied(layout: ParameterLayout, parameters: Float32Array, whole: ParameterLayout, skip: number) {
     const head = this.#tensors.get(HEAD)
     const embedding = layout.tensors.find(({ name }) => name === this.model?.embedding)
     if (!head || !embedding || whole.tensors.some(({ name }) => name === HEAD)) return
-    const values = new Float32Array(elements(head.shape))
-    await this.#readTensor(head, values)
+    const values = new Float32Array(embedding.length)
+    const isAsLarge = elements(head.shape) === elements(this.#tensors.get(embedding.name)!.shape)
+    if (isAsLarge) await this.#readTensor(head, values, skip)
     const own = parameters.subarray(embedding.offset, embedding.offset + embedding.length)
-    if (values.length === own.length && values.every((value, i) => value === own[i])) return
+    if (isAsLarge && values.every((value, i) => value === own[i])) return
     throw invalidCheckpoint(
       this.path,
       `expected ${HEAD} to equal ${embedding.name}, as the model has one tensor for both, found others`,

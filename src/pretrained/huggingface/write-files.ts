@@ -1,13 +1,14 @@
 import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { rawBytes } from '../../core/raw-bytes.ts'
+import { blockFormats, formatNumbers } from '../../compute/weights/block-formats.ts'
 import { replaceFile } from '../../core/replace-file.ts'
 import { makeDirectory, storageError, syncDirectory } from '../../core/storage.ts'
 import { isGain } from '../architectures/architecture.ts'
+import type { TensorReader } from '../streamed-model.ts'
 import { elements, encodeHeader, type StoredTensor } from './safetensors.ts'
 
 /** Contents by file name, whole or in parts; `null` for a file that must not be there. */
-export type FolderFiles = Readonly<Record<string, string | Uint8Array | Uint8Array[] | null>>
+export type FolderFiles = Readonly<Record<string, string | Uint8Array | AsyncIterable<Uint8Array> | null>>
 
 /** Tensors whose values lie one after the other. */
 export interface FlatWeights {
@@ -17,15 +18,44 @@ export interface FlatWeights {
 
 export const jsonFile = (value: object): string => `${JSON.stringify(value, null, 2)}\n`
 
+/** Tensors that are read as they are written. */
+export interface StreamedWeights {
+  tensors: readonly StoredTensor[]
+  read: TensorReader
+}
+
+/** safetensors' names of the dtypes that can be written, by PyTorch's. */
+export const FLOAT_DTYPES = { float32: 'F32', float16: 'F16', bfloat16: 'BF16' } as const
+export type FloatDtype = keyof typeof FLOAT_DTYPES
+
 /** A safetensors file for Hugging Face's libraries. @param gainOffset see `Architecture` */
-export function weightsFile({ tensors, parameters }: FlatWeights, gainOffset = 0): Uint8Array[] {
+export async function* weightsFile(
+  weights: FlatWeights | StreamedWeights,
+  gainOffset = 0,
+  precision: FloatDtype = 'float32',
+): AsyncGenerator<Uint8Array> {
+  const dtype = FLOAT_DTYPES[precision]
+  yield encodeHeader({ tensors: weights.tensors.map(tensor => ({ ...tensor, dtype })), metadata: { format: 'pt' } })
   let end = 0
-  const contents = tensors.map(({ name, shape }) => {
-    const values = parameters.subarray(end, end + elements(shape))
-    end += values.length
-    return rawBytes(gainOffset && isGain(name) ? values.map(value => value - gainOffset) : values)
-  })
-  return [encodeHeader({ tensors, metadata: { format: 'pt' } }), ...contents]
+  for (const { name, shape } of weights.tensors) {
+    const begin = end
+    end += elements(shape)
+    for await (const values of 'read' in weights ? weights.read(name) : [weights.parameters.subarray(begin, end)])
+      yield* encodeFloats(gainOffset && isGain(name) ? values.map(value => value - gainOffset) : values, precision)
+  }
+}
+
+/** Values encoded at a time. */
+const CHUNK = 1 << 20
+
+export function* encodeFloats(values: Float32Array, dtype: FloatDtype): Generator<Uint8Array> {
+  const format = blockFormats[formatNumbers[FLOAT_DTYPES[dtype]]]!
+  for (let at = 0; at < values.length; at += CHUNK) {
+    const some = values.subarray(at, at + CHUNK)
+    const bytes = new Uint8Array(some.length * format.bytes)
+    format.encode!(some, new DataView(bytes.buffer))
+    yield bytes
+  }
 }
 
 /**

@@ -3,11 +3,20 @@ import { type ModelConfig, mixtureOf } from '../../compute/models/registry.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { requireArchitecture } from '../architectures/architectures.ts'
 import { type TokenRoles, tokenIdConfig, tokenizerFiles } from './tokenizer-files.ts'
-import { type FlatWeights, jsonFile, weightsFile, writeFiles } from './write-files.ts'
+import {
+  type FlatWeights,
+  type FloatDtype,
+  jsonFile,
+  type StreamedWeights,
+  weightsFile,
+  writeFiles,
+} from './write-files.ts'
 
 export interface HuggingFaceModel {
   model: ModelConfig
-  state: FlatWeights
+  state: FlatWeights | StreamedWeights
+  /** @default 'float32' */
+  dtype?: FloatDtype
   /** Content of the tokenizer.json. */
   tokenizer: Uint8Array
   /** @default no template and no special tokens */
@@ -24,7 +33,7 @@ export async function writeHuggingFace(
   content: HuggingFaceModel,
   signal?: AbortSignal,
 ): Promise<string[]> {
-  const { model, state, tokenizer } = content
+  const { model, state, tokenizer, dtype = 'float32' } = content
   const roles = { chat: plainChat, begins: [], ends: [], ...content.roles }
   if (model.kind !== 'gpt' && model.kind !== 'llama') {
     const message = `Expected a checkpoint of a gpt or llama, which transformers loads, got one of kind ${model.kind}`
@@ -47,12 +56,12 @@ export async function writeHuggingFace(
     initializer_range: 0.02,
     tie_word_embeddings: !state.tensors.some(({ name }) => name === 'lm_head.weight'),
     ...tokenIdConfig(roles),
-    torch_dtype: 'float32',
+    torch_dtype: dtype,
   }
   const files = {
     ...tokenizerFiles(tokenizer, roles, model.context),
     'config.json': jsonFile(config),
-    'model.safetensors': weightsFile(state, architecture.gainOffset),
+    'model.safetensors': weightsFile(state, architecture.gainOffset, dtype),
   }
   return await writeFiles(directory, files, signal)
 }

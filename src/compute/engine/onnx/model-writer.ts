@@ -63,6 +63,18 @@ export class ModelWriter {
     return name
   }
 
+  /** A constant that the runtime maps from a file in the session's `weightsFolder`. */
+  external(
+    name: string,
+    dtype: 'float32' | 'uint8',
+    shape: readonly number[],
+    place: { location: string; offset: number; length: number },
+  ): string {
+    const external_data = Object.entries(place).map(([key, value]) => ({ key, value: String(value) }))
+    this.#constants.set(name, { name, dims: shape, data_type: elementType[dtype], external_data, data_location: 1 })
+    return name
+  }
+
   /** A list of int64, such as a shape. */
   list(values: readonly number[]): string {
     return this.constant(`[${values}]`, BigInt64Array.from(values, BigInt))

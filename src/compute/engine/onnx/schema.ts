@@ -35,6 +35,8 @@ export const messages = {
     ['data_type', 2, 'integer'],
     ['name', 8, 'text'],
     ['raw_data', 9, 'bytes'],
+    ['external_data', 13, 'Entry[]'],
+    ['data_location', 14, 'integer'],
   ],
   Dimension: [
     ['dim_value', 1, 'integer'],

@@ -4,25 +4,32 @@ import test from 'ava'
 import type { CommandContext } from '../../../../src/cli/command.ts'
 import { Output } from '../../../../src/cli/output.ts'
 import { openAdapted } from '../../../../src/cli/serve/open-adapted.ts'
+import type { TokenGenerator } from '../../../../src/compute/generate/token-generator.ts'
 import type { AdapterChanges } from '../../../../src/compute/models/adapter-changes.ts'
 import { tensorOf } from '../../../../src/compute/models/model-memory.ts'
 import { createModel } from '../../../../src/compute/models/registry.ts'
+import type { Trainer } from '../../../../src/compute/trainer/trainer.ts'
 import { layoutModel } from '../../../../src/core/expert-layout.ts'
 import { hashFile } from '../../../../src/core/hash-file.ts'
 import { layoutParameters } from '../../../../src/core/layout.ts'
 import { random } from '../../../../src/core/random.ts'
-import { GrowingAdapter } from '../../../../src/peer/adapters/growing-adapter.ts'
+import { streamAdapted } from '../../../../src/peer/adapters/adapted-model.ts'
 import { openAdapter } from '../../../../src/peer/adapters/open-adapter.ts'
 import { openAdapters } from '../../../../src/peer/adapters/open-adapters.ts'
 import { writeCheckpoint } from '../../../../src/peer/checkpoint/checkpoint.ts'
 import { openCheckpoint } from '../../../../src/peer/checkpoint/open-checkpoint.ts'
 import { openLanguageModel } from '../../../../src/peer/language-model/open-language-model.ts'
+import { followTraining, trainedLanguageModel } from '../../../../src/peer/language-model/trained-language-model.ts'
 import { openFirstWeights } from '../../../../src/peer/setup/first-weights.ts'
 import { identifyFiles } from '../../../../src/peer/setup/identify-files.ts'
 import { parseSpecification } from '../../../../src/peer/specification/parse.ts'
 import { canonicalSpecification, runId } from '../../../../src/peer/specification/run-id.ts'
 import { openGguf } from '../../../../src/pretrained/gguf/open-gguf.ts'
+import { planGguf } from '../../../../src/pretrained/gguf/plan-gguf.ts'
+import { writeGguf } from '../../../../src/pretrained/gguf/write-gguf.ts'
 import { writePeft } from '../../../../src/pretrained/huggingface/write-peft.ts'
+import { type GeneratorInit, generatorOf } from '../../../../src/pretrained/open-model.ts'
+import type { AnyModel } from '../../../../src/pretrained/streamed-model.ts'
 import { ggufFile } from '../../../support/gguf-file.ts'
 import { relativeError } from '../../../support/relative-error.ts'
 import { tinyGpt2, tinyLlama } from '../../../support/tiny-gguf.ts'
@@ -140,22 +147,57 @@ test.serial('without the base on this machine, the message says how to get it', 
   renameSync(`${gpt2}.moved`, gpt2)
 })
 
-test.serial('what an adapter adds while it grows replaces what it added before', async t => {
-  const { specification, state } = await openCheckpoint(await adapterOf(llama), ignore)
-  const { model: settings } = specification
-  if (settings.kind !== 'adapter') return t.fail()
-  const base = await openGguf(llama)
+const { signal } = new AbortController()
+
+async function scores(generator: TokenGenerator, adapter?: string): Promise<Float32Array> {
+  const reviewed = await generator.review([5, 9, 2, 7, 3, 8], 1, signal, adapter)
+  return Float32Array.from(reviewed, ({ logProbability }) => logProbability)
+}
+
+async function scoresOf(model: AnyModel, init: Partial<GeneratorInit>, adapter?: string): Promise<Float32Array> {
+  const generator = await generatorOf(model, { ...init, signal })
+  return await scores(generator, adapter).finally(() => generator.close())
+}
+
+for (const [name, base] of Object.entries({ llama, gpt2 })) {
+  test.serial(`${name}: merging tensor by tensor generates and exports exactly as merging in memory`, async t => {
+    const path = await adapterOf(base)
+    const [streamed, whole] = [await streamAdapted(await openCheckpoint(path, ignore)), await open(path)]
+    const untuned = await scoresOf({ ...streamed, lora: undefined }, {}) // the cache must tell the two apart
+    const expected = await scoresOf(whole, {})
+    t.notDeepEqual(untuned, expected)
+    t.deepEqual(await scoresOf(streamed, {}), expected)
+    const exported = async (model: AnyModel): Promise<string> => {
+      await writeGguf(join(folder, 'out.gguf'), await planGguf(model, 'bfloat16'), signal)
+      return await hashFile(join(folder, 'out.gguf'))
+    }
+    t.is(await exported(streamed), await exported(whole))
+  })
+}
+
+test.serial('with int4 weights an adapter is not rounded', async t => {
+  const model = await streamAdapted(await openCheckpoint(await adapterOf(llama), ignore))
+  const beside = { weights: 'int4', adapters: new Map([['whale', model.lora!]]) } as const
+  t.deepEqual(await scoresOf(model, { weights: 'int4' }), await scoresOf(await openGguf(llama), beside, 'whale'))
+})
+
+test.serial('a peer that serves while it trains answers with its newest adapter', async t => {
+  const checkpoint = await openCheckpoint(await adapterOf(llama), ignore)
+  const { specification, state } = checkpoint
   const layout = layoutParameters(state.tensors.map(tensor => ({ ...tensor, part: 'blocks' })))
   let scale = 5
   const snapshot = async (_: number, into: Float32Array) => {
     into.set(state.parameters.map(value => scale * value))
     return { step: 1 }
   }
-  const adapter = new GrowingAdapter(base, settings, { layout, snapshot })
-  for (scale of [5, -2, 1]) await adapter.update()
-  const { memory } = await open(await adapterOf(llama))
-  const error = relativeError(base.memory.parameters, memory.parameters)
-  t.true(error < 1e-5, `${error}`)
+  const model = await trainedLanguageModel({ specification, trainer: { layout, snapshot } as unknown as Trainer })
+  const generator = await followTraining(model, { signal })
+  t.teardown(() => generator.close())
+  const adapters = new Map([['whale', (await streamAdapted(checkpoint)).lora!]])
+  const expected = await scoresOf(await openGguf(llama), { adapters }, 'whale')
+  t.true(relativeError(await scores(generator), expected) > 1e-3)
+  scale = 1
+  t.deepEqual(await scores(generator), expected)
 })
 
 test.serial('an adapter is written as PEFT names it', async t => {

@@ -1,0 +1,30 @@
+import { networkOf } from '../compute/decoder/network-of.ts'
+import type { WeightFormat } from '../compute/decoder/weight-format.ts'
+import type { TokenGenerator } from '../compute/generate/token-generator.ts'
+import { type GeneratorInit, generatorOf } from '../pretrained/open-model.ts'
+import { type AnyModel, isStreamed } from '../pretrained/streamed-model.ts'
+import type { CommandContext } from './command.ts'
+import { showFetching } from './progress/fetching.ts'
+
+export type ScorerOptions = Pick<GeneratorInit, 'backend' | 'threads' | 'strict' | 'weights'>
+
+/** Parameters that take 1 GB as float32. The limit does not depend on the machine, so that sites can compare their scores. */
+const MOST_EXACT = 250e6
+
+/** Opens a model for `evaluate`: a small one exactly, a larger one as `generate` holds it. @throws MurmurError see `generatorOf` */
+export async function openScorer(
+  command: CommandContext,
+  model: AnyModel,
+  { backend = 'cpu', threads, strict, weights: asked }: ScorerOptions,
+  context: number,
+): Promise<{ generator: TokenGenerator; weights: WeightFormat }> {
+  const weights = asked ?? (backend === 'auto' || backend === 'cpu' ? defaultWeights(model) : 'float32')
+  const init = { backend, threads, strict, weights, context }
+  return { weights, generator: await showFetching(command, shown => generatorOf(model, { ...init, ...shown })) }
+}
+
+function defaultWeights(model: AnyModel): WeightFormat {
+  const isLarge = isStreamed(model) && model.memory.layout.length > MOST_EXACT
+  if (!isLarge || !networkOf(model.settings, model.model.vocabulary)) return 'float32'
+  return model.base.precision === 'int4' ? 'int4' : 'int8'
+}

@@ -1,0 +1,119 @@
+import { open, readdir, rm, stat, utimes } from 'node:fs/promises'
+import { join } from 'node:path'
+import { placeWeights, type WeightsFile } from '../compute/decoder/file-weights.ts'
+import type { Network } from '../compute/decoder/network.ts'
+import { type CodeBits, quantize } from '../compute/decoder/weight-blocks.ts'
+import { Scratch } from '../compute/weights/scratch.ts'
+import { cacheDirectory } from '../core/cache-directory.ts'
+import { systemClock } from '../core/clock.ts'
+import { freeBytes } from '../core/free-bytes.ts'
+import { madeOnce } from '../core/made-once.ts'
+import { rawBytes } from '../core/raw-bytes.ts'
+import { replaceFile } from '../core/replace-file.ts'
+import { startSha256 } from '../core/sha256.ts'
+import { storageError } from '../core/storage.ts'
+import { fingerprint } from './fingerprint.ts'
+import type { FetchInit } from './model-progress.ts'
+import { type StreamedModel, tensorReader } from './streamed-model.ts'
+
+/** Part of every file's key. Raise it when `placeWeights`, `quantize` or the reading of a model changes. */
+const VERSION = 1
+
+/** Each checkpoint that is tried leaves a file, so those used longest ago make room. */
+const CACHE_BYTES = 16e9
+
+/**
+ * The model's weights as the decoder reads them, from the cache. They are converted at the first use, tensor by tensor.
+ * @throws MurmurError `STORAGE_FAILED`, `CHECKPOINT_INVALID`; see `madeOnce`
+ */
+export async function convertedWeights(
+  model: StreamedModel,
+  network: Network,
+  bits: CodeBits,
+  { signal, onProgress }: FetchInit,
+): Promise<WeightsFile> {
+  const folder = join(cacheDirectory(process.env), 'weights')
+  const file = { folder, name: `${await keyOf(model)}.int${bits}`, layout: model.memory.layout }
+  const path = join(folder, file.name)
+  const { bytes: total } = placeWeights(network, bits)
+  const task = `converting ${model.name} to int${bits}, once`
+  const find = async (): Promise<WeightsFile | undefined> => {
+    if ((await stat(path).catch(() => undefined))?.size !== total) return undefined
+    await utimes(path, new Date(), new Date()).catch(() => {}) // a read-only cache is still of use
+    return file
+  }
+  const write = async (temporary: string): Promise<void> => {
+    await evict(folder, CACHE_BYTES - total)
+    await using handle = await open(temporary, 'w')
+    let done = 0
+    for await (const [offset, bytes] of convert(model, network, bits)) {
+      signal.throwIfAborted()
+      for (let at = 0; at < bytes.length; ) at += (await handle.write(bytes, at, null, offset + at)).bytesWritten
+      done += bytes.length
+      freeBytes(bytes)
+      onProgress?.({ task, bytes: { done, total } })
+    }
+    await handle.sync()
+  }
+  const make = async (): Promise<WeightsFile> => {
+    await replaceFile(path, write).catch((error: unknown) => {
+      signal.throwIfAborted()
+      throw storageError('write to the cache folder, which XDG_CACHE_HOME sets,', folder, error)
+    })
+    return file
+  }
+  return await madeOnce(systemClock, { path, find, make, onWaiting: () => onProgress?.({ task }) }, signal)
+}
+
+async function keyOf({ base, lora = new Map() }: StreamedModel): Promise<string> {
+  const hash = startSha256()
+  hash.update(Buffer.from(JSON.stringify([VERSION, await fingerprint(base.path), ...lora.keys()])))
+  for (const { a, b } of lora.values()) for (const values of [a, b]) hash.update(rawBytes(values))
+  return hash.hex()
+}
+
+async function* convert(
+  model: StreamedModel,
+  network: Network,
+  wanted: CodeBits,
+): AsyncGenerator<[offset: number, bytes: Uint8Array]> {
+  const scratch = new Scratch()
+  const read = tensorReader(model, scratch)
+  const append = (place: { offset: number }, { buffer }: ArrayBufferView): [number, Uint8Array] => {
+    place.offset += buffer.byteLength
+    return [place.offset - buffer.byteLength, new Uint8Array(buffer)]
+  }
+  const embedding = { offset: 0 }
+  for await (const values of read(network.embeddings.tokens)) yield append(embedding, new Float16Array(values))
+  for (const [matrix, { bits, codes, scales }] of placeWeights(network, wanted).matrices) {
+    for (const tensor of matrix.tensors) {
+      for await (const values of read(tensor)) {
+        const blocks = quantize(values, { ...matrix, outputs: values.length / matrix.inputs }, bits)
+        yield append(codes, blocks.codes)
+        yield append(scales, blocks.scales)
+      }
+    }
+  }
+  scratch.release()
+}
+
+/** Another process may be writing a newer file, or be about to open it. */
+const IN_USE_MS = 60_000
+
+/** Deletes the files used longest ago, until the others fit into `room` bytes. */
+async function evict(folder: string, room: number): Promise<void> {
+  const paths = (await readdir(folder)).filter(name => /\.int\d(\.tmp)?$/.test(name)).map(name => join(folder, name))
+  const files = await Promise.all(
+    paths.map(path =>
+      stat(path).then(
+        ({ size, mtimeMs }) => [{ path, size, mtimeMs }],
+        () => [],
+      ),
+    ),
+  )
+  let used = 0
+  for (const { path, size, mtimeMs } of files.flat().toSorted((a, b) => b.mtimeMs - a.mtimeMs)) {
+    used += size
+    if (used > room && mtimeMs < Date.now() - IN_USE_MS) await rm(path).catch(() => {}) // Windows keeps open files
+  }
+}

@@ -1,0 +1,26 @@
+import { readdir, realpath, stat } from 'node:fs/promises'
+import { basename, dirname, join } from 'node:path'
+import { storageError } from '../core/storage.ts'
+import { splitPaths } from './gguf/split-gguf.ts'
+
+/**
+ * JSON that changes with the files of a model's folder or GGUF file. With ctime, because `cp -p` and `rsync -a` can replace weights by
+ * others of the same size and mtime.
+ * @throws MurmurError `STORAGE_FAILED`
+ */
+export async function fingerprint(path: string): Promise<unknown> {
+  try {
+    const isFolder = (await stat(path)).isDirectory()
+    const folder = isFolder ? path : dirname(path)
+    const names = isFolder
+      ? (await readdir(path)).filter(name => /\.(json|jinja|safetensors)$/.test(name))
+      : splitPaths(basename(path))
+    const files = names.toSorted().map(async name => {
+      const stats = await stat(join(folder, name)).catch(() => undefined)
+      return [name, stats?.size, stats?.mtimeMs, stats?.ctimeMs]
+    })
+    return [await realpath(folder), await Promise.all(files)]
+  } catch (error) {
+    throw storageError('read the model', path, error)
+  }
+}
