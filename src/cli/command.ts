@@ -41,28 +41,29 @@ export interface RunnerComponents {
 }
 
 /** Without the built-in engine these are refused at once, before they download a model or start peers. */
-const ENGINE_COMMANDS = [
-  'chaos',
-  'demo',
-  'evaluate',
-  'experiment',
-  'generate',
-  'join',
-  'lend',
-  'serve',
-  'shrink',
-  'start',
-  'train',
-]
+const ENGINE_COMMANDS = ['chaos', 'demo', 'experiment', 'lend', 'shrink']
+
+/** A missing Python is reported as early. */
+async function requireBackend(command: Command, signal: AbortSignal): Promise<void> {
+  const { backend, base, set, web } = command.opts()
+  const name = command.name()
+  if (ENGINE_COMMANDS.includes(name)) requireEngine(`\`${name}\``)
+  if (web) requireEngine('--web')
+  if (!['evaluate', 'generate', 'join', 'serve', 'start', 'train'].includes(name)) return
+  if (['start', 'train'].includes(name) && !base && !set?.length && command.args.length === 0)
+    requireEngine('Training without --base')
+  if (backend !== 'pytorch' && !isWheel) return
+  const { PythonWorker } = await import('../compute/pytorch/python-worker.ts')
+  await (await PythonWorker.start(signal)).close()
+}
 
 export function runner({ output, interrupt: listen, clock = systemClock }: RunnerComponents): Runner {
   return run =>
     async (...received) => {
       const command = received.at(-1) as Command
-      if (ENGINE_COMMANDS.includes(command.name())) requireEngine(`\`${command.name()}\``)
-      if (command.opts().web) requireEngine('--web')
       const interrupt = listen()
       try {
+        await requireBackend(command, interrupt.signal)
         await using resources = new AsyncDisposableStack()
         const context: CommandContext = { output, interrupt, signal: interrupt.signal, clock }
         const { health } = command.opts()

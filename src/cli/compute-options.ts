@@ -28,7 +28,7 @@ export function addEngineOptions(command: Command, standardThreads = '1'): Comma
     .addOption(
       new Option(
         '--backend <name>',
-        'Compute backend; auto picks the best that works (see `murmur doctor`); wasm is a deprecated name for cpu',
+        'Compute backend; auto picks the best that works (see `murmur doctor`); pytorch runs pretrained models with transformers; wasm is a deprecated name for cpu',
       )
         .choices(backendChoices)
         .default('auto'),
@@ -47,7 +47,10 @@ export const weightsOption = () =>
 export function addComputeOptions(command: Command): Command {
   return addEngineOptions(command, "this machine's cores, shared with its other peers")
     .addOption(
-      new Option('--precision <kind>', 'Precision; mixed computes products and convolutions in float16 (webgpu, cuda)')
+      new Option(
+        '--precision <kind>',
+        'Precision; mixed computes products and convolutions in float16 (webgpu, cuda) or bfloat16 (pytorch, where GPUs default to it)',
+      )
         .choices(precisions)
         .default('float32'),
     )

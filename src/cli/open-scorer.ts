@@ -3,6 +3,7 @@ import type { WeightFormat } from '../compute/decoder/weight-format.ts'
 import type { TokenGenerator } from '../compute/generate/token-generator.ts'
 import { type GeneratorInit, generatorOf } from '../pretrained/open-model.ts'
 import { type AnyModel, isStreamed } from '../pretrained/streamed-model.ts'
+import { openPytorch } from '../pretrained/transformers/open-pytorch.ts'
 import type { CommandContext } from './command.ts'
 import { showFetching } from './progress/fetching.ts'
 
@@ -15,12 +16,17 @@ const MOST_EXACT = 250e6
 export async function openScorer(
   command: CommandContext,
   model: AnyModel,
-  { backend = 'cpu', threads, strict, weights: asked }: ScorerOptions,
+  { backend, threads, strict, weights: asked }: ScorerOptions,
   context: number,
-): Promise<{ generator: TokenGenerator; weights: WeightFormat }> {
-  const weights = asked ?? (backend === 'auto' || backend === 'cpu' ? defaultWeights(model) : 'float32')
-  const init = { backend, threads, strict, weights, context }
-  return { weights, generator: await showFetching(command, shown => generatorOf(model, { ...init, ...shown })) }
+): Promise<{ generator: TokenGenerator; weights: string }> {
+  return await showFetching(command, async shown => {
+    const init = { ...shown, backend, threads, strict, context, weights: asked }
+    const pytorch = isStreamed(model) && (await openPytorch(model, init))
+    if (pytorch) return { generator: pytorch, weights: pytorch.weights }
+    const builtIn = backend === undefined || backend === 'auto' ? 'cpu' : backend
+    const weights = asked ?? (builtIn === 'cpu' ? defaultWeights(model) : 'float32')
+    return { weights, generator: await generatorOf(model, { ...init, backend: builtIn, weights }) }
+  })
 }
 
 function defaultWeights(model: AnyModel): WeightFormat {

@@ -1,3 +1,5 @@
+import type { TransformersModel } from '../compute/models/frozen-model.ts'
+import { type ModelOutline, needsPytorch, outlinedModel } from '../compute/models/outline.ts'
 import { createModel } from '../compute/models/registry.ts'
 import { isSequenceModel } from '../compute/models/sequence-model.ts'
 import type { GgufWeightFormat } from '../compute/weights/tensor-format.ts'
@@ -15,6 +17,8 @@ export interface DescribedModel extends Omit<LanguageModel, 'settings' | 'model'
   settings: Readonly<Record<string, unknown>>
   /** Tokens with an embedding: often more than the tokenizer has. */
   vocabulary: number
+  /** Set if the engine lacks its architecture. `settings` then has only the context, and `read` refuses. */
+  outlined?: { outline: ModelOutline; model: TransformersModel } | undefined
   /** The format nearest to that of most of its weights. */
   precision: GgufWeightFormat
   /**
@@ -40,6 +44,7 @@ export async function loadModel(
   isNeeded: (tensor: TensorSpec) => boolean = () => true,
   spare?: SharedArrayBuffer,
 ): Promise<LanguageModel & { path: string }> {
+  if (described.outlined) throw needsPytorch()
   const { vocabulary, precision, read, ...rest } = described
   const { settings, model } = await createDescribed(described)
   const layout = layoutParameters(model.parameters.filter(isNeeded))
@@ -52,10 +57,12 @@ export async function loadModel(
 }
 
 /** The model alone, without parameters. @throws MurmurError `CHECKPOINT_INVALID` if its sizes are impossible */
-export async function createDescribed({ path, settings: values, vocabulary, tokenizer }: DescribedModel) {
+export async function createDescribed({ path, settings: values, vocabulary, tokenizer, outlined }: DescribedModel) {
   if (tokenizer.vocabulary > vocabulary) {
     throw invalidModel(path, `expected embeddings of all ${tokenizer.vocabulary} tokens, found ${vocabulary}`)
   }
+  if (outlined)
+    return { settings: createModel.settings.parse({ kind: 'external' }), model: outlinedModel(outlined.outline) }
   const settings = readFields(createModel.settings, { path, values })
   const model = await createModel(settings)({ data: { kind: 'text', vocabulary }, seed: 0, file: '' })
   if (isSequenceModel(model)) return { settings, model }

@@ -6,6 +6,7 @@ import { type OpenGeneratorInit, openGenerator, requireContext } from '../comput
 import type { WeightFormat } from '../compute/decoder/weight-format.ts'
 import { WorkerGenerator } from '../compute/decoder/worker-generator.ts'
 import type { TokenGenerator } from '../compute/generate/token-generator.ts'
+import { requireEngine } from '../core/distribution.ts'
 import { isErrorCode } from '../core/errors.ts'
 import { freeMemory, obtainableMemory } from '../core/free-memory.ts'
 import type { BlockRange, LentBlocks } from '../core/lent-blocks.ts'
@@ -17,6 +18,7 @@ import { convertedWeights } from './converted-weights.ts'
 import { loadModel, REMEDY } from './load-model.ts'
 import type { FetchInit } from './model-progress.ts'
 import { type AnyModel, isStreamed, loadWhole, merged, type StreamedModel } from './streamed-model.ts'
+import { openPytorch } from './transformers/open-pytorch.ts'
 
 /** A model and its generator, which the caller closes. */
 export interface GeneratingModel {
@@ -43,6 +45,11 @@ export interface GeneratorInit extends OpenGeneratorInit, FetchInit {
  */
 export async function generatorOf(model: AnyModel, init: GeneratorInit): Promise<TokenGenerator> {
   if (!isStreamed(model)) return await openGenerator(model, init)
+  return (await openPytorch(model, init)) ?? (await builtInGenerator(model, init))
+}
+
+async function builtInGenerator(model: StreamedModel, init: GeneratorInit): Promise<TokenGenerator> {
+  requireEngine('This backend')
   const { backend = 'cpu', threads = 1, sequences = 1, adapters, offload, signal } = init
   const { base, softPrompt } = model
   const network =

@@ -1,9 +1,12 @@
+import { availableParallelism, cpus, release, totalmem } from 'node:os'
 import type { Command } from 'commander'
-import { requireEngine } from '../../core/distribution.ts'
+import { isWheel } from '../../core/distribution.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import type { Finding } from '../doctor/finding.ts'
+import { formatBytes } from '../format.ts'
 import type { Paint, Style } from '../paint.ts'
+import { version } from '../version.ts'
 
 export function addDoctor(program: Command, run: Runner): void {
   addCommand(program, {
@@ -18,7 +21,10 @@ export function addDoctor(program: Command, run: Runner): void {
       ['murmur doctor --json | jq .findings', 'Print the findings as JSON'],
     ],
   })
-    .option('--verify', "Compare a training step on each working backend with the CPU's, and print its speed")
+    .option(
+      '--verify',
+      "Compare a training step on each working backend with the CPU's, and print its speed and a hardware report",
+    )
     .argument('[invitation]', 'Invitation to check instead of this machine')
     .action(run(doctor))
 }
@@ -37,8 +43,9 @@ async function doctor(
 
 async function checkMachine(context: CommandContext, { verify }: { verify?: boolean }): Promise<void> {
   const { output, signal } = context
-  if (verify) requireEngine('--verify')
-  const [node, compute, machine, network] = await Promise.all([
+  const { pytorchFinding, verifyPytorch } = await import('../doctor/check-pytorch.ts')
+  const [pytorch, node, compute, machine, network] = await Promise.all([
+    pytorchFinding(signal),
     import('../doctor/probe-node.ts').then(({ probeNode }) => probeNode(signal)),
     import('../doctor/probe-backends.ts').then(({ probeCompute }) => probeCompute(signal)),
     import('../doctor/probe-machine.ts').then(({ probeMachine }) => probeMachine(signal)),
@@ -46,11 +53,28 @@ async function checkMachine(context: CommandContext, { verify }: { verify?: bool
   ])
   const { verifyBackends } = await import('../doctor/verify-backends.ts')
   const steps = verify ? await verifyBackends(compute.probes, context) : []
-  const findings = [...node, ...compute.findings, ...steps, ...machine, ...network]
+  if (verify && (pytorch.status === 'ok' || isWheel)) steps.push(...(await verifyPytorch(context)))
+  const report = verify ? hardwareReport([...compute.findings, pytorch, ...steps]) : undefined
+  const findings = [...node, ...compute.findings, pytorch, ...steps, ...machine, ...network]
   const broken = findings.filter(({ status, essential }) => essential && status !== 'ok')
-  output.result({ trainingPossible: broken.length === 0, findings }, () => render(findings, output.paint))
+  output.result(
+    { trainingPossible: broken.length === 0, findings, report },
+    () =>
+      render(findings, output.paint) +
+      (report ? `\n\nTo report how murmur runs on this hardware, paste this into an issue:\n\n${report}` : ''),
+  )
   requireOk(broken, 'Training is impossible on this machine')
   requireOk(steps, 'Verification failed')
+}
+
+/** Markdown. It leaves out the network's findings, which name addresses. */
+function hardwareReport(findings: readonly Finding[]): string {
+  const lines = findings
+    .filter(({ status }) => status !== 'missing')
+    .map(({ name, status, found }) => `${name}: ${status}, ${found}`)
+  const software = `murmur ${version()}, Node ${process.versions.node}, ${process.platform} ${release()} ${process.arch}`
+  const machine = `${cpus()[0]?.model ?? 'unknown processor'}, ${availableParallelism()} cores, ${formatBytes(totalmem())}`
+  return ['```text', software, machine, ...lines, '```'].join('\n')
 }
 
 function requireOk(findings: readonly Finding[], summary: string): void {

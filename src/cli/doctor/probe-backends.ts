@@ -1,7 +1,7 @@
 import { resolve } from 'node:path'
 import { type BackendProbe, chooseBackend } from '../../compute/engine/choose-backend.ts'
 import { cudaProvider, missingLibraries, runtimeFolder } from '../../compute/engine/cuda-libraries.ts'
-import type { BackendName } from '../../compute/engine/engine.ts'
+import type { BuiltInBackend } from '../../compute/engine/engine.ts'
 import { runtimeRemedy } from '../../compute/engine/platforms.ts'
 import { probeBackends } from '../../compute/engine/probe.ts'
 import { isWheel } from '../../core/distribution.ts'
@@ -17,7 +17,7 @@ export const INSTALL_COMMANDS = {
 /** Where those commands work. For a global installation that is never the current directory. */
 const project = resolve(runtimeFolder() ?? 'node_modules/onnxruntime-node', '../..')
 
-const remedies: Readonly<Record<BackendName, string>> = {
+const remedies: Readonly<Record<BuiltInBackend, string>> = {
   cpu: runtimeRemedy(),
   webgpu: 'needs a GPU with a Vulkan, Metal or Direct3D 12 driver; on Linux, install the vendor driver and libvulkan1',
   cuda: `needs Linux x64, CUDA 13 and cuDNN 9; in ${project} run: ${INSTALL_COMMANDS.cuda}`,

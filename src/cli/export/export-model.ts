@@ -98,6 +98,10 @@ async function writeLanguageModel(
   { huggingface, gguf, weights = 'float16', dtype = 'float32' }: ExportOptions,
   checkpoint?: OpenedCheckpoint,
 ): Promise<Partial<Exported>> {
+  if (gguf !== undefined && isStreamed(model) && model.base.outlined)
+    throw usage(
+      "--gguf needs an architecture of the built-in engine: export with --huggingface, and run llama.cpp's convert_hf_to_gguf.py on the folder",
+    )
   const written: Partial<Exported> = {}
   const own = isStreamed(model) ? model.base.precision : 'float32'
   const ownDtype = own === 'int8' || own === 'int4' ? 'float16' : own

@@ -1,6 +1,7 @@
 import { dirname, join } from 'node:path'
 import { tokenizerJson } from '../../compute/data/open-tokenizer.ts'
 import { describeLlama } from '../../compute/models/describe-llama.ts'
+import { transformerOf } from '../../compute/models/registry.ts'
 import { MurmurError } from '../../core/errors.ts'
 import type { OpenedCheckpoint } from '../../peer/checkpoint/open-checkpoint.ts'
 import { readSources } from '../../peer/model-files/model-sources.ts'
@@ -11,7 +12,8 @@ import { writeHuggingFace } from '../../pretrained/huggingface/write-folder.ts'
 import { type PeftBase, writePeft } from '../../pretrained/huggingface/write-peft.ts'
 import type { LanguageModel } from '../../pretrained/language-model.ts'
 import { hubNameOf } from '../../pretrained/locate-model.ts'
-import { type AnyModel, tensorReader } from '../../pretrained/streamed-model.ts'
+import { type AnyModel, isStreamed, tensorReader } from '../../pretrained/streamed-model.ts'
+import { writeMerged } from '../../pretrained/transformers/write-merged.ts'
 
 /**
  * Writes a model for transformers. A LoRA run's adapter goes into a folder of its own as well: where transformers finds an adapter, it
@@ -32,7 +34,10 @@ export async function writeModelFolder(
       ? await tokenizerJson(checkpoint.tokenizer, process.cwd())
       : Buffer.from(JSON.stringify(model.tokenizer.json()))
   const state = { tensors: memory.layout.tensors, read: tensorReader(model) }
-  const files = await writeHuggingFace(folder, { model: settings, state, tokenizer, dtype, roles: model }, signal)
+  const files =
+    isStreamed(model) && model.base.outlined
+      ? await writeMerged(folder, model, dtype, signal)
+      : await writeHuggingFace(folder, { model: settings, state, tokenizer, dtype, roles: model }, signal)
   if (checkpoint?.specification.model.kind !== 'adapter') return files
   return [...files, ...(await writeAdapterFolder(join(folder, 'adapter'), model, checkpoint, signal))]
 }
@@ -52,7 +57,7 @@ export async function writeAdapterFolder(
   const adapter = {
     settings,
     state: checkpoint.state,
-    kind: model.settings.kind === 'gpt' ? 'gpt' : 'llama',
+    kind: transformerOf(model.settings)?.kind,
     embeddingScale:
       model.settings.kind === 'llama'
         ? describeLlama(model.settings, model.model.vocabulary).embeddings.scale

@@ -1,9 +1,9 @@
 import { MurmurError } from '../../core/errors.ts'
-import type { BackendName } from './engine.ts'
+import type { BuiltInBackend } from './engine.ts'
 
 /** Result of a test computation on a backend. */
 export interface BackendProbe {
-  name: BackendName
+  name: BuiltInBackend
   /** Whether its library is installed. */
   installed: boolean
   /** Whether it computed the correct result. */
@@ -15,12 +15,12 @@ export interface BackendProbe {
 }
 
 export interface ChosenBackend {
-  backend: BackendName
+  backend: BuiltInBackend
   /** One line. */
   why: string
 }
 
-type ProbeOf = (name: BackendName) => Promise<BackendProbe>
+type ProbeOf = (name: BuiltInBackend) => Promise<BackendProbe>
 
 /**
  * The first accelerator of `cuda`, `webgpu` and `tensorflow`. A software WebGPU adapter or TensorFlow without a GPU is none.

@@ -1,12 +1,13 @@
 import type { Tensor } from '@tensorflow/tfjs-core'
 import { REMOVED_BACKEND } from '../../core/deprecated.ts'
 import { requireEngine } from '../../core/distribution.ts'
+import { MurmurError } from '../../core/errors.ts'
 import type { InputSpec, Model, NamedTensors } from '../models/model.ts'
 import { chooseAccelerator } from './choose-backend.ts'
 import { eagerEngine } from './eager/eager-engine.ts'
 import {
   type BackendChoice,
-  type BackendName,
+  type BuiltInBackend,
   backendChoices,
   type Engine,
   eagerBackends,
@@ -33,6 +34,11 @@ export interface BackendOrderInit {
  * Its search takes a second.
  */
 export async function orderBackends(choice: BackendChoice, init: BackendOrderInit = {}): Promise<BackendOrder> {
+  if (choice === 'pytorch') {
+    const message =
+      '--backend pytorch computes pretrained models and their LoRA adapters (--base). For other models, choose another backend or write your own loop (docs/pytorch.md)'
+    throw new MurmurError({ code: 'USAGE', message })
+  }
   requireEngine()
   if (!backendChoices.includes(choice)) {
     throw new TypeError(`Expected \`backend\` to be one of ${backendChoices.join(', ')}, got ${choice}`)
@@ -45,7 +51,7 @@ export async function orderBackends(choice: BackendChoice, init: BackendOrderIni
   return { names: unique([accelerator?.backend ?? 'cpu', 'cpu', ...eagerBackends]), first: 'preferred' }
 }
 
-const unique = (names: readonly BackendName[]): BackendName[] => [...new Set(names)]
+const unique = (names: readonly BuiltInBackend[]): BuiltInBackend[] => [...new Set(names)]
 
 export interface CreateEngineInit extends BackendOrderInit, FallbackInit {
   /** @default 'cpu' */
@@ -81,7 +87,7 @@ interface TracedSettings {
 }
 
 class FallbackEngine implements Engine {
-  readonly backend: BackendName
+  readonly backend: BuiltInBackend
   readonly threads: number
   readonly precision: Precision
   readonly #order: BackendOrder

@@ -13,10 +13,13 @@ export type TracedBackend = (typeof tracedBackends)[number]
 export const eagerBackends = ['tensorflow', 'javascript'] as const
 export type EagerBackend = (typeof eagerBackends)[number]
 
-export type BackendName = TracedBackend | EagerBackend
+export type BuiltInBackend = TracedBackend | EagerBackend
+
+/** `pytorch` is a Python process, which computes only pretrained models. */
+export type BackendName = BuiltInBackend | 'pytorch'
 
 /** Values of the option `backend`; `auto` selects the best backend that works on this machine. */
-export const backendChoices = ['auto', ...tracedBackends, ...eagerBackends, REMOVED_BACKEND.name] as const
+export const backendChoices = ['auto', ...tracedBackends, ...eagerBackends, 'pytorch', REMOVED_BACKEND.name] as const
 export type BackendChoice = (typeof backendChoices)[number]
 
 export const isEager = (name: BackendName): name is EagerBackend => (eagerBackends as readonly string[]).includes(name)

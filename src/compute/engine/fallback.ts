@@ -1,6 +1,6 @@
 import { REMOVED_BACKEND, type RemovedBackend } from '../../core/deprecated.ts'
 import { isErrorCode, type MurmurError } from '../../core/errors.ts'
-import { type BackendName, isEager } from './engine.ts'
+import { type BackendName, type BuiltInBackend, isEager } from './engine.ts'
 
 /** Reports a fallback to another backend. */
 export interface BackendNotice {
@@ -14,9 +14,9 @@ export interface BackendNotice {
 }
 
 /** Backends in the order of preference. */
-export interface BackendOrder {
+export interface BackendOrder<Name extends BackendName = BuiltInBackend> {
   /** Not empty. */
-  names: readonly BackendName[]
+  names: readonly Name[]
   /** The first backend was requested by name and must be available. */
   first: 'required' | 'preferred'
   /** What was requested, if it no longer exists. */
@@ -41,10 +41,10 @@ interface Fault {
  * (`BACKEND_UNAVAILABLE`), the next one is tried. Other errors are thrown.
  * @throws the first error if no backend succeeds
  */
-export async function onFirstBackend<T>(
-  { names, first, replaces }: BackendOrder,
+export async function onFirstBackend<T, Name extends BackendName>(
+  { names, first, replaces }: BackendOrder<Name>,
   { strict = false, onNotice }: FallbackInit,
-  attempt: (name: BackendName) => Promise<T>,
+  attempt: (name: Name) => Promise<T>,
 ): Promise<T> {
   const faults: Fault[] = []
   for (const name of names) {

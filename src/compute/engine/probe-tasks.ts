@@ -3,7 +3,7 @@ import { onBackend } from './active-backend.ts'
 import { GraphBuilder } from './builder.ts'
 import type { BackendProbe } from './choose-backend.ts'
 import { loadBackend } from './eager/load-backend.ts'
-import { type BackendName, type EagerBackend, isEager, type TracedBackend } from './engine.ts'
+import { type BuiltInBackend, type EagerBackend, isEager, type TracedBackend } from './engine.ts'
 import type { Value } from './graph.ts'
 import { openSession } from './open-session.ts'
 
@@ -13,7 +13,7 @@ export type Working = Pick<BackendProbe, 'accelerated' | 'found'>
 const matrix = { values: [1, 2, 3, 4], squared: '7,10,15,22' }
 
 /** @public called in a child process by `probeBackend` */
-export function tryBackend(name: BackendName, threads: number): Promise<Working> {
+export function tryBackend(name: BuiltInBackend, threads: number): Promise<Working> {
   return isEager(name) ? tryEager(name) : tryTraced(name, threads)
 }
 

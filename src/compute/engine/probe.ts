@@ -1,7 +1,7 @@
 import type { BackendProbe } from './choose-backend.ts'
 import { cudaProvider } from './cuda-libraries.ts'
 import { isInstalled, tensorflowPackages } from './eager/packages.ts'
-import { type BackendName, eagerBackends, tracedBackends } from './engine.ts'
+import { type BuiltInBackend, eagerBackends, tracedBackends } from './engine.ts'
 import { inChild } from './probe-child.ts'
 import type { Working } from './probe-tasks.ts'
 
@@ -23,7 +23,7 @@ export async function probeBackends(init: ProbeInit = {}): Promise<BackendProbe[
  * Tests a backend with a small computation in a separate process, because a provider without its device can crash or
  * hang. Skips backends that are not installed.
  */
-export async function probeBackend(name: BackendName, init: ProbeInit = {}): Promise<BackendProbe> {
+export async function probeBackend(name: BuiltInBackend, init: ProbeInit = {}): Promise<BackendProbe> {
   const missing = missingLibrary(name)
   if (missing) return { name, installed: false, works: false, accelerated: false, found: missing }
   const call = { module: new URL('probe-tasks', import.meta.url), name: 'tryBackend', args: [name, init.threads ?? 1] }
@@ -34,7 +34,7 @@ export async function probeBackend(name: BackendName, init: ProbeInit = {}): Pro
 }
 
 /** The missing package or library of a backend; undefined if it is installed. */
-function missingLibrary(name: BackendName): string | undefined {
+function missingLibrary(name: BuiltInBackend): string | undefined {
   switch (name) {
     case 'cpu':
     case 'webgpu':

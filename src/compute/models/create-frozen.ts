@@ -1,8 +1,10 @@
 import { layoutParameters } from '../../core/layout.ts'
+import { sharedFloats } from '../../core/parameters.ts'
 import { BaseWeights } from '../weights/base-weights.ts'
 import type { FrozenModel, StoredBase } from './frozen-model.ts'
 import type { SequenceModel } from './model.ts'
 import type { BaseModel } from './model-kind.ts'
+import { outlinedModel } from './outline.ts'
 import { createModel } from './registry.ts'
 
 /** The functions of a frozen model, which continues text. */
@@ -12,6 +14,8 @@ export async function createFrozen({ settings, vocabulary }: Omit<FrozenModel, '
 }
 
 export async function createBase(base: FrozenModel | StoredBase): Promise<BaseModel> {
+  if (!base.memory && base.outline)
+    return { model: outlinedModel(base.outline), memory: { layout: layoutParameters([]), parameters: sharedFloats(0) } }
   const model = await createFrozen(base)
   return { model, memory: base.memory ?? new BaseWeights(layoutParameters(model.parameters), base.tensors) }
 }

@@ -1,6 +1,7 @@
 import type { TextFormat } from '../data/text-format.ts'
 import type { StoredTensor } from '../weights/stored-tensor.ts'
 import type { ModelMemory } from './model-memory.ts'
+import type { ModelOutline } from './outline.ts'
 import type { ModelConfig } from './registry.ts'
 
 /** A model that is read in training and stays as it is, as plain data that threads can share. */
@@ -17,6 +18,18 @@ export interface StoredBase extends Omit<FrozenModel, 'memory'> {
   memory?: undefined
   /** By the names of the model's parameters. */
   tensors: Readonly<Record<string, StoredTensor>>
+  /** Stands in for `settings` and `tensors` if the engine lacks the architecture. */
+  outline?: ModelOutline | undefined
+  /** Undefined if transformers lacks the architecture. */
+  transformers?: TransformersModel | undefined
+}
+
+/** What the PyTorch backend loads. */
+export interface TransformersModel {
+  /** The content of config.json. */
+  config: Readonly<Record<string, unknown>>
+  /** By their names in safetensors files. `minus` is subtracted from each value. */
+  tensors: Readonly<Record<string, StoredTensor & { minus?: number | undefined }>>
 }
 
 /** The models that a run names beside the one that it trains. */

@@ -2,7 +2,7 @@ import { requireCombinable } from '../../core/combinations/conflicts.ts'
 import type { SecretRandom } from '../../core/secret-random.ts'
 import { compileClipped } from '../engine/clipped-graph.ts'
 import {
-  type BackendName,
+  type BuiltInBackend,
   gradientTensors,
   isEager,
   type TrainingGraph,
@@ -19,7 +19,7 @@ export interface Protection {
 }
 
 export interface ClippedSumsInit {
-  backend: BackendName
+  backend: BuiltInBackend
   threads?: number | undefined
   /** Examples in a batch, in the mean; exactly as many in one of an evaluation. */
   batchSize: number

@@ -2,14 +2,20 @@ import { blockwiseGraph } from '../blockwise/blockwise-graph.ts'
 import { clippedWindows } from '../blockwise/clipped-windows.ts'
 import { type BasePlan, isBlockwise } from '../blockwise/prepare-base.ts'
 import { eagerEngine } from '../engine/eager/eager-engine.ts'
-import { type BackendName, isEager, type Precision, type TrainingGraph, type TrainingMemory } from '../engine/engine.ts'
+import {
+  type BuiltInBackend,
+  isEager,
+  type Precision,
+  type TrainingGraph,
+  type TrainingMemory,
+} from '../engine/engine.ts'
 import { onnxEngine } from '../engine/onnx-engine.ts'
 import type { Model } from '../models/model.ts'
 import { compileClippedSums } from '../privacy/private-graph.ts'
 import { type ExamplePacking, exampleGraph } from './example-graph.ts'
 
 export interface CompileGraphInit {
-  backend: BackendName
+  backend: BuiltInBackend
   threads?: number | undefined
   precision?: Precision
   batchSize: number

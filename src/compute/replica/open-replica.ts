@@ -4,7 +4,13 @@ import { requireCombinable } from '../../core/combinations/conflicts.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
 import { threadShare } from '../../core/machine-share.ts'
 import type { WeightFormat } from '../decoder/weight-format.ts'
-import { type BackendName, isEager, type Precision, type TrainingGraph, type TrainingMemory } from '../engine/engine.ts'
+import {
+  type BuiltInBackend,
+  isEager,
+  type Precision,
+  type TrainingGraph,
+  type TrainingMemory,
+} from '../engine/engine.ts'
 import { zeroBatch } from '../engine/zero-batch.ts'
 import type { Model } from '../models/model.ts'
 import { createOptimizer, type OptimizerConfig } from '../optim/registry.ts'
@@ -54,7 +60,7 @@ export interface OpenReplicaInit extends Pick<CompileGraphInit, 'plan'> {
  * memory.
  * @throws MurmurError `KERNEL_UNSUPPORTED`, `BACKEND_UNAVAILABLE`, `USAGE`
  */
-export async function openReplica(backend: BackendName, init: OpenReplicaInit): Promise<Replica> {
+export async function openReplica(backend: BuiltInBackend, init: OpenReplicaInit): Promise<Replica> {
   const used = {
     mixed: init.precision === 'mixed',
     gradientAveraging: init.averagesGradients === true,

@@ -34,7 +34,7 @@ export interface AssembleTrainerComponents {
   position?: () => number
   /** What makes the replica's gradients private. */
   protection?: Protection | undefined
-  plan?: BasePlan | undefined
+  plan?: Pick<BasePlan, 'summary' | 'warning'> | undefined
   stage?: LocalTrainerComponents['stage']
   slice?: LocalTrainerComponents['slice']
 }

@@ -6,11 +6,13 @@ import { threadShare } from '../../core/machine-share.ts'
 import { SecretRandom } from '../../core/secret-random.ts'
 import { isBlockwise } from '../blockwise/prepare-base.ts'
 import type { Tokenising } from '../data/tokenise.ts'
-import { orderBackends } from '../engine/create-engine.ts'
-import { type BackendNotice, onFirstBackend } from '../engine/fallback.ts'
+import { type BackendOrderInit, orderBackends } from '../engine/create-engine.ts'
+import type { BackendChoice, BackendName } from '../engine/engine.ts'
+import { type BackendNotice, type BackendOrder, onFirstBackend } from '../engine/fallback.ts'
 import type { ModelFactory } from '../models/model-kind.ts'
 import { mixtureOf } from '../models/registry.ts'
 import { requirePlainCompute } from '../pipeline/open-stage.ts'
+import type { PytorchChoice } from '../pytorch/choose-pytorch.ts'
 import { packingOf } from '../replica/example-graph.ts'
 import { ExpertReplica } from '../replica/expert-replica.ts'
 import { type OpenReplicaInit, openReplica } from '../replica/open-replica.ts'
@@ -20,6 +22,7 @@ import { type OpenRun, openRun } from './open-run.ts'
 import { partTrainer } from './part-trainer.ts'
 import { planBase } from './plan-base.ts'
 import { protectedData } from './protected-data.ts'
+import { pytorchFor, pytorchReplica } from './pytorch-replica.ts'
 import type { Trainer } from './trainer.ts'
 import type { TrainerConfig } from './trainer-config.ts'
 
@@ -47,9 +50,10 @@ export async function buildTrainer(config: TrainerConfig, init: BuildTrainerInit
   if (!config.division) requireDivisible(config.batch, config.own.compute.microBatches ?? 1)
   else requirePlainCompute(config.division, config.own.compute)
   const { signal, onTokenising, model } = init
+  const pytorch = await pytorchFor(config, signal)
   const run = await openRun(config, { signal, onProgress: onTokenising, model })
   try {
-    return await buildOn(run, config, init)
+    return await buildOn(run, config, init, pytorch)
   } catch (error) {
     run.data.train.close()
     throw error
@@ -57,15 +61,20 @@ export async function buildTrainer(config: TrainerConfig, init: BuildTrainerInit
 }
 
 /** The trainer closes the data. */
-async function buildOn(run: OpenRun, config: TrainerConfig, init: BuildTrainerInit): Promise<Trainer> {
+async function buildOn(
+  run: OpenRun,
+  config: TrainerConfig,
+  init: BuildTrainerInit,
+  pytorch?: PytorchChoice,
+): Promise<Trainer> {
   const { model, layout, stage, slice } = run
   const { data, protection } = protectedData(run.data, model, config, new SecretRandom())
   const { compute } = config.own
   const { arena = createArena() } = init
   const feedback = mixtureOf(config.model)?.feedback
   const { backend = 'cpu', threads, precision = 'float32', microBatches = 1, strict } = compute
-  const order = stage || slice ? undefined : await orderBackends(backend, { threads, signal: init.signal })
-  const isOnGpu = ['cuda', 'webgpu', 'tensorflow'].includes(order?.names[0] ?? 'cpu')
+  const order = stage || slice ? undefined : await backendsFor(backend, pytorch, { threads, signal: init.signal })
+  const isOnGpu = ['cuda', 'webgpu', 'tensorflow', 'pytorch'].includes(order?.names[0] ?? 'cpu')
   await requireTrainingMemory(run, config, !isOnGpu && !init.evaluatesOnly && !isBlockwise(model))
   const parameters = initialParameters(slice ?? model, layout, config.seed, arena)
   if (!order) {
@@ -98,12 +107,27 @@ async function buildOn(run: OpenRun, config: TrainerConfig, init: BuildTrainerIn
   }
   const components = { config, model, data, arena, protection, clock: systemClock }
   const { path, plan } = await onFirstBackend(order, { strict, onNotice: init.onNotice }, async name => {
+    if (name === 'pytorch') {
+      const { replica, summary } = await pytorchReplica(config, replicaInit, { ...init, ...pytorch })
+      return { plan: { summary }, path: replica }
+    }
     const plan = await planBase(run, config, { ...init, backend: name })
     return { plan, path: await openReplica(name, { ...replicaInit, plan }) }
   })
   const { experts, stream, partition } = config.own
   const replica = experts ? await ExpertReplica.open(path, experts.hosted, arena) : path
   return assembleTrainer({ ...components, replica, plan }, stream ?? partition.index)
+}
+
+async function backendsFor(
+  backend: BackendChoice,
+  pytorch: PytorchChoice | undefined,
+  init: BackendOrderInit,
+): Promise<BackendOrder<BackendName>> {
+  if (!pytorch) return await orderBackends(backend, init)
+  return pytorch.isRequired
+    ? { names: ['pytorch'], first: 'required' }
+    : { names: ['pytorch', 'cpu'], first: 'preferred' }
 }
 
 function requireDivisible(batch: number, microBatches: number): void {

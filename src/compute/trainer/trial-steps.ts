@@ -3,7 +3,7 @@ import { layoutParameters } from '../../core/layout.ts'
 import { median } from '../../core/median.ts'
 import { random } from '../../core/random.ts'
 import { sumOfSquares } from '../../core/vector.ts'
-import type { BackendName } from '../engine/engine.ts'
+import type { BuiltInBackend } from '../engine/engine.ts'
 import { gpt } from '../models/gpt.ts'
 import { createOptimizer } from '../optim/registry.ts'
 import { openReplica } from '../replica/open-replica.ts'
@@ -46,7 +46,7 @@ export interface Comparison {
  * Trains the same GPT on the same batch with a backend and with `cpu`.
  * @public called in a child process by `murmur doctor --verify`
  */
-export async function compareWithCpu(backend: BackendName, size: TrialSize, threads: number): Promise<Comparison> {
+export async function compareWithCpu(backend: BuiltInBackend, size: TrialSize, threads: number): Promise<Comparison> {
   const trial = await runTrial(backend, size, threads)
   const cpu = await runTrial('cpu', size, threads)
   return {
@@ -71,7 +71,7 @@ export function worstDeviation(trial: Trial, reference: Trial): Deviation {
   return broken ? { of: broken.of, error: null } : deviations.reduce((a, b) => (b.error > a.error ? b : a))
 }
 
-async function runTrial(backend: BackendName, size: TrialSize, threads: number): Promise<Trial> {
+async function runTrial(backend: BuiltInBackend, size: TrialSize, threads: number): Promise<Trial> {
   const model = gpt(MODELS[size])
   const layout = layoutParameters(model.parameters)
   const arena = createArena()

@@ -29,6 +29,7 @@ export const FEATURES = {
   cuda: { name: 'CUDA', by: '`--backend cuda`' },
   tensorflow: { name: 'Eager TensorFlow', by: '`--backend tensorflow`' },
   javascript: { name: 'Eager JavaScript', by: '`--backend javascript`' },
+  pytorch: { name: 'PyTorch backend', by: '`--backend pytorch`' },
   mixed: { name: 'Mixed precision', by: '`--precision mixed`' },
   microBatches: { name: 'Gradient accumulation', by: '`--micro-batches`' },
   cpuShare: { name: 'Processor limit', by: '`--cpu-share`' },

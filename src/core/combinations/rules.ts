@@ -123,6 +123,13 @@ export const RULES: readonly Rule[] = [
     message: (_, backend) => `Expected --backend cpu for a model in stages or slices, got ${backend}`,
   },
   {
+    any: ['promptTuning', 'teacher', 'stages', 'slices'],
+    with: ['pytorch'],
+    reason: 'This backend trains only LoRA, on a whole base.',
+    message: feature =>
+      `The PyTorch backend trains only LoRA on a whole base, so it does not work with ${FEATURES[feature].by}`,
+  },
+  {
     any: ['stages', 'slices'],
     with: ['mixed'],
     reason: 'Split models compute in float32.',

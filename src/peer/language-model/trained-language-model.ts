@@ -61,7 +61,7 @@ export async function trainedLanguageModel(init: TrainedModelInit): Promise<Trai
 
 /** A generator that begins each request with the trainer's newest parameters. @throws MurmurError see `generatorOf` */
 export async function followTraining(model: TrainedLanguageModel, init: GeneratorInit): Promise<TokenGenerator> {
-  if (isStreamed(model) && !networkOf(model.settings, model.model.vocabulary)) {
+  if (isStreamed(model) && !model.base.outlined && !networkOf(model.settings, model.model.vocabulary)) {
     // Without a KV cache there is no place for an adapter beside the weights.
     const whole = await loadWhole(model)
     const { layout, parameters } = whole.memory

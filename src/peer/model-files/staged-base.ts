@@ -1,4 +1,5 @@
 import { baseStages } from '../../compute/models/stages.ts'
+import { requireCombinable } from '../../core/combinations/conflicts.ts'
 import { sha256Of } from '../../core/sha256.ts'
 import { indexGguf, readIndex, shardPath } from '../../pretrained/gguf/gguf-file.ts'
 import { type GgufShard, HEADER_SHARD, shardBytes, shardIn, shardOfPart } from '../../pretrained/gguf/gguf-shards.ts'
@@ -90,6 +91,8 @@ export async function obtainStage(
 const bytesOf = (shards: readonly GgufShard[]): number => shards.reduce((sum, shard) => sum + shardBytes(shard), 0)
 
 async function stageShards(path: string, stages: number): Promise<string[][]> {
-  const { model } = await createDescribed(await describeGguf(path))
+  const described = await describeGguf(path)
+  requireCombinable({ stages: true, pytorch: described.outlined !== undefined })
+  const { model } = await createDescribed(described)
   return baseStages(model, stages).map(parts => parts.map(({ name }) => shardOfPart(name)))
 }

@@ -2,6 +2,7 @@ import { precisionOf } from '../../compute/weights/tensor-format.ts'
 import type { ReadableFile } from '../../core/readable-file.ts'
 import { invalidModel } from '../invalid-model.ts'
 import type { DescribedModel } from '../load-model.ts'
+import { packedWeights } from '../transformers/packed-folder.ts'
 import { storedModel } from './architectures.ts'
 import { type GgufHeader, readGgufHeader } from './gguf-header.ts'
 import { ggufTokens } from './gguf-tokens.ts'
@@ -20,7 +21,10 @@ export interface GgufSource {
 
 /** What a GGUF file says of its model. @throws MurmurError `CHECKPOINT_INVALID`, `TOKENIZER_INVALID`; what `use` throws */
 export async function describeGgufSource({ name, path, use }: GgufSource): Promise<DescribedModel> {
-  const { metadata, tensors, stored } = await use(file => readStored(file, path))
+  const header = await use(file => readGgufHeader(file, path))
+  const packed = packedWeights(header, path, (await use(file => file.stat())).size)
+  if (packed) return { name, path, ...(await ggufTokens(header.metadata, path)), ...packed }
+  const { metadata, tensors, stored } = await use(file => readStored(file, path, header))
   return {
     name,
     path,
@@ -39,8 +43,9 @@ export async function describeGgufSource({ name, path, use }: GgufSource): Promi
 export async function readStored(
   file: ReadableFile,
   path: string,
+  header?: GgufHeader,
 ): Promise<Pick<GgufHeader, 'metadata' | 'tensors'> & { stored: StoredModel }> {
-  const { metadata, tensors } = await readGgufHeader(file, path)
+  const { metadata, tensors } = header ?? (await readGgufHeader(file, path))
   if (Number(metadata.get('split.count')) > 1)
     throw invalidModel(
       path,

@@ -1,6 +1,9 @@
+import { basename, dirname } from 'node:path'
 import { collectGarbage } from '../../core/collect-garbage.ts'
 import { describeModelFolder } from '../huggingface/model-folder.ts'
+import { writeFiles } from '../huggingface/write-files.ts'
 import { streamModel } from '../streamed-model.ts'
+import { packFolder } from '../transformers/packed-folder.ts'
 import { planStreamedGguf } from './plan-gguf.ts'
 import { writeGguf } from './write-gguf.ts'
 
@@ -16,6 +19,8 @@ export async function folderToGguf(folder: string, path: string, signal: AbortSi
 
 /** Holds one tensor at a time. */
 async function convert(folder: string, path: string, signal: AbortSignal): Promise<void> {
-  const described = await describeModelFolder(folder)
-  await writeGguf(path, await planStreamedGguf(await streamModel(described), signal), signal)
+  const described = await describeModelFolder(folder, signal)
+  const model = await streamModel(described)
+  if (described.outlined) await writeFiles(dirname(path), { [basename(path)]: packFolder(described) }, signal)
+  else await writeGguf(path, await planStreamedGguf(model, signal), signal)
 }

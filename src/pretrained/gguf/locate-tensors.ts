@@ -1,7 +1,10 @@
 import { formatOfModel } from '../../compute/data/text-format.ts'
-import type { StoredBase } from '../../compute/models/frozen-model.ts'
+import type { StoredBase, TransformersModel } from '../../compute/models/frozen-model.ts'
+import { transformerOf } from '../../compute/models/registry.ts'
 import type { StoredTensor } from '../../compute/weights/stored-tensor.ts'
 import { layoutParameters, type TensorSpec } from '../../core/layout.ts'
+import { isGain } from '../architectures/architecture.ts'
+import { architectureOf } from '../architectures/architectures.ts'
 import { invalidModel } from '../invalid-model.ts'
 import { createDescribed } from '../load-model.ts'
 import { readStored } from './describe-gguf.ts'
@@ -18,9 +21,30 @@ import { describeGguf } from './open-gguf.ts'
 export async function storedBase(path: string): Promise<StoredBase> {
   const described = await describeGguf(path)
   const { settings, model } = await createDescribed(described)
+  const common = { settings, vocabulary: model.vocabulary, format: formatOfModel(described) }
+  const { outlined } = described
+  if (outlined) return { ...common, tensors: {}, outline: outlined.outline, transformers: outlined.model }
   const locate = await locateGgufTensors(path, model.parameters)
   const tensors = Object.fromEntries(model.parameters.map(({ name }) => [name, locate(name)]))
-  return { settings, vocabulary: model.vocabulary, tensors, format: formatOfModel(described) }
+  return { ...common, tensors, transformers: forTransformers({ ...common, tensors }) }
+}
+
+function forTransformers({ settings, vocabulary, tensors }: StoredBase): TransformersModel | undefined {
+  const transformer = transformerOf(settings)
+  const architecture = transformer && !transformer.pruned && architectureOf(transformer)
+  if (!architecture) return undefined
+  const shifted = Object.entries(tensors).map(([name, tensor]) => [
+    name,
+    isGain(name) ? { ...tensor, minus: architecture.gainOffset } : tensor,
+  ])
+  // An architecture's default padding token may lie outside the vocabulary.
+  const config = {
+    ...architecture.write(transformer),
+    vocab_size: vocabulary,
+    tie_word_embeddings: !('lm_head.weight' in tensors),
+    pad_token_id: null,
+  }
+  return { config, tensors: Object.fromEntries(shifted) }
 }
 
 async function locateGgufTensors(

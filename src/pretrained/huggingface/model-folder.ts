@@ -1,10 +1,14 @@
 import { basename, dirname, resolve } from 'node:path'
+import type { TransformersModel } from '../../compute/models/frozen-model.ts'
+import { storageError } from '../../core/storage.ts'
 import { snapshotName } from '../hub/hub-cache.ts'
 import { invalidModel } from '../invalid-model.ts'
 import type { DescribedModel } from '../load-model.ts'
+import { outlineConfig } from '../transformers/outline-config.ts'
+import { outlinedWeights } from '../transformers/packed-folder.ts'
 import { folderTokens } from './folder-tokens.ts'
 import { readJson, readText } from './read-json.ts'
-import { requireSupportedConfig } from './supported-config.ts'
+import { findTensors } from './weight-files.ts'
 import { openWeights } from './weights.ts'
 
 const CONFIG = 'config.json'
@@ -27,9 +31,17 @@ export const folderName = (path: string): string => snapshotName(resolve(path)) 
  * What a folder says of its model that `save_pretrained` of Hugging Face's transformers writes.
  * @throws MurmurError `CHECKPOINT_INVALID`, `TOKENIZER_INVALID`, `STORAGE_FAILED`
  */
-export async function describeModelFolder(path: string): Promise<DescribedModel> {
+export async function describeModelFolder(path: string, signal?: AbortSignal): Promise<DescribedModel> {
   const config = await readJson(path, CONFIG)
-  requireSupportedConfig(path, config)
+  const outline = await outlineConfig(path, config, signal)
+  if (outline) {
+    const tokens = await folderTokens(path, {
+      ...(config.text_config as object),
+      ...config,
+      vocab_size: outline.vocabulary,
+    })
+    return { name: folderName(path), path, ...tokens, ...outlinedWeights(outline, await transformersFolder(path)) }
+  }
   const weights = await openWeights(path)
   if (!weights.model) throw invalidModel(path, 'expected the tensors of the architecture in config.json, found others')
   const { settings, vocabulary } = weights.model
@@ -42,4 +54,16 @@ export async function describeModelFolder(path: string): Promise<DescribedModel>
     precision: weights.precision,
     read: (...what) => weights.read(...what),
   }
+}
+
+/** A folder for the PyTorch backend. @throws MurmurError `CHECKPOINT_INVALID`, `STORAGE_FAILED` */
+export async function transformersFolder(path: string): Promise<TransformersModel> {
+  const { tensors } = await findTensors(path).catch((error: NodeJS.ErrnoException) => {
+    throw storageError('read the weights', error.path ?? path, error)
+  })
+  const stored = tensors.map(({ name, file, begin, dtype, shape }) => [
+    name,
+    { path: file, offset: begin, format: dtype, shape, order: { kind: 'same' } },
+  ])
+  return { config: await readJson(path, CONFIG), tensors: Object.fromEntries(stored) }
 }

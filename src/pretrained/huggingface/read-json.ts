@@ -21,8 +21,14 @@ export async function readText(folder: string, name: string): Promise<string | u
 export async function readJson(folder: string, name: string): Promise<Readonly<Record<string, unknown>>> {
   const text = await readText(folder, name)
   try {
-    return text === undefined ? {} : objectSchema.parse(JSON.parse(text))
+    return text === undefined ? {} : objectSchema.parse(JSON.parse(name === 'config.json' ? tagInfinity(text) : text))
   } catch (cause) {
     throw invalidModel(folder, `expected an object in JSON in ${name}`, cause)
   }
 }
+
+/** transformers 4 wrote a bare `Infinity` into the configs of Mamba models. This is how version 5 spells it. */
+const tagInfinity = (json: string): string =>
+  json.replaceAll(/"(?:[^"\\]|\\.)*"?|-?Infinity/g, found =>
+    found.startsWith('"') ? found : `{"__float__":"${found}"}`,
+  )

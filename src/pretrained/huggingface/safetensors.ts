@@ -23,7 +23,7 @@ export interface PlacedTensor extends StoredTensor {
 }
 
 /** Bytes of an element. */
-const elementBytes = {
+export const elementBytes = {
   BOOL: 1,
   U8: 1,
   I8: 1,

@@ -15,18 +15,31 @@ const configSchema = z.object({ architectures: z.tuple([z.enum(classes)], z.unkn
  */
 export function requireSupportedConfig(path: string, config: Config): void {
   if (architectureNamed({ model_type: valueIn(config, 'text_config.model_type') })) {
-    throw invalidModel(path, 'it is multimodal (config.json has text_config): use a GGUF file of its text model')
+    throw invalidModel(
+      path,
+      'it is multimodal (config.json has text_config): use the PyTorch backend, or a GGUF file of its text model',
+    )
   }
+  if (typeof config.model_type === 'string' && !architectureNamed(config))
+    throw invalidModel(
+      path,
+      `the built-in engine lacks the architecture ${JSON.stringify(config.model_type.slice(0, 60))}`,
+    )
   const fields = { path, prefix: 'config.json: ', values: config }
   readFields(configSchema, fields)
   const { fixed, read } = architectureNamed(config)!
   const problem = unsupportedSetting(fixed, config)
   if (problem) throw invalidModel(path, problem)
+  requireUnquantized(path, config)
+  read(fields)
+}
+
+/** @throws MurmurError `CHECKPOINT_INVALID` */
+export function requireUnquantized(path: string, config: Config): void {
   if (config.quantization_config || config.quantization) {
     throw invalidModel(
       path,
       'its weights are quantized for another library: use the original model or a GGUF file of it',
     )
   }
-  read(fields)
 }

@@ -8,7 +8,9 @@ import type { TensorReader } from '../streamed-model.ts'
 import { elements, encodeHeader, type StoredTensor } from './safetensors.ts'
 
 /** Contents by file name, whole or in parts; `null` for a file that must not be there. */
-export type FolderFiles = Readonly<Record<string, string | Uint8Array | AsyncIterable<Uint8Array> | null>>
+export type FolderFiles = Readonly<
+  Record<string, string | Uint8Array | Iterable<Uint8Array> | AsyncIterable<Uint8Array> | null>
+>
 
 /** Tensors whose values lie one after the other. */
 export interface FlatWeights {

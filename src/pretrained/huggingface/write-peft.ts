@@ -12,8 +12,8 @@ export interface PeftBase {
 export interface PeftAdapter {
   settings: AdapterSettings
   state: FlatWeights
-  /** Of its base. */
-  kind: 'gpt' | 'llama'
+  /** Of its base; undefined if the engine lacks its architecture. */
+  kind: 'gpt' | 'llama' | undefined
   /** By which the base multiplies its token embeddings. @default 1 */
   embeddingScale?: number | undefined
   base?: PeftBase | undefined
@@ -58,13 +58,15 @@ function promptTuning({ state: { tensors, parameters }, embeddingScale = 1 }: Pe
 
 function lora({ settings, state, kind }: PeftAdapter): PeftMethod {
   // Architectures of one kind name their tensors alike.
-  const { peft } = architectures.find(architecture => architecture.kind === kind)!
+  const { peft } = architectures.find(architecture => architecture.kind === (kind ?? 'llama'))!
+  // A last name alone might also match a vision tower or experts.
+  const target = kind ? /[^.]+(?=\.lora_A)/ : /.+(?=\.lora_A)/
   const config = {
     peft_type: 'LORA',
     r: settings.rank,
     lora_alpha: settings.alpha,
     lora_dropout: 0,
-    target_modules: [...new Set(state.tensors.flatMap(({ name }) => /[^.]+(?=\.lora_A)/.exec(name) ?? []))],
+    target_modules: [...new Set(state.tensors.flatMap(({ name }) => target.exec(name) ?? []))],
     fan_in_fan_out: peft.isInputsFirst,
     bias: 'none',
   }

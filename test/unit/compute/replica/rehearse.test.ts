@@ -1,6 +1,6 @@
 import { mock } from 'node:test'
 import test, { type ExecutionContext } from 'ava'
-import type { BackendName } from '../../../../src/compute/engine/engine.ts'
+import type { BuiltInBackend } from '../../../../src/compute/engine/engine.ts'
 import { onFirstBackend } from '../../../../src/compute/engine/fallback.ts'
 import { loadRuntime } from '../../../../src/compute/engine/runtime.ts'
 import { openReplica } from '../../../../src/compute/replica/open-replica.ts'
@@ -23,7 +23,7 @@ async function pretendCuda(t: ExecutionContext, failure?: string): Promise<void>
   })
 }
 
-async function prefer(backend: BackendName) {
+async function prefer(backend: BuiltInBackend) {
   const arena = createArena()
   const parameters = initialParameters(replicaSettings.model, replicaSettings.layout, 1, arena)
   const before = parameters.slice()

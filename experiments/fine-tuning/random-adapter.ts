@@ -1,0 +1,38 @@
+/**
+ * Writes the checkpoint of a random LoRA adapter, to measure `generate` and `export` on a base that is slow to train.
+ *
+ *   node experiments/fine-tuning/random-adapter.ts <base.gguf> <folder>
+ */
+
+import { mkdir } from 'node:fs/promises'
+import { createBase } from '../../src/compute/models/create-frozen.ts'
+import { createModel } from '../../src/compute/models/registry.ts'
+import { layoutModel } from '../../src/core/expert-layout.ts'
+import { random } from '../../src/core/random.ts'
+import { writeCheckpoint } from '../../src/peer/checkpoint/checkpoint.ts'
+import { identifyFiles } from '../../src/peer/setup/identify-files.ts'
+import { parseSpecification } from '../../src/peer/specification/parse.ts'
+import { canonicalSpecification, runId } from '../../src/peer/specification/run-id.ts'
+import { storedBase } from '../../src/pretrained/gguf/locate-tensors.ts'
+
+const [file, folder] = process.argv.slice(2) as [string, string]
+const given = parseSpecification(JSON.stringify({ base: file, adapter: { rank: 8 } }))
+const specification = await identifyFiles(given, '.', new AbortController().signal)
+const base = await createBase(await storedBase(file))
+const data = { kind: 'text', vocabulary: base.model.vocabulary } as const
+const model = await createModel(specification.model)({ data, seed: 0, file: '', base })
+const { tensors, length } = layoutModel(model.parameters, 'auto')
+const stream = random('adapter')
+const state = {
+  tensors,
+  parameters: new Float32Array(length).map(() => 0.01 * stream.normal()),
+  optimizer: {},
+  step: 1,
+  optimizerAge: 1,
+  tokens: 1,
+  batches: stream.save(),
+  runId: runId(specification),
+  specification: canonicalSpecification(specification),
+}
+await mkdir(folder, { recursive: true })
+console.log((await writeCheckpoint(folder, state, { keep: 1 })).path)

@@ -1,0 +1,16 @@
+"""The process behind `murmur --backend pytorch`. It computes losses, gradients and logits; murmur does the rest.
+
+The other side is src/compute/pytorch/.
+"""
+
+from typing import Any
+
+Json = dict[str, Any]
+
+
+class Refusal(Exception):
+    """A failure that the user can mend, with one of murmur's error codes."""
+
+    def __init__(self, code: str, message: str) -> None:
+        super().__init__(message)
+        self.code = code

@@ -1,0 +1,119 @@
+"""Loads a base from the byte ranges that murmur names. transformers gets no path, so it can open no other file."""
+
+from dataclasses import dataclass
+from importlib.util import find_spec
+from math import prod
+from typing import Any
+
+import numpy as np
+import torch
+import transformers
+
+from . import Json, Refusal
+from .architecture import linear_layers, skeleton
+from .device import Plan, Sizes, find_device, make_plan
+from .model import AdaptedModel
+
+DTYPES = {
+    "F64": torch.float64,
+    "F32": torch.float32,
+    "F16": torch.float16,
+    "BF16": torch.bfloat16,
+    "I64": torch.int64,
+    "I32": torch.int32,
+    "I16": torch.int16,
+    "I8": torch.int8,
+    "U8": torch.uint8,
+    "BOOL": torch.bool,
+}
+
+PROCESS_BYTES = 600e6
+"""Of Python with its libraries, about."""
+
+
+@dataclass
+class StoredTensor:
+    """Read when it is indexed, like a slice of safetensors, so that one tensor at a time is on its way to the device."""
+
+    path: str
+    offset: int
+    format: str
+    shape: list[int]
+    order: Json
+    minus: float = 0
+    """GGUF adds 1 to the norms of Gemma."""
+
+    def __getitem__(self, index: Any) -> torch.Tensor:
+        values = self._values().reshape(self.shape)
+        if self.order["kind"] == "transposed":
+            values = values.T.contiguous()
+        elif self.order["kind"] == "pairs":  # llama.cpp interleaves the halves of each head for RoPE
+            values = values.reshape(-1, self.order["size"] // 2, 2, self.shape[-1]).transpose(1, 2).reshape(self.shape)
+        return (values.float() - self.minus if self.minus else values)[index]
+
+    def _values(self) -> torch.Tensor:
+        if dtype := DTYPES.get(self.format):
+            return torch.from_numpy(self._bytes(prod(self.shape) * dtype.itemsize)).view(dtype)
+        import gguf
+
+        kind = gguf.GGMLQuantizationType[self.format]
+        values, size = gguf.GGML_QUANT_SIZES[kind]
+        rows = self._bytes(prod(self.shape) // values * size).reshape(*self.shape[:-1], -1)
+        return torch.from_numpy(gguf.dequantize(rows, kind))
+
+    def _bytes(self, count: int) -> Any:
+        return np.fromfile(self.path, np.uint8, count, offset=self.offset)
+
+
+def load(
+    config: Json,
+    tensors: dict[str, Json],
+    threads: int,
+    memory: Json,
+    lora: Json | None = None,
+    rows: int = 0,
+    tokens: int = 0,
+    weights: str | None = None,
+) -> AdaptedModel:
+    torch.set_num_threads(threads)
+    empty = skeleton(config)
+    layers = linear_layers(empty)
+    sizes = Sizes(
+        parameters=empty.num_parameters(),
+        quantizable=sum(prod(layer["shape"]) for layer in layers),
+        units=sum(sum(layer["shape"]) for layer in layers),
+        blocks=len({layer["block"] for layer in layers}),
+        vocabulary=empty.get_input_embeddings().weight.shape[0],
+    )
+    device = find_device()
+    free = memory["free"] if device.free_bytes is None else device.free_bytes
+    used = memory["used"] + PROCESS_BYTES if device.free_bytes is None else 0
+    plan = make_plan(device, sizes, min(free, memory.get("limit", np.inf) - used), rows, tokens, weights)
+    if plan.weight_bytes(sizes) > free:
+        needed = f"The base needs {plan.weight_bytes(sizes) / 1e9:.1f} GB in {plan.weights}"
+        raise Refusal("BACKEND_UNAVAILABLE", f"{needed}, and {device.name} has {free / 1e9:.1f} GB free")
+    base = with_weights(empty, {name: StoredTensor(**tensor) for name, tensor in tensors.items()}, plan)
+    return AdaptedModel(base, plan, lora)
+
+
+def with_weights(empty: Any, tensors: Json, plan: Plan) -> Any:
+    base, report = type(empty).from_pretrained(
+        None,
+        config=empty.config,
+        state_dict=tensors,
+        dtype=plan.dtype,
+        device_map={"": plan.device.kind},
+        quantization_config=four_bits(plan) if plan.four_bit else None,
+        output_loading_info=True,
+        ignore_mismatched_sizes=True,  # to name them below
+    )
+    # transformers would go on with random values, which differ at each site.
+    if faulty := sorted([*report["missing_keys"], *(name for name, *_ in report["mismatched_keys"])]):
+        raise Refusal("CHECKPOINT_INVALID", f"The model has no tensor {faulty[0]} of the shape that config.json implies")
+    return base
+
+
+def four_bits(plan: Plan) -> Any:
+    if find_spec("bitsandbytes") is None:
+        raise Refusal("BACKEND_UNAVAILABLE", "The base has to be held in 4 bits: run `pip install bitsandbytes`")
+    return transformers.BitsAndBytesConfig(load_in_4bit=True, bnb_4bit_quant_type="nf4", bnb_4bit_compute_dtype=plan.dtype)

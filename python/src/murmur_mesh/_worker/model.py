@@ -1,0 +1,159 @@
+"""A base with LoRA, whose parameters and gradients are flat vectors in murmur's order."""
+
+import gc
+from collections.abc import Callable, Iterator
+from functools import partial
+from typing import Any
+
+import peft
+import torch
+from torch.nn.functional import cross_entropy
+from torch.nn.utils.rnn import pad_sequence
+from torch.utils.checkpoint import checkpoint
+
+from . import Json, Refusal
+from .architecture import linear_layers
+from .device import Plan, is_out_of_memory
+
+
+class AdaptedModel:
+    """An example is `tokens` and, for each of them, whether it is `trained`. Tensors are returned as `values`."""
+
+    def __init__(self, base: Any, plan: Plan, lora: Json | None) -> None:
+        self.base, self.plan = base, plan
+        self._device = plan.device.kind
+        self._caches: dict[tuple[int, ...], Any] = {}
+        # transformers' own checkpointing needs training mode, whose dropout would make the loss differ between backends.
+        for name in {layer["block"] for layer in linear_layers(base)}:
+            block = base.get_submodule(name)
+            block.forward = partial(self._run_block, block.forward)
+        if lora:
+            self._add_lora(**lora)
+        base.eval()
+        for module in base.modules():
+            # In evaluation mode, bitsandbytes may repack weights for a CPU kernel that has no backward pass.
+            module.training = plan.rows > 0 and type(module).__module__.startswith("bitsandbytes")
+
+    def _add_lora(self, rank: int, alpha: float, layers: list[str]) -> None:
+        known = dict(self.base.named_modules())
+        names = [name if name in known else f"{self.base.base_model_prefix}.{name}" for name in layers]
+        if missing := [layer for layer, name in zip(layers, names, strict=True) if name not in known]:
+            message = f"This release of transformers has no layer {missing[0]}: install the one that started the run"
+            raise Refusal("MODEL_MISMATCH", message)
+        peft.get_peft_model(self.base, peft.LoraConfig(r=rank, lora_alpha=alpha, target_modules=names))  # type: ignore[arg-type]
+        tensors = [self.base.get_parameter(f"{name}.lora_{half}.default.weight") for name in names for half in "AB"]
+        sizes = [tensor.numel() for tensor in tensors]
+        self.parameters = torch.zeros(sum(sizes), device=self._device)
+        # The last value is for the loss, which JSON could not carry if it is not finite.
+        self._result = torch.zeros(sum(sizes) + 1, device=self._device)
+        for tensor, values, gradient in zip(tensors, self.parameters.split(sizes), self._result[:-1].split(sizes), strict=True):
+            tensor.data = values.view_as(tensor)
+            tensor.grad = gradient.view_as(tensor)
+
+    def _run_block(self, forward: Callable[..., Any], *args: Any, **kwargs: Any) -> Any:
+        if self.plan.checkpointing and torch.is_grad_enabled():
+            return checkpoint(partial(forward, **kwargs), *args, use_reentrant=False)
+        return forward(*args, **kwargs)
+
+    def set_adapter(self, values: bytearray) -> None:
+        self.parameters.copy_(torch.frombuffer(values, dtype=torch.float32))
+        self._caches.clear()
+
+    def gradients(self, examples: list[Json], clip: float | None = None) -> Json:
+        """The gradient of the mean loss of trained tokens, then that loss. `clip` sums clipped gradients, for DP-SGD."""
+
+        def mean(some: list[Json]) -> torch.Tensor:
+            self._result.zero_()
+            for part in self._micro_batches(some):
+                loss = cross_entropy(*self._predict(part), reduction="sum") / trained_tokens(some)
+                loss.backward()
+                self._result[-1] += loss.detach()
+            return self._result
+
+        def clipped(limit: float) -> torch.Tensor:
+            total = torch.zeros_like(self._result)
+            for example in examples:
+                own = mean([example])
+                total[:-1] += own[:-1] * (limit / own[:-1].norm()).clamp(max=1)
+                total[-1] += own[-1] * trained_tokens([example]) / trained_tokens(examples)
+            return total
+
+        return self._within_memory(lambda: mean(examples) if clip is None else clipped(clip))
+
+    @torch.no_grad()
+    def evaluate(self, examples: list[Json]) -> Json:
+        """Loss and accuracy."""
+
+        def sums(part: list[Json]) -> torch.Tensor:
+            logits, targets = self._predict(part)
+            return torch.stack([cross_entropy(logits, targets, reduction="sum"), (logits.argmax(1) == targets).sum()])
+
+        count = trained_tokens(examples)
+        return self._within_memory(lambda: torch.stack([*map(sums, self._micro_batches(examples))]).sum(0) / count)
+
+    @torch.no_grad()
+    def review(self, tokens: list[int], first: int, symbols: int) -> Json:
+        """For each token from `first` on: the most probable one, its own log-probability, and the lead of the former."""
+        logits, targets = self._predict([{"tokens": tokens, "trained": [i >= first for i in range(len(tokens))]}])
+        top, best = logits[:, :symbols].topk(2)
+        own = -cross_entropy(logits[:, :symbols], targets, reduction="none")
+        return {"values": torch.stack([best[:, 0], own, top[:, 0] - top[:, 1]], 1)}
+
+    @torch.no_grad()
+    def next_logits(self, tokens: list[int], sequences: int) -> Json:
+        """Keeps the KV caches of the latest `sequences`. Each is only extended, as recurrent layers cannot go back."""
+        cache = self._caches.pop(tuple(tokens[:-1]), {})
+        inputs = torch.tensor([tokens[-1:] if cache else tokens], device=self._device)
+        wanted = torch.zeros_like(inputs, dtype=torch.bool)
+        wanted[0, -1] = True
+        logits, output = self._forward(inputs, wanted, use_cache=True, **cache)
+        self._caches[tuple(tokens)] = {key: output[key] for key in ("past_key_values", "cache_params") if key in output}
+        if len(self._caches) > sequences:
+            del self._caches[next(iter(self._caches))]
+        return {"values": logits}
+
+    def _micro_batches(self, examples: list[Json]) -> Iterator[list[Json]]:
+        ordered = sorted(examples, key=lambda example: -len(example["tokens"]))  # for less padding
+        return (ordered[i : i + self.plan.rows] for i in range(0, len(ordered), self.plan.rows))
+
+    def _predict(self, examples: list[Json]) -> tuple[torch.Tensor, torch.Tensor]:
+        """Logits and targets of the trained tokens. Padding comes last, where a causal model needs no mask for it."""
+        tokens, trained = (
+            pad_sequence([torch.tensor(example[key]) for example in examples], batch_first=True).to(self._device)
+            for key in ("tokens", "trained")
+        )
+        wanted = trained[:, 1:]
+        return self._forward(tokens[:, :-1].contiguous(), wanted, use_cache=False)[0], tokens[:, 1:][wanted]
+
+    def _forward(self, inputs: torch.Tensor, wanted: torch.Tensor, **options: Any) -> tuple[torch.Tensor, Any]:
+        # The head runs only where its logits count. A hook keeps what the model does with them, such as soft-capping.
+        with self.base.get_output_embeddings().register_forward_pre_hook(lambda _, args: args[0][wanted][None]):
+            output = self.base(input_ids=inputs, return_dict=True, **options)
+        logits = output.logits
+        return (logits[wanted] if logits.shape[:2] == wanted.shape else logits[0]).float(), output
+
+    def _within_memory(self, compute: Callable[[], torch.Tensor]) -> Json:
+        notice: Json = {}
+        while True:
+            try:
+                return {"values": compute(), **notice}
+            except (RuntimeError, MemoryError) as error:
+                if not is_out_of_memory(error):
+                    raise
+            # Only here has the traceback let go of the failed pass.
+            gc.collect()
+            if self._device != "cpu":
+                getattr(torch, self._device).empty_cache()
+            if self.plan.rows > 1:
+                self.plan.rows //= 2
+            elif not self.plan.checkpointing:
+                self.plan.checkpointing = True
+            else:
+                remedy = "choose a smaller base" if self.plan.four_bit else "pass a low --memory for a base in 4 bits"
+                message = f"One example does not fit on {self.plan.device.name}: lower adapter.context, or {remedy}"
+                raise Refusal("BACKEND_UNAVAILABLE", message)
+            notice = {"notice": f"Memory ran out, so the batch was repeated. {self.plan.summary()}"}
+
+
+def trained_tokens(examples: list[Json]) -> int:
+    return max(1, sum(sum(example["trained"][1:]) for example in examples))

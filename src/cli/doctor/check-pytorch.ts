@@ -1,0 +1,38 @@
+import { probePytorch } from '../../compute/pytorch/choose-pytorch.ts'
+import { askPython, INSTALL_PYTORCH } from '../../compute/pytorch/python-worker.ts'
+import { messageOf } from '../../core/errors.ts'
+import type { CommandContext } from '../command.ts'
+import type { Finding } from './finding.ts'
+
+export async function pytorchFinding(signal: AbortSignal): Promise<Finding> {
+  const { installed, works, accelerated, found } = await probePytorch(signal)
+  if (works)
+    return {
+      name: 'pytorch',
+      status: 'ok',
+      found: accelerated ? `${found}; auto takes it for pretrained models` : found,
+    }
+  return {
+    name: 'pytorch',
+    status: installed ? 'problem' : 'missing',
+    found: found.replace(`: ${INSTALL_PYTORCH}`, ''),
+    remedy: INSTALL_PYTORCH,
+  }
+}
+
+type Trials = Record<string, { works: boolean; found: string }>
+
+/** One finding for each precision in which PyTorch may hold a base on this machine. */
+export async function verifyPytorch({ output, signal }: CommandContext): Promise<Finding[]> {
+  output.line('Comparing training steps on pytorch with plain PEFT')
+  const { trials } = await askPython<{ trials: Trials }>('verify', {}, signal).catch((error: unknown) => {
+    signal.throwIfAborted()
+    return { trials: { step: { works: false, found: messageOf(error) } } }
+  })
+  return Object.entries(trials).map(([precision, { works, found }]) => ({
+    name: `pytorch ${precision}`,
+    status: works ? 'ok' : 'problem',
+    found,
+    ...(!works && { remedy: 'choose another --backend, and send us the hardware report below' }),
+  }))
+}

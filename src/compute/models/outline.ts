@@ -1,0 +1,55 @@
+import * as z from 'zod'
+import { MurmurError } from '../../core/errors.ts'
+import type { SequenceModel } from './model.ts'
+
+const size = z
+  .int()
+  .min(1)
+  .max(2 ** 24)
+const moduleName = z.string().regex(/^[\w.]{1,200}$/)
+
+export const outlineSchema = z.object({
+  context: size.max(65_536),
+  vocabulary: size,
+  /** The linear layers that LoRA can adapt, block by block, by their names in transformers. */
+  layers: z
+    .array(
+      z.object({ name: moduleName, block: moduleName, shape: z.tuple([size, size]), inputsAxis: z.literal([0, 1]) }),
+    )
+    .min(1)
+    .max(20_000),
+})
+
+/** All that murmur knows of an architecture that only PyTorch computes. */
+export type ModelOutline = z.output<typeof outlineSchema>
+
+export const needsPytorch = (): MurmurError =>
+  new MurmurError({
+    code: 'USAGE',
+    message:
+      "The built-in engine lacks this model's architecture. With --backend pytorch it can be fine-tuned with LoRA, evaluated and served, and the run exported with --huggingface or --peft",
+  })
+
+/** Enough of a model to lay out, initialize and export an adapter. */
+export function outlinedModel({ context, vocabulary, layers }: ModelOutline): SequenceModel {
+  const blocks = [...new Set(layers.map(({ block }) => block))]
+  const refuse = (): never => {
+    throw needsPytorch()
+  }
+  return {
+    context,
+    vocabulary,
+    parameters: layers.map(({ name, block, shape, inputsAxis }) => ({
+      name: `${name}.weight`,
+      part: `blocks-${blocks.indexOf(block)}`,
+      shape,
+      inputsAxis,
+      initialize: refuse,
+    })),
+    inputs: batchSize => ['inputs', 'targets'].map(name => ({ name, shape: [batchSize, context], dtype: 'int32' })),
+    tokens: batchSize => batchSize * context,
+    loss: refuse,
+    evaluate: refuse,
+    logits: refuse,
+  }
+}

@@ -1,0 +1,59 @@
+import { systemClock } from '../../core/clock.ts'
+import { withDeadline } from '../../core/deadline.ts'
+import { isWheel } from '../../core/distribution.ts'
+import { messageOf } from '../../core/errors.ts'
+import type { BackendProbe } from '../engine/choose-backend.ts'
+import type { BackendChoice } from '../engine/engine.ts'
+import { PythonWorker } from './python-worker.ts'
+
+/** Of NVIDIA's driver, Jetson, ROCm and WSL. */
+const GPU_DEVICES = ['/dev/nvidiactl', '/dev/nvmap', '/dev/kfd', '/dev/dxg']
+
+/** Importing torch from a network drive can take minutes. */
+const PROBE_MS = 300_000
+
+export async function probePytorch(signal?: AbortSignal): Promise<Omit<BackendProbe, 'name'>> {
+  let installed = false
+  try {
+    await using worker = await PythonWorker.start(signal)
+    installed = true
+    const { device, accelerated } = await withDeadline(systemClock, PROBE_MS, 'looking for a GPU', signal, () =>
+      worker.request<{ device: string; accelerated: boolean }>('probe'),
+    )
+    const versions = Object.entries(worker.versions).map(entry => entry.join(' '))
+    return { installed, works: true, accelerated, found: `${device}; ${versions.join(', ')}` }
+  } catch (error) {
+    signal?.throwIfAborted()
+    return { installed, works: false, accelerated: false, found: messageOf(error) }
+  }
+}
+
+export interface PytorchChoice {
+  /** No other backend can take over. */
+  isRequired: boolean
+  /** A sentence for the user, unless they asked for it. */
+  why?: string
+}
+
+/**
+ * Undefined where a built-in backend computes a pretrained model.
+ * @param model `isBuiltIn` if the engine knows its architecture, `suits` if PyTorch supports all that is asked of it
+ */
+export async function choosePytorch(
+  backend: BackendChoice | undefined,
+  model: { isBuiltIn: boolean; suits: boolean },
+  signal?: AbortSignal,
+): Promise<PytorchChoice | undefined> {
+  if (backend === 'pytorch') return { isRequired: true }
+  if (backend !== 'auto' && backend !== undefined) return undefined
+  if (!model.isBuiltIn) return { isRequired: true, why: 'Only PyTorch knows this architecture.' }
+  if (isWheel) return { isRequired: true }
+  const hasGpu = backend === 'auto' && model.suits && mayHaveGpu() && (await probePytorch(signal)).accelerated
+  return hasGpu ? { isRequired: false, why: 'torch has found a GPU.' } : undefined
+}
+
+/** Spares most machines without one the seconds that importing torch takes. */
+function mayHaveGpu(): boolean {
+  const { existsSync } = process.getBuiltinModule('node:fs')
+  return process.platform !== 'linux' || Boolean(process.env.MURMUR_PYTHON) || GPU_DEVICES.some(existsSync)
+}

@@ -1,0 +1,48 @@
+import { MurmurError } from '../../core/errors.ts'
+import { obtainableMemory } from '../../core/free-memory.ts'
+import type { TransformersModel } from '../models/frozen-model.ts'
+import { PythonWorker } from './python-worker.ts'
+
+interface LoadBaseInit {
+  /** Its parameters are A and B of each layer in turn. */
+  lora?: { rank: number; alpha: number; layers: readonly string[] } | undefined
+  threads: number
+  /** Bytes of the device's memory. @default all that are free */
+  memory?: number | undefined
+  /** @default what the device and its memory allow */
+  weights?: 'float32' | 'bfloat16' | 'int4' | undefined
+  /** For training: most examples in a micro-batch, and the tokens of the longest. */
+  rows?: number
+  tokens?: number
+  signal?: AbortSignal | undefined
+}
+
+export interface LoadedBase {
+  worker: PythonWorker
+  /** One line on the device and on how the model fits. */
+  summary: string
+  /** The format in which the base is held. */
+  weights: string
+}
+
+/** Starts a worker with a model. @throws MurmurError `BACKEND_UNAVAILABLE`, `CHECKPOINT_INVALID`, `MODEL_MISMATCH` */
+export async function loadBase(
+  model: TransformersModel | undefined,
+  { memory: limit, signal, ...init }: LoadBaseInit,
+): Promise<LoadedBase> {
+  if (!model) {
+    const message = 'transformers has no architecture for this model, which may be pruned: pass --backend cpu'
+    throw new MurmurError({ code: 'BACKEND_UNAVAILABLE', message })
+  }
+  const worker = await PythonWorker.start(signal)
+  try {
+    const memory = { limit, free: obtainableMemory(), used: process.memoryUsage.rss() }
+    return {
+      ...(await worker.request<Omit<LoadedBase, 'worker'>>('load', { ...model, ...init, memory }, { signal })),
+      worker,
+    }
+  } catch (error) {
+    await worker.close()
+    throw error
+  }
+}

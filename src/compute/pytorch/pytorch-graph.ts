@@ -1,0 +1,57 @@
+import { copyBytes } from '../../core/copy-bytes.ts'
+import { rawBytes } from '../../core/raw-bytes.ts'
+import type { Example } from '../data/examples/encode-conversation.ts'
+import { examplesIn } from '../data/examples/example-batch.ts'
+import type { Batch, TrainingGraph, TrainingMemory } from '../engine/engine.ts'
+import type { PythonWorker } from './python-worker.ts'
+
+interface PytorchGraphInit {
+  /** Length of a window of text. */
+  context: number
+  threads: number
+  /** See `CompileGraphInit`. */
+  clip: number | undefined
+  /** Called when the worker has had to save memory. */
+  onNotice(message: string): void
+}
+
+/** A training graph over a worker that has loaded a base. It takes whole batches, and closes the worker. */
+export function pytorchGraph(
+  worker: PythonWorker,
+  memory: TrainingMemory,
+  { context, threads, clip, onNotice }: PytorchGraphInit,
+): TrainingGraph {
+  const run = async (task: string, fields: object, signal?: AbortSignal): Promise<Float32Array> => {
+    const { values, notice } = await worker.request<{ notice?: string }>(task, fields, {
+      values: memory.parameters,
+      signal,
+    })
+    if (notice) onNotice(notice)
+    return values
+  }
+  return {
+    backend: 'pytorch',
+    threads,
+    activationBytes: undefined,
+    async lossAndGradients(batch, { signal } = {}) {
+      const values = await run('gradients', { examples: examplesOf(batch, context), clip }, signal)
+      copyBytes(rawBytes(memory.gradients), 0, rawBytes(values.subarray(0, -1)))
+      return values.at(-1)!
+    },
+    async evaluate(batch) {
+      const [loss, accuracy] = await run('evaluate', { examples: examplesOf(batch, context) })
+      return { loss: loss!, metrics: { accuracy: accuracy! } }
+    },
+    async orthogonalize() {}, // no tensor of an adapter has `matrices`
+    release: () => worker.close(),
+  }
+}
+
+function examplesOf(batch: Batch, context: number): Example[] {
+  const { inputs, targets } = batch
+  if (!inputs) return examplesIn(batch)
+  return Array.from({ length: inputs.length / context }, (_, row) => {
+    const tokens = [inputs[row * context]!, ...targets!.subarray(row * context, (row + 1) * context)]
+    return { tokens, trained: tokens.map(() => true) }
+  })
+}

@@ -1,0 +1,87 @@
+import { conflictsOf, requireCombinable } from '../../core/combinations/conflicts.ts'
+import { threadShare } from '../../core/machine-share.ts'
+import type { FallbackInit } from '../engine/fallback.ts'
+import { zeroBatch } from '../engine/zero-batch.ts'
+import type { AdapterSettings } from '../models/adapter.ts'
+import type { StoredBase } from '../models/frozen-model.ts'
+import { needsPytorch } from '../models/outline.ts'
+import { createOptimizer } from '../optim/registry.ts'
+import { privateGraph } from '../privacy/private-graph.ts'
+import { choosePytorch, type PytorchChoice } from '../pytorch/choose-pytorch.ts'
+import { loadBase } from '../pytorch/load-base.ts'
+import { pytorchGraph } from '../pytorch/pytorch-graph.ts'
+import { HostReplica } from '../replica/host-replica.ts'
+import type { OpenReplicaInit } from '../replica/open-replica.ts'
+import type { Replica } from '../replica/replica.ts'
+import type { TrainerConfig } from './trainer-config.ts'
+
+/** Whether PyTorch computes a run. @throws MurmurError `USAGE` if it must and cannot, or if another backend is asked for in vain */
+export async function pytorchFor(
+  { model, division, distillation, own }: TrainerConfig,
+  signal?: AbortSignal,
+): Promise<PytorchChoice | undefined> {
+  const base = own.models?.base
+  if (model.kind !== 'adapter' || !base || base.memory) return undefined
+  const used = {
+    pytorch: true,
+    promptTuning: model.virtualTokens !== undefined,
+    stages: division !== undefined,
+    teacher: distillation !== undefined,
+  }
+  const choice = await choosePytorch(
+    own.compute.backend,
+    { isBuiltIn: !base.outline, suits: conflictsOf(used).length === 0 },
+    signal,
+  )
+  if (choice) requireCombinable(used)
+  else if (base.outline) throw needsPytorch()
+  return choice
+}
+
+/**
+ * A replica whose losses and gradients come from PyTorch. Parameters and optimizer stay here, so all else works as on any backend.
+ * @param config for which `pytorchFor` chose PyTorch
+ * @throws MurmurError see `loadBase`
+ */
+export async function pytorchReplica(
+  config: TrainerConfig,
+  { model, layout, parameters, arena, packing, protection, ...init }: OpenReplicaInit,
+  { why, signal, onNotice }: Pick<PytorchChoice, 'why'> & FallbackInit & { signal?: AbortSignal },
+): Promise<{ replica: Replica; summary: string }> {
+  const { rank, alpha, context } = config.model as AdapterSettings
+  const threads = init.threads ?? (await threadShare())
+  const { worker, summary } = await loadBase((config.own.models!.base as StoredBase).transformers, {
+    lora: { rank, alpha, layers: layout.tensors.flatMap(({ name }) => /.*(?=\.lora_A)/.exec(name) ?? []) },
+    threads,
+    memory: config.own.compute.memory,
+    weights: init.precision === 'mixed' ? 'bfloat16' : undefined,
+    rows: init.batchSize / init.microBatches,
+    tokens: packing?.lengths.longest ?? context,
+    signal,
+  })
+  const memory = { layout, parameters, gradients: arena.floats(layout.length) }
+  const graph = pytorchGraph(worker, memory, {
+    context,
+    threads,
+    clip: protection?.plan.clip,
+    onNotice: message =>
+      onNotice?.({ reason: 'BACKEND_UNAVAILABLE', kernels: [], from: 'pytorch', to: 'pytorch', message }),
+  })
+  // A device may load a model and yet lack its kernels. Now another backend can still take over.
+  await graph
+    .lossAndGradients(packing?.sample ?? zeroBatch(model.inputs(1)), { signal })
+    .catch(async (error: unknown) => {
+      await graph.release()
+      throw error
+    })
+  const replica = new HostReplica(
+    {
+      graph: protection ? privateGraph(graph, memory, protection) : graph,
+      optimizer: createOptimizer(init.optimizer),
+      memory,
+      arena,
+    },
+    { microBatches: 1, gradientClip: init.gradientClip },
+  )
+  return { replica, summary: why ? `${why} ${summary}` : summary }
+}

@@ -1,0 +1,67 @@
+import { type OpenGeneratorInit, requireContext } from '../../compute/decoder/open-generator.ts'
+import type { TransformersModel } from '../../compute/models/frozen-model.ts'
+import { choosePytorch } from '../../compute/pytorch/choose-pytorch.ts'
+import { loadBase } from '../../compute/pytorch/load-base.ts'
+import { PytorchGenerator } from '../../compute/pytorch/pytorch-generator.ts'
+import { isErrorCode, MurmurError } from '../../core/errors.ts'
+import { storedBase } from '../gguf/locate-tensors.ts'
+import { isSplit } from '../gguf/split-gguf.ts'
+import { isModelFolder, transformersFolder } from '../huggingface/model-folder.ts'
+import type { DescribedModel } from '../load-model.ts'
+import type { FetchInit } from '../model-progress.ts'
+import type { StreamedModel } from '../streamed-model.ts'
+
+type OpenPytorchInit = OpenGeneratorInit & FetchInit & { offload?: unknown }
+
+/**
+ * Opens a model for generation with PyTorch, if the options, its architecture or a GPU call for that.
+ * @throws MurmurError `USAGE` for options that only built-in backends have; see `loadBase`
+ */
+export async function openPytorch(model: StreamedModel, init: OpenPytorchInit): Promise<PytorchGenerator | undefined> {
+  const { base, lora, tokenizer } = model
+  const { backend, threads = 1, sequences = 1, context = model.model.context, weights, signal } = init
+  const [unsupported] = [
+    model.softPrompt && 'prompt tuning',
+    init.adapters && '--adapter',
+    init.offload && '--borrow',
+    weights === 'int8' && '--weights int8',
+    isSplit(base.path) && 'a split GGUF file',
+  ].filter(Boolean)
+  const choice = await choosePytorch(backend, { isBuiltIn: !base.outlined, suits: !unsupported }, signal)
+  if (!choice) return undefined
+  if (unsupported)
+    throw new MurmurError({ code: 'USAGE', message: `The PyTorch backend does not support ${unsupported}` })
+  requireContext(context, model.model.context)
+  init.onProgress?.({ task: `${choice.why ?? ''} Loading ${model.name} into PyTorch`.trim() })
+  try {
+    const loaded = await loadBase(await filesOf(base), {
+      lora: loraOf(model),
+      threads,
+      weights: weights as Exclude<typeof weights, 'int8'>,
+      signal,
+    })
+    init.onProgress?.({ task: loaded.summary })
+    return new PytorchGenerator(loaded, lora, { context, sequences, symbols: tokenizer.vocabulary })
+  } catch (error) {
+    if (choice.isRequired || init.strict || !isErrorCode(error, 'BACKEND_UNAVAILABLE')) throw error
+    init.onWarning?.(`${error.message}; cpu is used instead`)
+    return undefined
+  }
+}
+
+/** B has been scaled already, so alpha equals the rank. */
+function loraOf({ lora }: StreamedModel): { rank: number; alpha: number; layers: string[] } | undefined {
+  const [first] = lora?.values() ?? []
+  return (
+    first && {
+      rank: first.rank,
+      alpha: first.rank,
+      layers: Array.from(lora!.keys(), name => name.replace(/\.weight$/, '')),
+    }
+  )
+}
+
+async function filesOf({ path, outlined }: DescribedModel): Promise<TransformersModel | undefined> {
+  if (outlined) return outlined.model
+  return (await isModelFolder(path)) ? await transformersFolder(path) : (await storedBase(path)).transformers
+}

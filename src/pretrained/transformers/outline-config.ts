@@ -1,0 +1,42 @@
+import { type ModelOutline, outlineSchema } from '../../compute/models/outline.ts'
+import { askPython } from '../../compute/pytorch/python-worker.ts'
+import { isErrorCode, MurmurError } from '../../core/errors.ts'
+import type { Config } from '../architectures/architecture.ts'
+import { requireSupportedConfig, requireUnquantized } from '../huggingface/supported-config.ts'
+import { invalidModel } from '../invalid-model.ts'
+import { readFields } from '../read-fields.ts'
+
+/** A model is described when it is downloaded and again when it is opened, and importing transformers takes seconds. */
+let latest: { json: string; outline: ModelOutline } | undefined
+
+/**
+ * Asks transformers about a config.json that the built-in engine refuses.
+ * @param path of the model, for messages
+ * @returns undefined if the engine computes the model
+ * @throws MurmurError `CHECKPOINT_INVALID` if neither does
+ */
+export async function outlineConfig(
+  path: string,
+  config: Config,
+  signal?: AbortSignal,
+): Promise<ModelOutline | undefined> {
+  requireUnquantized(path, config)
+  try {
+    requireSupportedConfig(path, config)
+    return undefined
+  } catch (refusal) {
+    if (!isErrorCode(refusal, 'CHECKPOINT_INVALID') || typeof config.model_type !== 'string') throw refusal
+    const json = JSON.stringify(config)
+    if (latest?.json === json) return latest.outline
+    const values = await askPython<Config>('outline', { config }, signal).catch((error: unknown) => {
+      if (signal?.aborted || !(error instanceof MurmurError)) throw error
+      throw invalidModel(
+        path,
+        error.code === 'CHECKPOINT_INVALID' ? error.message : `${refusal.details.problem}. ${error.message}`,
+        error,
+      )
+    })
+    latest = { json, outline: readFields(outlineSchema, { path, values }) }
+    return latest.outline
+  }
+}

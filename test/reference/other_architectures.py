@@ -1,0 +1,38 @@
+"""Saves tiny random models, and measures what murmur exports of them with transformers and PEFT alone."""
+
+import json
+import sys
+from pathlib import Path
+from typing import Any
+
+import torch
+from peft import AutoPeftModelForCausalLM
+from transformers import AutoConfig, AutoModelForCausalLM, AutoTokenizer
+
+
+def save(folder: str, config: dict[str, Any]) -> None:
+    """Replaces the model in a folder, and keeps its tokenizer and end tokens."""
+    generation = Path(folder, "generation_config.json")
+    kept = generation.read_bytes()
+    torch.manual_seed(0)
+    AutoModelForCausalLM.from_config(AutoConfig.for_model(**config)).save_pretrained(folder)
+    generation.write_bytes(kept)
+
+
+@torch.no_grad()
+def load(folder: str, prompt: str, count: int) -> dict[str, Any]:
+    tokenizer = AutoTokenizer.from_pretrained(folder)
+    tokens = tokenizer(prompt, return_tensors="pt").input_ids
+    adapted = AutoPeftModelForCausalLM.from_pretrained(f"{folder}/adapter")
+    with adapted.disable_adapter():
+        base = adapted(tokens).logits
+    return {
+        "base": base.flatten().tolist(),
+        "adapted": adapted(tokens).logits.flatten().tolist(),
+        "merged": AutoModelForCausalLM.from_pretrained(folder)(tokens).logits.flatten().tolist(),
+        "text": tokenizer.decode(adapted.generate(input_ids=tokens, max_new_tokens=count)[0], skip_special_tokens=True),
+    }
+
+
+request = json.load(sys.stdin)
+json.dump([(save if request["task"] == "save" else load)(**case) for case in request["cases"]], sys.stdout)
