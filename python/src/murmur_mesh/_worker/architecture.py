@@ -55,7 +55,12 @@ def linear_layers(model: Any) -> list[Json]:
     layers = []
     for name, module in model.named_modules():
         block = BLOCK.match(name)
-        if block and module in text and isinstance(module, torch.nn.Linear | Conv1D) and frozen.isdisjoint(name.split(".")):
+        if (
+            block
+            and module in text
+            and isinstance(module, torch.nn.Linear | Conv1D)
+            and frozen.isdisjoint(name.split("."))
+        ):
             axis = 0 if isinstance(module, Conv1D) else 1
             layers.append({"name": name, "block": block[0], "shape": list(module.weight.shape), "inputsAxis": axis})
     return layers

@@ -33,7 +33,7 @@ PROCESS_BYTES = 600e6
 
 @dataclass
 class StoredTensor:
-    """Read when it is indexed, like a slice of safetensors, so that one tensor at a time is on its way to the device."""
+    """Read when it is indexed, like a slice of safetensors, so that one tensor at a time goes to the device."""
 
     path: str
     offset: int
@@ -109,11 +109,15 @@ def with_weights(empty: Any, tensors: Json, plan: Plan) -> Any:
     )
     # transformers would go on with random values, which differ at each site.
     if faulty := sorted([*report["missing_keys"], *(name for name, *_ in report["mismatched_keys"])]):
-        raise Refusal("CHECKPOINT_INVALID", f"The model has no tensor {faulty[0]} of the shape that config.json implies")
+        raise Refusal(
+            "CHECKPOINT_INVALID", f"The model has no tensor {faulty[0]} of the shape that config.json implies"
+        )
     return base
 
 
 def four_bits(plan: Plan) -> Any:
     if find_spec("bitsandbytes") is None:
         raise Refusal("BACKEND_UNAVAILABLE", "The base has to be held in 4 bits: run `pip install bitsandbytes`")
-    return transformers.BitsAndBytesConfig(load_in_4bit=True, bnb_4bit_quant_type="nf4", bnb_4bit_compute_dtype=plan.dtype)
+    return transformers.BitsAndBytesConfig(
+        load_in_4bit=True, bnb_4bit_quant_type="nf4", bnb_4bit_compute_dtype=plan.dtype
+    )

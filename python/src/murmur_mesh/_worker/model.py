@@ -23,7 +23,7 @@ class AdaptedModel:
         self.base, self.plan = base, plan
         self._device = plan.device.kind
         self._caches: dict[tuple[int, ...], Any] = {}
-        # transformers' own checkpointing needs training mode, whose dropout would make the loss differ between backends.
+        # transformers' own checkpointing needs training mode, whose dropout would change the loss.
         for name in {layer["block"] for layer in linear_layers(base)}:
             block = base.get_submodule(name)
             block.forward = partial(self._run_block, block.forward)
@@ -46,7 +46,9 @@ class AdaptedModel:
         self.parameters = torch.zeros(sum(sizes), device=self._device)
         # The last value is for the loss, which JSON could not carry if it is not finite.
         self._result = torch.zeros(sum(sizes) + 1, device=self._device)
-        for tensor, values, gradient in zip(tensors, self.parameters.split(sizes), self._result[:-1].split(sizes), strict=True):
+        for tensor, values, gradient in zip(
+            tensors, self.parameters.split(sizes), self._result[:-1].split(sizes), strict=True
+        ):
             tensor.data = values.view_as(tensor)
             tensor.grad = gradient.view_as(tensor)
 
@@ -60,7 +62,7 @@ class AdaptedModel:
         self._caches.clear()
 
     def gradients(self, examples: list[Json], clip: float | None = None) -> Json:
-        """The gradient of the mean loss of trained tokens, then that loss. `clip` sums clipped gradients, for DP-SGD."""
+        """The gradient of the mean loss of trained tokens, then that loss. `clip` sums clipped ones, for DP-SGD."""
 
         def mean(some: list[Json]) -> torch.Tensor:
             self._result.zero_()
@@ -93,7 +95,7 @@ class AdaptedModel:
 
     @torch.no_grad()
     def review(self, tokens: list[int], first: int, symbols: int) -> Json:
-        """For each token from `first` on: the most probable one, its own log-probability, and the lead of the former."""
+        """For each token from `first` on: the most probable one, its own log-probability, and the former's lead."""
         logits, targets = self._predict([{"tokens": tokens, "trained": [i >= first for i in range(len(tokens))]}])
         top, best = logits[:, :symbols].topk(2)
         own = -cross_entropy(logits[:, :symbols], targets, reduction="none")
@@ -107,7 +109,9 @@ class AdaptedModel:
         wanted = torch.zeros_like(inputs, dtype=torch.bool)
         wanted[0, -1] = True
         logits, output = self._forward(inputs, wanted, use_cache=True, **cache)
-        self._caches[tuple(tokens)] = {key: output[key] for key in ("past_key_values", "cache_params") if key in output}
+        # transformers is moving to the first of these names.
+        key = next((key for key in ("cache", "past_key_values", "cache_params") if key in output), None)
+        self._caches[tuple(tokens)] = {key: output[key]} if key else {}
         if len(self._caches) > sequences:
             del self._caches[next(iter(self._caches))]
         return {"values": logits}

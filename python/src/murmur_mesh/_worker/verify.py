@@ -43,7 +43,9 @@ def verify() -> Json:
     examples = [{"tokens": row, "trained": [True] * length} for row in tokens.tolist()]
 
     def trial(plan: Plan) -> Json:
-        model = AdaptedModel(with_weights(skeleton(config), weights, plan), plan, {"rank": 8, "alpha": 1, "layers": layers})
+        model = AdaptedModel(
+            with_weights(skeleton(config), weights, plan), plan, {"rank": 8, "alpha": 1, "layers": layers}
+        )
         model.parameters.copy_(torch.cat([tensor.detach().flatten() for tensor in trained]))
         error = float((model.gradients(examples)["values"][:-1].cpu() - expected).norm() / expected.norm())
         start = time.perf_counter()
