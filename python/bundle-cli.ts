@@ -10,13 +10,14 @@ import { build, type Plugin } from 'esbuild'
 /** Modules that are started by path, in a thread or process. */
 const ENTRIES = ['src/cli/main.ts', 'src/cli/bench/{exchange-peer,memory-reader}.ts', 'src/!(web)/**/worker.ts']
 
-/** The dashboard serves these as they are, and strips the types itself. */
-const PAGES = ['src/browser', 'src/dashboard/page', 'src/dashboard/view/health.ts']
+/** The dashboard and `serve` send these as they are, and strip the types themselves. */
+const PAGES = ['src/browser', 'src/dashboard/page', 'src/dashboard/view/health.ts', 'src/serve/page']
 
-/** WebRTC's native addon and its loader, which cannot be bundled. */
+/** WebRTC's native addon, its loader and XGrammar, which cannot be bundled. */
 const NATIVE = [
   'node_modules/node-datachannel/{package.json,dist/esm/**/*.mjs}',
   'node_modules/@node-datachannel/*/*',
+  'node_modules/@mlc-ai/web-xgrammar/{package.json,lib/index.js}',
   'node_modules/detect-libc/{package.json,lib/*.js}',
 ]
 
@@ -69,7 +70,6 @@ async function bundle(): Promise<string[]> {
     target: 'node24',
     external: [
       'node-datachannel',
-      '@eslint-community/regexpp',
       'esbuild',
       'onnxruntime-*',
       '@tensorflow/tfjs-backend-cpu',

@@ -41,7 +41,7 @@ export interface RunnerComponents {
 }
 
 /** Without the built-in engine these are refused at once, before they download a model or start peers. */
-const ENGINE_COMMANDS = ['chaos', 'demo', 'experiment', 'lend', 'shrink']
+const ENGINE_COMMANDS = ['chaos', 'demo', 'lend', 'shrink']
 
 /** A missing Python is reported as early. */
 async function requireBackend(command: Command, signal: AbortSignal): Promise<void> {

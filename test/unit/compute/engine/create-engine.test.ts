@@ -141,7 +141,7 @@ serial('a backend that is not here is an error when it is asked for by name', as
 
 serial('a backend asked for by name comes first and is required; eager ones follow, best first', async t => {
   for (const choice of backendChoices) {
-    if (choice === 'auto' || choice === 'wasm') continue
+    if (choice === 'auto' || choice === 'wasm' || choice === 'pytorch') continue
     const { names, first } = await orderBackends(choice)
     t.is(first, 'required')
     t.is(names[0], choice)

@@ -1,0 +1,89 @@
+import { appendFileSync, chmodSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import type { ExecutionContext } from 'ava'
+import { hashFile } from '../../../../src/core/hash-file.ts'
+import { folderToGguf } from '../../../../src/pretrained/gguf/folder-to-gguf.ts'
+import { describeGguf } from '../../../../src/pretrained/gguf/open-gguf.ts'
+import { fileWith, folderWith, jsonl } from '../../../support/data-files.ts'
+import { murmurInProcess } from '../../../support/murmur-in-process.ts'
+import { optional } from '../../../support/prerequisites.ts'
+import { STOP, tinyModelFolder } from '../../../support/tiny-model-folder.ts'
+
+process.env.XDG_CACHE_HOME = folderWith({})
+const test = optional(process.platform === 'win32' ? 'the scripted Python needs a shebang' : undefined)
+const { signal } = new AbortController()
+const data = fileWith(
+  'a.jsonl',
+  jsonl(Array.from({ length: 20 }, (_, i) => ({ prompt: `cat ${i}`, completion: 'purr' }))),
+)
+const train = (...args: string[]): Promise<{ stderr: string }> =>
+  murmurInProcess('train', '--data', data, '--steps', '1', '--threads', '1', '-d', folderWith({}), ...args).ended
+
+/** Makes murmur find a Python that gives these replies, and crashes at any other request. */
+function scriptPython(replies: object): void {
+  const script = `#!${process.execPath}
+    const replies = ${JSON.stringify({ hello: { protocol: 1, versions: {} }, ...replies })}
+    process.stdin.on('data', bytes => {
+      const task = /"task":"(\\w+)"/.exec(bytes)?.[1]
+      if (!task) return
+      if (!replies[task]) return process.stderr.write('Traceback\\nthe driver failed\\n', () => process.exit(1))
+      const json = Buffer.from(JSON.stringify(replies[task]))
+      process.stdout.write(Buffer.concat([Buffer.from(Uint32Array.of(json.length, 0).buffer), json]))
+    })`
+  process.env.MURMUR_PYTHON = fileWith('python.cjs', script)
+  chmodSync(process.env.MURMUR_PYTHON, 0o755)
+}
+
+async function otherArchitecture(t: ExecutionContext): Promise<string> {
+  const folder = await tinyModelFolder(t)
+  writeFileSync(
+    join(folder, 'config.json'),
+    `{"model_type": "granite", "_name_or_path": "${folder}", "limit": [Infinity, "Infinity"]}`,
+  )
+  return folder
+}
+
+test('without Python, the error has the install line', async t => {
+  process.env.MURMUR_PYTHON = join(folderWith({}), 'none')
+  await t.throwsAsync(train('--base', await tinyModelFolder(t), '--backend', 'pytorch'), {
+    code: 'BACKEND_UNAVAILABLE',
+    message: /pip install '\.\/python\[finetune\]'/,
+  })
+  await t.throwsAsync(train('--base', await otherArchitecture(t)), {
+    code: 'CHECKPOINT_INVALID',
+    message: /lacks the architecture "granite".*pip install/,
+  })
+  scriptPython({ hello: { protocol: 0 } })
+  await t.throwsAsync(train('--backend', 'pytorch'), { message: /of another release/ })
+})
+
+test('auto tries PyTorch only with a GPU, and goes on without it if it fails', async t => {
+  const base = await tinyModelFolder(t)
+  const generate = async (): Promise<string> => (await murmurInProcess('generate', base, '--tokens', '1').ended).stderr
+  scriptPython({ probe: { device: 'the CPU', accelerated: false } })
+  t.notRegex(await generate(), /PyTorch/)
+  scriptPython({ probe: { device: 'a GPU', accelerated: true } })
+  t.regex(await generate(), /torch has found a GPU.*the driver failed; cpu is used instead/s)
+  t.regex((await train('--base', base)).stderr, /the driver failed; cpu is used instead/)
+  await t.throwsAsync(train('--base', base, '--backend', 'pytorch', '--set', 'adapter.virtualTokens=2'), {
+    code: 'USAGE',
+    message: /only LoRA/,
+  })
+})
+
+test('a base that the engine lacks is known by its content, and other backends refuse it', async t => {
+  const layers = [{ name: 'model.layers.0.self_attn.q_proj', block: 'model.layers.0', shape: [64, 64], inputsAxis: 1 }]
+  scriptPython({ outline: { context: 64, vocabulary: STOP + 1, layers } })
+  const file = join(folderWith({}), 'base.gguf')
+  const hashOf = (folder: string): Promise<string> => folderToGguf(folder, file, signal).then(() => hashFile(file))
+  const [first, folder] = [await hashOf(await otherArchitecture(t)), await otherArchitecture(t)]
+  t.is(await hashOf(folder), first)
+  const weights = readFileSync(join(folder, 'model.safetensors'))
+  weights[weights.length - 4]! ^= 1
+  writeFileSync(join(folder, 'model.safetensors'), weights)
+  t.not(await hashOf(folder), first)
+  t.deepEqual((await describeGguf(file)).outlined?.model.config.limit, [{ __float__: 'Infinity' }, 'Infinity'])
+  await t.throwsAsync(train('--base', file, '--backend', 'cpu'), { code: 'USAGE', message: /With --backend pytorch/ })
+  appendFileSync(file, 'more')
+  await t.throwsAsync(describeGguf(file), { code: 'CHECKPOINT_INVALID', message: /expected \d+ bytes/ })
+})
