@@ -1,11 +1,16 @@
 import { sequenceLoss } from '../compute/decoder/sequence-loss.ts'
+import { choosePytorch } from '../compute/pytorch/choose-pytorch.ts'
 import { MurmurError } from '../core/errors.ts'
+import { threadShare } from '../core/machine-share.ts'
 import { heldOutText } from '../peer/language-model/held-out-text.ts'
 import type { LanguageModel } from '../pretrained/language-model.ts'
+import { loadWhole, type StreamedModel } from '../pretrained/streamed-model.ts'
+import type { CommandContext } from './command.ts'
 import type { ComputeOptions } from './compute-options.ts'
 import { openDecoder } from './open-decoder.ts'
+import { defaultWeights, openScorer, type ScorerOptions } from './open-scorer.ts'
 
-interface EvaluateTextOptions extends ComputeOptions {
+interface EvaluateTextOptions extends ComputeOptions, Pick<ScorerOptions, 'weights'> {
   data?: string[]
   batches?: number
 }
@@ -16,9 +21,35 @@ interface TextEvaluation {
   loss: number
   tokens: number
   bytesPerToken: number
+  /** The format in which the model was held. */
+  weights: string
 }
 
 /** Measures a model that has no run, and so no validation set, on a text. @throws MurmurError `USAGE`; see `heldOutText` */
+export async function evaluatePretrained(
+  context: CommandContext,
+  model: StreamedModel,
+  options: EvaluateTextOptions,
+): Promise<TextEvaluation> {
+  requireFollowed(options)
+  const { signal } = context
+  const { backend, data, batches, threads = await threadShare(), weights: wanted = defaultWeights(model) } = options
+  if (wanted === 'float32' && !(await choosePytorch(backend, { isBuiltIn: !model.base.outlined, suits: false })))
+    return await evaluateText({ ...(await loadWhole(model)), path: model.path }, options, signal)
+  const sequences = (await heldOutText(model, data, batches)).sequences.map(all => all.subarray(0, model.model.context))
+  const { generator, weights } = await openScorer(context, model, { ...options, threads }, sequences[0]!.length)
+  try {
+    const sizes = sizesOf(sequences, model)
+    let sum = 0
+    for (const sequence of sequences)
+      for (const { logProbability } of await generator.review([...sequence], 1, signal)) sum -= logProbability
+    return { ...sizes, loss: sum / sizes.tokens, weights }
+  } finally {
+    await generator.close()
+  }
+}
+
+/** The same in float32. */
 export async function evaluateText(
   model: LanguageModel & { path: string },
   options: EvaluateTextOptions,
@@ -29,14 +60,20 @@ export async function evaluateText(
   const { sequences } = await heldOutText(model, data, batches)
   const decoder = await openDecoder(model, Math.max(...sequences.map(({ length }) => length)), threads)
   try {
-    const loss = await sequenceLoss(decoder, sequences, signal)
-    const predicted = sequences.map(sequence => sequence.subarray(1))
-    const tokens = predicted.reduce((sum, { length }) => sum + length, 0)
-    const bytes = predicted.reduce((sum, sequence) => sum + model.tokenizer.byteLength(sequence), 0)
-    return { loss, tokens, bytesPerToken: bytes / tokens }
+    return { ...sizesOf(sequences, model), loss: await sequenceLoss(decoder, sequences, signal), weights: 'float32' }
   } finally {
     await decoder.close()
   }
+}
+
+function sizesOf(
+  sequences: readonly Int32Array[],
+  { tokenizer }: Pick<LanguageModel, 'tokenizer'>,
+): Pick<TextEvaluation, 'tokens' | 'bytesPerToken'> {
+  const predicted = sequences.map(sequence => sequence.subarray(1))
+  const tokens = predicted.reduce((sum, { length }) => sum + length, 0)
+  const bytes = predicted.reduce((sum, sequence) => sum + tokenizer.byteLength(sequence), 0)
+  return { tokens, bytesPerToken: bytes / tokens }
 }
 
 /** @throws MurmurError `USAGE` for options that concern the training graph: without one they would have no effect */
@@ -45,7 +82,7 @@ function requireFollowed({ backend, precision, memory }: ComputeOptions): void {
     const message = `Expected ${expected} for a model that was not trained here, got ${got}`
     throw new MurmurError({ code: 'USAGE', message })
   }
-  if (backend !== 'auto' && backend !== 'cpu') refuse('--backend cpu', backend)
+  if (!['auto', 'cpu', 'pytorch'].includes(backend)) refuse('--backend cpu or pytorch', backend)
   if (precision !== 'float32') refuse('--precision float32', precision)
   if (memory !== undefined) refuse('no --memory', `${memory} bytes`)
 }

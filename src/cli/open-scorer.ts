@@ -29,7 +29,7 @@ export async function openScorer(
   })
 }
 
-function defaultWeights(model: AnyModel): WeightFormat {
+export function defaultWeights(model: AnyModel): WeightFormat {
   const isLarge = isStreamed(model) && model.memory.layout.length > MOST_EXACT
   if (!isLarge || !networkOf(model.settings, model.model.vocabulary)) return 'float32'
   return model.base.precision === 'int4' ? 'int4' : 'int8'

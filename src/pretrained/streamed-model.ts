@@ -22,7 +22,10 @@ export const isStreamed = (model: AnyModel): model is StreamedModel => 'base' in
 export async function streamModel(base: DescribedModel): Promise<StreamedModel> {
   const { vocabulary, precision, read, ...rest } = base
   const { settings, model } = await createDescribed(base)
-  return { ...rest, base, settings, model, memory: { layout: layoutParameters(model.parameters) } }
+  // An outline has only the linear layers, which would understate the model's size.
+  const stored = base.outlined && Object.entries(base.outlined.model.tensors)
+  const tensors = stored?.map(([name, { shape }]) => ({ name, shape, part: 'model' })) ?? model.parameters
+  return { ...rest, base, settings, model, memory: { layout: layoutParameters(tensors) } }
 }
 
 /** The base, with LoRA merged into each tensor as it is read. */

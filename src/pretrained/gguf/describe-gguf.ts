@@ -21,10 +21,13 @@ export interface GgufSource {
 
 /** What a GGUF file says of its model. @throws MurmurError `CHECKPOINT_INVALID`, `TOKENIZER_INVALID`; what `use` throws */
 export async function describeGgufSource({ name, path, use }: GgufSource): Promise<DescribedModel> {
-  const header = await use(file => readGgufHeader(file, path))
-  const packed = packedWeights(header, path, (await use(file => file.stat())).size)
-  if (packed) return { name, path, ...(await ggufTokens(header.metadata, path)), ...packed }
-  const { metadata, tensors, stored } = await use(file => readStored(file, path, header))
+  const { metadata, ...weights } = await use(async file => {
+    const header = await readGgufHeader(file, path)
+    const packed = packedWeights(header, path, (await file.stat()).size)
+    return packed ? { metadata: header.metadata, packed } : await readStored(file, path, header)
+  })
+  if ('packed' in weights) return { name, path, ...(await ggufTokens(metadata, path)), ...weights.packed }
+  const { tensors, stored } = weights
   return {
     name,
     path,
