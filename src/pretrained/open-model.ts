@@ -6,6 +6,7 @@ import { type OpenGeneratorInit, openGenerator, requireContext } from '../comput
 import type { WeightFormat } from '../compute/decoder/weight-format.ts'
 import { WorkerGenerator } from '../compute/decoder/worker-generator.ts'
 import type { TokenGenerator } from '../compute/generate/token-generator.ts'
+import { collectGarbage } from '../core/collect-garbage.ts'
 import { requireEngine } from '../core/distribution.ts'
 import { isErrorCode } from '../core/errors.ts'
 import { freeMemory, obtainableMemory } from '../core/free-memory.ts'
@@ -66,6 +67,7 @@ async function builtInGenerator(model: StreamedModel, init: GeneratorInit): Prom
   const lent = await offload?.(divisible, sizes)
   const converted = lent || weights === 'float32' ? undefined : await convertedDecoder(model, network, weights, init)
   if (converted) {
+    collectGarbage() // what reading the tokenizer and the checkpoint has left would add to the peak
     const decoder = { ...sizes, ...converted, adapters, softPrompt }
     return await WorkerGenerator.open({ decoder, symbols: model.tokenizer.vocabulary }, signal)
   }

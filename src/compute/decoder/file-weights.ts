@@ -27,6 +27,9 @@ interface PlacedMatrix {
 
 const ALIGNMENT = 64
 
+/** The runtime holds a matrix twice while it repacks it, so a head is cut into matrices of so many outputs. */
+const HEAD_ROWS = 16_384
+
 /** Where everything lies in a `WeightsFile`, which therefore needs no header. */
 export function placeWeights(
   { blocks, head, vocabulary, width }: Network,
@@ -52,12 +55,14 @@ export class FileWeights implements GraphWeights {
   readonly roundsAlike: boolean
   readonly #location: string
   readonly #matrices: ReadonlyMap<Matrix, PlacedMatrix>
+  readonly #head: Matrix
   readonly #vectors: ModelMemory
 
   constructor(file: WeightsFile, network: Network, vectors: ModelMemory, bits: CodeBits) {
     this.roundsAlike = bits === 8
     this.#location = file.name
     this.#matrices = placeWeights(network, bits).matrices
+    this.#head = network.head
     this.#vectors = vectors
   }
 
@@ -66,13 +71,25 @@ export class FileWeights implements GraphWeights {
   }
 
   multiply(writer: ModelWriter, x: string, matrix: Matrix): string {
+    if (matrix !== this.#head) return this.#multiplyRows(writer, x, matrix, 0, matrix.outputs)
+    const products: string[] = []
+    for (let first = 0; first < matrix.outputs; first += HEAD_ROWS)
+      products.push(this.#multiplyRows(writer, x, matrix, first, Math.min(HEAD_ROWS, matrix.outputs - first)))
+    return writer.add('Concat', products, { axis: -1 })
+  }
+
+  #multiplyRows(writer: ModelWriter, x: string, matrix: Matrix, first: number, outputs: number): string {
     const { bits, codes, scales } = this.#matrices.get(matrix)!
-    const [name, location] = [nameOf(matrix), this.#location]
-    const shape = [matrix.outputs, Math.ceil(matrix.inputs / BLOCK), (BLOCK * bits) / 8]
+    const name = `${nameOf(matrix)}.${first}`
+    const blocks = Math.ceil(matrix.inputs / BLOCK)
+    const rowsOf = ({ offset, length }: ByteRange): ByteRange & { location: string } => {
+      const rowBytes = length / matrix.outputs
+      return { location: this.#location, offset: offset + first * rowBytes, length: outputs * rowBytes }
+    }
     const weight = [
-      writer.external(`${name}.codes`, 'uint8', shape, { location, ...codes }),
-      writer.external(`${name}.scales`, 'float32', [scales.length / 4], { location, ...scales }),
+      writer.external(`${name}.codes`, 'uint8', [outputs, blocks, (BLOCK * bits) / 8], rowsOf(codes)),
+      writer.external(`${name}.scales`, 'float32', [outputs * blocks], rowsOf(scales)),
     ]
-    return blockProduct(writer, this, [x, ...weight], matrix, bits)
+    return blockProduct(writer, this, [x, ...weight], { ...matrix, outputs }, bits)
   }
 }

@@ -28,9 +28,9 @@ export function neededMemory(network: Network, weights: WeightFormat, { blocks, 
   return RUNTIME + held + embedding + IN_TRANSIT * Math.max(largest, hasEnds ? width * vocabulary : 0)
 }
 
-/** The same for a whole model from `convertedWeights`. While the runtime repacks the head, that is there twice. */
+/** The same for a whole model from `convertedWeights`. The runtime keeps a second float beside the scale of each block of 32 weights. */
 export const convertedMemory = (network: Network, weights: WeightFormat): number =>
-  RUNTIME + weightBytes(network, weights) + weightBytes({ ...network, blocks: [] }, weights)
+  RUNTIME + weightBytes(network, weights) + weightBytes(network, 'float32') / 32
 
 /** Of their matrices. */
 export function parametersOf(blocks: Network['blocks']): number {

@@ -85,13 +85,16 @@ test.serial('a token table that is read in pieces gives the same files as a whol
     tied: true,
   })
   const { layout, parameters } = (await randomLanguageModel(model, 66_000)).memory
-  parameters.fill(0.5, 0, 65_536 * 64) // the first piece alone would fit bfloat16
+  // The first piece alone would fit bfloat16.
+  parameters.set(parameters.subarray(0, 65_536 * 64).map(value => Math.round(16 * value) / 16))
   const tokenizer = Buffer.from(JSON.stringify(sentencePieceJson()))
   await writeHuggingFace(folder, { model, state: { tensors: layout.tensors, parameters }, tokenizer })
   const [pieces, whole, copy] = [join(folder, 'pieces.gguf'), join(folder, 'whole.gguf'), newFolder()]
   await folderToGguf(folder, pieces, signal)
   await writeGguf(whole, planLosslessGguf(await loadWhole(await stream(folder))), signal)
   t.is(await hashFile(pieces), await hashFile(whole))
+
+  t.deepEqual((await start(await stream(pieces))).scores, (await start(await loadWhole(await stream(pieces)))).scores)
 
   const read = tensorReader(await stream(pieces))
   t.is((await Array.fromAsync(read('model.embed_tokens.weight'))).length, 2)
