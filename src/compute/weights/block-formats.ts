@@ -189,10 +189,9 @@ const whole = new DataView(new ArrayBuffer(4))
 
 const bitsOf = (values: Float32Array): Uint32Array => new Uint32Array(values.buffer, values.byteOffset, values.length)
 
-/** Truncates: only values that `losslessFormat` found to fit are written so. */
+/** Rounds to the nearest, and ties to even, as PyTorch does. */
 function toUpperHalves(values: Float32Array, into: DataView): void {
   const bits = bitsOf(values)
-  // To the nearest, and ties to even, as PyTorch rounds.
   for (let i = 0; i < bits.length; i++)
     into.setUint16(2 * i, (bits[i]! + 0x7fff + ((bits[i]! >>> 16) & 1)) >>> 16, true)
 }

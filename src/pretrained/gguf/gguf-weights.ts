@@ -1,7 +1,7 @@
+import { Dequantizer } from '../../compute/weights/dequantizer.ts'
 import { StoredRows } from '../../compute/weights/row-order.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
 import type { ReadableFile } from '../../core/readable-file.ts'
-import { allFinite } from '../../core/vector.ts'
 import { readAll } from '../huggingface/safetensors-file.ts'
 import { invalidModel } from '../invalid-model.ts'
 import type { GgufHeader, GgufTensor } from './gguf-header.ts'
@@ -43,19 +43,20 @@ export async function readGgufTensors(
   into: Float32Array,
   skip = 0,
 ): Promise<void> {
-  const { tensors, stored, path } = weights
+  const { tensors, stored } = weights
   for (const { name, offset, length } of layout.tensors) {
     const own = stored.nameOf(name)
     const { shape, format, begin } = tensors.get(own)!
     const columns = shape.at(-1)!
     const tensor = { format, shape: [length / columns, columns], begin: begin + (skip / format.values) * format.bytes }
     const rows = new StoredRows(stored.orderOf(name), tensor.shape, into.subarray(offset, offset + length))
-    for await (const { first, values } of chunksOf(weights, tensor, rows)) {
-      if (!allFinite(values)) throw invalidModel(path, `tensor ${own} has values that are not finite`)
-      rows.set(first, values)
-    }
+    for await (const { first, values } of chunksOf(weights, tensor, rows)) rows.set(first, values)
   }
 }
+
+/** Values; every format's blocks divide it. */
+const LONGEST_BLOCK = 256
+let dequantizer: Dequantizer | undefined
 
 /** Some whole rows at a time, in memory that is used again. */
 async function* chunksOf(
@@ -67,11 +68,13 @@ async function* chunksOf(
   const values = new Float32Array(atOnce * columns)
   const bytes = new Uint8Array((values.length / format.values) * format.bytes)
   const rowBytes = bytes.length / atOnce
+  dequantizer ??= new Dequantizer(LONGEST_BLOCK)
+  const flat = { path, offset: begin, format: format.name, shape: [LONGEST_BLOCK], order: { kind: 'same' } } as const
   for (let first = 0; first < rows; first += atOnce) {
     const count = Math.min(atOnce, rows - first)
     await readAll(file, bytes.subarray(0, count * rowBytes), begin + first * rowBytes, path)
     const some = values.subarray(0, count * columns)
-    format.decode!(new DataView(bytes.buffer), some)
+    dequantizer.expand(flat, bytes, some)
     yield { first, values: some }
   }
 }
