@@ -18,6 +18,7 @@ export function addDoctor(program: Command, run: Runner): void {
       ['murmur doctor', 'Check this machine'],
       ['murmur doctor --verify', 'Check that a GPU trains correctly, and how fast'],
       ["murmur doctor '<invitation>'", 'Check the connection to a run'],
+      ['murmur doctor https://relay.example.org', 'Check the proxy, certificate and WebSocket on the way to a relay'],
       ['murmur doctor --json | jq .findings', 'Print the findings as JSON'],
     ],
   })
@@ -25,7 +26,7 @@ export function addDoctor(program: Command, run: Runner): void {
       '--verify',
       "Compare a training step on each working backend with the CPU's, and print its speed and a hardware report",
     )
-    .argument('[invitation]', 'Invitation to check instead of this machine')
+    .argument('[invitation]', "Invitation, or a bootstrap node's URL, to check instead of this machine")
     .action(run(doctor))
 }
 

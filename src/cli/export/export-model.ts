@@ -79,7 +79,7 @@ async function writeAdapter(opened: OpenedCheckpoint, folder: string, signal: Ab
   if (!specification.base)
     throw usage(`--peft: expected a run that fine-tunes a base, got one of a ${specification.model.kind}`)
   const base = await describeBase(specification.base)
-  const model = { ...base, ...(await createDescribed(base)), chat: trainedChat(base.chat, specification) }
+  const model = { ...base, ...(await createDescribed(base)), chat: trainedChat(base, specification) }
   return await writeAdapterFolder(folder, model, opened, signal)
 }
 

@@ -33,7 +33,7 @@ export async function openAdapted(
   resources.defer(() => generator.close())
   const model = servedModel(opened, generator)
   const adapted = Array.from(runs, ([name, { specification }]) => {
-    const chat = trainedChat(model.chat, specification)
+    const chat = trainedChat(model, specification)
     return { ...model, name, chat, generator: new AdaptedGenerator(generator, name) }
   })
   return { file: opened.path, model, adapted }

@@ -26,7 +26,7 @@ export async function adaptedModel(opened: OpenedCheckpoint): Promise<LanguageMo
 /** A run's base, with the name and the chat template of the run. */
 export async function streamBase(specification: RunSpecification): Promise<StreamedModel> {
   const base = await streamModel(await describeGguf(await keptModel(specification.base!)))
-  return { ...base, chat: trainedChat(base.chat, specification), name: specification.name }
+  return { ...base, chat: trainedChat(base, specification), name: specification.name }
 }
 
 const withAdapter = (base: StreamedModel, adapter: Adapter): StreamedModel =>
