@@ -50,12 +50,11 @@ export async function evaluatePretrained(
 }
 
 /** The same in float32. */
-export async function evaluateText(
+async function evaluateText(
   model: LanguageModel & { path: string },
   options: EvaluateTextOptions,
   signal: AbortSignal,
 ): Promise<TextEvaluation> {
-  requireFollowed(options)
   const { threads, data, batches } = options
   const { sequences } = await heldOutText(model, data, batches)
   const decoder = await openDecoder(model, Math.max(...sequences.map(({ length }) => length)), threads)

@@ -1,7 +1,8 @@
-import type { Command } from 'commander'
+import { type Command, Option } from 'commander'
 import type { ExpertData } from '../../compute/data/open-data.ts'
+import { type WeightFormat, weightFormats } from '../../compute/decoder/weight-format.ts'
 import type { OpenedCheckpoint } from '../../peer/checkpoint/open-checkpoint.ts'
-import type { LanguageModel } from '../../pretrained/language-model.ts'
+import type { AnyModel } from '../../pretrained/streamed-model.ts'
 import { integer } from '../arguments.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import { addComputeOptions, type ComputeOptions, computeInit } from '../compute-options.ts'
@@ -16,6 +17,7 @@ interface EvaluateOptions extends ComputeOptions, Pick<SettingOptions, 'set'> {
   data?: string[]
   model?: string
   batches?: number
+  weights?: WeightFormat
   from?: string[]
 }
 
@@ -40,16 +42,25 @@ export function addEvaluate(program: Command, run: Runner): void {
     .addOption(setOption('How to read --data: data.fields or data.system; repeatable'))
     .addOption(modelOption())
     .addOption(fromOption())
-  addComputeOptions(command).action(run(evaluate))
+  addComputeOptions(command)
+    .addOption(
+      new Option(
+        '--weights <format>',
+        'How to hold the weights; float32 is exact (default: float32 up to 250 million parameters, else int8, or int4 for a 4-bit base)',
+      ).choices(weightFormats),
+    )
+    .action(run(evaluate))
 }
 
 async function evaluate(context: CommandContext, options: EvaluateOptions, path: string): Promise<void> {
-  const { openForeignModel } = await import('../../pretrained/foreign-model.ts')
-  const foreign = await openForeignModel(path)
+  const { describeForeignModel } = await import('../../pretrained/foreign-model.ts')
+  const { streamModel } = await import('../../pretrained/streamed-model.ts')
+  const described = await describeForeignModel(path)
+  const foreign = described && (await streamModel(described))
   if (!foreign) return await evaluateCheckpoint(context, options, path)
   if (await reportExamples(context, options, undefined, async () => foreign)) return
-  const { evaluateText } = await import('../evaluate-text.ts')
-  const measured = await evaluateText(foreign, { ...options, data: options.validation ?? options.data }, context.signal)
+  const { evaluatePretrained } = await import('../evaluate-text.ts')
+  const measured = await evaluatePretrained(context, foreign, { ...options, data: options.validation ?? options.data })
   report(context.output, { checkpoint: foreign.path, ...measured, metrics: {}, isText: true })
 }
 
@@ -63,13 +74,14 @@ async function evaluateCheckpoint(context: CommandContext, options: EvaluateOpti
   const { allParts } = await import('../../peer/checkpoint/checkpoint-parts.ts')
   const held = await openCheckpoint(path, ({ message }) => output.warn(message))
   const { specification } = held
-  const { openLanguageModel } = await import('../../peer/language-model/open-language-model.ts')
+  const { streamLanguageModel } = await import('../../peer/language-model/open-language-model.ts')
   if (
     await reportExamples(context, options, held, () =>
-      openLanguageModel(path, { ...options, connect }, () => {}, signal),
+      streamLanguageModel(path, { ...options, connect }, () => {}, signal),
     )
   )
     return
+  if (options.weights) output.warn("--weights has no effect: a run's validation set is measured as in training")
   const found = await allParts({ connect }, held, options.from, signal)
   const { opened, experts } = await expertsOf(found, options.from, signal)
   const { path: checkpoint, state } = opened
@@ -111,7 +123,7 @@ async function reportExamples(
   context: CommandContext,
   options: EvaluateOptions,
   checkpoint: OpenedCheckpoint | undefined,
-  open: () => Promise<LanguageModel & { path: string; step?: number }>,
+  open: () => Promise<AnyModel & { path: string; step?: number }>,
 ): Promise<boolean> {
   const { examplesToEvaluate } = await import('../data/evaluation-data.ts')
   const examples = await examplesToEvaluate(context, checkpoint, options)
@@ -135,21 +147,24 @@ interface Evaluation {
   examples?: number
   bytesPerToken: number | undefined
   isText: boolean
+  /** The format in which the model was held, unless a trainer measured it. */
+  weights?: string
 }
 
 function report(output: Output, evaluation: Evaluation): void {
-  const { checkpoint, step, loss, metrics, tokens, examples, bytesPerToken, isText } = evaluation
+  const { checkpoint, step, loss, metrics, tokens, examples, bytesPerToken, isText, weights } = evaluation
   const derived: Record<string, number> = {
     ...(isText && { perplexity: Math.exp(loss) }),
     ...(bytesPerToken && { bitsPerByte: loss / Math.LN2 / bytesPerToken }),
   }
-  output.result({ checkpoint, step, validationLoss: loss, ...derived, metrics, tokens, examples }, () => {
+  output.result({ checkpoint, step, validationLoss: loss, ...derived, metrics, tokens, examples, weights }, () => {
     const { perplexity, bitsPerByte } = derived
     const measured = `measured on ${formatCount(tokens)} ${isText ? 'tokens' : 'examples'}${examples ? ` of ${examples} examples` : ''}`
     return [
       `validation loss ${formatLoss(loss)}${perplexity ? ` nats per token (perplexity ${perplexity.toFixed(2)})` : ''}${formatMetrics(metrics)}`,
       bitsPerByte && `${bitsPerByte.toFixed(4)} bits per byte of text`,
       step === undefined ? measured : `step ${step}, ${measured}`,
+      weights && weights !== 'float32' && `with ${weights} weights; --weights float32 is exact`,
     ]
       .filter(Boolean)
       .join('\n')
