@@ -10,12 +10,10 @@ import type { RunSpecification } from '../specification/schema.ts'
  * The template that gives the prompts which a run has trained on: with `data.system` as the default system message, and with tools. All of
  * it is in the template's source, so that exported models have it too.
  */
-export function trainedChat(model: ModelTokens | ChatTemplate, { data }: Pick<RunSpecification, 'data'>): ChatTemplate {
-  const chat = 'chat' in model ? model.chat : model
+export function trainedChat(model: ModelTokens, { data }: Pick<RunSpecification, 'data'>): ChatTemplate {
+  const { chat, tokenizer } = model
   if (data.kind !== 'text' || !hasExamples(data)) return chat
-  const source = chat.source ?? ('chat' in model && { jinja: plainTemplate(model.tokenizer, model) })
-  if (!source) return chat
-  const { jinja, ...tokens } = source
+  const { jinja, ...tokens } = chat.source ?? { jinja: plainTemplate(tokenizer, model) }
   return jinjaChat((data.system ? systemPreamble(data.system) : '') + toolPreamble(chat) + jinja, tokens)
 }
 
