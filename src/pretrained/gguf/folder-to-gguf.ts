@@ -5,6 +5,7 @@ import { writeFiles } from '../huggingface/write-files.ts'
 import { streamModel } from '../streamed-model.ts'
 import { packFolder } from '../transformers/packed-folder.ts'
 import { planStreamedGguf } from './plan-gguf.ts'
+import { exactTokenMetadata } from './token-metadata.ts'
 import { writeGguf } from './write-gguf.ts'
 
 /**
@@ -21,6 +22,11 @@ export async function folderToGguf(folder: string, path: string, signal: AbortSi
 async function convert(folder: string, path: string, signal: AbortSignal): Promise<void> {
   const described = await describeModelFolder(folder, signal)
   const model = await streamModel(described)
-  if (described.outlined) await writeFiles(dirname(path), { [basename(path)]: packFolder(described) }, signal)
+  if (described.outlined)
+    await writeFiles(
+      dirname(path),
+      { [basename(path)]: packFolder(described, exactTokenMetadata(described, described.vocabulary)) },
+      signal,
+    )
   else await writeGguf(path, await planStreamedGguf(model, signal), signal)
 }

@@ -6,7 +6,6 @@ import type { StoredTensor } from '../../compute/weights/stored-tensor.ts'
 import { precisionOf } from '../../compute/weights/tensor-format.ts'
 import type { GgufHeader } from '../gguf/gguf-header.ts'
 import { encodeGgufHeader, type StoredValues } from '../gguf/header-bytes.ts'
-import { exactTokenMetadata } from '../gguf/token-metadata.ts'
 import { elementBytes, elements, type TensorDtype } from '../huggingface/safetensors.ts'
 import { invalidModel } from '../invalid-model.ts'
 import type { DescribedModel } from '../load-model.ts'
@@ -50,7 +49,7 @@ export function* storedChunks(tensor: StoredTensor): Generator<Uint8Array> {
 }
 
 /** The content of the file. It depends neither on the folder's name nor on how its weights are sharded. */
-export function* packFolder(described: DescribedModel): Generator<Uint8Array> {
+export function* packFolder(described: DescribedModel, tokenizer: StoredValues): Generator<Uint8Array> {
   const { outline, model } = described.outlined!
   const { _name_or_path, transformers_version, ...config } = model.config
   const sorted = Object.entries(model.tensors).toSorted(([a], [b]) => (a < b ? -1 : 1))
@@ -58,7 +57,7 @@ export function* packFolder(described: DescribedModel): Generator<Uint8Array> {
   const metadata: StoredValues = {
     'general.architecture': { type: 'string', value: 'transformers' },
     [MANIFEST]: { type: 'string', value: JSON.stringify({ config, outline, tensors }) },
-    ...exactTokenMetadata(described, outline.vocabulary),
+    ...tokenizer,
   }
   yield encodeGgufHeader(metadata, [])
   for (const [, tensor] of sorted) yield* storedChunks(tensor)
