@@ -24,6 +24,7 @@ arms:
   - name: gossip
 conditions:
   attack:
+    none of four: { peers: 4 }
     none: {}
     sign flip: { attack: { kind: sign-flip, attackers: 1 } }
     scaling: { attack: { kind: scaling, attackers: 1 } }
@@ -39,4 +40,5 @@ conditions:
     false moments: { attack: { kind: false-moments, attackers: 1 } }
     stalling: { attack: { kind: stalling, attackers: 1 } }
     rushing: { attack: { kind: rushing, attackers: 1 } }
+    none by examples: { run: { sites: { weights: examples } } }
     false size: { run: { sites: { weights: examples } }, attack: { kind: false-size, attackers: 1 } }

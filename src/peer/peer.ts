@@ -114,6 +114,8 @@ class TrainingPeer implements Peer {
   #interrupted: AbortSignal | undefined
   /** Of the latest evaluation. */
   #validationLoss: number | null = null
+  /** Of the model that this site began with. */
+  #firstLoss: number | undefined
   /** From the start of a pause until the first step after it. */
   #pause: 'paused' | 'resumed' | undefined
 
@@ -329,7 +331,12 @@ class TrainingPeer implements Peer {
     await conclude(
       this.#c,
       this.#member,
-      { ...init, ending, waitMs: Math.max(LEAST_RESULTS_MS, lingerMs(init)) },
+      {
+        ...init,
+        ending,
+        losses: [this.#firstLoss, this.#validationLoss],
+        waitMs: Math.max(LEAST_RESULTS_MS, lingerMs(init)),
+      },
       signal,
     )
     await this.#collection.finish(signal)
@@ -385,6 +392,7 @@ class TrainingPeer implements Peer {
     if (!Number.isFinite(evaluation.loss)) throw notFinite(`the validation loss of step ${evaluation.step}`)
     this.#c.telemetry.record({ type: 'evaluation', ...evaluation })
     this.#validationLoss = evaluation.loss
+    if (!this.#init.resumed) this.#firstLoss ??= evaluation.loss
   }
 
   async #save(taken?: TrainerState): Promise<void> {

@@ -3,7 +3,7 @@ import { configurable, oneOf } from '../../core/settings/configurable.ts'
 import { keyDocumentation, settings } from '../../core/settings/setting.ts'
 
 /** Maps the number of finished local steps to a factor of the peak learning rate, in [0, 1]. */
-export type Schedule = (step: number) => number
+type Schedule = (step: number) => number
 
 /** @param steps total of local steps */
 type ScheduleFactory = (steps: number) => Schedule

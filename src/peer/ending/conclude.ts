@@ -16,9 +16,14 @@ const ASKING = { everyMs: 1000, atOnce: 8 }
 /** Sites that are all asked. In a larger swarm, members of the mean count as holding it unless they say otherwise. */
 const ALL_ASKED = 32
 
+/** A final loss of this many times the first one is more than noise. */
+const WORSE = 1.1
+
 interface ConcludeInit extends Pick<SwarmMemberInit, 'specification' | 'name'> {
   progress: RunProgress
   ending: Ending
+  /** Validation losses of this site's first model and of its last. */
+  losses: readonly [first: number | undefined, last: number | null]
   /** Longest wait for the others' results. */
   waitMs: number
 }
@@ -71,6 +76,15 @@ export async function conclude(
   }
   if (found.missing.length > 0)
     warn(telemetry, 'site-missing', `The model may lack the data of ${missingText(found.missing)}. ${remedy}`)
+  const [first = Infinity, last] = init.losses
+  if (isDistinct && roster.sites.length > 0 && last !== null && last > WORSE * first) {
+    const losses = `its validation loss rose from ${first.toFixed(3)} to ${last.toFixed(3)}`
+    warn(
+      telemetry,
+      'model-worse',
+      `The model got worse on this site's data: ${losses}. Check the learning rate, and the other sites' data and weights`,
+    )
+  }
   telemetry.record({ type: 'result', ...progress.result })
 }
 
