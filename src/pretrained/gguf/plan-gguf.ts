@@ -21,7 +21,7 @@ export interface PlannedGguf {
   warnings: TokenMetadata['warnings']
 }
 
-export interface PlannedTensor extends DescribedTensor {
+interface PlannedTensor extends DescribedTensor {
   format: BlockFormat
   /** Its rows in order. Tensors may take turns in one buffer. */
   pieces(): AsyncIterable<StoredRows> | Iterable<StoredRows>
