@@ -7,7 +7,12 @@ from torch import nn
 
 import murmur_mesh
 from murmur_mesh import MurmurError, _parameters
-from murmur_mesh._model import averaged_entries, unwrap
+from murmur_mesh._model import model_entries, unwrap, vector_entries
+from murmur_mesh._roles import Roles
+
+
+def averaged_entries(model):
+    return vector_entries(model_entries(model, Roles()))
 
 
 def names(model):

@@ -78,10 +78,6 @@ def vector_entries(entries: list[Entry]) -> list[Entry]:
     return [entry for entry in entries if entry.role != "local" and _fits_vector(entry.get())]
 
 
-def averaged_entries(model: nn.Module) -> list[Entry]:
-    return vector_entries(model_entries(model, Roles()))
-
-
 def announcement(model: nn.Module, entries: list[Entry]) -> dict[str, Any]:
     """What the peer compares with the run before anything is averaged."""
     base = getattr(getattr(model, "config", None), "name_or_path", None)

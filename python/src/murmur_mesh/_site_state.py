@@ -53,7 +53,7 @@ class SiteState:
             except (zlib.error, ValueError, RuntimeError) as error:
                 raise MurmurError(f"The run's copy of {name} is damaged") from error
             if not has_trained:
-                value.copy_(theirs)
+                _assign(value, theirs)
             elif value.numel() > 1 and not torch.equal(value, theirs):
                 warn(f"{name} of your checkpoint differs from the run's: if that is meant, pass local=[{name!r}]")
 
@@ -62,7 +62,7 @@ class SiteState:
         if isinstance(saved, MurmurError):
             raise saved
         for name, value in saved.items():
-            self._entries[name].get().detach().copy_(value)
+            _assign(self._entries[name].get(), value)
 
     def begin(self, *, is_new: bool) -> None:
         """Called once the model holds the run's values."""
@@ -74,8 +74,9 @@ class SiteState:
         self._samples = _samples([entry for entry in self._constants if entry.get().is_floating_point()])
 
     def save(self, directory: Path) -> None:
-        if self._kept:
-            tensors = {entry.name: entry.get().detach().cpu().clone() for entry in self._kept}
+        tensors = {entry.name: entry.get().detach().cpu().clone() for entry in self._kept}
+        # As with the peer's checkpoints, a diverged model does not replace the last good one.
+        if tensors and not any(value.isnan().any() for value in tensors.values()):
             save_file(tensors, directory / FILE, "The site's local tensors")
         if names := self._changed():
             self._samples = {}
@@ -83,7 +84,11 @@ class SiteState:
 
     def _changed(self) -> list[str]:
         now = _samples([self._entries[name] for name in self._samples])
-        return [name for name, before in self._samples.items() if not before.allclose(now[name], rtol=0.01)]
+        return [
+            name
+            for name, before in self._samples.items()
+            if before.shape != now[name].shape or not before.allclose(now[name], rtol=0.01)
+        ]
 
     def _read(self, path: Path) -> dict[str, Tensor] | MurmurError:
         if not self._kept or not path.exists():
@@ -98,6 +103,11 @@ class SiteState:
 def _is_copied(entry: Entry) -> bool:
     is_base = entry.owner is not None and is_frozen_layer(entry.owner)
     return entry.role == "constant" and not is_base and entry.get().numel() <= COPIED_VALUES
+
+
+def _assign(tensor: Tensor, value: Tensor) -> None:
+    if not torch.equal(tensor, value.to(tensor)):  # an expanded tensor, such as position ids, cannot be written
+        tensor.detach().copy_(value)
 
 
 def _wide(value: Tensor) -> Tensor:

@@ -12,7 +12,7 @@ export interface ExternalTensor {
 }
 
 /** A tensor that training does not change. */
-export interface FixedTensor {
+interface FixedTensor {
   shape: readonly number[]
   /** At most 64 of its values, which must agree within 1% unless it is copied. */
   sample: readonly number[]
