@@ -16,7 +16,7 @@ const program = process.env.MURMUR_TEST_WHEEL
 
 withFirewall('a site behind an inspecting proxy fine-tunes with a home, through a front that is reloaded', async t => {
   const { folder, yaml } = await runFolder(t, {
-    ...{ model: undefined, base: REPOSITORY, adapter: { rank: 2, context: 16 }, steps: 300 },
+    ...{ model: undefined, base: REPOSITORY, adapter: { rank: 2, context: 16 }, steps: 150 },
     heartbeat: { interval: 1, timeout: 30 },
   })
   await writeFile(join(folder, 'home.txt'), tinyText(20_000).replaceAll('starlings', 'birds'))
@@ -38,8 +38,11 @@ withFirewall('a site behind an inspecting proxy fine-tunes with a home, through 
   const invitation = invitations[0]!.replace('/dns/relay.example.org', '/ip4/198.51.100.1')
   const home = on('a', 'join', invitation, '--data', 'home.txt')
   await home.event('exchange', okWith(peer))
+  home.kill('SIGSTOP') // or a fast machine would finish first
   await reloadFront()
-  await home.event('exchange', okWith(peer, Date.now() + 500))
+  await hospital.event('membership', ({ change }) => change === 'lost')
+  home.kill('SIGCONT')
+  await home.event('exchange', okWith(peer, Date.now()))
 
   const ends = await Promise.all([hospital.ended, home.ended])
   for (const { code, err } of ends) t.is(code, 0, err)
