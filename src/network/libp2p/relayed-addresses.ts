@@ -5,6 +5,7 @@ import { withDeadline } from '../../core/deadline.ts'
 import { reachOf } from '../reach.ts'
 import { isHttps } from '../url-address.ts'
 import { isRelayed, isWebSocket } from './addresses.ts'
+import { dialAddress } from './dial-address.ts'
 import type { MurmurNode } from './node.ts'
 
 /** Milliseconds to reach a relay and get a reservation. */
@@ -41,7 +42,7 @@ export async function relayedAddresses(
 }
 
 async function reserved(node: MurmurNode, relay: Multiaddr, signal: AbortSignal): Promise<string> {
-  const { remotePeer } = await node.dial(relay, { signal })
+  const { remotePeer } = await dialAddress(node, relay, signal)
   while (!node.getMultiaddrs().some(address => String(address).includes(`/p2p/${remotePeer}/p2p-circuit/`))) {
     const known = await node.peerStore.get(remotePeer).catch(() => undefined)
     // Only identify stores the agent, and with it the complete list of protocols.

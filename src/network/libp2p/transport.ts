@@ -34,6 +34,7 @@ import {
   usableAddresses,
 } from './addresses.ts'
 import { bestConnection } from './best-connection.ts'
+import { dialAddress } from './dial-address.ts'
 import { Discovery } from './discovery.ts'
 import { watchForDuplicates } from './duplicates.ts'
 import { dialFailure, listenFailure } from './failures.ts'
@@ -210,7 +211,7 @@ class Libp2pTransport implements Transport {
   async dial(address: string, signal: AbortSignal): Promise<PeerId> {
     const invitation = parseDialAddress(address)
     try {
-      const connection = await this.#node.dial(invitation.address, { signal: this.#until(signal) })
+      const connection = await dialAddress(this.#node, invitation.address, this.#until(signal))
       return connection.remotePeer.toString()
     } catch (error) {
       this.#throwIfOver(signal)
