@@ -134,8 +134,10 @@ export class Roster {
 
   /** @param end this site's position after its last step */
   missing(end: number): MissingSite[] {
+    // Where the pace is passed on from site to site, leads add up.
+    const hops = this.#sites.size > ALL_FOLLOWED ? Math.log2(this.#sites.size) : 1
     return this.sites.flatMap(({ peer, gap, counts }) =>
-      counts && gap && gap.steps >= MISSED.steps && isForgotten(gap.from / end, gap.to / end)
+      counts && gap && gap.steps >= hops * MISSED.steps && isForgotten(gap.from / end, gap.to / end)
         ? { ...this.named(peer), reason: gap.reason }
         : [],
     )
