@@ -7,8 +7,8 @@ import { storageError } from '../../core/storage.ts'
 import { splitPaths } from '../gguf/split-gguf.ts'
 import { folderTokens } from '../huggingface/folder-tokens.ts'
 import { readJson } from '../huggingface/read-json.ts'
-import { requireSupportedConfig } from '../huggingface/supported-config.ts'
 import type { FetchInit } from '../model-progress.ts'
+import { outlineConfig } from '../transformers/outline-config.ts'
 import { chooseGguf, chooseWeights, requireFolderFiles, SMALL_FILES } from './choose-files.ts'
 import { type Download, downloadFile } from './download-file.ts'
 import { HubCache } from './hub-cache.ts'
@@ -122,7 +122,7 @@ async function downloadFolder(download: Download, { commit, files }: Listing): P
   const [configFile] = named(['config.json'])
   if (configFile) await downloadFile(download, configFile)
   const config = await readJson(folder, 'config.json')
-  if (configFile) requireSupportedConfig(model, config)
+  if (configFile) await outlineConfig(model, config, download.signal)
   requireFolderFiles(model, paths)
   for (const file of named(SMALL_FILES)) await downloadFile(download, file)
   const weights = named(await chooseWeights(model, folder, paths))
