@@ -1,6 +1,6 @@
 /**
- * Writes a GGUF file of Llama 3 8B's shape with random weights in Q4_0 (4.5 GB), for `murmur bench finetune`. The weights repeat, which
- * changes neither time nor memory.
+ * Writes a GGUF file of Llama 3 8B's shape with random weights in Q4_0 (4.5 GB), for `murmur bench finetune`. The weights repeat, but
+ * no two matrices are equal: ONNX Runtime would hold those only once.
  *
  *   node experiments/fine-tuning/random-llama.ts <out.gguf> [layers]
  */
@@ -47,7 +47,8 @@ const gains = new Uint8Array(new Float32Array(sizes.width).fill(1).buffer)
 
 await using file = await open(path!, 'w')
 await file.writeFile(encodeGgufHeader({ ...values, ...tokenizer }, tensors))
-for (const { type, bytes } of tensors) {
+for (const [index, { type, bytes }] of tensors.entries()) {
+  new DataView(blocks.buffer).setUint16(2, index) // the first codes, behind their scale
   const source = type === formatNumbers.F32 ? gains : blocks
   for (let left = bytes; left > 0; left -= source.length) await file.writeFile(source.subarray(0, left))
   await file.writeFile(padding(bytes))
