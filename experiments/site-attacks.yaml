@@ -10,7 +10,7 @@ peers: 5
 timeLimit: 5000
 run:
   model: { kind: mlp, hidden: [48] }
-  data: { kind: images, images: 'builtin:digits', partition: dirichlet, alpha: 0.01, partitions: 4 }
+  data: { kind: images, images: "builtin:digits", partition: dirichlet, alpha: 0.01, partitions: 4 }
   batch: 16
   optimizer: { kind: adamw, learningRate: 0.05 }
   evaluation: { every: 1000000000, batches: 32 }

@@ -10,7 +10,7 @@ samples: 10
 peers: 16
 run:
   model: { kind: mlp, hidden: [48] }
-  data: { kind: images, images: 'builtin:digits', partition: dirichlet, alpha: 0.1, partitions: 16 }
+  data: { kind: images, images: "builtin:digits", partition: dirichlet, alpha: 0.1, partitions: 16 }
   batch: 16
   optimizer: { kind: adamw, learningRate: 0.05 }
   evaluation: { every: 1000000000, batches: 32 }

@@ -68,12 +68,7 @@ async function bundle(): Promise<string[]> {
     format: 'esm',
     platform: 'node',
     target: 'node24',
-    external: [
-      'node-datachannel',
-      'esbuild',
-      'onnxruntime-*',
-      '@tensorflow/tfjs-backend-cpu',
-    ],
+    external: ['node-datachannel', 'esbuild', 'onnxruntime-*', '@tensorflow/tfjs-backend-cpu'],
     define: { 'globalThis.MURMUR_WHEEL': 'true' },
     banner: { js: "const require = process.getBuiltinModule('module').createRequire(import.meta.url);" },
     plugins: [ownUrls, namedExports],

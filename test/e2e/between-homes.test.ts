@@ -152,4 +152,3 @@ withHosts('one stream on the direct channel survives ten cuts of the link, and a
   await hosts.run('udp', 'b', 'open')
   await receive(40)
 })
-

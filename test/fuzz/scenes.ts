@@ -52,7 +52,7 @@ export function scenes(folder: string): Scene[] {
     parts: forms[form].parts,
     specification: of({ averaging: { every: 2 }, ...forms[form].changes }),
   }))
-  return [...averaging, ...formed]
+  return [...averaging, ...formed, { name: 'sites', specification: of({ averaging: { every: 2 }, sites: {} }) }]
 }
 
 const algorithms = () => keyTree(createAverager.settings).variants.map(({ discriminator }) => discriminator!.value)

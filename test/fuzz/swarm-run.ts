@@ -148,6 +148,7 @@ class SwarmRun {
       {
         specification,
         introducer,
+        linger: 30,
         quorum: index === JOINER ? 1 : PEERS.length - 1,
         hosts: form === 'mixture' ? trainedShards(trainer.layout, [expertName(parts![index]!)]) : undefined,
       },

@@ -26,7 +26,11 @@ const CONTEXT = { examples: 1024, documents: 128 }
 
 /** Where the data of the peer that starts a run is. */
 export type OwnData = Pick<TrainerMachine, 'data' | 'validation' | 'reading'> &
-  TokeniseInit & { tokenizerFolder?: string | undefined }
+  TokeniseInit & {
+    tokenizerFolder?: string | undefined
+    /** The run exists already, and keeps its rules. */
+    isStored?: boolean | undefined
+  }
 
 /**
  * Fills in what depends on the founder's base and data: the classes and size of images, an adapter's context, and `steps` for `epochs`.
@@ -54,7 +58,9 @@ function withSites(run: RunSpecification, own: OwnData): RunSpecification {
   const namesFiles = (own.data ?? dataFiles(run)).some(path => path !== shippedText)
   const isCorpus = run.data.partitions > 1 && dataFiles(run).length > 0 && (run.data.kind === 'text' || !own.data)
   const isOwn = run.model.kind === 'external' || (namesFiles && !isCorpus)
-  return isOwn && !run.sites && !obstacleToPacing(run) ? { ...run, sites: siteSettings.parse({}) } : run
+  return isOwn && !own.isStored && !run.sites && !obstacleToPacing(run)
+    ? { ...run, sites: siteSettings.parse({}) }
+    : run
 }
 
 async function withImageFormat(given: RunSpecification, own: OwnData): Promise<RunSpecification> {

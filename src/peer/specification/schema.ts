@@ -20,12 +20,10 @@ import { epochCount, obstacleToPacing, siteSettings } from './sites.ts'
 export const MAXIMUM_BYTES = 64 * 1024
 
 const heartbeat = z.strictObject({
-  interval: seconds()
-    .default(1)
-    .register(keyDocumentation, {
-      description: 'Time between heartbeats; the default grows with the swarm.',
-      unit: 'seconds',
-    }),
+  interval: seconds().default(1).register(keyDocumentation, {
+    description: 'Time between heartbeats; the default grows with the swarm.',
+    unit: 'seconds',
+  }),
   timeout: seconds().default(5).register(keyDocumentation, {
     description: 'Silence after which a peer counts as lost; at least twice `interval`.',
     unit: 'seconds',

@@ -60,7 +60,7 @@ test.serial('a pretrained model is measured on text outside its training windows
   )
   await aware.train({ threads: 1, onProgress: () => {} })
   const { specification } = await openCheckpoint(globSync(join(folder, 'attempts/*'))[0]!, () => {})
-  const { train, examples } = await openPartition(await dataConfig(specification, {}), 0)
+  const { train, examples } = await openPartition(await dataConfig(specification, { data }), 0)
   t.teardown(() => train.close())
   const trained = examples!.batch([...Array(examples!.count).keys()]).inputs!.join()
   t.is(aware.validation.length, 16)

@@ -168,6 +168,6 @@ test('auto can be cancelled', async t => {
 test('options are validated', async t => {
   await t.throwsAsync(createEngine({ threads: 0 }), { message: 'Expected `threads` to be an integer >= 1, got 0' })
   await t.throwsAsync(createEngine({ backend: 'metal' as BackendChoice }), {
-    message: /Expected `backend` to be one of auto, cpu, .*, javascript, wasm, got metal/,
+    message: /Expected `backend` to be one of auto, cpu, .*, javascript, .*wasm.*, got metal/,
   })
 })
