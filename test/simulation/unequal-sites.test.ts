@@ -108,7 +108,7 @@ test('fast sites on slow links wait for exchanges', async t => {
 
 test('a late site trains for the rest of the run', async t => {
   const run = await trainSites({ a: {}, b: {}, c: { joins: 10 } })
-  endAlike(t, run, { within: 0.12 })
+  endAlike(t, run)
   t.true(run.all('c', 'step').length > 120)
 })
 

@@ -42,12 +42,18 @@ export class ClippingRadius {
   #sample: Float32Array | undefined
   /** Variance of this peer's walk that its exchanges have left. */
   #left = 0
+  readonly #hasOwnData: boolean
+
+  /** @param hasOwnData a site with new data then moves much faster than this one, and once clipped would only drift further */
+  constructor(hasOwnData = false) {
+    this.#hasOwnData = hasOwnData
+  }
 
   for(partner: PeerId, { values, size }: OwnValues): number {
     const others = [...this.#distances].flatMap(([peer, distance]) => (peer === partner ? [] : distance))
     if (size === 0) return Infinity
     // A single other partner may be the liar. Where only some coordinates travel, this peer does not know its own steps either.
-    const first = this.#sample ? FIRST : LARGEST.byOthers
+    const first = this.#sample && !this.#hasOwnData ? FIRST : LARGEST.byOthers
     const near = others.length < 2 ? first * size : SLACK * distanceOfMost(others)
     const apart = SLACK * Math.sqrt(2 * this.#walked(values))
     return Math.max(Math.min(LARGEST.byOthers * size, near), Math.min(LARGEST.bySteps * size, apart))

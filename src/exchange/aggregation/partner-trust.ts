@@ -89,11 +89,13 @@ export class PartnerTrust {
   /** Local steps that all trials so far have used up. */
   #paid = -TRIALS.saved * TRIALS.every
 
+  readonly #hasOwnData: boolean
   readonly #hasEqualSteps: boolean
 
-  /** @param hasEqualSteps whether all sites keep to the same step */
-  constructor(hasEqualSteps = false) {
-    this.#hasEqualSteps = hasEqualSteps
+  /** @param sites given where each has its own data */
+  constructor(sites?: { hasEqualSteps: boolean }) {
+    this.#hasOwnData = sites !== undefined
+    this.#hasEqualSteps = sites?.hasEqualSteps ?? false
   }
 
   /** Takes note of the values with which this peer begins. */
@@ -188,7 +190,11 @@ export class PartnerTrust {
   }
 
   #of(shard: string): ShardTrust {
-    const known = this.#shards.get(shard) ?? { radius: new ClippingRadius(), record: new PartnerRecord(), radii: [] }
+    const known = this.#shards.get(shard) ?? {
+      radius: new ClippingRadius(this.#hasOwnData),
+      record: new PartnerRecord(),
+      radii: [],
+    }
     this.#shards.set(shard, known)
     return known
   }

@@ -39,7 +39,7 @@ export const pairwiseGossip = algorithm(options, init => {
         codec: init.codec,
         policy,
         contribution: components.contribution,
-        trust: init.aggregation === 'clipping' ? new PartnerTrust(components.contribution?.hasEqualSteps) : undefined,
+        trust: init.aggregation === 'clipping' ? new PartnerTrust(components.contribution) : undefined,
         ...partnerChoice(init.topology, components),
         view: shard => views.get(shard.name)!,
         find: offer => (offer.draw === undefined ? views.get(offer.shard) : undefined),

@@ -51,6 +51,8 @@ export class HostedAveraging {
   readonly #vectors: ReusedVectors
   /** How far the partners of the latest exchanges were, as far as they were followed. */
   readonly distances: number[] = []
+  /** The weight of its recent exchanges, as a decaying mean. Low where the defence holds it apart from everybody. */
+  acceptance = 1
   #count = 0
 
   constructor(components: HostedAveragingComponents, init: HostedAveragingInit, shards: readonly Shard[]) {
@@ -68,6 +70,7 @@ export class HostedAveraging {
   /** From now on averages these shards. */
   async replace(shards: readonly Shard[]): Promise<void> {
     await this.stop()
+    this.acceptance = 1
     this.averager = this.#create(shards)
     await this.averager.start()
   }
@@ -112,6 +115,7 @@ export class HostedAveraging {
     this.#c.telemetry.record(event)
     if (event.type !== 'exchange') return
     if (event.outcome === 'ok' && this.distances.push(event.weight * event.distance) > RECENT) this.distances.shift()
+    if (event.outcome === 'ok' || event.outcome === 'too-far') this.acceptance += (event.weight - this.acceptance) / 4
     // Not rounds, which name no shard: they fail for all members, whoever is to blame.
     if (event.partner !== ALL_PEERS && this.averager.hosts.includes(event.shard)) this.refused.note(event)
     if (event.role !== 'initiator') return

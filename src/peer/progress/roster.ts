@@ -12,7 +12,7 @@ import type { SiteReport } from './site-report.ts'
 const ALL_FOLLOWED = 8
 
 /** A site is missing from the model if it was out for this share of the run and these steps, and came back for little of the rest. */
-const MISSED = { share: 0.05, steps: 3, ofRest: 0.8 }
+const MISSED = { share: 0.05, steps: 3, ofRest: 0.6 }
 
 /** @param from @param to shares of the run between which the others trained without it */
 export const isForgotten = (from: number, to: number): boolean =>

@@ -36,6 +36,9 @@ const WEIGHT_RANGE = 16
 /** Share of the run after which a paced site waits for an exchange, if it has had none. */
 const UNMIXED = 0.05
 
+/** Mean weight of a site's exchanges below which it trains as good as alone. */
+const OUTCAST = 0.1
+
 const FIRST_REPORTS_MS = 5000
 
 /** @param plan is asked only after the averager was created */
@@ -258,9 +261,12 @@ export class RunProgress implements Course {
   /** A site that all others refuse only drifts further, so it starts again from their model. One partner alone may be the one at fault. */
   #isOutcast(): boolean {
     const others = this.roster.followed()
-    const { refused } = this.#member.averaging
+    const { refused, acceptance } = this.#member.averaging
     return (
-      others.length >= 2 && this.plan.done - this.#rejoinedAt > STALE && others.every(({ peer }) => refused.has(peer))
+      this.#init.specification.averaging.algorithm === 'pairwise' &&
+      others.length >= 2 &&
+      this.plan.done - this.#rejoinedAt > STALE &&
+      (acceptance < OUTCAST || others.every(({ peer }) => refused.has(peer)))
     )
   }
 
