@@ -1,6 +1,6 @@
 // Do three sites with disjoint Banking77 intents end with a model that knows all nine? Two of them are behind NAT.
 //   node experiments/fine-tuning/banking77.ts <folder with train.csv and test.csv> <new output folder> <seed> [swarm] [pooled] [alone] [equal] [sleep] [-- <more flags of the run>]
-// One site has a tenth of the processor and another a quarter of its data, unless `equal` is given. With `sleep`, one is suspended for a minute.
+// One site has a tenth of one core and another a quarter of its data, unless `equal` is given. With `sleep`, one is suspended for a minute.
 // In those flags, {intents} stands for the names of the nine intents.
 // The swarm needs root, iproute2 and nftables. Banking77 was collected and labelled by PolyAI (Casanueva et al. 2020, arXiv:2003.04807).
 import { execFileSync, spawn } from 'node:child_process'
@@ -83,6 +83,7 @@ interface Line {
 function murmur(args: readonly string[], host?: string): { address: Promise<string>; ended: Promise<Line> } {
   const command = [
     ...(host ? [hosts, 'on', host] : []),
+    ...(args.includes('--cpu-share') ? ['taskset', '-c', '0'] : []),
     process.execPath,
     join(import.meta.dirname, '../../bin/murmur.js'),
     ...args,
