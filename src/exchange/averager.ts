@@ -113,6 +113,8 @@ export interface Contribution {
   readonly moments: SharedMoments
   /** Whether the run gives all sites the same steps and weight. */
   readonly hasEqualSteps: boolean
+  /** False for a loop without a known end, which trains freely. Read it only once the averager has started. */
+  readonly isCoordinated: boolean
 }
 
 /** Counts what an exchange came to. */

@@ -89,12 +89,12 @@ export class PartnerTrust {
   /** Local steps that all trials so far have used up. */
   #paid = -TRIALS.saved * TRIALS.every
 
-  readonly #hasOwnData: boolean
+  readonly #site: { readonly isCoordinated: boolean } | undefined
   readonly #hasEqualSteps: boolean
 
   /** @param sites given where each has its own data */
-  constructor(sites?: { hasEqualSteps: boolean }) {
-    this.#hasOwnData = sites !== undefined
+  constructor(sites?: { hasEqualSteps: boolean; isCoordinated: boolean }) {
+    this.#site = sites
     this.#hasEqualSteps = sites?.hasEqualSteps ?? false
   }
 
@@ -191,7 +191,7 @@ export class PartnerTrust {
 
   #of(shard: string): ShardTrust {
     const known = this.#shards.get(shard) ?? {
-      radius: new ClippingRadius(this.#hasOwnData),
+      radius: new ClippingRadius(this.#site?.isCoordinated),
       record: new PartnerRecord(),
       radii: [],
     }

@@ -53,6 +53,9 @@ export function contributionOf(
     furthest: (run.time ?? run.tokens) === undefined ? FURTHEST.paced : FURTHEST.deadline,
     period: () => Math.max(EXCHANGES.steps, Math.floor(plan().stepsPerRun / EXCHANGES.least)),
     hasEqualSteps: run.steps !== undefined && run.sites?.weights === 'equal',
+    get isCoordinated() {
+      return plan().isCoordinated
+    },
     get moments() {
       return plan().needsEverySite ? moments : 'none'
     },

@@ -30,7 +30,14 @@ function site({
     },
     mixMoments: async (_, partner, shares) => void mixed.push({ ...partner, shares }),
   }
-  const contribution = { weight: () => weight, furthest, moments, period: () => 1, hasEqualSteps: false }
+  const contribution = {
+    weight: () => weight,
+    furthest,
+    moments,
+    period: () => 1,
+    hasEqualSteps: false,
+    isCoordinated: true,
+  }
   const swap = new SiteSwap({ parameters, clock: systemClock, shards: [shard] }, contribution)
   return { swap, mixed, view: shardView(parameters, shard) }
 }
