@@ -19,6 +19,13 @@ def save(folder: str, config: dict[str, Any]) -> None:
     generation.write_bytes(kept)
 
 
+def decode(tokenizer: Any, tokens: torch.Tensor) -> str:
+    """Keeps the valid characters among stray byte tokens, where `tokenizer.decode` would replace the whole run."""
+    pieces = tokenizer.convert_ids_to_tokens(tokens.tolist(), skip_special_tokens=True)
+    data = b"".join(bytes.fromhex(piece[3:5]) if piece.startswith("<0x") else piece.encode() for piece in pieces)
+    return data.decode(errors="replace").replace("▁", " ").removeprefix(" ")
+
+
 @torch.no_grad()
 def load(folder: str, prompt: str, count: int) -> dict[str, Any]:
     tokenizer = AutoTokenizer.from_pretrained(folder)
@@ -30,7 +37,7 @@ def load(folder: str, prompt: str, count: int) -> dict[str, Any]:
         "base": base.flatten().tolist(),
         "adapted": adapted(tokens).logits.flatten().tolist(),
         "merged": AutoModelForCausalLM.from_pretrained(folder)(tokens).logits.flatten().tolist(),
-        "text": tokenizer.decode(adapted.generate(input_ids=tokens, max_new_tokens=count)[0], skip_special_tokens=True),
+        "text": decode(tokenizer, adapted.generate(input_ids=tokens, max_new_tokens=count)[0]),
     }
 
 

@@ -24,9 +24,6 @@ Object.assign(process.env, {
   PYTHONPATH: resolve(import.meta.dirname, '../../python/src'),
   CUDA_VISIBLE_DEVICES: '',
   OMP_NUM_THREADS: '1',
-  // .ci/references installs no bytecode, and each worker would compile transformers anew.
-  PYTHONDONTWRITEBYTECODE: '',
-  PYTHONPYCACHEPREFIX: resolve(import.meta.dirname, '../../node_modules/.cache/python'),
 })
 
 const { signal } = new AbortController()
