@@ -157,6 +157,7 @@ class Latecomer {
         telemetry.record({ type: 'state', state: 'fetching', detail, fraction }),
       ),
       others: () => membership.peers().filter(isEstablished),
+      hasDistinctData: this.#c.course !== undefined,
       measure: (values: Float32Array) => this.#measure(values, signal),
     }
     const ms = FIND_MS + transferTimeout(layout.length)

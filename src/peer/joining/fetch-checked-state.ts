@@ -11,6 +11,8 @@ export interface FetchCheckedComponents extends FetchStateComponents {
   others(): readonly { peer: PeerId; shards: readonly string[] }[]
   /** Loss on this peer's own data; undefined where it cannot be measured. */
   measure(parameters: Float32Array<SharedArrayBuffer>): Promise<number | undefined>
+  /** Witnesses then decide instead of that loss: on data that no other site has, an untrained model can beat the swarm's. */
+  hasDistinctData?: boolean
 }
 
 /** What one peer sent, and what the others say about it. */
@@ -77,9 +79,17 @@ function withOthers({ others }: FetchCheckedComponents, candidates: readonly Can
   return [...new Set([...opponents, ...others()].map(({ peer }) => peer))].filter(peer => !known.has(peer))
 }
 
-async function best({ measure }: FetchCheckedComponents, candidates: readonly Candidate[]): Promise<Candidate> {
+async function best(
+  { measure, hasDistinctData }: FetchCheckedComponents,
+  candidates: readonly Candidate[],
+): Promise<Candidate> {
   const [first, ...others] = candidates as [Candidate, ...Candidate[]]
   if (others.length === 0) return first
+  if (hasDistinctData && candidates.every(({ witnesses }) => witnesses.length > 1)) {
+    // Honest sites may be too far apart to agree, and are still nearest to each other.
+    const remoteness = ({ witnesses }: Candidate): number => lowerMedian(witnesses.map(({ distance }) => distance))
+    return candidates.reduce((a, b) => (remoteness(b) < remoteness(a) ? b : a))
+  }
   let chosen = { candidate: first, loss: await measure(first.parameters) }
   for (const candidate of others) {
     const loss = await measure(candidate.parameters)

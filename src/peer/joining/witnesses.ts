@@ -98,6 +98,8 @@ interface AskingComponents extends Pick<ServingComponents, 'transport' | 'clock'
 export interface Witness {
   peer: PeerId
   agrees: boolean
+  /** Between its values and those in question, relative to their size. */
+  distance: number
   /** Local steps that it has finished. */
   step: number
 }
@@ -128,7 +130,8 @@ export async function askWitnesses(
       const offset = shards[index]!.offset + place
       return [...values.subarray(offset, offset + ROW)]
     })
-    return { peer, step, agrees: relativeDistance(own, theirs) < FAR }
+    const distance = relativeDistance(own, theirs)
+    return { peer, step, agrees: distance < FAR, distance: Number.isNaN(distance) ? Infinity : distance }
   }
   const asked = random(`${digest} ${transport.id}`)
     .shuffle([...peers])

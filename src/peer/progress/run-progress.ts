@@ -261,7 +261,10 @@ export class RunProgress implements Course {
     return sites.length > 0 || result?.finalMean ? { sites, result } : undefined
   }
 
-  /** A site that all others refuse only drifts further, so it starts again from their model. One partner alone may be the one at fault. */
+  /**
+   * A site that most others refuse only drifts further, so it starts again from their model. One partner alone may be the one at
+   * fault, and an attacker that has pulled this site away never refuses it.
+   */
   #isOutcast(): boolean {
     const others = this.roster.followed()
     const { refused, acceptance } = this.#member.averaging
@@ -269,7 +272,7 @@ export class RunProgress implements Course {
       this.#init.specification.averaging.algorithm === 'pairwise' &&
       others.length >= 2 &&
       this.plan.done - this.#rejoinedAt > STALE &&
-      (acceptance < OUTCAST || others.every(({ peer }) => refused.has(peer)))
+      (acceptance < OUTCAST || 2 * others.filter(({ peer }) => refused.has(peer)).length > others.length)
     )
   }
 

@@ -23,11 +23,11 @@ const trained = Float32Array.from({ length: layout.length }, (_, i) => Math.sin(
  * Joins a swarm of peers that differ little, of liars with random parameters who say that they made a billion steps, of busy ones, which
  * send no parameters, and of silent ones.
  */
-function join(t: ExecutionContext, donors: readonly string[], canMeasure = true) {
+function join(t: ExecutionContext, donors: readonly string[], canMeasure = true, overrides = {}) {
   const clock = new VirtualTime()
   const links = createLinks({ kind: 'uniform', latency: 20 }, [...donors, 'joiner'], random('links'))
   const network = simulatedNetwork({ time: clock, random: random('network'), links })
-  return clock.run(joinOver(t, { network, clock }, donors, canMeasure), { outsiders: true })
+  return clock.run(joinOver(t, { network, clock }, donors, canMeasure, overrides), { outsiders: true })
 }
 
 async function joinOver(
@@ -35,6 +35,7 @@ async function joinOver(
   { network, clock }: { network: SimulatedNetwork; clock: VirtualTime },
   donors: readonly string[],
   canMeasure: boolean,
+  overrides: object,
 ) {
   const start = async (id: string) => {
     const transport = network.transport(id)
@@ -63,7 +64,7 @@ async function joinOver(
   const measure = async (values: Float32Array) => (canMeasure ? distance(values) : undefined)
   const others = () => donors.map(peer => ({ peer, shards }))
   const components = { transport, clock, layout, run: 'run', candidates: () => donors, others, measure }
-  const { step } = await fetchCheckedState(components, into, signal)
+  const { step } = await fetchCheckedState({ ...components, ...overrides }, into, signal)
   return { step, isTrained: distance(into) < 10, seconds: clock.now() / 1000 }
 }
 
@@ -90,6 +91,12 @@ test('two liars among five peers change nothing', async t => {
   const { step, isTrained } = await join(t, ['liar 1', 'liar 2', 'a', 'b', 'c'])
   t.true(isTrained)
   t.true(step <= 104, `${step} steps`)
+})
+
+test('a site with distinct data follows the witnesses, though its loss prefers the liar', async t => {
+  const measure = async (values: Float32Array) => -Math.hypot(...values.map((value, i) => value - trained[i]!))
+  for (const hasDistinctData of [true, false])
+    t.is((await join(t, ['liar', 'a', 'b', 'c'], true, { measure, hasDistinctData })).isTrained, hasDistinctData)
 })
 
 test('a single donor is believed', async t => {
