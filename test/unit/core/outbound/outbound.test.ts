@@ -15,8 +15,8 @@ const echo = () => createServer(socket => socket.pipe(socket))
 
 test('proxy variables are read as people write them', t => {
   const read = (HTTPS_PROXY: string) => configuredProxy({ HTTPS_PROXY, ALL_PROXY: 'socks5h://other' })
-  for (const text of ['proxy:3128', 'HTTP://proxy:3128/', ' "http://proxy:3128"\r']) {
-    t.like(read(text), { kind: 'http', host: 'proxy', port: 3128 })
+  for (const text of ['gate.example:8080', 'HTTP://gate.example:8080/', ' "http://gate.example:8080"\r']) {
+    t.like(read(text), { kind: 'http', host: 'gate.example', port: 8080 })
   }
   for (const login of ['AD%5Cme:p%40%23%2F%3A%25', 'AD\\me:p@#/:%']) {
     t.like(read(`https://${login}@[::1]`), { host: '::1', port: 443, login: { user: 'AD\\me', password: 'p@#/:%' } })
