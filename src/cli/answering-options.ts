@@ -11,7 +11,6 @@ export interface AnsweringOptions extends NetworkOptions, PlaceOptions, Dashboar
 
 export function addAnsweringOptions(command: Command): Command {
   command
-    .optionsGroup('Options for other peers:')
     .option('--share', 'Let other peers use the model, and print an invitation for them')
     .option(
       '--larger <invitation>',

@@ -3,26 +3,23 @@ import type { Probes } from '../http/probes.ts'
 import { type Address, address, duration } from './arguments.ts'
 import type { Output } from './output.ts'
 
-const GROUP = 'Cluster options:'
-
 /** Timers overflow after 24.8 days. */
 const LONGEST_WAIT_S = 24 * 86_400
 
 export function healthOption(): Option {
-  return new Option('--health <address>', 'Serve the probes /healthz and /readyz without a key, on a port or host:port')
-    .argParser(address)
-    .helpGroup(GROUP)
+  return new Option(
+    '--health <address>',
+    'Serve the probes /healthz and /readyz without a key, on a port or host:port',
+  ).argParser(address)
 }
 
 export function waitTimeoutOption(description: string): Option {
-  return new Option('--wait-timeout <time>', description)
-    .argParser(text => Math.min(duration(text), LONGEST_WAIT_S))
-    .helpGroup(GROUP)
+  return new Option('--wait-timeout <time>', description).argParser(text => Math.min(duration(text), LONGEST_WAIT_S))
 }
 
 export function failOnInterruptOption(): Option {
   const description = 'Exit with 50 instead of 0 after a signal, so that a scheduler does not take the run for finished'
-  return new Option('--fail-on-interrupt', description).helpGroup(GROUP)
+  return new Option('--fail-on-interrupt', description)
 }
 
 /** Serves `--health` until `resources` are disposed of. @throws MurmurError `PORT_IN_USE` */

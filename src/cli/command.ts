@@ -6,6 +6,7 @@ import { isWheel, requireEngine } from '../core/distribution.ts'
 import type { Probes } from '../http/probes.ts'
 import { openProbes } from './cluster-options.ts'
 import { modelPath } from './fetch-models.ts'
+import { type Example, setExamples } from './help/format-help.ts'
 import type { Interrupt } from './interrupt.ts'
 import type { Output } from './output.ts'
 import { ModelArgument } from './path-options.ts'
@@ -83,21 +84,19 @@ export interface CommandHelp {
   name: string
   /** One line in the imperative: stands in the list of commands and on top of the command's own help. */
   summary: string
-  /** A paragraph under the summary. */
+  /** A paragraph that only `--help` shows. */
   description?: string
   /** Command lines to copy, each with what it does. */
-  examples: readonly (readonly [line: string, what: string])[]
+  examples: readonly Example[]
 }
 
 /** Adds a command with what all commands share: help with examples, `--json` and `--quiet`. */
 export function addCommand(parent: Command, { name, summary, description, examples }: CommandHelp): Command {
-  return parent
-    .command(name)
+  return setExamples(parent.command(name), examples)
     .summary(summary)
-    .description(description ? `${summary}\n\n${description}` : summary)
+    .description(description ?? '')
     .option('--json', 'Print results as JSON, one object per line')
     .option('--quiet', 'Print only results and errors')
-    .addHelpText('after', `\nExamples:\n${examples.map(([line, what]) => `  $ ${line}\n      ${what}`).join('\n')}`)
 }
 
 /**

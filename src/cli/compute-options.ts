@@ -24,7 +24,6 @@ export interface ComputeOptions extends EngineOptions {
 
 export function addEngineOptions(command: Command, standardThreads = '1'): Command {
   return command
-    .optionsGroup('Compute options:')
     .addOption(
       new Option(
         '--backend <name>',

@@ -10,14 +10,14 @@ export interface EnergyOptions extends LimitsInit {
 }
 
 export const wattsOption = (): Option =>
-  new Option('--watts <n>', "This machine's draw under full load, to estimate energy where no sensor is readable")
-    .argParser(number(0.1, 100_000))
-    .helpGroup('Energy options:')
+  new Option(
+    '--watts <n>',
+    "This machine's draw under full load, to estimate energy where no sensor is readable",
+  ).argParser(number(0.1, 100_000))
 
 /** For commands that train in their own process: another program's loop can be neither measured nor held back. */
 export function addEnergyOptions(command: Command): Command {
   return command
-    .optionsGroup('Energy options:')
     .option('--hours <ranges>', 'Pause outside these hours of local time, such as 22-7 or 12:30-13:30,18-24', hours)
     .option('--mains-only', 'Pause on battery power')
     .option('--cpu-share <percent>', 'Rest between steps to use at most this share of all cores, such as 25%', share)

@@ -14,7 +14,6 @@ export interface EscalationOptions {
 
 export function addEscalationOptions(command: Command): Command {
   return command
-    .optionsGroup('Options for --larger:')
     .addOption(
       new Option(
         '--escalate <when>',

@@ -15,7 +15,7 @@ export interface NetworkOptions extends AdmissionOptions {
 }
 
 export function addNetworkOptions(command: Command): Command {
-  return addAdmissionOptions(command.optionsGroup('Network options:'))
+  return addAdmissionOptions(command)
     .addOption(listenOption(0))
     .addOption(announceOption())
     .addOption(

@@ -29,6 +29,7 @@ import { addStart } from './commands/start.ts'
 import { addStatus } from './commands/status.ts'
 import { addTrain } from './commands/train.ts'
 import { withLocalData } from './data/fetch-data.ts'
+import { formatHelp, setExamples } from './help/format-help.ts'
 import type { Output } from './output.ts'
 import { version } from './version.ts'
 
@@ -41,12 +42,12 @@ export interface ProgramComponents {
 export function createProgram({ run: runner, output }: ProgramComponents): Command {
   const run = withLocalData(runner)
   const program = new Command('murmur')
-    .description(
+    .summary(
       'Decentralized training: peers find each other, train on their own data, and average their parameters with random peers.',
     )
     .version(version(), '-V, --version', 'Print the version')
-    .helpOption('-h, --help', 'Print help')
-    .configureHelp({ subcommandTerm: command => command.name() })
+    .helpOption('-h, --help', 'Print a summary (-h) or the full help (--help)')
+    .configureHelp({ formatHelp })
     .option('--json', 'Print results as JSON')
     .option('--quiet', 'Print only results and errors')
     .exitOverride()
@@ -58,7 +59,14 @@ export function createProgram({ run: runner, output }: ProgramComponents): Comma
     .hook('preAction', (_, command) => replaceRemovedBackend(command, output))
     .enablePositionalOptions()
     .showSuggestionAfterError()
-    .addHelpText('after', '\nNew here? Run `murmur demo`.\nFor options and examples, run `murmur <command> --help`.')
+  setExamples(program, [
+    ['murmur demo', 'Watch a small swarm train on this machine'],
+    [
+      'murmur start --base HuggingFaceTB/SmolLM2-135M-Instruct --data ours.jsonl',
+      'Fine-tune a model on your data, and print an invitation',
+    ],
+    ["murmur join '<invitation>' --data theirs.jsonl", 'Join from another site, whose data stays there'],
+  ])
   program.commandsGroup('Train:')
   addDemo(program, run)
   addInit(program, run)

@@ -17,7 +17,6 @@ export interface ServeOption {
 
 export function addServeOption(command: Command): Command {
   return command
-    .optionsGroup('Service options:')
     .option(
       '--serve [address]',
       `Answer through OpenAI's API with the newest parameters, on port ${SERVE_PORT} or another free one; or a port, or host:port`,

@@ -16,7 +16,6 @@ export interface SettingOptions {
 
 export function addSettingOptions(command: Command): Command {
   return command
-    .optionsGroup('Settings of the run (they have priority over run.yaml):')
     .addOption(setOption('Any key of run.yaml, such as optimizer.learningRate=0.002; repeatable'))
     .addOption(baseOption())
     .addOption(
@@ -37,7 +36,6 @@ export function addSettingOptions(command: Command): Command {
     .addOption(setting('--batch <n>', 'batch', 'Examples, windows of text or images in a batch'))
     .addOption(setting('--learning-rate <rate>', 'optimizer.learningRate', 'Peak learning rate'))
     .addOption(setting('--seed <n>', 'seed', 'Random seed: initial parameters, partitions, batches'))
-    .optionsGroup('Options:')
 }
 
 export function overridesOf({

@@ -18,13 +18,11 @@ export interface SharedTextOption extends WebOption {
 }
 
 export function addWebOption(command: Command): Command {
-  return command
-    .optionsGroup('Browser options:')
-    .option(
-      '--web [address]',
-      `Let browsers join: serve a page, and print a link and a QR code; on port ${PAGE_PORT} or another free one; or a port, or host:port`,
-      address,
-    )
+  return command.option(
+    '--web [address]',
+    `Let browsers join: serve a page, and print a link and a QR code; on port ${PAGE_PORT} or another free one; or a port, or host:port`,
+    address,
+  )
 }
 
 export function addSharedTextOption(command: Command): Command {

@@ -1,0 +1,75 @@
+import type { Command, Option } from 'commander'
+
+/** A command with more options than this lists them in groups. */
+const MOST_UNGROUPED = 15
+
+/** The heading of a command's own options, which no group names. */
+const OWN = 'Options'
+
+/** In the order of `--help`. `command:flag` places a flag that means something else in other commands. */
+const GROUPS: Readonly<Record<string, string>> = {
+  [OWN]: 'serve:port serve:host serve:cors quantize:steps quantize:learning-rate export:batch',
+  'Model and data':
+    'base data validation partition model adapter variant generate:latency serve:latency start:weights train:weights join:set evaluate:set',
+  'Run settings (these override run.yaml)': 'set epochs steps tokens time batch learning-rate seed',
+  Sampling: 'generate:tokens generate:seed temperature top-k top-p',
+  'Training with other sites': 'wait-for wait-timeout linger no-final-mean quantize:invite',
+  'Access and privacy': 'public allow deny privacy moments',
+  Compute:
+    'backend threads strict precision micro-batches memory evaluate:weights generate:weights serve:weights lend:weights',
+  'Peers to plan for': 'plan:peers plan:speeds plan:memory plan:bandwidth plan:latency',
+  Network: 'listen announce bootstrap no-mdns no-relay region',
+  'Models split across peers': 'host collect no-collect own-text expert from borrow borrow-always',
+  'Serving while training': 'serve share cors',
+  'Remote models': 'serve:share larger escalate escalate-share redact redact-names',
+  'Browser peers': 'web share-text',
+  Energy: 'hours mains-only cpu-share watts',
+  'Kubernetes and Slurm': 'health fail-on-interrupt',
+  'Output and monitoring': 'dashboard dashboard-host tensorboard json quiet help',
+}
+
+/** What `-h` lists for the commands whose options do not all fit on a screen. */
+const COMMON: Readonly<Record<string, string>> = {
+  demo: 'fine-tune data peers steps dashboard web directory',
+  init: 'model base set force',
+  start: 'base data epochs time set directory wait-for bootstrap dashboard',
+  join: 'data validation no-train directory name backend memory dashboard',
+  invite: 'expires for revoke address',
+  train: 'base data validation epochs steps set directory memory',
+  bootstrap: 'listen announce identity allow',
+  bridge: 'directory name listen bootstrap wait-for dashboard',
+  evaluate: 'data set batches weights backend json',
+  generate: 'prompt tokens temperature top-k top-p seed weights',
+  serve: 'port host cors parallel context adapter weights',
+  lend: 'layers parallel context listen bootstrap',
+  export: 'huggingface peft gguf onnx weights dtype force',
+  quantize: 'weights output data steps force',
+  shrink: 'remove weights steps output data force',
+  plan: 'peers speeds memory bandwidth latency set',
+}
+
+const lists = (list: string, word: string): boolean => list.split(' ').includes(word)
+
+/** The options under their headings. Some groups may be empty. */
+export function groupOptions(command: Command, options: readonly Option[]): [heading: string, Option[]][] {
+  if (options.length <= MOST_UNGROUPED) return [[OWN, inListOrder(options)]]
+  const headings = Object.keys(GROUPS)
+  const headingWith = (word: string) => headings.find(heading => lists(GROUPS[heading]!, word))
+  const headingOf = (option: Option) =>
+    headingWith(`${command.name()}:${option.name()}`) ?? headingWith(option.name()) ?? OWN
+  return headings.map(heading => [heading, inListOrder(options.filter(option => headingOf(option) === heading))])
+}
+
+export function commonOptions(command: Command): Option[] {
+  const isNested = command.parent?.parent // `bench generate` is not `generate`
+  const names = isNested ? undefined : COMMON[command.name()]?.split(' ')
+  return (
+    names?.flatMap(name => command.options.filter(option => option.name() === name)) ?? inListOrder(command.options)
+  )
+}
+
+/** Puts the options that every command has last. */
+function inListOrder(options: readonly Option[]): Option[] {
+  const rank = (option: Option) => Number(lists('json quiet help', option.name()))
+  return options.toSorted((a, b) => rank(a) - rank(b))
+}
