@@ -11,12 +11,12 @@ export interface AdmissionOptions {
   deny?: string[]
 }
 
-const WHO = 'peer ids, IP addresses, networks such as 192.0.2.0/24, or @file with one a line'
+const WHO = 'peer ids, IP addresses, networks such as 192.0.2.0/24, or @file with one per line'
 
 export function addAdmissionOptions(command: Command): Command {
   return command
     .option('--allow <who...>', `Admit only these peers: ${WHO}`)
-    .option('--deny <who...>', 'Never admit these peers, in the same form')
+    .option('--deny <who...>', 'Never admit these peers; takes the same values as --allow')
 }
 
 /**

@@ -14,7 +14,7 @@ export function addAnsweringOptions(command: Command): Command {
     .option('--share', 'Let other peers use the model, and print an invitation for them')
     .option(
       '--larger <invitation>',
-      'Ask larger models of the peers there, which `--share` invited; repeatable',
+      'Escalate requests to the remote server whose `--share` printed this invitation; repeatable',
       repeated,
     )
   return addDashboardOption(addNetworkOptions(addPlaceOptions(command)))

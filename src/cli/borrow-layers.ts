@@ -21,7 +21,9 @@ export function offloadOf(
   return async (model, sizes) => {
     const needed = neededMemory(model.network, sizes.weights, { blocks: model.network.blocks, hasEnds: true })
     if (borrowAlways || needed > freeMemory()) return await borrowLayers(context, model, borrow, sizes, resources)
-    context.output.line('The whole model fits this machine, where it is faster: --borrow-always borrows layers anyway')
+    context.output.line(
+      'The whole model fits on this machine, where it runs faster, so no layers are offloaded. Pass --borrow-always to offload them anyway',
+    )
     return undefined
   }
 }
@@ -50,6 +52,6 @@ async function borrowLayers(
   const borrowed = await borrowBlocks(model, lenders, room, signal)
   resources.defer(() => borrowed.close())
   const { first, count } = borrowed.range
-  output.line(`Borrows the layers ${first}-${first + count - 1} of ${model.network.blocks.length}`)
+  output.line(`Offloading layers ${first}-${first + count - 1} of ${model.network.blocks.length}`)
   return borrowed
 }

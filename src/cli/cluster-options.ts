@@ -18,7 +18,7 @@ export function waitTimeoutOption(description: string): Option {
 }
 
 export function failOnInterruptOption(): Option {
-  const description = 'Exit with 50 instead of 0 after a signal, so that a scheduler does not take the run for finished'
+  const description = 'Exit with 50 instead of 0 after a signal, so that a scheduler does not treat the run as finished'
   return new Option('--fail-on-interrupt', description)
 }
 

@@ -32,7 +32,7 @@ export function addEngineOptions(command: Command, standardThreads = '1'): Comma
         .choices(backendChoices)
         .default('auto'),
     )
-    .option('--threads <n>', `Threads that compute (default: ${standardThreads})`, integer(1, MOST_THREADS))
+    .option('--threads <n>', `Compute threads (default: ${standardThreads})`, integer(1, MOST_THREADS))
     .option('--strict', 'Fail instead of falling back to a slower backend when a model cannot be traced')
 }
 
@@ -40,7 +40,7 @@ export function addEngineOptions(command: Command, standardThreads = '1'): Comma
 export const weightsOption = () =>
   new Option(
     '--weights <format>',
-    'How to hold the weights; float32 is exact, slower and larger (default: int8, or float32 for models that cannot be held so)',
+    'Weight format in memory; float32 is exact, but slower and larger (default: int8 where the model supports it, else float32)',
   ).choices(weightFormats)
 
 export function addComputeOptions(command: Command): Command {

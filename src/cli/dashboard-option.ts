@@ -14,7 +14,11 @@ export interface DashboardOption {
 export function addDashboardOption(command: Command): Command {
   return command
     .option('--dashboard [port]', 'Serve the dashboard, on port 8787 or another free one', integer(0, 65_535))
-    .option('--dashboard-host <address>', 'Address to serve it on; the link contains a token if not local', '127.0.0.1')
+    .option(
+      '--dashboard-host <address>',
+      'Address of the dashboard; outside loopback, its link contains an access token',
+      '127.0.0.1',
+    )
 }
 
 /**

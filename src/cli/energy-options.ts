@@ -12,7 +12,7 @@ export interface EnergyOptions extends LimitsInit {
 export const wattsOption = (): Option =>
   new Option(
     '--watts <n>',
-    "This machine's draw under full load, to estimate energy where no sensor is readable",
+    "This machine's power draw under full load, to estimate energy where no sensor is readable",
   ).argParser(number(0.1, 100_000))
 
 /** For commands that train in their own process: another program's loop can be neither measured nor held back. */

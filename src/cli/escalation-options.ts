@@ -17,14 +17,17 @@ export function addEscalationOptions(command: Command): Command {
     .addOption(
       new Option(
         '--escalate <when>',
-        'When larger models write, unless a request says it: where this one is not sure or learned from other texts (auto, the default), or to check its answers (confirm)',
+        'When to use the remote model, unless a request chooses: auto (the default) on low confidence or out-of-distribution prompts, confirm to verify each response',
       ).choices(escalationModes),
     )
     .option(
       '--escalate-share <share>',
-      'Share of answers that may be handed over for want of confidence (default: 0.2)',
+      'Fraction of requests that may be escalated for low confidence (default: 0.2)',
       number(0, 1),
     )
-    .option('--redact', 'Send no mail addresses, IBANs and long numbers to them; answers have them back')
-    .option('--redact-names <file>', 'The same for names, one a line; implies --redact')
+    .option(
+      '--redact',
+      'Redact email addresses, IBANs and long numbers in escalated requests, and restore them in responses',
+    )
+    .option('--redact-names <file>', 'Also redact the names in this file, one per line; implies --redact')
 }

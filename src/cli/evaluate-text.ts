@@ -78,7 +78,7 @@ function sizesOf(
 /** @throws MurmurError `USAGE` for options that concern the training graph: without one they would have no effect */
 function requireFollowed({ backend, precision, memory }: ComputeOptions): void {
   const refuse = (expected: string, got: string) => {
-    const message = `Expected ${expected} for a model that was not trained here, got ${got}`
+    const message = `Expected ${expected} for a pretrained model, got ${got}`
     throw new MurmurError({ code: 'USAGE', message })
   }
   if (!['auto', 'cpu', 'pytorch'].includes(backend)) refuse('--backend cpu or pytorch', backend)

@@ -54,7 +54,7 @@ const failures: Record<ErrorCode, ExitCode> = {
     exit: 28,
     meaning: 'The run is private, and the invitation is missing, expired, revoked or for another peer.',
   },
-  BUSY: { exit: 29, meaning: 'All peers that could answer are busy.' },
+  BUSY: { exit: 29, meaning: 'All peers that could serve the request are busy.' },
   CHECKPOINT_INVALID: {
     exit: 30,
     meaning: 'A checkpoint or model file is truncated, altered or not supported, or belongs to another model.',
@@ -79,7 +79,7 @@ const failures: Record<ErrorCode, ExitCode> = {
   STALLED: { exit: 52, meaning: 'A simulation is deadlocked. This is a bug in murmur.' },
   NOT_SURVIVED: {
     exit: 53,
-    meaning: '`murmur chaos` found a peer that hangs, or that was hit though no fault was aimed at it.',
+    meaning: '`murmur chaos` found a peer that hangs, or that stalled although no fault targeted it.',
   },
 }
 

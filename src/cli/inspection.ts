@@ -193,7 +193,7 @@ function specificationPairs(specification: RunSpecification | undefined): [strin
 function averagingText(averaging: RunSpecification['averaging']): string {
   if (averaging.algorithm === 'none') return 'none'
   const { algorithm, every } = averaging
-  return every === 'auto' ? `${algorithm}, as often as it is cheap` : `${algorithm} every ${every} steps`
+  return every === 'auto' ? `${algorithm}, at an adaptive interval` : `${algorithm} every ${every} steps`
 }
 
 function checkpointLines(checkpoint: CheckpointInspection): string[] {

@@ -16,6 +16,6 @@ export async function openDecoder(
 ): Promise<Decoder> {
   const network = networkOf(settings, model.vocabulary)
   if (network) return await Decoder.open({ network, memory, context, threads: threads ?? (await threadShare()) })
-  const message = 'Expected heads of a multiple of 8 units, or 16 for a llama, to measure the loss'
+  const message = 'Cannot evaluate this model: its head size must be a multiple of 8, or of 16 for a llama'
   throw new MurmurError({ code: 'USAGE', message })
 }

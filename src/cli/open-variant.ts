@@ -33,10 +33,11 @@ export async function openVariant(
   const folder = await familyFolder(path)
   if (folder === undefined) {
     if (init.variant === undefined && init.latency === undefined) return path
-    throw usage(`Expected a family of \`murmur shrink\` for --variant and --latency, got ${path}`)
+    throw usage(`--variant and --latency need a folder written by \`murmur shrink\`, got ${path}`)
   }
   const family = await readFamily(folder)
-  if (family.variants.length === 0) throw invalidFamily(folder, 'it has no model yet; `murmur shrink` continues it')
+  if (family.variants.length === 0)
+    throw invalidFamily(folder, 'it has no model yet; run `murmur shrink` again to finish it')
   const pathOf = (variant: Variant) => variantPath(folder, family, variant, signal)
   const { weights = 'int8', threads = 1 } = init
   const chosen = await choose(family, init, async variant =>

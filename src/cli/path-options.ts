@@ -15,7 +15,10 @@ export function languageModelArgument(name = '<model>'): Argument {
 
 /** One of those, or several sizes of one. */
 export function writingModelArgument(name = '<model>'): Argument {
-  return new ModelArgument(name, `Run directory, checkpoint, family of \`murmur shrink\`, ${PRETRAINED}`)
+  return new ModelArgument(
+    name,
+    `Run directory, checkpoint, PEFT adapter, output folder of \`murmur shrink\`, ${PRETRAINED}`,
+  )
 }
 
 export function dataOption(): Option {
@@ -35,12 +38,15 @@ export function modelOption(): Option {
 
 /** For checkpoints of a model with experts. */
 export function expertOption(): Option {
-  return new Option('--expert <name>', 'Expert to use, such as expert-2 (default: the one for the prompt)')
+  return new Option(
+    '--expert <name>',
+    'Expert to use, such as expert-2 (default: the one that the prompt is routed to)',
+  )
 }
 
 export function fromOption(): Option {
   return new Option(
     '--from <place...>',
-    "Where the experts, stages or slices are that the checkpoint lacks: other peers' run directories, or an invitation",
+    'Run directories or an invitation from which to get the experts, stages or slices that the checkpoint lacks',
   )
 }

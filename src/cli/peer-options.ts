@@ -52,7 +52,7 @@ export function addTrainingOptions(command: Command): Command {
     .addOption(modelOption())
     .option(
       '--privacy <settings>',
-      'Limit what this peer reveals about its data: epsilon=8, and clip, delta or noise after commas',
+      'Train with differential privacy (DP-SGD): epsilon=8, optionally followed by clip, delta or noise after commas',
       privacy,
     )
   return addComputeOptions(described)
@@ -61,7 +61,7 @@ export function addTrainingOptions(command: Command): Command {
 export function addWeightsOption(command: Command): Command {
   return command.option(
     '--weights <path>',
-    'Initial weights: a GPT-2 or Llama as a Hugging Face Hub name or folder, a safetensors or GGUF file, a checkpoint or a run directory',
+    'Initial weights: a GPT-2 or Llama as a Hugging Face Hub name or folder, a safetensors or GGUF file, a checkpoint, a run directory or a PEFT adapter',
   )
 }
 
@@ -71,9 +71,12 @@ export function addPeerOptions(command: Command): Command {
       '--host <part...>',
       'Experts to host, such as expert-2, or all; or one stage or slice, such as stage-1 (default: what the fewest peers host)',
     )
-    .option('--collect', 'End with all stages, slices or experts (default: on the hosts of the first one)')
-    .option('--no-collect', "End with this peer's own part of the model only")
-    .option('--own-text', "All text of this peer belongs to its expert, whatever the run's router says")
+    .option(
+      '--collect',
+      'Fetch all stages, slices or experts when the run ends (default: on the hosts of the first one)',
+    )
+    .option('--no-collect', "Keep only this peer's part of the model when the run ends")
+    .option('--own-text', "Train this peer's expert on all of its text, bypassing the router")
 }
 
 /** The options of a peer that do not depend on what trains its model. */
@@ -87,20 +90,20 @@ export function addSwarmOptions(command: Command): Command {
     )
     .option(
       '--linger <seconds>',
-      'Longest wait for a site that is away, stalled or unfinished (default: 600; on a shared corpus 30)',
+      'How long to wait for a site that is away, stalled or unfinished (default: 600; on a shared corpus 30)',
       number(0, 86_400),
     )
     .addOption(
       new Option(
         '--moments <which>',
-        'Optimizer moments that partners get; `second` reveals less about recent examples (default: both)',
+        'Optimizer moments to share with other peers; `second` reveals less about recent examples (default: both)',
       ).choices(['both', 'second', 'none']),
     )
     .option('--no-final-mean', "Keep this peer's own parameters at the end, not the mean of all peers")
     .option('--region <name>', 'Region of this peer, for the `regions` topology', label)
     .addOption(
       waitTimeoutOption(
-        'Longest wait for the run of an invitation (default: 20s) and for --wait-for (default: 1m, with a base or PyTorch 30m)',
+        "How long to wait for the invitation's run (default: 20s) and for --wait-for (default: 1m, or 30m with a base or PyTorch)",
       ),
     )
     .addOption(healthOption())

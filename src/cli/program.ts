@@ -43,7 +43,7 @@ export function createProgram({ run: runner, output }: ProgramComponents): Comma
   const run = withLocalData(runner)
   const program = new Command('murmur')
     .summary(
-      'Decentralized training: peers find each other, train on their own data, and average their parameters with random peers.',
+      'Federated training without a server: each site trains on its own data, and averages parameters directly with the others.',
     )
     .version(version(), '-V, --version', 'Print the version')
     .helpOption('-h, --help', 'Print a summary (-h) or the full help (--help)')
@@ -82,7 +82,7 @@ export function createProgram({ run: runner, output }: ProgramComponents): Comma
   addDashboard(program, run)
   addStatus(program, run)
   addAudit(program, run)
-  program.commandsGroup('Use a checkpoint:')
+  program.commandsGroup('Use a model:')
   addInspect(program, run)
   addEvaluate(program, run)
   addGenerate(program, run)

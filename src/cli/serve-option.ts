@@ -19,10 +19,10 @@ export function addServeOption(command: Command): Command {
   return command
     .option(
       '--serve [address]',
-      `Answer through OpenAI's API with the newest parameters, on port ${SERVE_PORT} or another free one; or a port, or host:port`,
+      `Serve the current model with an OpenAI-compatible API, on this port or host:port (default: ${SERVE_PORT}, or a free port)`,
       address,
     )
-    .option('--share', 'Let other peers that have the invitation to the run ask the model too; needs --serve')
+    .option('--share', 'Also accept inference requests from members of the run; needs --serve')
     .addOption(corsOption())
 }
 

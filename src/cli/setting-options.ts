@@ -12,6 +12,7 @@ export interface SettingOptions {
   batch?: Override
   learningRate?: Override
   seed?: Override
+  round?: Override
 }
 
 export function addSettingOptions(command: Command): Command {
@@ -33,9 +34,16 @@ export function addSettingOptions(command: Command): Command {
         'Length of the run: a duration such as 2h, in which no site waits for another',
       ).conflicts(['steps', 'tokens', 'epochs']),
     )
-    .addOption(setting('--batch <n>', 'batch', 'Examples, windows of text or images in a batch'))
+    .addOption(setting('--batch <n>', 'batch', 'Batch size, in examples, text windows or images'))
     .addOption(setting('--learning-rate <rate>', 'optimizer.learningRate', 'Peak learning rate'))
     .addOption(setting('--seed <n>', 'seed', 'Random seed: initial parameters, partitions, batches'))
+    .addOption(
+      setting(
+        '--round <n>',
+        'round',
+        'Begin or resume this round, which trains the last result again with a full budget (default: the next one if your data has changed)',
+      ),
+    )
 }
 
 export function overridesOf({
@@ -48,8 +56,9 @@ export function overridesOf({
   batch,
   learningRate,
   seed,
+  round,
 }: SettingOptions): Override[] {
-  return [base, ...set, epochs, steps, tokens, time, batch, learningRate, seed].filter(
+  return [base, ...set, epochs, steps, tokens, time, batch, learningRate, seed, round].filter(
     override => override !== undefined,
   )
 }

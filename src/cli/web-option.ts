@@ -20,7 +20,7 @@ export interface SharedTextOption extends WebOption {
 export function addWebOption(command: Command): Command {
   return command.option(
     '--web [address]',
-    `Let browsers join: serve a page, and print a link and a QR code; on port ${PAGE_PORT} or another free one; or a port, or host:port`,
+    `Let browsers join through a link and QR code, served on this port or host:port (default: ${PAGE_PORT}, or a free port)`,
     address,
   )
 }

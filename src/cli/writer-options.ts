@@ -23,13 +23,13 @@ export function addWriterOptions(command: Command, standardThreads?: string): Co
     .addOption(modelOption())
     .addOption(expertOption())
     .addOption(fromOption())
-    .option('--variant <name>', 'Of a family: the one to use (default: the largest that fits)')
-    .option('--latency <ms>', 'Of a family: the largest that takes at most so long for a token', number(0.001))
+    .option('--variant <name>', 'Variant to load from the output of `murmur shrink` (default: the largest that fits)')
+    .option('--latency <ms>', 'Load the largest variant that meets this latency limit per token', number(0.001))
     .option(
       '--borrow <invitation>',
-      'For a model that does not fit this machine: let the peer there compute some layers, as `murmur lend` says; repeatable',
+      'If the model does not fit in memory, offload layers to the `murmur lend` that printed this invitation; repeatable',
       repeated,
     )
-    .option('--borrow-always', 'Borrow layers even if the whole model fits')
+    .option('--borrow-always', 'Offload layers even if the whole model fits')
   return addEngineOptions(command, standardThreads)
 }

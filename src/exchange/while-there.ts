@@ -64,7 +64,7 @@ export async function whileThere<T>(
   } catch (error) {
     stoodStill ||= isLate()
     if (!stoodStill || !OWN_FAULTS.has(failureOf(error))) throw error
-    throw new MurmurError({ code: 'CANCELLED', message: 'This process stood still', cause: error })
+    throw new MurmurError({ code: 'CANCELLED', message: 'This process was suspended', cause: error })
   } finally {
     parent.removeEventListener('abort', follow)
     ended.abort(ENDED)
@@ -75,5 +75,5 @@ export async function whileThere<T>(
 const ENDED = 'ended'
 
 function gone(): MurmurError {
-  return new MurmurError({ code: 'PEER_UNREACHABLE', message: 'It is not in the run any more' })
+  return new MurmurError({ code: 'PEER_UNREACHABLE', message: 'The peer is no longer in the run' })
 }

@@ -64,7 +64,7 @@ export async function openAnsweringPeer(
   resources.defer(() => directory.close())
   const { paths } = directory
   if (existsSync(paths.specification)) {
-    throw usage(`${paths.root} holds a run: expected a directory of its own for a peer that trains nothing`)
+    throw usage(`${paths.root} holds a training run: pass another --directory for serving`)
   }
   const { mesh, ticket, ticketOf } = await ownMesh(init.invitations, paths)
   const bootstrap = [...init.network.bootstrap, ...init.invitations.flatMap(introducersOf)]
@@ -103,10 +103,11 @@ async function ownMesh([first, ...others]: readonly Invitation[], paths: RunPath
     if (mesh === undefined) {
       throw new MurmurError({
         code: 'INVITATION_MALFORMED',
-        message: `Expected a whole invitation, which names its mesh behind a #, got ${first.address}`,
+        message: `The invitation ${first.address} lacks the part after #: copy all of it, and put it in quotes`,
       })
     }
-    if (others.some(({ run }) => run !== mesh)) throw usage('Expected invitations to one mesh, got some to several')
+    if (others.some(({ run }) => run !== mesh))
+      throw usage('These invitations belong to different meshes: pass invitations to only one')
     return { mesh, ticket, ticketOf: () => ticket }
   }
   const key = await openRunKey(paths)

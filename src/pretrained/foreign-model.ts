@@ -20,7 +20,7 @@ export async function describeForeignModel(path: string): Promise<DescribedModel
   if (await isGguf(path)) return await describeGguf(path)
   const family = await familyFolder(path)
   if (family !== undefined) {
-    const message = `Expected one model, got a family: name one of the .gguf files in ${family}`
+    const message = `This folder holds several variants of a model: name one of the .gguf files in ${family}`
     throw new MurmurError({ code: 'USAGE', message })
   }
   const folder = await modelFolderOf(path)

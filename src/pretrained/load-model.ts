@@ -66,5 +66,5 @@ export async function createDescribed({ path, settings: values, vocabulary, toke
   const settings = readFields(createModel.settings, { path, values })
   const model = await createModel(settings)({ data: { kind: 'text', vocabulary }, seed: 0, file: '' })
   if (isSequenceModel(model)) return { settings, model }
-  throw invalidModel(path, `expected a model that continues text, found one of kind ${settings.kind}`)
+  throw invalidModel(path, `expected a language model, found one of kind ${settings.kind}`)
 }

@@ -39,7 +39,7 @@ export interface Generation {
 export async function generate(model: Generating, init: GenerateInit): Promise<Generation> {
   const { maxTokens = 256, stop = [], seed = 0, temperature, topK, topP, signal = new AbortController().signal } = init
   const { generator, tokenizer, ends } = model
-  if (!generator.isOpen) throw usage('Expected an open model, got one that is closed')
+  if (!generator.isOpen) throw usage('The model is closed: call openModel again')
   requireInteger('maxTokens', maxTokens, 0)
   const prompt = promptTokens(model, init)
   const count = Math.min(maxTokens, generator.context - prompt.length)

@@ -106,7 +106,7 @@ export class ModelService implements Probed {
   /** Refuses new questions, and ends the answers that take too long. Idempotent. */
   async stop(): Promise<void> {
     this.#isStopping = true
-    const reason = new Refusal({ status: 503, code: 'stopping', message: 'The service stops' })
+    const reason = new Refusal({ status: 503, code: 'stopping', message: 'The server is shutting down' })
     this.#queue.close(reason)
     await this.#complete(STOP_MS)
     this.#cut.abort(reason)

@@ -88,7 +88,7 @@ inBrowser('a conversation: answers stream as text, the model reads what was said
   generator.goOn()
   await done(page, 1)
   t.deepEqual(await answers(page).allTextContents(), ['A <b>whale</b>, für sure.'])
-  t.regex((await page.locator('.figures').textContent())!, /^26 tokens, [\d.]+k? per second, the first after /)
+  t.regex((await page.locator('.figures').textContent())!, /^26 tokens, [\d.]+k? per second, first token after /)
   t.is(await page.locator('#announcements').textContent(), 'A <b>whale</b>, für sure.', 'read out once it is whole')
 
   await page.reload()
@@ -147,7 +147,7 @@ inBrowser('a larger model writes on, confirms or corrects, and the page says so'
   generator.text = 'It is ~five.'
   larger.writer.text = 'six.'
   await say(page, 'What is it?')
-  await page.getByText('large wrote on, where this model was not sure').waitFor()
+  await page.getByText('large continued, where this model had low confidence').waitFor()
   t.is(await answers(page).textContent(), 'It is six.')
 
   await page.getByText('Settings').click()
@@ -192,7 +192,7 @@ inBrowser('each problem is one line with a way on: too long, busy, gone, and a n
   await page.getByRole('button', { name: 'New conversation' }).click()
   await say(page, 'third')
   await problem(page)
-    .getByText(/^Too many questions wait\. There should be room in \d/)
+    .getByText(/^Too many requests are waiting\. Try again in \d/)
     .waitFor()
   generator.goOn()
   await (await other).text()

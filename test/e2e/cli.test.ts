@@ -336,7 +336,7 @@ test('generate, evaluate and inspect open a GGUF file', async t => {
   ]) {
     const { code, err } = await run(t, ['evaluate', path, ...unsuited])
     t.is(code, 2)
-    t.regex(err, new RegExp(`Expected .*${unsuited[0]}.* for a model that was not trained here`))
+    t.regex(err, new RegExp(`Expected .*${unsuited[0]}.* for a pretrained model`))
   }
   const inspected = await run(t, ['inspect', path])
   t.regex(inspected.out, /^model +llama, layers 2, .*\nends +<\|end\|>\n/ms)
@@ -392,7 +392,7 @@ test('shrink makes a family, of which generate uses the largest that fits', asyn
   const inspected = await run(t, ['evaluate', family])
   t.deepEqual(
     [inspected.code, inspected.err],
-    [2, `murmur: Expected one model, got a family: name one of the .gguf files in ${family}\n`],
+    [2, `murmur: This folder holds several variants of a model: name one of the .gguf files in ${family}\n`],
   )
 })
 

@@ -100,7 +100,7 @@ inBrowser('own files are trained on, listed, and removed; what is no text is lef
     { name: 'notes.md', mimeType: 'text/markdown', buffer: Buffer.from('one\ntwo') },
     { name: 'photo.jpg', mimeType: 'image/jpeg', buffer: Buffer.alloc(100) },
   ])
-  await page.getByText('Not text, and left out: photo.jpg').waitFor()
+  await page.getByText('These files are not text and were skipped: photo.jpg').waitFor()
   await page.getByRole('button', { name: 'Remove notes.md' }).click()
   t.deepEqual(await page.locator('#files li').allTextContents(), ['letters.txt1.70 kB'])
   await page.getByRole('button', { name: 'Start training' }).click()

@@ -38,7 +38,7 @@ test('a machine with too little memory for a model writes with the layers of ano
   const borrow = ['--borrow', (lent.invitations as string[])[0]!]
 
   const whole = await write(borrow) // it fits, so nothing is borrowed
-  t.regex(whole.err, /The whole model fits this machine/)
+  t.regex(whole.err, /The whole model fits on this machine/)
   t.is(whole.code, 0)
 
   const alone = await write([], little)

@@ -49,7 +49,7 @@ test('a joiner takes one of the experts, copies the other, and leaves it to thos
   t.is((await spawn('export', 'a', '--onnx', 'model.onnx').ended).code, 0)
   const refused = await spawn('export', 'a', '--huggingface', 'model').ended
   t.is(refused.code, 2)
-  t.regex(refused.err, /a mixture can be exported as ONNX/)
+  t.regex(refused.err, /mixture of experts: export it with --onnx/)
   const prompted = await spawn('export', 'a', '--onnx', 'other.onnx', '--prompt', 'The court').ended
-  t.regex(prompted.err, /--prompt: expected a model with experts for sequences/)
+  t.regex(prompted.err, /--prompt selects a sequence-routed expert/)
 })

@@ -71,7 +71,7 @@ test('a plan lists its forms as JSON, names a mixture, and refuses memory that n
     ]),
     ['whole', 'experts: 2', 'stages: 2'].map(form => [form, true, false]),
   )
-  t.deepEqual([chosen, reason], [null, 'No form fits the memory of these peers'])
+  t.deepEqual([chosen, reason], [null, 'No layout fits the memory of these peers'])
   t.regex(notes[0]!, /^This plan is for the dense model/)
   const { code, err } = await plan.ended
   t.is(code, 2)

@@ -58,9 +58,9 @@ test('what is no language model is not served', async t => {
   t.not((await spawnMurmur(t, ['serve', text]).ended).code, 0)
   const others = ['--larger', '/ip4/127.0.0.1/tcp/1/p2p/12D3Koo']
   const { code, err } = await spawnMurmur(t, ['serve', ...others, '--redact']).ended
-  t.deepEqual([code, /leave this machine as they are/.test(err)], [2, true])
+  t.deepEqual([code, /leave this machine unredacted/.test(err)], [2, true])
   const alone = await spawnMurmur(t, ['serve', text, '--escalate', 'auto']).ended
-  t.deepEqual([alone.code, /Expected `--larger` beside `--escalate`/.test(alone.err)], [2, true])
+  t.deepEqual([alone.code, /`--escalate` needs `--larger`/.test(alone.err)], [2, true])
   const open = await spawnMurmur(t, ['serve', text, '--allow', '192.0.2.0/24']).ended
-  t.deepEqual([open.code, /Expected `--share` or `--larger` beside `--allow`/.test(open.err)], [2, true])
+  t.deepEqual([open.code, /`--allow` needs `--share` or `--larger`/.test(open.err)], [2, true])
 })

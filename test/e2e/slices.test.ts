@@ -19,7 +19,7 @@ test('two peers train slices of the same layers, and put them together afterward
   const first = spawn('start', yaml, '--directory', 'a', ...NETWORK)
   const { invitations } = await first.listening()
   const { message } = await first.event('warning', ({ reason }) => reason === 'part-missing')
-  t.regex(message, /Waits for a host of slice-1/)
+  t.regex(message, /Waiting for a host of slice-1/)
   const second = spawn('join', invitations[0]!, '--directory', 'b', ...NETWORK)
   const start = await first.event('step')
   for (const peer of [first, second]) {

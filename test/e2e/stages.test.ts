@@ -30,7 +30,7 @@ test('two peers train a model that is too large for each, and put it together af
   const first = spawn('start', yaml, '--directory', 'a', ...MEMORY, ...NETWORK)
   const { invitations } = await first.listening()
   const { message } = await first.event('warning', ({ reason }) => reason === 'part-missing')
-  t.regex(message, /Waits for a host of stage-1/)
+  t.regex(message, /Waiting for a host of stage-1/)
   // Without text of its own.
   const second = spawn('join', invitations[0]!, '--directory', 'b', ...MEMORY, ...NETWORK)
   for (const peer of [first, second]) {

@@ -196,7 +196,7 @@ export function syntheticSwarm(init: SyntheticSwarmInit): SyntheticSwarm {
         kind: 'peer-lost',
         level: 'warning',
         peer: id(Number(i)),
-        message: `${nameOf(Number(i))} was lost: it did not announce that it leaves`,
+        message: `${nameOf(Number(i))} was lost: it stopped responding without announcing its departure`,
         value: 0,
         threshold: 0,
         since,

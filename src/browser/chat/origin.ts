@@ -12,9 +12,9 @@ export interface Origin {
 }
 
 const REASONS = {
-  asked: 'as you asked for it',
-  question: 'as this model learned from other kinds of text',
-  confidence: 'where this model was not sure',
+  asked: 'as you requested',
+  question: "because the prompt is unlike this model's training data",
+  confidence: 'where this model had low confidence',
   context: 'as it was too long for this model',
   failure: 'as this model failed',
 } as const
@@ -23,5 +23,5 @@ const REASONS = {
 export function originText({ answered_by, confirmed, escalated, reason, checked_by, unavailable }: Origin): string {
   if (unavailable !== undefined) return `This model answered alone. ${unavailable}`
   if (confirmed !== undefined) return `${confirmed ? 'Confirmed' : 'Corrected'} by ${checked_by}`
-  return escalated && reason ? `${answered_by} wrote on, ${REASONS[reason]}` : ''
+  return escalated && reason ? `${answered_by} continued, ${REASONS[reason]}` : ''
 }

@@ -15,10 +15,10 @@ export function problemOf(error: unknown, tooLong: Way): Problem {
     return { text: 'The server does not answer. What was written stays here.', way: 'again' }
   }
   if (error.status === 401)
-    return { text: 'The server needs its key, which it printed when it started.', way: 'give-key' }
+    return { text: 'The server needs its API key, which it printed when it started.', way: 'give-key' }
   if (error.code === 'context_length_exceeded') return { text: error.message, way: tooLong }
   if (error.status !== 429) return { text: error.message, way: 'again' }
   const { retryAfter } = error
-  const when = retryAfter === undefined ? '' : ` There should be room in ${duration(retryAfter * 1000)}.`
-  return { text: `Too many questions wait.${when}`, way: 'again' }
+  const when = retryAfter === undefined ? '' : ` Try again in ${duration(retryAfter * 1000)}.`
+  return { text: `Too many requests are waiting.${when}`, way: 'again' }
 }

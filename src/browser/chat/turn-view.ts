@@ -75,7 +75,7 @@ async function copy(from: HTMLElement): Promise<void> {
 /** 41 tokens, 23 per second, the first after 180 ms */
 function figuresText({ tokens, tokensPerSecond, firstMs, ending, read }: Figures): string {
   const speed = tokensPerSecond === undefined ? [] : [`${quantity(tokensPerSecond)} per second`]
-  const first = firstMs === undefined ? [] : [`the first after ${duration(firstMs)}`]
+  const first = firstMs === undefined ? [] : [`first token after ${duration(firstMs)}`]
   const how = { complete: [], length: ['reached the limit'], stopped: ['stopped'] }[ending]
   const part = read === undefined ? [] : [`read the last ${plural(read, 'character')}`]
   return [plural(tokens, 'token'), ...speed, ...first, ...how, ...part].join(', ')

@@ -49,7 +49,7 @@ function readVariable<T>(name: string, schema: z.ZodType<T>): T {
   } catch (cause) {
     throw new MurmurError({
       code: 'USAGE',
-      message: `${name} is not as \`murmur experiment\` sets it: unset MURMUR_EXPERIMENT`,
+      message: `${name} was not set by \`murmur experiment\`: unset MURMUR_EXPERIMENT`,
       cause,
     })
   }

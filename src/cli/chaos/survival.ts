@@ -119,7 +119,7 @@ export class Survival {
         const silent = clock.now() - process.steppedAt
         if (this.#aimed.has(place) || silent < HIT_MS || reported.has(name)) continue
         reported.add(name)
-        this.#report(`${name} was hit though nobody aimed at it: no step for ${Math.round(silent / 1000)} s`)
+        this.#report(`${name} stalled although no fault targeted it: no step for ${Math.round(silent / 1000)} s`)
       }
     }
   }

@@ -19,29 +19,29 @@ export function addAudit(program: Command, run: Runner): void {
 function addVerify(audit: Command, run: Runner): void {
   addCommand(audit, {
     name: 'verify',
-    summary: 'Find out whether records were changed, removed or moved',
+    summary: 'Check that no record was changed, removed or reordered',
     description:
-      'Prints the head of the chain. Note it elsewhere: only with --head can it be shown later that no records at the end are missing.',
+      'Prints the head of the hash chain. Store it elsewhere and pass it later as --head, which is the only way to detect a truncated log.',
     examples: [
       ['murmur audit verify runs/murmuration', 'Check all records and signatures'],
       [
         'murmur audit verify runs/murmuration --head 5f0c...',
-        'Check also that all records up to a noted head are there',
+        'Also check that the log still contains a head that you stored',
       ],
     ],
   })
     .argument('<directory>', 'Run directory')
-    .option('--head <hash>', 'A head that an earlier check has printed')
+    .option('--head <hash>', 'Head of the chain, as printed by an earlier check')
     .action(run(verify))
 }
 
 function addShow(audit: Command, run: Runner): void {
   addCommand(audit, {
     name: 'show',
-    summary: 'Print the records, each once it is checked',
+    summary: 'Verify and print each record',
     examples: [
       ['murmur audit show runs/murmuration', 'Print a line for each record'],
-      ['murmur audit show runs/murmuration --json', 'Print the records themselves'],
+      ['murmur audit show runs/murmuration --json', 'Print the full records'],
     ],
   })
     .argument('<directory>', 'Run directory')
@@ -54,8 +54,8 @@ async function verify({ output }: CommandContext, { head }: { head?: string }, d
   output.result(found, () => {
     const unsigned = found.records - found.signed
     const signed = found.peers.length > 0 ? `signed by ${found.peers.join(', ')}` : 'without a signature'
-    const rest = unsigned > 0 && found.signed > 0 ? `, but for the last ${unsigned}` : ''
-    return `${formatCount(found.records)} records as they were written, ${signed}${rest}\nhead ${found.head}`
+    const rest = unsigned > 0 && found.signed > 0 ? `, except for the last ${unsigned}` : ''
+    return `${formatCount(found.records)} records are intact, ${signed}${rest}\nhead ${found.head}`
   })
 }
 

@@ -48,7 +48,7 @@ function addBenchStep(bench: Command, run: Runner): void {
     ],
   })
     .addOption(new Option('--preset <name>', 'Model size').choices(['small', 'medium']).default('small'))
-    .option('--threads <n>', 'Threads that compute', integer(1, MOST_THREADS), 1)
+    .option('--threads <n>', 'Compute threads', integer(1, MOST_THREADS), 1)
     .addOption(new Option('--optimizer <kind>', 'Optimizer to time').choices(['adamw', 'muon', 'sgd']).default('adamw'))
     .option('--batch <n>', "Examples in a batch (default: the model size's)", integer(1, 65_536))
     .action(run(benchStep))
@@ -87,7 +87,7 @@ function addBenchFinetune(bench: Command, run: Runner): void {
     .option('--rank <n>', 'Rank of the adapter', integer(1, 1024), 8)
     .option('--steps <n>', 'Steps; the first of several is not timed', integer(1, 1000), 4)
     .option('--memory <size>', 'Memory limit of the process, such as 8GB (default: from the free memory)', bytes)
-    .option('--threads <n>', "Threads that compute (default: this machine's cores)", integer(1, MOST_THREADS))
+    .option('--threads <n>', "Compute threads (default: this machine's cores)", integer(1, MOST_THREADS))
     .addOption(new Option('--backend <name>', 'Compute backend').choices(tracedBackends).default('cpu'))
     .action(run(benchFinetune))
 }
@@ -110,17 +110,17 @@ async function benchFinetune(context: CommandContext, options: FinetuneOptions):
 function addBenchGenerate(bench: Command, run: Runner): void {
   addCommand(bench, {
     name: 'generate',
-    summary: 'Compare text generation with the bandwidth of the memory',
+    summary: 'Compare generation speed with memory bandwidth',
     description:
       'Continues a prompt of 128 tokens with random weights. Each token needs all weights once, so their size and the bandwidth limit the speed.',
     examples: [
-      ['murmur bench generate', 'Measure the size of GPT-2 small with int8 weights on one thread'],
+      ['murmur bench generate', 'Measure a model the size of GPT-2 small, in int8 on one thread'],
       ['murmur bench generate --weights int4 --threads 2', 'Measure int4 weights on two threads'],
     ],
   })
     .addOption(new Option('--preset <name>', 'Model size').choices(Object.keys(generatePresets)).default('gpt2-small'))
     .addOption(weightsOption().default('int8'))
-    .option('--threads <n>', 'Threads that compute', integer(1, MOST_THREADS), 1)
+    .option('--threads <n>', 'Compute threads', integer(1, MOST_THREADS), 1)
     .action(run(benchGenerate))
 }
 
@@ -196,21 +196,28 @@ interface PartsOptions {
 function addBenchParts(bench: Command, run: Runner): void {
   addCommand(bench, {
     name: 'parts',
-    summary: 'Compare a model that peers share with whole models',
+    summary: 'Compare pipeline or tensor parallelism with full replicas',
     description:
-      'Trains a model in stages, or in slices, on several peers, which are threads of this process, and beside it the whole model on each of them at the same time: what they reach is their ideal. The links are real connections on 127.0.0.1, or modelled.',
+      'Trains a model split into pipeline stages or tensor-parallel slices, and compares its throughput with a full replica on every peer. The peers are threads of this process. Links are real connections on 127.0.0.1, or simulated.',
     examples: [
       ['murmur bench parts --stages 2', 'Measure two peers with half of a model each'],
-      ['murmur bench parts --stages 2 --bandwidth 100 --latency 25', 'The same over links like those between homes'],
+      [
+        'murmur bench parts --stages 2 --bandwidth 100 --latency 25',
+        'Measure the same over simulated home internet links',
+      ],
       ['murmur bench parts --slices 2', 'Measure two peers with half of each layer'],
     ],
   })
-    .option('--stages <n>', 'Stages of the model (default: 2)', integer(2, 7))
-    .addOption(new Option('--slices <n>', 'Slices of its layers instead').argParser(integer(2, 6)).conflicts('stages'))
+    .option('--stages <n>', 'Number of pipeline stages (default: 2)', integer(2, 7))
+    .addOption(
+      new Option('--slices <n>', 'Number of tensor-parallel slices, instead of stages')
+        .argParser(integer(2, 6))
+        .conflicts('stages'),
+    )
     .option('--peers <n>', 'Peers, at least one for each part (default: one for each)', integer(2, 32))
     .addOption(new Option('--preset <name>', 'Model size').choices(['tiny', 'small', 'medium']).default('medium'))
-    .option('--bandwidth <Mb/s>', 'Models links of this bandwidth, up and down', number(0.1, 1e6))
-    .option('--latency <ms>', 'Models links of this latency, one way', number(0, 10_000))
+    .option('--bandwidth <Mb/s>', 'Simulate links with this bandwidth in each direction', number(0.1, 1e6))
+    .option('--latency <ms>', 'Simulate links with this one-way latency', number(0, 10_000))
     .action(run(benchParts))
 }
 
@@ -229,13 +236,13 @@ async function benchParts({ output, signal }: CommandContext, options: PartsOpti
     bandwidth === undefined && latency === undefined
       ? undefined
       : { bandwidth: bandwidth ?? 1000, latency: latency ?? 0 }
-  output.line(`Training the ${preset} model in ${count} ${kind}s on ${peers} peers, and whole on each`)
+  output.line(`Training the ${preset} model in ${count} ${kind}s on ${peers} peers, and as full replicas`)
   const result = await benchmarkParts({ division, peers, preset, links }, signal)
   output.result(result, () => {
     const { fractionOfIdeal, tokensPerSecond, bytesPerToken, callMs } = result
     return [
       `${formatCount(tokensPerSecond)} tokens/s, ${formatPercent(fractionOfIdeal)} of whole models on the same peers`,
-      `${formatCount(bytesPerToken)} bytes a token; a call takes ${callMs.p50} ms, of 100 calls the slowest 5 ${callMs.p95} ms`,
+      `${formatCount(bytesPerToken)} bytes per token; a call takes ${callMs.p50} ms at the median, ${callMs.p95} ms at p95`,
     ].join('\n')
   })
 }

@@ -20,18 +20,18 @@ interface ChaosOptions {
 export function addChaos(program: Command, run: Runner): void {
   addCommand(program, {
     name: 'chaos',
-    summary: 'Disturb a swarm on this machine and measure what it loses',
+    summary: 'Inject faults into a local swarm and measure their cost',
     description:
-      'Starts a bootstrap node and peers on this machine, each in its own process, and causes faults drawn from the seed: peers are killed, replaced, stopped and slowed down; links are slow, lossy or cut in one or both directions; disks fill up and clocks jump. Then trains an undisturbed swarm on as many tokens, for comparison. Fails if a peer hangs, or if one is hit that no fault was aimed at.',
+      'Starts a bootstrap node and peers on this machine, each in its own process, and causes faults drawn from the seed: peers are killed, replaced, stopped and slowed down; links are slow, lossy or cut in one or both directions; disks fill up and clocks jump. Then trains an undisturbed swarm on as many tokens, for comparison. Fails if a peer hangs, or if a fault spreads to a peer that it did not target.',
     examples: [
-      ['murmur chaos', 'Disturb eight peers for two minutes'],
-      ['murmur chaos --seed 7 --minutes 10 --json', 'Another schedule, longer, with the faults and results as JSON'],
-      ['murmur chaos run.yaml --peers 4', 'Disturb peers that train another run'],
+      ['murmur chaos', 'Inject faults into eight peers for two minutes'],
+      ['murmur chaos --seed 7 --minutes 10 --json', 'Use another schedule for longer, and print the results as JSON'],
+      ['murmur chaos run.yaml --peers 4', 'Inject faults into your own run'],
     ],
   })
     .argument('[run.yaml]', 'Run specification, whose length is ignored (default: a tiny model)')
-    .option('--seed <n>', 'Determines which faults happen, when and to whom', integer(0), 0)
-    .option('--minutes <n>', 'Time for which faults happen', number(0.1, 1440), 2)
+    .option('--seed <n>', 'Random seed of the fault schedule', integer(0), 0)
+    .option('--minutes <n>', 'How long to inject faults', number(0.1, 1440), 2)
     .option('--peers <n>', 'Number of peers', integer(3, 64), 8)
     .option('--every <seconds>', 'Time between two faults', number(0.1, 3600), 2)
     .addOption(setOption('Any key of run.yaml, such as optimizer.learningRate=0.002; repeatable'))

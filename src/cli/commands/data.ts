@@ -13,7 +13,7 @@ interface DataOptions extends SettingOptions {
 export function addData(program: Command, run: Runner): void {
   addCommand(program, {
     name: 'data',
-    summary: 'Show what a run would train on',
+    summary: 'Preview the data that a run would train on',
     description:
       'Reads the files exactly as training does, and prints their formats, counts and lengths, what is skipped, and a few examples with the trained tokens marked. Without --base or --run, tokens are bytes and there is no chat template.',
     examples: [

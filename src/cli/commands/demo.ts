@@ -51,7 +51,7 @@ export function addDemo(program: Command, run: Runner): void {
     .option('--data <path...>', 'Files that the peers divide among themselves (default: what your run.yaml names)')
     .option('--peers <n>', 'Number of peers', integer(1, 64), 4)
     .option('--no-averaging', 'Train without averaging, as a baseline')
-    .option('--no-comparison', 'Do not train another peer alone')
+    .option('--no-comparison', 'Skip the lone peer that trains for comparison')
     .option(
       '--web [port]',
       `Let browsers of this machine join, on port ${PAGE_PORT} or another free one`,

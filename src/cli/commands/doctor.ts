@@ -11,7 +11,7 @@ import { version } from '../version.ts'
 export function addDoctor(program: Command, run: Runner): void {
   addCommand(program, {
     name: 'doctor',
-    summary: 'Check what this machine can train with, or whether an invitation works',
+    summary: "Check this machine's backends, or test an invitation",
     description:
       'Checks Node, compute backends, memory, disk and network, and prints a remedy for each problem. Exits with 0 unless training is impossible on this machine or a requested check fails. With an invitation, checks its addresses, whether the path is direct or relayed, its round trip and its rate, and exits with 0 if a member accepts it.',
     examples: [

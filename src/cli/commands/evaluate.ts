@@ -26,13 +26,13 @@ export function addEvaluate(program: Command, run: Runner): void {
     name: 'evaluate',
     summary: "Measure a model's validation loss and metrics",
     description:
-      "Uses the run's validation set, which is the same on every machine that has the same data. Files of examples in --data are measured whole, with the share of exact answers. A model from elsewhere is measured on --data, by default Moby-Dick. To compare models with different tokenizers, compare their bits per byte.",
+      "Uses the run's validation set, which is the same on every machine that has the same data. Files of examples in --data are evaluated in full, including exact match. A pretrained model is evaluated on --data, by default Moby-Dick. To compare models with different tokenizers, compare their bits per byte.",
     examples: [
       ['murmur evaluate runs/murmuration', 'Evaluate the newest checkpoint of a run'],
       ['murmur evaluate runs/murmuration --batches 100', 'Evaluate on more data'],
       ['murmur evaluate runs/murmuration --data texts/', 'Read the data from another folder'],
       ['murmur evaluate runs/murmuration --data test.csv --json', 'Measure exact match on a test set'],
-      ['murmur evaluate model.gguf --data texts/', 'Measure a model from elsewhere on a text'],
+      ['murmur evaluate model.gguf --data texts/', 'Evaluate a pretrained model on your text'],
     ],
   })
     .addArgument(languageModelArgument())
@@ -46,7 +46,7 @@ export function addEvaluate(program: Command, run: Runner): void {
     .addOption(
       new Option(
         '--weights <format>',
-        'How to hold the weights; float32 is exact (default: float32 up to 250 million parameters, else int8, or int4 for a 4-bit base)',
+        'Weight format in memory; float32 is exact (default: float32 up to 250 million parameters, else int8, or int4 for a 4-bit base)',
       ).choices(weightFormats),
     )
     .action(run(evaluate))

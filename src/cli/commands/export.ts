@@ -21,7 +21,10 @@ export function addExport(program: Command, run: Runner): void {
         "Write a model for AutoModelForCausalLM.from_pretrained('model/')",
       ],
       ['murmur export runs/murmuration --gguf model.gguf', 'Write a model for llama.cpp and Ollama'],
-      ['murmur export runs/a --huggingface model/ --prompt "The court "', 'Write the expert for such text'],
+      [
+        'murmur export runs/a --huggingface model/ --prompt "The court "',
+        'Export the expert that this prompt is routed to',
+      ],
     ],
   })
     .addArgument(languageModelArgument())
@@ -45,7 +48,7 @@ export function addExport(program: Command, run: Runner): void {
     )
     .addOption(dataOption())
     .addOption(modelOption())
-    .option('--prompt <text>', 'Of experts for sequences, export the one for this text')
+    .option('--prompt <text>', 'With sequence-routed experts, export the one that this text is routed to')
     .addOption(expertOption())
     .addOption(fromOption())
     .option('--force', 'Overwrite existing files')

@@ -8,7 +8,7 @@ import { addWriterOptions } from '../writer-options.ts'
 export function addGenerate(program: Command, run: Runner): void {
   const command = addCommand(program, {
     name: 'generate',
-    summary: 'Continue a text with a trained model',
+    summary: 'Generate text with a trained or pretrained model',
     description: 'The same model, prompt, options and seed give the same text.',
     examples: [
       ['murmur generate runs/murmuration --prompt "The whale "', 'Continue a prompt'],
@@ -25,7 +25,12 @@ export function addGenerate(program: Command, run: Runner): void {
     .option('--tokens <n>', 'Tokens to generate', integer(0), 200)
     .option('--temperature <t>', 'Randomness; 0 always picks the most probable token', number(0), 0.8)
     .option('--top-k <k>', 'Sample from the k most probable tokens only; 0 samples from all', integer(0), 0)
-    .option('--top-p <p>', 'Sample from the fewest tokens with this share of the probability', number(0, 1), 1)
+    .option(
+      '--top-p <p>',
+      'Nucleus sampling: keep the most probable tokens up to this total probability',
+      number(0, 1),
+      1,
+    )
     .option('--seed <n>', 'Random seed', integer(0), 0)
   addWriterOptions(command).action(run(generate))
 }

@@ -7,14 +7,14 @@ export function addIdentity(program: Command, run: Runner): void {
     name: 'identity',
     summary: "Show a peer's id, or give it a new one",
     description:
-      'The id belongs to a run directory, which is made if missing: whoever invites you alone needs it beforehand. With --rotate the peer goes on with its progress under a new id, and the old key is deleted. An invitation for the old id alone is of no use then.',
+      "A peer's id is stored in its run directory, which is created if missing. Send the id to someone who wants to invite only you, with `murmur invite --for`. --rotate deletes the old key and keeps the training progress; invitations made for the old id stop working.",
     examples: [
-      ['murmur identity runs/guest', 'Print the id to pass to who invites you; then join with --directory runs/guest'],
+      ['murmur identity runs/guest', 'Print the id for your inviter; then join with --directory runs/guest'],
       ['murmur identity runs/murmuration --rotate', 'Replace the id and its private key'],
     ],
   })
     .argument('[run]', 'Run directory', 'runs/murmuration')
-    .option('--rotate', 'Make a new key')
+    .option('--rotate', 'Replace the key, which gives the peer a new id')
     .action(run(identity))
 }
 

@@ -21,22 +21,26 @@ const DEFAULT_DIRECTORY = 'runs/murmuration'
 export function addInvite(program: Command, run: Runner): void {
   const command = addCommand(program, {
     name: 'invite',
-    summary: 'Invite others to a private run, or exclude them',
+    summary: 'Create or revoke invitations to a private run',
     description:
-      'Prints an invitation, with an expiry or for one peer if you like. Needs the run directory of the peer that started the run; it may be running. Members check invitations without it. Before the first start, pass --address and the run.yaml, settings, data and directory that `murmur start` will get.',
+      'Prints an invitation, which can expire or be limited to one peer. Needs the run directory of the peer that started the run, whether or not that peer is running. Before the first start, pass --address and the run.yaml, settings, data and directory that `murmur start` will get.',
     examples: [
-      ['murmur invite', 'Invite everybody who gets the printed line to the run in runs/murmuration'],
-      ['murmur invite runs/mine --expires 2h', 'The same, for two hours'],
+      ['murmur invite', 'Print an invitation to the run in runs/murmuration'],
+      ['murmur invite runs/mine --expires 2h', 'Print an invitation that expires in two hours'],
       ['murmur invite run.yaml --address node1:4001', 'Invite to a run that will start on node1'],
       ['murmur invite --for 12D3Koo...', 'Invite one peer, whose `murmur identity` printed this id'],
-      ['murmur invite --revoke 12D3Koo...', 'Exclude a peer, at once and for good'],
-      ["murmur invite --revoke '/ip4/...#...'", 'Exclude all who came with an invitation'],
+      ['murmur invite --revoke 12D3Koo...', "Revoke a peer's access, immediately and permanently"],
+      ["murmur invite --revoke '/ip4/...#...'", 'Revoke an invitation, for everyone who joined with it'],
     ],
   })
     .argument('[run]', `Run directory, or the run.yaml of a run that has not started (default: ${DEFAULT_DIRECTORY})`)
-    .option('--expires <time>', 'End of the access of all who come with it: 30m, 2h or 7d from now', duration)
-    .option('--for <peer id>', 'The only peer that can use it', peerId)
-    .option('--revoke <who>', 'Exclude a peer by its id, or all who came with an invitation, by that or its serial')
+    .option(
+      '--expires <time>',
+      'End access after this time, such as 30m, 2h or 7d, also for peers that have joined',
+      duration,
+    )
+    .option('--for <peer id>', 'Limit the invitation to this peer', peerId)
+    .option('--revoke <who>', 'Revoke a peer by its id, or an invitation by its text or serial number')
     .addOption(
       addressOption(
         '--address <multiaddr...>',
@@ -64,7 +68,7 @@ async function invite(context: CommandContext, options: InviteOptions, path: str
   output.result({ ...made, expires: expires ?? null, for: options.for ?? null }, () => made.invitation)
   const end = expires && new Date(expires * 1000).toISOString().slice(0, 16).replace('T', ' ')
   output.line(
-    `For ${options.for ?? 'everybody who has it'}, ${end ? `until ${end} UTC` : 'without an end'}. To exclude who came with it: ${commandName()} invite ${directory} --revoke ${made.serial}`,
+    `For ${options.for ?? 'anyone who has it'}, ${end ? `until ${end} UTC` : 'with no expiry'}. To revoke it: ${commandName()} invite ${directory} --revoke ${made.serial}`,
   )
   noteReach(output, made.invitation)
 }
@@ -101,5 +105,5 @@ async function revoke({ output }: CommandContext, directory: string, text: strin
   const who = parseRevocable(text)
   await excludeFromRun(directory, who)
   output.result({ revoked: who }, () => `Revoked ${who}`)
-  output.line('The peer of this directory tells the others within a second, or when it starts.')
+  output.line("This directory's peer tells the others within a second if it is running, or else at its next start.")
 }

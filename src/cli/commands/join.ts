@@ -22,13 +22,13 @@ export function addJoin(program: Command, run: Runner): void {
     name: 'join',
     summary: 'Join a run by invitation and train',
     description:
-      "Fetches the run's specification and current parameters from the swarm, then trains on one partition of the data on this machine. Joining reads only files that you name: if the run trains on files, pass --data, and for a custom model --model. Run the same command again to resume.",
+      "Fetches the run's specification and current parameters from the swarm, then trains on this machine's data. Joining reads only files that you name: if the run trains on files, pass --data, and for a custom model --model. Run the same command again to resume.",
     examples: [
       [
         "murmur join '/ip4/192.0.2.1/tcp/4001/p2p/12D3Koo...#5f0c...'",
         'Join with the invitation that `murmur start` printed',
       ],
-      ["murmur join '/ip4/192.0.2.1/tcp/4001/p2p/12D3Koo...#5f0c...' --data texts/", 'Train on your own text'],
+      ["murmur join '/ip4/192.0.2.1/tcp/4001/p2p/12D3Koo...#5f0c...' --data texts/", 'Train on your own files'],
       [
         "murmur join '/ip4/192.0.2.1/tcp/4001/p2p/12D3Koo...#5f0c...' --model my-model.ts",
         'Join a run that trains a custom model, with your copy of its file',
@@ -54,7 +54,7 @@ async function join(
     throw new MurmurError({ code: 'USAGE', message })
   }
   if (options.shareText && !options.data) {
-    const message = 'Expected `--data` beside `--share-text`: a peer that joins shares only text that it names'
+    const message = '`--share-text` needs `--data`: a joining peer shares only the files that you name'
     throw new MurmurError({ code: 'USAGE', message })
   }
   const { parseInvitation } = await import('../../peer/joining/invitation.ts')
@@ -95,7 +95,7 @@ function needsText({ run, name, data, model, models, parameters }: FoundRun): st
       ({ key, file, bytes }) =>
         [
           key,
-          `${file}: ${model.part ? "your stage's share of " : ''}${formatBytes(bytes)} to fetch, unless it is here`,
+          `${file}: ${model.part ? "your stage's share of " : ''}${formatBytes(bytes)} to fetch, unless it is cached`,
         ] as const,
     ),
     ['memory', parameters && `${formatBytes(parameters.memoryBytes)}, and activations`],

@@ -9,21 +9,24 @@ import { PRETRAINED } from '../path-options.ts'
 export function addLend(program: Command, run: Runner): void {
   const command = addCommand(program, {
     name: 'lend',
-    summary: 'Compute some layers of a model for a machine that has too little memory for all',
+    summary: 'Host some layers of a model for a machine with less memory',
     description:
-      'The other machine keeps the text, the first layers and the choice of each word, and sends numbers from which texts can be guessed: lend to and borrow from people whom you trust. It needs the printed invitation and the same file. Each word waits for the network, so this is for models that fit neither machine: see `murmur plan <model>`.',
+      'The other machine keeps the prompt, the first layers and sampling. It sends activations, from which text can be recovered, so lend to and borrow from only people you trust. It needs the printed invitation and the same model. Every token costs a network round trip, so use this for models that fit on neither machine: see `murmur plan <model>`.',
     examples: [
       ['murmur lend model.gguf', 'Lend the second half of the layers'],
-      ['murmur lend model.gguf --layers 8-29', 'Lend these, counted from 0'],
-      ["murmur serve model.gguf --borrow '/ip4/192.0.2.1/tcp/4001/p2p/12D3Koo...#5f0c...'", 'On the other machine'],
+      ['murmur lend model.gguf --layers 8-29', 'Lend layers 8 to 29, counted from 0'],
+      [
+        "murmur serve model.gguf --borrow '/ip4/192.0.2.1/tcp/4001/p2p/12D3Koo...#5f0c...'",
+        'Use those layers from the other machine',
+      ],
     ],
   })
     .argument('<model>', `${PRETRAINED}; the same on both machines`)
     .option('--layers <first-last>', 'Layers to lend, counted from 0 (default: the second half)', layers)
-    .option('--parallel <n>', 'Conversations for which there is memory, of all borrowers', integer(1, 64), 4)
-    .option('--context <n>', "Longest conversation, in tokens (default: the model's)", integer(2))
+    .option('--parallel <n>', 'Concurrent sequences in the KV cache, for all borrowers together', integer(1, 64), 4)
+    .option('--context <n>', "Context length in tokens (default: the model's)", integer(2))
     .addOption(weightsOption())
-    .option('--threads <n>', 'Threads that compute (default: 1)', integer(1, MOST_THREADS))
+    .option('--threads <n>', 'Compute threads (default: 1)', integer(1, MOST_THREADS))
   addNetworkOptions(addPlaceOptions(command)).action(run(lend))
 }
 

@@ -19,22 +19,22 @@ interface PlanOptions extends SettingOptions, DescribedPeers {
 export function addPlan(program: Command, run: Runner): void {
   const command = addCommand(program, {
     name: 'plan',
-    summary: 'Say how some peers would best share a model',
+    summary: 'Recommend how to split a model across peers',
     description:
-      'Times a block and the head of a `gpt` or `llama` on this machine, and expects from it how fast the peers would train the whole model each, with experts, in stages, or in slices if their round trip is under a millisecond. Nothing is trained. Peers of a running swarm say what memory they have, how fast they compute and what their links carry; options come before what they say.\n\nOf a `.gguf` file it says what it costs to write with it where two machines share its layers, as `murmur lend` does.',
+      'Times one block and the head of a `gpt` or `llama` on this machine, and estimates training speed with full replicas, experts, pipeline stages and, if the round trip is under a millisecond, tensor-parallel slices. Nothing is trained. The peers of a running swarm report their memory, speed and bandwidth; options override these reports.\n\nFor a `.gguf` file, it estimates generation speed with the layers split between two machines, as with `murmur lend`.',
     examples: [
-      ['murmur plan run.yaml --peers 4 --memory 8GB', 'Four peers like this machine, with 8 GB each'],
-      ['murmur plan run.yaml --speeds 1,1,0.5', 'Two peers like this machine and one that is half as fast'],
+      ['murmur plan run.yaml --peers 4 --memory 8GB', 'Plan for four peers like this machine, with 8 GB each'],
+      ['murmur plan run.yaml --speeds 1,1,0.5', 'Plan for two peers like this machine and one that is half as fast'],
       [
         'murmur plan --set model.layers=24 --set model.width=1024 --peers 8 --bandwidth 20',
-        'A large model, slow links',
+        'Plan for a large model on slow links',
       ],
-      ["murmur plan '/ip4/192.0.2.1/tcp/4001/p2p/12D3Koo...#5f0c...'", 'The peers of a running swarm'],
+      ["murmur plan '/ip4/192.0.2.1/tcp/4001/p2p/12D3Koo...#5f0c...'", 'Plan for the peers of a running swarm'],
       [
         'murmur plan runs/murmuration --set model.layers=24',
-        'The swarm of a peer on this machine, with a larger model',
+        'Plan a larger model for the swarm of a peer on this machine',
       ],
-      ['murmur plan model.gguf --memory 4GB', 'Write with a model on one machine with 4 GB, or on two'],
+      ['murmur plan model.gguf --memory 4GB', 'Compare generation on one machine with 4 GB and on two'],
     ],
   })
     .argument(
@@ -43,14 +43,14 @@ export function addPlan(program: Command, run: Runner): void {
     )
     .option('--peers <n>', 'Number of peers (default: 2, or those of the swarm)', integer(1, 1024))
     .option('--speeds <list>', 'Speed of each peer, where this machine is 1, such as 1,1,0.5', numbers(0.001, 1000))
-    .option('--memory <size>', 'Memory of each peer (default: as they say, or what is free on this machine)', bytes)
+    .option('--memory <size>', 'Memory of each peer (default: as reported, or what is free on this machine)', bytes)
     .option(
       '--bandwidth <Mb/s>',
       'Bandwidth of each peer, up and down (default: as measured, or 100)',
       number(0.1, 1e6),
     )
     .option('--latency <ms>', 'Latency between two peers, one way (default: as measured, or 25)', number(0, 10_000))
-    .option('--threads <n>', "Threads that compute (default: this machine's cores)", integer(1))
+    .option('--threads <n>', "Compute threads (default: this machine's cores)", integer(1))
   addSettingOptions(command).action(run(plan))
 }
 
@@ -89,8 +89,8 @@ async function plan(context: CommandContext, options: PlanOptions, run: string |
   if (planned.chosen !== null) return
   const least = formatBytes(Math.min(...planned.forms.map(form => form.memory)))
   const given = formatBytes(Math.min(...peers.map(({ memory }) => memory)))
-  const advice = peers.length <= model.layers ? ': more peers can take more stages' : ''
-  const message = `Expected --memory of at least ${least}, which the smallest of these forms needs, got ${given}${advice}`
+  const advice = peers.length <= model.layers ? ': with more peers, the model can be split into more stages' : ''
+  const message = `Expected --memory of at least ${least}, which the smallest layout needs, got ${given}${advice}`
   throw new MurmurError({ code: 'USAGE', message })
 }
 

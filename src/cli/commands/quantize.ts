@@ -28,18 +28,26 @@ interface QuantizeOptions extends TrainingPlanInit, NetworkOptions {
 export function addQuantize(program: Command, run: Runner): void {
   const command = addCommand(program, {
     name: 'quantize',
-    summary: 'Write a model as a GGUF file with small integer weights',
+    summary: 'Quantize a model to an int8 or int4 GGUF file',
     description:
-      'The matrices between layers get 8 or 4 bits in blocks of 32 (Q8_0, Q4_0), the embedding of the tokens and the head 8 bits, norms and biases stay float32. Prints the size and the loss before and after. murmur and llama.cpp open the file. With --steps, the rounded model first learns from the float32 one (quantization-aware training); repeat an interrupted command to resume it.',
+      'Linear layers get 8 or 4 bits in blocks of 32 (Q8_0, Q4_0), and the token embedding and the head 8 bits. Norms and biases stay in float32. Prints the size and the loss before and after. murmur and llama.cpp open the file. With --steps, the rounded model first learns from the float32 one (quantization-aware training); repeat an interrupted command to resume it.',
     examples: [
       ['murmur quantize runs/murmuration', 'Write murmuration-int8.gguf, about a quarter of the size'],
       ['murmur quantize runs/murmuration --weights int4 -o small.gguf', 'Write a smaller, less exact model'],
-      ['murmur quantize runs/murmuration --weights int4 --steps 100', 'Recover part of what rounding costs'],
-      ['murmur quantize SmolLM2-135M-Instruct.Q8_0.gguf --weights int4 --data texts/', 'Measure the loss on own texts'],
+      [
+        'murmur quantize runs/murmuration --weights int4 --steps 100',
+        'Recover some of the lost quality with quantization-aware training',
+      ],
+      [
+        'murmur quantize SmolLM2-135M-Instruct.Q8_0.gguf --weights int4 --data texts/',
+        'Measure the loss on your own text',
+      ],
     ],
   })
     .addArgument(languageModelArgument())
-    .addOption(new Option('--weights <format>', 'Integers for the matrices').choices(['int8', 'int4']).default('int8'))
+    .addOption(
+      new Option('--weights <format>', 'Format of the quantized weights').choices(['int8', 'int4']).default('int8'),
+    )
     .option('-o, --output <file>', "File to write (default: the model's name with the format, in this folder)")
     .option(
       '--data <path...>',
@@ -51,13 +59,13 @@ export function addQuantize(program: Command, run: Runner): void {
       "Peak learning rate of those steps (default: by the weights' magnitude)",
       number(1e-12, 1),
     )
-    .option('--invite', 'Let other peers train along: prints an invitation, and uses the network options')
+    .option('--invite', 'Print an invitation, so that other peers can join the training')
     .addOption(
-      new Option('--wait-for <peers>', 'Invite, and start once so many peers are there, including this one')
+      new Option('--wait-for <peers>', 'Like --invite, and wait for this many peers, including this one')
         .argParser(integer(1, 256))
         .implies({ invite: true }),
     )
-    .option('--threads <n>', "Threads that compute (default: this machine's cores)", integer(1, MOST_THREADS))
+    .option('--threads <n>', "Compute threads (default: this machine's cores)", integer(1, MOST_THREADS))
     .addOption(expertOption())
     .addOption(fromOption())
     .option('--force', 'Overwrite an existing file')

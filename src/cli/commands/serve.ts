@@ -18,17 +18,26 @@ const MOST_CORES = 4
 export function addServe(program: Command, run: Runner): void {
   const command = addCommand(program, {
     name: 'serve',
-    summary: "Answer with a model through OpenAI's API, and on a page to chat",
+    summary: 'Serve a model with an OpenAI-compatible API and a chat page',
     description:
-      "Clients of OpenAI's API need only another address: the printed one and /v1. Other machines can reach it only with --host; they need the printed key, or the one in MURMUR_API_KEY. --allow and --deny choose among other peers, not among these clients.",
+      'Point an OpenAI client at the printed address followed by /v1. Other machines can connect only with --host, and need the printed API key or the one in MURMUR_API_KEY. --allow and --deny apply to peers, not to HTTP clients.',
     examples: [
-      ['murmur serve runs/murmuration', 'Serve what was trained, on this machine alone'],
+      ['murmur serve runs/murmuration', "Serve a run's model on localhost"],
       ['murmur serve HuggingFaceTB/SmolLM2-135M-Instruct', 'Serve a model from the Hugging Face Hub'],
-      ['murmur serve model.gguf --context 2048 --parallel 2', 'Take less memory for long or many conversations'],
-      ['murmur serve model.gguf --adapter runs/whale --adapter runs/law', 'Answer with several adapters of one model'],
-      ['murmur serve large.gguf --share', 'Let other peers ask this model too; prints an invitation'],
-      ["murmur serve small.gguf --larger '/ip4/192.0.2.1/tcp/4001/p2p/12D3Koo...#5f0c...'", 'Ask larger models there'],
-      ["murmur serve --larger '/ip4/192.0.2.1/tcp/4001/p2p/12D3Koo...#5f0c...'", 'The same without a model here'],
+      ['murmur serve model.gguf --context 2048 --parallel 2', 'Use less memory for the KV cache'],
+      [
+        'murmur serve model.gguf --adapter runs/whale --adapter runs/law',
+        'Serve several LoRA adapters on one base model',
+      ],
+      ['murmur serve large.gguf --share', 'Print an invitation with which other servers can escalate to this one'],
+      [
+        "murmur serve small.gguf --larger '/ip4/192.0.2.1/tcp/4001/p2p/12D3Koo...#5f0c...'",
+        'Escalate hard requests to a larger remote model',
+      ],
+      [
+        "murmur serve --larger '/ip4/192.0.2.1/tcp/4001/p2p/12D3Koo...#5f0c...'",
+        'Forward every request to a remote model',
+      ],
       ['MURMUR_API_KEY=<32 letters or more> murmur serve runs/murmuration --host 0.0.0.0', 'Serve other machines too'],
     ],
   })
@@ -36,22 +45,15 @@ export function addServe(program: Command, run: Runner): void {
     .option('-p, --port <n>', 'Port to serve on; 0 picks a free one', integer(0, 65_535), SERVE_PORT)
     .option('--host <address>', 'Address to serve on', '127.0.0.1')
     .addOption(corsOption())
-    .option('--parallel <n>', 'Questions to answer at the same time', integer(1, 64), 4)
-    .option('--queue <n>', 'Questions that may wait; more are refused with status 429', integer(0, 10_000), 64)
-    .option(
-      '--context <n>',
-      "Longest conversation, in tokens; less takes less memory (default: the model's)",
-      integer(2),
-    )
+    .option('--parallel <n>', 'Requests to decode concurrently', integer(1, 64), 4)
+    .option('--queue <n>', 'Requests that may wait; more are refused with status 429', integer(0, 10_000), 64)
+    .option('--context <n>', "Context length in tokens; a shorter one saves memory (default: the model's)", integer(2))
     .addOption(
-      new Option(
-        '--adapter <place>',
-        'Answer with this adapter of the model too, under the name of its run; repeatable',
-      )
+      new Option('--adapter <place>', 'Also serve this run or PEFT adapter, under its name; repeatable')
         .argParser(repeated)
         .conflicts('borrow'),
     )
-    .option('--max-tokens <n>', 'Longest answer (default: what the context has room for)', integer(1))
+    .option('--max-tokens <n>', 'Maximum tokens per response (default: up to the context length)', integer(1))
   addEscalationOptions(addAnsweringOptions(addWriterOptions(command, `this machine's cores, at most ${MOST_CORES}`)))
     .addOption(healthOption())
     .addOption(wattsOption())

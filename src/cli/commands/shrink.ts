@@ -30,35 +30,38 @@ interface ShrinkOptions {
 export function addShrink(program: Command, run: Runner): void {
   addCommand(program, {
     name: 'shrink',
-    summary: 'Make a family of smaller models from one',
+    summary: 'Prune and distil a model into smaller variants',
     description:
-      'Removes the attention heads and feed-forward units that matter least for the loss, and lets what is left learn from the whole model. The folder has a GGUF file of each size, that of the whole model too, and family.json with their loss, speed and memory. murmur generate and serve take the folder, and use the largest one that fits the device. An interrupted command continues where it stopped, if it is repeated without --force.',
+      'Removes the attention heads and feed-forward units that matter least for the loss, then distils the original model into what is left. The output folder, called a family, holds a GGUF file for each size, including the original, and family.json with their loss, speed and memory. Given that folder, `murmur generate` and `murmur serve` load the largest variant that fits. To resume, repeat the command without --force.',
     examples: [
       ['murmur shrink runs/murmuration --remove 0.1,0.3,0.5', 'Write three smaller models to murmuration-family/'],
       ['murmur shrink SmolLM2-135M-Instruct.Q4_1.gguf -o small/ --weights int4', 'Choose the folder and the weights'],
-      ['murmur generate murmuration-family --prompt "The whale "', 'Use the largest one that fits'],
+      [
+        'murmur generate murmuration-family --prompt "The whale "',
+        'Generate with the largest variant that fits in memory',
+      ],
     ],
   })
     .addArgument(languageModelArgument())
     .option(
       '--remove <shares>',
-      'Shares of the heads and units to remove, one for each smaller model',
+      'Fractions of heads and units to prune, one for each variant',
       numbers(0.01, 0.99),
       [0.1, 0.3, 0.5],
     )
     .addOption(
-      new Option('--weights <format>', 'How the files hold the matrices')
+      new Option('--weights <format>', 'Weight format of the files')
         .choices(['float32', 'int8', 'int4'])
         .default('int8'),
     )
-    .option('--steps <n>', 'Steps in which each smaller model learns from the whole one; 0 for none', integer(0), 200)
-    .option('--invite', 'Let other peers help with that: prints an invitation for each model')
+    .option('--steps <n>', 'Distillation steps for each variant; 0 only prunes', integer(0), 200)
+    .option('--invite', 'Print an invitation for each variant, so that other peers can join its distillation')
     .option('-o, --output <folder>', "Folder to write (default: the model's name with -family, in this folder)")
-    .option('--data <path...>', "Text to learn from and to measure the loss on (default: the run's, else Moby-Dick)")
-    .option('--threads <n>', "Threads that compute (default: this machine's cores)", integer(1, MOST_THREADS))
+    .option('--data <path...>', "Text for distillation and evaluation (default: the run's, else Moby-Dick)")
+    .option('--threads <n>', "Compute threads (default: this machine's cores)", integer(1, MOST_THREADS))
     .addOption(expertOption())
     .addOption(fromOption())
-    .option('--force', 'Make all of them again, or write to a folder that has something else')
+    .option('--force', 'Rebuild all variants, or write to a folder that holds other files')
     .action(run(shrink))
 }
 

@@ -13,9 +13,9 @@ interface SnapshotOptions {
 export function addSnapshot(program: Command, run: Runner): void {
   addCommand(program, {
     name: 'snapshot',
-    summary: 'Save the state of a whole swarm, from which another can start',
+    summary: "Save a swarm's averaged model as a new run directory",
     description:
-      "Writes the mean of the peers' parameters as a run directory. With an invitation it asks the peers of a running swarm, which train on; with run directories it reads their newest checkpoints, and takes the mean of the optimizers' state too. Of a model in parts, it needs the run directories of peers that together host all parts.",
+      "Writes the mean of the peers' parameters as a run directory, from which another swarm can start. Given an invitation, it fetches them from a running swarm without stopping it. Given run directories, it reads their newest checkpoints and also averages the optimizer state. For a split model, pass run directories that together hold every part.",
     examples: [
       ["murmur snapshot '/ip4/192.0.2.1/tcp/4001/p2p/12D3Koo...#5f0c...'", 'Save a running swarm'],
       ['murmur snapshot runs/demo-2026-12-19T12-00-00 -d saved', 'Save the peers of a demo'],

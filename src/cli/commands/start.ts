@@ -21,7 +21,7 @@ export function addStart(program: Command, run: Runner): void {
         'murmur start --base HuggingFaceTB/SmolLM2-135M-Instruct --data support.jsonl',
         'Fine-tune a pretrained model with LoRA',
       ],
-      ['murmur start --web', 'Print a link, by which browsers of phones and computers train with it'],
+      ['murmur start --web', 'Print a link with which browsers can join the training'],
       ['murmur start run.yaml --learning-rate 0.002 --set averaging.every=10', 'Change some settings of run.yaml'],
       ['murmur start run.yaml --listen /ip4/0.0.0.0/tcp/4001', 'Start your own run on a fixed port'],
       [
@@ -32,7 +32,7 @@ export function addStart(program: Command, run: Runner): void {
         'MURMUR_RUN_KEY_FILE=run.key murmur start run.yaml -l 0.0.0.0:4001 -b node1:4001 --wait-for 4',
         'Form one swarm of four nodes, started in any order',
       ],
-      ['murmur start run.yaml --public', 'Let everybody join who reaches a peer of the run'],
+      ['murmur start run.yaml --public', 'Let anyone join, without an invitation'],
       [
         'murmur start run.yaml --bootstrap /dns4/example.org/tcp/4001/p2p/12D3Koo...',
         'Find other peers through a bootstrap node',
@@ -41,7 +41,7 @@ export function addStart(program: Command, run: Runner): void {
   }).argument('[run.yaml]', 'Run specification; `murmur init` writes one')
   addServeOption(addDashboardOption(addEnergyOptions(addPeerOptions(addSettingOptions(addWeightsOption(command))))))
   addSharedTextOption(command)
-    .option('--public', 'Let everybody join who reaches a peer of the run, without an invitation')
+    .option('--public', 'Admit anyone who can reach a peer of the run, without an invitation')
     .action(run(start))
 }
 

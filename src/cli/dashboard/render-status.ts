@@ -102,7 +102,7 @@ function failedLines({ sources }: RunInfo): Span[][] {
           [
             span('damaged  ', 'bad'),
             span(
-              `${lines} of the lines of ${damaged[0]!.name}${damaged.length > 1 ? ' and others' : ''} are no events`,
+              `${lines} of the lines of ${damaged[0]!.name}${damaged.length > 1 ? ' and others' : ''} are not valid events`,
             ),
           ],
         ]

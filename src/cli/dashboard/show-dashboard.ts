@@ -29,7 +29,7 @@ export async function showDashboard(
   context.probes?.add({ health: () => healthOf('sources' in source ? source.sources() : []) })
   output.result({ type: 'dashboard', url, port, remoteUrl }, () => url)
   if (remoteUrl) output.line(`From other machines: ${remoteUrl}`)
-  output.line('Ctrl-C ends it')
+  output.line('Press Ctrl-C to stop')
   if (!signal.aborted) await once(signal, 'abort')
 }
 

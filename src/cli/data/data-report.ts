@@ -53,7 +53,10 @@ interface Contents {
 export async function reportData(specification: RunSpecification, init: ReportInit): Promise<DataReport> {
   const { data } = specification
   if (data.kind !== 'text')
-    throw new MurmurError({ code: 'USAGE', message: `Expected a run on text, got one on ${data.kind}` })
+    throw new MurmurError({
+      code: 'USAGE',
+      message: `\`murmur data\` previews text only, but this run trains on ${data.kind}`,
+    })
   const place = dataInit(await dataConfig(specification, init), 0, init)
   const { found, input } = await openText(data, place)
   requireFields(found, init.ownFields)

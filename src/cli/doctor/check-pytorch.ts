@@ -10,7 +10,7 @@ export async function pytorchFinding(signal: AbortSignal): Promise<Finding> {
     return {
       name: 'pytorch',
       status: 'ok',
-      found: accelerated ? `${found}; auto takes it for pretrained models` : found,
+      found: accelerated ? `${found}; auto uses it for pretrained models` : found,
     }
   return {
     name: 'pytorch',

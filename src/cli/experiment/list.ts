@@ -54,7 +54,7 @@ function render(listed: readonly Listed[], parallel: number, columns: number): s
   return [
     ...rows,
     ...wrapped(
-      `Times are estimates for this machine as busy as it is now, with ${cores}: right to a factor of three.`,
+      `Times are estimates for this machine under its current load, with ${cores}. They can be off by a factor of three.`,
       columns,
     ),
   ]

@@ -68,7 +68,7 @@ async function wholeCheckpoint(
 ): Promise<OpenedCheckpoint> {
   const found = await openCheckpoint(path, ({ message }) => output.warn(message))
   if (options.prompt !== undefined && expertsOf(found.specification.model) === undefined) {
-    throw usage(`--prompt: expected a model with experts for sequences to choose from, got ${found.path} without any`)
+    throw usage(`--prompt selects a sequence-routed expert, but ${found.path} has none: leave it out`)
   }
   const whole = await allParts({ connect }, found, options.from, signal)
   return await onePath({ connect }, whole, options, signal)

@@ -65,7 +65,7 @@ function show({ output }: CommandContext, model: string, peer: AnsweringPeer, of
   const lent = { type: 'lending', peer: transport.id, name, directory, invitations, layers, context, sequences }
   output.result(lent, () => invitations[0] ?? '')
   output.line(
-    `Lends the layers ${layers}. To borrow them:\n  ${commandName()} serve ${model} --borrow '<the line above>'`,
+    `Hosting layers ${layers}. To use them from another machine:\n  ${commandName()} serve ${model} --borrow '<the line above>'`,
   )
   noteReach(output, invitations[0])
 }

@@ -39,7 +39,7 @@ export async function planModel(
   output.result({ peers, links, ...plan }, text)
   if (plan.chosen !== null) return
   const least = formatBytes(Math.min(...plan.forms.map(({ memory }) => Math.max(...memory))))
-  const message = `Expected --memory of at least ${least}, which the smallest of these forms needs, got ${formatBytes(own!.memory)}`
+  const message = `Expected --memory of at least ${least}, which the smallest layout needs, got ${formatBytes(own!.memory)}`
   throw new MurmurError({ code: 'USAGE', message })
 }
 
@@ -50,8 +50,8 @@ function planLines({ forms, chosen }: WritingPlan, model: string): string[] {
     formatRough(msPerToken),
     formatCount(bytesPerToken),
   ])
-  const lines = table(['form', 'memory', 'ms/token', 'bytes/token'], rows)
-  return chosen === null ? lines : [...lines, `* suits best: ${adviceFor(chosen, model)}`]
+  const lines = table(['layout', 'memory', 'ms/token', 'bytes/token'], rows)
+  return chosen === null ? lines : [...lines, `* recommended: ${adviceFor(chosen, model)}`]
 }
 
 function adviceFor(form: string, model: string): string {

@@ -17,13 +17,13 @@ export function planText(
   ])
   return [
     `${describePeers({ peers, links })}:`,
-    ...table(['form', 'memory a peer', 'tokens/s', 'bytes/token', 'idle'], rows),
-    ...(chosen === null ? [] : [`* suits best: ${adviceFor(chosen)}`, `  ${reason}`]),
+    ...table(['layout', 'memory per peer', 'tokens/s', 'bytes/token', 'idle'], rows),
+    ...(chosen === null ? [] : [`* recommended: ${adviceFor(chosen)}`, `  ${reason}`]),
     ...notes,
   ].join('\n')
 }
 
 function adviceFor(form: string): string {
-  if (form === 'whole') return 'every peer has the whole model, as without any setting'
+  if (form === 'whole') return 'a full replica on every peer, which is the default'
   return `${form.startsWith('experts') ? `model: {${form}}` : form} in run.yaml`
 }

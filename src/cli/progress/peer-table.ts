@@ -4,6 +4,7 @@ import type { PeerState, SwarmState } from '../../dashboard/api/state.ts'
 import { formatBytes, formatCount, formatLoss, formatMoment, formatRough } from '../format.ts'
 import type { Style } from '../paint.ts'
 import { pad, type Span, span } from './line.ts'
+import { stateText } from './state-text.ts'
 
 interface Column {
   title: string
@@ -41,7 +42,7 @@ function styleOf({ presence }: PeerState, { title, style }: Column): Style | und
 /** "training", "lost at 12:51", "left" */
 function doing({ presence, state, missingSince }: PeerState, now: number): string {
   if (presence === 'lost') return `lost at ${formatMoment(missingSince!, now)}`
-  return presence === 'left' ? 'left' : state
+  return presence === 'left' ? 'left' : stateText(state)
 }
 
 function tableColumns({ peers, time, totals }: SwarmState): Column[] {

@@ -9,6 +9,7 @@ import type { Paint } from '../paint.ts'
 import { bar, sparkline } from './chart.ts'
 import { healthLine } from './health-line.ts'
 import { fitFields, renderLine, type Span, span, spansWidth } from './line.ts'
+import { stateText } from './state-text.ts'
 
 export interface RenderOptions {
   /** Size of the terminal, which nothing rendered exceeds. */
@@ -51,7 +52,7 @@ function label(text: string): Span {
 
 function progressLine(state: PeerSummary, length: RunLength, columns: number): Span[] {
   const { step } = state
-  const head = span(state.state.padEnd(LABEL), 'strong')
+  const head = span(stateText(state.state).padEnd(LABEL), 'strong')
   const detail = state.detail ? [span(state.detail, 'faint')] : undefined
   if (state.fraction !== undefined) return withBar(head, state.fraction, columns, [detail])
   const done = shareDone(state, length)
@@ -148,7 +149,7 @@ function copyLine({ copies }: PeerSummary, columns: number): Span[] | undefined 
 
 /** "12 copies, renewed after 100 steps, 1 failed" */
 export function copiesText({ renewed, failed, age }: NonNullable<PeerSummary['copies']>): string {
-  return `${renewed} copies, renewed after ${age} steps${failed > 0 ? `, ${failed} failed` : ''}`
+  return `${renewed} copies, refreshed after ${age} steps${failed > 0 ? `, ${failed} failed` : ''}`
 }
 
 function partLine({ shards, calls }: PeerSummary, columns: number): Span[] | undefined {

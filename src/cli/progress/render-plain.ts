@@ -5,6 +5,7 @@ import { type PeerSummary, recentTokensPerSecond } from '../../peer/records/summ
 import { formatBytes, formatCount, formatDuration, formatLoss, formatMetrics, formatPercent } from '../format.ts'
 import { printable } from './line.ts'
 import { callsText, copiesText, failures, privacyText, progressText } from './render-peer.ts'
+import { stateText } from './state-text.ts'
 
 /** One peer's progress as one line of text, for logs. Pure. */
 export function renderPlain(state: PeerSummary, run: RunLength): string {
@@ -45,7 +46,8 @@ function percent(fraction: number | undefined): string | undefined {
 export function renderMoment(event: Recorded, nameOf: (peer: string) => string): string | undefined {
   switch (event.type) {
     case 'state':
-      return [printable(event.detail ? `${event.state}: ${event.detail}` : event.state), percent(event.fraction)]
+      if (event.state === 'lingering' && !event.detail) return 'finished training; waiting for the other sites'
+      return [printable([stateText(event.state), event.detail].filter(Boolean).join(': ')), percent(event.fraction)]
         .filter(Boolean)
         .join(', ')
     case 'membership':

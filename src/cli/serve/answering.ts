@@ -71,7 +71,7 @@ export class Answering {
     }
     const [invitation] = this.#peers.flatMap(({ invitations }) => invitations)
     if (invitation) {
-      output.line(`To ask this model from another machine:\n  ${commandName()} serve [model] --larger '${invitation}'`)
+      output.line(`To use this model from another machine:\n  ${commandName()} serve [model] --larger '${invitation}'`)
       noteReach(output, invitation)
     }
   }
@@ -95,11 +95,11 @@ export class Answering {
 
 /** Why a model does not help the one here; empty if it does. */
 function whyNot(offer: Offer, { tokens, parameters }: RemoteModelsInit): string {
-  if (!hasTokens(offer, tokens)) return '. It has other tokens, so it is not asked'
-  return offer.parameters > parameters ? '' : '. It is no larger than the model here, so it is not asked'
+  if (!hasTokens(offer, tokens)) return '. It has a different tokenizer, so it is not used'
+  return offer.parameters > parameters ? '' : '. It is no larger than the local model, so it is not used'
 }
 
 function nothingNearby(): MurmurError {
-  const message = `Found no peer that offers a model in ${SEARCH_MS / 1000} seconds: expected one that runs \`serve <model> --share\``
+  const message = `Found no peer that offers a model in ${SEARCH_MS / 1000} seconds: check that \`serve <model> --share\` is running on the other machine`
   return new MurmurError({ code: 'PEER_UNREACHABLE', message })
 }

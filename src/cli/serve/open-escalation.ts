@@ -20,7 +20,7 @@ export async function openEscalation(
   const curve = await confidenceOf(path)
   if (!curve && mode === 'auto' && share > 0) {
     output.warn(
-      'Nobody measured when this model is not sure enough: larger ones get only what it has no room for, and what requests say. `murmur shrink` measures it',
+      'This model has no confidence calibration, so a request is escalated only if it exceeds the context, fails or sets `escalate`. Run `murmur shrink` to calibrate the model',
     )
   }
   const personalData = redact || redactNames ? new PersonalData(await namesIn(redactNames)) : undefined

@@ -56,7 +56,7 @@ export async function serveModel(
   output.result({ type: 'serving', ...service }, () => service.url)
   if (service.remoteUrl) output.line(`From other machines: ${service.remoteUrl}`)
   if (share) await answering?.share(model, guests)
-  output.line('Ctrl-C ends it')
+  output.line('Press Ctrl-C to stop')
   if (!signal.aborted) await once(signal, 'abort')
 }
 
@@ -87,20 +87,20 @@ async function openModel(
 /** @throws MurmurError `USAGE` for options that say how other peers are asked */
 function requireNoEscalation({ escalate, escalateShare, redact, redactNames }: ServeOptions): void {
   const given = { '--escalate': escalate, '--escalate-share': escalateShare, '--redact': redact ?? redactNames }
-  refuse(given, '`--larger`', 'without it no question leaves this machine')
+  refuse(given, '`--larger`', 'without it no request leaves this machine')
 }
 
 /** @throws MurmurError `USAGE` for options that say who the other peers are, or show them */
 function requireNoPeers({ allow, deny, dashboard }: ServeOptions): void {
   const given = { '--allow': allow, '--deny': deny, '--dashboard': dashboard }
-  refuse(given, '`--share` or `--larger`', 'it is about other peers, not about clients of the HTTP address')
+  refuse(given, '`--share` or `--larger`', 'it applies to other peers, not to HTTP clients')
 }
 
 /** @throws MurmurError `USAGE` for the first option that has a value */
 function refuse(given: Readonly<Record<string, unknown>>, lacking: string, reason: string): void {
   const [option] = Object.entries(given).find(([, value]) => value !== undefined) ?? []
   if (option === undefined) return
-  throw new MurmurError({ code: 'USAGE', message: `Expected ${lacking} beside \`${option}\`: ${reason}` })
+  throw new MurmurError({ code: 'USAGE', message: `\`${option}\` needs ${lacking}: ${reason}` })
 }
 
 /** Without a model here. @throws MurmurError `USAGE` for options that need one */
@@ -109,9 +109,9 @@ function requireOthers({ larger, share, redact, redactNames, adapter }: ServeOpt
   if (!larger || share) {
     throw usage('Expected a model to serve, or `--larger` with an invitation to peers that have one')
   }
-  if (adapter) throw usage('Expected the model that `--adapter` changes')
+  if (adapter) throw usage('`--adapter` needs its base model as the argument')
   if (redact || redactNames) {
-    throw usage('Expected a model beside `--redact`: without one, all questions leave this machine as they are')
+    throw usage('`--redact` needs a local model: without one, all requests leave this machine unredacted')
   }
 }
 

@@ -38,7 +38,7 @@ export async function openTrained(
   }
   if (output.json) output.result({ type: 'serving', ...service }, () => '')
   const taken = port !== undefined && port !== 0 && service.port !== port ? ` (port ${port} is taken)` : ''
-  output.line(`Answers at ${service.url}${taken}`)
+  output.line(`Serving at ${service.url}${taken}`)
   if (service.remoteUrl) output.line(`From other machines: ${service.remoteUrl}`)
   return service.url
 }

@@ -105,7 +105,7 @@ function requireSame(folder: string, earlier: Family, wanted: Omit<Family, 'vari
   const isSameText = text.source === wanted.text.source
   if (source.sha256 === wanted.source.sha256 && weights === wanted.weights && isSameText) return
   const found = `${source.name} in ${weights}, measured on ${text.source}`
-  const message = `${folder} has the family of ${found}, another one; --force overwrites it`
+  const message = `${folder} already holds variants of ${found}; --force overwrites it`
   throw new MurmurError({ code: 'USAGE', message, details: { folder } })
 }
 

@@ -47,6 +47,6 @@ export async function measureVariant(
 export function requireNetwork({ settings, model }: Pick<LanguageModel, 'settings' | 'model'>): Network {
   const network = networkOf(settings, model.vocabulary)
   if (network) return network
-  const message = 'Expected a gpt or llama with heads of a multiple of 8 units, or 16 for a llama'
+  const message = 'Expected a gpt or llama whose head size is a multiple of 8, or of 16 for a llama'
   throw new MurmurError({ code: 'USAGE', message })
 }

@@ -55,7 +55,7 @@ export class Pruner {
 
   async #measure(signal: AbortSignal): Promise<Float64Array[]> {
     const { threads, data, onProgress } = this.#init
-    const task = 'finding what matters least'
+    const task = 'ranking heads and units by importance'
     onProgress(task, 0)
     const init = { ...this.#transformer, branches: this.#branches, sequences: await learnedText(this.#model, data) }
     return await unitImportance(onnxEngine({ threads }), init, signal, done => onProgress(task, done))

@@ -47,7 +47,7 @@ export async function snapshotOfSwarm(
   try {
     const { run, specification } = found!
     requireWhole(specification)
-    await withDeadline(clock, SILENCE_MS, `hearing of a peer of run ${run}`, signal, async inner => {
+    await withDeadline(clock, SILENCE_MS, `looking for a peer of run ${run}`, signal, async inner => {
       while (statuses.size === 0) await clock.sleep(POLL_MS, inner)
     })
     await clock.sleep(2000 * specification.heartbeat.interval, signal) // the others
@@ -81,7 +81,6 @@ async function tokenizerOf({ data }: RunSpecification, file: Uint8Array | undefi
 
 function requireWhole(specification: RunSpecification): void {
   if (!divisionOf(specification) && expertsOf(specification.model) === undefined) return
-  const message =
-    "Expected a run whose peers hold the whole model, got one in parts: pass the peers' run directories instead of an invitation"
+  const message = "This run's model is split across peers: pass the peers' run directories instead of an invitation"
   throw new MurmurError({ code: 'USAGE', message })
 }

@@ -40,9 +40,9 @@ export async function openPage(
   const { near, far } = hosts
   const kept = join(cacheDirectory(process.env), 'page-certificate.pem')
   const certificate = far.length > 0 ? await keptCertificate(kept, ['localhost', ...far], clock.date()) : undefined
-  const packed = packedFiles(() => output.line('Packing what browsers run; they wait some seconds for it'))
+  const packed = packedFiles(() => output.line('Bundling the code for browsers; they can join in a few seconds'))
   packed.catch((error: Error) =>
-    output.warn(`browsers cannot join, as their code could not be packed: ${error.message}`),
+    output.warn(`browsers cannot join, as their code could not be bundled: ${error.message}`),
   )
   const server = new PageServer({ host, port: asked, anyPort: true, certificate, packed })
   resources.defer(() => server.stop())
@@ -84,8 +84,8 @@ function webSocketAddresses({ near, far }: PageHosts, port: number): string[] {
 
 function showRemote(output: CommandContext['output'], [first, ...others]: readonly string[]): void {
   if (first === undefined) return
-  output.line(`With a phone or another computer in reach: ${first}`)
+  output.line(`From a phone or another computer: ${first}`)
   output.picture(() => qrCode(first))
   if (others.length > 0) output.line(`  or at ${others.map(url => new URL(url).hostname).join(', ')}`)
-  output.line("  Its browser warns of the certificate, which is this machine's own: continue to the page.")
+  output.line("  The browser will warn about this machine's self-signed certificate: choose to continue.")
 }

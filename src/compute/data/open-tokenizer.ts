@@ -29,7 +29,7 @@ const tokenizerFile = z.strictObject({
     description: 'A tokenizer.json (<= 64 MiB), relative to the folder murmur is started in. Joiners get a copy.',
     form: PATH_FORM,
   }),
-  sha256: fileHash("SHA-256 of the file. Empty: filled in at the start, so that it is part of the run's name."),
+  sha256: fileHash("SHA-256 of the file. Empty: filled in at the start, and part of the run's id."),
 })
 
 /** Setting of text data: the tokenizer. */
@@ -37,7 +37,7 @@ export const tokenizer = () =>
   z
     .discriminatedUnion('kind', [bytes, gpt2, tokenizerFile])
     .prefault({})
-    .register(keyDocumentation, { description: 'How the text becomes tokens, and so the vocabulary.' })
+    .register(keyDocumentation, { description: 'The tokenizer, which also determines the vocabulary.' })
 
 export type TokenizerFile = z.output<typeof tokenizerFile>
 export type TokenizerConfig = z.output<ReturnType<typeof tokenizer>>

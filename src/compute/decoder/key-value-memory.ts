@@ -41,7 +41,7 @@ function memoryFor(length: number): Float32Array {
     return sharedFloats(length)
   } catch (cause) {
     const needed = prettyBytes(length * Float32Array.BYTES_PER_ELEMENT)
-    const message = `The conversations may need ${needed} of memory, more than this machine provides: a shorter context or fewer at the same time need less`
+    const message = `The KV cache may need ${needed} of memory, more than this machine provides: lower --context or --parallel`
     throw new MurmurError({ code: 'USAGE', message, cause })
   }
 }

@@ -59,9 +59,9 @@ export async function openGenerator(writing: WritingModel, init: OpenGeneratorIn
     return await WorkerGenerator.open({ decoder, symbols }, signal)
   }
   if (weights !== undefined && weights !== 'float32') {
-    throw usage(`Expected float32 weights for this model on the backend ${backend}, got ${weights}`)
+    throw usage(`This model needs --weights float32 on the backend ${backend}, got ${weights}`)
   }
-  if (adapters && adapters.size > 0) throw usage(`Expected no adapters for this model on the backend ${backend}`)
+  if (adapters && adapters.size > 0) throw usage(`--adapter is not supported for this model on the backend ${backend}`)
   return new WindowGenerator(await windowGraph(await createEngine(init), writing, context), { context, symbols })
 }
 

@@ -18,25 +18,26 @@ const LORA_DEFAULTS = { rank: 8, alpha: 16, targets: [] }
 
 const options = settings(
   {
-    description: 'A small change of the model in `base`, which stays as it is; `adapter: {rank: 8}` in short.',
+    description: 'A LoRA adapter or soft prompt on the frozen `base`. Short form: `adapter: {rank: 8}`.',
     source: HU,
   },
   {
     rank: count(1024).default(LORA_DEFAULTS.rank).register(keyDocumentation, {
-      description: 'Size of the small matrices: what peers send each other grows with it.',
+      description: 'LoRA rank. Traffic between peers grows in proportion.',
       unit: 'units',
       source: HU,
     }),
     alpha: z.number().gt(0).max(65_536).default(LORA_DEFAULTS.alpha).register(keyDocumentation, {
-      description: 'Their product counts `alpha / rank` times, so that the learning rate suits any rank.',
+      description: 'LoRA alpha: the update is scaled by `alpha / rank`.',
       source: HU,
     }),
     targets: z.array(z.string().min(1).max(100)).max(100).default(LORA_DEFAULTS.targets).register(keyDocumentation, {
-      description: 'Last names of the matrices that get some, such as `q_proj` and `v_proj`. Empty: all in the blocks.',
+      description: 'LoRA target modules, such as `q_proj` and `v_proj`. Empty: all linear layers in the blocks.',
       source: 'Dettmers et al. 2023, QLoRA, arXiv:2305.14314, section 4',
     }),
     context: z.int().min(0).max(65_536).default(64).register(keyDocumentation, {
-      description: 'Longest example, or a window of text. 0, as with `--base`: 1024 and 128 at most.',
+      description:
+        'Maximum sequence length. 0, the default with `--base`, means up to 1024 for examples and 128 for documents.',
       unit: 'tokens',
     }),
     virtualTokens: count(1024).optional().register(keyDocumentation, {

@@ -33,7 +33,7 @@ export const prunedSetting = {
     })
     .optional()
     .register(keyDocumentation, {
-      description: 'What `murmur shrink` has left in each block. A head stays as large as in the whole model.',
+      description: 'The size of each block after pruning by `murmur shrink`. The head size does not change.',
       source: 'Muralidharan et al. 2024, arXiv:2407.14679',
     }),
 }

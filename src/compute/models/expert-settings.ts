@@ -17,7 +17,7 @@ export const defaultCopyShare = ({ feedback }: ExpertSettings): number => (feedb
 export const expertSettings = {
   experts: z.int().min(2).max(MOST_EXPERTS).optional().register(keyDocumentation, {
     description:
-      'Copies of the feed-forward layers, of which a sequence or a token passes some; each peer trains some. Without it, all text has the same layers.',
+      'Number of experts in each feed-forward layer; each peer trains some of them. If left out, the model is dense.',
     unit: 'experts',
   }),
   route: z.enum(routes).optional().register(keyDocumentation, {
@@ -39,12 +39,12 @@ export const expertSettings = {
     }),
   shared: z.number().min(0.1).max(0.9).optional().register(keyDocumentation, {
     description:
-      'Share of the units of a feed-forward layer that all tokens pass and all peers train; each expert has as many units as are left. Without it, tokens pass experts alone.',
+      'Fraction of the feed-forward units that form a shared expert, which sees every token and which all peers train. Each routed expert has the remaining size.',
     only: TOKEN,
     source: 'Dai et al. 2024, arXiv:2401.06066',
   }),
   topK: count(MOST_EXPERTS).optional().register(keyDocumentation, {
-    description: 'Experts that a token passes in each layer.',
+    description: 'Experts that each token is routed to in each layer.',
     unit: 'experts',
     default: 1,
     only: TOKEN,
@@ -52,14 +52,14 @@ export const expertSettings = {
   }),
   capacity: z.number().min(0.1).max(MOST_EXPERTS).optional().register(keyDocumentation, {
     description:
-      'Tokens for which an expert has room in training, relative to an even spread; tokens without room pass by. More room takes more time.',
+      'Capacity factor in training: the tokens that an expert accepts, relative to an even split. Overflowing tokens skip the experts. Higher values are slower.',
     default: 1.25,
     only: TOKEN,
     source: 'Fedus et al. 2021, arXiv:2101.03961',
   }),
   copyEvery: z.int().min(0).max(1_000_000_000).optional().register(keyDocumentation, {
     description:
-      'Time between two updates of the copy of an expert that other peers train; each takes about a bit for a value. 0: every peer trains all experts, and all average them.',
+      "Interval at which a peer refreshes its read-only copies of other peers' experts, at about one bit per value. 0: all peers train and average all experts.",
     unit: 'local steps',
     default: 25,
     only: TOKEN,
@@ -67,13 +67,13 @@ export const expertSettings = {
   }),
   copyShare: z.number().min(0.1).max(1).optional().register(keyDocumentation, {
     description:
-      "Tokens that pass copies in training, relative to an even spread; the others pass a peer's own experts. 1: tokens choose freely, which is the default with `feedback`.",
+      "Tokens routed to copies in training, relative to an even split; the rest go to the peer's own experts. 1 leaves routing unbiased, and is the default with `feedback`.",
     default: COPY_SHARE,
     only: TOKEN,
   }),
   feedback: z.boolean().optional().register(keyDocumentation, {
     description:
-      'A peer sends the gradients of its copies to the peers that train them, as often as it updates the copies and with as many bytes. Without it, an expert learns only from the tokens of those peers.',
+      "Sends the gradients of expert copies to the experts' hosts, which doubles the copy traffic. Without it, an expert learns only from its hosts' tokens.",
     default: false,
     only: TOKEN,
   }),

@@ -12,24 +12,24 @@ const keys = settings(
   {
     ...transformerSettings,
     keyValueHeads: count(1024).default(2).register(keyDocumentation, {
-      description: 'Heads of the keys and values of a block; `heads` must be divisible by it.',
+      description: 'Key-value heads for grouped-query attention; `heads` must be divisible by it.',
       unit: 'heads',
       source: 'Ainslie et al. 2023, arXiv:2305.13245',
     }),
     inner: count(262_144).default(384).register(keyDocumentation, {
-      description: 'Units of a feed-forward layer, each with a gate; by default three times `width`.',
+      description: 'Intermediate size of the gated feed-forward layer; by default three times `width`.',
       unit: 'units',
       source: 'Shazeer 2020, arXiv:2002.05202',
     }),
     rotaryBase: z.number().min(1).max(1e12).default(10_000).register(keyDocumentation, {
-      description: 'Ratio of the longest wavelength of the rotary positions to the shortest; larger for long contexts.',
+      description: 'RoPE base frequency (`rope_theta`); larger for long contexts.',
       source: 'Su et al. 2021, arXiv:2104.09864',
     }),
     epsilon: z.number().min(1e-12).max(0.1).default(1e-5).register(keyDocumentation, {
-      description: 'Added to the mean square by which a norm divides.',
+      description: 'Epsilon of RMSNorm.',
     }),
     tied: z.boolean().default(true).register(keyDocumentation, {
-      description: 'The head has the weights of the token embedding, not its own.',
+      description: 'Ties the output head to the token embedding.',
       source: 'Press & Wolf 2017, arXiv:1608.05859',
     }),
     ...llamaVariations,
@@ -51,7 +51,7 @@ type Problems = Generator<[key: keyof LlamaSettings, expected: string]>
 function* headProblems(model: LlamaSettings): Problems {
   const size = headSizeOf(model)
   const { heads, keyValueHeads, headSize, rotarySize, rotaryScaling } = model
-  const inPairs = 'as rotary positions turn pairs of units'
+  const inPairs = 'as RoPE rotates pairs of dimensions'
   if (heads % keyValueHeads !== 0) yield ['heads', `divisible by \`keyValueHeads\`, ${keyValueHeads}`]
   if (size % 2 === 1)
     yield headSize ? ['headSize', `even, ${inPairs}`] : ['width', `an even multiple of \`heads\`, ${heads}, ${inPairs}`]

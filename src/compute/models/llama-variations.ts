@@ -25,20 +25,23 @@ export const llamaVariations = {
     description: 'Norms stand after each layer (OLMo 2) or on both sides (Gemma), not just before.',
   }),
   fused: optional(z.boolean(), { description: 'Has the tensors `qkv_proj` and `gate_up_proj`, as in Phi-3.' }),
-  geglu: optional(z.boolean(), { description: 'Gates pass GELU instead of SiLU, as in Gemma.' }),
+  geglu: optional(z.boolean(), { description: 'Uses GELU instead of SiLU in the gates, as in Gemma.' }),
   scaledEmbedding: optional(z.boolean(), { description: 'Multiplies embeddings by the root of `width`, as in Gemma.' }),
   queryScalar: optional(z.number().gt(0).max(1e6), {
     description: 'Attention scores are divided by its root, instead of that of the head size.',
   }),
   window: optional(count(2 ** 24), {
-    description: 'Sliding window: a token attends to so many, itself included.',
+    description: 'Size of the sliding attention window, including the current token.',
     unit: 'tokens',
   }),
   globalLayers: optional(blocks(), { description: 'Blocks without the `window`, counted from 0.' }),
   windowRotaryBase: optional(z.number().min(1).max(1e12), {
     description: 'Replaces `rotaryBase` and `rotaryScaling` in blocks with the `window`, as in Gemma 3.',
   }),
-  rotarySize: optional(count(4096), { description: 'RoPE turns only so many units of a head.', unit: 'units' }),
+  rotarySize: optional(count(4096), {
+    description: 'Partial RoPE: the dimensions of each head that are rotated.',
+    unit: 'units',
+  }),
   rotaryScaling: optional(rotaryScalingSetting, { description: 'RoPE scaling for a longer context.' }),
   nopeLayers: optional(blocks(), { description: 'Blocks without RoPE, counted from 0, as in SmolLM3.' }),
   declaredContext: optional(count(2 ** 30), {

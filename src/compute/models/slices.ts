@@ -79,7 +79,7 @@ function cutSlice(model: Model, slice: SliceOf): Slice {
   const [embedding, ...blocks] = model.parts ?? []
   const head = blocks.pop()
   if (!embedding || !head || !blocks.every(({ layers }) => layers)) {
-    throw new RangeError('Expected a model whose layers can be shared')
+    throw new RangeError('This model cannot be split into slices: use a dense gpt or llama')
   }
   const layers = blocks.flatMap(({ layers = [] }) =>
     layers.map(({ norm, branch }) => ({ norm, branch: branch(slice) })),

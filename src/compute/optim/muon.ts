@@ -8,8 +8,7 @@ import { BY_RULE, learningRate, type Optimizer, type OptimizerFactory } from './
 
 const options = settings(
   {
-    description:
-      'Orthogonalises the momentum of every matrix between layers; AdamW for all other parameters, and so for models without such matrices.',
+    description: 'Muon: orthogonalizes the momentum of hidden weight matrices. All other parameters use AdamW.',
     source: 'Jordan et al. 2024, kellerjordan.github.io/posts/muon',
   },
   { learningRate: learningRate(0.004, BY_RULE), ...moments },

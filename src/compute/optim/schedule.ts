@@ -35,7 +35,7 @@ const decay =
 
 const linear = configurable(
   settings(
-    { description: 'Falls from the peak to `final` along a line.', source: 'Defazio et al. 2023, arXiv:2310.07831' },
+    { description: 'Linear decay from the peak to `final`.', source: 'Defazio et al. 2023, arXiv:2310.07831' },
     { warmup: warmup(50), final: final(0.02) },
   ),
   decay(progress => 1 - progress),
@@ -44,7 +44,7 @@ const linear = configurable(
 const cosine = configurable(
   settings(
     {
-      description: 'Falls from the peak to `final` along half a cosine.',
+      description: 'Cosine decay from the peak to `final`.',
       source: 'Loshchilov & Hutter 2017, arXiv:1608.03983',
     },
     { warmup: warmup(50), final: final(0.1) },
@@ -53,7 +53,7 @@ const cosine = configurable(
 )
 
 const constant = configurable(
-  settings({ description: 'Stays at the peak.' }, { warmup: warmup(0) }),
+  settings({ description: 'Constant after the warm-up.' }, { warmup: warmup(0) }),
   ({ warmup }): ScheduleFactory =>
     () =>
     step =>

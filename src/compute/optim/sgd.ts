@@ -11,7 +11,7 @@ const options = settings(
   {
     learningRate: learningRate(0.1, 'He et al. 2016, arXiv:1512.03385'),
     momentum: z.number().min(0).lt(1).default(0.9).register(keyDocumentation, {
-      description: 'Decay of the velocity; 0 is plain SGD.',
+      description: 'Momentum; 0 is plain SGD.',
       unit: 'per step',
       source: 'Sutskever et al. 2013, ICML',
     }),

@@ -52,11 +52,7 @@ export class PythonWorker implements AsyncDisposable {
       child.on('error', error => resolve(error.message))
       child.on('close', (code, signal) => {
         const cause = signal ?? (log.trim().split('\n').at(-1) || `exit code ${code}`)
-        resolve(
-          signal === 'SIGKILL'
-            ? 'it was killed, perhaps for lack of memory, against which a lower --memory helps'
-            : cause,
-        )
+        resolve(signal === 'SIGKILL' ? 'it was killed, perhaps for lack of memory: try a lower --memory' : cause)
       })
     }).finally(() => {
       this.isOpen = false

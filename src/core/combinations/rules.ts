@@ -48,7 +48,7 @@ export const RULES: readonly Rule[] = [
   {
     any: ['cpuShare'],
     with: ['stages', 'slices'],
-    reason: 'A part computes when other peers call it, and they would wait for its rests.',
+    reason: 'A stage or slice computes on demand, so throttling it would stall its callers.',
     message: (_, other) => `Expected --threads instead of --cpu-share, as the model is cut into ${other}`,
   },
   {
@@ -113,7 +113,7 @@ export const RULES: readonly Rule[] = [
     code: 'BACKEND_UNAVAILABLE',
     message: (_, other) =>
       other === 'browser'
-        ? 'This swarm uses quantization-aware training, which a page does not support.'
+        ? 'This swarm uses quantization-aware training, which browser peers do not support.'
         : 'webgpu does not support quantization-aware training: pass --backend cpu or cuda',
   },
   {
@@ -207,38 +207,38 @@ export const RULES: readonly Rule[] = [
   {
     any: ['browser'],
     with: ['module', 'external'],
-    reason: 'A page runs no code of the run.',
-    message: () => 'This model is a program of its own, which a page does not run.',
+    reason: 'Browsers do not run custom code.',
+    message: () => 'This run trains a custom model, which browsers cannot run: use murmur join instead.',
   },
   {
     any: ['browser'],
     with: ['images', 'classifier'],
-    reason: 'A page trains on text.',
-    message: () => 'This swarm trains on images, and a page can train on text only.',
+    reason: 'Browsers train only on text.',
+    message: () => 'This swarm trains on images, and browsers can train only on text: use murmur join instead.',
   },
   {
     any: ['browser'],
     with: ['stages', 'slices'],
-    reason: 'A page holds a whole model.',
+    reason: 'A browser holds the whole model.',
     message: () =>
-      'This model is divided among computers that work closely together, and a page holds whole models only.',
+      'This model is split across several computers, which browsers do not support: use murmur join instead.',
   },
   {
     any: ['browser'],
     with: ['experts', 'mixture'],
-    reason: 'A page hosts no experts.',
-    message: () => 'This model consists of experts, which the swarm shares out among computers, and not among pages.',
+    reason: 'Browsers do not host experts.',
+    message: () => 'This model consists of experts, which browsers cannot host: use murmur join instead.',
   },
   {
     any: ['browser'],
     with: ['lora', 'promptTuning', 'teacher'],
-    reason: 'A page loads no base or teacher.',
-    message: () => 'This swarm needs a second, larger model beside its own, which a page does not load.',
+    reason: 'Browsers do not load a base or teacher.',
+    message: () => 'This run needs a base or teacher model, which browsers cannot load: use murmur join instead.',
   },
   {
     any: ['browser'],
     with: ['secure'],
-    reason: 'A page does not mask its values.',
-    message: () => 'The peers of this swarm hide their values from each other, which a page cannot do yet.',
+    reason: 'Browsers do not implement the masking.',
+    message: () => 'This run uses secure aggregation, which browsers do not support: use murmur join instead.',
   },
 ]

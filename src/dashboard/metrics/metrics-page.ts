@@ -61,11 +61,11 @@ function swarmRegistry({ peers, totals, alerts, edges }: SwarmState): Registry {
   )
   gauge(
     'murmur_swarm_training_share_ratio',
-    'Share of the peers wall time inside training steps, 0 to 1',
+    "Share of the peers' wall time inside training steps, 0 to 1",
     totals.trainingShare,
   )
   gauge('murmur_swarm_pairs', 'Pairs of peers that exchanged or tried to', edges.length)
-  gauge('murmur_swarm_steps', 'Most local steps that a peer finished', totals.step)
+  gauge('murmur_swarm_steps', 'Highest local step of any peer', totals.step)
   counter('murmur_swarm_tokens_total', 'Tokens trained on by all peers', totals.tokens)
   counter('murmur_swarm_bytes_sent_total', 'Bytes that all peers sent in exchanges', totals.bytesSent)
   const present = new Gauge({
@@ -96,7 +96,7 @@ function swarmRegistry({ peers, totals, alerts, edges }: SwarmState): Registry {
   for (const [outcome, count] of Object.entries(totals.exchanges.failed)) exchanges.inc({ outcome }, count)
   const standing = new Gauge({
     name: 'murmur_alerts',
-    help: 'Alerts that stand, by kind',
+    help: 'Active alerts, by kind',
     labelNames: ['kind'],
     registers,
   })

@@ -47,7 +47,7 @@ function marks({ peers, shards, connections, omitted }: Picture): HTMLElement[] 
       ? [mark('columns', `${part.kind}s of the model, from left to right`), mark('call', 'micro-batches passed on')]
       : []),
     ...PATHS.filter(path => connections.some(each => each.path === path)).map(path => mark(path, path)),
-    ...(connections.some(({ answers }) => answers) ? [mark('answer', "questions to another peer's model")] : []),
+    ...(connections.some(({ answers }) => answers) ? [mark('answer', 'inference requests to another peer')] : []),
     ...(!part && peers.some(({ shards: own }) => apart(own).others.length < apart(shards).others.length)
       ? [mark('ring', 'shards hosted')]
       : []),

@@ -70,7 +70,7 @@ function addStateRoutes(routes: Routes, view: RunView): void {
     const detail = peerDetail(swarm, id, at, view.context())
     return detail
       ? c.json(withFormerFields(detail))
-      : c.json(errorBody('PEER_UNKNOWN', 'No record names this peer by then'), 404)
+      : c.json(errorBody('PEER_UNKNOWN', 'This peer has no records up to that time'), 404)
   })
   routes.get('/api/curves', etag({ weak: true }), c => c.json(timeline.curves(), 200, { 'cache-control': 'no-cache' }))
   routes.get('/api/exchanges', async c => {

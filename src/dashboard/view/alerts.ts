@@ -100,7 +100,7 @@ function lostLast(states: readonly PeerPresence[]): Condition[] {
 
 function lost({ id, name, presence, missingSince }: PeerPresence): Required<Condition> | undefined {
   if (presence !== 'lost' || missingSince === null) return undefined
-  const message = `${name} was lost: it did not announce that it leaves`
+  const message = `${name} was lost: it stopped responding without announcing its departure`
   return { kind: 'peer-lost', level: 'warning', peer: id, message, value: 0, threshold: 0, since: missingSince }
 }
 

@@ -11,7 +11,7 @@ import { RollbackWatch } from './rollback-watch.ts'
 export const pairAggregation = () =>
   z.enum(['clipping', 'mean']).default('clipping').register(keyDocumentation, {
     description:
-      'How a partner counts: `clipping` bounds what a single one can do, whatever it offers; `mean` follows everybody.',
+      'Aggregation rule: `clipping` limits the influence of a Byzantine partner, and `mean` trusts every partner.',
     source: 'He et al. 2022, arXiv:2202.01545',
   })
 

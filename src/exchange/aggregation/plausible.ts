@@ -40,5 +40,5 @@ export function plausibleDistance(source: string, result: Float32Array, own: Flo
 /** @throws MurmurError `VALUES_INVALID` */
 export function requireFinite(values: Float32Array): void {
   if (allFinite(values)) return
-  throw new MurmurError({ code: 'VALUES_INVALID', message: 'Expected a round to come to finite values' })
+  throw new MurmurError({ code: 'VALUES_INVALID', message: 'A round of averaging produced NaN or infinite values' })
 }

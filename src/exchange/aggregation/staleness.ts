@@ -24,7 +24,7 @@ const bounded = configurable(
     { description: 'Refuses an exchange that took too many steps.' },
     {
       bound: count(1_000_000_000).default(100).register(keyDocumentation, {
-        description: 'Most staleness that is accepted.',
+        description: 'Maximum staleness to accept.',
         unit: 'local steps',
       }),
     },
@@ -58,7 +58,7 @@ const hinge = configurable(
     },
     {
       bound: z.int().min(0).max(1_000_000_000).default(20).register(keyDocumentation, {
-        description: 'Most staleness that counts in full; the default is one period, not tuned.',
+        description: 'Maximum staleness that gets full weight; the default is one period, not tuned.',
         unit: 'local steps',
       }),
       slope: z.number().gt(0).max(1000).default(0.1).register(keyDocumentation, {
@@ -95,6 +95,4 @@ export const stalenessPolicy = oneOf('policy', { none, bounded, polynomial, hing
 
 /** The setting of an algorithm whose deltas may be late. */
 export const staleness = () =>
-  stalenessPolicy.settings
-    .prefault({})
-    .register(keyDocumentation, { description: 'What becomes of deltas that are late.' })
+  stalenessPolicy.settings.prefault({}).register(keyDocumentation, { description: 'How stale updates are handled.' })

@@ -20,7 +20,7 @@ import { StepTime } from './step-time.ts'
 /** The setting `timeout` of every asynchronous algorithm. */
 export const exchangeTimeout = () =>
   seconds().default(15).register(keyDocumentation, {
-    description: 'Longest one exchange may take; long shards get more.',
+    description: 'Timeout of one exchange; it is extended for large shards.',
     unit: 'seconds',
   })
 

@@ -23,7 +23,7 @@ const options = settings(
     source: CHOCO,
   },
   {
-    every: every(1, 'Time between two mixings.'),
+    every: every(1, 'Interval between two averaging rounds.'),
     codec: codec('int8'),
     // Graphs that stay the same: each neighbour costs a copy.
     topology: z.enum(['ring', 'star', 'complete']).default('ring').register(keyDocumentation, {
@@ -36,7 +36,7 @@ const options = settings(
     }),
     fraction: fraction(),
     gamma: z.number().gt(0).max(1).default(0.02).register(keyDocumentation, {
-      description: 'Consensus step size, of the order of `fraction`: beyond, it diverges.',
+      description: 'Consensus step size, of the order of `fraction`: much larger values diverge.',
       source: CHOCO,
     }),
     aggregation: pairAggregation(),

@@ -15,7 +15,7 @@ const options = settings(
     source: 'Lian et al. 2017, arXiv:1705.09056',
   },
   {
-    every: every(1, 'Time between two mixings.'),
+    every: every(1, 'Interval between two averaging rounds.'),
     codec: codec('float32'),
     // Those whose weights are doubly stochastic in every round.
     topology: z

@@ -12,7 +12,7 @@ import { barrierTimeout, synchronousAverager } from './synchronous.ts'
 const DILOCO = 'Douillard et al. 2023, arXiv:2311.08105'
 
 const options = settings(
-  { description: 'Synchronous: local steps, then a step of momentum on what the mean moved.', source: DILOCO },
+  { description: 'Synchronous: local steps, then an outer Nesterov step on the mean update.', source: DILOCO },
   {
     every: every(50, 'Time between two outer steps.'),
     codec: codec('float32'),
@@ -20,11 +20,11 @@ const options = settings(
     fraction: fraction(),
     aggregation: groupAggregation(),
     outerLearningRate: z.number().gt(0).max(10).default(0.7).register(keyDocumentation, {
-      description: 'Size of an outer step.',
+      description: 'Learning rate of the outer optimizer.',
       source: DILOCO,
     }),
     outerMomentum: z.number().min(0).lt(1).default(0.9).register(keyDocumentation, {
-      description: 'Decay of the outer velocity; 0.5 or less with a compressor.',
+      description: 'Momentum of the outer optimizer; 0.5 or less with a compressor.',
       unit: 'per outer step',
       source: DILOCO,
     }),

@@ -25,7 +25,7 @@ const options = settings(
   {
     every: every(5, 'Time between two fragments of the same shard.'),
     length: count(MAX_FRAGMENT_VALUES).default(32_768).register(keyDocumentation, {
-      description: 'Most values of a fragment.',
+      description: 'Maximum number of values in a fragment.',
       unit: 'values',
     }),
     weight: z.number().gt(0).max(1).default(0.25).register(keyDocumentation, {

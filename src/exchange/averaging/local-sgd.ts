@@ -14,7 +14,7 @@ const options = settings(
     source: 'Stich 2019, arXiv:1805.09767',
   },
   {
-    every: every(20, 'Time between two averagings.'),
+    every: every(20, 'Interval between two averaging rounds.'),
     codec: codec('float32'),
     compressor: compressor(),
     fraction: fraction(),

@@ -22,10 +22,10 @@ const options = settings(
     source: MOSHPIT,
   },
   {
-    every: every(20, 'Time between two averagings.'),
+    every: every(20, 'Interval between two averaging rounds.'),
     codec: codec('float32'),
     groupSize: count(1_000_000).min(2).default(4).register(keyDocumentation, {
-      description: 'Most peers of a group.',
+      description: 'Maximum group size.',
       unit: 'peers',
     }),
     /** Exact after as many rounds as there are axes if the grid is full, but slower than random groups where peers come and go. */

@@ -22,11 +22,11 @@ const options = settings(
     every: every(50, 'Time between two outer steps.'),
     codec: codec('float32'),
     outerLearningRate: z.number().gt(0).lt(2).default(0.7).register(keyDocumentation, {
-      description: 'Size of an outer step. Below 2 (1 - outerMomentum^2), else pairs drift apart.',
+      description: 'Learning rate of the outer optimizer. Below 2 (1 - outerMomentum^2), else pairs drift apart.',
       source: NOLOCO,
     }),
     outerMomentum: z.number().min(0).lt(1).default(0.5).register(keyDocumentation, {
-      description: 'Decay of the outer velocity.',
+      description: 'Momentum of the outer optimizer.',
       unit: 'per outer step',
       source: NOLOCO,
     }),

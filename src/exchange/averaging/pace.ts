@@ -11,11 +11,11 @@ export const pacing = (description = 'Time between two exchanges of the same sha
     .union([z.literal('auto'), count(1_000_000_000)])
     .default('auto')
     .register(keyDocumentation, {
-      description: `${description} \`auto\`: as often as it is cheap.`,
+      description: `${description} \`auto\` adapts it to the cost in processor time and bandwidth.`,
       unit: 'local steps',
     }),
   budget: z.number().min(0.001).max(1e9).optional().register(keyDocumentation, {
-    description: 'Most that the exchanges of a peer may send and receive.',
+    description: "Cap on a peer's exchange traffic, sent and received together.",
     unit: 'megabytes an hour',
     only: 'every: auto',
   }),

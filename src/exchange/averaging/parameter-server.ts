@@ -37,7 +37,8 @@ const options = settings(
       description: 'Share of a push that the centre adds.',
     }),
     bound: z.int().min(0).max(1_000_000_000).optional().register(keyDocumentation, {
-      description: 'Stale-synchronous: most steps ahead of the slowest; several heartbeats.',
+      description:
+        'Stale-synchronous bound: how far a peer may run ahead of the slowest. Allow for several heartbeats.',
       unit: 'local steps',
       source: 'Ho et al. 2013',
     }),

@@ -13,7 +13,7 @@ import { inPairs } from './in-pairs.ts'
 const SPARTA = 'Beton et al. 2025'
 
 const options = settings(
-  { description: 'Gossip of few random coordinates, often, with one peer at a time.', source: SPARTA },
+  { description: 'Frequent pairwise gossip of a small random subset of the parameters.', source: SPARTA },
   {
     every: every(1),
     fraction: z.number().gt(0).max(1).default(0.005).register(keyDocumentation, {

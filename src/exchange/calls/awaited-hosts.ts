@@ -34,7 +34,7 @@ export class AwaitedHosts {
       this.#missing = missing.join(', ')
       if (missing.length === 0) return
       if (this.#missing !== said) {
-        const message = `Waits for a host of ${this.#missing}: start more peers, with --host ${missing[0]}`
+        const message = `Waiting for a host of ${this.#missing}: start more peers, with --host ${missing[0]}`
         telemetry.record({ type: 'warning', reason: 'part-missing', message })
       }
       await clock.sleep(PAUSE, signal)

@@ -18,7 +18,7 @@ const LOOK_MS = 1000
 /** A caller has kept its place for too long while others waited. */
 export class PlaceTaken extends MurmurError {
   constructor() {
-    super({ code: 'TIMED_OUT', message: 'Other callers wait for this place' })
+    super({ code: 'TIMED_OUT', message: 'Other callers are waiting for this slot' })
   }
 }
 

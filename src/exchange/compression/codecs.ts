@@ -24,6 +24,6 @@ export const codec = (standard: CodecId) =>
     .enum(Object.keys(codecs) as CodecId[])
     .default(standard)
     .register(keyDocumentation, {
-      description: 'How values travel: `int8`, `int4` or `float16` in blocks with one scale each, or `float32`, exact.',
+      description: 'Wire format: `int8`, `int4` or `float16` with one scale per block, or exact `float32`.',
       source: 'Dettmers et al. 2022, arXiv:2110.02861',
     })

@@ -10,7 +10,7 @@ export const TOP_K = 'Stich et al. 2018, arXiv:1809.07599'
 /** The setting of an algorithm that sends deltas: what is left out of one goes with later ones. */
 export const compressor = () =>
   z.enum(['none', 'top-k', 'random-k']).default('none').register(keyDocumentation, {
-    description: 'Which values of a delta are sent; the others are added to the next one.',
+    description: 'Sparsification of updates, with error feedback.',
     source: TOP_K,
   })
 

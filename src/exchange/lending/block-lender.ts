@@ -148,5 +148,5 @@ function isAllowed({ first, lengths, added }: StepMessage, { known }: Loan, { co
 }
 
 function borrowsAnew(peer: PeerId): MurmurError {
-  return new MurmurError({ code: 'CANCELLED', message: `Peer ${peer} borrows anew` })
+  return new MurmurError({ code: 'CANCELLED', message: `Peer ${peer} has opened a new session` })
 }

@@ -25,7 +25,7 @@ export interface LoanComponents {
 
 const REFUSALS: Record<Refusal, { code: ErrorCode; message: string }> = {
   busy: { code: 'BUSY', message: 'it has no memory left for the sequences of this peer' },
-  model: { code: 'MODEL_MISMATCH', message: 'its model is another one, and both peers need the same file' },
+  model: { code: 'MODEL_MISMATCH', message: 'it has a different model, and both peers need the same file' },
   context: { code: 'USAGE', message: 'its --context is shorter than that of this peer' },
   step: { code: 'MESSAGE_INVALID', message: 'it did not expect these tokens' },
 }
@@ -102,5 +102,9 @@ export class Loan {
 
 const refusal = (peer: PeerId, reason: Refusal): MurmurError => {
   const { code, message } = REFUSALS[reason]
-  return new MurmurError({ code, message: `Peer ${peer} lends no blocks: ${message}`, details: { peer, reason } })
+  return new MurmurError({
+    code,
+    message: `Peer ${peer} cannot host the layers: ${message}`,
+    details: { peer, reason },
+  })
 }

@@ -51,7 +51,10 @@ export async function correctInSlices(
     if (at % TURN === 0) await clock.turn()
   }
   if (!Number.isFinite(squares)) {
-    throw new MurmurError({ code: 'VALUES_INVALID', message: 'Expected parameters of our own that are finite' })
+    throw new MurmurError({
+      code: 'VALUES_INVALID',
+      message: "This peer's parameters contain NaN or infinity: lower the learning rate",
+    })
   }
   const distance = Math.sqrt(squares / Math.max(1, length))
   const size = Math.sqrt(ownSquares / Math.max(1, length))

@@ -196,7 +196,7 @@ export class NextStage implements StageLink {
       await sendValues(channel, codecs.activations, activations, clock, signal)
       const loss = await this.#answer(channel, signal)
       if (trains) await receiveValues(channel, codecs.gradients, gradient, signal)
-      if (this.#away.has(id)) throw unavailable('It did not come back to its text')
+      if (this.#away.has(id)) throw unavailable('The micro-batch did not return to the first stage')
       finish(clock.now() - start)
       channel.close().catch(error => channel.abort(error))
       return loss

@@ -150,7 +150,7 @@ export class Disputes {
     this.#open.push(dispute)
     if (accuser !== transport.id || dispute.round === BEFORE_ROUNDS) return
     reputation.failed(accused, 0)
-    warn(telemetry, 'slowest-peer', `Peer ${accused} held up a round: no more rounds with it for ${ms / 1000} s`)
+    warn(telemetry, 'slowest-peer', `Peer ${accused} stalled a round, and is excluded from rounds for ${ms / 1000} s`)
   }
 
   /** @returns whether it is new */

@@ -15,7 +15,7 @@ import { DEAL_BYTES, SecureMember, thresholdOf, unmask } from './secure-member.t
 /** The setting `secure` of algorithms whose peers meet in groups. */
 export const secure = () =>
   z.boolean().default(false).register(keyDocumentation, {
-    description: 'Groups, of 4 peers at least, learn only the sum of their parameters.',
+    description: 'Secure aggregation: a group of at least 4 peers learns only the sum of its parameters.',
     source: 'Bonawitz et al. 2017, doi:10.1145/3133956.3133982',
   })
 

@@ -4,7 +4,7 @@ import type { TopologyParts } from './topology.ts'
 
 /** All peers average together, as all-reduce computes it: exact after one round, if not a single peer fails. */
 export const complete = configurable(
-  settings({ description: 'All peers with each other.' }, {}),
+  settings({ description: 'Every peer is a neighbour of every other.' }, {}),
   () => (): TopologyParts => ({
     mixing: ({ length }) => ({
       groups: length > 1 ? [Array.from({ length }, (_, rank) => rank)] : [],

@@ -6,12 +6,9 @@ import type { TopologyContext, TopologyParts } from './topology.ts'
 
 export const groups = configurable(
   settings(
-    { description: 'Random groups, other ones in each round.' },
+    { description: 'Random groups, redrawn in each round.' },
     {
-      size: count(65_536)
-        .min(2)
-        .default(4)
-        .register(keyDocumentation, { description: 'Peers of a group.', unit: 'peers' }),
+      size: count(65_536).min(2).default(4).register(keyDocumentation, { description: 'Group size.', unit: 'peers' }),
     },
   ),
   ({ size }) =>

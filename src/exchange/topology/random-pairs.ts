@@ -8,7 +8,7 @@ import type { TopologyContext, TopologyParts } from './topology.ts'
  * pairs. With an odd number one idles. Contracts the consensus distance by (n-2)/(2(n-1)) a round for even n, by 1/2 for odd n.
  */
 export const matching = configurable(
-  settings({ description: 'Random pairs, other ones in each round.' }, {}),
+  settings({ description: 'Random pairs, redrawn in each round.' }, {}),
   () =>
     ({ seed }: TopologyContext): TopologyParts => ({
       mixing: ({ length }, round) => randomGroups(length, 2, seed, round),

@@ -8,12 +8,12 @@ import type { TopologyContext, TopologyParts } from './topology.ts'
 export const regions = configurable(
   settings(
     {
-      description: 'Peers of the same `--region`, and now and then its leader with other leaders.',
+      description: "Pairs within a `--region`; the regions' leaders periodically pair with each other.",
       source: 'Lin et al. 2020, arXiv:1808.07217',
     },
     {
       every: count(1_000_000_000).default(4).register(keyDocumentation, {
-        description: 'One in so many exchanges of a leader is with another leader.',
+        description: 'A leader pairs with another leader once in this many exchanges.',
         unit: 'exchanges',
       }),
     },

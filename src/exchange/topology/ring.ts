@@ -6,7 +6,7 @@ import type { TopologyParts } from './topology.ts'
 export const ring = configurable(
   settings(
     {
-      description: 'The peers before and behind in the order of ids.',
+      description: 'The previous and the next peer, ordered by id.',
       source: 'Lian et al. 2017, arXiv:1705.09056',
     },
     {},

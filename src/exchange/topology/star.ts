@@ -8,7 +8,7 @@ import type { TopologyParts } from './topology.ts'
  * carries all traffic, and no two others mix without it: the shape of a parameter server.
  */
 export const star = configurable(
-  settings({ description: 'The peer with the lowest id, and for it all others.' }, {}),
+  settings({ description: 'The peer with the lowest id is the hub, and all others exchange with it.' }, {}),
   () => (): TopologyParts => ({
     mixing({ length }) {
       const others = Array.from({ length: Math.max(0, length - 1) }, (_, i) => i + 1)

@@ -111,7 +111,7 @@ function choose(
   experts: Independent | undefined,
 ): Pick<Plan, 'chosen' | 'reason'> {
   const fitting = forms.filter(({ fits }) => fits).toSorted((a, b) => b.tokensPerSecond - a.tokensPerSecond)
-  if (!fitting[0]) return { chosen: null, reason: 'No form fits the memory of these peers' }
+  if (!fitting[0]) return { chosen: null, reason: 'No layout fits the memory of these peers' }
   // Slices depend on their network most, so they come last even where they are faster.
   const best = fitting.find(({ form }) => !form.startsWith('slices'))
   if (!best) return { chosen: fitting[0].form, reason: 'Only slices fit the memory of these peers' }
@@ -124,8 +124,8 @@ function choose(
   }
   const reason =
     best === fitting[0]
-      ? 'No form that fits is faster'
-      : 'Of the forms that fit only slices are faster, and they depend most on the network'
+      ? 'No layout that fits is faster'
+      : 'Of the layouts that fit, only slices are faster, and they depend most on the network'
   return { chosen: best.form, reason }
 }
 

@@ -331,7 +331,7 @@ class Simulation {
 
   #giveUp(): void {
     const done = Math.floor(100 * this.#done())
-    const reason = `${this.#scenario.timeLimit} virtual seconds were over with ${done}% of the tokens`
+    const reason = `The time limit of ${this.#scenario.timeLimit} virtual seconds was reached with ${done}% of the tokens`
     // With a target, what counts is whether and when the peers reached it.
     const judged = this.#scenario.target === undefined ? ({ status: 'failed' } as const) : this.#finished()
     this.#over.resolve({ ...judged, reason })

@@ -124,7 +124,7 @@ export class RunAccess {
       },
       handle: (protocol, handler) =>
         transport.handle(protocol, async (channel, signal) => {
-          if (!this.admits(channel.peer)) throw notAdmitted(`Peer ${channel.peer} is no member`) // resets the stream
+          if (!this.admits(channel.peer)) throw notAdmitted(`Peer ${channel.peer} is not a member`) // resets the stream
           await handler(channel, signal)
         }),
       publish: (topic, data) => transport.publish(topic, own ? concatBytes(own, data) : data),
@@ -186,7 +186,8 @@ export class RunAccess {
       const { refused, credential, revocations } = await receiveMessage(channel, answer, signal)
       if (refused) throw refusedBy(peer, refused)
       this.adopt(revocations)
-      if (this.#ticket && this.#judgeText(peer, credential)) throw notAdmitted(`Peer ${peer} is no member of the run`)
+      if (this.#ticket && this.#judgeText(peer, credential))
+        throw notAdmitted(`Peer ${peer} is not a member of the run`)
       await channel.close()
     } catch (error) {
       channel.abort(error as Error)

@@ -92,7 +92,7 @@ export function decodeTicket(text: string, run: string): Ticket {
   if (expected === undefined) throw malformed('has a wrong character')
   const characters = Math.ceil((expected * 4) / 3)
   if (text.length !== characters) {
-    throw malformed(`is incomplete: expected ${characters} characters behind the dot, got ${text.length}`)
+    throw malformed(`is incomplete: expected ${characters} characters after the dot, got ${text.length}`)
   }
   const bytes = decodeBase64Url(text)
   const at = HEAD_BYTES + KEY_BYTES
@@ -141,5 +141,8 @@ export function notAdmitted(message: string, details: Record<string, unknown> = 
 }
 
 function malformed(what: string): MurmurError {
-  return new MurmurError({ code: 'INVITATION_MALFORMED', message: `The invitation ${what}: copy it again, as a whole` })
+  return new MurmurError({
+    code: 'INVITATION_MALFORMED',
+    message: `The invitation ${what}: copy the whole invitation again`,
+  })
 }

@@ -76,7 +76,7 @@ export class Discovery {
     const questions = new Quota(this.#clock, MOST_QUESTIONS)
     await this.#transport.handle(PEERS_PROTOCOL, async (channel, over) => {
       if (!questions.admits(channel.peer)) throw new Error(`Peer ${channel.peer} asks too often`) // resets the stream
-      await withDeadline(this.#clock, ANSWER_MS, 'An answer to a question for peers', over, until =>
+      await withDeadline(this.#clock, ANSWER_MS, 'A response to a discovery request', over, until =>
         answerWithPeers(channel, topics => this.#known(channel.peer, topics), until),
       )
     })

@@ -47,7 +47,7 @@ async function reserved(node: MurmurNode, relay: Multiaddr, signal: AbortSignal)
     const known = await node.peerStore.get(remotePeer).catch(() => undefined)
     // Only identify stores the agent, and with it the complete list of protocols.
     if (known?.metadata.has('AgentVersion') && !known.protocols.includes(RELAY_V2_HOP_CODEC)) {
-      throw new Error(`${remotePeer} is no relay`)
+      throw new Error(`${remotePeer} is not a relay`)
     }
     await systemClock.sleep(POLL_MS, signal)
   }

@@ -63,7 +63,7 @@ export class AnswerHost {
 
   async #answer(channel: Channel, signal: AbortSignal): Promise<void> {
     const { clock, places } = this.#c
-    const { question, tokens } = await withDeadline(clock, ASKING_MS, `a question of ${channel.peer}`, signal, inner =>
+    const { question, tokens } = await withDeadline(clock, ASKING_MS, `a request from ${channel.peer}`, signal, inner =>
       this.#receive(channel, inner),
     )
     if (!tokens) return await this.#refuse(channel, { type: 'refused', reason: 'invalid' }, signal)

@@ -52,7 +52,7 @@ export async function fetchLanguage(
       ends,
     }
   } catch (cause) {
-    const message = `Expected a tokenizer and a chat template from peer ${peer}, got something that cannot be used`
+    const message = `Peer ${peer} sent an invalid tokenizer or chat template`
     throw new MurmurError({ code: 'MESSAGE_INVALID', message, details: { peer }, cause })
   }
 }

@@ -44,7 +44,7 @@ export async function serveOffer(
   own: () => Offer,
 ): Promise<void> {
   await transport.handle(OFFER_PROTOCOL, (channel, signal) =>
-    withDeadline(clock, ASKING_MS, `the question of ${channel.peer}`, signal, async inner => {
+    withDeadline(clock, ASKING_MS, `a request from ${channel.peer}`, signal, async inner => {
       await channel.receive(inner)
       await sendMessage(channel, own(), inner)
     }),

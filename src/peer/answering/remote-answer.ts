@@ -103,8 +103,8 @@ async function ask(
 }
 
 function refusal({ peer }: NearbyModel, { reason, retryAfter }: Refusal): MurmurError {
-  if (reason === 'invalid') return nonsense(peer, 'an answer, got a refusal: its model is another one now')
-  const message = `Peer ${peer} is busy${retryAfter === undefined ? '' : `: there may be room in ${retryAfter} s`}`
+  if (reason === 'invalid') return nonsense(peer, 'an answer, got a refusal: its model has changed')
+  const message = `Peer ${peer} is busy${retryAfter === undefined ? '' : `: try again in ${retryAfter} s`}`
   return new MurmurError({ code: 'BUSY', message, details: { peer, retryAfter } })
 }
 

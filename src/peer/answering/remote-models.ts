@@ -201,8 +201,8 @@ export class RemoteModels implements LargerModels {
     }
     const hasFailed = this.#larger().some(({ offer }) => offer.context >= length)
     const message = hasFailed
-      ? 'All peers with a larger model failed lately: they are asked again after a while'
-      : `No peer in reach offers a larger model with the same tokens and a context of ${length}`
+      ? 'All peers with a larger model failed recently: try again later'
+      : `No reachable peer offers a larger model with the same tokenizer and a context of ${length}`
     return new MurmurError({ code: 'PEER_UNREACHABLE', message })
   }
 }

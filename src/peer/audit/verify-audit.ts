@@ -27,7 +27,7 @@ export async function* readAudit(path: string, verify: VerifySignature): AsyncGe
   for await (const text of linesOf(path)) {
     line++
     const record = parse(text, path)
-    if (!record) throw invalid(path, line, 'is no record')
+    if (!record) throw invalid(path, line, 'is not a valid record')
     if (record.previous !== previous) {
       throw invalid(path, line, 'does not follow the line before: one of them was changed, removed, added or moved')
     }
@@ -35,7 +35,7 @@ export async function* readAudit(path: string, verify: VerifySignature): AsyncGe
     if (record.type === 'signature') {
       const signature = Buffer.from(record.signature, 'base64')
       const isTrue = record.peer === peer && (await verify(record.peer, signedBytes(previous), signature))
-      if (!isTrue) throw invalid(path, line, `is no signature of ${peer}`)
+      if (!isTrue) throw invalid(path, line, `is not a valid signature of ${peer}`)
     }
     previous = hashOf(text)
     yield { line, record, hash: previous }
@@ -94,6 +94,6 @@ async function* linesOf(path: string): AsyncGenerator<string> {
 }
 
 function invalid(path: string, line: number, problem: string): MurmurError {
-  const message = `The audit log ${path} is not as it was written: line ${line} ${problem}`
+  const message = `The audit log ${path} has been altered: line ${line} ${problem}`
   return new MurmurError({ code: 'RECORD_INVALID', message, details: { path, line } })
 }

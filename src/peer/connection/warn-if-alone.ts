@@ -20,6 +20,6 @@ export async function warnIfAlone(
   await clock.sleep(1000 * timeout, signal)
   if (membership.peers().length > 0) return
   const message =
-    'Found no other peer of this run and trains alone until one comes. Unless this is its first peer, check that the address is right, and that the others run with the same settings and run key (MURMUR_RUN_KEY), or join by invitation. A duplicate of another run directory needs `murmur identity --rotate` first'
+    'Found no other peer of this run, so this one trains alone until another joins. Unless this is its first peer, check that the address is right, and that the others run with the same settings and run key (MURMUR_RUN_KEY), or join by invitation. A duplicate of another run directory needs `murmur identity --rotate` first'
   warn(telemetry, 'no-peers', new Error(message))
 }

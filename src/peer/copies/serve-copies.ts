@@ -52,7 +52,7 @@ class CopyServer {
 
   async answer(channel: Channel, signal: AbortSignal): Promise<void> {
     const { clock, madeAt, trained } = this.#c
-    const ask = await withDeadline(clock, ANSWER_TIMEOUT, 'the question for a copy', signal, inner =>
+    const ask = await withDeadline(clock, ANSWER_TIMEOUT, 'a request for an expert copy', signal, inner =>
       copyMessages.receive(channel, ['ask', 'follow'], inner),
     )
     const shard = this.#experts.find(ask)

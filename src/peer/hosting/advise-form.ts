@@ -36,7 +36,7 @@ export function adviseForm(
   }
   if (!part || bytes > memory) return telemetry
   const watch = waitingWatch(share => {
-    const message = `Waits for other peers ${Math.round(100 * share)}% of the time: without \`${stage ? 'stages' : 'slices'}\` each peer could train the whole model at least twice as fast (see \`murmur plan\`)`
+    const message = `This peer waits for others ${Math.round(100 * share)}% of the time: without \`${stage ? 'stages' : 'slices'}\` each peer could train the whole model at least twice as fast (see \`murmur plan\`)`
     warn(telemetry, 'form', new Error(message))
   })
   return {

@@ -86,7 +86,7 @@ export class PartCollection {
     while (this.#wanted.values().some(isDue) && clock.now() < end) await clock.sleep(POLL_MS, signal)
     await this.#turns.run(async () => {}, signal)
     if (this.#wanted.size === 0) return
-    const message = `Did not get the final ${[...this.#wanted].join(', ')}: start the peers again to collect it, with a longer --linger`
+    const message = `This peer did not receive the final ${[...this.#wanted].join(', ')}: start the peers again to collect it, with a longer --linger`
     warn(telemetry, 'parts-missing', message)
   }
 

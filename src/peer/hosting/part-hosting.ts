@@ -140,7 +140,7 @@ export class PartHosting {
       hosts[own]!++
       const part = starvedPart(hosts, own)
       if (part === undefined || random.next() * hosts[own]! >= 1) continue
-      const detail = `moves to ${names[part]}, which has ${hosts[part]} hosts, from ${names[own]} with ${hosts[own]}`
+      const detail = `moving from ${names[own]} (${hosts[own]} hosts) to ${names[part]} (${hosts[part]} hosts)`
       telemetry.record({ type: 'state', state: 'stopping', detail })
       this.#movesTo = part
       this.#moving.abort(detail)

@@ -131,7 +131,7 @@ class Latecomer {
       return await this.adopt([], signal)
     } catch (error) {
       if (!isErrorCode(error, 'STATE_UNAVAILABLE')) throw error
-      const message = `No live peer has ${this.#hosts[0]}, which begins anew: its last host may still have a checkpoint`
+      const message = `No live peer has ${this.#hosts[0]}, so it is reinitialized: its last host may still have a checkpoint`
       warn(telemetry, 'part-lost', new Error(message))
       return undefined
     }
@@ -174,7 +174,7 @@ class Latecomer {
     // No witness contradicts the only host of an expert.
     for (const { name } of oversizedExperts(whole, parameters)) {
       restore(name)
-      const message = `Keeps its own values of ${name}: those that it was sent are over ${LARGEST_EXPERT} times as large as the trunk's`
+      const message = `This peer keeps its own ${name}: the values that it received are over ${LARGEST_EXPERT} times as large as the trunk's`
       warn(telemetry, 'expert-refused', new Error(message))
     }
     const step = this.#c.course?.skip() ?? Math.max(fetched.step, this.#step)
@@ -191,11 +191,11 @@ class Latecomer {
     const after = await this.#loss(signal)
     if (before === undefined || after === undefined || after <= CLEARLY * before) return swarm
     await trainer.restore(own)
-    const losses = `the loss on the data here is ${after.toFixed(2)} with them and ${before.toFixed(2)} without`
+    const losses = `the loss on local data is ${after.toFixed(2)} with the swarm's and ${before.toFixed(2)} with its own`
     warn(
       telemetry,
       'catch-up-refused',
-      new Error(`Keeps its own parameters, and not those that it was sent: ${losses}`),
+      new Error(`This peer keeps its own parameters instead of adopting the swarm's: ${losses}`),
     )
     return undefined
   }

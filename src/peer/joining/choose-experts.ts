@@ -34,7 +34,7 @@ export function namedExperts(wanted: readonly string[], experts: number | undefi
 /** @throws MurmurError `USAGE`, if a user gives an expert all text of a machine where nothing sorts texts by experts */
 export function refuseOwnText(ownText: boolean | undefined): void {
   if (!ownText) return
-  const message = 'Expected --own-text with a model whose router sorts texts: `route: sequence`'
+  const message = '--own-text needs sequence-routed experts: set `route: sequence`, or leave it out'
   throw new MurmurError({ code: 'USAGE', message })
 }
 

@@ -118,7 +118,7 @@ class RunSearch {
     } catch (error) {
       const isBootstrap = hasNoRun(error)
       if (!isBootstrap && !isGone(error)) throw error
-      this.#obstacle = isBootstrap ? `${address} answers, but has introduced none` : messageOf(error)
+      this.#obstacle = isBootstrap ? `${address} answers, but knows no peer of the run` : messageOf(error)
       return undefined
     }
   }

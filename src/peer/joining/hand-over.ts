@@ -59,7 +59,11 @@ export async function handOver(components: HandOverComponents, shards: readonly 
       offer(components, heirs, name, deadline),
     ).catch(() => false)
     if (kept) continue
-    warn(telemetry, 'shard-lost', new Error(`No peer took ${name}, which no other one hosts`))
+    warn(
+      telemetry,
+      'shard-lost',
+      new Error(`No other peer hosts ${name} or took it over: restart this peer to bring it back`),
+    )
   }
 }
 

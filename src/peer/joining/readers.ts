@@ -46,4 +46,4 @@ export class Readers {
 }
 
 /** Why a transfer ends whose place another joiner needs. */
-export const GIVEN_UP = new Error('A joiner from another host has its turn')
+export const GIVEN_UP = new Error('The transfer slot went to a joiner from another host')

@@ -64,7 +64,7 @@ export async function serveWitness(components: ServingComponents): Promise<void>
   const turns = new Semaphore(1)
   const values = sharedFloats(ROW * ROWS)
   await transport.handle(WITNESS_PROTOCOL, (channel, signal) =>
-    withDeadline(clock, TIMEOUT, `a question of ${channel.peer}`, signal, async inner => {
+    withDeadline(clock, TIMEOUT, `a request from ${channel.peer}`, signal, async inner => {
       const ask = await receiveMessage(channel, askSchema, inner)
       const { layout, ready } = components
       const offsets = ask.rows.map(([index, place]) => {
@@ -72,7 +72,10 @@ export async function serveWitness(components: ServingComponents): Promise<void>
         const shard = layout.shards.find(({ name }) => name === asked?.name)
         const isOurs = shard && place + ROW <= shard.length && shardDigest(layout, shard) === asked?.layout
         if (isOurs && ask.run === run && ready()) return shard.offset + place
-        throw new MurmurError({ code: 'RUN_MISMATCH', message: `Has nothing to compare with ${channel.peer}` })
+        throw new MurmurError({
+          code: 'RUN_MISMATCH',
+          message: `This peer has no parameters to compare with ${channel.peer}`,
+        })
       })
       await turns.run(async () => {
         const read = () =>

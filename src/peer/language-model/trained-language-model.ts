@@ -38,7 +38,7 @@ export async function trainedLanguageModel(init: TrainedModelInit): Promise<Trai
   const config = init.tokenizer ?? (data.kind === 'text' ? data.tokenizer : undefined)
   const { layout, slice, stage } = trainer
   if (slice || stage || expertsOf(specification.model) !== undefined) {
-    throw usage('Expected a peer with the whole model to answer questions, got one with a part of it')
+    throw usage('--serve needs the whole model, but this peer holds only a part: use `murmur serve` after training')
   }
   const { kind } = specification.model
   if (specification.model.kind === 'adapter') {
@@ -49,7 +49,7 @@ export async function trainedLanguageModel(init: TrainedModelInit): Promise<Trai
     }
     return { ...base, ...growingAdapter(base.model, specification.model, trainer) }
   }
-  const notText = () => usage(`Expected a language model to answer questions, such as gpt, got one of kind ${kind}`)
+  const notText = () => usage(`--serve needs a language model, such as gpt, but this run's model is of kind ${kind}`)
   if (!config) throw notText()
   const tokenizer = await openTokenizer(config, process.cwd())
   const model = await textModelOf(specification, tokenizer)

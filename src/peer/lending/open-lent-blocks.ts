@@ -48,6 +48,6 @@ function lendable(layers: BlockRange | undefined, all: number): BlockRange {
   const half = Math.ceil(all / 2)
   const { first, count } = layers ?? { first: half, count: all - half }
   if (first >= 1 && count >= 1 && first + count <= all) return { first, count }
-  const message = `Expected layers from 1 to ${all - 1} of the model's ${all}, got ${first} to ${first + count - 1}: layer 0 stays with the text`
+  const message = `Expected layers from 1 to ${all - 1} of the model's ${all}, got ${first} to ${first + count - 1}: layer 0 always runs on the borrower`
   throw new MurmurError({ code: 'USAGE', message })
 }

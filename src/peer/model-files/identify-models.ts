@@ -72,5 +72,8 @@ async function ggufContent(path: string, given: string, signal: AbortSignal): Pr
       details: { path },
     })
   if (stats.isFile() && (await isGguf(path))) return await hashGguf(path, signal)
-  throw invalidModel(path, 'expected a GGUF file or a folder with config.json, which `murmur export` writes of a run')
+  throw invalidModel(
+    path,
+    'expected a GGUF file or a folder with config.json, which `murmur export` can write from a run',
+  )
 }

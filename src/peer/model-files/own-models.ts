@@ -72,7 +72,7 @@ async function vouchedFor(
   if (model.sha256 !== '') return { ...model, source: await keptModel(model, cache) }
   throw new MurmurError({
     code: 'MODEL_MISSING',
-    message: `${path} may come from another peer, so the model that it names is not opened: look at it and start a copy in another folder`,
+    message: `${path} may come from another peer, so the model that it names is not opened: review it, then start a copy of it in another folder`,
     details: { path },
   })
 }

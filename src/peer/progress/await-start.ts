@@ -31,7 +31,7 @@ export async function awaitQuorum(
   const end = clock.now() + (waitTimeout === undefined ? usualMs : waitTimeout * 1000)
   if (missing() > 0) telemetry.record({ type: 'state', state: 'connecting', detail: `waiting for ${quorum} peers` })
   while (missing() > 0 && clock.now() < end) await clock.sleep(specification.heartbeat.interval * 500, signal)
-  if (missing() > 0) warn(telemetry, 'quorum-missed', new Error(`${missing()} of ${quorum} peers have not come`))
+  if (missing() > 0) warn(telemetry, 'quorum-missed', new Error(`${missing()} of ${quorum} peers have not joined`))
 }
 
 /** A run with experts begins when each has a host: else one that comes late would have seen less text than the others. */
@@ -47,7 +47,7 @@ export async function awaitExperts(
   for (let said = ''; begins() && clock.now() < end; ) {
     const missing = member.experts?.orphans().join(', ') ?? ''
     if (missing === '') return
-    const message = `Waits for a host of ${missing}: start more peers, or host more here with --host`
+    const message = `Waiting for a host of ${missing}: start more peers, or host more here with --host`
     if (missing !== said) warn(telemetry, 'expert-missing', new Error(message))
     said = missing
     await clock.sleep(init.specification.heartbeat.interval * 500, signal)

@@ -41,7 +41,9 @@ export class ResourceServer {
   async start(): Promise<void> {
     await this.#c.transport.handle(RESOURCES_PROTOCOL, async (channel, signal) => {
       const ms = (1 + TRIED) * MEASURING_MS
-      await withDeadline(this.#c.clock, ms, 'saying what this peer has', signal, inner => this.#answer(channel, inner))
+      await withDeadline(this.#c.clock, ms, "reporting this peer's resources", signal, inner =>
+        this.#answer(channel, inner),
+      )
     })
   }
 

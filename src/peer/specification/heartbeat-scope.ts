@@ -5,7 +5,7 @@ import { runFeatures } from './run-features.ts'
 export const heartbeatScope = () =>
   z.enum(['swarm', 'neighbours']).optional().register(keyDocumentation, {
     description:
-      'Who hears a heartbeat. `neighbours` keeps control traffic constant in a swarm of any size, and skips the final mean. If left out, the whole `swarm`.',
+      'Which peers receive a heartbeat. `neighbours` keeps control traffic constant in a swarm of any size, and skips the final mean. If left out, the whole `swarm`.',
   })
 
 type Run = Parameters<typeof runFeatures>[0] & {

@@ -6,10 +6,11 @@ export const epochCount = () => z.union([z.literal('auto'), z.number().gt(0).max
 
 export const siteSettings = z.strictObject({
   pace: z.enum(['auto', 'together', 'free']).default('auto').register(keyDocumentation, {
-    description: 'Whether all count until the end; `auto`: if the run allows it.',
+    description:
+      '`together` keeps all sites training until the end, and `free` lets each run at its own speed. `auto`: together if the run allows it.',
   }),
   weights: z.enum(['equal', 'examples']).default('equal').register(keyDocumentation, {
-    description: 'What each site weighs in the model.',
+    description: 'How sites are weighted in the average: equally, or by their number of examples.',
   }),
   epochs: epochCount().optional().register(keyDocumentation, {
     description: 'Filled in from `epochs`: `steps` grows until the largest site makes this many.',

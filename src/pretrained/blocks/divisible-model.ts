@@ -40,6 +40,6 @@ export async function requireDivisible(path: string): Promise<DivisibleModel> {
   const model = await describeDivisible(path)
   if (model && model.network.blocks.length > 1) return model
   const expected =
-    'a GGUF file, which `murmur quantize` writes of any model, or a transformers folder, with two layers or more'
+    'a GGUF file, which `murmur quantize` can write from any model, or a transformers folder, with two layers or more'
   throw invalidModel(path, `expected ${expected}, to share its layers`)
 }

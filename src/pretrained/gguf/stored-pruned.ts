@@ -35,7 +35,7 @@ export const storedPruned =
     const { feed_forward_length: inner, 'attention.head_count': heads, 'attention.head_count_kv': shared } = read
     const served = heads[0]! / shared[0]!
     if (heads.length !== shared.length || heads.some((own, i) => own !== served * shared[i]!)) {
-      throw invalidModel(sizes.path, 'expected heads of keys and values that all serve equally many heads of queries')
+      throw invalidModel(sizes.path, 'expected every key-value head to serve the same number of query heads')
     }
     const all = read.embedding_length / read['attention.key_length']
     const values = {

@@ -40,13 +40,11 @@ export async function writeHuggingFace(
     throw new MurmurError({ code: 'USAGE', message, details: { kind: model.kind } })
   }
   if (mixtureOf(model)) {
-    const message =
-      'Expected a model whose tokens all pass the same layers, which GPT-2 has: a mixture can be exported as ONNX'
+    const message = 'transformers cannot load this mixture of experts: export it with --onnx'
     throw new MurmurError({ code: 'USAGE', message, details: { route: 'token' } })
   }
   if (model.pruned) {
-    const message =
-      'Expected a model whose blocks are alike, which transformers loads: a pruned one can be exported as ONNX'
+    const message = 'transformers cannot load a pruned model, whose blocks differ in size: export it with --onnx'
     throw new MurmurError({ code: 'USAGE', message })
   }
   const architecture = requireArchitecture(model)

@@ -19,7 +19,7 @@ export async function variantPath(
   signal: AbortSignal,
 ): Promise<string> {
   const path = join(folder, file)
-  const remedy = '`murmur shrink` makes it again'
+  const remedy = 'run `murmur shrink` to rebuild it'
   if (!(await stat(path).catch(() => undefined))) {
     const message = `The variant ${name} is missing at ${path}: ${remedy}`
     throw new MurmurError({ code: 'MODEL_MISSING', message, details: { path } })

@@ -32,29 +32,29 @@ export class ServiceMetrics {
     const registers = [this.#registry]
     const named = (name: string, help: string) => ({ name: `murmur_serve_${name}`, help, registers })
     this.#requests = new Counter({
-      ...named('requests_total', 'Questions by the status of their answer; 499 if the client left'),
+      ...named('requests_total', 'Requests by response status; 499 if the client disconnected'),
       labelNames: ['status'],
     })
-    this.#prompt = new Counter(named('prompt_tokens_total', 'Tokens of all prompts that were answered'))
+    this.#prompt = new Counter(named('prompt_tokens_total', 'Prompt tokens of served requests'))
     this.#generated = new Counter({
       ...named('generated_tokens_total', 'Tokens generated, by the local model or a larger one'),
       labelNames: ['by'],
     })
     this.#escalations = new Counter({
-      ...named('escalations_total', 'Answers for which a larger model was asked, by the reason and what came of it'),
+      ...named('escalations_total', 'Escalated requests, by reason and outcome'),
       labelNames: ['reason', 'outcome'],
     })
     this.#confidence = new Histogram({
-      ...named('confidence', 'Least probability within an answer that a larger model agrees with the local one'),
+      ...named('confidence', 'Lowest estimated probability in a response that a larger model picks the same token'),
       buckets: CONFIDENCE,
     })
-    this.#first = new Summary({ ...named('first_token_seconds', 'From a question to its first token'), ...RECENT })
-    this.#between = new Summary({ ...named('between_tokens_seconds', 'From each token to the next'), ...RECENT })
+    this.#first = new Summary({ ...named('first_token_seconds', 'Time to first token'), ...RECENT })
+    this.#between = new Summary({ ...named('between_tokens_seconds', 'Inter-token latency'), ...RECENT })
     const gauge = (name: string, help: string, value: () => number) => {
       const metric: Gauge = new Gauge({ ...named(name, help), collect: () => metric.set(value()) })
     }
-    gauge('answering', 'Questions that are being answered', () => queue.busy)
-    gauge('waiting', 'Questions in the queue', () => queue.waiting)
+    gauge('answering', 'Requests being served', () => queue.busy)
+    gauge('waiting', 'Requests in the queue', () => queue.waiting)
   }
 
   get contentType(): string {

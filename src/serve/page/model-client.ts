@@ -34,7 +34,7 @@ async function* ask(path: string, question: object, signal: AbortSignal): AsyncG
   let timer: ReturnType<typeof setTimeout> | undefined
   const listen = () => {
     clearTimeout(timer)
-    timer = setTimeout(() => silence.abort(new TypeError('The server is silent')), SILENCE_MS)
+    timer = setTimeout(() => silence.abort(new TypeError('The server stopped responding')), SILENCE_MS)
   }
   listen()
   try {
@@ -50,7 +50,7 @@ async function* ask(path: string, question: object, signal: AbortSignal): AsyncG
       listen()
       yield pieceOf(JSON.parse(data))
     }
-    throw new TypeError('The server ended the answer in the middle')
+    throw new TypeError('The server closed the connection before the response was complete')
   } finally {
     clearTimeout(timer)
   }

@@ -45,5 +45,5 @@ function roomFor({ model: { generator, escalation }, escalate }: PromptLimits): 
     return { context: generator.context, reason: `the model's context is ${generator.context}` }
   }
   const context = Math.max(generator.context, escalation.larger.context)
-  return { context, reason: `no model in reach has a context of more than ${context}` }
+  return { context, reason: `no reachable model has a context of more than ${context}` }
 }

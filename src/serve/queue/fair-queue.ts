@@ -15,7 +15,7 @@ export class QueueFull extends Error {
   readonly retryAfter: number
 
   constructor(retryAfter: number) {
-    super(`Too many requests wait: try again in ${retryAfter} s`)
+    super(`Too many requests are waiting: try again in ${retryAfter} s`)
     this.retryAfter = retryAfter
   }
 }

@@ -67,7 +67,7 @@ async function offeredModel(
   }
   if (known) return { offered: known, isOffline }
   const message = response
-    ? 'There is no model here yet: the peer that serves this page has none to give'
+    ? 'No model is available yet: try again once the peer is training'
     : 'This device has no model yet, and the computer that serves this page does not answer'
   throw new MurmurError({ code: 'MODEL_MISSING', message })
 }
@@ -75,7 +75,7 @@ async function offeredModel(
 async function load(offered: OfferedFile, onProgress: (received: number, bytes: number) => void): Promise<Blob> {
   const blob = await receive(offered, onProgress).catch(() => undefined)
   if (blob) return blob
-  throw new MurmurError({ code: 'MODEL_MISMATCH', message: 'The model did not arrive whole: load it again' })
+  throw new MurmurError({ code: 'MODEL_MISMATCH', message: "The model's download was incomplete: load it again" })
 }
 
 /** Undefined if it is another one. */

@@ -27,7 +27,11 @@ export async function openModel(file: Blob, name: string): Promise<ServedModel> 
   const described = await describeGgufSource({ name, path: name, use: task => task(source) })
   const { settings, model } = await createDescribed(described)
   const network = networkOf(settings, model.vocabulary)
-  if (!network) throw invalidModel(name, 'browsers write with a gpt or llama whose heads have whole units of 8 or 16')
+  if (!network)
+    throw invalidModel(
+      name,
+      'browsers can run a gpt whose head size is a multiple of 8, or a llama with a multiple of 16',
+    )
   const layout = layoutParameters(model.parameters)
   const weights = layout.length <= SMALL ? 'float32' : 'int8'
   const room = {

@@ -17,7 +17,7 @@ const model = deviceModel({
 })
 const where = byId('where', HTMLElement)
 where.hidden = false
-setText(where, 'It writes on this device. Nothing you write leaves it, and no network is needed.')
+setText(where, 'The model runs on this device. Nothing you write leaves it, and no network is needed.')
 chatPage(model).start()
 
 /** Lets the browser open this page without its server. Browsers do so at secure addresses alone, and some in no private window. */

@@ -48,7 +48,9 @@ function openModel(events: ModelEvents): Promise<OpenedModel> {
       worker.terminate()
       reject(new Refused(503, { code, message }))
     }
-    worker.addEventListener('error', ({ message }) => fail('BROKEN', message || 'What runs the model did not load'))
+    worker.addEventListener('error', ({ message }) =>
+      fail('BROKEN', message || 'The inference worker failed to load: reload the page'),
+    )
     worker.addEventListener('message', ({ data }: MessageEvent<OpeningModel>) => {
       if (data.type === 'loading') events.loading(data.received, data.bytes)
       else if (data.type === 'failed') fail(data.error.code, data.error.message)

@@ -56,12 +56,12 @@ function thanks(tokens: number | undefined): string {
 function waitingFor(hindrance: Hindrance, hourlyBytes: number | undefined): string {
   switch (hindrance) {
     case 'battery':
-      return 'This device runs on battery. It begins once it is plugged in.'
+      return 'This device runs on battery. Training starts once it is plugged in.'
     case 'metered':
-      return `This connection saves data or is paid by use, and training takes about ${bytes(hourlyBytes)} an hour. It begins on another one.`
+      return `This connection is metered, and training uses about ${bytes(hourlyBytes)} an hour. Training starts on an unmetered one.`
     case 'offline':
-      return 'There is no network. It begins once there is one.'
+      return 'This device is offline. Training starts once it reconnects.'
     case 'hidden':
-      return 'It begins once you look at this page.'
+      return 'Training starts once this page is visible.'
   }
 }

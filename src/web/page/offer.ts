@@ -28,5 +28,5 @@ const KINDS: Readonly<Record<string, string>> = {
 function purposeOf({ model, obstacle }: RunDescription): string {
   const kind = KINDS[model.kind] ?? 'a model'
   const offer = obstacle === undefined ? ' This one can take its share.' : ''
-  return `Several devices teach ${kind} of ${count(model.parameters)} parameters together.${offer}`
+  return `Several devices are training ${kind} of ${count(model.parameters)} parameters together.${offer}`
 }

@@ -30,7 +30,7 @@ export function ownFiles(changed: () => void): OwnFiles {
     tell(
       others.length === 0
         ? ''
-        : `Not text, and left out: ${others.join(', ')}. Save it as text or JSONL in UTF-8 first.`,
+        : `These files are not text and were skipped: ${others.join(', ')}. Save them as text or JSONL in UTF-8 first.`,
     )
     if (texts.length > 0) replace([...files, ...texts])
     byId('text', HTMLDetailsElement).open = true // where the files are listed, wherever they were dropped

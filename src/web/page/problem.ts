@@ -45,7 +45,7 @@ export function problemOf({ code, message }: Failure): Problem {
     case 'STATE_UNAVAILABLE':
     case 'BUSY':
       return {
-        text: 'The others are busy and could not hand over the model. There may be room in a minute.',
+        text: 'The others are busy and could not hand over the model. Try again in a minute.',
         way: 'again',
       }
     case 'PROTOCOL_MISMATCH':

@@ -19,7 +19,7 @@ export function addModelRoutes(routes: Routes, newest: () => NewestModel | undef
   let last: PageModel | undefined
   routes.get('/model.json', async c => {
     last = await newest()?.()
-    if (!last) return c.json(errorBody('MODEL_MISSING', 'There is no model for pages here'), 404)
+    if (!last) return c.json(errorBody('MODEL_MISSING', 'This peer has no model that a browser can run'), 404)
     const files = last.files.map(({ bytes, sha256 }) => ({ bytes, sha256 }))
     return c.json({ name: last.name, files } satisfies OfferedModel)
   })

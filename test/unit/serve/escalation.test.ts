@@ -115,7 +115,7 @@ test('a prompt beyond the own context goes to a larger one, and an answer that o
   await t.throwsAsync(client.completions.create({ model: 'tiny', prompt }), {
     message: /503 Only a larger model can continue 30 tokens.*: No larger model is known/,
   })
-  await t.throwsAsync(ask({ prompt: 'p'.repeat(100) }), { message: /100 tokens.* 99 tokens, as no model in reach/ })
+  await t.throwsAsync(ask({ prompt: 'p'.repeat(100) }), { message: /100 tokens.* 99 tokens, as no reachable model/ })
   await t.throwsAsync(ask({ prompt, escalate: 'never' }), { message: /30 tokens.* 19 tokens, as the model's context/ })
 })
 

@@ -349,7 +349,7 @@ test('a server that stops refuses what waits, finishes short answers and cuts lo
   const short = client.chat.completions.create({ ...question, max_tokens: 400 }) // enough until the others are there
   const parts = await client.chat.completions.create({ ...question, max_tokens: 1 << 19, stream: true })
   await until(async () => generator.writing === 2)
-  const waiting = t.throwsAsync(client.chat.completions.create(question), { message: /stops/ })
+  const waiting = t.throwsAsync(client.chat.completions.create(question), { message: /shutting down/ })
   await until(async () => (await waitingAt(url)) === 1)
   const stopped = server.stop()
   await waiting
@@ -358,7 +358,7 @@ test('a server that stops refuses what waits, finishes short answers and cuts lo
   const cut = await t.throwsAsync(async () => {
     for await (const _ of parts);
   })
-  t.regex(cut!.message, /stops/)
+  t.regex(cut!.message, /shutting down/)
   await stopped
   t.is(generator.writing, 0)
 })

@@ -10,7 +10,7 @@ const titles: Readonly<Record<AlertKind, string>> = {
   'staleness-high': 'Stale exchanges',
   'exchange-success-low': 'Exchanges fail',
   'round-trip-slow': 'Slow exchanges',
-  'memory-high': 'Memory is short',
+  'memory-high': 'Low memory',
   'peer-lost': 'Peer lost',
   'consensus-distance-growing': 'Consensus distance grows',
 }

@@ -64,6 +64,7 @@ export const columns: readonly Column[] = [
 export function stateWords(peer: PeerState, { now, finalStep }: Moment): string {
   if (peer.presence === 'lost') return `lost ${ago(peer.missingSince ?? peer.lastSeenAt, now)}`
   if (peer.presence === 'left') return peer.step >= finalStep ? 'finished' : 'left'
+  if (peer.state === 'lingering') return 'waiting'
   return peer.fraction === null ? peer.state : `${peer.state} ${percent(peer.fraction)}`
 }
 

@@ -51,7 +51,7 @@ export function peersTable(pane: HTMLElement, select: (id: string) => void): Pee
       const found = [...peers].filter(peer => search === '' || matches(peer, search))
       table.show(found, view)
       nothing.hidden = found.length > 0
-      setText(nothing, search === '' ? 'No peers yet.' : `No peer is found by “${search}”.`)
+      setText(nothing, search === '' ? 'No peers yet.' : `No peer matches “${search}”.`)
     },
   }
 }

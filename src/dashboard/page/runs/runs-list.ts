@@ -64,7 +64,7 @@ export function runsList({ compare, filter }: RunsListEvents): {
     const found = (runs ?? []).filter(run => findsRun(filterInput.value, run))
     table.show(found)
     nothing.hidden = found.length > 0
-    if (runs) setText(nothing, runs.length === 0 ? 'No run is recorded here yet.' : 'No run is found by this filter.')
+    if (runs) setText(nothing, runs.length === 0 ? 'No run is recorded here yet.' : 'No run matches this filter.')
     compareButton.disabled = chosen.size < 2
     clearButton.disabled = chosen.size === 0
     const full = chosen.size >= MAX_COMPARED ? ', as many as can be compared' : ''

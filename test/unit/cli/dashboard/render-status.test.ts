@@ -135,5 +135,5 @@ test('partly read and unreadable records are reported', t => {
   })
   t.regex(lines[1]!, /42% of the records read/)
   t.is(lines[2], 'FAILED   a run: the disk is gone')
-  t.is(lines[3], 'damaged  3 of the lines of a run are no events')
+  t.is(lines[3], 'damaged  3 of the lines of a run are not valid events')
 })

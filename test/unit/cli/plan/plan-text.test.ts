@@ -4,9 +4,9 @@ import { planText } from '../../../../src/cli/plan/plan-text.ts'
 const described = { peers: [{ speed: 1, memory: 1e9 }], links: { bandwidth: 100, latency: 25 } }
 
 for (const [chosen, lines] of [
-  ['whole', ['* suits best: every peer has the whole model, as without any setting', '  Why']],
-  ['experts: 2', ['* suits best: model: {experts: 2} in run.yaml', '  Why']],
-  ['slices: 2', ['* suits best: slices: 2 in run.yaml', '  Why']],
+  ['whole', ['* recommended: a full replica on every peer, which is the default', '  Why']],
+  ['experts: 2', ['* recommended: model: {experts: 2} in run.yaml', '  Why']],
+  ['slices: 2', ['* recommended: slices: 2 in run.yaml', '  Why']],
   [null, []],
 ] as const) {
   test(`advice, reason and notes follow the table where the choice is ${chosen}`, t => {

@@ -102,7 +102,7 @@ test('what is there and intact is not made again', async t => {
   const other = await tinyModel({ heads: 2 })
   await t.throwsAsync(make(path, other, [0.5], { earlier: family }), {
     code: 'USAGE',
-    message: /family of tiny in int8, measured on Moby-Dick, another one/,
+    message: /variants of tiny in int8, measured on Moby-Dick; --force/,
   })
   const data = [tinyTextFile(path)]
   await t.throwsAsync(make(path, model, [0.5], { earlier: family, data }), { message: /--force overwrites it/ })

@@ -185,7 +185,7 @@ test('a stage without a host is waited for, and named', async t => {
   const sent = send(of('a'))
   while (of('a').events.length === 0) await systemClock.turn()
   const [event] = of('a').events
-  t.true(event!.type === 'warning' && event!.message.includes('Waits for a host of stage-2:'))
+  t.true(event!.type === 'warning' && event!.message.includes('Waiting for a host of stage-2:'))
   peers.set('c', last)
   t.is((await sent).loss, 1.5)
 })
@@ -202,7 +202,7 @@ test('a peer that claims a stage and does not serve it is named once, and its wo
 for (const { lie, loss = 0, byte = 0, reason } of [
   { lie: 'with infinities', byte: 0x7f, reason: /finite/ },
   { lie: 'with a loss beyond all numbers', loss: 1e308, reason: /loss/ },
-  { lie: 'without passing the micro-batch on', reason: /did not come back/ },
+  { lie: 'without passing the micro-batch on', reason: /did not return/ },
 ]) {
   test(`a peer that answers ${lie} does no more than waste a call`, async t => {
     const { network, of, peers } = await pipeline(t, ['a', 'b', 'c'])
@@ -312,7 +312,7 @@ test('a host that is lost without a word costs a micro-batch seconds, and not th
   swarm.peers.delete('b-liar')
   await clock.advance(3000)
   t.is((await sent).loss, 1.5)
-  t.regex(warningsOf(swarm.of('a')).join(), /^b-liar announces stage-1, .* not in the run any more$/)
+  t.regex(warningsOf(swarm.of('a')).join(), /^b-liar announces stage-1, .* no longer in the run$/)
 })
 
 test('a peer that sleeps past the deadline of a micro-batch blames no host, and sends it again', async t => {

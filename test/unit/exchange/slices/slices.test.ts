@@ -111,7 +111,7 @@ test('a peer that is lost without a word ends the micro-batch long before its de
   members.delete('c2')
   await clock.advance(3000)
   await layer
-  t.regex((events.at(-1) as { message: string }).message, /^c2 announces a slice, .* not in the run any more$/)
+  t.regex((events.at(-1) as { message: string }).message, /^c2 announces a slice, .* no longer in the run$/)
 })
 
 test('a peer that sleeps past a deadline blames no host of a slice', async t => {
@@ -155,7 +155,7 @@ test('a slice without a host is waited for, and named', async t => {
   const begun = begin()
   while (events.length === 0) await systemClock.turn()
   const [event] = events
-  t.true(event!.type === 'warning' && event!.message.includes('Waits for a host of slice-2:'))
+  t.true(event!.type === 'warning' && event!.message.includes('Waiting for a host of slice-2:'))
   members.set('c2', last)
   t.true(allAre(await pass({ id: await begun, pass: 'forward', layer: 0, trains: true }), 3))
 })

@@ -25,7 +25,7 @@ const init: PlanInit = {
 test('the whole model is chosen where it fits, else stages', async t => {
   const { forms, chosen, reason } = await planForms(init)
   t.is(chosen, 'whole')
-  t.is(reason, 'No form that fits is faster')
+  t.is(reason, 'No layout that fits is faster')
   const [whole, experts, stages] = forms
   t.deepEqual(
     forms.map(({ form }) => form),

@@ -149,7 +149,7 @@ test('churn and faults may concern the same peers, or the only one', async t => 
 test('a cell ends at its time limit and keeps its samples', async t => {
   const { status, reason, samples } = await simulate(scenario(gossip, { timeLimit: 3 }))
   t.is(status, 'failed')
-  t.regex(reason!, /^3 virtual seconds were over with \d+% of the tokens$/)
+  t.regex(reason!, /^The time limit of 3 virtual seconds was reached with \d+% of the tokens$/)
   t.true(samples.length >= 1)
 })
 

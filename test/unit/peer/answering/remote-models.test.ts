@@ -211,7 +211,7 @@ for (const [what, message] of Object.entries(nonsense)) {
     const send = (channel: Channel, until: AbortSignal) => sendMessage(channel, message, until)
     const { larger, asked } = await answeringMesh(t, clock, { host: liar(send, clock) })
     await t.throwsAsync(answer(larger), { code: 'MESSAGE_INVALID' })
-    await t.throwsAsync(answer(larger), { code: 'PEER_UNREACHABLE', message: /failed lately/ })
+    await t.throwsAsync(answer(larger), { code: 'PEER_UNREACHABLE', message: /failed recently/ })
     t.is(asked.length, 1)
     await clock.advance(5000)
     await t.throwsAsync(answer(larger), { code: 'MESSAGE_INVALID' })

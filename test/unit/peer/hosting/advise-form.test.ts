@@ -32,7 +32,7 @@ function warningsOf(
 
 test('a peer learns once that the whole model would train twice as fast, if it has room for it', t => {
   const [warning, ...others] = warningsOf(BYTES, steps(40), { stage })
-  t.regex(warning!, /Waits for other peers 60% of the time: without `stages`/)
+  t.regex(warning!, /This peer waits for others 60% of the time: without `stages`/)
   t.deepEqual(others, [])
   t.deepEqual(warningsOf(BYTES, steps(60), { stage }), [])
   t.deepEqual(warningsOf(BYTES - 1, steps(40), { stage }), [])

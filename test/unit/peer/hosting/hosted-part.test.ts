@@ -31,6 +31,6 @@ test('what a model in slices does not have is refused', async t => {
   await t.throwsAsync(choosePart(peer, { experts: ['stage-1'] }, signal), { code: 'USAGE', message })
   await t.throwsAsync(choosePart(peer, { ownText: true }, signal), {
     code: 'USAGE',
-    message: /^Expected --own-text with/,
+    message: /^--own-text needs sequence-routed experts/,
   })
 })

@@ -52,7 +52,7 @@ test('a peer tells observers of the calls that it makes, and not of those that i
   const next = new NextStage({ ...components, stage: { index: 0, count: 3, activations: 1 }, hosts: () => ['b'] })
   const values = sharedFloats(1)
   const passed = next.pass({ id: randomUUID(), trains: false }, values, values, signal)
-  await t.throwsAsync(passed, { message: /did not come back/ })
+  await t.throwsAsync(passed, { message: /did not return/ })
   part.stop()
   while (events.length === 0) await systemClock.turn()
   t.like(events[0], { type: 'calls', role: 'responder' })
@@ -69,7 +69,7 @@ test('a peer without text says once when nobody with text is left', async t => {
   t.deepEqual(events, [])
   hosts = []
   await clock.advance(60_000)
-  const message = 'Waits for a host of stage-0: start more peers, with --host stage-0'
+  const message = 'Waiting for a host of stage-0: start more peers, with --host stage-0'
   t.deepEqual(events, [{ type: 'warning', reason: 'part-missing', message }])
   over.abort()
   await watching.catch(() => {})

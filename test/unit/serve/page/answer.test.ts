@@ -31,7 +31,7 @@ test('the speed is that of the tokens after the first', t => {
 
 test('every problem has a line and a way on', t => {
   const busy = new Refused(429, { message: 'full', code: 'rate_limit_exceeded' }, 12)
-  t.deepEqual(problemOf(busy, 'edit'), { text: 'Too many questions wait. There should be room in 12 s.', way: 'again' })
+  t.deepEqual(problemOf(busy, 'edit'), { text: 'Too many requests are waiting. Try again in 12 s.', way: 'again' })
   const long = new Refused(400, { message: '9 tokens, at most 8', code: 'context_length_exceeded' })
   t.deepEqual(problemOf(long, 'edit'), { text: '9 tokens, at most 8', way: 'edit' })
   t.is(problemOf(new Refused(401, { message: '' }), 'edit').way, 'give-key')

@@ -15,12 +15,12 @@ test('a page takes part in the default run, and in others on text', async t => {
 })
 
 for (const [yaml, sentence] of [
-  ['model: { module: model.js }', /program/],
+  ['model: { module: model.js }', /custom model/],
   ['{ model: { kind: cnn }, data: { kind: images, images: a, labels: b } }', /images/],
-  ['stages: 2', /divided/],
-  ['slices: 2', /divided/],
+  ['stages: 2', /split/],
+  ['slices: 2', /split/],
   ['model: { kind: gpt, experts: 4 }', /experts/],
-  ['averaging: { algorithm: moshpit, secure: true, aggregation: mean }', /hide/],
+  ['averaging: { algorithm: moshpit, secure: true, aggregation: mean }', /secure aggregation/],
 ] as const) {
   test(`a page says before the button why it cannot take part: ${yaml}`, async t => {
     const obstacle = await described(yaml)
