@@ -110,7 +110,8 @@ export function plainView(line: (text: string) => void, { shape, specification }
       }
       const moment = renderMoment(event, peer => swarm.nameOf(peer))
       if (moment !== undefined) print(event.by, moment)
-      if (event.type === 'step' && isNews(event)) show(state)
+      const isWaiting = event.type === 'progress' && event.slowest !== undefined
+      if ((event.type === 'step' || isWaiting) && isNews(event)) show(state)
     },
     stop() {
       if (stopped) return

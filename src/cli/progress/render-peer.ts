@@ -9,7 +9,7 @@ import type { Paint } from '../paint.ts'
 import { bar, sparkline } from './chart.ts'
 import { healthLine } from './health-line.ts'
 import { fitFields, renderLine, type Span, span, spansWidth } from './line.ts'
-import { stateText } from './state-text.ts'
+import { stateText, waitingText } from './state-text.ts'
 
 export interface RenderOptions {
   /** Size of the terminal, which nothing rendered exceeds. */
@@ -53,7 +53,8 @@ function label(text: string): Span {
 function progressLine(state: PeerSummary, length: RunLength, columns: number): Span[] {
   const { step } = state
   const head = span(stateText(state.state).padEnd(LABEL), 'strong')
-  const detail = state.detail ? [span(state.detail, 'faint')] : undefined
+  const note = waitingText(state) ?? state.detail
+  const detail = note ? [span(note, 'faint')] : undefined
   if (state.fraction !== undefined) return withBar(head, state.fraction, columns, [detail])
   const done = shareDone(state, length)
   if (done === undefined) {

@@ -1,2 +1,12 @@
+import type { PeerSummary } from '../../peer/records/summary.ts'
+import { printable } from './line.ts'
+
 /** A peer's state for people. Records and JSON keep `lingering`: the peer has finished, and waits for the others. */
 export const stateText = (state: string): string => (state === 'lingering' ? 'waiting' : state)
+
+/** "waiting for lab-b (62%)", while another site holds this one up. */
+export function waitingText({ state, progress }: PeerSummary): string | undefined {
+  const site = progress?.slowest
+  if (!site || site.done >= 1 || (state !== 'training' && state !== 'lingering')) return undefined
+  return `waiting for ${printable(site.name)} (${site.isAway ? 'away, at ' : ''}${Math.floor(100 * site.done)}%)`
+}

@@ -3,6 +3,7 @@ import test from 'ava'
 import { colorPaint, type Paint, paintFor, plainPaint } from '../../../../src/cli/paint.ts'
 import { sparkline } from '../../../../src/cli/progress/chart.ts'
 import { pad, textWidth, truncate } from '../../../../src/cli/progress/line.ts'
+import { plainView } from '../../../../src/cli/progress/peer-view.ts'
 import { renderPeer } from '../../../../src/cli/progress/render-peer.ts'
 import { renderMoment, renderPlain } from '../../../../src/cli/progress/render-plain.ts'
 import { renderSwarm } from '../../../../src/cli/progress/render-swarm.ts'
@@ -195,4 +196,21 @@ test('a peer that serves the text of others has no steps left to make, and no ca
   const line = lineOf('stage-1')
   t.regex(line, /^step 30 .* {2}2 answered/)
   t.notRegex(line, /left|calls of/)
+})
+
+test('a site that waits says for whom, also while it makes no steps', t => {
+  const lines: string[] = []
+  const view = plainView(line => lines.push(line), { shape: 'peer' })
+  const slowest = { peer: 'b', name: 'lab-b', done: 0.625, isAway: false }
+  const progress = { type: 'progress', done: 0.64, mostlyWaits: true, without: [], by: 'a' } as const
+  view.write({ type: 'state', state: 'training', time, by: 'a' })
+  view.write({ ...progress, slowest, millisecondsLeft: 240_000, time })
+  view.write({ type: 'state', state: 'lingering', time, by: 'a' })
+  view.write({ ...progress, slowest: { ...slowest, isAway: true }, time: time + 6000 })
+  view.stop()
+  t.deepEqual(lines.slice(1), [
+    'step 0  waiting for lab-b (62%)  4m left',
+    'finished training; waiting for the other sites',
+    'step 0  waiting for lab-b (away, at 62%)',
+  ])
 })
