@@ -1,0 +1,7 @@
+import test from 'ava'
+import { typescriptReference } from './api/typescript-reference.ts'
+import { read } from './pages.ts'
+
+test('docs/api/typescript.md is up to date', t => {
+  t.is(read('docs/api/typescript.md'), typescriptReference(), 'Regenerate it with: npm run docs:api')
+})
