@@ -33,11 +33,15 @@ def load(folder: str, prompt: str, count: int) -> dict[str, Any]:
     adapted = AutoPeftModelForCausalLM.from_pretrained(f"{folder}/adapter")
     with adapted.disable_adapter():
         base = adapted(tokens).logits
+    generated = adapted.generate(input_ids=tokens, max_new_tokens=count)[0]
+    # transformers returns the end token, which is no part of the text, even if the tokenizer does not call it special.
+    if torch.isin(generated[-1], torch.tensor(adapted.generation_config.eos_token_id)):
+        generated = generated[:-1]
     return {
         "base": base.flatten().tolist(),
         "adapted": adapted(tokens).logits.flatten().tolist(),
         "merged": AutoModelForCausalLM.from_pretrained(folder)(tokens).logits.flatten().tolist(),
-        "text": decode(tokenizer, adapted.generate(input_ids=tokens, max_new_tokens=count)[0]),
+        "text": decode(tokenizer, generated),
     }
 
 
