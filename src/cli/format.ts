@@ -32,9 +32,12 @@ export function formatLoss(loss: number): string {
 }
 
 /** ", accuracy 0.9123": continues a loss; empty without metrics. */
-export function formatMetrics(metrics: Readonly<Record<string, number>> = {}): string {
+export function formatMetrics(metrics: Readonly<Record<string, number>> = {}, ofTokens = false): string {
   return Object.entries(metrics)
-    .map(([name, value]) => `, ${name} ${Number(value.toPrecision(4))}`)
+    .map(
+      ([name, value]) =>
+        `, ${ofTokens && name === 'accuracy' ? 'token accuracy' : name} ${Number(value.toPrecision(4))}`,
+    )
     .join('')
 }
 

@@ -12,6 +12,7 @@ import { divisionOf } from '../peer/specification/division.ts'
 import { frozenModels } from '../peer/specification/frozen-models.ts'
 import { runId } from '../peer/specification/run-id.ts'
 import type { RunSpecification } from '../peer/specification/schema.ts'
+import { predictsTokens } from '../peer/specification/sites.ts'
 import {
   describeTokenizer,
   formatBytes,
@@ -153,7 +154,12 @@ export function renderInspection(inspection: Inspection, withTensors: boolean): 
   const sections = [
     pairs([['path', path], ['run', run], ...specificationPairs(specification)]),
     checkpoint ? checkpointLines(checkpoint) : ['No checkpoint yet'],
-    records && recordLines(records, lengthFor(records, specification ?? {}).steps),
+    records &&
+      recordLines(
+        records,
+        lengthFor(records, specification ?? {}).steps,
+        specification && predictsTokens(specification),
+      ),
     checkpoint && withTensors && tensorLines(checkpoint.tensors),
   ]
   return sections
@@ -208,7 +214,7 @@ function checkpointLines(checkpoint: CheckpointInspection): string[] {
   ])
 }
 
-function recordLines(records: RecordsInspection, steps: number | undefined): string[] {
+function recordLines(records: RecordsInspection, steps: number | undefined, ofTokens = false): string[] {
   const { exchanges, staleness, validationLoss: validation, tokensPerSecond: rate, trainingShare: share } = records
   const failed = Object.entries(exchanges.failed).map(([reason, n]) => `${n} ${reason}`)
   return pairs([
@@ -219,7 +225,7 @@ function recordLines(records: RecordsInspection, steps: number | undefined): str
     [
       'validation',
       validation &&
-        `${formatLoss(validation.last)}, from ${formatLoss(validation.first)}${formatMetrics(records.metrics)}`,
+        `${formatLoss(validation.last)}, from ${formatLoss(validation.first)}${formatMetrics(records.metrics, ofTokens)}`,
     ],
     ['speed', rate === undefined ? undefined : `${formatCount(rate)} tokens/s`],
     ['training', share === undefined ? undefined : `${formatPercent(share)} of the time after warm-up`],

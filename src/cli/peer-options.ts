@@ -3,7 +3,7 @@ import { resolve } from 'node:path'
 import { type Command, Option } from 'commander'
 import type { PrivacyOptions } from '../compute/privacy/privacy-settings.ts'
 import type { NetworkInit } from '../peer/connection/open-transport.ts'
-import type { LaunchInit, StartInit } from '../peer/launch.ts'
+import type { JoinInit, LaunchInit, StartInit } from '../peer/launch.ts'
 import { integer, label, number, peerName, privacy } from './arguments.ts'
 import { failOnInterruptOption, healthOption, waitTimeoutOption } from './cluster-options.ts'
 import { addComputeOptions, type ComputeOptions, computeInit } from './compute-options.ts'
@@ -22,10 +22,14 @@ export interface TrainingOptions extends ComputeOptions, EnergyOptions {
   model?: string
   weights?: string
   privacy?: PrivacyOptions
+  shareMetrics?: boolean
+  tensorboard?: string
 }
 
 /** Further options of commands whose peer joins a swarm. */
 export interface PeerOptions extends TrainingOptions, NetworkOptions {
+  /** False with `join --no-train`. */
+  train?: boolean
   linger?: number
   moments?: StartInit['moments']
   finalMean: boolean
@@ -42,6 +46,12 @@ export function addPlaceOptions(command: Command): Command {
   return command
     .option('-d, --directory <path>', 'Run directory with identity, records and checkpoints (default: below runs/)')
     .option('--name <name>', "This peer's name, which others see (default: this host's name)", peerName)
+    .option('--tensorboard <folder>', "Write this peer's curves for TensorBoard while it trains")
+    .option(
+      '--share-metrics',
+      "Let other sites and reports show this site's losses and metrics (default, except with --privacy)",
+    )
+    .option('--no-share-metrics', "Keep this site's losses and metrics on this machine")
 }
 
 export function addTrainingOptions(command: Command): Command {
@@ -127,6 +137,8 @@ export function trainingInit(
   | 'model'
   | 'weights'
   | 'privacy'
+  | 'shareMetrics'
+  | 'tensorboard'
   | keyof EnergyOptions
 > {
   const { directory = defaultDirectory, name, partition, data, validation, model, weights, privacy } = options
@@ -142,6 +154,8 @@ export function trainingInit(
     model: model && resolve(model),
     weights,
     privacy,
+    shareMetrics: options.shareMetrics,
+    tensorboard: options.tensorboard,
     hours,
     mainsOnly,
     cpuShare,
@@ -154,12 +168,13 @@ export function peerInit(
   options: PeerOptions,
   defaultDirectory: string,
   webSockets?: NetworkInit['webSockets'],
-): Omit<StartInit, 'sinks' | 'onListening'> {
+): Omit<StartInit, 'sinks' | 'onListening'> & Pick<JoinInit, 'train'> {
   const { linger, finalMean, waitFor, region, host, ownText } = options
   return {
     ...trainingInit(options, defaultDirectory),
     network: { ...networkInit(options), webSockets },
     linger,
+    train: options.train,
     moments: options.moments,
     finalMean,
     collect: options.collect,

@@ -7,6 +7,7 @@ import { lengthFor, servesOthers } from '../peer/records/run-length.ts'
 import { type PeerSummary, summarize, tokensPerSecond, trainingShare } from '../peer/records/summary.ts'
 import type { Listening } from '../peer/run-peer.ts'
 import type { RunSpecification } from '../peer/specification/schema.ts'
+import { predictsTokens } from '../peer/specification/sites.ts'
 import { type CommandContext, commandName } from './command.ts'
 import { costText } from './cost-text.ts'
 import { type DashboardOption, openDashboard } from './dashboard-option.ts'
@@ -17,6 +18,7 @@ import { type PeerView, silentView } from './progress/peer-view.ts'
 import { privacyText } from './progress/render-peer.ts'
 import { finalMeanText } from './progress/render-plain.ts'
 import { noteReach } from './reach-note.ts'
+import { reportText } from './report/report-text.ts'
 import { hasSecretAccess } from './secrets.ts'
 import { type ServeOption, serveTrained } from './serve-option.ts'
 import { continuationText, epochsText, resumeText, shareText, successorText } from './start-notes.ts'
@@ -102,7 +104,8 @@ export async function showPeer(
   } finally {
     view.stop()
   }
-  if (summary && where) output.result({ type: 'summary', ...outcome(summary) }, outcomeText(summary, where))
+  if (summary && where)
+    output.result({ type: 'summary', ...outcome(summary) }, outcomeText(summary, where, options?.train))
   if (options?.failOnInterrupt) signal.throwIfAborted()
 }
 
@@ -159,19 +162,27 @@ function outcome(summary: PeerSummary) {
     checkpoint: checkpoint?.path ?? null,
     warnings: warnings.reasons,
     result: summary.result ?? null,
+    report: summary.report
+      ? {
+          model: summary.report.model,
+          stoppedAt: summary.report.stoppedAt,
+          sites: summary.report.sites,
+          omitted: summary.report.omitted,
+        }
+      : null,
   }
 }
 
-function outcomeText(summary: PeerSummary, { specification }: Listening): () => string {
+function outcomeText(summary: PeerSummary, { specification }: Listening, trains = true): () => string {
   return () => {
     const { shards, validation, exchanges, bytesSent, checkpoint, finalMean } = summary
     const cost = summary.lastStep && summary.cost && costOf(summary.cost)
     const share = trainingShare(summary)
     return [
-      lengthText(summary, specification),
+      trains ? lengthText(summary, specification) : 'This member kept the model and did not train',
       shards.some(isExpert) && `hosted ${shards.filter(isExpert).join(', ')}`,
       validation &&
-        `validation loss ${formatLoss(validation.first.loss)} -> ${formatLoss(validation.last.loss)}${formatMetrics(validation.last.metrics)}`,
+        `validation loss ${formatLoss(validation.first.loss)} -> ${formatLoss(validation.last.loss)}${formatMetrics(validation.last.metrics, predictsTokens(specification))}`,
       summary.lastStep?.privacy && privacyText(summary.lastStep.privacy),
       finalMean && finalMeanText(finalMean),
       exchanges.tried > 0 &&
@@ -180,6 +191,7 @@ function outcomeText(summary: PeerSummary, { specification }: Listening): () => 
       cost && costText(cost),
       ...(summary.result ? resultLines(summary.result) : []),
       checkpoint && `checkpoint ${checkpoint.path}`,
+      summary.report?.sites.some(({ after }) => after) && `\n${reportText(summary.report)}`,
     ]
       .filter(Boolean)
       .join('\n')

@@ -22,6 +22,7 @@ import { addJoin } from './commands/join.ts'
 import { addLend } from './commands/lend.ts'
 import { addPlan } from './commands/plan.ts'
 import { addQuantize } from './commands/quantize.ts'
+import { addReport } from './commands/report.ts'
 import { addServe } from './commands/serve.ts'
 import { addShrink } from './commands/shrink.ts'
 import { addSnapshot } from './commands/snapshot.ts'
@@ -81,6 +82,7 @@ export function createProgram({ run: runner, output }: ProgramComponents): Comma
   program.commandsGroup('Watch a run:')
   addDashboard(program, run)
   addStatus(program, run)
+  addReport(program, run)
   addAudit(program, run)
   program.commandsGroup('Use a model:')
   addInspect(program, run)

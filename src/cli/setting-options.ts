@@ -9,6 +9,7 @@ export interface SettingOptions {
   steps?: Override
   tokens?: Override
   time?: Override
+  earlyStopping?: Override
   batch?: Override
   learningRate?: Override
   seed?: Override
@@ -34,6 +35,13 @@ export function addSettingOptions(command: Command): Command {
         'Length of the run: a duration such as 2h, in which no site waits for another',
       ).conflicts(['steps', 'tokens', 'epochs']),
     )
+    .addOption(
+      setting(
+        '--early-stopping <n>',
+        'evaluation.patience',
+        'End all sites when their joint validation loss has not improved in n validations',
+      ),
+    )
     .addOption(setting('--batch <n>', 'batch', 'Batch size, in examples, text windows or images'))
     .addOption(setting('--learning-rate <rate>', 'optimizer.learningRate', 'Peak learning rate'))
     .addOption(setting('--seed <n>', 'seed', 'Random seed: initial parameters, partitions, batches'))
@@ -53,12 +61,13 @@ export function overridesOf({
   steps,
   tokens,
   time,
+  earlyStopping,
   batch,
   learningRate,
   seed,
   round,
 }: SettingOptions): Override[] {
-  return [base, ...set, epochs, steps, tokens, time, batch, learningRate, seed, round].filter(
+  return [base, ...set, epochs, steps, tokens, time, earlyStopping, batch, learningRate, seed, round].filter(
     override => override !== undefined,
   )
 }

@@ -20,6 +20,7 @@ export const FORMAT_VERSIONS = {
   models: 1,
   'own-data': 1,
   privacy: 1,
+  report: 1,
   revocations: 1,
   router: 1,
   source: 1,

@@ -1,4 +1,5 @@
 import { messageOf } from './errors.ts'
+import type { MissingReason, RunReport } from './run-report.ts'
 
 /**
  * The typed events that a peer records. It writes them to events.jsonl; the progress view, the demo's summary and the dashboard
@@ -20,6 +21,7 @@ export type TelemetryEvent =
   | FinalMeanEvent
   | ProgressEvent
   | ResultEvent
+  | ReportEvent
   | WarningEvent
   | TrainerEvent
   | MemoryEvent
@@ -254,7 +256,7 @@ export interface ProgressEvent {
 
 /** A site whose data the model has forgotten, or never learned. */
 export interface MissingSite extends NamedSite {
-  reason: 'absent' | 'late' | 'slow' | 'stopped-early' | 'not-averaged'
+  reason: MissingReason
 }
 
 /** The model that a site ends with. */
@@ -273,6 +275,12 @@ export interface RunResult {
   remedy: string | null
   /** A checkpoint of the mean, if this site refused it. */
   refusedMean?: string | undefined
+}
+
+/** Without curves, and of a large swarm only the first sites: a line of the event log is bounded. */
+export interface ReportEvent extends RunReport {
+  type: 'report'
+  omitted: number
 }
 
 interface ResultEvent extends RunResult {

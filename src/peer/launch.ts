@@ -17,6 +17,7 @@ import { KnownMembers, readKnownMembers } from './joining/known-members.ts'
 import { type JoinerNeeds, joinerNeeds } from './joining/needs.ts'
 import { checkOwnData, requireOwnFiles } from './joining/own-files.ts'
 import { openRunKey, readRevocations, shownTicket } from './joining/run-key.ts'
+import { requireKeepable } from './keeping/keep-run.ts'
 import { allowCopies } from './model-files/allowed-copies.ts'
 import { writeDataRecord } from './own-data/data-record.ts'
 import { type FounderInit, founderData } from './own-data/founder-data.ts'
@@ -54,6 +55,8 @@ export interface StartInit extends LaunchInit {
 }
 
 export interface JoinInit extends LaunchInit, Pick<FindRunInit, 'onWaiting' | 'waitTimeout'> {
+  /** False: brings no data, and keeps the model for sites that are away, until the signal fires. @default true */
+  train?: boolean | undefined
   /** Called with the run and what it needs from this machine, before anything else happens. */
   onFound?(run: JoinerNeeds & { run: string; name: string }): void
 }
@@ -127,11 +130,13 @@ export async function joinPeer(invitation: Invitation, init: JoinInit, signal: A
   const onStatus = await followMembers({ directory, transport }, init, resources, signal)
   const { introducer, specification } = await runOf(directory, transport, invitation, init, signal)
   init.onFound?.({ run: runId(specification), name: specification.name, ...(await joinerNeeds(specification)) })
-  const files = await siteData(directory.paths.root, specification, init)
+  const isKeeper = init.train === false
+  if (isKeeper) requireKeepable(specification)
+  const files = isKeeper ? {} : await siteData(directory.paths.root, specification, init)
   const hasText = files.data !== undefined || dataFiles(specification).length === 0
   const place = { specification, directory, transport }
   const shared = await choosePart({ ...place, isFirst: false, hasText }, init, signal)
-  if (!shared?.part) requireOwnFiles(specification, { ...init, ...files })
+  if (!shared?.part && !isKeeper) requireOwnFiles(specification, { ...init, ...files })
   await checkOwnData(specification, files, init.reading?.fields)
   await directory.claim(specification)
   await writeDataRecord(directory.paths.root, { ...files, run: runId(specification) })
@@ -151,6 +156,7 @@ export async function joinPeer(invitation: Invitation, init: JoinInit, signal: A
     introducer,
     introducers: bootstrap,
     joins: true,
+    isKeeper,
     partition,
     ...hosting,
   }

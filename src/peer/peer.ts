@@ -1,4 +1,4 @@
-import type { StepReport, TrainerState } from '../compute/trainer/trainer.ts'
+import type { Evaluation, StepReport, TrainerState } from '../compute/trainer/trainer.ts'
 import { withDeadline } from '../core/deadline.ts'
 import { isErrorCode, MurmurError } from '../core/errors.ts'
 import { median } from '../core/median.ts'
@@ -12,9 +12,10 @@ import { warnIfRelayed } from './connection/relay-warning.ts'
 import { VersionWatch } from './connection/version-watch.ts'
 import { warnIfAlone } from './connection/warn-if-alone.ts'
 import { saveWhenThereIsSpace } from './ending/await-space.ts'
-import { conclude } from './ending/conclude.ts'
-import { DEFAULT_LINGER, ENDS_ALONE, type FinishInit, finishTogether, lingerMs } from './ending/finish.ts'
+import { endRun } from './ending/end-run.ts'
+import { type AsideFolder, DEFAULT_LINGER, type FinishInit, lingerMs } from './ending/finish.ts'
 import { type CollectionComponents, PartCollection } from './hosting/part-collection.ts'
+import { Keepers } from './keeping/keepers.ts'
 import type { Throttle } from './limits/cpu-throttle.ts'
 import { nextReason, type PauseReason, untilPause } from './limits/pauses.ts'
 import { awaitExperts, awaitQuorum } from './progress/await-start.ts'
@@ -24,9 +25,11 @@ import { ProgressMeter } from './progress/progress-meter.ts'
 import { contributionOf, RunProgress } from './progress/run-progress.ts'
 import type { SavedProgress } from './progress/saved-progress.ts'
 import type { TokenCounts } from './progress/swarm-tokens.ts'
-import { SwarmMember, type SwarmMemberInit } from './swarm-member.ts'
+import { Scorecard, type ScorecardComponents, type ScorecardInit } from './report/scorecard.ts'
+import { Validation } from './report/validation.ts'
+import { SwarmMember } from './swarm-member.ts'
 
-export interface PeerComponents extends CollectionComponents {
+export interface PeerComponents extends CollectionComponents, ScorecardComponents {
   checkpoints: CheckpointStore
   /** Of a peer that protects its data: it stops when the budget is spent. */
   privacy?: PrivacyBudget | undefined
@@ -47,11 +50,11 @@ export interface CheckpointStore {
       progress?: SavedProgress | undefined
     },
   ): Promise<{ path: string; bytes: number; sha256?: string }>
-  /** Stores a final mean that the peer refuses, where no restart takes it. @default it is dropped */
-  writeRefused?(state: TrainerState): Promise<{ path: string }>
+  /** Stores a model that the peer does not end with, where no restart takes it. @default it is dropped */
+  writeAside?(state: TrainerState, folder: AsideFolder): Promise<{ path: string }>
 }
 
-export interface PeerInit extends SwarmMemberInit, FinishInit {
+export interface PeerInit extends ScorecardInit, FinishInit {
   /**
    * Peers, this one included, that must hold the swarm's parameters before the first step; a minute later, with a base 30, it begins without
    * them. Must be >= 1. @default 1
@@ -95,9 +98,6 @@ const SLOWEST_DISK = 20_000
 /** Milliseconds of this time that count, at most, while the process stands still: on a busy machine its checkpoint waits too. */
 const NAP_MS = 100
 
-/** Milliseconds that the others get to say which model they kept, however short the linger. */
-const LEAST_RESULTS_MS = 5000
-
 /** A member of the swarm that trains: steps, barriers, evaluations and checkpoints. */
 class TrainingPeer implements Peer {
   readonly #c: PeerComponents
@@ -108,14 +108,12 @@ class TrainingPeer implements Peer {
   readonly #progress: RunProgress
   readonly #budget: Budget
   readonly #meter = new ProgressMeter()
-  readonly #evaluation: SingleFlight
+  readonly #scorecard: Scorecard
+  readonly #validation: Validation
+  readonly #keepers: Keepers
   readonly #checkpoint: SingleFlight
   /** The user's wish to stop, once training has begun. */
   #interrupted: AbortSignal | undefined
-  /** Of the latest evaluation. */
-  #validationLoss: number | null = null
-  /** Of the model that this site began with. */
-  #firstLoss: number | undefined
   /** From the start of a pause until the first step after it. */
   #pause: 'paused' | 'resumed' | undefined
 
@@ -133,7 +131,12 @@ class TrainingPeer implements Peer {
     this.#progress = new RunProgress(components, this.#member, init, lingerMs(init))
     if (this.#progress.plan.isCoordinated) this.#member.course = this.#progress
     this.#budget = new Budget({ ...components, plan: this.#progress.plan }, this.#member, init.specification)
-    this.#evaluation = new SingleFlight(() => this.#warnIfFailing('evaluation-failed', () => this.#evaluate()))
+    this.#scorecard = new Scorecard(components, this.#member, this.#progress, init)
+    this.#validation = new Validation(
+      { ...components, member: this.#member, plan: this.#progress.plan, onResult: each => this.#onValidation(each) },
+      init.specification,
+    )
+    this.#keepers = new Keepers(components, this.#member, this.#progress, init.specification)
     this.#checkpoint = new SingleFlight(() => this.#warnIfFailing('checkpoint-failed', () => this.#save()))
   }
 
@@ -145,9 +148,10 @@ class TrainingPeer implements Peer {
     try {
       await this.#collection.start()
       await this.#progress.reports.start()
+      await this.#keepers.start()
+      if (!(await this.#c.pauseReason?.())) await this.#scorecard.measureInitial(signal)
       await this.#versions.follow(this.#member.join(signal))
       this.#progress.onJoined()
-      this.#c.trainer.onJoined?.()
       this.#watch(training.signal)
       await this.#train(signal).finally(async () => {
         training.abort()
@@ -185,16 +189,21 @@ class TrainingPeer implements Peer {
     const reason = this.#c.pauseReason && (await this.#c.pauseReason())
     if (reason && !(await this.#sitOut(reason, signal))) return
     this.#member.membership.update({ state: 'training', ...this.#member.progress })
-    await awaitQuorum(this.#c, this.#member, this.#init, signal)
+    const { part } = this.#member
+    // A part of a model has no loss until the other parts have hosts.
+    if (!part) await this.#scorecard.measureBefore(signal)
+    this.#c.trainer.onJoined?.()
+    this.#warnIfUnheard()
+    await awaitQuorum(this.#c, this.#member, { ...this.#init, isOver: () => this.#keepers.hasFinal }, signal)
     await awaitExperts(this.#c, this.#member, this.#init, signal)
     await this.#progress.hear(signal)
-    const { part } = this.#member
     // A run that has ended needs nobody, and might wait for ever.
     if (this.#member.progress.step < this.#budget.lastStep()) await part?.awaitHosts(signal)
     if (part?.moving.aborted) return
+    if (part) await this.#scorecard.measureBefore(signal)
     this.#enter('training')
     this.#interrupted = signal
-    this.#evaluation.start()
+    this.#validation.start(signal)
     this.#checkpoint.start() // so that a crash in the first minutes costs no second state transfer
     await this.#trainWithPauses(signal)
   }
@@ -207,7 +216,7 @@ class TrainingPeer implements Peer {
       if (!reason || !(await this.#sitOut(reason, signal))) return
       this.#member.membership.update({ state: 'training', ...this.#member.progress })
       this.#enter('training')
-      this.#evaluation.start() // it may have other parameters now
+      this.#validation.start(signal) // it may have other parameters now
     }
   }
 
@@ -250,8 +259,7 @@ class TrainingPeer implements Peer {
       await trainer.run(until, report => this.#onStep(report), over, reduceGradient)
       if (finished() !== barrier || over.aborted) return
       await barriers?.synchronize(barrier, over)
-      if (barrier % this.#init.specification.evaluation.every === 0 && this.#evaluatesAfterRound(barrier))
-        this.#evaluation.start()
+      this.#validation.onRound(barrier)
     }
     do {
       const permitted = await this.#progress.permit(over)
@@ -260,22 +268,22 @@ class TrainingPeer implements Peer {
     if (privacy && this.#budget.endsEarly) this.#sayPrivacySpent(privacy)
   }
 
-  /** Experiments compare external runs by these losses, and a site's model is at its worst just before a round. */
-  #evaluatesAfterRound(step: number): boolean {
-    return (
-      this.#init.specification.model.kind === 'external' &&
-      this.#member.averaging.averager.barriers?.after(step - 1) === step
-    )
+  #warnIfUnheard(): void {
+    if (!this.#init.specification.evaluation.patience) return
+    if (this.#c.trainer.evaluate && !this.#scorecard.scores.withheld) return
+    const message = "This site shares no validation loss, so early stopping goes by the other sites' alone"
+    warn(this.#c.telemetry, 'early-stopping-blind', message)
   }
 
   #sayPrivacySpent({ epsilon, plan }: PrivacyBudget): void {
-    const message = `Trains no more on its data: its privacy budget is spent, epsilon ${epsilon.toFixed(2)} of ${plan.epsilon}`
+    const message = `This site has stopped training: its privacy budget is spent, epsilon ${epsilon.toFixed(2)} of ${plan.epsilon}`
     warn(this.#c.telemetry, 'privacy-spent', new Error(message))
   }
 
   #onStatus(peer: PeerId, status: Status): void {
     this.#c.onStatus?.(peer, status)
     this.#progress.onStatus(peer, status)
+    if (status.state === 'serving' && this.#init.finalMean !== false) this.#keepers.onKeeper(peer)
     if (this.#interrupted || this.#pause) this.#budget.followSwarm()
   }
 
@@ -283,7 +291,7 @@ class TrainingPeer implements Peer {
     // A pause is not a slow step.
     const report = this.#pause ? { ...measured, wallMs: measured.stepMs } : measured
     this.#pause = undefined
-    const { evaluation, checkpoint } = this.#init.specification
+    const { checkpoint } = this.#init.specification
     const { membership, averaging, progress } = this.#member
     const { tokensPerStep } = this.#c.trainer.description
     const { step } = report
@@ -299,13 +307,15 @@ class TrainingPeer implements Peer {
     membership.update({
       step,
       tokens,
-      loss: privacy ? null : this.#meter.loss, // it is that of examples, without noise
+      // The training loss has no noise, so a site that protects its data never publishes it.
+      loss: privacy || this.#scorecard.scores.withheld ? null : this.#meter.loss,
       staleness: median(averaging.averager.counters.staleness),
       tokensPerSecond: (own * 1000) / this.#meter.wallMs,
     })
     this.#progress.onStep(report)
     this.#member.onStep(step)
-    if (step % evaluation.every === 0 && !this.#evaluatesAfterRound(step)) this.#evaluation.start()
+    this.#scorecard.onStep()
+    this.#validation.onStep(step)
     if (step % checkpoint.every === 0) this.#checkpoint.start()
   }
 
@@ -317,28 +327,15 @@ class TrainingPeer implements Peer {
     await this.#checkpoint.idle() // it reads the state that the final mean changes
     // Peers without text train on until those with text have finished.
     if (this.#member.part && !this.#member.averages) this.#member.membership.update({ state: 'lingering' })
-    const evaluate = () => this.#evaluateLast(signal)
-    const keep = async (state: TrainerState): Promise<string | undefined> => {
+    const evaluate = () => this.#validation.measure(signal)
+    const keep = async (state: TrainerState, folder: AsideFolder): Promise<string | undefined> => {
       const failed = (error: unknown): undefined => void warn(this.#c.telemetry, 'checkpoint-failed', error)
-      return (await this.#c.checkpoints.writeRefused?.(state).catch(failed))?.path
+      return (await this.#c.checkpoints.writeAside?.(state, folder).catch(failed))?.path
     }
     const save = (state?: TrainerState): Promise<void> =>
       this.#warnIfFailing('checkpoint-failed', () => this.#save(state))
-    const init = { ...this.#init, progress, evaluate, keep, save }
-    const ending = this.#member.averages ? await finishTogether(this.#c, this.#member, init, signal) : ENDS_ALONE
-    if (!ending.isMean) await evaluate()
-    progress.onFinished()
-    await conclude(
-      this.#c,
-      this.#member,
-      {
-        ...init,
-        ending,
-        losses: [this.#firstLoss, this.#validationLoss],
-        waitMs: Math.max(LEAST_RESULTS_MS, lingerMs(init)),
-      },
-      signal,
-    )
+    const parts = { progress, scorecard: this.#scorecard, keepers: this.#keepers }
+    await endRun(this.#c, this.#member, { ...this.#init, ...parts, evaluate, keep, save }, signal)
     await this.#collection.finish(signal)
     await this.#member.part?.serveOut(this.#init.linger ?? DEFAULT_LINGER, signal)
   }
@@ -346,9 +343,10 @@ class TrainingPeer implements Peer {
   /** @param failure why training ended, if it failed */
   async #leave(failure: unknown): Promise<void> {
     const hasTrained = this.#interrupted !== undefined
-    if (failure === undefined) await this.#evaluation.idle()
+    if (failure === undefined) await this.#validation.idle()
     this.#enter('stopping')
     this.#progress.reports.stop()
+    this.#keepers.stop()
     await this.#member.leave()
     try {
       // A diverged model is no progress to keep: the next start had better go on from an earlier checkpoint.
@@ -359,16 +357,6 @@ class TrainingPeer implements Peer {
     } finally {
       this.#enter('stopped')
     }
-  }
-
-  /** The validation loss of the parameters as they are; null if it cannot be measured. */
-  async #evaluateLast(signal: AbortSignal): Promise<number | null> {
-    await this.#evaluation.idle()
-    this.#validationLoss = null
-    if (signal.aborted) return null
-    this.#evaluation.start()
-    await this.#evaluation.idle()
-    return this.#validationLoss
   }
 
   async #finishCheckpoints(writeLast: boolean): Promise<void> {
@@ -386,13 +374,9 @@ class TrainingPeer implements Peer {
     })
   }
 
-  async #evaluate(): Promise<void> {
-    if (!this.#member.hasText || !this.#c.trainer.evaluate) return
-    const evaluation = await this.#c.trainer.evaluate(this.#interrupted)
-    if (!Number.isFinite(evaluation.loss)) throw notFinite(`the validation loss of step ${evaluation.step}`)
-    this.#c.telemetry.record({ type: 'evaluation', ...evaluation })
-    this.#validationLoss = evaluation.loss
-    if (!this.#init.resumed) this.#firstLoss ??= evaluation.loss
+  #onValidation(evaluation: Evaluation | undefined): void {
+    this.#scorecard.onValidation(evaluation)
+    if (evaluation && !this.#scorecard.scores.withheld) this.#progress.onValidation(evaluation)
   }
 
   async #save(taken?: TrainerState): Promise<void> {
@@ -409,6 +393,7 @@ class TrainingPeer implements Peer {
       hosts,
       progress: this.#progress.save(),
     })
+    await this.#scorecard.save()
     telemetry.record({ type: 'checkpoint', step: state.step, ...written, ms: clock.now() - start })
   }
 

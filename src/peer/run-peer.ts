@@ -13,7 +13,7 @@ import { memoryLimit } from '../core/free-memory.ts'
 import { peerNameOf, requirePeerName } from '../core/peer-name.ts'
 import { processorTime } from '../core/processor-time.ts'
 import { random } from '../core/random.ts'
-import type { Telemetry } from '../core/telemetry.ts'
+import { type Telemetry, warn } from '../core/telemetry.ts'
 import type { Ticket } from '../network/access/ticket.ts'
 import type { Status } from '../network/membership/status.ts'
 import { withReplaceableHandlers } from '../network/replaceable-handlers.ts'
@@ -36,6 +36,7 @@ import { namedExperts } from './joining/choose-experts.ts'
 import { serveFile } from './joining/file-protocol.ts'
 import { ownInvitations } from './joining/own-invitations.ts'
 import { serveJoiners } from './joining/serve-joiners.ts'
+import { keepRun } from './keeping/keep-run.ts'
 import { type LimitsInit, openLimits } from './limits/open-limits.ts'
 import { openRunModels } from './model-files/run-models.ts'
 import { type CheckpointStore, createPeer, type PeerInit } from './peer.ts'
@@ -45,6 +46,8 @@ import { openRecords } from './records/open-records.ts'
 import type { RecordSink } from './records/recorder.ts'
 import { StatusSamples } from './records/status-samples.ts'
 import { withPaths } from './records/with-paths.ts'
+import { openReportStore } from './report/report-files.ts'
+import { openTensorBoard } from './report/tensorboard.ts'
 import { ComputingSpeed } from './resources/computing-speed.ts'
 import { loadWeights, resume } from './setup/first-state.ts'
 import type { FirstWeights } from './setup/first-weights.ts'
@@ -85,6 +88,8 @@ export interface RunRole
   alone?: boolean
   /** Others are there already, as far as it knows. */
   joins?: boolean
+  /** It keeps the model and trains nothing. @default false */
+  isKeeper?: boolean
   /** Parts of the model for which it may leave its own, where they need it more. @default none */
   movesTo?: readonly number[]
 }
@@ -94,11 +99,13 @@ export interface RunPeerInit
     LimitsInit,
     Pick<EnergyInit, 'watts'>,
     Pick<SwarmMemberInit, 'hosts' | 'region'>,
-    Pick<PeerInit, 'linger' | 'finalMean' | 'collect' | 'quorum' | 'waitTimeout' | 'moments'> {
+    Pick<PeerInit, 'linger' | 'finalMean' | 'collect' | 'quorum' | 'waitTimeout' | 'moments' | 'shareMetrics'> {
   /** What others call it: letters, digits, `.`, `_`, `-` and spaces, 64 at most. @default the host's name */
   name?: string
   /** The user's own training loop, in place of the built-in trainer. `onReady` is then not called. */
   external?: ExternalTrainer | undefined
+  /** A folder for TensorBoard's event file. @default none is written */
+  tensorboard?: string | undefined
   /** Get every event, as the event log does. */
   sinks: readonly RecordSink[]
   /** Called with every status that another peer published. */
@@ -166,10 +173,16 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
   const limits = await openLimits(init)
   if (init.external && (limits.pauseReason || limits.throttle || init.watts))
     throw new MurmurError({ code: 'USAGE', message: 'Limits and energy estimates need the built-in trainer' })
+  const reportStore = await openReportStore(directory.paths.root, run)
   await using resources = new AsyncDisposableStack()
   const speed = new ComputingSpeed()
   const author = { paths: directory.paths, run, peer: transport.id, sign: peer.sign }
-  const telemetry = withPaths(await openRecords(author, [...init.sinks, speed], resources), transport)
+  const onError = (error: unknown): void => warn(telemetry, 'tensorboard-failed', error)
+  const board = init.tensorboard ? [resources.use(await openTensorBoard(init.tensorboard, specification, onError))] : []
+  const telemetry: Telemetry = withPaths(
+    await openRecords(author, [...init.sinks, ...board, speed], resources),
+    transport,
+  )
   const tokenizer = await keepTokenizer(directory.paths, specification, peer.tokenizerSource)
   const assignments = assignmentsOf(peer)
   if (peer.experts) await serveFile({ transport, clock: systemClock }, 'router', peer.experts.router)
@@ -200,6 +213,16 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
   const sampling = new AbortController()
   resources.defer(() => sampling.abort())
   void recordMemory(telemetry, systemClock, sampling.signal)
+  const samples = new StatusSamples({ telemetry, clock: systemClock })
+  const onStatus = (from: PeerId, status: Status) => {
+    samples.receive(from, status)
+    assignments?.receive(from, status)
+    init.onStatus?.(from, status)
+  }
+  if (peer.isKeeper) {
+    await keepRun({ ...peer, name, paths: directory.paths, telemetry, reportStore, onStatus }, signal)
+    return undefined
+  }
   const { trainer, resumed, experts } = init.external
     ? await startExternal(init.external, peer, telemetry, signal)
     : await startBuiltIn(
@@ -214,12 +237,6 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
   const moves = peer.movesTo && roomFor(trainer, specification, peer.movesTo, init.compute.memory)
   const { linger, finalMean, collect, quorum, waitTimeout, region } = init
   const hosts = init.hosts ?? (trains && trainedShards(trainer.layout, trains))
-  const samples = new StatusSamples({ telemetry, clock: systemClock })
-  const onStatus = (from: PeerId, status: Status) => {
-    samples.receive(from, status)
-    assignments?.receive(from, status)
-    init.onStatus?.(from, status)
-  }
   const memory = init.compute.memory ?? memoryLimit()
   const cost = new CostMeter(systemClock, { backend: trainer.description.backend, watts: init.watts })
   // An external trainer computes in another process, about which this one's time and memory say nothing.
@@ -231,6 +248,7 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
       transport,
       trainer,
       checkpoints,
+      reportStore,
       storePart: partStore(directory.paths.root, specification),
       privacy: plan && kept && new PrivacyBudget(plan, kept.ledger),
       clock: systemClock,
@@ -252,6 +270,7 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
       quorum,
       waitTimeout,
       moments: init.moments,
+      shareMetrics: init.shareMetrics,
       region,
       hosts,
       keeps,
@@ -358,8 +377,8 @@ function checkpointStore(
     router: experts?.router,
   }
   return {
-    writeRefused: state =>
-      writeCheckpoint(join(directory.paths.root, 'refused-mean'), { ...constant, ...state, tokens: 0 }, { keep: 1 }),
+    writeAside: (state, folder) =>
+      writeCheckpoint(join(directory.paths.root, folder), { ...constant, ...state, tokens: 0 }, { keep: 1 }),
     async write(state) {
       const { problems, ...written } = await writeCheckpoint(
         directory.paths.checkpoints,

@@ -27,7 +27,7 @@ import { MAX_COUNTS } from './joining/state-protocol.ts'
 import { serveWitness } from './joining/witnesses.ts'
 import type { SavedProgress } from './progress/saved-progress.ts'
 import { SwarmTokens, type TokenCounts } from './progress/swarm-tokens.ts'
-import { heartbeatGrows } from './specification/heartbeat-scope.ts'
+import { membershipOf } from './specification/heartbeat-scope.ts'
 import { runId } from './specification/run-id.ts'
 import type { RunSpecification } from './specification/schema.ts'
 
@@ -81,7 +81,7 @@ export interface Progress {
 /** Milliseconds for the parts of a polite leave. */
 const LEAVE_MS = { announcement: 300, exchange: 1200 }
 
-const isAwaited = ({ state }: Status): boolean => state !== 'lingering' && state !== 'paused'
+const isAwaited = ({ state }: Status): boolean => !['lingering', 'paused', 'serving'].includes(state)
 
 /**
  * What every peer does, whatever it does besides: it joins the swarm, announces itself, sends its shards to joiners, answers
@@ -338,17 +338,9 @@ export class SwarmMember {
   #createMembership(): Membership {
     const { transport, clock, random, telemetry } = this.#c
     const onStatus = (peer: PeerId, status: Status) => this.#onStatus(peer, status)
-    const { heartbeat, limits } = this.#init.specification
     return new Membership(
       { transport, clock, random: random.fork('membership'), telemetry, onStatus, reputation: this.reputation },
-      {
-        run: this.#run,
-        heartbeatMs: heartbeat.interval * 1000,
-        timeoutMs: heartbeat.timeout * 1000,
-        maxPeers: limits.peers,
-        scope: heartbeat.scope,
-        grows: heartbeatGrows(this.#init.specification),
-      },
+      { run: this.#run, ...membershipOf(this.#init.specification) },
     )
   }
 

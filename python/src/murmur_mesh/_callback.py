@@ -68,7 +68,7 @@ class MurmurCallback(TrainerCallback):
             loss *= args.world_size
         self.swarm.step(loss, self._tokens)
         self._losses, self._tokens = [], 0
-        control.should_training_stop |= self.swarm.progress >= 1  # the deadline of a run with a `time`
+        control.should_training_stop |= self.swarm.progress >= 1  # a deadline, or early stopping
         if control.should_training_stop:
             self._finish(args, control)
 

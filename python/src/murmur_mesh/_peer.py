@@ -174,6 +174,8 @@ def _flags(options: Mapping[str, object]) -> list[str]:
         name = key.replace("_", "-")
         if key in ("mdns", "relay", "final_mean"):
             flags += [] if value else [f"--no-{name}"]
+        elif key == "share_metrics" and value is False:
+            flags.append(f"--no-{name}")
         elif value is True:
             flags.append(f"--{name}")
         elif value is not None and value is not False:

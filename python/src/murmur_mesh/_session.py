@@ -76,8 +76,7 @@ class Session:
     def has_left(self) -> bool:
         if self.peer and self.peer.has_ended():
             latest, end = self.peer.latest, self.close()
-            if "result" in latest:
-                self.known["result"] = latest["result"]
+            self.known |= {kind: latest[kind] for kind in ("result", "report") if kind in latest}
             if end and end.exit_code != 0:
                 warn(f"The peer failed while leaving, so the model may lack the final mean: {end}")
         return self.peer is None

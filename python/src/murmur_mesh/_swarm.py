@@ -15,6 +15,7 @@ from torch import nn
 from typing_extensions import Self, Unpack
 
 from ._errors import MurmurError, warn
+from ._evaluation import Evaluation, checked, reply_of
 from ._model import announcement, meanings, model_entries, unwrap, vector_entries
 from ._moments import Key, Moments
 from ._optimizer import Optimizers, WatchedOptimizer
@@ -35,8 +36,11 @@ class Options(TypedDict, total=False):
 
     directory: str | os.PathLike[str] | None
     """Holds identity, records and checkpoints; the same one resumes. Default: a new one below runs/."""
-    evaluate: Callable[[], SupportsFloat] | None
-    """Returns the validation loss. It is recorded, and protects against a poisoned final mean."""
+    evaluate: Callable[[], Evaluation] | None
+    """Returns the validation loss, or {"loss": ..., "count": ..., "accuracy": ...} with metrics of your choice.
+
+    They go into the run's report, and the loss protects against a poisoned final mean.
+    """
     total_steps: int | None
     """Optimizer steps of the whole loop. With it, sites keep pace with each other and share optimizer moments."""
     examples: int | None
@@ -55,6 +59,9 @@ class Options(TypedDict, total=False):
     """The same for the inputs, such as a table's columns."""
     share_loss: bool
     """False keeps losses from the peer, and so from partners and records. Default: True, except under Opacus."""
+    share_metrics: bool
+    """False keeps losses and metrics from other sites, but records and reports them here."""
+    tensorboard: str | os.PathLike[str] | None
     quiet: bool
     """Prints only warnings."""
     name: str
@@ -117,6 +124,7 @@ class Swarm:
             if self._site.is_leader:
                 trainer = {**announcement(self._model, entries), "evaluates": self._evaluate is not None}
                 trainer |= {**declared, "fixed": self._state.describe(), "plan": plan, "moments": True}
+                trainer["evaluatesFirst"] = True
                 if step or (has_own_state and not is_new):
                     trainer["progress"] = {"step": step, "tokens": 0}
                 flags = {"linger": LINGER_SECONDS, **options, "directory": directory}
@@ -163,13 +171,19 @@ class Swarm:
 
     @property
     def progress(self) -> float:
-        """The share of the run that is over, a few seconds ago. In a run with a `time`, loop until it is 1."""
+        """The share of the run that is over, a few seconds ago. With `time` or early stopping, loop until it is 1."""
         return float(self._known.get("status", {}).get("done", 0))
 
     @property
     def result(self) -> Result | None:
         """The model's hash, who shares it and who is missing from it. None until the run has ended in order."""
         return result_of(self._known["result"]) if "result" in self._known else None
+
+    @property
+    def report(self) -> dict[str, Any] | None:
+        """Each site's scores before and after, as `murmur report --json` without curves. None until the end."""
+        report = self._known.get("report")
+        return report and {key: report[key] for key in ("model", "stoppedAt", "sites", "omitted")}
 
     def step(self, loss: SupportsFloat, tokens: SupportsInt = 0) -> None:
         """Reports a batch of `tokens` tokens or images, and adds what partners have sent to the model.
@@ -240,9 +254,9 @@ class Swarm:
             for key in turn.mixed if self._site.size > 1 else ():
                 self._site.share_tensor(self._moments.tensor(key))
             if turn.evaluation is not None:
-                loss = self._validation_loss()
+                reply = reply_of(self._validate(), self._site)
                 if session and session.peer:
-                    session.peer.send({"type": "reply", "id": turn.evaluation, "loss": loss})
+                    session.peer.send({"type": "reply", "id": turn.evaluation, **reply})
             if turn.is_last:
                 if self._optimizer:
                     self._optimizer.settle()
@@ -261,14 +275,18 @@ class Swarm:
             is_last, evaluation, self._parameters.commit(), self._moments.commit(), session.step, session.known
         )
 
-    def _validation_loss(self) -> float:
+    def _validate(self) -> dict[str, float]:
         assert self._evaluate
         modes = {module: module.training for module in self._model.modules()}
         try:
             # Iterating over a DataLoader draws a seed, which would change the order of the training data.
             with torch.no_grad(), torch.random.fork_rng(devices=[]):
                 self._model.eval()
-                return self._site.sum(float(self._evaluate()))[0] / self._site.size
+                return checked(self._evaluate())
+        except Exception:
+            if "ready" in self._known:
+                raise
+            return {}  # it may need what the script defines after start(); a real fault recurs at the first step
         finally:
             for module, mode in modes.items():
                 module.training = mode

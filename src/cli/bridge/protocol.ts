@@ -1,6 +1,6 @@
 import * as z from 'zod'
 import type { Moments } from '../../core/parameters.ts'
-import type { RunResult } from '../../core/telemetry.ts'
+import type { ReportEvent, RunResult } from '../../core/telemetry.ts'
 import { tensorListSchema } from '../../peer/external/tensor-list.ts'
 import type { RunSpecification } from '../../peer/specification/schema.ts'
 
@@ -26,6 +26,7 @@ const trainerSchema = tensorListSchema.extend({
     .optional(),
   moments: z.boolean().optional(),
   evaluates: z.boolean().default(false),
+  evaluatesFirst: z.boolean().optional(),
   progress: z.object({ step: count, tokens: count }).optional(),
 })
 
@@ -48,7 +49,13 @@ export const clientMessageSchema = z.discriminatedUnion('type', [
     stepMs: z.number().min(0),
     wallMs: z.number().gt(0),
   }),
-  z.object({ type: z.literal('reply'), id: count, loss: real }),
+  z.object({
+    type: z.literal('reply'),
+    id: count,
+    loss: real,
+    count: count.optional(),
+    metrics: z.record(z.string(), z.number()).optional(),
+  }),
   z.object({ type: z.literal('finish') }),
   z.object({ type: z.literal('stop') }),
 ])
@@ -74,3 +81,4 @@ export type PeerMessage =
   | { type: 'run'; until: number | null }
   | { type: 'status'; peers: number; exchanges: number; checkpoints: number; done?: number }
   | ({ type: 'result' } & RunResult)
+  | ReportEvent

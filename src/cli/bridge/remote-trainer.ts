@@ -1,6 +1,6 @@
 import { abortable } from '../../core/abortable.ts'
 import type { Moments } from '../../core/parameters.ts'
-import type { ExternalStep, ExternalTrainer } from '../../peer/external/external-trainer.ts'
+import type { ExternalEvaluation, ExternalStep, ExternalTrainer } from '../../peer/external/external-trainer.ts'
 import type { Frames } from './frames.ts'
 import { type AnnouncedTrainer, clientMessageSchema, MAX_VALUES, type PeerRequest } from './protocol.ts'
 
@@ -21,11 +21,12 @@ export class RemoteTrainer implements ExternalTrainer {
   readonly base: ExternalTrainer['base']
   readonly progress: ExternalTrainer['progress']
   readonly evaluate: ExternalTrainer['evaluate']
+  readonly evaluatesFirst: ExternalTrainer['evaluatesFirst']
   readonly plan: ExternalTrainer['plan']
   readonly readMoment: ExternalTrainer['readMoment']
   readonly #frames: Frames
   readonly #lost = new AbortController()
-  readonly #awaited = new Map<number, { into: Float32Array | undefined; resolve(loss: number): void }>()
+  readonly #awaited = new Map<number, { into: Float32Array | undefined; resolve(reply: ExternalEvaluation): void }>()
   #nextId = 0
   #running: Running | undefined
   #isFinished = false
@@ -41,6 +42,7 @@ export class RemoteTrainer implements ExternalTrainer {
     this.backend = announced.backend
     this.base = announced.base
     this.progress = announced.progress
+    this.evaluatesFirst = announced.evaluatesFirst
     this.plan = announced.plan
     if (announced.moments) this.readMoment = (...read) => this.#readMoment(...read)
     if (announced.evaluates) this.evaluate = (signal = this.lost) => abortable(this.#ask({ type: 'evaluate' }), signal)
@@ -97,9 +99,12 @@ export class RemoteTrainer implements ExternalTrainer {
     await abortable(promise, this.lost)
   }
 
-  #ask(request: PeerRequest, { into, sent }: { into?: Float32Array; sent?: Float32Array } = {}): Promise<number> {
+  #ask(
+    request: PeerRequest,
+    { into, sent }: { into?: Float32Array; sent?: Float32Array } = {},
+  ): Promise<ExternalEvaluation> {
     const id = this.#nextId++
-    const reply = new Promise<number>(resolve => this.#awaited.set(id, { into, resolve }))
+    const reply = new Promise<ExternalEvaluation>(resolve => this.#awaited.set(id, { into, resolve }))
     this.#frames.send({ ...request, id }, sent)
     return abortable(reply, this.lost)
   }
@@ -111,7 +116,7 @@ export class RemoteTrainer implements ExternalTrainer {
       )
       switch (message.type) {
         case 'reply':
-          this.#awaited.get(message.id)?.resolve(message.loss)
+          this.#awaited.get(message.id)?.resolve(message)
           this.#awaited.delete(message.id)
           break
         case 'step':

@@ -95,7 +95,7 @@ function statusSink(frames: Frames): RecordSink & { send(): void } {
       if (event.type === 'checkpoint') status.checkpoints++
       if (event.type === 'progress') done = event.done
       if (event.type === 'progress' && done === 1) this.send()
-      if (event.type === 'result') frames.send(event)
+      if (event.type === 'result' || event.type === 'report') frames.send(event)
     },
     send() {
       if (!frames.isBackedUp) frames.send({ type: 'status', ...status, done })

@@ -161,7 +161,7 @@ function report(output: Output, evaluation: Evaluation): void {
     const { perplexity, bitsPerByte } = derived
     const measured = `measured on ${formatCount(tokens)} ${isText ? 'tokens' : 'examples'}${examples ? ` of ${examples} examples` : ''}`
     return [
-      `validation loss ${formatLoss(loss)}${perplexity ? ` nats per token (perplexity ${perplexity.toFixed(2)})` : ''}${formatMetrics(metrics)}`,
+      `validation loss ${formatLoss(loss)}${perplexity ? ` nats per token (perplexity ${perplexity.toFixed(2)})` : ''}${formatMetrics(metrics, isText)}`,
       bitsPerByte && `${bitsPerByte.toFixed(4)} bits per byte of text`,
       step === undefined ? measured : `step ${step}, ${measured}`,
       weights && weights !== 'float32' && `with ${weights} weights; --weights float32 is exact`,

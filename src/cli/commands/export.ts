@@ -31,7 +31,8 @@ export function addExport(program: Command, run: Runner): void {
     .option('--onnx <file>', 'Write an inference graph for ONNX Runtime')
     .option('--batch <n>', 'Fix the batch size of the ONNX graph (default: any)', integer(1))
     .option('--context <n>', "Set the sequence length of the ONNX graph (default: the model's context)", integer(1))
-    .option('--huggingface <folder>', 'Write a model for Hugging Face transformers')
+    .option('--huggingface <folder>', 'Write a model for Hugging Face transformers, with a model card')
+    .option('--site-names', "List each site's name and results in the model card (default: totals only)")
     .option('--peft <folder>', "Write only the LoRA adapter or soft prompt, for PEFT; needs none of the base's weights")
     .option('--gguf <file>', 'Write a model for llama.cpp and Ollama')
     .addOption(

@@ -1,5 +1,5 @@
 import { join as joinPath } from 'node:path'
-import type { Command } from 'commander'
+import { type Command, Option } from 'commander'
 import { placeholderContent } from '../../compute/data/own-placeholder.ts'
 import { MurmurError } from '../../core/errors.ts'
 import type { JoinInit } from '../../peer/launch.ts'
@@ -39,6 +39,11 @@ export function addJoin(program: Command, run: Runner): void {
     'What `murmur start` printed (default: MURMUR_INVITATION, or the file that MURMUR_INVITATION_FILE names)',
   )
   command.addOption(setOption('How this site reads its own files: data.fields or data.format; repeatable'))
+  command.addOption(
+    new Option('--no-train', 'Bring no data; keep the model for sites that are away').conflicts(
+      'data validation model set privacy partition host ownText serve share hours mainsOnly cpuShare'.split(' '),
+    ),
+  )
   addSharedTextOption(addServeOption(addDashboardOption(addEnergyOptions(addPeerOptions(command))))).action(run(join))
 }
 
@@ -65,7 +70,7 @@ async function join(
   const invitation = parseInvitation(text)
   const onFound = (found: FoundRun) => {
     if (context.output.json) context.output.result({ type: 'needs', ...found }, () => '')
-    context.output.line(needsText(found))
+    context.output.line(needsText(found, options.train))
   }
   const onWaiting = (message: string): void => context.output.line(message)
   const usual = joinPath('runs', invitation.run ?? `joined-${invitation.address.slice(-12)}`)
@@ -82,7 +87,8 @@ async function join(
 }
 
 /** What the user must bring and what it costs, before it starts. */
-function needsText({ run, name, data, model, models, parameters }: FoundRun): string {
+function needsText({ run, name, data, model, models, parameters }: FoundRun, trains = true): string {
+  if (!trains) return `Keeping run ${run} (${name}) without training`
   const text = placeholderContent(data.files) === 'examples' ? 'examples with answers' : 'text'
   const what = data.kind === 'text' ? `${text} (tokenizer ${data.tokenizer})` : 'labelled images'
   const size =

@@ -17,12 +17,14 @@ import { type AnyModel, isStreamed, streamModel } from '../../pretrained/streame
 import type { CommandContext } from '../command.ts'
 import { connect } from '../connect.ts'
 import { type WrittenGguf, writeGgufModel } from './write-gguf-model.ts'
+import { writeModelCard } from './write-model-card.ts'
 import { writeAdapterFolder, writeModelFolder } from './write-model-folder.ts'
 import { type OnnxOptions, type WrittenOnnx, writeOnnx } from './write-onnx.ts'
 
 export interface ExportOptions extends OnnxOptions {
   onnx?: string
   huggingface?: string
+  siteNames?: boolean
   peft?: string
   gguf?: string
   weights?: GgufWeightFormat | 'base'
@@ -95,7 +97,7 @@ async function languageModelOf(opened: OpenedCheckpoint): Promise<AnyModel> {
 async function writeLanguageModel(
   context: CommandContext,
   model: AnyModel,
-  { huggingface, gguf, weights = 'float16', dtype = 'float32' }: ExportOptions,
+  { huggingface, siteNames = false, gguf, weights = 'float16', dtype = 'float32' }: ExportOptions,
   checkpoint?: OpenedCheckpoint,
 ): Promise<Partial<Exported>> {
   if (gguf !== undefined && isStreamed(model) && model.base.outlined)
@@ -113,6 +115,10 @@ async function writeLanguageModel(
       context.signal,
       dtype === 'base' ? ownDtype : dtype,
     )
+  if (huggingface !== undefined && checkpoint) {
+    const warn = (message: string): void => context.output.warn(message)
+    written.huggingface?.push(await writeModelCard(huggingface, checkpoint, { siteNames, warn }))
+  }
   if (gguf === undefined) return written
   // With --force, the folder that was just written may be the one that is read.
   const source =

@@ -11,10 +11,11 @@ const GROUPS: Readonly<Record<string, string>> = {
   [OWN]: 'serve:port serve:host serve:cors quantize:steps quantize:learning-rate export:batch',
   'Model and data':
     'base data validation partition model adapter variant generate:latency serve:latency start:weights train:weights join:set evaluate:set',
-  'Run settings (these override run.yaml)': 'set epochs steps tokens time batch learning-rate seed round',
+  'Run settings (these override run.yaml)':
+    'set epochs steps tokens time early-stopping batch learning-rate seed round',
   Sampling: 'generate:tokens generate:seed temperature top-k top-p',
-  'Training with other sites': 'wait-for wait-timeout linger no-final-mean quantize:invite',
-  'Access and privacy': 'public allow deny privacy moments',
+  'Training with other sites': 'wait-for wait-timeout linger no-train no-final-mean quantize:invite',
+  'Access and privacy': 'public allow deny privacy share-metrics no-share-metrics moments',
   Compute:
     'backend threads strict precision micro-batches memory evaluate:weights generate:weights serve:weights lend:weights',
   'Peers to plan for': 'plan:peers plan:speeds plan:memory plan:bandwidth plan:latency',

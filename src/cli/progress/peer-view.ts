@@ -2,6 +2,7 @@ import type { Recorded } from '../../core/telemetry.ts'
 import type { RecordSink } from '../../peer/records/recorder.ts'
 import type { PeerSummary } from '../../peer/records/summary.ts'
 import type { RunSpecification } from '../../peer/specification/schema.ts'
+import { predictsTokens } from '../../peer/specification/sites.ts'
 import { healthLine } from './health-line.ts'
 import { type RenderOptions, renderPeer } from './render-peer.ts'
 import { renderMoment, renderPlain } from './render-plain.ts'
@@ -108,7 +109,7 @@ export function plainView(line: (text: string) => void, { shape, specification }
         if (!isNews(event)) return
         shown.set(event.by, { time: event.time, step: state.step })
       }
-      const moment = renderMoment(event, peer => swarm.nameOf(peer))
+      const moment = renderMoment(event, peer => swarm.nameOf(peer), specification && predictsTokens(specification))
       if (moment !== undefined) print(event.by, moment)
       const isWaiting = event.type === 'progress' && event.slowest !== undefined
       if ((event.type === 'step' || isWaiting) && isNews(event)) show(state)

@@ -44,7 +44,7 @@ function percent(fraction: number | undefined): string | undefined {
 }
 
 /** The line of a notable event; undefined for other events, which the regular lines sum up. Pure. */
-export function renderMoment(event: Recorded, nameOf: (peer: string) => string): string | undefined {
+export function renderMoment(event: Recorded, nameOf: (peer: string) => string, ofTokens = false): string | undefined {
   switch (event.type) {
     case 'state':
       if (event.state === 'lingering' && !event.detail) return 'finished training; waiting for the other sites'
@@ -54,7 +54,9 @@ export function renderMoment(event: Recorded, nameOf: (peer: string) => string):
     case 'membership':
       return `${printable(nameOf(event.peer))} ${event.change}, ${event.live} live`
     case 'evaluation':
-      return printable(`step ${event.step}  validation ${formatLoss(event.loss)}${formatMetrics(event.metrics)}`)
+      return printable(
+        `step ${event.step}  validation ${formatLoss(event.loss)}${formatMetrics(event.metrics, ofTokens)}`,
+      )
     case 'final-mean':
       return finalMeanText(event)
     case 'warning':
@@ -62,6 +64,7 @@ export function renderMoment(event: Recorded, nameOf: (peer: string) => string):
     case 'trainer':
       return event.memory && printable(event.memory)
     case 'progress':
+    case 'report':
     case 'result':
     case 'peer':
     case 'status':

@@ -16,6 +16,8 @@ export interface OpenData {
   readonly examples?: Examples | undefined
   /** The same on every peer. Where the model has experts, each batch belongs to one: see `routing/routed-batch.ts`. */
   readonly validation: readonly Batch[]
+  /** Of examples with answers: at least those of `validation`, each as a batch of its own. */
+  readonly answers?: readonly Batch[] | undefined
   /** Fraction of all data in this peer's partition. */
   readonly share: number
   /** Present where batches hold examples of any length (`examples/example-batch.ts`), not the model's inputs. */

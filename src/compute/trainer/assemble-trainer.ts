@@ -20,6 +20,9 @@ import type { TrainerConfig } from './trainer-config.ts'
  */
 const EXAMPLE_TOLERANCE = 0.5
 
+/** The report measures at most this many examples for each one that the run trains on. */
+const SCORED = 0.25
+
 export interface AssembleTrainerComponents {
   config: TrainerConfig
   model: Model
@@ -62,6 +65,7 @@ export function assembleTrainer(
       slice,
       batches: data.train,
       validation: experts ? batchesOf(experts.hosted, data.validation) : data.validation,
+      answers: data.answers?.slice(0, config.batch * Math.max(config.validationBatches, Math.ceil(SCORED * length))),
       schedule: (step, steps = length) => scheduleOf(steps)(position?.() ?? step),
       moments: new ReplicaMoments(replica, config.optimizer),
     },
@@ -74,6 +78,7 @@ export function assembleTrainer(
         dataWarnings: data.warnings,
         epochSteps: epochSteps(data, config.batch),
         examples: data.examples?.count,
+        ...(data.answers && { scoresAnswers: true }),
         lossTolerance: data.lengths || config.hasOwnData ? EXAMPLE_TOLERANCE : 0,
         tokensPerStep,
         bytesPerToken: description.kind === 'text' ? description.bytesPerToken : undefined,

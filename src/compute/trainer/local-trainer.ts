@@ -14,15 +14,15 @@ import {
 import type { SliceHost } from '../../core/slice-host.ts'
 import type { StageHost } from '../../core/stage-host.ts'
 import { allFinite, copyVector } from '../../core/vector.ts'
-import { batchWeight } from '../data/batch-weight.ts'
 import type { BatchSource } from '../data/batches.ts'
 import type { Batch } from '../engine/engine.ts'
-import { type Measurement, meanMeasurement } from '../engine/measurement.ts'
+import type { Measurement } from '../engine/measurement.ts'
 import type { Replica, ReplicaVectors, UpdateInit } from '../replica/replica.ts'
 import type { ReplicaMoments } from '../replica/replica-moments.ts'
 import { BoundaryTasks } from './boundary-tasks.ts'
+import { evaluateBatches } from './evaluate-batches.ts'
 import { SteadyParameters } from './steady-parameters.ts'
-import type { Evaluation, StepReport, Trainer, TrainerDescription, TrainerState } from './trainer.ts'
+import type { EvaluateInit, Evaluation, StepReport, Trainer, TrainerDescription, TrainerState } from './trainer.ts'
 
 export interface LocalTrainerComponents {
   clock: Clock
@@ -31,6 +31,8 @@ export interface LocalTrainerComponents {
   arena: Arena
   batches: BatchSource
   validation: readonly Batch[]
+  /** Validation examples with answers, each as a batch. */
+  answers?: readonly Batch[] | undefined
   /** @param steps the run's length, where it is not the configured one */
   schedule(step: number, steps?: number): number
   moments?: ReplicaMoments
@@ -263,19 +265,20 @@ export class LocalTrainer implements Trainer {
     }
   }
 
-  evaluate(signal?: AbortSignal): Promise<Evaluation> {
-    return this.#atBoundary(async () => {
-      const parts: Measurement[] = []
-      const weights = this.#c.validation.map(batch => batchWeight(batch, this.description.tokensPerStep))
-      for (const batch of this.#c.validation) {
-        signal?.throwIfAborted()
-        parts.push(await this.#c.replica.evaluate(batch))
-        await this.#c.clock.turn()
-      }
-      const batches = weights.reduce((sum, weight) => sum + weight, 0)
-      const tokens = Math.round(batches * this.description.tokensPerStep)
-      return { ...meanMeasurement(parts, weights), step: this.#step, tokens }
-    })
+  evaluate(signal?: AbortSignal, init: EvaluateInit = {}): Promise<Evaluation> {
+    const { replica, clock, validation } = this.#c
+    const answers = init.answers ? this.#c.answers : undefined
+    const evaluate = (batch: Batch): Promise<Measurement> => {
+      signal?.throwIfAborted()
+      return replica.evaluate(batch).finally(() => clock.turn())
+    }
+    return this.#atBoundary(async () => ({
+      ...(await evaluateBatches(answers ?? validation, evaluate, {
+        ...this.description,
+        areAnswers: Boolean(answers),
+      })),
+      step: this.#step,
+    }))
   }
 
   save(): Promise<TrainerState> {

@@ -60,7 +60,12 @@ interface Evaluating {
    * Mean loss and metrics of the current parameters over the validation batches. The signal is checked before every
    * batch.
    */
-  evaluate(signal?: AbortSignal): Promise<Evaluation>
+  evaluate(signal?: AbortSignal, init?: EvaluateInit): Promise<Evaluation>
+}
+
+export interface EvaluateInit {
+  /** Where `scoresAnswers` is set: measures more examples, one by one, and adds the metric `exactMatch`. @default false */
+  answers?: boolean | undefined
 }
 
 interface ExpertTraining {
@@ -108,10 +113,14 @@ export interface TrainerDescription {
   epochSteps?: number
   /** Training examples, windows of text or images. @default unknown */
   examples?: number | undefined
+  /** Whether its validation data has answers, which can match exactly. @default false */
+  scoresAnswers?: boolean | undefined
   /** Steps that a user's own loop is going to make. @default unknown */
   totalSteps?: number | undefined
   /** Whether that loop can leave out its first steps. @default false */
   skipsSteps?: boolean | undefined
+  /** Whether that loop can evaluate before `onJoined`. @default false */
+  evaluatesFirst?: boolean | undefined
   /** Nats by which honest peers with other data may raise its loss, however low that is. @default 0 */
   lossTolerance?: number
   /** Predicted symbols per step; of examples, the mean number of tokens. */
@@ -144,6 +153,8 @@ export interface StepReport {
 
 /** Means over the validation batches; the loss is in nats per token. */
 export interface Evaluation extends Measurement {
+  /** Examples that were measured. @default unknown */
+  count?: number | undefined
   step: number
   tokens: number
 }

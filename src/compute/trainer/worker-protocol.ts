@@ -9,7 +9,7 @@ import type { BackendNotice } from '../engine/fallback.ts'
 import type { FrozenViews } from './frozen-views.ts'
 import type { HandedOver, HandOver, HandOverCancelled, PartCall } from './part-port.ts'
 import type { SharedParameters } from './steady-parameters.ts'
-import type { Evaluation, StepReport, TrainerDescription, TrainerState } from './trainer.ts'
+import type { EvaluateInit, Evaluation, StepReport, TrainerDescription, TrainerState } from './trainer.ts'
 import type { TrainerConfig } from './trainer-config.ts'
 
 /** The worker's initial data. */
@@ -34,7 +34,7 @@ export interface TrainerCalls {
   readMoments: { request: MomentsLocation; reply: boolean }
   mixMoments: { request: MomentsLocation & { shares: MomentShares }; reply: null }
   leadSchedule: { request: { lead: number; steps: number | undefined; scale: number }; reply: null }
-  evaluate: { request: null; reply: Evaluation }
+  evaluate: { request: EvaluateInit; reply: Evaluation }
   save: { request: null; reply: TrainerState }
   restore: { request: TrainerState; reply: null }
   adopt: { request: { parameters: Float32Array; step: number }; reply: null }

@@ -11,7 +11,7 @@ import type { BuildTrainerInit } from './build-trainer.ts'
 import { frozenViews } from './frozen-views.ts'
 import { LinkAnswers, type PartCall } from './part-port.ts'
 import { SteadyParameters } from './steady-parameters.ts'
-import type { Evaluation, StepReport, Trainer, TrainerDescription, TrainerState } from './trainer.ts'
+import type { EvaluateInit, Evaluation, StepReport, Trainer, TrainerDescription, TrainerState } from './trainer.ts'
 import type { TrainerConfig } from './trainer-config.ts'
 import type { ToTrainer, TrainerCalls, TrainerMessage, TrainerMethod, TrainerWorkerData } from './worker-protocol.ts'
 
@@ -253,9 +253,9 @@ class WorkerTrainer implements Trainer {
     await this.#calls.call('mixMoments', { offset, first: arena.locate(first), second: arena.locate(second), shares })
   }
 
-  async evaluate(signal?: AbortSignal): Promise<Evaluation> {
+  async evaluate(signal?: AbortSignal, init: EvaluateInit = {}): Promise<Evaluation> {
     signal?.throwIfAborted()
-    return await this.#calls.call('evaluate', null, signal)
+    return await this.#calls.call('evaluate', init, signal)
   }
 
   async save(): Promise<TrainerState> {

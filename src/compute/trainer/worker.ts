@@ -131,7 +131,7 @@ function responder(trainer: Trainer, arena: Arena, { onStep, reduceGradient }: S
         trainer.leadSchedule(request.lead, request.steps, request.scale)
         return null
       case 'evaluate':
-        return await trainer.evaluate(signal)
+        return await trainer.evaluate(signal, request)
       case 'save':
         return await trainer.save()
       case 'restore':

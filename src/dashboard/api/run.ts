@@ -38,6 +38,8 @@ export interface RunInfo {
   /** Milliseconds without a message after which a peer of unknown pace counts as lost. */
   lostAfterMs: number
   thresholds: AlertThresholds
+  /** The table that `murmur report` prints, as plain text; absent until a peer has finished. */
+  result?: { titles: readonly string[]; rows: readonly (readonly string[])[]; notes: readonly string[] }
 }
 
 export interface SourceInfo {

@@ -25,6 +25,7 @@ import { runPanel } from './lists/run-panel.ts'
 import { foundBy, pictureOf, summaryOf } from './picture-of.ts'
 import { type Connection, Player } from './player.ts'
 import { pointedCard } from './pointed-card.ts'
+import { resultPanel } from './result-panel.ts'
 import { momentOf } from './swarm-model.ts'
 import { tabs } from './tabs.ts'
 import { timeBar } from './time-bar.ts'
@@ -100,6 +101,7 @@ export function dashboardPage(): { start(): void } {
     },
     attentionEvents,
   )
+  const showResult = resultPanel(byId('result', HTMLElement))
   const showRun = runPanel(byId('run', HTMLElement))
   const panel = curvesPanel(byId('curves', HTMLElement))
   const search = byId('search', HTMLInputElement)
@@ -156,6 +158,7 @@ export function dashboardPage(): { start(): void } {
     setText(byId('title', HTMLElement), model.run?.title ?? 'Murmuration')
     showChatLink(model.run)
     showJoin(model.run)
+    showResult(model.run?.result)
     showVitals(document, model)
     byId('search-field', HTMLElement).hidden = model.peers.size < MANY_PEERS && link.search === ''
     time.show(model.run, model.time)

@@ -191,6 +191,7 @@ export class Player {
     this.#opened = true
     const { run } = this.model
     if (this.#wanted !== undefined) this.seek(this.#wanted)
+    else if (run?.mode === 'replay' && run.result && run.to !== null) this.seek(run.to)
     else if (run?.mode === 'replay' && run.from !== null) this.play()
     else this.follow()
   }

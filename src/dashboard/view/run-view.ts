@@ -1,5 +1,7 @@
 import type { Clock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
+import type { RunReport } from '../../core/run-report.ts'
+import { reportTable } from '../../peer/records/report-table.ts'
 import type { RunInfo } from '../api/run.ts'
 import type { SwarmState } from '../api/state.ts'
 import type { Source } from '../sources/source.ts'
@@ -56,6 +58,7 @@ export class RunView {
       indexed: source.indexed,
       lostAfterMs: timeoutMs,
       thresholds,
+      ...resultOf(this.latest().swarm),
     }
   }
 
@@ -100,4 +103,12 @@ export class RunView {
       while (!indexed()) await this.#clock.sleep(INDEX_LOOK_MS, until)
     })
   }
+}
+
+/** The report of the peer that heard from most others. */
+function resultOf({ peers }: Swarm): Pick<RunInfo, 'result'> {
+  const measured = ({ sites }: RunReport): number => sites.filter(({ after }) => after).length
+  const reports = [...peers.values()].flatMap(({ summary }) => summary?.report ?? [])
+  const [fullest] = reports.sort((a, b) => measured(b) - measured(a))
+  return fullest && measured(fullest) > 0 ? { result: reportTable(fullest) } : {}
 }

@@ -140,7 +140,8 @@ function fromWire(wire: WireStatus): Status {
 }
 
 /** Whether a peer's parameters are the swarm's current ones. */
-export const isEstablished = ({ state }: Pick<Status, 'state'>): boolean => state !== 'joining' && state !== 'paused'
+export const isEstablished = ({ state }: Pick<Status, 'state'>): boolean =>
+  state !== 'joining' && state !== 'paused' && state !== 'serving'
 
 export type StatusFault = 'too-long' | 'not-json' | 'version' | 'schema'
 

@@ -1,11 +1,12 @@
-import { rawBytes } from '../../core/raw-bytes.ts'
+import type { ReportedSite, RunReport, SiteScores } from '../../core/run-report.ts'
 import { Semaphore } from '../../core/semaphore.ts'
-import { sha256Of } from '../../core/sha256.ts'
-import { type MissingSite, type RunResult, warn } from '../../core/telemetry.ts'
+import { type MissingSite, type NamedSite, type RunResult, warn } from '../../core/telemetry.ts'
 import type { Site } from '../progress/roster.ts'
 import type { RunProgress } from '../progress/run-progress.ts'
 import { MOST_LISTED } from '../progress/site-report.ts'
 import { missingText, namesText } from '../records/result-text.ts'
+import { shareable } from '../report/build-report.ts'
+import { hashOfModel } from '../report/scorecard.ts'
 import { hasDistinctSites } from '../specification/sites.ts'
 import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../swarm-member.ts'
 import type { Ending } from './finish.ts'
@@ -22,8 +23,9 @@ const WORSE = 1.1
 interface ConcludeInit extends Pick<SwarmMemberInit, 'specification' | 'name'> {
   progress: RunProgress
   ending: Ending
-  /** Validation losses of this site's first model and of its last. */
-  losses: readonly [first: number | undefined, last: number | null]
+  scores: SiteScores
+  /** The report that came with the model, if this site got it from a keeper. */
+  kept: RunReport | undefined
   /** Longest wait for the others' results. */
   waitMs: number
 }
@@ -34,15 +36,18 @@ export async function conclude(
   member: SwarmMember,
   init: ConcludeInit,
   signal: AbortSignal,
-): Promise<void> {
+): Promise<RunResult> {
   const { trainer, telemetry, transport } = components
   const { progress, ending } = init
   const { roster } = progress
-  await member.averaging.stop()
-  const model = sha256Of(rawBytes((await trainer.save()).parameters))
+  const model = hashOfModel((await trainer.save()).parameters)
   const isDistinct = hasDistinctSites(init.specification)
   const others = isDistinct ? missingOthers(member, init) : []
-  progress.outcome = { model, missing: others.slice(0, MOST_LISTED).map(({ peer, reason }) => ({ peer, reason })) }
+  progress.outcome = {
+    model,
+    scores: shareable(init.scores),
+    missing: others.slice(0, MOST_LISTED).map(({ peer, reason }) => ({ peer, reason })),
+  }
   await askOthers(components, init, signal)
   // A finished run that is started again has met nobody, and its model is what it was.
   const earlier = progress.result?.model === model ? progress.result : undefined
@@ -57,7 +62,7 @@ export async function conclude(
   const reason = isDistinct
     ? (ownAbsence(transport.id, init) ?? progress.result?.missing.find(({ peer }) => peer === transport.id)?.reason)
     : undefined
-  const found = {
+  const seen = {
     model,
     finalMean: ending.isMean || (earlier?.finalMean ?? false),
     sharedWith: [
@@ -68,6 +73,7 @@ export async function conclude(
     missing: [...(reason ? [{ peer: transport.id, name: init.name ?? 'this site', reason }] : []), ...others],
     refusedMean: ending.refusedMean ?? earlier?.refusedMean,
   }
+  const found = init.kept ? resultOfReport(init.kept, transport.id, init) : seen
   const remedy = remedyFor(found, init)
   progress.result = { ...found, remedy }
   if (ending.expectsMean && found.notSharedWith.length > 0) {
@@ -76,8 +82,8 @@ export async function conclude(
   }
   if (found.missing.length > 0)
     warn(telemetry, 'site-missing', `The model may lack the data of ${missingText(found.missing)}. ${remedy}`)
-  const [first = Infinity, last] = init.losses
-  if (isDistinct && roster.sites.length > 0 && last !== null && last > WORSE * first) {
+  const [first = Infinity, last = -Infinity] = [init.scores.before?.loss, init.scores.after?.loss]
+  if (isDistinct && roster.sites.length > 0 && last > WORSE * first) {
     const losses = `its validation loss rose from ${first.toFixed(3)} to ${last.toFixed(3)}`
     warn(
       telemetry,
@@ -86,6 +92,18 @@ export async function conclude(
     )
   }
   telemetry.record({ type: 'result', ...progress.result })
+  return progress.result
+}
+
+/** This site did not see how the run ended. */
+function resultOfReport({ model, sites }: RunReport, self: string, init: ConcludeInit): Omit<RunResult, 'remedy'> {
+  const named = ({ id, name }: ReportedSite): NamedSite => ({ peer: id, name })
+  const others = sites.filter(({ id }) => id !== self)
+  const sharedWith = others.filter(site => !site.otherModel).map(named)
+  const missing = sites.flatMap(site => (site.missing ? { ...named(site), reason: site.missing } : []))
+  if (others.length === sites.length) missing.push({ peer: self, name: init.name ?? 'this site', reason: 'late' })
+  const notSharedWith = others.filter(site => site.otherModel).map(named)
+  return { model, finalMean: sharedWith.length > 1, sharedWith, notSharedWith, missing }
 }
 
 function missingOthers(member: SwarmMember, { progress: { roster, plan } }: ConcludeInit): MissingSite[] {

@@ -41,11 +41,13 @@ const FURTHEST_UNCHECKED = 0.5
 /** An honest mean is at most this many times as far away as the partners of recent exchanges were. */
 const AS_PARTNERS = 1.5
 
-interface FinishSettings extends FinishInit, LingerInit {
+export type AsideFolder = 'refused-mean' | 'own-model'
+
+export interface FinishSettings extends FinishInit, LingerInit {
   /** Measures the validation loss; null if that failed. */
   evaluate(): Promise<number | null>
-  /** Stores a mean that this peer refuses. @returns its path */
-  keep(state: TrainerState): Promise<string | undefined>
+  /** Stores a model that this peer does not end with. @returns its path */
+  keep(state: TrainerState, folder: AsideFolder): Promise<string | undefined>
 }
 
 export interface Ending {
@@ -131,7 +133,8 @@ async function takeMeans(
   const [largest] = taken.filter(({ members }) => members.length > 0).toSorted((a, b) => b.peers - a.peers)
   if (!largest) return {}
   const { members, peers, distance } = largest
-  if (taken.some(({ outcome }) => outcome === 'too-far')) return { members, refusedMean: await init.keep(state) }
+  if (taken.some(({ outcome }) => outcome === 'too-far'))
+    return { members, refusedMean: await init.keep(state, 'refused-mean') }
   await trainer.restore(state)
   const after = await evaluate()
   const { lossTolerance = 0 } = trainer.description
@@ -140,7 +143,7 @@ async function takeMeans(
     telemetry.record({ type: 'final-mean', peers, distance, before, after })
     return { members, isMean: true }
   }
-  const refusedMean = await init.keep(state)
+  const refusedMean = await init.keep(state, 'refused-mean')
   state.parameters.set(own)
   await trainer.restore(state)
   const message = `This site keeps its own parameters: the final mean is far from them, and has a loss of ${after.toFixed(3)} instead of ${before.toFixed(3)}`

@@ -26,7 +26,7 @@ export async function linger(
 ): Promise<boolean> {
   const { plan, roster, pacer, reports } = init.progress
   const isInStep = (done = 0): boolean => plan.needsEverySite && done >= 1 - EARLY.share
-  const others = hasDistinctSites(init.specification) ? roster.followed() : []
+  const others = hasDistinctSites(init.specification) && !plan.cut.aborted ? roster.followed() : []
   const behind = others.filter(site => !site.hasFinished && !site.isExcused && !isInStep(site.done))
   const own = behind.length > 0 ? await trainer.save() : undefined
   // A heartbeat may be many steps old.

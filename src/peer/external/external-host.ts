@@ -61,11 +61,16 @@ export class ExternalHost implements PeerTrainer {
       ...data,
       totalSteps: plan?.steps,
       examples: plan?.examples,
+      evaluatesFirst: trainer.evaluatesFirst,
       skipsSteps: plan?.skips,
     }
     const evaluate = trainer.evaluate?.bind(trainer)
     if (evaluate)
-      this.evaluate = async signal => ({ loss: await evaluate(signal), metrics: {}, step: this.#step, tokens: 0 })
+      this.evaluate = async signal => {
+        const result = await evaluate(signal)
+        const { loss, count, metrics = {} } = typeof result === 'number' ? { loss: result } : result
+        return { loss, metrics, ...(count !== undefined && { count }), step: this.#step, tokens: 0 }
+      }
   }
 
   get finished(): AbortSignal {

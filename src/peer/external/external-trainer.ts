@@ -72,10 +72,20 @@ export interface ExternalTrainer extends ExternalModel {
    * the loop has finished.
    */
   run(steps: { from: number; until: number }, onStep: (step: ExternalStep) => void, signal: AbortSignal): Promise<void>
-  /** The validation loss. With it, the peer refuses a final mean or a catch-up that is worse than its own parameters. */
-  evaluate?: ((signal?: AbortSignal) => number | Promise<number>) | undefined
+  /** The validation loss, alone or with metrics for the report. With it, the peer refuses a final mean or a catch-up that is worse than its own parameters. */
+  evaluate?: ((signal?: AbortSignal) => number | ExternalEvaluation | Promise<number | ExternalEvaluation>) | undefined
+  /** Whether `evaluate` may measure the starting model before `onReady`. @default false */
+  readonly evaluatesFirst?: boolean | undefined
   /** Called before `onReady` with the `data` of the run's fixed tensors, by name. */
   onFixed?(data: Record<string, string>): void
   /** Called once the parameters are those to train from: the swarm's, a checkpoint's, or still its own. */
   onReady?(step: number): void
+}
+
+export interface ExternalEvaluation {
+  loss: number
+  /** Validation examples. @default unknown */
+  count?: number | undefined
+  /** Means by name. `exactMatch` is a share, and has a column of its own in the report. */
+  metrics?: Record<string, number> | undefined
 }

@@ -14,6 +14,8 @@ const LARGEST = {
   router: MOST_EXPERTS * BYTES_PER_EXPERT,
   language: LARGEST_TOKENIZER,
   tensors: 16 * 1024 * 1024,
+  layout: 16 * 1024 * 1024,
+  result: 2 * 1024 * 1024,
 }
 
 type RunFile = keyof typeof LARGEST
@@ -36,7 +38,7 @@ interface FileComponents {
 export async function serveFile(
   { transport, clock }: FileComponents,
   file: RunFile,
-  content: Uint8Array,
+  source: Uint8Array | (() => Uint8Array),
 ): Promise<void> {
   await transport.handle(protocolOf(file), (channel, signal) =>
     withDeadline(
@@ -45,6 +47,7 @@ export async function serveFile(
       `sending the ${file} to ${channel.peer}`,
       signal,
       async inner => {
+        const content = typeof source === 'function' ? source() : source
         await sendMessage(channel, { bytes: content.length }, inner)
         await channel.sendBulk(chunksOf(content), inner)
       },

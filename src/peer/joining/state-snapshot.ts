@@ -14,7 +14,7 @@ export interface StateSnapshot {
 }
 
 export interface SnapshotComponents {
-  parameters: ParameterHost
+  parameters: { snapshot(...range: Parameters<ParameterHost['snapshot']>): Promise<{ step: number }> }
   /** Its `shards` are those that the manifest lists. */
   layout: ParameterLayout
   clock: Clock

@@ -21,12 +21,13 @@ interface StartInit {
 export async function awaitQuorum(
   { clock, telemetry }: SwarmMemberComponents,
   member: SwarmMember,
-  init: StartInit,
+  init: StartInit & { isOver(): boolean },
   signal: AbortSignal,
 ): Promise<void> {
   const { quorum = 1, specification, waitTimeout } = init
   // A paused peer has come, and may not train for hours.
-  const missing = () => quorum - 1 - member.membership.peers().filter(({ state }) => state !== 'joining').length
+  const come = () => member.membership.peers().filter(({ state }) => state !== 'joining' && state !== 'serving')
+  const missing = () => (init.isOver() ? 0 : quorum - 1 - come().length)
   const usualMs = specification.base || specification.model.kind === 'external' ? LONG_QUORUM_MS : QUORUM_MS
   const end = clock.now() + (waitTimeout === undefined ? usualMs : waitTimeout * 1000)
   if (missing() > 0) telemetry.record({ type: 'state', state: 'connecting', detail: `waiting for ${quorum} peers` })

@@ -37,6 +37,7 @@ export class Budget {
     this.#privacy = privacy
     this.#member = member
     this.#length = length
+    plan.cut.addEventListener('abort', () => this.#spent.abort(SPENT))
   }
 
   /** Fires when the swarm has trained on all tokens; at a peer without text, when those with text are done; or when the trainer says so. */
@@ -61,7 +62,7 @@ export class Budget {
     const { time, tokens = 0 } = this.#length
     const { step } = this.#member.progress
     const { steps, hasDeadline, done } = this.#plan
-    if (hasDeadline && done >= 1) return step
+    if (this.#plan.cut.aborted || (hasDeadline && done >= 1)) return step
     if (time !== undefined) return Infinity
     const left = Math.max(0, tokens - this.#swarmTokens())
     return steps ?? step + Math.ceil(left / this.#trainer.description.tokensPerStep)

@@ -10,6 +10,7 @@ import { runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { hasDistinctSites, trainsTogether } from '../specification/sites.ts'
 import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../swarm-member.ts'
+import { EarlyStopping } from './early-stopping.ts'
 import { Pacer } from './pacer.ts'
 import { ProgressLog } from './progress-log.ts'
 import { isForgotten, Roster, type Site } from './roster.ts'
@@ -74,6 +75,12 @@ export class RunProgress implements Course {
   outcome: SiteReport['result']
   /** Whether this site first joined when the run was almost over. */
   isLate = false
+  /** Hash of the run's starting model, if this site has had it. */
+  start: string | undefined
+  /** Share of the run at which early stopping ended it. */
+  stoppedAt: number | undefined
+  readonly #stopping: EarlyStopping | undefined
+  #validation: SiteReport['validation']
   readonly #c: SwarmMemberComponents
   readonly #member: SwarmMember
   readonly #init: SwarmMemberInit
@@ -106,6 +113,8 @@ export class RunProgress implements Course {
     this.plan = plan
     this.roster = roster
     this.result = saved?.result
+    this.stoppedAt = saved?.stoppedAt
+    if (run.evaluation.patience) this.#stopping = new EarlyStopping(run.evaluation.patience)
     this.reports = new SiteReports({
       ...components,
       run: runId(run),
@@ -189,7 +198,7 @@ export class RunProgress implements Course {
   /** Waits for slower sites, or catches up with faster ones. @returns the last step that this site may make before it asks again */
   async permit(signal: AbortSignal): Promise<number> {
     const { plan } = this
-    if (!plan.isCoordinated) return Infinity
+    if (!plan.isCoordinated || plan.cut.aborted) return Infinity
     plan.begin()
     const { barriers } = this.#member.averaging.averager
     if (!barriers && this.isStale()) {
@@ -238,6 +247,21 @@ export class RunProgress implements Course {
     this.#log.note()
   }
 
+  /** Called with each validation loss that other sites may know. */
+  onValidation({ step, loss }: { step: number; loss: number }): void {
+    if (!this.#stopping || this.#phase === 'finished') return
+    this.#validation = { step, loss }
+    this.#considerStopping()
+    this.#publish()
+  }
+
+  /** Ends training before the planned end. A user's own loop finds out by its progress, which is now 1. */
+  endNow(): void {
+    this.plan.endNow()
+    this.#publish()
+    this.#log.note({ now: true })
+  }
+
   /** After its last step, and again when the wait for the others is over. */
   onFinished(): void {
     this.#phase = 'finished'
@@ -257,6 +281,7 @@ export class RunProgress implements Course {
   save(): SavedProgress | undefined {
     const { plan, roster, result } = this
     const sites = hasDistinctSites(this.#init.specification) ? roster.save() : []
+    if (plan.cut.aborted) return { done: 1, isCut: true, stoppedAt: this.stoppedAt, steps: plan.steps, sites, result }
     if (plan.isCoordinated) return { done: plan.done, steps: plan.steps, sites, result }
     return sites.length > 0 || result?.finalMean ? { sites, result } : undefined
   }
@@ -292,13 +317,23 @@ export class RunProgress implements Course {
       this.#phase === 'joining'
         ? undefined
         : { step: this.#member.progress.step, done: isCoordinated ? done : undefined, ...(hasDeadline && { stepMs }) }
-    return { version: 1, plan: { steps, examples, weight }, progress, result: this.outcome }
+    const { start, stoppedAt, outcome: result } = this
+    return {
+      version: 1,
+      plan: { steps, examples, weight },
+      progress,
+      start,
+      validation: this.#validation,
+      stoppedAt,
+      result,
+    }
   }
 
   #onReport(peer: PeerId, report: SiteReport): void {
     const { plan, roster } = this
     const isNewPlan = roster.get(peer)?.report?.plan.examples !== report.plan.examples
     roster.onReport(peer, report)
+    this.#considerStopping()
     if (!plan.isCoordinated || this.#phase === 'finished') return
     if (plan.hasDeadline && this.#phase === 'training') plan.skipTo(roster.front())
     // Once a site has finished, a longer run would leave it behind.
@@ -307,8 +342,24 @@ export class RunProgress implements Course {
     this.#publish()
   }
 
+  /** The first site that decides ends the run for all. One that is far behind it catches up instead, and so ends too. */
+  #considerStopping(): void {
+    const { plan, roster } = this
+    if (!this.#stopping || this.#phase !== 'training' || plan.done >= 1) return
+    const sites = [{ peer: this.#c.transport.id, report: this.#report() }, ...roster.followed()]
+    const [stoppedAt] = sites.flatMap(({ report }) => report?.stoppedAt ?? [])
+    if (plan.isCoordinated && (stoppedAt ?? 0) > plan.done + 2 * STALE + 2 / plan.stepsPerRun) return
+    const byExamples = this.#init.specification.sites?.weights === 'examples'
+    const losses = sites.flatMap(({ peer, report }) =>
+      report?.validation ? { peer, ...report.validation, weight: (byExamples && report.plan.examples) || 1 } : [],
+    )
+    if (stoppedAt === undefined && !this.#stopping.update(losses)) return
+    this.stoppedAt = stoppedAt ?? plan.done
+    this.endNow()
+  }
+
   #follow(): void {
-    if (this.plan.isCoordinated) this.reports.follow(this.roster.followed().map(({ peer }) => peer))
+    if (this.plan.isCoordinated || this.#stopping) this.reports.follow(this.roster.followed().map(({ peer }) => peer))
   }
 
   #onWait(site: Site, ms: number, waitedMs: number): void {

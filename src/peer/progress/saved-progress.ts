@@ -1,5 +1,6 @@
 import * as z from 'zod'
-import { missingReason, resultSchema } from '../records/event-schema.ts'
+import { resultSchema } from '../records/event-schema.ts'
+import { missingReason } from '../records/report-schema.ts'
 
 const share = z.number().min(0).max(1)
 
@@ -20,6 +21,10 @@ const knownSite = z.object({
 export const savedProgress = z.object({
   done: share.optional(),
   steps: z.int().min(1).optional(),
+  /** Whether the run ended before its planned end. */
+  isCut: z.boolean().optional(),
+  /** Share of the run at which early stopping ended it. */
+  stoppedAt: share.optional(),
   sites: z.array(knownSite),
   result: resultSchema.optional(),
 })

@@ -38,6 +38,7 @@ export class SitePlan {
   readonly hasDeadline: boolean
   readonly #c: SitePlanComponents
   readonly #run: RunSpecification
+  readonly #cut = new AbortController()
   #mostExamples = Infinity
   readonly #recentMs: number[] = []
   /** Where counting goes on from: the start, a checkpoint, or where this site rejoined the others. */
@@ -47,6 +48,7 @@ export class SitePlan {
     this.#c = components
     this.#run = run
     this.hasDeadline = (run.time ?? run.tokens) !== undefined
+    if (saved?.isCut) this.endNow()
     const { totalSteps } = components.trainer.description
     if (!this.hasDeadline) this.steps = this.isOwnLoop ? totalSteps : (saved?.steps ?? run.steps)
     if (saved?.done !== undefined && (this.hasDeadline || (this.isOwnLoop && saved.steps === totalSteps)))
@@ -73,6 +75,7 @@ export class SitePlan {
     const { clock, step, swarmTokens } = this.#c
     const { time, tokens } = this.#run
     const origin = this.#origin
+    if (this.cut.aborted) return 1
     if (tokens !== undefined) return Math.min(1, Math.max(origin.done, swarmTokens() / tokens))
     // Only durations are compared, so the sites' dates do not matter.
     if (time !== undefined)
@@ -110,6 +113,15 @@ export class SitePlan {
   get damping(): number {
     if (this.isOwnLoop || this.slowestMs === 0 || this.stepMs === 0) return 1
     return Math.min(1, Math.max(DAMPED.least, (DAMPED.beyond * this.stepMs) / this.slowestMs))
+  }
+
+  /** Fires when the run turns out to be over before its planned end. */
+  get cut(): AbortSignal {
+    return this.#cut.signal
+  }
+
+  endNow(): void {
+    this.#cut.abort('the run is over')
   }
 
   /** Starts the clock. */

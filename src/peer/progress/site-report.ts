@@ -1,5 +1,5 @@
 import * as z from 'zod'
-import { missingReason } from '../records/event-schema.ts'
+import { measured, missingReason, modelHash, scoresSchema } from '../records/report-schema.ts'
 
 export const SITE_PROTOCOL = '/murmuration/site/1.0.0'
 
@@ -24,9 +24,18 @@ export const siteReport = z.object({
       done: z.number().min(0).max(1).optional(),
     })
     .optional(),
+  /** Hash of the run's starting model, if the site has had it. */
+  start: modelHash.optional(),
+  /** With early stopping: its latest validation loss, and the share of the run at which it stopped. */
+  validation: z
+    .object({ step: z.int().min(0), loss: measured })
+    .optional()
+    .catch(undefined),
+  stoppedAt: z.number().min(0).max(1).optional(),
   result: z
     .object({
-      model: z.string().regex(/^[0-9a-f]{64}$/),
+      model: modelHash,
+      scores: scoresSchema.optional().catch(undefined),
       missing: z.array(z.object({ peer: z.string().max(128), reason: missingReason.catch('absent') })).max(MOST_LISTED),
     })
     .optional(),

@@ -1,6 +1,7 @@
 import * as z from 'zod'
 import { PEER_NAME } from '../../core/peer-name.ts'
 import type { ExchangeFailure, Recorded, TelemetryEvent } from '../../core/telemetry.ts'
+import { missingReason, reportSchema } from './report-schema.ts'
 
 /** JSON has no NaN and no infinity and writes null for both: a diverged loss stays readable as NaN. */
 const real = z.union([z.number(), z.null().transform(() => Number.NaN)])
@@ -32,8 +33,6 @@ const expertTransfer = { shard: text, partner: text, outcome: z.enum(['ok', ...f
 const path = z.enum(['direct', 'relayed']).optional()
 const site = z.object({ peer: text, name: text })
 const share = z.number().min(0).max(1)
-
-export const missingReason = z.enum(['absent', 'late', 'slow', 'stopped-early', 'not-averaged'])
 
 export const resultSchema = z.object({
   model: text,
@@ -157,6 +156,7 @@ export const recordedSchema = z.discriminatedUnion('type', [
     mostlyWaits: z.boolean(),
     without: z.array(site),
   }),
+  reportSchema.extend({ ...stamp, type: z.literal('report'), omitted: count }),
   resultSchema.extend({ ...stamp, type: z.literal('result') }),
   z.object({ ...stamp, type: z.literal('copy'), ...expertTransfer, age: count }),
   z.object({ ...stamp, type: z.literal('feedback'), ...expertTransfer }),

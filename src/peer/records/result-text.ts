@@ -2,7 +2,7 @@ import type { MissingSite, NamedSite, RunResult } from '../../core/telemetry.ts'
 
 const MOST_NAMED = 8
 
-const REASONS: Record<MissingSite['reason'], string> = {
+export const REASONS: Record<MissingSite['reason'], string> = {
   absent: 'was away towards the end',
   late: 'joined too late to count',
   slow: 'fell too far behind',

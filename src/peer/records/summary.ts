@@ -9,6 +9,7 @@ import {
   type MembershipEvent,
   type ProgressEvent,
   type Recorded,
+  type ReportEvent,
   type RunResult,
   type StateEvent,
   type StepEvent,
@@ -58,6 +59,7 @@ export interface PeerSummary extends ExchangeTotals {
   readonly progress?: ProgressEvent | undefined
   /** Undefined until the run is over. */
   readonly result?: RunResult | undefined
+  readonly report?: ReportEvent | undefined
   readonly warnings: WarningSummary
 }
 
@@ -188,7 +190,7 @@ function changes(state: PeerSummary, event: Recorded): Partial<PeerSummary> {
         fraction: event.fraction,
         ...(event.state === 'starting' ? { pace: noPace } : {}),
         ...(event.state === 'paused' && { pace: { ...state.pace, marks: undefined } }),
-        ...(event.state === 'starting' && state.result && { result: undefined }),
+        ...(event.state === 'starting' && state.result && { result: undefined, report: undefined }),
         ...event.resumed,
         ...(event.shards && { shards: event.shards }),
       }
@@ -204,6 +206,8 @@ function changes(state: PeerSummary, event: Recorded): Partial<PeerSummary> {
       const { type: _type, time: _time, by: _by, ...result } = event
       return { result }
     }
+    case 'report':
+      return { report: event }
     case 'copy':
       return { copies: afterCopy(state.copies, event) }
     case 'calls':

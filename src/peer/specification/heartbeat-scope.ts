@@ -1,5 +1,6 @@
 import * as z from 'zod'
 import { keyDocumentation } from '../../core/settings/setting.ts'
+import type { MembershipInit } from '../../network/membership/membership.ts'
 import { runFeatures } from './run-features.ts'
 
 export const heartbeatScope = () =>
@@ -18,11 +19,24 @@ type Run = Parameters<typeof runFeatures>[0] & {
  * Whether the default interval of a second grows with the swarm. Not where heartbeats carry what training waits for: token counts, the
  * steps of others, or the hosts of a split model.
  */
-export function heartbeatGrows(run: Run): boolean {
+function heartbeatGrows(run: Run): boolean {
   const { stages, slices, experts, copies } = runFeatures(run)
   const isUrgent =
     run.tokens !== undefined || run.averaging.algorithm === 'parameter-server' || stages || slices || experts || copies
   return run.heartbeat.interval === 1 && run.heartbeat.scope !== 'neighbours' && !isUrgent
+}
+
+export function membershipOf(
+  run: Run & { heartbeat: Pick<MembershipInit, 'scope'> & { timeout: number }; limits: { peers: number } },
+): Omit<MembershipInit, 'run'> {
+  const { interval, timeout, scope } = run.heartbeat
+  return {
+    heartbeatMs: interval * 1000,
+    timeoutMs: timeout * 1000,
+    maxPeers: run.limits.peers,
+    scope,
+    grows: heartbeatGrows(run),
+  }
 }
 
 /** What `heartbeat.scope` has to be instead, if the run needs every peer to know every other. */

@@ -21,7 +21,9 @@ export function canonicalSpecification(specification: StoredSpecification): stri
 
 /** Earlier releases lack these keys. The version makes them ask for an upgrade instead of reporting a damaged run. */
 export function withVersion(value: unknown): unknown {
-  return isMapping(value) && (value.sites ?? value.time) !== undefined ? { ...value, version: 2 } : value
+  if (!isMapping(value)) return value
+  const patience = isMapping(value.evaluation) ? value.evaluation.patience : undefined
+  return (value.sites ?? value.time ?? patience) !== undefined ? { ...value, version: 2 } : value
 }
 
 export function canonicalJson(value: unknown): string {

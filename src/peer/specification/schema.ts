@@ -41,14 +41,20 @@ const checkpoint = z.strictObject({
   }),
 })
 
+export const DEFAULT_EVALUATION_STEPS = 100
+
 const evaluation = z.strictObject({
-  every: count(1_000_000_000).default(100).register(keyDocumentation, {
-    description: 'Time between two measurements of the validation loss.',
+  every: count(1_000_000_000).default(DEFAULT_EVALUATION_STEPS).register(keyDocumentation, {
+    description: 'Steps between two validations. At the default, a short run validates more often.',
     unit: 'local steps',
   }),
   batches: count(10_000).default(8).register(keyDocumentation, {
     description: 'Size of the fixed validation set.',
     unit: 'batches',
+  }),
+  patience: count(1000).optional().register(keyDocumentation, {
+    description: 'Early stopping: all sites end when their joint loss has not improved for this long.',
+    unit: 'validations',
   }),
 })
 
@@ -186,6 +192,9 @@ export const specificationSchema = z
     // `value` may be a default: it is not in what the user wrote, and the message must show it all the same.
     const refuse = (path: string[], value: unknown, expected: string) =>
       context.addIssue({ code: 'custom', path, message: expected, params: { value } })
+    const { patience } = specification.evaluation
+    const cannotStop = patience && obstacleToPacing(specification)
+    if (cannotStop) refuse(['evaluation', 'patience'], patience, `left out with ${cannotStop}`)
     if (specification.epochs !== undefined && (steps ?? tokens) !== undefined) {
       refuse(['epochs'], specification.epochs, 'left out where `steps` or `tokens` is given: a run has one length')
     }

@@ -41,3 +41,7 @@ export const trainsTogether = (run: Run): boolean =>
 /** Whether no site can stand in for another. Also true of fine-tuning runs that are not paced. */
 export const hasDistinctSites = (run: Run): boolean =>
   obstacleToPacing(run) === undefined && (trainsTogether(run) || ['adapter', 'external'].includes(run.model.kind))
+
+/** Whether the metric `accuracy` counts single tokens, and not answers or images. */
+export const predictsTokens = ({ model, data }: { model: { kind: string }; data: { kind: string } }): boolean =>
+  data.kind === 'text' && model.kind !== 'external'

@@ -23,6 +23,7 @@ import { ModelCache } from '../../../src/peer/model-files/model-cache.ts'
 import { keepSources, readSources } from '../../../src/peer/model-files/model-sources.ts'
 import { readDataRecord } from '../../../src/peer/own-data/data-record.ts'
 import { readEvents } from '../../../src/peer/records/read-events.ts'
+import { readReport } from '../../../src/peer/report/report-files.ts'
 import { keepRouter } from '../../../src/peer/setup/run-router.ts'
 import { parseSpecification } from '../../../src/peer/specification/parse.ts'
 import { runId } from '../../../src/peer/specification/run-id.ts'
@@ -101,6 +102,7 @@ const cases: Record<StoredFormat, Case> = {
     read: (_, { root }) => readDataRecord(root, 'a'.repeat(32)),
   },
   privacy: { fixture: '54f69a79/private/privacy.json', newer: json, read: (_, paths) => openPrivacy(paths, undefined) },
+  report: { fixture: 'formats/report.json', newer: json, read: (_, { root }) => readReport(root) },
   revocations: { fixture: 'formats/revoked.json', newer: json, read: (_, paths) => readRevocations(paths) },
   router: {
     fixture: '54f69a79/experts/router.bin',

@@ -9,6 +9,9 @@ import type { TextFiles, TextInput } from '../text-input.ts'
 import { exampleBatch, trainedTokens } from './example-batch.ts'
 import { ExampleSet } from './example-set.ts'
 
+/** Enough for a standard error of 1.6 points in exact match. */
+const MOST_ANSWERS = 1000
+
 interface SplitSettings {
   partition: string
   validation: number
@@ -106,6 +109,9 @@ function viewOf(
     reordered: batches,
     examples,
     validation,
+    answers: Array.from(held.subarray(0, Math.max(MOST_ANSWERS, validation.length * batchSize)), index =>
+      exampleBatch([heldSet.at(index)]),
+    ),
     warnings,
     trainedHashes: () => Array.from(train, index => set.notes.hashes![index]!),
     share: own.length / set.sizes.length,

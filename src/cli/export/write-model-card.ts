@@ -1,0 +1,91 @@
+import { writeFile } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { stringify } from 'yaml'
+import type { ReportedSite, RunReport, Score } from '../../core/run-report.ts'
+import { storageError } from '../../core/storage.ts'
+import type { OpenedCheckpoint } from '../../peer/checkpoint/open-checkpoint.ts'
+import { decline, reportTable } from '../../peer/records/report-table.ts'
+import { shareableReport } from '../../peer/report/build-report.ts'
+import { readReport } from '../../peer/report/report-files.ts'
+import { hashOfModel } from '../../peer/report/scorecard.ts'
+import { hubNameOf } from '../../pretrained/locate-model.ts'
+import { runFacts } from '../report/run-facts.ts'
+import { version } from '../version.ts'
+
+const plain = (text: string): string => text.replace(/\p{C}/gu, ' ').replace(/[\\`*_[\]<|&~$#]/g, '\\$&')
+
+const markdownTable = (titles: readonly string[], rows: readonly (readonly string[])[]): string =>
+  [titles, titles.map(() => '---'), ...rows].map(cells => `| ${cells.map(plain).join(' | ')} |`).join('\n')
+
+const sum = (values: readonly (number | null)[]): number => values.reduce<number>((all, each) => all + (each ?? 0), 0)
+
+/** Writes the README.md that the Hub shows. @returns its path @throws MurmurError `STORAGE_FAILED` */
+export async function writeModelCard(
+  folder: string,
+  { path, specification, state }: OpenedCheckpoint,
+  { siteNames, warn }: { siteNames: boolean; warn(message: string): void },
+): Promise<string> {
+  const found = await readReport(join(dirname(path), '..')).catch(({ message }: Error) => warn(message))
+  const report = found && found.model === hashOfModel(state.parameters) ? shareableReport(found) : undefined
+  const header = {
+    library_name: 'transformers',
+    pipeline_tag: 'text-generation',
+    base_model: hubNameOf(specification.base?.file ?? '')?.repository,
+    tags: ['murmuration', ...(report && report.sites.length > 1 ? ['federated-learning'] : [])],
+  }
+  const totals = report
+    ? [
+        ['Sites', `${report.sites.length}`],
+        ['Training examples', `${sum(report.sites.map(({ examples }) => examples)) || 'unknown'}`],
+        ['Steps of all sites', `${sum(report.sites.map(({ steps }) => steps))}`],
+      ]
+    : [['Steps', `${state.step}`]]
+  const paragraphs = [
+    `---\n${stringify(header)}---`,
+    `# ${plain(specification.name)}`,
+    `Exported with Murmuration ${version()}.${specification.base ? ' The adapter is merged into the weights, and is also in `adapter/` for PEFT.' : ''}`,
+    '## Training',
+    markdownTable(['Setting', 'Value'], [...runFacts(specification), ...totals]),
+    '## Evaluation',
+    ...(report ? evaluation(report, siteNames) : ['There is no report for this checkpoint.']),
+  ]
+  const file = join(folder, 'README.md')
+  await writeFile(file, `${paragraphs.join('\n\n')}\n`).catch((error: unknown) => {
+    throw storageError('write', file, error)
+  })
+  return file
+}
+
+function evaluation(report: RunReport, siteNames: boolean): string[] {
+  const { sites } = report
+  const measured = sites.filter(({ before, after, otherModel }) => before && after && !otherModel)
+  if (measured.length === 0) return ['No site shared results of before and after the training.']
+  const total: ReportedSite = {
+    ...measured[0]!,
+    name: 'total',
+    examples: sum(measured.map(({ examples }) => examples)) || null,
+    share: null,
+    before: pooled(measured.map(({ before }) => before!)),
+    after: pooled(measured.map(({ after }) => after!)),
+  }
+  const { titles, rows } = reportTable({ ...report, sites: [...(siteNames ? sites : []), total] })
+  const caveats = {
+    'Sites that got worse': measured.filter(decline),
+    'Sites whose data the model may lack': sites.filter(({ missing }) => missing),
+    'Sites that measured "before" on a partly trained model': measured.filter(({ measuredLate }) => measuredLate),
+  }
+  return [
+    `Before -> after training, on the validation data of ${measured.length} of ${sites.length} sites, as they reported it.`,
+    markdownTable(titles, rows),
+    ...Object.entries(caveats).flatMap(([caveat, { length }]) => (length > 0 ? `${caveat}: ${length}.` : [])),
+  ]
+}
+
+function pooled(scores: readonly Score[]): Score {
+  const isCounted = scores.every(({ count }) => count)
+  const weights = scores.map(({ count }) => (isCounted ? count! : 1))
+  const mean = (key: 'loss' | 'exactMatch'): number =>
+    sum(scores.map((score, i) => score[key]! * weights[i]!)) / sum(weights)
+  const exactMatch = scores.every(score => score.exactMatch !== null) ? mean('exactMatch') : null
+  return { loss: mean('loss'), exactMatch, count: isCounted ? sum(weights) : null, metrics: {} }
+}

@@ -1,0 +1,26 @@
+import type { RunSpecification } from '../../peer/specification/schema.ts'
+import { hubNameOf } from '../../pretrained/locate-model.ts'
+
+/** Runs of earlier releases name their base by a local path. */
+const baseName = (file: string): string => hubNameOf(file)?.repository ?? file.split(/[\\/]/).findLast(Boolean) ?? ''
+
+/** The settings that may be published: no paths, column names or system prompt. */
+export function runFacts(run: RunSpecification): [name: string, value: string][] {
+  const { model, base, optimizer, schedule, averaging, batch, seed } = run
+  const adapter =
+    model.kind === 'adapter' &&
+    (model.virtualTokens
+      ? `prompt tuning, ${model.virtualTokens} virtual tokens`
+      : `LoRA, rank ${model.rank}, alpha ${model.alpha}`)
+  const facts = {
+    'Base model': base && baseName(base.file),
+    Method: adapter || (model.kind === 'external' ? "the sites' own training loops" : `all weights of a ${model.kind}`),
+    ...(model.kind !== 'external' && {
+      Optimizer: `${optimizer.kind}, learning rate ${optimizer.learningRate}, ${schedule.kind} schedule`,
+      'Batch size': `${batch}`,
+      Seed: `${seed}`,
+    }),
+    Averaging: averaging.algorithm,
+  }
+  return Object.entries(facts).flatMap(([name, value]) => (value ? [[name, value]] : []))
+}

@@ -1,0 +1,49 @@
+export type MissingReason = 'absent' | 'late' | 'slow' | 'stopped-early' | 'not-averaged'
+
+/** How one model does on one site's validation data. */
+export interface Score {
+  loss: number
+  /** Share of the examples whose answer greedy decoding reproduces; null for data without answers. */
+  exactMatch: number | null
+  /** Validation examples; null if unknown. */
+  count: number | null
+  /** Such as `tokenAccuracy`, or those that a PyTorch site names. */
+  metrics: Record<string, number>
+}
+
+/** What a site tells the others at the end. */
+export interface SiteScores {
+  /** Steps that it computed itself; null if unknown. */
+  steps: number | null
+  before: Score | null
+  after: Score | null
+  /** Whether `before` is of a partly trained model, because the site never had the starting one. */
+  measuredLate: boolean
+  /** Whether `before`, `after` and `curve` stay at that site. */
+  withheld: boolean
+  /** Its validation loss during the run. */
+  curve: [step: number, loss: number][]
+}
+
+export interface ReportedSite extends SiteScores {
+  /** Its peer id. */
+  id: string
+  name: string
+  /** Training examples; null if unknown. */
+  examples: number | null
+  /** Its share of all sites' steps. */
+  share: number | null
+  /** Whether it ended with another model than the report's, or with none. */
+  otherModel: boolean
+  /** Why the model may lack its data. */
+  missing: MissingReason | null
+}
+
+/** What each site gained from a run: docs/report.md. */
+export interface RunReport {
+  /** SHA-256 of the final parameters. */
+  model: string
+  /** Share of the run at which early stopping ended it; null if it did not. */
+  stoppedAt: number | null
+  sites: ReportedSite[]
+}

@@ -1,0 +1,26 @@
+import { element } from '../../browser/element.ts'
+import type { RunInfo } from '../api/run.ts'
+
+/** What each site gained, above everything else once the run is over. It folds away, to make room for the replay. */
+export function resultPanel(section: HTMLElement): (result: RunInfo['result']) => void {
+  const content = element('div', { tabindex: 0 })
+  const heading = element('summary', {}, "Result: before → after training, on each site's own validation data")
+  section.append(element('details', { open: '' }, heading, content))
+  let shown: string | undefined
+  return result => {
+    section.hidden = !result
+    if (!result || JSON.stringify(result) === shown) return
+    shown = JSON.stringify(result)
+    const titles = element('tr', {}, ...result.titles.map(title => element('th', { scope: 'col' }, title)))
+    const rows = result.rows.map(([name = '', ...cells]) =>
+      element(
+        'tr',
+        {},
+        element('th', { scope: 'row' }, name),
+        ...cells.map(cell => element('td', {}, cell.replace(' -> ', ' → '))),
+      ),
+    )
+    const table = element('table', {}, element('thead', {}, titles), element('tbody', {}, ...rows))
+    content.replaceChildren(table, ...result.notes.map(note => element('p', {}, note)))
+  }
+}

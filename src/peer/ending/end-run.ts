@@ -1,0 +1,40 @@
+import type { Keepers } from '../keeping/keepers.ts'
+import { buildReport, reportEvent } from '../report/build-report.ts'
+import type { Scorecard, ScorecardComponents } from '../report/scorecard.ts'
+import type { SwarmMember, SwarmMemberInit } from '../swarm-member.ts'
+import { conclude } from './conclude.ts'
+import { ENDS_ALONE, type FinishSettings, finishTogether, lingerMs } from './finish.ts'
+
+/** Milliseconds that the others get to say which model they kept, however short the linger. */
+const LEAST_RESULTS_MS = 5000
+
+interface EndInit extends FinishSettings, Pick<SwarmMemberInit, 'name'> {
+  scorecard: Scorecard
+  keepers: Keepers
+}
+
+/** After a site's last step: arrives at the final model, measures it, and shares the result. Rejects with the signal's reason. */
+export async function endRun(
+  components: ScorecardComponents,
+  member: SwarmMember,
+  init: EndInit,
+  signal: AbortSignal,
+): Promise<void> {
+  const { telemetry, transport, reportStore } = components
+  const { progress, scorecard, keepers } = init
+  const isTogether = member.averages && !keepers.hasFinal
+  const ending = isTogether ? await finishTogether(components, member, init, signal) : ENDS_ALONE
+  await member.averaging.stop()
+  const wantsKept = !ending.isMean && !ending.refusedMean
+  const kept = wantsKept ? await keepers.adoptFinal(state => init.keep(state, 'own-model'), signal) : undefined
+  if (!ending.isMean) await init.evaluate()
+  progress.onFinished()
+  await scorecard.measureAfter(signal)
+  const { scores } = scorecard
+  const waitMs = Math.max(LEAST_RESULTS_MS, lingerMs(init))
+  const result = await conclude(components, member, { ...init, ending, scores, kept, waitMs }, signal)
+  const own = { id: transport.id, name: init.name ?? 'this site', ...scores }
+  scorecard.report = buildReport(progress, result, own, kept ?? reportStore?.report)
+  telemetry.record(reportEvent(scorecard.report))
+  await keepers.handOver(scorecard.report, { waitMs, save: init.save }, signal)
+}

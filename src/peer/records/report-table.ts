@@ -1,0 +1,111 @@
+import type { ReportedSite, RunReport, Score } from '../../core/run-report.ts'
+import { MOST_METRICS } from './report-schema.ts'
+import { namesText, REASONS } from './result-text.ts'
+
+/** A report as plain text, the same in terminals, pages and model cards. */
+export interface ReportTable {
+  titles: string[]
+  rows: string[][]
+  notes: string[]
+}
+
+/** With fewer validation examples, one of them is more than three points of exact match. */
+const FEW = 30
+
+/** A loss that rose by less than this share counts as unchanged. */
+const NOISE = 0.02
+
+type Column = readonly [title: string, cell: (site: ReportedSite) => string | null]
+
+const percent = (share: number): string => `${Math.round(100 * share)}%`
+const decimal = (value: number): string =>
+  Math.abs(value) < 1e6 && (value === 0 || Math.abs(value) >= 1e-3) ? value.toFixed(3) : value.toExponential(1)
+
+function exactText({ exactMatch, count }: Score): string | null {
+  if (exactMatch === null) return null
+  return count ? `${Math.round(exactMatch * count)}/${count} (${percent(exactMatch)})` : percent(exactMatch)
+}
+
+function change(title: string, text: (score: Score) => string | null): Column {
+  return [
+    title,
+    ({ before, after }) => {
+      const both = [before, after].map(score => score && text(score))
+      return both.some(Boolean) ? both.map(each => each ?? '?').join(' -> ') : null
+    },
+  ]
+}
+
+function metricColumn(name: string): Column {
+  const [title, format] = name === 'tokenAccuracy' ? ['token accuracy', percent] : [name, decimal]
+  return change(title, ({ metrics }) => (Object.hasOwn(metrics, name) ? format(metrics[name]!) : null))
+}
+
+export function reportTable(report: RunReport & { omitted?: number }): ReportTable {
+  const { sites } = report
+  const metrics = new Set(sites.flatMap(({ after }) => Object.keys(after?.metrics ?? {})))
+  const all: Column[] = [
+    ['site', ({ name }) => name],
+    ['examples', ({ examples }) => examples?.toString() ?? null],
+    ['share', ({ share }) => (share === null ? null : percent(share))],
+    ['validated on', ({ after }) => (after?.count && after.exactMatch === null ? `${after.count}` : null)],
+    change('loss', ({ loss }) => decimal(loss)),
+    change('exact match', exactText),
+    ...[...metrics].slice(0, MOST_METRICS).map(metricColumn),
+  ]
+  const columns = all.filter(([, cell]) => sites.some(site => cell(site) !== null))
+  return {
+    titles: columns.map(([title]) => title),
+    rows: sites.map(site => columns.map(([, cell]) => cell(site) ?? '-')),
+    notes: notesOf(report),
+  }
+}
+
+const hasFew = ({ after }: ReportedSite): boolean => (after?.count ?? FEW) < FEW
+
+/** How a site got worse; undefined if it did not. */
+export function decline({ before, after }: ReportedSite): string | undefined {
+  if (!before || !after) return undefined
+  if ((after.exactMatch ?? 1) < (before.exactMatch ?? 0))
+    return `exact match fell from ${exactText(before)} to ${exactText(after)}`
+  if (after.loss - before.loss > NOISE * Math.abs(before.loss))
+    return `loss rose from ${decimal(before.loss)} to ${decimal(after.loss)}`
+  return undefined
+}
+
+function notesOf({ sites, stoppedAt, omitted = 0 }: RunReport & { omitted?: number }): string[] {
+  const about = (applies: (site: ReportedSite) => unknown, sentence: (names: string) => string): string[] =>
+    sites.some(applies) ? [sentence(namesText(sites.filter(applies)))] : []
+  return [
+    ...sites
+      .filter(decline)
+      .map(site => `${site.name} ${hasFew(site) ? 'may have got' : 'got'} worse: its ${decline(site)}.`),
+    ...sites.flatMap(({ name, missing }) =>
+      missing ? `The model may lack the data of ${name}, which ${REASONS[missing]}.` : [],
+    ),
+    ...about(
+      site => site.otherModel && site.after,
+      names => `The numbers of ${names} are those of another final model.`,
+    ),
+    ...about(
+      hasFew,
+      names => `Too few validation examples at ${names} to tell a small change from chance: use ${FEW} or more.`,
+    ),
+    ...about(
+      site => site.measuredLate && site.before,
+      names => `At ${names}, "before" was measured when the model was already partly trained.`,
+    ),
+    ...about(
+      site => site.withheld,
+      names => `The numbers of ${names} are not shared with other sites.`,
+    ),
+    ...about(
+      site => !site.withheld && !site.after,
+      names => `No validation results came from ${names}.`,
+    ),
+    ...(stoppedAt === null
+      ? []
+      : [`The run stopped early, at ${percent(stoppedAt)}: the joint validation loss no longer improved.`]),
+    ...(omitted > 0 ? [`\`murmur report\` shows ${omitted} more sites.`] : []),
+  ]
+}

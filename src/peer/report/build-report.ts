@@ -1,0 +1,68 @@
+import type { ReportedSite, RunReport, SiteScores } from '../../core/run-report.ts'
+import type { ReportEvent, RunResult } from '../../core/telemetry.ts'
+import type { RunProgress } from '../progress/run-progress.ts'
+import { MOST_SITES } from '../records/report-schema.ts'
+
+const SITES_IN_EVENT = 32
+
+const UNKNOWN: SiteScores = { steps: null, before: null, after: null, measuredLate: false, withheld: false, curve: [] }
+
+/** What may leave a site. */
+export const shareable = <T extends SiteScores>(site: T): T =>
+  site.withheld ? { ...site, before: null, after: null, curve: [] } : site
+
+export const shareableReport = (report: RunReport): RunReport => ({ ...report, sites: report.sites.map(shareable) })
+
+/** @param earlier supplies the sites that are no longer there, if it is about the same model */
+export function buildReport(
+  { roster, plan, stoppedAt }: RunProgress,
+  result: RunResult,
+  own: SiteScores & Pick<ReportedSite, 'id' | 'name'>,
+  earlier: RunReport | undefined,
+): RunReport {
+  const listed = new Set([...result.sharedWith, ...result.notSharedWith, ...result.missing].map(({ peer }) => peer))
+  const others = roster.sites
+    .filter(({ peer, report }) => listed.has(peer) || report?.result?.scores?.after)
+    .map(({ peer, name, report, status }) => ({
+      id: peer,
+      name: name || roster.named(peer).name,
+      examples: report?.plan.examples ?? null,
+      ...(report?.result?.scores ?? { ...UNKNOWN, steps: report?.progress?.step ?? status?.step ?? null }),
+    }))
+  const sites = [{ ...own, examples: plan.examples ?? null }, ...others].map((site, _, all) => ({
+    ...site,
+    // Sites on one machine share their default name.
+    name: all.some(other => other !== site && other.name === site.name)
+      ? `${site.name}-${site.id.slice(-6)}`
+      : site.name,
+    share: null,
+    otherModel: result.notSharedWith.some(({ peer }) => peer === site.id),
+    missing: result.missing.find(({ peer }) => peer === site.id)?.reason ?? null,
+  }))
+  return mergeReports(earlier, { model: result.model, stoppedAt: stoppedAt ?? null, sites }, own.id)
+}
+
+/** A report's author is believed about itself, and about sites of which no results are known yet. */
+export function mergeReports(earlier: RunReport | undefined, later: RunReport, author: string): RunReport {
+  const known = earlier?.model === later.model ? earlier : undefined
+  const rows = new Map(known?.sites.map(site => [site.id, site]))
+  for (const site of later.sites) {
+    const row = rows.get(site.id)
+    const isNews = row ? site.id === author || (site.after && !row.after) : rows.size < MOST_SITES
+    // A site that returns after the end may have made steps that the model never got.
+    const steps = row?.steps ?? (known && site.missing ? 0 : site.steps)
+    if (isNews) rows.set(site.id, { ...site, name: row?.name ?? site.name, steps })
+  }
+  const total = rows.values().reduce((sum, { steps }) => sum + (steps ?? 0), 0)
+  const sites = Array.from(rows.values(), site => ({
+    ...site,
+    share: site.steps === null || total === 0 ? null : site.steps / total,
+  }))
+  sites.sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }))
+  return { model: later.model, stoppedAt: (known ?? later).stoppedAt, sites }
+}
+
+export function reportEvent({ sites, ...report }: RunReport): ReportEvent {
+  const listed = sites.slice(0, SITES_IN_EVENT).map(site => ({ ...site, curve: [] }))
+  return { type: 'report', ...report, sites: listed, omitted: sites.length - listed.length }
+}

@@ -1,0 +1,167 @@
+import type * as z from 'zod'
+import type { Evaluation } from '../../compute/trainer/trainer.ts'
+import { rawBytes } from '../../core/raw-bytes.ts'
+import type { RunReport, Score, SiteScores } from '../../core/run-report.ts'
+import { sha256Of } from '../../core/sha256.ts'
+import { warn } from '../../core/telemetry.ts'
+import type { RunProgress } from '../progress/run-progress.ts'
+import {
+  METRIC_NAME,
+  MOST_METRICS,
+  MOST_POINTS,
+  measured,
+  modelHash,
+  scoreSchema,
+  scoresSchema,
+} from '../records/report-schema.ts'
+import { predictsTokens } from '../specification/sites.ts'
+import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../swarm-member.ts'
+
+export const baselineSchema = scoresSchema.omit({ after: true }).extend({ start: modelHash.optional() })
+
+type Baseline = z.output<typeof baselineSchema>
+
+/** Where a site's measurements outlive a restart. */
+export interface ReportStore {
+  readonly baseline: Baseline | undefined
+  readonly report: RunReport | undefined
+  writeBaseline(baseline: Baseline): Promise<void>
+  writeReport(report: RunReport): Promise<void>
+}
+
+export interface ScorecardComponents extends SwarmMemberComponents {
+  /** @default the report has only the first and the last validation of this session */
+  reportStore?: ReportStore | undefined
+}
+
+export interface ScorecardInit extends SwarmMemberInit {
+  /** Whether other sites get this site's losses and metrics. @default as before a restart; else true, unless it protects its data */
+  shareMetrics?: boolean | undefined
+}
+
+export const hashOfModel = (parameters: Float32Array): string => sha256Of(rawBytes(parameters))
+
+/** One site's row of the report: how the starting and the final model do on its own validation data. */
+export class Scorecard {
+  readonly scores: SiteScores
+  /** Once the run is over. */
+  report: RunReport | undefined
+  readonly #c: ScorecardComponents
+  readonly #member: SwarmMember
+  readonly #progress: RunProgress
+  readonly #init: ScorecardInit
+  /** The model that the trainer had before it joined. */
+  #initial: { model: string; score: Score | null } | undefined
+
+  constructor(components: ScorecardComponents, member: SwarmMember, progress: RunProgress, init: ScorecardInit) {
+    this.#c = components
+    this.#member = member
+    this.#progress = progress
+    this.#init = init
+    const saved = components.reportStore?.baseline
+    const kept = init.resumed && saved
+    const { step } = member.progress
+    this.scores = {
+      steps: Math.min(step, kept?.steps ?? step),
+      before: kept?.before ?? null,
+      after: null,
+      measuredLate: kept?.measuredLate ?? false,
+      withheld: !(init.shareMetrics ?? !(saved?.withheld || components.trainer.description.privacy)),
+      curve: kept?.curve.filter(([at]) => at <= step) ?? [],
+    }
+    progress.start = kept?.start
+  }
+
+  /** A joiner is about to get a partly trained model. Its initial parameters are usually those that the run began with. */
+  async measureInitial(signal: AbortSignal): Promise<void> {
+    const { plan } = this.#progress
+    if (!this.#lacksBefore || !plan.isCoordinated || plan.isOwnLoop || this.#member.progress.step > 0) return
+    const model = hashOfModel((await this.#c.trainer.save()).parameters)
+    if (this.#init.introducer) this.#initial = { model, score: await this.#measure('starting', signal) }
+    else this.#progress.start = model
+  }
+
+  /** Called when the site holds the parameters that it trains from. */
+  async measureBefore(signal: AbortSignal): Promise<void> {
+    const { roster, plan } = this.#progress
+    const initial = this.#initial
+    if (initial && roster.sites.some(({ report }) => report?.start === initial.model)) {
+      this.#progress.start = initial.model
+      this.scores.before = initial.score
+    }
+    // Elsewhere the first validation measures the same.
+    const needsOwn = this.#scoresAnswers || this.#c.trainer.description.evaluatesFirst
+    if (!this.#lacksBefore || !needsOwn || plan.done >= 1) return
+    this.scores.measuredLate = this.#member.progress.step > 0 || plan.done > 0
+    this.scores.before = await this.#measure('starting', signal)
+  }
+
+  /** Called after the last validation, when the parameters are final. */
+  async measureAfter(signal: AbortSignal): Promise<void> {
+    if (this.#scoresAnswers) this.scores.after = await this.#measure('final', signal)
+  }
+
+  onStep(): void {
+    this.scores.steps!++
+  }
+
+  /** @param evaluation undefined if it failed */
+  onValidation(evaluation: Evaluation | undefined): void {
+    const { scores } = this
+    const score = evaluation ? this.#scoreOf(evaluation) : null
+    scores.after = score
+    if (!evaluation || !score) return
+    const { step } = evaluation
+    if (!scores.before && !this.#scoresAnswers && this.#progress.plan.done < 1)
+      Object.assign(scores, { before: score, measuredLate: step > 1 })
+    scores.curve = thinned([...scores.curve.filter(([at]) => at < step), [step, score.loss]])
+  }
+
+  /** @throws MurmurError `STORAGE_FAILED` */
+  async save(): Promise<void> {
+    const { after: _, ...baseline } = this.scores
+    await this.#c.reportStore?.writeBaseline({ ...baseline, start: this.#progress.start })
+    if (this.report) await this.#c.reportStore?.writeReport(this.report)
+  }
+
+  get #lacksBefore(): boolean {
+    return this.#c.reportStore !== undefined && !this.scores.before
+  }
+
+  get #scoresAnswers(): boolean {
+    return this.#c.reportStore !== undefined && this.#c.trainer.description.scoresAnswers === true
+  }
+
+  async #measure(which: 'starting' | 'final', signal: AbortSignal): Promise<Score | null> {
+    const { trainer, telemetry } = this.#c
+    if (!trainer.evaluate || !this.#member.hasText || signal.aborted) return null
+    const state = which === 'final' ? 'lingering' : 'connecting'
+    if (this.#scoresAnswers) telemetry.record({ type: 'state', state, detail: `measuring the ${which} model` })
+    try {
+      return this.#scoreOf(await trainer.evaluate(signal, { answers: true }))
+    } catch (error) {
+      if (!signal.aborted) warn(telemetry, 'evaluation-failed', error)
+      return null
+    }
+  }
+
+  #scoreOf({ loss, count, metrics: all }: Evaluation): Score | null {
+    const { exactMatch = null, ...others } = all
+    const ofTokens = predictsTokens(this.#init.specification) && !this.#progress.plan.isOwnLoop
+    const metrics = Object.entries(others)
+      .filter(([name, value]) => METRIC_NAME.test(name) && measured.safeParse(value).success)
+      .slice(0, MOST_METRICS)
+      .map(([name, value]) => [name === 'accuracy' && ofTokens ? 'tokenAccuracy' : name, value])
+    return (
+      scoreSchema.safeParse({ loss, exactMatch, count: count ?? null, metrics: Object.fromEntries(metrics) }).data ??
+      null
+    )
+  }
+}
+
+/** Drops the point whose neighbours are closest, so that a long run stays evenly covered. */
+function thinned(curve: SiteScores['curve']): SiteScores['curve'] {
+  if (curve.length <= MOST_POINTS) return curve
+  const gaps = curve.slice(2).map(([step], i) => step - curve[i]![0])
+  return curve.toSpliced(1 + gaps.indexOf(Math.min(...gaps)), 1)
+}
