@@ -36,8 +36,7 @@ const options = settings(
       source: 'Dettmers et al. 2023, QLoRA, arXiv:2305.14314, section 4',
     }),
     context: z.int().min(0).max(65_536).default(64).register(keyDocumentation, {
-      description:
-        'Maximum sequence length. 0, the default with `--base`, means up to 1024 for examples and 128 for documents.',
+      description: 'Maximum sequence length. 0, as with `--base`: up to 1024 for examples, 128 for text.',
       unit: 'tokens',
     }),
     virtualTokens: count(1024).optional().register(keyDocumentation, {

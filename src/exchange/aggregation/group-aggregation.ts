@@ -19,7 +19,7 @@ export const groupAggregation = () =>
     .enum(['mean', ...(Object.keys(rules) as (keyof typeof rules)[])])
     .default('mean')
     .register(keyDocumentation, {
-      description: 'Aggregation rule. All but `mean` tolerate some Byzantine peers.',
+      description: 'All rules but `mean` resist Byzantine peers.',
       source: 'Karimireddy et al. 2021, arXiv:2012.10333',
     })
 

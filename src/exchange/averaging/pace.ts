@@ -11,7 +11,7 @@ export const pacing = (description = 'Time between two exchanges of the same sha
     .union([z.literal('auto'), count(1_000_000_000)])
     .default('auto')
     .register(keyDocumentation, {
-      description: `${description} \`auto\` adapts it to the cost in processor time and bandwidth.`,
+      description: `${description} \`auto\` adapts to CPU and bandwidth.`,
       unit: 'local steps',
     }),
   budget: z.number().min(0.001).max(1e9).optional().register(keyDocumentation, {

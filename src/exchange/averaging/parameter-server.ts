@@ -37,8 +37,7 @@ const options = settings(
       description: 'Share of a push that the centre adds.',
     }),
     bound: z.int().min(0).max(1_000_000_000).optional().register(keyDocumentation, {
-      description:
-        'Stale-synchronous bound: how far a peer may run ahead of the slowest. Allow for several heartbeats.',
+      description: 'Maximum lead over the slowest peer; allow for several heartbeats.',
       unit: 'local steps',
       source: 'Ho et al. 2013',
     }),

@@ -6,11 +6,10 @@ export const epochCount = () => z.union([z.literal('auto'), z.number().gt(0).max
 
 export const siteSettings = z.strictObject({
   pace: z.enum(['auto', 'together', 'free']).default('auto').register(keyDocumentation, {
-    description:
-      '`together` keeps all sites training until the end, and `free` lets each run at its own speed. `auto`: together if the run allows it.',
+    description: 'Whether sites stay in step until the end; `auto`: if the run allows it.',
   }),
   weights: z.enum(['equal', 'examples']).default('equal').register(keyDocumentation, {
-    description: 'How sites are weighted in the average: equally, or by their number of examples.',
+    description: 'How sites are weighted in the average.',
   }),
   epochs: epochCount().optional().register(keyDocumentation, {
     description: 'Filled in from `epochs`: `steps` grows until the largest site makes this many.',
