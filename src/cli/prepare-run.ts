@@ -48,7 +48,8 @@ async function ownFiles(
 ): Promise<OwnData & { isStored: boolean }> {
   const home = runPaths(dirname(path))
   const stored = path && isInRunDirectory(path) ? await readRunSpecification(home) : undefined
-  const isStored = stored !== undefined && runId({ ...stored, parent: given.parent }) === runId(given)
+  const { parent, round, ancestors } = given
+  const isStored = stored !== undefined && runId({ ...stored, parent, round, ancestors }) === runId(given)
   const local = options.data ?? (await fetchData(context, dataFiles(located)))
   const named = {
     data: isDeepStrictEqual(local, dataFiles(given)) ? options.data : local,

@@ -9,8 +9,11 @@ import { formatPercent } from './format.ts'
 // Lines that a peer prints before it trains, where its run is not simply a new one on all of the data.
 
 /** @param hasPeers whether others can join this run */
-export function continuationText({ run, step, changes }: Continuation, hasPeers: boolean): string {
-  const text = `Continues run ${run} from step ${step} with ${listChanges(changes)}`
+export function continuationText({ run, step, changes, round, earlier }: Continuation, hasPeers: boolean): string {
+  const start = round
+    ? `Round ${round} begins with the last round's model, a full budget and a fresh schedule`
+    : `Continues run ${run} from step ${step} with ${listChanges(changes)}`
+  const text = earlier ? `${start}. The earlier result is in ${relative('.', earlier)}` : start
   return hasPeers ? `${text}\nThis is a new run: other peers must join again, with the new invitation` : text
 }
 

@@ -1,3 +1,6 @@
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { systemClock } from '../core/clock.ts'
 import { isErrorCode, MurmurError } from '../core/errors.ts'
 import { registerPeer, threadShare } from '../core/machine-share.ts'
@@ -19,7 +22,10 @@ import { checkOwnData, requireOwnFiles } from './joining/own-files.ts'
 import { openRunKey, readRevocations, shownTicket } from './joining/run-key.ts'
 import { requireKeepable } from './keeping/keep-run.ts'
 import { allowCopies } from './model-files/allowed-copies.ts'
-import { writeDataRecord } from './own-data/data-record.ts'
+import { beginRound, recordData } from './next-round/begin-round.ts'
+import { followRun, joinerDirectory } from './next-round/follow-run.ts'
+import { completeReplacement } from './next-round/replace-run.ts'
+import { dataFingerprint } from './own-data/data-fingerprint.ts'
 import { type FounderInit, founderData } from './own-data/founder-data.ts'
 import { sharedSpecification } from './own-data/shared-specification.ts'
 import type { SiteData } from './own-data/site-data.ts'
@@ -30,6 +36,7 @@ import { identifyFiles } from './setup/identify-files.ts'
 import { identifyRouter, keepRouter } from './setup/run-router.ts'
 import { keepTokenizer } from './setup/run-tokenizer.ts'
 import { dataFiles } from './specification/data-files.ts'
+import { divisionOf } from './specification/division.ts'
 import { frozenModels } from './specification/frozen-models.ts'
 import { withModelFile } from './specification/model-file.ts'
 import { runId } from './specification/run-id.ts'
@@ -71,7 +78,10 @@ const KNOWN_RUN_MS = 3000
  */
 export async function startPeer(given: RunSpecification, init: StartInit, signal: AbortSignal): Promise<void> {
   await using resources = new AsyncDisposableStack()
-  const { router, files, ...own } = await openOwnRun(given, init, resources, signal)
+  // With bootstrap addresses or a shared key this is one more peer of a run, not its first.
+  const isFirst = init.network.bootstrap.length === 0 && init.runKey === undefined
+  const mayLackData = divisionOf(given) !== undefined && (!isFirst || init.experts !== undefined)
+  const { router, files, ...own } = await openOwnRun(given, { ...init, mayLackData }, resources, signal)
   const { directory, specification } = own
   const run = runId(specification)
   const key = init.public ? undefined : await openRunKey(directory.paths, init.runKey)
@@ -80,8 +90,6 @@ export async function startPeer(given: RunSpecification, init: StartInit, signal
   const onStatus = await followMembers({ directory, transport }, init, resources, signal)
   const ticket = key && shownTicket(key, run, (await readRevocations(directory.paths))?.revoked)
   const sign = signerOf(directory.paths)
-  // With bootstrap addresses or a shared key this is one more peer of a run, not its first.
-  const isFirst = init.network.bootstrap.length === 0 && init.runKey === undefined
   const partition = init.partition ?? (isFirst ? 0 : undefined)
   const hosting =
     (await choosePart({ ...own, transport, isFirst, hasText: true }, init, signal)) ??
@@ -109,7 +117,7 @@ export async function createRun(
   signal: AbortSignal,
 ): Promise<string> {
   await using resources = new AsyncDisposableStack()
-  const { directory } = await openOwnRun(given, init, resources, signal)
+  const { directory } = await openOwnRun(given, { ...init, mayLackData: true }, resources, signal)
   await openRunKey(directory.paths, init.runKey)
   return directory.paths.root
 }
@@ -121,7 +129,9 @@ export async function createRun(
  */
 export async function joinPeer(invitation: Invitation, init: JoinInit, signal: AbortSignal): Promise<void> {
   await using resources = new AsyncDisposableStack()
-  const directory = await openDirectory(init.directory, resources)
+  const path = await joinerDirectory(init.directory, invitation.run, () => previewRun(invitation, init, signal))
+  await completeReplacement(path)
+  const directory = await openDirectory(path, resources)
   const bootstrap = [...init.network.bootstrap, ...introducersOf(invitation)]
   const { ticket } = invitation
   const exclusion = new AbortController()
@@ -138,8 +148,10 @@ export async function joinPeer(invitation: Invitation, init: JoinInit, signal: A
   const shared = await choosePart({ ...place, isFirst: false, hasText }, init, signal)
   if (!shared?.part && !isKeeper) requireOwnFiles(specification, { ...init, ...files })
   await checkOwnData(specification, files, init.reading?.fields)
+  const fingerprint = shared?.part ? undefined : await dataFingerprint(directory.paths, specification, files, signal)
+  const continues = await followRun(directory.paths, specification, init.privacy)
   await directory.claim(specification)
-  await writeDataRecord(directory.paths.root, { ...files, run: runId(specification) })
+  const dataWarning = await recordData(directory.paths, specification, { ...files, fingerprint })
   await joinMachine(resources)
   const { partition } = init
   const fetch = (file: 'tokenizer' | 'router') => fileOf(transport, introducer, file, signal)
@@ -157,6 +169,8 @@ export async function joinPeer(invitation: Invitation, init: JoinInit, signal: A
     introducers: bootstrap,
     joins: true,
     isKeeper,
+    continues,
+    dataWarning,
     partition,
     ...hosting,
   }
@@ -166,6 +180,28 @@ export async function joinPeer(invitation: Invitation, init: JoinInit, signal: A
     AbortSignal.any([signal, exclusion.signal]),
   )
   exclusion.signal.throwIfAborted() // alone, it would go on as if nothing had happened
+}
+
+/** The run of an invitation, fetched under a passing identity: which one this site has depends on the answer. */
+async function previewRun(invitation: Invitation, init: JoinInit, signal: AbortSignal): Promise<RunSpecification> {
+  await using resources = new AsyncDisposableStack()
+  const folder = await mkdtemp(join(tmpdir(), 'murmur-'))
+  resources.defer(() => rm(folder, { recursive: true, force: true }))
+  const {
+    admission,
+    waitTimeout,
+    onWaiting,
+    network: { webSockets: _, bootstrap, ...rest },
+  } = init
+  const network = { ...rest, listen: [], announce: [], bootstrap: [...bootstrap, ...introducersOf(invitation)] }
+  const transport = await openTransport(
+    runPaths(folder),
+    { ticketOf: () => invitation.ticket },
+    network,
+    { admission },
+    resources,
+  )
+  return (await findRun(transport, invitation, signal, { bootstrap, waitTimeout, onWaiting })).specification
 }
 
 /** Dials the members of the last session. @returns `onStatus`, extended to remember those of this one */
@@ -227,17 +263,18 @@ export async function trainAlone(
 
 type OwnRun = Pick<
   RunRole,
-  'specification' | 'directory' | 'continues' | 'continuedBy' | 'tokenizerSource' | 'weights'
+  'specification' | 'directory' | 'continues' | 'continuedBy' | 'tokenizerSource' | 'weights' | 'dataWarning'
 > & { router: Uint8Array | undefined; files: SiteData }
 
 /** The run of this user's own specification, in its directory. */
 async function openOwnRun(
   given: RunSpecification,
-  init: FounderInit & Pick<LaunchInit, 'weights' | 'tokenizerFolder'>,
+  init: FounderInit & Pick<LaunchInit, 'weights' | 'tokenizerFolder' | 'privacy'> & { mayLackData?: boolean },
   resources: AsyncDisposableStack,
   signal: AbortSignal,
 ): Promise<OwnRun> {
   const here = init.tokenizerFolder ?? process.cwd()
+  await completeReplacement(init.directory)
   const { own, named, history } = await founderData(given, init)
   const files = { ...own, model: own.model ?? withModelFile(given, undefined, '.').model }
   const place = { paths: runPaths(init.directory), data: files.data }
@@ -248,11 +285,17 @@ async function openOwnRun(
   )
   // Checked before anything is written.
   const weights = typeof init.weights === 'string' ? await openFirstWeights(init.weights, local) : init.weights
+  const fingerprint = await dataFingerprint(place.paths, local, files, signal).catch((error: unknown) => {
+    if (init.mayLackData && isErrorCode(error, 'CORPUS_MISSING')) return undefined
+    throw error
+  })
   const asked = await sharedSpecification(local, files, history)
-  const { specification, directory: path, continues, continuedBy } = await placeRun(init.directory, asked)
+  const round = { data: files.data, fingerprint, hasOtherPaths: !history.sameData, privacy: init.privacy }
+  const placed = (await beginRound(init.directory, asked, round)) ?? (await placeRun(init.directory, asked))
+  const { specification, directory: path, continues, continuedBy } = placed
   const directory = await openDirectory(path, resources)
   await directory.claim(specification)
-  await writeDataRecord(directory.paths.root, { ...files, named, run: runId(specification) })
+  const dataWarning = await recordData(directory.paths, specification, { ...files, named, fingerprint })
   await keepTokenizer(directory.paths, local, { directory: here })
   await joinMachine(resources)
   if (router) await keepRouter(directory.paths, specification, async () => router)
@@ -262,6 +305,7 @@ async function openOwnRun(
     directory,
     continues,
     continuedBy,
+    dataWarning,
     tokenizerSource: { directory: here },
     weights,
     router,

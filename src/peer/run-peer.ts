@@ -39,6 +39,7 @@ import { serveJoiners } from './joining/serve-joiners.ts'
 import { keepRun } from './keeping/keep-run.ts'
 import { type LimitsInit, openLimits } from './limits/open-limits.ts'
 import { openRunModels } from './model-files/run-models.ts'
+import { warnOfAbsentSites } from './next-round/earlier-sites.ts'
 import { type CheckpointStore, createPeer, type PeerInit } from './peer.ts'
 import { PrivacyBudget } from './progress/privacy-budget.ts'
 import { ownMemory, recordMemory } from './records/memory-samples.ts'
@@ -80,6 +81,8 @@ export interface RunRole
   /** Further addresses that lead to the swarm, for its invitations. */
   introducers?: readonly string[]
   weights?: FirstWeights
+  /** For the user, if the site's data has changed since it began this run. */
+  dataWarning?: string | undefined
   /** The earlier run that it continues for the first time. */
   continues?: Continuation
   /** The newest run that continues this one with other settings. */
@@ -205,6 +208,7 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
   // Not sooner: a terminal shows events only from `onListening` on.
   resources.defer(transport.watchProblems?.(problem => telemetry.record({ type: 'warning', ...problem })) ?? (() => {}))
   telemetry.record({ type: 'state', state: 'starting' })
+  if (peer.dataWarning) telemetry.record({ type: 'warning', reason: 'data-changed', message: peer.dataWarning })
   let starting = true
   resources.defer(() => {
     if (starting) telemetry.record({ type: 'state', state: 'stopped' }) // interrupted or failed: else it would count as lost
@@ -254,7 +258,7 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
       clock: systemClock,
       processorTime: init.external ? spareTime(systemClock) : processorTime,
       random: random(transport.id),
-      telemetry: observed,
+      telemetry: await warnOfAbsentSites(observed, directory.paths, { saved: resumed?.progress, isFounder: !joins }),
       ...limits,
       onStatus,
     },

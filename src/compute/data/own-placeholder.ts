@@ -2,16 +2,12 @@ import { MurmurError } from '../../core/errors.ts'
 
 export type DataContent = 'examples' | 'documents' | 'images'
 
-/**
- * What a run's specification says in place of its founder's paths, which other members must neither learn nor read.
- * @param round above 1 where the run continues one on other files
- */
-export const ownPlaceholder = (content: DataContent, round = 1): string =>
-  `own:${content}${round > 1 ? `-${round}` : ''}`
+/** What a run's specification says in place of its founder's paths, which other members must neither learn nor read. */
+export const ownPlaceholder = (content: DataContent): string => `own:${content}`
 
 /** What each site has to bring; undefined for real paths. */
 export function placeholderContent([path = '']: readonly string[]): DataContent | undefined {
-  return /^own:(examples|documents|images)(-\d+)?$/.exec(path)?.[1] as DataContent | undefined
+  return /^own:(examples|documents|images)$/.exec(path)?.[1] as DataContent | undefined
 }
 
 /** @throws MurmurError `CORPUS_MISSING` for a placeholder */

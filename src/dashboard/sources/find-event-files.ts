@@ -2,7 +2,7 @@ import { open, readdir, stat } from 'node:fs/promises'
 import { basename, dirname, join, relative, resolve } from 'node:path'
 import { MurmurError } from '../../core/errors.ts'
 import { isErrno, storageError } from '../../core/storage.ts'
-import { runPaths, runStorageError } from '../../peer/checkpoint/run-directory.ts'
+import { ROUNDS, runPaths, runStorageError } from '../../peer/checkpoint/run-directory.ts'
 
 export interface EventFile {
   /** Absolute. */
@@ -58,6 +58,7 @@ async function search(folder: string, depth: number, found: string[]): Promise<v
   })
   for (const entry of entries.sort((one, other) => (one.name < other.name ? -1 : 1))) {
     if (found.length >= MAX_FILES) return
+    if (entry.name === ROUNDS && entries.some(({ name }) => name === 'checkpoints')) continue // earlier runs of this peer
     const path = join(folder, entry.name)
     if (entry.name === EVENTS && entry.isFile()) found.push(path)
     else if (entry.isDirectory() && depth > 0 && !isOther(entry.name)) await search(path, depth - 1, found)

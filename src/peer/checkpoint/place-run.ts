@@ -1,13 +1,17 @@
+import { existsSync } from 'node:fs'
+import { copyFile } from 'node:fs/promises'
 import { sharesState } from '../../compute/optim/registry.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { type Change, changesBetween, listChanges } from '../../core/settings/changes.ts'
+import { storageError } from '../../core/storage.ts'
+import { inheritSites } from '../next-round/earlier-sites.ts'
 import { canonicalSpecification, runId } from '../specification/run-id.ts'
-import type { RunSpecification } from '../specification/schema.ts'
+import { MOST_ANCESTORS, type RunSpecification } from '../specification/schema.ts'
 import { latestCheckpoint, listCheckpoints, writeCheckpoint } from './checkpoint.ts'
 import type { CheckpointState } from './checkpoint-file.ts'
 import { isDirectory } from './open-checkpoint.ts'
 import { inheritPrivacy } from './privacy-file.ts'
-import { openRunDirectory, type RunDirectory, readRunSpecification, runPaths } from './run-directory.ts'
+import { openRunDirectory, type RunPaths, readRunSpecification, runPaths } from './run-directory.ts'
 
 /** A run and its directory. */
 export interface PlacedRun {
@@ -30,6 +34,10 @@ export interface Continuation {
   /** Local steps that it had finished. */
   step: number
   changes: readonly Change[]
+  /** The round that begins; undefined if only settings have changed. */
+  round?: number | undefined
+  /** Where the earlier run's results are, if this run has taken over its directory. */
+  earlier?: string | undefined
 }
 
 /**
@@ -39,7 +47,8 @@ export interface Continuation {
  * @throws MurmurError `RUN_MISMATCH` when the last run cannot continue with these settings; `CHECKPOINT_INVALID`, `STORAGE_FAILED`,
  * `SPECIFICATION_INVALID`
  */
-export async function placeRun(path: string, asked: RunSpecification): Promise<PlacedRun> {
+export async function placeRun(path: string, given: RunSpecification): Promise<PlacedRun> {
+  const { round: _, ...asked } = given // only `beginRound` changes it
   const { runs, next } = await runsFrom(runPaths(path).root)
   const same = runs.findLast(({ specification }) => changesOf(specification, asked).length === 0)
   if (same) return { ...same, continuedBy: successorOf(same, runs) }
@@ -74,8 +83,11 @@ async function continueRun(last: PlacedRun, asked: RunSpecification, directory: 
   try {
     const { state } = (await latestCheckpoint(source.paths.checkpoints, { runId: run }))!
     requireUnfinished(last, state, asked)
-    const specification = { ...asked, parent: run }
-    await writeStart(directory, specification, stateFor(state, last.specification, specification), source)
+    const specification = { ...asked, ...lineageAfter(last.specification, last.specification.round) }
+    await writeStart(directory, specification, stateFor(state, last.specification, specification), {
+      paths: source.paths,
+      state,
+    })
     return { directory, specification, continues: { run, step: state.step, changes } }
   } finally {
     await source.close()
@@ -87,11 +99,11 @@ async function writeStart(
   path: string,
   specification: RunSpecification,
   state: CheckpointState,
-  source: RunDirectory,
+  source: Source,
 ): Promise<void> {
   const directory = await openRunDirectory(path)
   try {
-    await inheritPrivacy(source.paths, directory.paths)
+    await inheritSite(source, directory.paths)
     await writeCheckpoint(directory.paths.checkpoints, state, { keep: 1 })
     await directory.claim(specification)
   } finally {
@@ -99,8 +111,33 @@ async function writeStart(
   }
 }
 
-/** The state of a run as the first one of the next. */
-function stateFor(state: CheckpointState, before: RunSpecification, after: RunSpecification): CheckpointState {
+interface Source {
+  paths: RunPaths
+  state: CheckpointState
+}
+
+/** A founder is the same site in the next run, with the same identity and spent privacy budget. */
+export async function inheritSite({ paths, state }: Source, to: RunPaths): Promise<void> {
+  try {
+    if (existsSync(paths.identity)) await copyFile(paths.identity, to.identity)
+    await inheritPrivacy(paths, to)
+    await inheritSites(paths, state, to)
+  } catch (error) {
+    throw storageError('write', to.root, error)
+  }
+}
+
+/** Runs of the first round name only their parent, as earlier releases did. */
+export function lineageAfter(
+  before: RunSpecification,
+  round: number | undefined,
+): Pick<RunSpecification, 'parent' | 'round' | 'ancestors'> {
+  const ancestors = before.parent && [before.parent, ...(before.ancestors ?? [])].slice(0, MOST_ANCESTORS)
+  return { parent: runId(before), ...(round && { round }), ...(round && ancestors && { ancestors }) }
+}
+
+/** The state of a run as the first one of the next. A new round keeps only the parameters. */
+export function stateFor(state: CheckpointState, before: RunSpecification, after: RunSpecification): CheckpointState {
   return {
     ...state,
     progress: undefined,
@@ -108,6 +145,7 @@ function stateFor(state: CheckpointState, before: RunSpecification, after: RunSp
     specification: canonicalSpecification(after),
     ...(after.tokens !== undefined && { tokens: 0, othersTokens: earlierTokens(state) }),
     ...(!sharesState(before.optimizer, after.optimizer) && { optimizer: {}, optimizerAge: 0 }),
+    ...(after.round !== before.round && { step: 0, tokens: 0, othersTokens: {}, optimizer: {}, optimizerAge: 0 }),
     // Other shards have other names.
     hosts: before.shards === after.shards ? state.hosts : undefined,
   }
@@ -123,19 +161,27 @@ function earlierTokens(state: CheckpointState): Record<string, number> {
   return Object.fromEntries(Array.from({ length: peers }, (_, i) => [`${state.runId}-${i}`, part]))
 }
 
-function changesOf(before: RunSpecification, after: RunSpecification): Change[] {
+export function changesOf(before: RunSpecification, after: RunSpecification): Change[] {
   // The command that began a run before there were `sites` still resumes it.
   const isImplied = !before.sites && after.sites?.pace === 'auto' && after.sites.weights === 'equal'
-  return changesBetween(
-    { ...before, parent: undefined },
-    { ...after, parent: undefined, ...(isImplied && { sites: undefined }) },
-  )
+  const lineage = { parent: undefined, round: undefined, ancestors: undefined }
+  return changesBetween({ ...before, ...lineage }, { ...after, ...lineage, ...(isImplied && { sites: undefined }) })
 }
 
 /** Settings that give parameters their meaning, and those that ask for another run. */
-const FIXED = ['name', 'seed', 'model', 'base.sha256', 'data.kind', 'data.tokenizer']
+const FIXED = [
+  'name',
+  'seed',
+  'model',
+  'base.sha256',
+  'data.kind',
+  'data.tokenizer',
+  'data.classes',
+  'data.size',
+  'data.color',
+]
 
-function requireContinuable({ directory, specification }: PlacedRun, changes: readonly Change[]): void {
+export function requireContinuable({ directory, specification }: PlacedRun, changes: readonly Change[]): void {
   const fixed = changes.filter(({ key }) => FIXED.some(each => key === each || key.startsWith(`${each}.`)))
   if (fixed.length === 0) return
   throw new MurmurError({
@@ -158,11 +204,11 @@ function requireUnfinished(
   const run = runId(specification)
   throw new MurmurError({
     code: 'RUN_MISMATCH',
-    message: `Run ${run} in ${directory} has finished ${done} ${unit}, and the changed settings ask for ${wanted}: pass more --${unit} to continue it, or another --directory to start a new run`,
+    message: `Run ${run} in ${directory} has finished ${done} ${unit}, and the changed settings ask for ${wanted}: pass more --${unit} to continue it, --round ${(specification.round ?? 1) + 1} to train its result with a full budget, or another --directory to start a new run`,
     details: { path: directory, run, [unit]: wanted, done },
   })
 }
 
-function swarmTokens({ tokens, othersTokens = {} }: CheckpointState): number {
+export function swarmTokens({ tokens, othersTokens = {} }: CheckpointState): number {
   return Object.values(othersTokens).reduce((sum, other) => sum + other, tokens)
 }

@@ -1,6 +1,6 @@
 import { existsSync, globSync } from 'node:fs'
 import { open, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
-import { dirname, join, resolve } from 'node:path'
+import { basename, dirname, join, resolve } from 'node:path'
 import { readEditedFile } from '../../compute/data/files/read-edited-file.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { type FileLock, isLocked, lockHolder, tryLock } from '../../core/file-lock.ts'
@@ -10,6 +10,9 @@ import { checkTag } from '../../core/stored-formats.ts'
 import { runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { storedYaml } from '../specification/stored-yaml.ts'
+
+/** In a run directory: a folder for each earlier round, which is a run directory without keys. */
+export const ROUNDS = 'rounds'
 
 /** The files of one peer's part in one run. */
 export interface RunPaths {
@@ -234,5 +237,7 @@ export function isInRunDirectory(path: string): boolean {
 /** True for a peer's run.yaml and a snapshot's. `murmur train` leaves events but no identity, and its settings are the user's own. */
 export function mayBeReceived(path: string): boolean {
   const { identity, events } = runPaths(dirname(path))
-  return isInRunDirectory(path) && (existsSync(identity) || !existsSync(events))
+  const above = dirname(dirname(resolve(path)))
+  const isPeersRound = basename(above) === ROUNDS && existsSync(runPaths(dirname(above)).identity)
+  return isInRunDirectory(path) && (isPeersRound || existsSync(identity) || !existsSync(events))
 }

@@ -6,7 +6,7 @@ import { replaceFile } from '../../core/replace-file.ts'
 import { sha256Of } from '../../core/sha256.ts'
 import { isErrno, storageError } from '../../core/storage.ts'
 import { checkTag, withoutVersion } from '../../core/stored-formats.ts'
-import { type Revocations, revocationsSchema } from '../../network/access/revocations.ts'
+import { type Revocations, revocationsSchema, revoke } from '../../network/access/revocations.ts'
 import { KEY_BYTES, SigningKey } from '../../network/access/signatures.ts'
 import { serialOf, type Ticket, ticketForAll } from '../../network/access/ticket.ts'
 import { parseJson } from '../../network/messages.ts'
@@ -76,6 +76,13 @@ export async function readRevocations({ revocations: path }: RunPaths): Promise<
     if (isErrno(error, 'ENOENT')) return undefined
     throw storageError('read', path, error)
   }
+}
+
+/** Whom the runs of one round excluded stays out of the next. A list is signed for one run, with the first directory's key. */
+export async function inheritRevocations(from: readonly RunPaths[], to: RunPaths, run: string): Promise<void> {
+  const [first, ...others] = (await Promise.all(from.map(readRevocations))).flatMap(list => list?.revoked ?? [])
+  const key = first && (await readRunKey(from[0]!))
+  if (key) await saveRevocations(to, revoke(key, run, others, first))
 }
 
 /** @throws MurmurError `STORAGE_FAILED` */

@@ -21,13 +21,16 @@ const recordSchema = z.object({
   validation: paths,
   model: z.string().optional(),
   reading: z.object(readSettings).optional(),
+  fingerprint: z.object({ content: z.string(), stamp: z.string() }).optional(),
 })
 
 /** What a run directory remembers of its user's files. */
 export interface DataRecord extends SiteData {
   run: string
-  /** At a founder: the paths in its own settings, as written. Other ones ask for a continuation of the run. */
+  /** At a founder: the paths in its own settings, as written. */
   named?: readonly string[] | undefined
+  /** Hashes of the training files' contents, and of their names, sizes and dates. */
+  fingerprint?: { content: string; stamp: string } | undefined
 }
 
 /** @throws MurmurError `STORAGE_FAILED` */
@@ -62,6 +65,14 @@ export async function readDataRecord(
 export const absolutePath = (path: string): string => (path === shippedText ? path : resolve(expandHome(path)))
 
 function mapPaths(record: DataRecord, map: (path: string) => string): DataRecord {
-  const { run, named, data, validation, model, reading } = record
-  return { run, named, data: data?.map(map), validation: validation?.map(map), model: model && map(model), reading }
+  const { run, named, data, validation, model, reading, fingerprint } = record
+  return {
+    run,
+    named,
+    data: data?.map(map),
+    validation: validation?.map(map),
+    model: model && map(model),
+    reading,
+    fingerprint,
+  }
 }

@@ -68,14 +68,13 @@ async function sharedModelName(model: ModelFile): Promise<string> {
 async function sharedData(
   local: RunSpecification,
   own: SiteData,
-  { runs, sameData }: RunHistory,
+  { sameData }: RunHistory,
 ): Promise<RunSpecification['data']> {
   const { data } = local
   const paths = own.data ?? dataFiles(local)
   const isShipped = [...paths, ...dataFiles(local)].every(path => path === shippedText)
   if (sameData ? !bringsOwnData(sameData) : isShipped) return data
-  const round = 1 + new Set(runs.filter(bringsOwnData).flatMap(dataFiles)).size
-  const name = sameData ? dataFiles(sameData)[0]! : ownPlaceholder(await contentOf(local, paths, own), round)
+  const name = sameData ? dataFiles(sameData)[0]! : ownPlaceholder(await contentOf(local, paths, own))
   if (data.kind === 'text') return { ...data, paths: [name] }
   const { labels: _, ...images } = data
   return { ...images, images: name }

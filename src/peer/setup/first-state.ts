@@ -56,7 +56,8 @@ export async function fittedState(
     const before = state.optimizer[name]
     if (before) copyTensors(before, vector)
   }
-  return { ...state, parameters, optimizer }
+  // A new round reads its data from the beginning.
+  return { ...state, parameters, optimizer, ...(state.step === 0 && { batches: initial.batches }) }
 }
 
 /** The stage or slice that a peer with these shards hosts. */

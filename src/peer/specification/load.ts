@@ -37,9 +37,14 @@ export async function loadSpecification(
   const mayResume = resumes !== undefined && !overrides?.some(({ key }) => key === 'name')
   const text = (mayResume ? await earlierText(own, path, resumes.directory) : undefined) ?? own
   // Another run than the one whose file this may be: it begins with other parameters.
-  const { parent, ...fresh } = parseSpecification(text, { path, overrides, data })
+  const { parent, round, ancestors: _, ...fresh } = parseSpecification(text, { path, overrides, data })
+  const isSet = (name: string): boolean => overrides?.some(({ key }) => key === name) ?? false
   // By naming the parent, a new node of a cluster gets the id of the run that the others continue.
-  const parsed = overrides?.some(({ key }) => key === 'parent') ? { ...fresh, parent } : fresh
+  const parsed = {
+    ...fresh,
+    ...(isSet('parent') && { parent }),
+    ...(round && (!parent || isSet('round')) && { round }),
+  }
   if (path !== undefined && data === undefined) await requireOwnPaths(path, parsed)
   const { specification, model } = withModelFile(parsed, modelPath, path === undefined ? '.' : dirname(path))
   return { specification, model, directory: defaultDirectory(specification.name) }

@@ -23,7 +23,7 @@ export function canonicalSpecification(specification: StoredSpecification): stri
 export function withVersion(value: unknown): unknown {
   if (!isMapping(value)) return value
   const patience = isMapping(value.evaluation) ? value.evaluation.patience : undefined
-  return (value.sites ?? value.time ?? patience) !== undefined ? { ...value, version: 2 } : value
+  return (value.sites ?? value.time ?? value.round ?? patience) !== undefined ? { ...value, version: 2 } : value
 }
 
 export function canonicalJson(value: unknown): string {

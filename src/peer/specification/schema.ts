@@ -19,6 +19,8 @@ import { epochCount, obstacleToPacing, siteSettings } from './sites.ts'
 /** Most bytes of a specification, as a file and on the wire. */
 export const MAXIMUM_BYTES = 64 * 1024
 
+export const MOST_ANCESTORS = 64
+
 const heartbeat = z.strictObject({
   interval: seconds().default(1).register(keyDocumentation, {
     description: 'Time between heartbeats; the default grows with the swarm.',
@@ -177,6 +179,17 @@ export const specificationSchema = z
     checkpoint: checkpoint.prefault({}).register(keyDocumentation, { description: 'What survives a crash.' }),
     evaluation: evaluation.prefault({}).register(keyDocumentation, { description: 'How progress is measured.' }),
     limits: limits.prefault({}).register(keyDocumentation, { description: 'What bounds the memory of a peer.' }),
+    round: count(1_000_000).optional().register(keyDocumentation, {
+      description:
+        'The round to begin or resume. Each trains the result of the one before, with a full budget. Without it, new data begins the next.',
+    }),
+    ancestors: z
+      .array(z.string().regex(/^[0-9a-f]{32}$/))
+      .max(MOST_ANCESTORS)
+      .optional()
+      .register(keyDocumentation, {
+        description: 'Ids of the runs before `parent`, for sites that missed a round. Filled in by murmur.',
+      }),
     parent: z
       .string()
       .regex(/^[0-9a-f]{32}$/)

@@ -1,0 +1,49 @@
+import { readFile, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import * as z from 'zod'
+import { type NamedSite, type Telemetry, warn } from '../../core/telemetry.ts'
+import { parseJson } from '../../network/messages.ts'
+import type { CheckpointState } from '../checkpoint/checkpoint-file.ts'
+import type { RunPaths } from '../checkpoint/run-directory.ts'
+import type { SavedProgress } from '../progress/saved-progress.ts'
+import { namesText } from '../records/result-text.ts'
+
+const contents = z.object({ sites: z.array(z.object({ peer: z.string(), name: z.string() })) })
+
+const fileOf = ({ root }: RunPaths): string => join(root, 'earlier-sites.json')
+
+/** Only a warning depends on it, so a missing or damaged file is no error. */
+async function readEarlierSites(paths: RunPaths): Promise<NamedSite[]> {
+  const stored = await readFile(fileOf(paths)).then(parseJson, () => undefined)
+  return contents.safeParse(stored).data?.sites ?? []
+}
+
+/** Tells the next run which other sites the model has learned from, in any round. */
+export async function inheritSites(from: RunPaths, { progress }: CheckpointState, to: RunPaths): Promise<void> {
+  const all = [...(await readEarlierSites(from)), ...(progress?.sites ?? [])]
+  const sites = new Map(all.map(({ peer, name }) => [peer, { peer, name: name || peer.slice(-6) }]))
+  if (sites.size > 0) await writeFile(fileOf(to), `${JSON.stringify({ sites: [...sites.values()] }, null, 2)}\n`)
+}
+
+/** Adds warnings about earlier sites that are absent: at the first step, when a user can still act, and with the result. */
+export async function warnOfAbsentSites(
+  telemetry: Telemetry,
+  paths: RunPaths,
+  { saved, isFounder }: { saved: SavedProgress | undefined; isFounder: boolean },
+): Promise<Telemetry> {
+  const absent = new Map((await readEarlierSites(paths)).map(site => [site.peer, site]))
+  for (const { peer } of saved?.sites ?? []) absent.delete(peer)
+  const say = (reason: string, advice: string): void => {
+    const message = `The model may forget the data of earlier sites that are absent: ${namesText([...absent.values()])}`
+    if (absent.size > 0) warn(telemetry, reason, `${message}. ${advice}`)
+  }
+  return {
+    record(event) {
+      if (event.type === 'membership') absent.delete(event.peer)
+      if (event.type === 'step' && event.step === 1 && isFounder)
+        say('earlier-site-late', 'They need the new invitation of `murmur start`, and --wait-for waits for them')
+      if (event.type === 'result') say('earlier-site-absent', 'Compare it with the earlier model on their data')
+      telemetry.record(event)
+    },
+  }
+}

@@ -1,0 +1,87 @@
+import { existsSync } from 'node:fs'
+import { copyFile, readdir, rename, rm, rmdir, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { makeDirectory, storageError, syncDirectory } from '../../core/storage.ts'
+import { openRunDirectory, ROUNDS, type RunPaths, readRunSpecification, runPaths } from '../checkpoint/run-directory.ts'
+import type { RunSpecification } from '../specification/schema.ts'
+import { storedYaml } from '../specification/stored-yaml.ts'
+
+/** The results of a run. Identity, run key and audit log belong to the site, and stay where they are. */
+const MOVED = ['checkpoints', 'parts', 'refused-mean', 'events.jsonl', 'report.json', 'baseline.json']
+
+/** What both the earlier run and the next one need. */
+const COPIED =
+  /^(run\.yaml|router\.bin|models\.txt|(tokenizer|model-sources|own-data|privacy|tensors-[0-9a-f]+)\.json)$/
+
+/** Holds the next run's first files. Once it exists the change is decided, and a start after a crash completes it. */
+const PENDING = '.next-run'
+const EARLIER = 'earlier'
+
+/**
+ * Moves the run of a locked directory to `rounds/<its round>`, and puts another in its place.
+ * @param prepare writes the first files of that one
+ * @returns where the earlier run is now
+ * @throws MurmurError `STORAGE_FAILED`
+ */
+export async function replaceRun(
+  { root }: RunPaths,
+  next: RunSpecification,
+  prepare: (paths: RunPaths) => Promise<void>,
+): Promise<string> {
+  const draft = runPaths(join(root, `${PENDING}.tmp`))
+  try {
+    await rm(draft.root, { recursive: true, force: true })
+    await makeDirectory(join(draft.root, EARLIER))
+    await makeDirectory(draft.checkpoints)
+    for (const name of await readdir(root))
+      if (COPIED.test(name)) await copyFile(join(root, name), join(draft.root, EARLIER, name))
+    await prepare(draft)
+    await writeFile(draft.specification, storedYaml(next), { flush: true })
+    await rename(draft.root, join(root, PENDING))
+    await syncDirectory(root)
+    const archive = await archiveEarlier(root)
+    await installNext(root)
+    return archive
+  } catch (error) {
+    throw storageError('begin the next round in', root, error)
+  }
+}
+
+/** Completes a `replaceRun` that was cut short. @throws MurmurError `STORAGE_FAILED` */
+export async function completeReplacement(root: string): Promise<void> {
+  if (!existsSync(join(root, PENDING))) return
+  const directory = await openRunDirectory(root)
+  try {
+    if (existsSync(join(root, PENDING, EARLIER))) await archiveEarlier(root)
+    await installNext(root)
+  } catch (error) {
+    throw storageError('begin the next round in', root, error)
+  } finally {
+    await directory.close()
+  }
+}
+
+async function archiveEarlier(root: string): Promise<string> {
+  const earlier = join(root, PENDING, EARLIER)
+  for (const name of MOVED)
+    if (existsSync(join(root, name)) && !existsSync(join(earlier, name)))
+      await rename(join(root, name), join(earlier, name))
+  const round = (await readRunSpecification(runPaths(earlier)))?.round ?? 1
+  await makeDirectory(join(root, ROUNDS))
+  // A joiner has several runs of one round if the founder changed its settings.
+  let archive = join(root, ROUNDS, `${round}`)
+  for (let number = 2; existsSync(archive); number++) archive = join(root, ROUNDS, `${round}-${number}`)
+  await rename(earlier, archive)
+  return archive
+}
+
+async function installNext(root: string): Promise<void> {
+  const pending = join(root, PENDING)
+  for (const name of await readdir(pending)) {
+    // Opening a run directory creates an empty one, which Windows does not replace.
+    if (name === 'checkpoints' && existsSync(join(root, name))) await rmdir(join(root, name))
+    await rename(join(pending, name), join(root, name))
+  }
+  await rmdir(pending)
+  await syncDirectory(root)
+}

@@ -1,0 +1,187 @@
+import {
+  appendFileSync,
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  writeFileSync,
+} from 'node:fs'
+import { join } from 'node:path'
+import test, { type ExecutionContext } from 'ava'
+import { findRecordsOfOneRun } from '../../src/dashboard/sources/find-event-files.ts'
+import { isGenuine } from '../../src/network/access/revocations.ts'
+import { readCheckpoint } from '../../src/peer/checkpoint/checkpoint.ts'
+import { runPaths } from '../../src/peer/checkpoint/run-directory.ts'
+import { parseInvitation } from '../../src/peer/joining/invitation.ts'
+import { readRevocations } from '../../src/peer/joining/run-key.ts'
+import { folderWith, inputs } from '../support/data-files.ts'
+import { murmurInProcess } from '../support/murmur-in-process.ts'
+import { tinyText } from '../support/tiny-text.ts'
+
+const CPU = ['--backend', 'cpu', '--threads', '1']
+const PEER = [...CPU, '--listen', '/ip4/127.0.0.1/tcp/0', '--no-mdns', '--json']
+const TINY = ['--set', 'model={layers: 1, width: 16, heads: 2, context: 8}', '--set', 'data.partitions=1']
+
+const murmur = (...args: string[]) => murmurInProcess(...args).ended
+const stateOf = async (run: string) => (await readCheckpoint(join(run, 'checkpoints'))).state
+const lossOf = async (run: string, data: string): Promise<number> =>
+  JSON.parse((await murmur('evaluate', run, '--data', data, ...CPU, '--json')).stdout).validationLoss
+const eventsOf = ({ stdout }: { stdout: string }, type: string) =>
+  stdout
+    .trim()
+    .split('\n')
+    .map(line => JSON.parse(line))
+    .filter(event => event.type === type)
+const warningOf = (printed: { stdout: string }, wanted: string): string =>
+  eventsOf(printed, 'warning').find(({ reason }) => reason === wanted)?.message ?? ''
+
+function enter(): void {
+  const folder = folderWith({ 'x.txt': tinyText(4000), 'y.txt': '0123456789'.repeat(200) })
+  cpSync(join(inputs, '../stored/d400c9fe/base'), join(folder, 'base'), { recursive: true })
+  cpSync(join(inputs, 'meaning'), folder, { recursive: true })
+  process.chdir(folder)
+  process.env.XDG_CACHE_HOME = join(folder, 'cache')
+}
+
+test.serial('smaller new data trains exactly as a new run from the earlier adapter does', async t => {
+  enter()
+  const train = (...args: string[]) => murmur('train', '--base', 'base', ...CPU, ...args)
+  await train('--data', 'doubles.csv', '--steps', '12', '-d', 'a')
+  const first = await stateOf('a')
+  writeFileSync('a/report.json', '{"model": "first"}')
+  const again = ['--data', 'chat.jsonl', '--epochs', '3']
+  await train(...again, '--weights', 'a', '-d', 'new')
+  t.regex((await train(...again, '-d', 'a')).stderr, /Round 2 begins.*rounds.1\n/)
+  const [second, expected] = [await stateOf('a'), await stateOf('new')]
+  t.deepEqual([second.step, second.tokens, second.parameters], [expected.step, expected.tokens, expected.parameters])
+  t.deepEqual(await stateOf('a/rounds/1'), first)
+  t.is(readFileSync('a/rounds/1/report.json', 'utf8'), '{"model": "first"}')
+  t.is((await findRecordsOfOneRun('a')).length, 1)
+  await murmur('export', 'a/rounds/1', '--peft', 'first')
+  t.true(existsSync('first/adapter_model.safetensors'))
+})
+
+test.serial('an edit begins a round, but a copy, a repeated command or a refused one does not', async t => {
+  enter()
+  const train = (data: string, ...args: string[]) =>
+    murmur('train', ...TINY, ...CPU, '--steps', '3', '-d', 'a', '--data', data, ...args)
+  await t.throwsAsync(train('y.txt', '--round', '2'), { message: /no model to begin round 2/ })
+  await train('y.txt')
+  cpSync('y.txt', 'copy.txt')
+  await train('copy.txt')
+  await t.throwsAsync(train('x.txt', '--seed', '1'), { message: /cannot continue with seed/ })
+  await t.throwsAsync(train('x.txt', '--privacy', 'epsilon=8'), { message: /has not trained without it/ })
+  await t.throwsAsync(train('x.txt', '--round', '3'), { message: /1 to resume it or 2 to begin/ })
+  t.false(existsSync('a/rounds'))
+  writeFileSync('copy.txt', '9876543210'.repeat(200))
+  t.is(eventsOf(await train('copy.txt', '--json'), 'step').length, 3)
+  await train('copy.txt', '--round', '2')
+  await murmur('train', 'a/run.yaml', '-d', 'a', ...CPU)
+  t.deepEqual(readdirSync('a/rounds'), ['1'])
+  t.false(existsSync('a-2'))
+})
+
+test.serial('an interrupted round goes on after an edit, and says so', async t => {
+  enter()
+  const train = async () => {
+    const running = murmurInProcess('train', ...TINY, ...CPU, '--steps', '1000000', '--data', 'y.txt', '--json')
+    await running.printed(/"type":"step"/)
+    return await running.stop()
+  }
+  await train()
+  appendFileSync('y.txt', '0')
+  const resumed = await train()
+  t.true(eventsOf(resumed, 'step')[0].step > 1)
+  t.regex(warningOf(resumed, 'data-changed'), /only the rest of this round.*--round 2/)
+})
+
+test.serial('a crash while the earlier round is being moved loses nothing', async t => {
+  enter()
+  const settings = [...TINY, '--steps', '3', '--data', 'x.txt']
+  await murmur('train', ...settings, ...CPU, '-d', 'a')
+  await murmur('invite', ...settings, '-d', 'a', '--round', '2', '--address', '127.0.0.1:1')
+  cpSync('a', 'b', { recursive: true })
+  mkdirSync('b/.next-run')
+  for (const name of ['checkpoints', 'run.yaml']) renameSync(`b/${name}`, `b/.next-run/${name}`)
+  cpSync('b/rounds/1/run.yaml', 'b/run.yaml')
+  renameSync('b/rounds/1/events.jsonl', 'b/events.jsonl')
+  renameSync('b/rounds/1', 'b/.next-run/earlier')
+  for (const run of ['a', 'b']) await murmur('train', ...settings, ...CPU, '-d', run)
+  t.deepEqual((await stateOf('b')).parameters, (await stateOf('a')).parameters)
+  t.deepEqual(readdirSync('b/rounds/1', { recursive: true }), readdirSync('a/rounds/1', { recursive: true }))
+})
+
+test.serial('a missing file is reported before there is a run to invite to', async t => {
+  enter()
+  await t.throwsAsync(murmur('start', ...TINY, ...PEER, '--data', 'none.txt', '-d', 'a'), { code: 'CORPUS_MISSING' })
+  t.false(existsSync('a'))
+})
+
+const FOUNDER = [
+  'start',
+  ...TINY,
+  ...PEER,
+  '--data',
+  'x.txt',
+  '--steps',
+  '40',
+  '--learning-rate',
+  '0.02',
+  '-d',
+  'x',
+  '--set',
+  'schedule.warmup=4',
+]
+const JOINER = [...PEER, '--data', 'y.txt', '--name', 'site-y']
+
+async function together(t: ExecutionContext, ofFounder: string[], ofJoiner: string[] = []) {
+  const founder = murmurInProcess(...FOUNDER, '--wait-for', '2', ...ofFounder)
+  t.teardown(async () => void (await founder.stop()))
+  const invitation = await founder.printed(/\/ip4\/[^'"]+#[^'"]+/)
+  const [x, y] = await Promise.all([
+    founder.ended,
+    murmur('join', invitation, ...JOINER, '--wait-for', '2', ...ofJoiner),
+  ])
+  const [{ peer, directory }] = eventsOf(y, 'listening')
+  return { x, y, invitation, site: { peer, directory } }
+}
+
+test.serial('a joiner that missed a round returns as the same site, and the model learns its new data', async t => {
+  enter()
+  const first = await together(t, [])
+  const { directory } = first.site
+  writeFileSync('y.txt', '+-*/=<>%'.repeat(300))
+  const late = await murmur('join', first.invitation, ...JOINER, '--linger', '0')
+  t.regex(warningOf(late, 'data-changed'), /round has finished.*--round 2/)
+  await murmur('invite', 'x', '--revoke', '0123456789ab')
+  t.regex(warningOf(await murmur(...FOUNDER, '--round', '2'), 'earlier-site-absent'), /may forget.*site-y/)
+
+  const third = await together(t, ['--round', '3'])
+  t.deepEqual(third.site, first.site)
+  t.is(warningOf(third.x, 'earlier-site-absent') + warningOf(third.y, 'earlier-site-absent'), '')
+  t.deepEqual((await stateOf(directory)).parameters, (await stateOf('x')).parameters)
+  t.deepEqual((await stateOf(join(directory, 'rounds/1'))).parameters, (await stateOf('x/rounds/1')).parameters)
+  const [before, after] = [await lossOf('x/rounds/2', 'y.txt'), await lossOf('x', 'y.txt')]
+  t.true(after < 0.75 * before, `${before} -> ${after}`)
+  t.true(isGenuine((await readRevocations(runPaths('x')))!, parseInvitation(third.invitation).ticket!))
+})
+
+test.serial('a joiner follows a longer run in its own directory, and its privacy ledger adds up', async t => {
+  enter()
+  const own = ['-d', 'y', '--privacy', 'epsilon=100,noise=2']
+  const first = await together(t, ['--steps', '10'], own)
+  const longer = await together(t, ['--steps', '14'], own)
+  t.deepEqual(longer.site, first.site)
+  t.is(warningOf(longer.y, 'joined-late') + warningOf(longer.y, 'earlier-site-absent'), '')
+  t.true(eventsOf(longer.y, 'step')[0].step > 10)
+  const next = await together(t, ['--steps', '10', '--round', '2'], ['-d', 'y'])
+  const steps = [first, longer, next].flatMap(({ y }) => eventsOf(y, 'step'))
+  const { spent }: { spent: { steps: number }[] } = JSON.parse(readFileSync('y/privacy.json', 'utf8'))
+  t.is(
+    spent.reduce((sum, each) => sum + each.steps, 0),
+    steps.length,
+  )
+  t.deepEqual(readdirSync('y/rounds'), ['1', '1-2'])
+})
