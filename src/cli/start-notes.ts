@@ -12,7 +12,7 @@ import { formatPercent } from './format.ts'
 export function continuationText({ run, step, changes, round, earlier }: Continuation, hasPeers: boolean): string {
   const start = round
     ? `Round ${round} begins with the last round's model, a full budget and a fresh schedule`
-    : `Continues run ${run} from step ${step} with ${listChanges(changes)}`
+    : `Continuing run ${run} from step ${step} with ${listChanges(changes)}`
   const text = earlier ? `${start}. The earlier result is in ${relative('.', earlier)}` : start
   return hasPeers ? `${text}\nThis is a new run: other peers must join again, with the new invitation` : text
 }
@@ -22,7 +22,7 @@ export function successorText({ directory, changes }: Successor): string {
 }
 
 export function resumeText(step: number, { steps }: Pick<RunSpecification, 'steps'>): string {
-  return `Resumes from step ${step}${steps === undefined ? '' : ` of ${steps}`}`
+  return `Resuming from step ${step}${steps === undefined ? '' : ` of ${steps}`}`
 }
 
 /** How much of the data the peer trains on; undefined if that is all but the validation set. */
@@ -30,11 +30,11 @@ export function shareText(
   { partition, dataShare }: Pick<TrainingStart, 'partition' | 'dataShare'>,
   { data: { kind, partitions, validation } }: Pick<RunSpecification, 'data'>,
 ): string | undefined {
-  if (dataShare === 0) return `Trains on the ${kind} of other peers, which stays with them`
+  if (dataShare === 0) return `Training on the ${kind} of other peers, which stays with them`
   if (partitions === 1) return undefined
   const part = `partition ${partition + 1} of ${partitions}`
   const all = `a run started with --set data.partitions=1 uses ${formatPercent(1 - validation)}`
-  return `Trains on ${formatPercent(dataShare)} of the ${kind}: ${part}; ${all}`
+  return `Training on ${formatPercent(dataShare)} of the ${kind}: ${part}; ${all}`
 }
 
 /** All peers make the same number of steps, so each has its own number of epochs. */

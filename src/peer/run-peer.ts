@@ -330,7 +330,7 @@ async function startExternal(
   telemetry.record({
     type: 'state',
     state: 'starting',
-    detail: `continues from step ${progress.step}`,
+    detail: `resuming from step ${progress.step}`,
     resumed: progress,
   })
   return { trainer, resumed: progress }

@@ -33,7 +33,7 @@ test.serial('a table is inspected, trained for some epochs, resumed and measured
   const { step, validationLoss } = await result(...train)
   t.is(step, (12 * 36) / 4)
   t.like((await openCheckpoint(run, () => {})).specification, { model: { context: 300 }, schedule: { warmup: 2 } })
-  t.regex((await murmurInProcess(...train).ended).stderr, /Resumes from step 108 of 108\n108 steps are 12 epochs/)
+  t.regex((await murmurInProcess(...train).ended).stderr, /Resuming from step 108 of 108\n108 steps are 12 epochs/)
   t.like(await result('evaluate', run, ...cpu), { validationLoss: validationLoss.end, tokens: 8 })
 
   const questions = fileWith(

@@ -96,9 +96,9 @@ test.serial('a founder resumes on its own files, also after a move, and other fi
   const train = async (...args: string[]): Promise<string> => (await murmur('train', ...args, '-d', 'x', ...CPU)).stderr
   const base = ['--base', 'ward-7/base', '--steps']
   await train(...base, '2', '--data', 'ward-7/chat.jsonl')
-  t.regex(await train(...base, '2'), /chat.jsonl, as at the last start.*Resumes from step 2/s)
+  t.regex(await train(...base, '2'), /chat.jsonl, as at the last start.*Resuming from step 2/s)
   rmSync('cache', { recursive: true })
-  t.regex(await train('x/run.yaml'), /12 examples.*Resumes from step 2/s)
+  t.regex(await train('x/run.yaml'), /12 examples.*Resuming from step 2/s)
   t.regex(await train(...base, '2', '--data', 'ward-7/doubles.csv'), /Round 2 begins.*160 examples/s)
   const before = await loss('x')
   renameSync(folder, `${folder}-moved`)

@@ -113,7 +113,7 @@ for (const [run, step] of Object.entries({ adapter: 20, experts: 60 })) {
 test.serial('a stage of 54f69a79 resumes', async t => {
   await enter(t, '54f69a79')
   const peer = background(t, 'start', 'stages.yaml', '-d', 'stages', ...PEER)
-  t.is(await peer.printed(/Resumes.*/), 'Resumes from step 60 of 60')
+  t.is(await peer.printed(/Resuming.*/), 'Resuming from step 60 of 60')
 })
 
 test.serial('a private run of 54f69a79 keeps its ticket, its audit log and its spent privacy budget', async t => {
@@ -123,7 +123,7 @@ test.serial('a private run of 54f69a79 keeps its ticket, its audit log and its s
   const peer = background(t, 'start', 'private.yaml', '-d', 'private', ...PEER)
   const invitation = parseInvitation(await peer.printed(INVITATION))
   t.deepEqual([invitation.run, invitation.ticket], [run, ticket])
-  await peer.printed(/Resumes from step 60/)
+  await peer.printed(/Resuming from step 60/)
   await peer.stop()
   t.is(await text('private/privacy.json'), ledger)
   await t.notThrowsAsync(murmur('audit', 'verify', 'private'))

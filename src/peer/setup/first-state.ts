@@ -33,7 +33,7 @@ export async function resume(
   const isWhole = !mayDiffer && Object.keys(found.state.optimizer).length > 0
   await trainer.restore(isWhole ? found.state : await fittedState(found.state, trainer))
   const { step, tokens, othersTokens, hosts, progress } = found.state
-  const detail = `continues from step ${step} (${found.path})`
+  const detail = `resuming from step ${step} (${found.path})`
   telemetry.record({ type: 'state', state: 'starting', detail, resumed: { step, tokens } })
   return { step, tokens, othersTokens, hosts, ...(progress && { progress }) }
 }

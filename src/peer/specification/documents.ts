@@ -80,7 +80,9 @@ function alternativeLines(variant: Variant, chosen?: Variant): string[] {
     const line = `# ${key.name}: ${given}`
     if (said.has(key.description)) return line
     const below = key.variants.flatMap(each => alternativeLines(each)).map(text => `  ${text}`)
-    return [`${line.padEnd(24)} # ${sentences({ ...key, source: undefined })}`, ...below]
+    const comment = sentences({ ...key, source: undefined })
+    const beside = `${line.padEnd(24)} # ${comment}`
+    return [...(beside.length <= 124 ? [beside] : [...wrap(comment).map(text => `# # ${text}`), line]), ...below]
   })
 }
 

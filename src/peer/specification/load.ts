@@ -72,7 +72,7 @@ async function requireOwnPaths(path: string, specification: RunSpecification): P
   if (files.length === 0 || bringsOwnData(specification) || !mayBeReceived(path)) return
   throw new MurmurError({
     code: 'CORPUS_MISSING',
-    message: `${path} may come from another peer, so the files that it names are not read: pass yours with --data, or look at it and start a copy in another folder`,
+    message: `${path} may come from another peer, so the files that it names are not read: pass yours with --data, or review it and start a copy of it in another folder`,
     details: { path },
   })
 }

@@ -38,7 +38,7 @@ const checkpoint = z.strictObject({
     .default(200)
     .register(keyDocumentation, { description: 'Time between two checkpoints.', unit: 'local steps' }),
   keep: count(1000).default(2).register(keyDocumentation, {
-    description: 'Newest checkpoints that are kept; with two a damaged one costs a period, not the run.',
+    description: 'Number of checkpoints to keep. With two, a run survives a damaged one.',
     unit: 'files',
   }),
 })
@@ -88,21 +88,21 @@ export const specificationSchema = z
       .regex(/^[\p{L}\p{N}]\P{Cc}*$/u)
       .default('murmuration')
       .register(keyDocumentation, {
-        description: 'What people call the run.',
+        description: 'Name of the run, and of its default directory.',
         form: 'a letter or digit first, without control characters',
       }),
     seed: z.int().min(0).default(0).register(keyDocumentation, {
-      description: 'Names every random choice of the run: initial parameters, partitions, batches.',
+      description: 'Random seed for initial parameters, partitions and batches.',
     }),
     model: createModel.settings.prefault({}).register(keyDocumentation, {
-      description: 'What is trained. `gpt` needs text, `mlp` and `cnn` need images, a `module` says what it needs.',
+      description: 'The model to train. `gpt` needs text, `mlp` and `cnn` need images, a `module` says what it needs.',
     }),
     base: baseFile.optional().register(keyDocumentation, {
-      description: 'A model that all peers hold and none changes. `base: model.gguf` in short.',
+      description: 'The frozen pretrained model to fine-tune. Short form: `base: model.gguf`.',
     }),
     teacher: teacher.optional().register(keyDocumentation, {
       description:
-        'A larger model with the same tokens, from whose predictions a `gpt` or `llama` learns (docs/compression.md#distillation). `teacher: model.gguf` in short.',
+        'A larger model with the same tokenizer, to distil into a `gpt` or `llama` (docs/compression.md#distillation). Short form: `teacher: model.gguf`.',
     }),
     quantization: z.enum(['int8', 'int4']).optional().register(keyDocumentation, {
       description:
@@ -111,7 +111,7 @@ export const specificationSchema = z
     }),
     stages: z.int().min(2).max(64).optional().register(keyDocumentation, {
       description:
-        'Pieces of about equal work that a `gpt`, a `llama` or the `base` of an adapter is cut into, for models that are too large for one peer. Each peer hosts one of them, and text stays at the peers with the first. Without it, every peer has the whole model.',
+        "Pipeline parallelism: splits a `gpt`, a `llama` or an adapter's `base` into this many stages, for models too large for one peer. Each peer hosts one stage, and data stays on the hosts of the first. If left out, every peer has the whole model.",
       unit: 'stages',
       source: 'Huang et al. 2019, GPipe, arXiv:1811.06965; Ryabinin et al. 2023, SWARM, arXiv:2301.11913',
     }),
@@ -121,13 +121,13 @@ export const specificationSchema = z
     }),
     slices: z.int().min(2).max(64).optional().register(keyDocumentation, {
       description:
-        'Parts that every layer of a `gpt` or `llama` is cut into, for a group of peers on a fast local network. Each peer hosts one of them, and text stays at the peers with the first. Without it, every peer has whole layers.',
+        'Tensor parallelism: splits every layer of a `gpt` or `llama` into this many slices, for peers on a fast local network. Each peer hosts one slice, and data stays on the hosts of the first.',
       unit: 'slices',
       source: 'Shoeybi et al. 2019, Megatron-LM, arXiv:1909.08053',
     }),
-    data: openData.settings.prefault({}).register(keyDocumentation, { description: 'What it is trained on.' }),
+    data: openData.settings.prefault({}).register(keyDocumentation, { description: 'The training data.' }),
     batch: count(65_536).default(8).register(keyDocumentation, {
-      description: 'Size of a batch of one peer.',
+      description: 'Batch size of each peer.',
       unit: 'examples, windows or images',
     }),
     steps: count(1_000_000_000).optional().register(keyDocumentation, {
@@ -156,29 +156,31 @@ export const specificationSchema = z
     }),
     optimizer: createOptimizer.settings
       .prefault({})
-      .register(keyDocumentation, { description: 'How gradients become steps.' }),
+      .register(keyDocumentation, { description: 'The optimizer and its hyperparameters.' }),
     gradientClip: z.number().min(0).max(1_000_000).default(1).register(keyDocumentation, {
-      description: 'Largest Euclidean norm of a gradient; 0 is off.',
+      description: 'Gradient clipping: the maximum L2 norm; 0 turns it off.',
       source: 'Brown et al. 2020, arXiv:2005.14165, appendix B',
     }),
     schedule: createSchedule.settings
       .prefault({})
-      .register(keyDocumentation, { description: 'The learning rate over the local steps.' }),
+      .register(keyDocumentation, { description: 'The learning-rate schedule.' }),
     shards: z
       .union([z.literal('auto'), count(4096)])
       .default('auto')
       .register(keyDocumentation, {
         description:
-          'Parts of about equal size that the parameters are averaged in, one at a time; never more than the model has layers, nor than 128. `auto`: one for every 4 million parameters.',
+          "Number of shards, of about equal size, that are averaged one at a time; at most the model's layers, and at most 128. `auto`: one for every 4 million parameters.",
         unit: 'shards',
       }),
     averaging: createAverager.settings
       .prefault({})
-      .register(keyDocumentation, { description: 'When, how and how exactly peers average.' }),
-    heartbeat: heartbeat.prefault({}).register(keyDocumentation, { description: 'How peers know of each other.' }),
-    checkpoint: checkpoint.prefault({}).register(keyDocumentation, { description: 'What survives a crash.' }),
+      .register(keyDocumentation, { description: 'The averaging algorithm, its interval and its compression.' }),
+    heartbeat: heartbeat.prefault({}).register(keyDocumentation, { description: 'Membership and failure detection.' }),
+    checkpoint: checkpoint
+      .prefault({})
+      .register(keyDocumentation, { description: 'How often checkpoints are written, and how many are kept.' }),
     evaluation: evaluation.prefault({}).register(keyDocumentation, { description: 'How progress is measured.' }),
-    limits: limits.prefault({}).register(keyDocumentation, { description: 'What bounds the memory of a peer.' }),
+    limits: limits.prefault({}).register(keyDocumentation, { description: "Limits on a peer's memory use." }),
     round: count(1_000_000).optional().register(keyDocumentation, {
       description:
         'The round to begin or resume. Each trains the result of the one before, with a full budget. Without it, new data begins the next.',
@@ -245,7 +247,7 @@ export const specificationSchema = z
     }
     if (specification.activations !== undefined && stages === undefined)
       refuse(['activations'], specification.activations, 'left out without `stages`')
-    if (model.kind === 'adapter' && base === undefined) refuse(['base'], base, 'the model that the adapter changes')
+    if (model.kind === 'adapter' && base === undefined) refuse(['base'], base, 'the pretrained model to fine-tune')
     if (model.kind !== 'adapter' && base !== undefined) refuse(['base'], base, 'left out, as only an `adapter` has one')
     const needed = dataKindOf(model.kind)
     if (needed && data.kind !== needed)

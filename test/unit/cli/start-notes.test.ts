@@ -6,13 +6,13 @@ test('a peer that trains on a part of the data names the part and how to use all
   const start = { partition: 1, dataShare: 0.2251 }
   t.is(
     shareText(start, parseSpecification('data: {validation: 0.2}')),
-    'Trains on 23% of the text: partition 2 of 4; a run started with --set data.partitions=1 uses 80%',
+    'Training on 23% of the text: partition 2 of 4; a run started with --set data.partitions=1 uses 80%',
   )
   t.is(shareText(start, parseSpecification('data: {partitions: 1}')), undefined)
 })
 
 test('only a continued run that others can join mentions them', t => {
   const continuation = { run: 'r', step: 5, changes: [{ key: 'steps', from: 5, to: 9 }] }
-  t.is(continuationText(continuation, false), 'Continues run r from step 5 with steps 5 -> 9')
+  t.is(continuationText(continuation, false), 'Continuing run r from step 5 with steps 5 -> 9')
   t.regex(continuationText(continuation, true), /steps 5 -> 9\n.*join again/)
 })

@@ -19,7 +19,7 @@ test('an adapter needs to name nothing but its base', t => {
 const refused = {
   'base: a.gguf\nadapter: {virtualTokens: 8, rank: 4}': /`adapter\.rank` to be left out, as prompt tuning .*, got 4$/,
   'base: a.gguf\nadapter: {initText: Classify}': /`adapter\.initText` to be left out without `virtualTokens`/,
-  'adapter: {rank: 4}': /^run\.yaml:1:1: Expected `base` to be the model that the adapter changes, got nothing$/,
+  'adapter: {rank: 4}': /^run\.yaml:1:1: Expected `base` to be the pretrained model to fine-tune, got nothing$/,
   'base: a.gguf\nmodel: {kind: gpt}':
     /^run\.yaml:1:7: Expected `base` to be left out, as only an `adapter` has one, got a mapping$/,
   'base: a.gguf\nadapter: {rank: 0}': /^run\.yaml:2:17: Expected `adapter\.rank` to be an integer >= 1 .*, got 0$/,
