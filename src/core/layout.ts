@@ -13,6 +13,8 @@ export interface TensorSpec extends Grouped {
    * gradient unscaled, whatever the learning rate, and excludes it from clipping.
    */
   statistic?: boolean
+  /** Its gradient is always zero, so it needs neither weight decay nor the noise of differential privacy. */
+  frozen?: boolean
   /**
    * How many matrices between layers it holds side by side along its last axis: 1 for the weight of a dense layer or a
    * convolution, 3 for queries, keys and values in one tensor. Absent for embeddings, heads, biases and gains. `muon`
@@ -71,7 +73,7 @@ export function layoutParameters(specs: readonly TensorSpec[], shardCount: numbe
   const ordered = [...Map.groupBy(specs, ({ part }) => part).values()].flat()
   const slots: Omit<TensorSlot, 'shard'>[] = []
   let end = 0
-  for (const { name, shape, part, statistic, matrices, expert } of ordered) {
+  for (const { name, shape, part, statistic, frozen, matrices, expert } of ordered) {
     const length = shape.reduce((product, size) => product * size, 1)
     slots.push({
       name,
@@ -80,6 +82,7 @@ export function layoutParameters(specs: readonly TensorSpec[], shardCount: numbe
       offset: end,
       length,
       ...(statistic && { statistic }),
+      ...(frozen && { frozen }),
       ...(matrices && { matrices }),
       ...(expert && { expert }),
     })

@@ -8,8 +8,8 @@ export interface DecayRange {
 }
 
 /** Weight decay applies to matrices, not to biases and gains of norms. */
-export const decays = ({ shape, statistic = false }: Pick<TensorSpec, 'shape' | 'statistic'>): boolean =>
-  shape.length >= 2 && !statistic
+export const decays = ({ shape, statistic, frozen }: Pick<TensorSpec, 'shape' | 'statistic' | 'frozen'>): boolean =>
+  shape.length >= 2 && !statistic && !frozen
 
 /**
  * The ranges with and without weight decay, which applies to matrices only, as in the training of GPT-2 and nanoGPT.

@@ -68,9 +68,11 @@ export function privateGraph(
     ...graph,
     lossAndGradients: async (batch, init) => {
       const loss = await graph.lossAndGradients(batch, init)
-      for (const { offset, length } of gradientTensors(memory)) {
+      for (const { offset, length, frozen } of gradientTensors(memory)) {
         const gradient = memory.gradients.subarray(offset, offset + length)
-        random.addNormal(gradient, plan.noise * plan.clip)
+        // The guarantee must not depend on a backend that leaves this gradient out.
+        if (frozen) gradient.fill(0)
+        else random.addNormal(gradient, plan.noise * plan.clip)
         for (let i = 0; i < length; i++) gradient[i] = gradient[i]! / expected
       }
       // An empty batch has no loss, but its noise counts as any other.
