@@ -76,7 +76,7 @@ export function assembleTrainer(
         data: description.summary,
         dataShare: data.share,
         dataWarnings: data.warnings,
-        epochSteps: epochSteps(data, config.batch),
+        epochSteps: epochSteps(data, meanBatch(config, data)),
         examples: data.examples?.count,
         ...(data.answers && { scoresAnswers: true }),
         lossTolerance: data.lengths || config.hasOwnData ? EXAMPLE_TOLERANCE : 0,
@@ -97,9 +97,18 @@ export function assembleTrainer(
   )
 }
 
-/** A peer publishes this number, so under privacy it must not depend on the examples' lengths. */
-export function stepTokens({ batch, own }: TrainerConfig, model: Model, { lengths }: OpenData): number {
-  return lengths && !own.privacy ? Math.round(batch * lengths.mean) : model.tokens(batch)
+/** Examples in a step. Private fine-tuning has a large default batch, so a site with fewer examples takes all of them. */
+export function meanBatch({ batch, model, own }: TrainerConfig, { examples }: OpenData): number {
+  return own.privacy && examples && model.kind === 'adapter' ? Math.min(batch, examples.count) : batch
+}
+
+/** A peer publishes this number, so under privacy it is estimated from the validation examples, which the guarantee does not cover. */
+export function stepTokens(config: TrainerConfig, model: Model, data: OpenData): number {
+  const batch = meanBatch(config, data)
+  if (!data.lengths) return model.tokens(batch)
+  if (!config.own.privacy) return Math.round(batch * data.lengths.mean)
+  const sizes = data.validation.flatMap(({ sizes }) => [...sizes!])
+  return batch * Math.round(sizes.reduce((sum, size) => sum + size - 1, 0) / sizes.length)
 }
 
 /** Of a peer that trains alone, where the run's length is in tokens. */

@@ -6,7 +6,7 @@ import { poissonBatches } from '../privacy/poisson-batches.ts'
 import { planPrivacy } from '../privacy/privacy-plan.ts'
 import { unsuited } from '../privacy/privacy-settings.ts'
 import type { Protection } from '../privacy/private-graph.ts'
-import { stepsOf } from './assemble-trainer.ts'
+import { meanBatch, stepsOf, stepTokens } from './assemble-trainer.ts'
 import type { TrainerConfig } from './trainer-config.ts'
 
 /**
@@ -30,7 +30,7 @@ export function protectedData(
   })
   const { examples } = data
   if (!examples) throw unsuited('data whose examples can be drawn one by one')
-  const length = { batch: config.batch, steps: stepsOf(config, model.tokens(config.batch)) }
+  const length = { batch: meanBatch(config, data), steps: stepsOf(config, stepTokens(config, model, data)) }
   const plan = planPrivacy(privacy, { ...length, examples: examples.count })
   const close = () => data.train.close()
   return {
