@@ -13,11 +13,13 @@ import { bringsOwnData, dataFiles } from '../peer/specification/data-files.ts'
 import { divisionOf } from '../peer/specification/division.ts'
 import { loadSpecification } from '../peer/specification/load.ts'
 import { locateFiles } from '../peer/specification/locate-files.ts'
+import type { Override } from '../peer/specification/overrides.ts'
 import { runId } from '../peer/specification/run-id.ts'
 import { isSettled, type RunSpecification } from '../peer/specification/schema.ts'
+import { describePeft, peftBase } from '../pretrained/huggingface/read-peft.ts'
 import type { CommandContext } from './command.ts'
 import { fetchData } from './data/fetch-data.ts'
-import { fetchModels } from './fetch-models.ts'
+import { fetchModels, modelPath } from './fetch-models.ts'
 import { directoryOfHost, type TrainingOptions } from './peer-options.ts'
 import { showTokenising } from './progress/tokenising.ts'
 import { readSecret } from './secrets.ts'
@@ -67,7 +69,23 @@ async function ownFiles(
   return { data, validation, reading, tokenizerFolder, isStored }
 }
 
-export type StartOptions = SettingOptions & Pick<TrainingOptions, 'directory' | 'data' | 'validation' | 'model'>
+export type StartOptions = SettingOptions &
+  Pick<TrainingOptions, 'directory' | 'data' | 'validation' | 'model' | 'weights'>
+
+/** The command line's settings, on top of those that a PEFT adapter in --weights implies. */
+export async function runOverrides(
+  context: CommandContext,
+  path: string | undefined,
+  options: StartOptions,
+): Promise<Override[]> {
+  const given = overridesOf(options)
+  const peft = options.weights && (await describePeft(await modelPath(context, options.weights)))
+  if (!peft) return given
+  const hasBase = path !== undefined || given.some(({ key }) => key === 'base' || key === 'base.file')
+  const implied = Object.entries({ ...(!hasBase && { base: peftBase(peft) }), adapter: peft.settings })
+  const from = `--weights ${options.weights}`
+  return [...implied.map(([key, value]) => ({ key, value: JSON.stringify(value), from })), ...given]
+}
 
 /** Shared by `start` and `invite`, so that both arrive at the same run id, key and directory. */
 export async function prepareStart(
@@ -76,7 +94,7 @@ export async function prepareStart(
   options: StartOptions,
 ): Promise<{ identified: RunSpecification; own: OwnData & { directory: string; model?: string; runKey?: string } }> {
   const runKey = readSecret('MURMUR_RUN_KEY')
-  const overrides = overridesOf(options)
+  const overrides = await runOverrides(context, path, options)
   const loaded = await loadSpecification(path, {
     overrides,
     data: options.data,

@@ -3,7 +3,7 @@ import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import { addEnergyOptions } from '../energy-options.ts'
 import { modelPath } from '../fetch-models.ts'
 import { addTrainingOptions, addWeightsOption, type TrainingOptions, trainingInit } from '../peer-options.ts'
-import { addSettingOptions, overridesOf, type SettingOptions } from '../setting-options.ts'
+import { addSettingOptions, type SettingOptions } from '../setting-options.ts'
 
 export function addTrain(program: Command, run: Runner): void {
   const command = addCommand(program, {
@@ -31,15 +31,16 @@ async function train(
 ): Promise<void> {
   const { loadSpecification } = await import('../../peer/specification/load.ts')
   const { trainAlone } = await import('../../peer/launch.ts')
-  const { prepareRun } = await import('../prepare-run.ts')
+  const { prepareRun, runOverrides } = await import('../prepare-run.ts')
   const { showPeer } = await import('../peer-session.ts')
+  const overrides = await runOverrides(context, path, options)
   const { specification, directory, model } = await loadSpecification(path, {
-    overrides: overridesOf(options),
+    overrides,
     data: options.data,
     model: options.model,
     resumes: { directory: options.directory },
   })
-  const origin = { path, overrides: overridesOf(options), directory: options.directory ?? directory }
+  const origin = { path, overrides, directory: options.directory ?? directory }
   const { identified, files } = await prepareRun(context, specification, origin, options)
   const weights = options.weights && (await modelPath(context, options.weights))
   await showPeer(context, hooks =>

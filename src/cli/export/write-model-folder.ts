@@ -1,11 +1,11 @@
 import { dirname, join } from 'node:path'
 import { tokenizerJson } from '../../compute/data/open-tokenizer.ts'
-import { describeLlama } from '../../compute/models/describe-llama.ts'
 import { transformerOf } from '../../compute/models/registry.ts'
 import { MurmurError } from '../../core/errors.ts'
 import type { OpenedCheckpoint } from '../../peer/checkpoint/open-checkpoint.ts'
 import { readSources } from '../../peer/model-files/model-sources.ts'
 import { modelFolderOf } from '../../pretrained/huggingface/model-folder.ts'
+import { embeddingScale } from '../../pretrained/huggingface/read-peft.ts'
 import { tokenizerFiles } from '../../pretrained/huggingface/tokenizer-files.ts'
 import type { FloatDtype } from '../../pretrained/huggingface/write-files.ts'
 import { writeHuggingFace } from '../../pretrained/huggingface/write-folder.ts'
@@ -58,10 +58,7 @@ export async function writeAdapterFolder(
     settings,
     state: checkpoint.state,
     kind: transformerOf(model.settings)?.kind,
-    embeddingScale:
-      model.settings.kind === 'llama'
-        ? describeLlama(model.settings, model.model.vocabulary).embeddings.scale
-        : undefined,
+    embeddingScale: embeddingScale(model),
     base: await baseOf(checkpoint),
     tokenizer: tokenizerFiles(tokenizer, model, model.model.context - (settings.virtualTokens ?? 0)),
   } as const

@@ -1,12 +1,12 @@
 import type { OpenGeneratorInit } from '../../compute/decoder/open-generator.ts'
 import { AdaptedGenerator } from '../../compute/generate/adapted-generator.ts'
 import { openAdapters } from '../../peer/adapters/open-adapters.ts'
-import { trainedChat } from '../../peer/adapters/trained-chat.ts'
 import { streamLanguageModel } from '../../peer/language-model/open-language-model.ts'
 import { generatorOf } from '../../pretrained/open-model.ts'
 import { type ServedModel, servedModel } from '../../serve/served-model.ts'
 import type { CommandContext } from '../command.ts'
 import { connect } from '../connect.ts'
+import { modelPath } from '../fetch-models.ts'
 import { showFetching } from '../progress/fetching.ts'
 import type { WriterOptions } from '../writer-options.ts'
 
@@ -25,16 +25,17 @@ export async function openAdapted(
 ): Promise<{ file: string; model: ServedModel; adapted: readonly ServedModel[] }> {
   const onNotice = ({ message }: { message: string }) => output.warn(message)
   const opened = await streamLanguageModel(path, { ...options, connect }, onNotice, signal)
-  const runs = await openAdapters(paths, opened, onNotice, signal)
+  const places: string[] = []
+  for (const each of paths) places.push(await modelPath({ output, signal, clock }, each))
+  const runs = await openAdapters(places, opened, onNotice, signal)
   const adapters = new Map(Array.from(runs, ([name, { changes }]) => [name, changes]))
   const { backend, threads, strict, weights, context, sequences } = options
   const init = { backend, threads, strict, weights, context, sequences, adapters, signal, onNotice }
   const generator = await showFetching({ output, signal, clock }, shown => generatorOf(opened, { ...init, ...shown }))
   resources.defer(() => generator.close())
   const model = servedModel(opened, generator)
-  const adapted = Array.from(runs, ([name, { specification }]) => {
-    const chat = trainedChat(model, specification)
-    return { ...model, name, chat, generator: new AdaptedGenerator(generator, name) }
+  const adapted = Array.from(runs, ([name, { chat, ends }]) => {
+    return { ...model, name, chat, ends, generator: new AdaptedGenerator(generator, name) }
   })
   return { file: opened.path, model, adapted }
 }

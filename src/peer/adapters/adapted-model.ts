@@ -1,7 +1,12 @@
 import { type Adapter, isSoftPrompt } from '../../compute/models/adapter-changes.ts'
 import type { SoftPrompt } from '../../compute/models/soft-prompt.ts'
+import { describeForeignModel } from '../../pretrained/foreign-model.ts'
 import { describeGguf } from '../../pretrained/gguf/open-gguf.ts'
+import { type PeftFolder, peftBase, peftChat, readPeft } from '../../pretrained/huggingface/read-peft.ts'
+import { invalidModel } from '../../pretrained/invalid-model.ts'
 import type { LanguageModel } from '../../pretrained/language-model.ts'
+import { locateModel } from '../../pretrained/locate-model.ts'
+import type { FetchInit } from '../../pretrained/model-progress.ts'
 import { type AnyModel, loadWhole, type StreamedModel, streamModel } from '../../pretrained/streamed-model.ts'
 import type { OpenedCheckpoint } from '../checkpoint/open-checkpoint.ts'
 import { keptModel } from '../model-files/kept-model.ts'
@@ -21,6 +26,16 @@ export async function streamAdapted(opened: OpenedCheckpoint): Promise<StreamedM
 /** The same in memory as float32: LoRA is merged, and a soft prompt stays beside it. */
 export async function adaptedModel(opened: OpenedCheckpoint): Promise<LanguageModel> {
   return await loadWhole(await streamAdapted(opened))
+}
+
+/** A PEFT adapter on the base that it names, which is downloaded if need be. @throws MurmurError see `peftBase`, `locateModel`, `readPeft` */
+export async function streamPeft(peft: PeftFolder, init: FetchInit): Promise<StreamedModel> {
+  const { path } = await locateModel(peftBase(peft), init)
+  const described = await describeForeignModel(path)
+  if (!described) throw invalidModel(peft.path, `its base ${path} is neither a GGUF file nor a folder with config.json`)
+  const base = await streamModel(described)
+  const adapter = await readPeft(peft, base)
+  return withAdapter({ ...base, ...(await peftChat(peft, base)), name: peft.name, path: peft.path }, adapter)
 }
 
 /** A run's base, with the name and the chat template of the run. */

@@ -1,30 +1,55 @@
 import { MurmurError } from '../../core/errors.ts'
+import {
+  describePeft,
+  otherBaseWarning,
+  type PeftFolder,
+  peftChat,
+  readPeft,
+} from '../../pretrained/huggingface/read-peft.ts'
+import type { ModelTokens } from '../../pretrained/language-model.ts'
 import type { OpenedLanguageModel } from '../language-model/open-language-model.ts'
 import { modelHash } from '../model-files/converted-folder.ts'
 import { type OpenedAdapter, openAdapter } from './open-adapter.ts'
+import { trainedChat } from './trained-chat.ts'
+
+type Base = Omit<OpenedLanguageModel, 'memory'>
+type ServedAdapter = Pick<OpenedAdapter, 'name' | 'changes'> & Pick<ModelTokens, 'chat' | 'ends'>
+type OnProblem = (problem: { message: string }) => void
 
 /**
  * Opens several adapters for one model.
- * @param paths run directories or checkpoints
- * @param onProblem called for each damaged checkpoint that was passed over
- * @returns them by the names of their runs
+ * @param paths run directories, checkpoints or PEFT folders
+ * @param onProblem called for each damaged checkpoint that was passed over, and for a doubtful base
+ * @returns them by the names of their runs or folders
  * @throws MurmurError `USAGE` for two models with the same name; see `openAdapter`
  */
 export async function openAdapters(
   paths: readonly string[],
-  { name, path, model }: Pick<OpenedLanguageModel, 'name' | 'path' | 'model'>,
-  onProblem: (problem: MurmurError) => void,
+  base: Base,
+  onProblem: OnProblem,
   signal: AbortSignal,
-): Promise<ReadonlyMap<string, OpenedAdapter>> {
-  const base = { path, sha256: await modelHash(path, signal), model }
-  const adapters = new Map<string, OpenedAdapter>()
+): Promise<ReadonlyMap<string, ServedAdapter>> {
+  const sha256 = await modelHash(base.path, signal)
+  const openRun = async (place: string): Promise<ServedAdapter> => {
+    const { name, changes, specification } = await openAdapter(place, { ...base, sha256 }, onProblem)
+    return { name, changes, chat: trainedChat(base, specification), ends: base.ends }
+  }
+  const adapters = new Map<string, ServedAdapter>()
   for (const place of paths) {
-    const adapter = await openAdapter(place, base, onProblem)
-    if (adapter.name === name || adapters.has(adapter.name))
+    const peft = await describePeft(place)
+    const adapter = await (peft ? openPeft(peft, base, onProblem) : openRun(place))
+    if (adapter.name === base.name || adapters.has(adapter.name))
       throw usage(`Expected models of different names, got two that are called ${adapter.name}`)
     adapters.set(adapter.name, adapter)
   }
   return adapters
+}
+
+async function openPeft(peft: PeftFolder, base: Base, onProblem: OnProblem): Promise<ServedAdapter> {
+  const changes = await readPeft(peft, base)
+  const message = otherBaseWarning(peft, base.name)
+  if (message) onProblem({ message })
+  return { name: peft.name, changes, ...(await peftChat(peft, base)) }
 }
 
 function usage(message: string): MurmurError {

@@ -12,6 +12,6 @@ export async function openGeneratingModel(
   init: GeneratorInit & { onNotice(notice: { message: string }): void },
 ): Promise<GeneratingModel> {
   if (init.offload) await requireDivisible(path)
-  const opened = await streamLanguageModel(path, places, init.onNotice, init.signal)
+  const opened = await streamLanguageModel(path, places, init.onNotice, init.signal, init)
   return { opened, generator: await generatorOf(opened, init) }
 }

@@ -1,7 +1,10 @@
 import type { MurmurError } from '../../core/errors.ts'
 import { describeForeignModel } from '../../pretrained/foreign-model.ts'
+import { describePeft } from '../../pretrained/huggingface/read-peft.ts'
 import type { LanguageModel } from '../../pretrained/language-model.ts'
+import type { FetchInit } from '../../pretrained/model-progress.ts'
 import { type AnyModel, isStreamed, loadWhole, streamModel } from '../../pretrained/streamed-model.ts'
+import { streamPeft } from '../adapters/adapted-model.ts'
 import type { OpenedCheckpoint } from '../checkpoint/open-checkpoint.ts'
 import type { Connect } from '../joining/fetch-shards.ts'
 import { type CheckpointPlaces, openCheckpointModel } from './checkpoint-language-model.ts'
@@ -24,7 +27,7 @@ export interface ModelOrigin {
 }
 
 /**
- * Opens a language model: a run directory, a checkpoint, a folder of Hugging Face's transformers or a GGUF file. The weights of a
+ * Opens a language model: a run directory, a checkpoint, a folder of Hugging Face's transformers or PEFT, or a GGUF file. The weights of a
  * pretrained or fine-tuned one stay in their files.
  * @param onProblem called for what was passed over, such as a damaged checkpoint
  * @throws MurmurError `CHECKPOINT_INVALID`, `TOKENIZER_INVALID`, `STORAGE_FAILED`; `USAGE` for a model of something else than text
@@ -34,7 +37,10 @@ export async function streamLanguageModel(
   { connect, ...places }: LanguageModelPlaces,
   onProblem: (problem: MurmurError) => void,
   signal: AbortSignal,
+  fetching: Omit<FetchInit, 'signal'> = {},
 ): Promise<AnyModel & ModelOrigin> {
+  const peft = await describePeft(path)
+  if (peft) return await streamPeft(peft, { ...fetching, signal })
   const foreign = await describeForeignModel(path)
   return await (foreign ? streamModel(foreign) : openCheckpointModel({ connect, onProblem }, path, places, signal))
 }

@@ -74,6 +74,7 @@ export async function loadWeights(
     telemetry.record({ type: 'warning', reason: 'weights-ignored', message })
     return
   }
+  for (const message of weights.warnings ?? []) telemetry.record({ type: 'warning', reason: 'weights-differ', message })
   const parameters = sharedFloats(trainer.layout.length)
   await weights.read(withoutExperts(trainer.layout), parameters)
   await trainer.adopt(parameters, 0)

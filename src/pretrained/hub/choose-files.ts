@@ -1,6 +1,7 @@
 import { basename, join } from 'node:path'
 import { MurmurError } from '../../core/errors.ts'
 import { splitPaths, unsplitPath } from '../gguf/split-gguf.ts'
+import { holdsPeft, PEFT_WEIGHTS, requirePeftWeights } from '../huggingface/peft-config.ts'
 import { filesOf, INDEX } from '../huggingface/weight-files.ts'
 import { invalidModel } from '../invalid-model.ts'
 import { formatHubName, type HubName } from './hub-name.ts'
@@ -49,9 +50,12 @@ export function chooseGguf(name: HubName, paths: readonly string[]): string | un
 
 /** @throws MurmurError `CHECKPOINT_INVALID` naming what a transformers model lacks */
 export function requireFolderFiles(model: string, paths: readonly string[]): void {
+  if (isPeft(paths)) {
+    requirePeftWeights(model, file => paths.includes(file))
+    return
+  }
   if (!hasSafetensors(paths)) {
-    const isAdapter = paths.includes('adapter_config.json')
-    const found = isAdapter ? 'a PEFT adapter, which must be merged into its base first' : listed(paths) || 'no files'
+    const found = listed(paths) || 'no files'
     throw invalidModel(model, `expected ${WEIGHTS} or a GGUF file, found ${found}`)
   }
   const missing = ['config.json', 'tokenizer.json'].find(path => !paths.includes(path))
@@ -65,6 +69,7 @@ export function requireFolderFiles(model: string, paths: readonly string[]): voi
  */
 export async function chooseWeights(model: string, folder: string, paths: readonly string[]): Promise<string[]> {
   if (paths.includes(WEIGHTS)) return [WEIGHTS]
+  if (isPeft(paths)) return [PEFT_WEIGHTS]
   const shards = (await filesOf(join(folder, INDEX))).map(path => basename(path))
   const missing = shards.find(shard => !paths.includes(shard))
   if (missing !== undefined) throw invalidModel(model, `it lacks ${JSON.stringify(missing)}, which ${INDEX} names`)
@@ -74,6 +79,8 @@ export async function chooseWeights(model: string, folder: string, paths: readon
 /** Vision projectors and importance matrices are GGUF files too. */
 const isGgufModel = (path: string): boolean =>
   path.endsWith('.gguf') && !/(^|[-._])mmproj[-._]|^imatrix[-._]/i.test(basename(path))
+
+export const isPeft = (paths: readonly string[]): boolean => holdsPeft(file => paths.includes(file))
 
 const firstPart = (path: string): string => splitPaths(path)[0]!
 

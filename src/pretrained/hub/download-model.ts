@@ -6,10 +6,11 @@ import { MurmurError } from '../../core/errors.ts'
 import { storageError } from '../../core/storage.ts'
 import { splitPaths } from '../gguf/split-gguf.ts'
 import { folderTokens } from '../huggingface/folder-tokens.ts'
+import { PEFT_CONFIG, peftFolderOf, readPeftConfig } from '../huggingface/peft-config.ts'
 import { readJson } from '../huggingface/read-json.ts'
 import type { FetchInit } from '../model-progress.ts'
 import { outlineConfig } from '../transformers/outline-config.ts'
-import { chooseGguf, chooseWeights, requireFolderFiles, SMALL_FILES } from './choose-files.ts'
+import { chooseGguf, chooseWeights, isPeft, requireFolderFiles, SMALL_FILES } from './choose-files.ts'
 import { type Download, downloadFile } from './download-file.ts'
 import { HubCache } from './hub-cache.ts'
 import { formatHubName, type HubName } from './hub-name.ts'
@@ -63,7 +64,11 @@ export async function downloadModel(
 
 /** Without the Hub's listing, a file that the model lacks looks the same as one that was not downloaded. */
 function unchecked(cached: DownloadedModel, { onWarning }: FetchInit): DownloadedModel {
-  if (cached.pinned.file === undefined && !existsSync(join(cached.path, 'tokenizer_config.json'))) {
+  if (
+    cached.pinned.file === undefined &&
+    !peftFolderOf(cached.path) &&
+    !existsSync(join(cached.path, 'tokenizer_config.json'))
+  ) {
     onWarning?.(
       `The cached ${cached.pinned.repository} has no tokenizer_config.json, so its chat template may be missing`,
     )
@@ -124,10 +129,12 @@ async function downloadFolder(download: Download, { commit, files }: Listing): P
   const config = await readJson(folder, 'config.json')
   if (configFile) await outlineConfig(model, config, download.signal)
   requireFolderFiles(model, paths)
-  for (const file of named(SMALL_FILES)) await downloadFile(download, file)
+  for (const file of named(isPeft(paths) ? [PEFT_CONFIG, ...SMALL_FILES] : SMALL_FILES))
+    await downloadFile(download, file)
   const weights = named(await chooseWeights(model, folder, paths))
   if ((await Promise.all(weights.map(file => cache.has(file)))).every(Boolean)) return
-  await folderTokens(folder, config) // refuses an unsupported tokenizer or chat template
+  // Refuses an unsupported kind of adapter, tokenizer or chat template.
+  await (isPeft(paths) ? readPeftConfig(folder, model) : folderTokens(folder, config))
   for (const file of weights) await downloadFile(download, file)
 }
 

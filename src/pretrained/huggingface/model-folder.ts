@@ -7,6 +7,7 @@ import type { DescribedModel } from '../load-model.ts'
 import { outlineConfig } from '../transformers/outline-config.ts'
 import { outlinedWeights } from '../transformers/packed-folder.ts'
 import { folderTokens } from './folder-tokens.ts'
+import { peftFolderOf } from './peft-config.ts'
 import { readJson, readText } from './read-json.ts'
 import { findTensors } from './weight-files.ts'
 import { openWeights } from './weights.ts'
@@ -21,7 +22,7 @@ export async function isModelFolder(path: string): Promise<boolean> {
 /** The folder that a path means: its weights stand for it. Undefined if there is no such model. */
 export async function modelFolderOf(path: string): Promise<string | undefined> {
   const folder = /^model\.safetensors(\.index\.json)?$/.test(basename(path)) ? dirname(path) : path
-  return (await isModelFolder(folder)) ? folder : undefined
+  return (await isModelFolder(folder)) ? folder : peftFolderOf(path)
 }
 
 /** What clients call the model in a folder. */
@@ -32,6 +33,10 @@ export const folderName = (path: string): string => snapshotName(resolve(path)) 
  * @throws MurmurError `CHECKPOINT_INVALID`, `TOKENIZER_INVALID`, `STORAGE_FAILED`
  */
 export async function describeModelFolder(path: string, signal?: AbortSignal): Promise<DescribedModel> {
+  if (peftFolderOf(path)) {
+    const uses = 'pass it to `murmur serve` or `murmur generate`, or train it further with --weights'
+    throw invalidModel(path, `expected a whole model, found a PEFT adapter: ${uses}`)
+  }
   const config = await readJson(path, CONFIG)
   const outline = await outlineConfig(path, config, signal)
   if (outline) {

@@ -115,7 +115,7 @@ test.serial('an adapter for another base is refused, and both are named', async 
 test.serial('several adapters of one base open by their names, each only once', async t => {
   const base = await openGguf(llama)
   const never = new AbortController().signal
-  const named = { path: llama, model: base.model, name: 'llama' }
+  const named = { ...base, path: llama, name: 'llama' }
   const [path, other] = [await adapterOf(llama), await adapterOf(gpt2)]
   t.deepEqual([...(await openAdapters([path], named, ignore, never)).keys()], ['whale'])
   await t.throwsAsync(openAdapters([path, path], named, ignore, never), { code: 'USAGE', message: /called whale$/ })

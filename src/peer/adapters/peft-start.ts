@@ -1,0 +1,47 @@
+import { adaptedLayers } from '../../compute/models/adapter.ts'
+import { isSoftPrompt } from '../../compute/models/adapter-changes.ts'
+import { SOFT_PROMPT } from '../../compute/models/soft-prompt.ts'
+import { MurmurError } from '../../core/errors.ts'
+import { otherBaseWarning, type PeftFolder, peftChat, readPeft } from '../../pretrained/huggingface/read-peft.ts'
+import { streamModel } from '../../pretrained/streamed-model.ts'
+import { describeBase } from '../model-files/kept-model.ts'
+import type { RunSpecification } from '../specification/schema.ts'
+import { trainedChat } from './trained-chat.ts'
+
+/**
+ * A PEFT adapter as the first parameters of a run, by their names. Layers that it leaves out have none: with A and B both zero they get
+ * no gradient, as in PEFT.
+ * @throws MurmurError `MODEL_MISMATCH` if the run trains another kind of adapter; see `readPeft`
+ */
+export async function peftStart(
+  peft: PeftFolder,
+  { model, base: file, data }: Pick<RunSpecification, 'model' | 'base'> & Partial<Pick<RunSpecification, 'data'>>,
+): Promise<{ values: ReadonlyMap<string, Float32Array>; warnings: string[] }> {
+  const { path, settings } = peft
+  const message = `The PEFT adapter ${path} needs a run with a base and adapter: ${JSON.stringify(settings)}`
+  const mismatch = new MurmurError({ code: 'MODEL_MISMATCH', message, details: { path } })
+  if (!file || model.kind !== 'adapter') throw mismatch
+  const base = await streamModel(await describeBase(file))
+  const adapter = await readPeft(peft, base)
+  const question = [{ role: 'user', content: 'Hello' }] as const
+  const { chat } = await peftChat(peft, base)
+  const warnings = [
+    otherBaseWarning(peft, file.file),
+    data &&
+      ![base.chat, trainedChat(base, { data })].some(own => own(question) === chat(question)) &&
+      `The adapter ${peft.name} has another chat template or system message than this run, which uses the base's template and data.system`,
+  ].filter(line => typeof line === 'string')
+  if (model.virtualTokens !== (isSoftPrompt(adapter) ? adapter.virtualTokens : undefined)) throw mismatch
+  if (isSoftPrompt(adapter)) return { values: new Map([[SOFT_PROMPT, adapter.values]]), warnings }
+  const layers = adaptedLayers(base.model, model.targets)
+  const fits = 'rank' in settings && settings.rank === model.rank
+  if (!fits || layers.length !== adaptedLayers(base.model, settings.targets).length) throw mismatch
+  const values = new Map<string, Float32Array>()
+  for (const [name, change] of adapter) {
+    const layer = layers.find(({ weight }) => weight === name)
+    if (!layer) throw mismatch
+    const b = change.b.map(value => (value * model.rank) / model.alpha)
+    values.set(layer.a, change.a).set(layer.b, b)
+  }
+  return { values, warnings }
+}

@@ -1,0 +1,157 @@
+import { existsSync } from 'node:fs'
+import { basename, join, resolve } from 'node:path'
+import { type AdapterSettings, adaptedLayers } from '../../compute/models/adapter.ts'
+import type { Adapter } from '../../compute/models/adapter-changes.ts'
+import { describeLlama } from '../../compute/models/describe-llama.ts'
+import { emptySoftPrompt, promptSpec } from '../../compute/models/soft-prompt.ts'
+import { MurmurError } from '../../core/errors.ts'
+import { layoutParameters } from '../../core/layout.ts'
+import { storageError } from '../../core/storage.ts'
+import { snapshotName } from '../hub/hub-cache.ts'
+import { parseHubName } from '../hub/hub-name.ts'
+import { invalidModel } from '../invalid-model.ts'
+import type { LanguageModel, ModelTokens } from '../language-model.ts'
+import { hubNameOf } from '../locate-model.ts'
+import { folderTokens } from './folder-tokens.ts'
+import { folderName } from './model-folder.ts'
+import {
+  PEFT_CONFIG,
+  PEFT_WEIGHTS,
+  type PeftConfig,
+  peftFolderOf,
+  readPeftConfig,
+  requirePeftWeights,
+  unsupportedPeft,
+} from './peft-config.ts'
+import { elements } from './safetensors.ts'
+import { type FiledTensor, findTensors } from './weight-files.ts'
+import { Weights } from './weights.ts'
+
+/** A folder that `save_pretrained` of Hugging Face's PEFT wrote. */
+export interface PeftFolder {
+  path: string
+  name: string
+  config: PeftConfig
+  /** Those of a run that trains it further. */
+  settings: Pick<AdapterSettings, 'rank' | 'alpha' | 'targets'> | { virtualTokens: number }
+  tensors: ReadonlyMap<string, FiledTensor>
+}
+
+const LORA_TENSOR = /([^.]+)\.lora_[AB]\.weight$/
+
+/** PEFT wraps the model, and murmur's GPT-2 has no `transformer` around its blocks. */
+const shortName = (name: string): string => name.replace(/^(base_model\.model\.)?(transformer\.)?/, '')
+
+/**
+ * Reads no weights.
+ * @returns undefined if the path is no PEFT adapter
+ * @throws MurmurError `CHECKPOINT_INVALID`, `STORAGE_FAILED`
+ */
+export async function describePeft(place: string): Promise<PeftFolder | undefined> {
+  const path = peftFolderOf(place)
+  if (path === undefined) return undefined
+  const config = await readPeftConfig(path)
+  requirePeftWeights(path, file => existsSync(join(path, file)))
+  const found = await findTensors(join(path, PEFT_WEIGHTS)).catch((error: unknown) => {
+    throw storageError('read the adapter', path, error)
+  })
+  const tensors = new Map(found.tensors.map(tensor => [shortName(tensor.name), tensor]))
+  if (tensors.size === 0) throw invalidModel(path, `${PEFT_WEIGHTS} holds no tensors`)
+  const folder = { path, name: folderName(path), config, tensors }
+  const { peft_type, r: rank, lora_alpha, use_rslora, num_virtual_tokens: virtualTokens = 1 } = config
+  if (peft_type === 'PROMPT_TUNING') return { ...folder, settings: { virtualTokens } }
+  // `target_modules` may be a pattern, or name more than the model has.
+  const targets = Array.from(tensors.keys(), name => {
+    const target = LORA_TENSOR.exec(name)?.[1]
+    if (target && target !== 'lm_head') return target
+    throw unsupportedPeft(path, `a trained ${JSON.stringify(name.slice(0, 100))}`)
+  })
+  // rsLoRA scales by alpha / sqrt(rank): Kalajdzievski 2023, arXiv:2312.03732.
+  const alpha = use_rslora ? lora_alpha * Math.sqrt(rank) : lora_alpha
+  return { ...folder, settings: { rank, alpha, targets: [...new Set(targets)].sort() } }
+}
+
+/**
+ * The path or Hub name of an adapter's base. An adapter from the Hub does not get to name files of this machine.
+ * @throws MurmurError `MODEL_MISSING`
+ */
+export function peftBase({ path, config: { base_model_name_or_path: name, revision } }: PeftFolder): string {
+  const isDownloaded = snapshotName(resolve(path)) !== undefined
+  const local = name && !isDownloaded && [name, resolve(path, '..', name)].find(existsSync)
+  if (local) return local
+  // GPT-2 is older than owners on the Hub, and still goes by its short name.
+  const full = name
+    ?.replace(/^gpt2(-medium|-large|-xl)?$/, 'openai-community/$&')
+    .replace(/^distilgpt2$/, 'distilbert/$&')
+  const hub = full && (isDownloaded ? parseHubName(full) : hubNameOf(full))
+  if (hub) return `hf://${hub.repository}${revision ? `@${revision}` : ''}`
+  const problem = name
+    ? `names the base ${JSON.stringify(name.slice(0, 200))}, which is neither your folder nor a Hub name of the form owner/name`
+    : 'names no base'
+  const message = `The PEFT adapter ${path} ${problem}: pass --base when training, use \`murmur serve <base> --adapter\`, or correct base_model_name_or_path in ${PEFT_CONFIG}`
+  throw new MurmurError({ code: 'MODEL_MISSING', message, details: { path } })
+}
+
+/** PEFT stores no hash of the base, and a sibling model has the same shapes. */
+export function otherBaseWarning({ name, config }: PeftFolder, base: string): string | undefined {
+  const expected = config.base_model_name_or_path
+  const short = (model: string): string => basename(model.split('@')[0]!, '.gguf').toLowerCase()
+  if (!expected || short(expected) === short(base)) return undefined
+  return `The adapter ${name} was trained on ${JSON.stringify(expected.slice(0, 200))}: check that ${base} is the same model`
+}
+
+/** Trainers save the tokenizer beside the adapter, with the chat template and end token that they trained with. */
+export async function peftChat({ path }: PeftFolder, base: ModelTokens): Promise<Pick<ModelTokens, 'chat' | 'ends'>> {
+  const own = existsSync(join(path, 'tokenizer.json')) ? await folderTokens(path, {}) : base
+  const ends = [...new Set([...base.ends, ...own.ends.filter(token => token < base.tokenizer.vocabulary)])]
+  return { chat: own.chat.source ? own.chat : base.chat, ends }
+}
+
+/** What an adapter adds to a base. @throws MurmurError `MODEL_MISMATCH`, `CHECKPOINT_INVALID`, `STORAGE_FAILED` */
+export async function readPeft(peft: PeftFolder, base: Pick<LanguageModel, 'model' | 'settings'>): Promise<Adapter> {
+  const { settings, tensors } = peft
+  if ('virtualTokens' in settings) {
+    const { name, shape } = promptSpec(base.model, settings.virtualTokens)
+    const prompt = emptySoftPrompt(base.model, settings.virtualTokens)
+    const scale = embeddingScale(base) ?? 1
+    prompt.values.set((await readTensor(peft, name, shape)).map(value => value / scale))
+    return prompt
+  }
+  const { rank, alpha } = settings
+  const layers = adaptedLayers(base.model, []).filter(
+    ({ a, b }) => tensors.has(shortName(a)) || tensors.has(shortName(b)),
+  )
+  const known = new Set(layers.flatMap(({ a, b }) => [a, b].map(shortName)))
+  const extra = [...tensors.keys()].find(name => !known.has(name))
+  if (extra) throw mismatch(peft, `the base has no linear layer for ${JSON.stringify(extra.slice(0, 100))}`)
+  const changes = []
+  for (const { weight, inputs, outputs, isInputsFirst, ...names } of layers) {
+    const a = await readTensor(peft, names.a, [rank, inputs])
+    const b = (await readTensor(peft, names.b, [outputs, rank])).map(value => (value * alpha) / rank)
+    changes.push([weight, { rank, inputs, outputs, a, b, isInputsFirst }] as const)
+  }
+  return new Map(changes)
+}
+
+/** PEFT inserts a soft prompt after the base has scaled its embeddings by this factor, and murmur before. */
+export const embeddingScale = ({ settings, model }: Pick<LanguageModel, 'model' | 'settings'>): number | undefined =>
+  settings.kind === 'llama' ? describeLlama(settings, model.vocabulary).embeddings.scale : undefined
+
+async function readTensor(peft: PeftFolder, name: string, shape: readonly number[]): Promise<Float32Array> {
+  const tensor = peft.tensors.get(shortName(name))
+  if (tensor?.shape.join() !== shape.join())
+    throw mismatch(peft, `expected ${name} [${shape}], found ${tensor ? `[${tensor.shape}]` : 'none'}`)
+  const values = new Float32Array(elements(shape))
+  await new Weights(tensor.file, new Map([[name, tensor]]), undefined).read(
+    layoutParameters([{ name, shape, part: 'adapter' }]),
+    values,
+  )
+  return values
+}
+
+const mismatch = ({ path }: PeftFolder, problem: string): MurmurError =>
+  new MurmurError({
+    code: 'MODEL_MISMATCH',
+    message: `The PEFT adapter ${path} does not fit this base: ${problem}`,
+    details: { path },
+  })
