@@ -39,6 +39,14 @@ const options = settings(
       description: 'Maximum sequence length. 0, as with `--base`: up to 1024 for examples, 128 for text.',
       unit: 'tokens',
     }),
+    frozenA: z
+      .union([z.boolean(), z.number().gt(0)])
+      .optional()
+      .register(keyDocumentation, {
+        description: 'Trains only B, with the defaults of `--privacy`. A number is the standard deviation of A.',
+        form: 'true, false or a number > 0',
+        source: 'Sun et al. 2024, FFA-LoRA, arXiv:2403.12313',
+      }),
     virtualTokens: count(1024).optional().register(keyDocumentation, {
       description: 'Prompt tuning instead of LoRA: trains this many embeddings before each sequence.',
       unit: 'tokens',
@@ -56,6 +64,7 @@ const options = settings(
     if (given.initText !== undefined) refuse('initText', 'left out without `virtualTokens`')
     return
   }
+  if (given.frozenA) refuse('frozenA', 'left out, as prompt tuning has no LoRA matrices')
   // A stored specification has these defaults filled in.
   for (const key of ['rank', 'alpha', 'targets'] as const) {
     if (String(given[key]) !== String(LORA_DEFAULTS[key]))
@@ -90,15 +99,25 @@ export const adapterModel = Object.assign(
  * The model of `base` with low-rank matrices beside its own, which are all that is trained (Hu et al. 2021, arXiv:2106.09685). B is zero
  * at first: training starts from the base.
  */
-function adapted({ model, memory }: BaseModel, { rank, alpha, targets, context }: AdapterSettings): AdaptedModel {
+function adapted(
+  { model, memory }: BaseModel,
+  { rank, alpha, targets, context, frozenA }: AdapterSettings,
+): AdaptedModel {
   if (context > model.context) throw unfit(`\`context\` to be at most ${model.context}`, context)
   const layers = adaptedLayers(model, targets)
   const scaled = (p: NamedTensors): NamedTensors => ({
     ...p,
     ...Object.fromEntries(layers.filter(({ b }) => b in p).map(({ b }) => [b, tf.mul(p[b]!, alpha / rank)])),
+    ...(frozenA && Object.fromEntries(layers.filter(({ a }) => a in p).map(({ a }) => [a, withoutGradient(p[a]!)]))),
   })
   const parameters = layers.flatMap(({ a, b, inputs, outputs, part }) => [
-    { name: a, part, shape: [rank, inputs], initialize: normal(1 / Math.sqrt(inputs)) },
+    {
+      name: a,
+      part,
+      shape: [rank, inputs],
+      initialize: normal(typeof frozenA === 'number' ? frozenA : 1 / Math.sqrt(inputs)),
+      ...(frozenA && { frozen: true }),
+    },
     { name: b, part, shape: [outputs, rank], initialize: zeros },
   ])
   return {
@@ -121,6 +140,9 @@ function adapted({ model, memory }: BaseModel, { rank, alpha, targets, context }
     logits: (p, tokens, packing) => model.logits(scaled(p), tokens, packing),
   }
 }
+
+const withoutGradient = (x: tf.Tensor): tf.Tensor =>
+  tf.customGrad(() => ({ value: tf.clone(x), gradFunc: () => tf.zerosLike(x) }))(x)
 
 /** The model of `base` behind a soft prompt, which is all that is trained. */
 function promptTuned(
