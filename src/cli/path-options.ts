@@ -46,7 +46,7 @@ export function expertOption(): Option {
 
 export function fromOption(): Option {
   return new Option(
-    '--from <place...>',
+    '--from <source...>',
     'Run directories or an invitation from which to get the experts, stages or slices that the checkpoint lacks',
   )
 }

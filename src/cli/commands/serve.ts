@@ -49,7 +49,7 @@ export function addServe(program: Command, run: Runner): void {
     .option('--queue <n>', 'Requests that may wait; more are refused with status 429', integer(0, 10_000), 64)
     .option('--context <n>', "Context length in tokens; a shorter one saves memory (default: the model's)", integer(2))
     .addOption(
-      new Option('--adapter <place>', 'Also serve this run or PEFT adapter, under its name; repeatable')
+      new Option('--adapter <path>', 'Also serve this run or PEFT adapter, under its name; repeatable')
         .argParser(repeated)
         .conflicts('borrow'),
     )

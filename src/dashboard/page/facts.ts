@@ -54,7 +54,7 @@ export function connectionFacts(edge: EdgeState, latest: Exchange | undefined, n
     ...(edge.callMs === null
       ? []
       : [['Micro-batches passed on', `${whole(edge.calls)}, ${duration(edge.callMs)} each`] as [string, string]]),
-    ...(edge.answers === 0 ? [] : [['Questions answered', whole(edge.answers)] as [string, string]]),
+    ...(edge.answers === 0 ? [] : [['Requests served', whole(edge.answers)] as [string, string]]),
     ['Bytes in all', bytes(edge.bytes)],
     ['Latest', ago(edge.lastAt, now)],
   ]
