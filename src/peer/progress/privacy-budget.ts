@@ -11,6 +11,8 @@ export interface PrivacyLedger {
 
 /** Steps that are written down before they are made. After a crash those that were not made count as spent. */
 const RESERVED_STEPS = 50
+/** With large batches, 50 steps would be much of the budget. */
+const RESERVED_EPOCHS = 0.5
 
 /** What a peer has revealed about its data, and how many steps it may still make on it. */
 export class PrivacyBudget {
@@ -41,7 +43,7 @@ export class PrivacyBudget {
   /** Steps that the peer may make now; 0 if nothing is left. */
   async reserve(): Promise<number> {
     if (this.#made < this.#reserved) return this.#reserved - this.#made
-    let steps = RESERVED_STEPS
+    let steps = Math.min(RESERVED_STEPS, Math.ceil(RESERVED_EPOCHS / this.plan.rate))
     while (steps > 0 && this.#epsilonAfter(this.#made + steps) > this.plan.epsilon) steps--
     await this.#write(this.#made + steps)
     return steps

@@ -41,3 +41,8 @@ test('steps of earlier sessions count, also those with other settings', async t 
   t.true(other.steps < all - 100)
   t.deepEqual(other.spent, [earlier, { rate, noise, steps: other.steps }])
 })
+
+test('with large batches, a crash costs the budget of about half an epoch', async t => {
+  const large = planPrivacy({}, { examples: 600, batch: 64, steps: 100 })
+  t.is(await new PrivacyBudget(large, { spent: [], write: async () => {} }).reserve(), 5)
+})
