@@ -120,7 +120,12 @@ export class Output {
       write: event => {
         view.write(event)
         // The live view has room for the start of its last warning only.
-        if (event.type !== 'warning' || event.reason !== 'data-skipped' || said.has(event.message)) return
+        if (
+          event.type !== 'warning' ||
+          !['data-skipped', 'privacy-noise'].includes(event.reason) ||
+          said.has(event.message)
+        )
+          return
         said.add(event.message)
         this.warn(event.message)
       },

@@ -27,7 +27,7 @@ export function planPrivacy(options: PrivacyOptions, { examples, batch, steps }:
   }
   const rate = batch / examples
   const cost = (noise: number, count: number) => epsilonOf(scaled(divergencesOf({ rate, noise }), count), delta)
-  const { noise = leastNoise(each => cost(each, steps) <= epsilon) } = settings
+  const { noise = noiseFor({ epsilon, delta, rate }, steps) } = settings
   const first = cost(noise, settings.noise === undefined ? steps : 1)
   if (first > epsilon) {
     const what = settings.noise === undefined ? `${steps} steps` : `one step with noise ${noise}`
@@ -37,11 +37,14 @@ export function planPrivacy(options: PrivacyOptions, { examples, batch, steps }:
 }
 
 /** The least noise that suffices, to a thousandth; `MOST_NOISE` if none does. */
-function leastNoise(suffices: (noise: number) => boolean): number {
+export function noiseFor(
+  { epsilon, delta, rate }: Pick<PrivacyPlan, 'epsilon' | 'delta' | 'rate'>,
+  steps: number,
+): number {
   let [low, high] = [0.01, MOST_NOISE]
   while (high / low > 1.001) {
     const middle = Math.sqrt(low * high)
-    if (suffices(middle)) high = middle
+    if (epsilonOf(scaled(divergencesOf({ rate, noise: middle }), steps), delta) <= epsilon) high = middle
     else low = middle
   }
   return high

@@ -7,6 +7,7 @@ import { epochSteps, type OpenData } from '../data/open-data.ts'
 import { batchesOf } from '../data/routing/routed-batch.ts'
 import type { Model } from '../models/model.ts'
 import { createSchedule } from '../optim/schedule.ts'
+import { noiseWarning } from '../privacy/noise-warning.ts'
 import type { Protection } from '../privacy/private-graph.ts'
 import type { Replica } from '../replica/replica.ts'
 import { ReplicaMoments } from '../replica/replica-moments.ts'
@@ -85,6 +86,7 @@ export function assembleTrainer(
         feedback: replica.feedback !== undefined,
         ...(plan && { memory: { summary: plan.summary, warning: plan.warning } }),
         privacy: protection?.plan,
+        ...(protection && config.model.kind === 'adapter' && { privacyWarning: noiseWarning(protection.plan, length) }),
       },
       learningRate: config.optimizer.learningRate,
       weightDecay: 'weightDecay' in config.optimizer ? config.optimizer.weightDecay : 0,

@@ -131,6 +131,8 @@ export interface TrainerDescription {
   feedback?: boolean
   /** How its gradients protect the data; undefined if they do not. */
   privacy?: PrivacyPlan | undefined
+  /** Why that protection leaves little to learn. */
+  privacyWarning?: string | undefined
   /** How a LoRA base and its activations are held. */
   memory?: { summary: string; warning?: string | undefined }
 }

@@ -17,7 +17,7 @@ export async function openTrainer(config: TrainerConfig, telemetry: Telemetry, s
   const { layout, description } = trainer
   const { trains } = config.own
   const shards = trains ? trainedShards(layout, trains) : layout.shards.map(({ name }) => name)
-  const { backend, threads, tokensPerStep, memory } = description
+  const { backend, threads, tokensPerStep, memory, privacyWarning } = description
   telemetry.record({ type: 'state', state: 'starting', detail: describe(trainer, shards) })
   telemetry.record({
     type: 'trainer',
@@ -31,6 +31,7 @@ export async function openTrainer(config: TrainerConfig, telemetry: Telemetry, s
   if (memory?.warning) telemetry.record({ type: 'warning', reason: 'memory-limit', message: memory.warning })
   for (const message of description.dataWarnings ?? [])
     telemetry.record({ type: 'warning', reason: 'data-skipped', message })
+  if (privacyWarning) telemetry.record({ type: 'warning', reason: 'privacy-noise', message: privacyWarning })
   return trainer
 }
 

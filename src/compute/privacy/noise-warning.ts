@@ -1,0 +1,26 @@
+import { noiseFor, type PrivacyPlan } from './privacy-plan.ts'
+
+/** Of `batch * sqrt(steps) / noise`: the run's clipped gradients, if they all agreed, over its noise. docs/privacy.md has the measurements. */
+const LEAST_SIGNAL = 300
+
+/** Says that noise will drown a fine-tuning run, and what would help; undefined if it has a chance. */
+export function noiseWarning(
+  { epsilon, delta, noise, rate, examples }: PrivacyPlan,
+  steps: number,
+): string | undefined {
+  const batch = Math.round(rate * examples)
+  if ((batch * Math.sqrt(steps)) / noise >= LEAST_SIGNAL) return undefined
+  const signalOf = (size: number): number =>
+    (size * Math.sqrt(steps)) / noiseFor({ epsilon, delta, rate: size / examples }, steps)
+  const problem = 'The privacy noise will probably keep the model from learning'
+  const best = signalOf(examples)
+  if (best < LEAST_SIGNAL) {
+    // Twice the bare minimum, which would take all examples in every step.
+    const needed = Number(((2 * examples * LEAST_SIGNAL) / best).toPrecision(1))
+    return `${problem}: ${examples} examples are too few for epsilon ${epsilon}. Use about ${needed} or more, or a larger epsilon`
+  }
+  let enough = batch
+  while (signalOf(enough) < LEAST_SIGNAL) enough = Math.min(examples, 2 * enough)
+  if (enough === batch) return `${problem}: noise=${noise} is more than epsilon ${epsilon} needs. Leave it out`
+  return `${problem}: ${steps} steps of ${batch} examples are too few for epsilon ${epsilon}. Start the run with --batch ${enough} or more`
+}
