@@ -5,7 +5,7 @@ import { PythonWorker } from './python-worker.ts'
 
 interface LoadBaseInit {
   /** Its parameters are A and B of each layer in turn. */
-  lora?: { rank: number; alpha: number; layers: readonly string[] } | undefined
+  lora?: { rank: number; alpha: number; layers: readonly string[]; frozen?: boolean } | undefined
   threads: number
   /** Bytes of the device's memory. @default all that are free */
   memory?: number | undefined

@@ -48,10 +48,15 @@ export async function pytorchReplica(
   { model, layout, parameters, arena, packing, protection, ...init }: OpenReplicaInit,
   { why, signal, onNotice }: Pick<PytorchChoice, 'why'> & FallbackInit & { signal?: AbortSignal },
 ): Promise<{ replica: Replica; summary: string }> {
-  const { rank, alpha, context } = config.model as AdapterSettings
+  const { rank, alpha, context, frozenA } = config.model as AdapterSettings
   const threads = init.threads ?? (await threadShare())
   const { worker, summary } = await loadBase((config.own.models!.base as StoredBase).transformers, {
-    lora: { rank, alpha, layers: layout.tensors.flatMap(({ name }) => /.*(?=\.lora_A)/.exec(name) ?? []) },
+    lora: {
+      rank,
+      alpha,
+      layers: layout.tensors.flatMap(({ name }) => /.*(?=\.lora_A)/.exec(name) ?? []),
+      ...(frozenA && { frozen: true }),
+    },
     threads,
     memory: config.own.compute.memory,
     weights: init.precision === 'mixed' ? 'bfloat16' : undefined,

@@ -11,12 +11,14 @@ import type { TrainerConfig } from '../../compute/trainer/trainer-config.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { describeGguf } from '../../pretrained/gguf/open-gguf.ts'
 import type { DescribedModel } from '../../pretrained/load-model.ts'
+import { weightScale } from '../../pretrained/weight-scale.ts'
 import { keptModel } from '../model-files/kept-model.ts'
 import { withReading } from '../own-data/site-data.ts'
 import { findTokenizer } from '../setup/run-tokenizer.ts'
 import { type TrainerMachine, trainerConfig } from '../setup/trainer-settings.ts'
 import { dataFiles } from '../specification/data-files.ts'
 import { longestWarmup } from '../specification/derived-defaults.ts'
+import { hasFrozenA, privateRate } from '../specification/private-defaults.ts'
 import { isSettled, type RunSpecification } from '../specification/schema.ts'
 import { obstacleToPacing, siteSettings, trainsTogether } from '../specification/sites.ts'
 import { stepsOfEpochs } from './epochs.ts'
@@ -38,7 +40,7 @@ export type OwnData = Pick<TrainerMachine, 'data' | 'validation' | 'reading'> &
  * @throws MurmurError see `openPartition`
  */
 export async function settleRun(written: RunSpecification, own: OwnData): Promise<RunSpecification> {
-  const given = withSites(await withImageFormat(written, own), own)
+  const given = withSites(await withImageFormat(await withScaleOfA(written), own), own)
   if (isSettled(given)) return given
   const config = await dataConfig(given, own)
   const { epochs, ...specification } = { ...given, model: config.model }
@@ -50,7 +52,16 @@ export async function settleRun(written: RunSpecification, own: OwnData): Promis
   const isDefault = schedule.warmup === createSchedule.settings.parse({ kind: schedule.kind }).warmup
   const warmup = isDefault ? Math.min(schedule.warmup, longestWarmup(optimizer, steps)) : schedule.warmup
   const sites = trainsTogether(specification) && { sites: { ...specification.sites!, epochs } }
-  return { ...specification, ...sites, steps, schedule: { ...schedule, warmup } }
+  const followsSteps = hasFrozenA(given.model) && optimizer.learningRate === privateRate()
+  const rate = followsSteps && { optimizer: { ...optimizer, learningRate: privateRate(steps) } }
+  return { ...specification, ...sites, ...rate, steps, schedule: { ...schedule, warmup } }
+}
+
+/** The weights of bases differ tenfold in size. With an A of their size, one learning rate changes all by the same share. */
+async function withScaleOfA(run: RunSpecification): Promise<RunSpecification> {
+  const { model, base } = run
+  if (model.kind !== 'adapter' || model.frozenA !== true || !base) return run
+  return { ...run, model: { ...model, frozenA: await weightScale(await describeGguf(await keptModel(base))) } }
 }
 
 /** Sites bring their own data, unless the run's file names one corpus and cuts it into partitions. */

@@ -3,6 +3,7 @@ import type { OptimizerConfig } from '../../compute/optim/registry.ts'
 import type { ScheduleConfig } from '../../compute/optim/schedule.ts'
 import { defaultRate, type RateSettings } from './default-rate.ts'
 import type { ModelFile } from './model-file-settings.ts'
+import { hasFrozenA, PRIVATE_MOMENTUM, PRIVATE_TIMEOUT, privateRate } from './private-defaults.ts'
 
 interface Given extends RateSettings {
   model: ModelConfig
@@ -45,11 +46,15 @@ export function derivedDefaults(given: Given): Readonly<Record<string, unknown>>
     ...(learningRate !== undefined && { optimizer: { kind: optimizer.kind, learningRate } }),
     ...(model.kind === 'adapter' &&
       optimizer.kind !== 'sgd' && {
-        optimizer: { kind: optimizer.kind, learningRate: model.virtualTokens ? PROMPT_RATE : ADAPTER_RATE },
+        optimizer: {
+          kind: optimizer.kind,
+          learningRate: model.virtualTokens ? PROMPT_RATE : ADAPTER_RATE,
+          ...(hasFrozenA(model) && { learningRate: privateRate(given.steps), beta1: PRIVATE_MOMENTUM }),
+        },
       }),
     ...(model.kind === 'adapter' &&
       averaging.timeout !== undefined && {
-        averaging: { algorithm: averaging.algorithm, timeout: ADAPTER_TIMEOUT },
+        averaging: { algorithm: averaging.algorithm, timeout: hasFrozenA(model) ? PRIVATE_TIMEOUT : ADAPTER_TIMEOUT },
       }),
     ...(model.kind === 'llama' && { model: { kind: model.kind, inner: INNER_BY_WIDTH * model.width } }),
   }

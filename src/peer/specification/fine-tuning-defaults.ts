@@ -1,5 +1,6 @@
 import { isMapping, merged } from '../../core/settings/merge.ts'
-import { LENGTHS, type Override } from './overrides.ts'
+import { LENGTHS, type Override, overridden } from './overrides.ts'
+import { PRIVATE_RUN } from './private-defaults.ts'
 import { withoutShorthands } from './schema.ts'
 
 export interface FineTuningInit {
@@ -8,6 +9,7 @@ export interface FineTuningInit {
   overrides: readonly Override[]
   /** Of `--data`. */
   data?: readonly string[] | undefined
+  isPrivate?: boolean | undefined
 }
 
 /**
@@ -28,7 +30,11 @@ export function withFineTuningDefaults(init: FineTuningInit): unknown {
     ...(LENGTHS.every(key => file[key] === undefined) && { epochs: 'auto' }),
     checkpoint: { every: 50 },
   }
-  return merged(defaults, file)
+  const usual = merged(defaults, file)
+  const { model } = overridden(usual, overrides) as { model: unknown }
+  const isLora = isMapping(model) && model.virtualTokens === undefined
+  if (!isLora || !(model.frozenA ?? init.isPrivate)) return usual
+  return merged(merged(defaults, { ...PRIVATE_RUN, model: { frozenA: true } }), file)
 }
 
 /** Release 0.1.0 trained an explicit adapter for a GGUF file on plain text. Such a run keeps its defaults, and with them its id. */

@@ -14,6 +14,8 @@ export interface ParseSpecificationInit {
   overrides?: readonly Override[]
   /** The files that a fine-tuning run names, unless the text names some. */
   data?: readonly string[] | undefined
+  /** LoRA gets the defaults for differential privacy. @default false */
+  isPrivate?: boolean | undefined
 }
 
 /**
@@ -24,7 +26,7 @@ export interface ParseSpecificationInit {
  */
 export function parseSpecification(
   text: string,
-  { path = 'run.yaml', overrides = [], data }: ParseSpecificationInit = {},
+  { path = 'run.yaml', overrides = [], data, isPrivate }: ParseSpecificationInit = {},
 ): RunSpecification {
   const source = yamlSource(text, path, MAXIMUM_BYTES)
   let value = withoutVersion('specification', path, source.value())
@@ -33,7 +35,7 @@ export function parseSpecification(
     if ('problems' in stored) throw source.problem(stored.problems)
     if (overrides.length === 0) return stored.specification
     value = stored.specification
-  } else value = withFineTuningDefaults({ file: withImageDefaults(value, overrides, data), overrides, data })
+  } else value = withFineTuningDefaults({ file: withImageDefaults(value, overrides, data), overrides, data, isPrivate })
   const result = checkSpecification(overridden(value, overrides))
   if ('specification' in result) return result.specification
   throw overrideError(result.problems, value, overrides) ?? source.problem(result.problems)

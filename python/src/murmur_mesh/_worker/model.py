@@ -34,7 +34,7 @@ class AdaptedModel:
             # In evaluation mode, bitsandbytes may repack weights for a CPU kernel that has no backward pass.
             module.training = plan.rows > 0 and type(module).__module__.startswith("bitsandbytes")
 
-    def _add_lora(self, rank: int, alpha: float, layers: list[str]) -> None:
+    def _add_lora(self, rank: int, alpha: float, layers: list[str], frozen: bool = False) -> None:
         known = dict(self.base.named_modules())
         names = [name if name in known else f"{self.base.base_model_prefix}.{name}" for name in layers]
         if missing := [layer for layer, name in zip(layers, names, strict=True) if name not in known]:
@@ -51,6 +51,8 @@ class AdaptedModel:
         ):
             tensor.data = values.view_as(tensor)
             tensor.grad = gradient.view_as(tensor)
+        for lora_a in tensors[::2]:
+            lora_a.requires_grad_(not frozen)
 
     def _run_block(self, forward: Callable[..., Any], *args: Any, **kwargs: Any) -> Any:
         if self.plan.checkpointing and torch.is_grad_enabled():
