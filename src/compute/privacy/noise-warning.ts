@@ -1,17 +1,19 @@
-import { noiseFor, type PrivacyPlan } from './privacy-plan.ts'
+import { isUsedUp, noiseFor, type PrivacyPlan } from './privacy-plan.ts'
 
 /** Of `batch * sqrt(steps) / noise`: the run's clipped gradients, if they all agreed, over its noise. docs/privacy.md has the measurements. */
 const LEAST_SIGNAL = 300
 
 /** Says that noise will drown a fine-tuning run, and what would help; undefined if it has a chance. */
 export function noiseWarning(
-  { epsilon, delta, noise, rate, examples }: PrivacyPlan,
+  { epsilon, delta, noise, rate, examples, earlier }: PrivacyPlan,
   steps: number,
 ): string | undefined {
+  if (isUsedUp({ epsilon, delta, earlier }))
+    return `Earlier rounds have used up epsilon ${epsilon}. To train again, pass a larger total, such as --privacy epsilon=${1.5 * epsilon}`
   const batch = Math.round(rate * examples)
   if ((batch * Math.sqrt(steps)) / noise >= LEAST_SIGNAL) return undefined
   const signalOf = (size: number): number =>
-    (size * Math.sqrt(steps)) / noiseFor({ epsilon, delta, rate: size / examples }, steps)
+    (size * Math.sqrt(steps)) / noiseFor({ epsilon, delta, earlier, rate: size / examples }, steps)
   const problem = 'The privacy noise will probably keep the model from learning'
   const best = signalOf(examples)
   if (best < LEAST_SIGNAL) {

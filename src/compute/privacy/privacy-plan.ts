@@ -1,13 +1,22 @@
-import { type Divergences, divergencesOf, epsilonOf, type PrivateStep } from './accountant.ts'
+import {
+  type Divergences,
+  divergencesOf,
+  epsilonOf,
+  type PrivateStep,
+  type PrivateSteps,
+  totalDivergences,
+} from './accountant.ts'
 import { checkPrivacy, type PrivacyOptions, type PrivacySettings, unsuited } from './privacy-settings.ts'
 
 /** The settings for some data and a run's length. */
 export interface PrivacyPlan extends Required<PrivacySettings>, PrivateStep {
   /** Number of examples that the peer trains on. */
   examples: number
+  /** What earlier rounds spent of the budget. @default nothing */
+  earlier?: readonly PrivateSteps[] | undefined
 }
 
-export interface PrivacyPlanInit {
+export interface PrivacyPlanInit extends Pick<PrivacyPlan, 'earlier'> {
   examples: number
   /** Examples that a step trains on, in the mean. */
   batch: number
@@ -18,7 +27,10 @@ export interface PrivacyPlanInit {
 const MOST_NOISE = 1000
 
 /** @throws MurmurError `USAGE` if the data or the run is too small or too large for the settings */
-export function planPrivacy(options: PrivacyOptions, { examples, batch, steps }: PrivacyPlanInit): PrivacyPlan {
+export function planPrivacy(
+  options: PrivacyOptions,
+  { examples, batch, steps, earlier }: PrivacyPlanInit,
+): PrivacyPlan {
   const settings = checkPrivacy(options)
   const { epsilon, delta = 0.1 / examples } = settings
   if (batch > examples) throw unsuited(`a batch of at most ${examples}, the examples of this peer's data, got ${batch}`)
@@ -27,24 +39,29 @@ export function planPrivacy(options: PrivacyOptions, { examples, batch, steps }:
   }
   const rate = batch / examples
   const cost = (noise: number, count: number) => epsilonOf(scaled(divergencesOf({ rate, noise }), count), delta)
-  const { noise = noiseFor({ epsilon, delta, rate }, steps) } = settings
+  // The last crumbs of a budget would buy a whole round of pure noise. With the usual noise, the peer stops instead.
+  const counted = isUsedUp({ epsilon, delta, earlier }) ? [] : earlier
+  const { noise = noiseFor({ epsilon, delta, rate, earlier: counted }, steps) } = settings
   const first = cost(noise, settings.noise === undefined ? steps : 1)
   if (first > epsilon) {
     const what = settings.noise === undefined ? `${steps} steps` : `one step with noise ${noise}`
     throw unsuited(`epsilon to be at least ${rounded(first)}, for ${what} on ${examples} examples, got ${epsilon}`)
   }
-  return { ...settings, delta, noise, rate, examples }
+  return { ...settings, delta, noise, rate, examples, earlier }
 }
 
+type Budget = Pick<PrivacyPlan, 'epsilon' | 'delta' | 'earlier'>
+
+/** Whether earlier rounds left next to nothing. */
+export const isUsedUp = ({ epsilon, delta, earlier = [] }: Budget): boolean =>
+  epsilonOf(totalDivergences(earlier), delta) > 0.95 * epsilon
+
 /** The least noise that suffices, to a thousandth; `MOST_NOISE` if none does. */
-export function noiseFor(
-  { epsilon, delta, rate }: Pick<PrivacyPlan, 'epsilon' | 'delta' | 'rate'>,
-  steps: number,
-): number {
+export function noiseFor({ epsilon, delta, rate, earlier = [] }: Budget & { rate: number }, steps: number): number {
   let [low, high] = [0.01, MOST_NOISE]
   while (high / low > 1.001) {
     const middle = Math.sqrt(low * high)
-    if (epsilonOf(scaled(divergencesOf({ rate, noise: middle }), steps), delta) <= epsilon) high = middle
+    if (epsilonOf(totalDivergences([...earlier, { rate, noise: middle, steps }]), delta) <= epsilon) high = middle
     else low = middle
   }
   return high

@@ -31,7 +31,7 @@ export function protectedData(
   const { examples } = data
   if (!examples) throw unsuited('data whose examples can be drawn one by one')
   const length = { batch: meanBatch(config, data), steps: stepsOf(config, stepTokens(config, model, data)) }
-  const plan = planPrivacy(privacy, { ...length, examples: examples.count })
+  const plan = planPrivacy(privacy, { ...length, examples: examples.count, earlier: config.own.earlierPrivacy })
   const close = () => data.train.close()
   return {
     data: { ...data, train: poissonBatches({ examples, close }, plan.rate, random) },

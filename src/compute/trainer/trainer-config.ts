@@ -10,6 +10,7 @@ import type { FrozenModels } from '../models/frozen-model.ts'
 import type { ModelConfig } from '../models/registry.ts'
 import type { OptimizerConfig } from '../optim/registry.ts'
 import type { ScheduleConfig } from '../optim/schedule.ts'
+import type { PrivateSteps } from '../privacy/accountant.ts'
 import type { PrivacyOptions } from '../privacy/privacy-settings.ts'
 
 /** The configuration of a trainer, as plain data that can be sent to its thread. */
@@ -77,6 +78,8 @@ export interface TrainerConfig {
     compute: ComputeInit
     /** Limits what its gradients reveal about its data. @default they are exact */
     privacy?: PrivacyOptions | undefined
+    /** What earlier rounds spent of that budget. */
+    earlierPrivacy?: readonly PrivateSteps[] | undefined
   }
 }
 

@@ -1,5 +1,5 @@
-import { readFile, writeFile } from 'node:fs/promises'
-import { dirname } from 'node:path'
+import { readdir, readFile, writeFile } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
 import * as z from 'zod'
 import {
   checkPrivacy,
@@ -14,7 +14,7 @@ import { isErrno, storageError, syncDirectory } from '../../core/storage.ts'
 import { parseStored } from '../../core/stored-formats.ts'
 import type { PrivacyLedger } from '../progress/privacy-budget.ts'
 import { listCheckpoints } from './checkpoint.ts'
-import type { RunPaths } from './run-directory.ts'
+import { ROUNDS, type RunPaths, runPaths } from './run-directory.ts'
 
 const contents = z.strictObject({
   settings: privacySettings,
@@ -52,6 +52,16 @@ export async function openPrivacy(
 export async function inheritPrivacy(from: RunPaths, to: RunPaths): Promise<void> {
   const kept = await readPrivacy(from.privacy)
   if (kept) await writePrivacy(to.privacy, kept)
+}
+
+/** What was spent when the current round began. It only guides the choice of noise: the ledger enforces the budget. */
+export async function spentInEarlierRounds({ root }: RunPaths): Promise<PrivacyLedger['spent'] | undefined> {
+  const names = await readdir(join(root, ROUNDS)).catch(() => [])
+  const last = names
+    .filter(name => /^\d+(-\d+)?$/.test(name))
+    .sort(new Intl.Collator('en', { numeric: true }).compare)
+    .at(-1)
+  return last ? (await readPrivacy(runPaths(join(root, ROUNDS, last)).privacy))?.spent : undefined
 }
 
 async function readPrivacy(path: string): Promise<z.output<typeof contents> | undefined> {

@@ -29,6 +29,7 @@ export interface TrainerRole {
   models?: FrozenModels | undefined
   /** The stage or slice that it hosts, where the model is cut. @default it hosts the whole model */
   part?: number | undefined
+  earlierPrivacy?: TrainerConfig['own']['earlierPrivacy']
 }
 
 /** What differs from machine to machine, and leaves the run what it is. */
@@ -86,6 +87,7 @@ export function trainerConfig(role: TrainerRole, machine: TrainerMachine): Train
       model: file,
       compute,
       privacy,
+      earlierPrivacy: role.earlierPrivacy,
     },
   }
 }

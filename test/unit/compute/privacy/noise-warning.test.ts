@@ -21,3 +21,11 @@ test('small data gets a warning, and the number of examples that it names gets n
 test('needless noise is named as the cause', t => {
   t.regex(warning(600, 64, { noise: 20 }), /noise=20 is more than epsilon 8 needs/)
 })
+
+test('a round without a budget asks for a larger one, and plans no steps of pure noise', t => {
+  const run = { examples: 600, batch: 64, steps: 100 }
+  const { rate, noise } = planPrivacy({}, run)
+  const next = planPrivacy({}, { ...run, earlier: [{ rate, noise, steps: 100 }] })
+  t.is(next.noise, noise)
+  t.regex(noiseWarning(next, 100)!, /used up epsilon 8\. .* epsilon=12/)
+})
