@@ -22,7 +22,13 @@ withPython('a frozen A has no gradient and leaves that of B as it was, on both b
     ggufFile({ ...llama, metadata: { ...llama.metadata, 'llama.context_length': 300 } }),
   )
   const step = (backend: 'cpu' | 'pytorch', frozenA: boolean) =>
-    adapterStep(base, [chat('When?', 'Now.')], folderWith({}), { backend, threads: 1 }, { frozenA })
+    adapterStep(
+      base,
+      ['When?', 'Why?', 'Who?', 'How?'].map(question => chat(question, 'So.')),
+      folderWith({}),
+      { backend, threads: 1 },
+      { frozenA },
+    )
   const { gradient: expected, state } = await step('cpu', false)
   for (const { name, offset, length } of layoutParameters(state.tensors.map(tensor => ({ ...tensor, part: '' })))
     .tensors) {
