@@ -1,6 +1,7 @@
 """Locates Node and the murmur CLI, and runs them as the `murmur` console script."""
 
 import os
+import shutil
 import signal
 import subprocess
 import sys
@@ -17,8 +18,9 @@ def murmur_command() -> list[str]:
         return [str(_wheel_node()), str(bundled)]
 
     checkout = _PACKAGE.parents[2]
-    node = checkout / "node_modules/node/bin" / ("node.exe" if os.name == "nt" else "node")
-    if not node.exists():
+    installed = checkout / "node_modules/node/bin" / ("node.exe" if os.name == "nt" else "node")
+    node = installed if installed.exists() else shutil.which("node")  # npm has no Node for some platforms
+    if node is None or not (checkout / "node_modules").exists():
         raise FileNotFoundError(f"murmur_mesh is running from a source checkout: run `npm ci` in {checkout}")
     return [str(node), str(checkout / "bin/murmur.js")]
 
