@@ -58,8 +58,8 @@ test('dates, years, prices and short numbers stay', t => {
   )
 })
 
-test('the time for a text grows with its length alone', t => {
+test('an address is found after 200,000 near matches', t => {
   // A quadratic pattern would take minutes.
   for (const piece of ['1', 'a', 'a.', '1-', 'A1', 'DE12 ABCD ', 'a_', '1_', 'a@a_'])
-    t.true(data.in(`${piece.repeat(200_000)}x`).length >= 0)
+    t.is(found(`${piece.repeat(200_000)}x, bob@example.org`).at(-1), 'mail bob@example.org', piece)
 })
