@@ -5,8 +5,10 @@ import { bundledPackages } from './test/support/bundled-packages.ts'
 const root = import.meta.dirname
 /** The longest files come first: else one of them runs alone at the end. */
 const isLong = file =>
+  /[\\/](compute|network|peer)\.js$/.test(file) ||
   /[\\/](fuzz|silent-peers|models|stages|run-experiment|replica-webgpu|swarm|swarm-endings)\.test\.ts$/.test(file)
-const mixed = file => `${isLong(file) ? 0 : 1}${createHash('sha256').update(relative(root, file)).digest('hex')}`
+const rank = file => (isLong(file) ? 0 : /__tests__|transport\.test/.test(file) ? 1 : 2)
+const mixed = file => `${rank(file)}${createHash('sha256').update(relative(root, file)).digest('hex')}`
 
 /** AVA turns them on. Stripped types need none, and reading those of tfjs is much of a trainer's start. */
 const NO_SOURCE_MAPS = '--import=data:text/javascript,process.setSourceMapsEnabled(false)'
@@ -17,7 +19,7 @@ export default {
   require: ['./test/support/new-connections.ts'],
   workerThreads: false,
   nodeArguments: [NO_SOURCE_MAPS, await bundledPackages()],
-  // Each file is a process of its own, and most load the same modules: these are compiled once, which halves the time of many files.
+  // Most processes load the same modules: these are compiled once, which halves the time of many files.
   environmentVariables: { NODE_COMPILE_CACHE: join(root, 'node_modules/.cache/compiled') },
   // Only against hanging: a busy machine is slow, not broken. No test has a limit of its own.
   timeout: '10m',

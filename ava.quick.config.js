@@ -1,16 +1,13 @@
-import { globSync } from 'node:fs'
 import config from './ava.config.js'
+import { quickFiles } from './test/support/quick-files.ts'
+import { shareProcesses } from './test/support/sharing/share-processes.ts'
 
-const files = globSync(
-  ['test/{unit,compliance}/**/*.test.ts', 'test/docs/{links,syntax}.test.ts', 'test/e2e/swarm.test.ts'],
-  {
-    cwd: import.meta.dirname,
-  },
-)
+/** Paths and titles after `npm test --` refer to the files as they are written. */
+const hasArguments = !process.argv.at(-1).endsWith('.config.js')
 
-/** `npm test` needs no network, Python or browser. That rules out WebGPU, whose software driver comes with Chromium. */
 export default {
   ...config,
+  extensions: { ...config.extensions, js: true },
   environmentVariables: { ...config.environmentVariables, HF_HUB_OFFLINE: '1' },
-  files: files.filter(file => !file.includes('webgpu')),
+  files: hasArguments ? quickFiles : shareProcesses(import.meta.dirname, quickFiles),
 }

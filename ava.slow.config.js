@@ -1,7 +1,11 @@
 import config from './ava.config.js'
-import quick from './ava.quick.config.js'
+import { quickFiles } from './test/support/quick-files.ts'
 
-const elsewhere = [...quick.files, 'test/alone/**', 'test/reference/**']
+const elsewhere = [...quickFiles, 'test/alone/**', 'test/reference/**']
 
 /** `npm run test:slow`: whatever no other script runs, so that no new folder is forgotten. */
-export default { ...quick, files: [...config.files, ...elsewhere.map(pattern => `!${pattern}`)] }
+export default {
+  ...config,
+  environmentVariables: { ...config.environmentVariables, HF_HUB_OFFLINE: '1' },
+  files: [...config.files, ...elsewhere.map(pattern => `!${pattern}`)],
+}

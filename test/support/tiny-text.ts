@@ -13,10 +13,15 @@ export function tinyText(bytes: number): string {
   return text
 }
 
+const folders: string[] = []
+process.on('exit', () => {
+  for (const folder of folders) rmSync(folder, { recursive: true, force: true })
+})
+
 /** A new folder, gone when the process ends, for the files of one test file. */
 export function processFolder(): string {
   const folder = mkdtempSync(join(tmpdir(), 'murmur-test-'))
-  process.on('exit', () => rmSync(folder, { recursive: true, force: true }))
+  folders.push(folder)
   return folder
 }
 

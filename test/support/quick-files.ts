@@ -1,0 +1,29 @@
+import { globSync } from 'node:fs'
+import { join } from 'node:path'
+
+/** These train or compute for five seconds of processor time or more, so `npm run test:slow` runs them. */
+const LONG = [
+  'test/compliance/{models,page-transport}',
+  'test/unit/cli/{bench/benchmark-parts,hub-data,quantize-model,retrain-model,shrink/make-family}',
+  'test/unit/compute/{blockwise/blockwise-graph,models/causal-attention,pipeline/staged-training}',
+  'test/unit/exchange/rounds/mean-of-changes',
+  'test/unit/experiment/{plan/simulate-pipeline,run-experiment,simulation/{mixture,parts,simulate}}',
+  'test/unit/peer/{algorithms,experts,limits/pauses,stages}',
+  'test/unit/pretrained/converted-weights',
+  'test/unit/serve/applications',
+]
+
+const find = (patterns: readonly string[]): string[] =>
+  globSync(
+    patterns.map(pattern => `${pattern}.test.ts`),
+    { cwd: join(import.meta.dirname, '../..') },
+  ).map(file => file.replaceAll('\\', '/'))
+
+const long = new Set(find(LONG))
+
+/** `npm test` needs no network, Python or browser. That rules out WebGPU, whose software driver comes with Chromium. */
+export const quickFiles: readonly string[] = find([
+  'test/{unit,compliance}/**/*',
+  'test/docs/{links,syntax}',
+  'test/e2e/swarm',
+]).filter(file => !long.has(file) && !file.includes('webgpu'))
