@@ -205,7 +205,10 @@ function lengthText(summary: PeerSummary, specification: RunSpecification): stri
   const own = `${formatCount(summary.tokens)} tokens`
   if (servesOthers(summary)) return `${made} steps on the text of other peers`
   if (steps !== undefined) {
-    const note = summary.lastStep || made < steps ? '' : ' (already finished; more --steps continue the run)'
+    const note =
+      summary.lastStep || made < steps
+        ? ''
+        : ` (already finished; more --steps continue the run, and new data or --round ${(specification.round ?? 1) + 1} begins the next round)`
     return `${made} of ${steps} steps, ${own}${note}`
   }
   const { swarmTokens } = summary.lastStep ?? {}

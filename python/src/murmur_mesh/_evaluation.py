@@ -42,4 +42,6 @@ def reply_of(values: Mapping[str, float], site: Site) -> dict[str, Any]:
         for name, total in zip(names, sums, strict=True)
         if count and math.isfinite(total)
     }
-    return {"loss": means.pop("loss", math.nan), "metrics": means} | ({"count": int(count)} if "count" in values else {})
+    return {"loss": means.pop("loss", math.nan), "metrics": means} | (
+        {"count": int(count)} if "count" in values else {}
+    )

@@ -111,7 +111,7 @@ class Swarm:
         self._session: Session | None = None
         self._known: dict[str, dict[str, Any]] = {}
         self._accumulated = _Batches()
-        self._has_trained = self._is_closed = False
+        self._has_started = self._has_trained = self._is_closed = False
         self.steps = 0
         """Optimizer steps so far. A resumed peer begins at its own count; for a late one, see `skip_steps`."""
         step, quiet = options.pop("step", None), options.pop("quiet", False)
@@ -145,6 +145,7 @@ class Swarm:
             self._release()
             raise
         atexit.register(self._stop)
+        self._has_started = True
         self._reported_at = self._returned_at = time.perf_counter()
 
     @property
@@ -270,7 +271,10 @@ class Swarm:
             is_last = condition(session)
         except MurmurError as error:
             return error
-        evaluation = session.peer.evaluations.popleft() if session.peer and session.peer.evaluations else None
+        evaluation = None
+        # A request that came together with "ready" waits until start() has returned.
+        if session.peer and session.peer.evaluations and not (is_last and condition is Session.has_joined):
+            evaluation = session.peer.evaluations.popleft()
         return _Turn(
             is_last, evaluation, self._parameters.commit(), self._moments.commit(), session.step, session.known
         )
@@ -284,7 +288,7 @@ class Swarm:
                 self._model.eval()
                 return checked(self._evaluate())
         except Exception:
-            if "ready" in self._known:
+            if self._has_started:
                 raise
             return {}  # it may need what the script defines after start(); a real fault recurs at the first step
         finally:

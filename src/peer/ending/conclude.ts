@@ -150,7 +150,7 @@ async function askOthers(
 
 function remedyFor(
   { missing, notSharedWith, sharedWith, refusedMean }: Omit<RunResult, 'remedy'>,
-  { progress: { plan }, ending }: ConcludeInit,
+  { progress: { plan }, ending, specification }: ConcludeInit,
 ): string | null {
   const sites = 1 + sharedWith.length + notSharedWith.length
   const together = plan.isOwnLoop ? `wait_for=${sites}` : `--wait-for ${sites}`
@@ -158,7 +158,7 @@ function remedyFor(
   if (missing.length > 0 && plan.isOwnLoop)
     return `To include every site, train again with total_steps= and ${together} at each of them.`
   if (missing.length > 0)
-    return `To include every site, continue the run with more --steps or --time and ${together}, and let all join again.`
+    return `To include every site, begin the next round with --round ${(specification.round ?? 1) + 1} and ${together}, and let all join again.`
   if (notSharedWith.length === 0 || !ending.expectsMean) return null
   if (plan.isOwnLoop && !plan.needsEverySite) return 'To finish together, pass total_steps= at every site.'
   return `To share one model, run the same command again at every site, with ${together}.`

@@ -40,6 +40,9 @@ const UNMIXED = 0.05
 /** Mean weight of a site's exchanges below which it trains as good as alone. */
 const OUTCAST = 0.1
 
+/** Steps that a user's loop may make before it has noticed that the run is over. */
+const OVERRUN_STEPS = 110
+
 const FIRST_REPORTS_MS = 5000
 
 /** @param plan is asked only after the averager was created */
@@ -89,6 +92,7 @@ export class RunProgress implements Course {
   /** After its last step, or when it last took the swarm's parameters. */
   #fresh = { done: 0, position: 0 }
   #mixed = { done: 0, exchanges: 0 }
+  #overrunAt: number | undefined
   #rejoinedAt = -Infinity
   #reported = { done: 0, step: 0 }
 
@@ -233,6 +237,12 @@ export class RunProgress implements Course {
     const hasSlept =
       plan.hasDeadline && done - this.#fresh.done > STALE + 2 / plan.stepsPerRun && this.roster.sites.length > 0
     this.#fresh = { done: hasSlept ? this.#fresh.done : done, position }
+    if (report.step === this.#overrunAt)
+      warn(
+        this.#c.telemetry,
+        'plan-exceeded',
+        'The run is over, but this loop trains on, so the model may forget the other sites. End the loop when swarm.progress reaches 1',
+      )
     if (!plan.isCoordinated) return
     if (plan.isOwnLoop && report.step === plan.steps! + 1)
       warn(
@@ -258,6 +268,7 @@ export class RunProgress implements Course {
   /** Ends training before the planned end. A user's own loop finds out by its progress, which is now 1. */
   endNow(): void {
     this.plan.endNow()
+    if (this.plan.isOwnLoop) this.#overrunAt ??= this.#member.progress.step + OVERRUN_STEPS
     this.#publish()
     this.#log.note({ now: true })
   }

@@ -71,6 +71,7 @@ export class Validation {
   #isDue(step: number): boolean {
     const { plan, clock } = this.#c
     const { every, batches } = this.#run.evaluation
+    if (step === plan.steps && every === DEFAULT_EVALUATION_STEPS) return false // the ending validates anyway
     if (step % every === 0) return true
     if (every !== DEFAULT_EVALUATION_STEPS || !this.#spent || plan.done > 1 - SHORT_RUN.share / 2) return false
     if (step - this.#last.step < SHORT_RUN.steps || plan.done - this.#last.done < 0.999 * SHORT_RUN.share) return false

@@ -1,0 +1,125 @@
+import test from 'ava'
+import { reportPage } from '../../../src/cli/report/report-page.ts'
+import { reportText } from '../../../src/cli/report/report-text.ts'
+import type { ReportedSite, Score } from '../../../src/core/run-report.ts'
+import { decodeLayout } from '../../../src/peer/keeping/kept-layout.ts'
+import { EarlyStopping } from '../../../src/peer/progress/early-stopping.ts'
+import { siteReport } from '../../../src/peer/progress/site-report.ts'
+import { parseEvent } from '../../../src/peer/records/read-events.ts'
+import { reportTable } from '../../../src/peer/records/report-table.ts'
+import { mergeReports, reportEvent } from '../../../src/peer/report/build-report.ts'
+import { Validation } from '../../../src/peer/report/validation.ts'
+import { parseSpecification } from '../../../src/peer/specification/parse.ts'
+
+const score = (loss: number, right: number, count: number): Score => ({
+  loss,
+  exactMatch: right / count,
+  count,
+  metrics: { tokenAccuracy: 0.92 },
+})
+
+const site = (name: string, before: Score | null, after: Score | null): ReportedSite => ({
+  ...{ id: name, name, examples: 100, share: 0.5, steps: 10, before, after },
+  ...{ curve: [[0, 1]], measuredLate: false, withheld: false, otherModel: false, missing: null },
+})
+
+const report = (...sites: ReportedSite[]) => ({ model: 'a'.repeat(64), stoppedAt: null, sites })
+
+test('the table says in words who got worse, and who has too few examples', t => {
+  const { titles, rows, notes } = reportTable(
+    report(
+      site('better', score(3, 0, 40), score(0.2, 23, 40)),
+      site('worse', score(1, 30, 40), score(0.9, 20, 40)),
+      site('small', score(1, 2, 5), score(2, 2, 5)),
+      site('gone', null, null),
+    ),
+  )
+  t.deepEqual(titles, ['site', 'examples', 'share', 'loss', 'exact match', 'token accuracy'])
+  t.deepEqual(rows[1], ['worse', '100', '50%', '1.000 -> 0.900', '30/40 (75%) -> 20/40 (50%)', '92% -> 92%'])
+  t.deepEqual(notes, [
+    'worse got worse: its exact match fell from 30/40 (75%) to 20/40 (50%).',
+    'small may have got worse: its loss rose from 1.000 to 2.000.',
+    'Too few validation examples at small to tell a small change from chance: use 30 or more.',
+    'No validation results came from gone.',
+  ])
+})
+
+test('names stay text in the page and in the terminal', t => {
+  const strange = report(site('"><img src=x>\u001b[2J', score(1, 1, 2), score(2, 0, 2)))
+  t.notRegex(reportPage(strange, undefined), /<img/)
+  t.regex(reportPage(strange, undefined), /&lt;img/)
+  t.false(reportText(strange).includes('\u001b'))
+})
+
+test("a site cannot rewrite another one's results", t => {
+  const [good, bad] = [score(1, 9, 9), score(9, 0, 9)]
+  const { sites } = mergeReports(
+    report(site('a', bad, good), site('b', null, null)),
+    report(site('a', bad, bad), site('b', bad, good)),
+    'b',
+  )
+  t.like(sites, [{ after: good }, { after: good }])
+})
+
+test("invalid scores are dropped, and the rest of a site's result stays", t => {
+  const result = { model: 'a'.repeat(64), missing: [], scores: site('a', null, score(1e300, 1, 1)) }
+  t.like(siteReport.parse({ version: 1, plan: {}, result }).result, { model: result.model, scores: undefined })
+})
+
+test('the event of the largest report fits a line of the event log', t => {
+  const metrics = Object.fromEntries(Array.from({ length: 8 }, (_, i) => [`${i}`.repeat(32), -Math.PI / 1e20]))
+  const long = { ...score(Math.PI, 1, 3), metrics }
+  const sites = Array.from({ length: 256 }, (_, i) => site(`${i}`.padEnd(128, 'x'), long, long))
+  const line = JSON.stringify({ ...reportEvent(report(...sites)), time: 0, by: 'a' })
+  t.true(line.length < 64 * 1024)
+  t.like(parseEvent(line), { omitted: 224 })
+})
+
+test('early stopping goes by the joint loss, and waits for news from every site', t => {
+  const stopping = new EarlyStopping(2)
+  const update = (a: [number, number], b: [number, number]) =>
+    stopping.update([a, b].map(([step, loss], i) => ({ peer: `${i}`, step, loss, weight: 1 })))
+  for (let step = 0; step < 5; step++) t.false(update([step, 1 + step], [step, 20 - 2 * step]))
+  for (let step = 5; step < 10; step++) t.false(update([step, 50], [4, 12]))
+  t.false(update([10, 6], [5, 12]))
+  t.true(update([11, 6], [6, 12]))
+})
+
+for (const [cost, times] of [
+  [0.1, 9],
+  [3, 3],
+  [20, 0],
+] as const) {
+  test(`a run of 99 steps validates ${times} times in between, if that costs ${cost} steps`, async t => {
+    let [now, validations] = [0, 0]
+    const plan = { done: 0, computeMs: 0, isOwnLoop: true }
+    const member = { hasText: true, progress: { step: 0 } }
+    const evaluate = async () => {
+      now += cost
+      return { loss: 1 }
+    }
+    const ports = { trainer: { evaluate }, clock: { now: () => now }, telemetry: { record() {} } }
+    const validation = new Validation(
+      { ...ports, member, plan, onResult: () => validations++ } as never,
+      parseSpecification('steps: 99'),
+    )
+    await validation.measure(new AbortController().signal)
+    for (let step = 1; step <= 99; step++) {
+      now++
+      Object.assign(plan, { done: step / 99, computeMs: step })
+      member.progress.step = step
+      validation.onStep(step)
+      await validation.idle()
+    }
+    t.is(validations - 1, times)
+  })
+}
+
+test('a keeper accepts only a layout whose ranges add up', t => {
+  const tensor = { name: 'w', part: 'p', shard: 's', shape: [2, 3], offset: 0, length: 6 }
+  const layout = { tensors: [tensor], shards: [{ name: 's', offset: 0, length: 6 }], length: 6 }
+  const decoded = (change: object) => decodeLayout(Buffer.from(JSON.stringify({ ...layout, ...change })))
+  t.deepEqual(decoded({}), layout)
+  for (const change of [{ length: 2 ** 30 }, { shards: [] }, { tensors: [{ ...tensor, shape: [7] }] }])
+    t.is(decoded(change), undefined)
+})
