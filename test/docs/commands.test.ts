@@ -21,7 +21,7 @@ for (const page of pages) {
 
   test.serial(`the commands of ${page} work`, async t => {
     const cwd = await mkdtemp(join(home, 'page-'))
-    await writeReaderFiles(t, cwd)
+    await writeReaderFiles(t, cwd, script)
     const [beforeTraining = ''] = script.split(/murmur (?:start|train)/)
     if (beforeTraining.includes(RUN)) {
       trained ??= runScript(t, 'murmur start', { cwd: home, env })

@@ -5,7 +5,9 @@ import type { ExecutionContext } from 'ava'
 import { ggufFile } from '../support/gguf-file.ts'
 import { sizes, tinyGpt2 } from '../support/tiny-gguf.ts'
 import { tinyModelFolder } from '../support/tiny-model-folder.ts'
-import { read } from './pages.ts'
+import { read, root } from './pages.ts'
+
+const EXAMPLES = 'texts/help-desk'
 
 const examples = (subject: string): (readonly [string, string])[] =>
   Array.from({ length: 24 }, (_, i) => [`where is ${subject} ${i}`, i % 2 ? 'sent' : 'late'] as const)
@@ -39,7 +41,7 @@ function chatModel(): Buffer {
 }
 
 /** Tiny versions of the files that the manual assumes its reader has. */
-export async function writeReaderFiles(t: ExecutionContext, folder: string): Promise<void> {
+export async function writeReaderFiles(t: ExecutionContext, folder: string, script = ''): Promise<void> {
   const files = {
     'support.jsonl': chats('order'),
     'my-chats.jsonl': chats('parcel'),
@@ -55,5 +57,6 @@ export async function writeReaderFiles(t: ExecutionContext, folder: string): Pro
   // A local folder takes precedence over the Hub repository of the same name.
   await cp(await tinyModelFolder(t), join(folder, 'HuggingFaceTB/SmolLM2-135M-Instruct'), { recursive: true })
   await mkdir(join(folder, 'texts'))
+  if (script.includes(EXAMPLES)) await cp(join(root, EXAMPLES), join(folder, EXAMPLES), { recursive: true })
   for (const [name, content] of Object.entries(files)) await writeFile(join(folder, name), content)
 }
