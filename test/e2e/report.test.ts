@@ -1,10 +1,12 @@
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import type { RunReport } from '../../src/core/run-report.ts'
 import { readCheckpoint } from '../../src/peer/checkpoint/checkpoint.ts'
 import { hashOfModel } from '../../src/peer/report/scorecard.ts'
+import { findChromium, launchChromium } from '../support/browser.ts'
 import { fileWith, folderWith, jsonl } from '../support/data-files.ts'
+import { inBrowser } from '../support/in-browser.ts'
 import { murmurInProcess } from '../support/murmur-in-process.ts'
 import { type MurmurProcess, spawnMurmur } from '../support/murmur-process.ts'
 import { tinyModelFolder } from '../support/tiny-model-folder.ts'
@@ -141,4 +143,31 @@ test.serial('a site that missed the end gets the final model and the report from
   t.deepEqual(await reportOf(host), report)
   second.kill('SIGINT')
   await succeed(t, second)
+})
+
+inBrowser('the dashboard opens a finished run on its result, with names as text', async t => {
+  const [directory, data] = [folderWith({}), examples('cat', () => 'x', 40)]
+  await printed(
+    'train',
+    '--base',
+    await tinyModelFolder(t),
+    '--data',
+    data,
+    '--steps',
+    '3',
+    '--name',
+    'lab',
+    '-d',
+    directory,
+  )
+  const events = join(directory, 'events.jsonl')
+  writeFileSync(events, readFileSync(events, 'utf8').replace(/("type":"report".*)"lab"/, '$1"<b>lab</b>"'))
+  const { url } = await spawnMurmur(t, ['dashboard', directory, '--port', '0']).object(object => 'url' in object)
+  const browser = await launchChromium(findChromium()!)
+  t.teardown(() => browser.close())
+  const page = await browser.newPage()
+  await page.goto(String(url))
+  await page.locator('#result tbody').waitFor()
+  t.is(await page.locator('#result tbody th').textContent(), '<b>lab</b>')
+  t.regex((await page.locator('#result').textContent())!, /0\/4 \(0%\) → .*Too few validation examples at <b>/)
 })

@@ -11,6 +11,9 @@ import { runFacts } from './run-facts.ts'
 /** More lines in one chart cannot be told apart. */
 const LINES = 8
 
+/** Ratio of losses beyond which a linear axis would hide the end of the run. */
+const LOGARITHMIC = 20
+
 const LEGEND =
   "Each site measured the model before and after training, on validation data of its own. Share is its part of all sites' training steps. A lower loss is better."
 const ANSWERS =
@@ -52,11 +55,15 @@ function figures({ sites }: RunReport): string[] {
   return Array.from(groups.values(), group => {
     const points = group.flatMap(({ curve }) => curve)
     const [steps, losses] = [points.map(([step]) => step), points.map(([, loss]) => loss)]
+    const [low, high] = [Math.min(...losses), Math.max(...losses)]
     const format = (value: number): string => String(Number(value.toPrecision(4)))
     const chart: LineChart = {
       title: 'Validation loss during training',
       x: { label: 'step', kind: 'linear', domain: [0, Math.max(1, ...steps)], format },
-      y: { label: 'loss', kind: 'linear', domain: [Math.min(0, ...losses), 1.05 * Math.max(0, ...losses)], format },
+      y:
+        low > 0 && high > LOGARITHMIC * low
+          ? { label: 'loss, logarithmic', kind: 'log', domain: [low / 2, 2 * high], format }
+          : { label: 'loss', kind: 'linear', domain: [Math.min(0, low), 1.05 * Math.max(0, high)], format },
       lines: group.map(({ name, curve }, index) => ({
         label: name,
         index,

@@ -12,11 +12,13 @@ export function runFacts(run: RunSpecification): [name: string, value: string][]
     (model.virtualTokens
       ? `prompt tuning, ${model.virtualTokens} virtual tokens`
       : `LoRA, rank ${model.rank}, alpha ${model.alpha}`)
+  // Muon leaves all tensors of an adapter to AdamW.
+  const update = adapter && optimizer.kind === 'muon' ? 'adamw' : optimizer.kind
   const facts = {
     'Base model': base && baseName(base.file),
     Method: adapter || (model.kind === 'external' ? "the sites' own training loops" : `all weights of a ${model.kind}`),
     ...(model.kind !== 'external' && {
-      Optimizer: `${optimizer.kind}, learning rate ${optimizer.learningRate}, ${schedule.kind} schedule`,
+      Optimizer: `${update}, learning rate ${optimizer.learningRate}, ${schedule.kind} schedule`,
       'Batch size': `${batch}`,
       Seed: `${seed}`,
     }),

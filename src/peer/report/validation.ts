@@ -26,7 +26,7 @@ export class Validation {
   readonly #flight = new SingleFlight(() => this.#evaluate())
   #signal: AbortSignal | undefined
   #loss: number | null = null
-  #last = { step: 0, done: 0, ms: 0 }
+  #last = { step: 0, done: 0, leastMs: Infinity }
   /** Since the end of the first validation. */
   #spent: { since: number; ms: number } | undefined
 
@@ -77,7 +77,7 @@ export class Validation {
     if (step - this.#last.step < SHORT_RUN.steps || plan.done - this.#last.done < 0.999 * SHORT_RUN.share) return false
     // The first validation also compiles its graphs.
     const mayBeInflated = this.#spent.ms === 0 && !plan.isOwnLoop
-    const ms = Math.min(this.#last.ms, mayBeInflated ? FORWARD * batches * plan.stepMs : Infinity)
+    const ms = Math.min(this.#last.leastMs, mayBeInflated ? FORWARD * batches * plan.stepMs : Infinity)
     return this.#spent.ms + ms <= SHORT_RUN.time * (clock.now() - this.#spent.since + ms)
   }
 
@@ -103,8 +103,9 @@ export class Validation {
       if (!this.#signal?.aborted || !isErrorCode(error, 'CANCELLED')) warn(telemetry, 'evaluation-failed', error)
       onResult(undefined)
     }
-    this.#last = { ...at, ms: Math.max(0, otherMs() - began) }
-    if (this.#spent) this.#spent.ms += this.#last.ms
+    const ms = Math.max(0, otherMs() - began)
+    this.#last = { ...at, leastMs: Math.min(ms, this.#last.leastMs) }
+    if (this.#spent) this.#spent.ms += ms
     else this.#spent = { since: clock.now(), ms: 0 }
   }
 }
