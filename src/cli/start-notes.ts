@@ -39,12 +39,15 @@ export function shareText(
 
 /** All peers make the same number of steps, so each has its own number of epochs. */
 export function epochsText(
-  { trainer }: Pick<TrainingStart, 'trainer'>,
-  { base, steps, sites }: RunSpecification,
+  { trainer, resumedStep }: Pick<TrainingStart, 'trainer' | 'resumedStep'>,
+  { base, steps, sites, parent, round }: RunSpecification,
 ): string | undefined {
   const { epochSteps } = trainer.description
   if (!base || !steps || !epochSteps) return undefined
   const text = `${steps} steps are ${Number((steps / epochSteps).toPrecision(2))} epochs of this peer's data`
+  // Earlier releases kept no hash of the data, so an edited file may have passed for a longer run.
+  if (parent && !round && resumedStep)
+    return `${text}, but ${resumedStep} were made before; if the data is new, --round 2 at the founder makes all of them on it`
   if (sites?.epochs !== undefined && steps < epochSteps && steps < stepsOfEpochs(sites.epochs, epochSteps))
     return `${text}; the run grows with its largest site`
   return steps >= epochSteps ? text : `${text}; a run with --steps ${Math.ceil(epochSteps)} would cover all of it`

@@ -1,5 +1,6 @@
 import test from 'ava'
-import { continuationText, shareText } from '../../../src/cli/start-notes.ts'
+import { continuationText, epochsText, shareText } from '../../../src/cli/start-notes.ts'
+import type { Trainer } from '../../../src/compute/trainer/trainer.ts'
 import { parseSpecification } from '../../../src/peer/specification/parse.ts'
 
 test('a peer that trains on a part of the data names the part and how to use all', t => {
@@ -9,6 +10,12 @@ test('a peer that trains on a part of the data names the part and how to use all
     'Training on 23% of the text: partition 2 of 4; a run started with --set data.partitions=1 uses 80%',
   )
   t.is(shareText(start, parseSpecification('data: {partitions: 1}')), undefined)
+})
+
+test('a continued run does not pass earlier steps off as epochs of its data', t => {
+  const start = { trainer: { description: { epochSteps: 36 } } as Trainer, resumedStep: 100 }
+  const run = parseSpecification(`{base: a/b, steps: 108, parent: ${'a'.repeat(32)}}`)
+  t.regex(epochsText(start, run)!, /3 epochs.*but 100 were made before.*--round 2/)
 })
 
 test('only a continued run that others can join mentions them', t => {
