@@ -70,7 +70,7 @@ async function ownFiles(
 }
 
 export type StartOptions = SettingOptions &
-  Pick<TrainingOptions, 'directory' | 'data' | 'validation' | 'model' | 'weights'>
+  Pick<TrainingOptions, 'directory' | 'data' | 'validation' | 'model' | 'weights' | 'privacy'>
 
 /** The command line's settings, on top of those that a PEFT adapter in --weights implies. */
 export async function runOverrides(
@@ -99,7 +99,11 @@ export async function prepareStart(
     overrides,
     data: options.data,
     model: options.model,
-    resumes: { directory: options.directory },
+    resumes: {
+      directory: options.directory,
+      moved: runKey ? directoryOfHost : undefined,
+      isPrivate: options.privacy !== undefined,
+    },
   })
   const directory = options.directory ?? (runKey ? directoryOfHost(loaded.directory) : loaded.directory)
   const { identified, files } = await prepareRun(context, loaded.specification, { path, overrides, directory }, options)

@@ -22,7 +22,7 @@ import type { AuditLogComponents } from './audit/audit-log.ts'
 import { writeCheckpoint } from './checkpoint/checkpoint.ts'
 import { partStore } from './checkpoint/collected-parts.ts'
 import type { Continuation, Successor } from './checkpoint/place-run.ts'
-import { openPrivacy } from './checkpoint/privacy-file.ts'
+import { openPrivacy, spentInEarlierRounds } from './checkpoint/privacy-file.ts'
 import type { RunDirectory } from './checkpoint/run-directory.ts'
 import { CostMeter } from './cost/cost-meter.ts'
 import type { EnergyInit } from './cost/energy-meter.ts'
@@ -303,6 +303,7 @@ async function startBuiltIn(
   const role = {
     ...peer,
     partition,
+    earlierPrivacy: init.privacy && (await spentInEarlierRounds(directory.paths)),
     models: await openRunModels({ ...places, part: peer.part }, specification, signal),
   }
   const experts = await ownExperts(role, init, signal)

@@ -38,7 +38,7 @@ async function train(
     overrides,
     data: options.data,
     model: options.model,
-    resumes: { directory: options.directory },
+    resumes: { directory: options.directory, isPrivate: options.privacy !== undefined },
   })
   const origin = { path, overrides, directory: options.directory ?? directory }
   const { identified, files } = await prepareRun(context, specification, origin, options)

@@ -9,6 +9,7 @@ import { isEarlierRun } from './earlier-run.ts'
 import { withModelFile } from './model-file.ts'
 import type { Override } from './overrides.ts'
 import { parseSpecification } from './parse.ts'
+import { hasFrozenA } from './private-defaults.ts'
 import { MAXIMUM_BYTES, type RunSpecification } from './schema.ts'
 import { storedYaml } from './stored-yaml.ts'
 import { yamlSource } from './yaml-source.ts'
@@ -21,7 +22,13 @@ export interface LoadSpecificationInit {
   /** The file of a model that is a module. @default where the specification says */
   model?: string
   /** For a command that resumes the run in its directory, by default the one below runs/. @default it begins a new run */
-  resumes?: { directory?: string | undefined }
+  resumes?: {
+    directory?: string | undefined
+    /** Where the command puts a run instead of the default directory. */
+    moved?: ((directory: string) => string) | undefined
+    /** Whether it has `--privacy`. */
+    isPrivate?: boolean
+  }
 }
 
 /**
@@ -36,8 +43,9 @@ export async function loadSpecification(
   const own = path === undefined ? '' : await read(path)
   const mayResume = resumes !== undefined && !overrides?.some(({ key }) => key === 'name')
   const text = (mayResume ? await earlierText(own, path, resumes.directory) : undefined) ?? own
+  const isPrivate = resumes && (await hasPrivateDefaults(parseSpecification(text, { path, overrides, data }), resumes))
   // Another run than the one whose file this may be: it begins with other parameters.
-  const { parent, round, ancestors: _, ...fresh } = parseSpecification(text, { path, overrides, data })
+  const { parent, round, ancestors: _, ...fresh } = parseSpecification(text, { path, overrides, data, isPrivate })
   const isSet = (name: string): boolean => overrides?.some(({ key }) => key === name) ?? false
   // By naming the parent, a new node of a cluster gets the id of the run that the others continue.
   const parsed = {
@@ -52,6 +60,15 @@ export async function loadSpecification(
 
 function defaultDirectory(name: string): string {
   return join('runs', name.replaceAll(/[^\w.-]+/g, '-'))
+}
+
+/** A run keeps the defaults that it began with, and so its id, whether or not a later command has `--privacy`. */
+async function hasPrivateDefaults(
+  { name }: RunSpecification,
+  { directory, moved = same => same, isPrivate = false }: NonNullable<LoadSpecificationInit['resumes']>,
+): Promise<boolean> {
+  const stored = await readRunSpecification(runPaths(directory ?? moved(defaultDirectory(name)))).catch(() => undefined)
+  return stored ? hasFrozenA(stored.model) : isPrivate
 }
 
 /** The stored form of a file whose run began under other defaults: the same command must resume it after an upgrade. */
