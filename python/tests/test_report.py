@@ -4,11 +4,12 @@ import time
 
 import pytest
 import torch
-from support import LOCAL, PATIENT, events, murmur, network, together, train_step
+from support import LOCAL, LOOPBACK, PATIENT, events, murmur, network, printed, together, train_step, until, vector
 from tensorboard.backend.event_processing.event_accumulator import EventAccumulator
 
 import murmur_mesh
 from murmur_mesh._evaluation import checked
+from murmur_mesh._node import murmur_command
 
 
 def scorer(model, count):
@@ -87,3 +88,20 @@ def test_early_stopping_ends_a_loop_whose_evaluate_needs_the_swarm():
 def test_a_wrong_evaluation_is_explained(value, message):
     with pytest.raises((TypeError, ValueError), match=re.escape(message)):
         checked(value)
+
+
+def test_a_loop_that_comes_after_the_end_gets_the_model_from_a_keeper(spawn):
+    model, late = network(0), network(1)
+    optimizer = torch.optim.Adam(model.parameters(), 0.02)
+    with murmur_mesh.start(model, optimizer, settings=PATIENT, total_steps=20, name="a", **LOCAL) as swarm:
+        keeper = spawn(*murmur_command(), "join", swarm.invitation, "--no-train", "--listen", LOOPBACK, "--no-mdns")
+        invitation = printed(keeper, r"'(/ip4/.*)'")
+        until(lambda: events(swarm.directory, "membership"))
+        for _ in range(20):
+            swarm.step(train_step(model, optimizer))
+    optimizer = torch.optim.Adam(late.parameters(), 0.02)
+    with murmur_mesh.join(late, optimizer, invitation, total_steps=5, name="b", **LOCAL) as second:
+        for _ in range(5):
+            second.step(train_step(late, optimizer))
+    assert torch.equal(vector(late), vector(model))
+    assert (second.result.shared_with, second.result.missing) == (["a"], {"b": "late"})

@@ -188,10 +188,13 @@ class TrainingPeer implements Peer {
   async #train(signal: AbortSignal): Promise<void> {
     const reason = this.#c.pauseReason && (await this.#c.pauseReason())
     if (reason && !(await this.#sitOut(reason, signal))) return
-    this.#member.membership.update({ state: 'training', ...this.#member.progress })
-    const { part } = this.#member
+    const { part, membership } = this.#member
     // A part of a model has no loss until the other parts have hosts.
-    if (!part) await this.#scorecard.measureBefore(signal)
+    const measured = part ? undefined : this.#scorecard.measureBefore(signal)
+    // A joiner completes the quorum only when it can train, but a founder must hold back joiners from the start.
+    if (this.#init.introducer) await measured
+    membership.update({ state: 'training', ...this.#member.progress })
+    await measured
     this.#c.trainer.onJoined?.()
     this.#warnIfUnheard()
     await awaitQuorum(this.#c, this.#member, { ...this.#init, isOver: () => this.#keepers.hasFinal }, signal)

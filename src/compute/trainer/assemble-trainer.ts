@@ -21,9 +21,6 @@ import type { TrainerConfig } from './trainer-config.ts'
  */
 const EXAMPLE_TOLERANCE = 0.5
 
-/** The report measures at most this many examples for each one that the run trains on. */
-const SCORED = 0.25
-
 export interface AssembleTrainerComponents {
   config: TrainerConfig
   model: Model
@@ -66,7 +63,7 @@ export function assembleTrainer(
       slice,
       batches: data.train,
       validation: experts ? batchesOf(experts.hosted, data.validation) : data.validation,
-      answers: data.answers?.slice(0, config.batch * Math.max(config.validationBatches, Math.ceil(SCORED * length))),
+      answers: data.answers,
       schedule: (step, steps = length) => scheduleOf(steps)(position?.() ?? step),
       moments: new ReplicaMoments(replica, config.optimizer),
     },

@@ -267,7 +267,7 @@ export class LocalTrainer implements Trainer {
 
   evaluate(signal?: AbortSignal, init: EvaluateInit = {}): Promise<Evaluation> {
     const { replica, clock, validation } = this.#c
-    const answers = init.answers ? this.#c.answers : undefined
+    const answers = init.answers ? this.#c.answers?.slice(0, init.answers) : undefined
     const evaluate = (batch: Batch): Promise<Measurement> => {
       signal?.throwIfAborted()
       return replica.evaluate(batch).finally(() => clock.turn())

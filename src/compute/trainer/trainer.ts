@@ -64,8 +64,8 @@ interface Evaluating {
 }
 
 export interface EvaluateInit {
-  /** Where `scoresAnswers` is set: measures more examples, one by one, and adds the metric `exactMatch`. @default false */
-  answers?: boolean | undefined
+  /** Where `scoresAnswers` is set: measures up to this many examples, one by one, and adds the metric `exactMatch`. @default the validation batches */
+  answers?: number | undefined
 }
 
 interface ExpertTraining {

@@ -142,8 +142,9 @@ export class Keeper {
   }
 
   #announce(): void {
-    const { telemetry } = this.#c
+    const { telemetry, membership } = this.#c
     const held = this.#held
+    membership.update({ step: held?.step ?? 0 })
     const kept = held?.report ? 'the final model and its report; Ctrl-C stops' : `the model of step ${held?.step}`
     telemetry.record({
       type: 'state',

@@ -17,6 +17,9 @@ import {
 import { predictsTokens } from '../specification/sites.ts'
 import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../swarm-member.ts'
 
+/** Examples that the report measures for each one that the run trains on, or for each second until its deadline. */
+const SCORED = 0.25
+
 export const baselineSchema = scoresSchema.omit({ after: true }).extend({ start: modelHash.optional() })
 
 type Baseline = z.output<typeof baselineSchema>
@@ -76,6 +79,7 @@ export class Scorecard {
   async measureInitial(signal: AbortSignal): Promise<void> {
     const { plan } = this.#progress
     if (!this.#lacksBefore || !plan.isCoordinated || plan.isOwnLoop || this.#member.progress.step > 0) return
+    if (this.#init.introducer && this.#init.specification.parent) return
     const model = hashOfModel((await this.#c.trainer.save()).parameters)
     if (this.#init.introducer) this.#initial = { model, score: await this.#measure('starting', signal) }
     else this.#progress.start = model
@@ -89,10 +93,13 @@ export class Scorecard {
       this.#progress.start = initial.model
       this.scores.before = initial.score
     }
+    if (this.scores.before) return
+    const { progress, membership } = this.#member
+    const sources = this.#init.introducer ? membership.peers() : []
+    this.scores.measuredLate = plan.done > 0 || [progress, ...sources].some(({ step }) => step > 0)
     // Elsewhere the first validation measures the same.
     const needsOwn = this.#scoresAnswers || this.#c.trainer.description.evaluatesFirst
     if (!this.#lacksBefore || !needsOwn || plan.done >= 1) return
-    this.scores.measuredLate = this.#member.progress.step > 0 || plan.done > 0
     this.scores.before = await this.#measure('starting', signal)
   }
 
@@ -112,8 +119,7 @@ export class Scorecard {
     scores.after = score
     if (!evaluation || !score) return
     const { step } = evaluation
-    if (!scores.before && !this.#scoresAnswers && this.#progress.plan.done < 1)
-      Object.assign(scores, { before: score, measuredLate: step > 1 })
+    if (!scores.before && !this.#scoresAnswers && this.#progress.plan.done < 1) scores.before = score
     scores.curve = thinned([...scores.curve.filter(([at]) => at < step), [step, score.loss]])
   }
 
@@ -122,6 +128,13 @@ export class Scorecard {
     const { after: _, ...baseline } = this.scores
     await this.#c.reportStore?.writeBaseline({ ...baseline, start: this.#progress.start })
     if (this.report) await this.#c.reportStore?.writeReport(this.report)
+  }
+
+  /** Fixed by the run's settings, so that both models get the same examples. */
+  get #mostAnswers(): number {
+    const { steps, tokens = 0, time, batch, evaluation } = this.#init.specification
+    const length = time ?? batch * (steps ?? tokens / Math.max(1, this.#c.trainer.description.tokensPerStep))
+    return Math.max(batch * evaluation.batches, Math.ceil(SCORED * length))
   }
 
   get #lacksBefore(): boolean {
@@ -138,7 +151,7 @@ export class Scorecard {
     const state = which === 'final' ? 'lingering' : 'connecting'
     if (this.#scoresAnswers) telemetry.record({ type: 'state', state, detail: `measuring the ${which} model` })
     try {
-      return this.#scoreOf(await trainer.evaluate(signal, { answers: true }))
+      return this.#scoreOf(await trainer.evaluate(signal, { answers: this.#mostAnswers }))
     } catch (error) {
       if (!signal.aborted) warn(telemetry, 'evaluation-failed', error)
       return null
