@@ -105,3 +105,29 @@ def test_a_loop_that_comes_after_the_end_gets_the_model_from_a_keeper(spawn):
             second.step(train_step(late, optimizer))
     assert torch.equal(vector(late), vector(model))
     assert (second.result.shared_with, second.result.missing) == (["a"], {"b": "late"})
+
+
+def test_a_second_round_begins_with_the_first_ones_model(tmp_path):
+    def run(settings):
+        models = [network(0), network(1)]
+        optimizers = [torch.optim.Adam(model.parameters(), 0.02) for model in models]
+        own = [{"directory": tmp_path / name, "total_steps": steps, **LOCAL} for name, steps in (("a", 30), ("b", 10))]
+        a = murmur_mesh.start(models[0], optimizers[0], settings=PATIENT | settings, wait_for=2, **own[0])
+        b = murmur_mesh.join(models[1], optimizers[1], a.invitation, **own[1])
+        assert (a.steps, b.steps, optimizers[0].state, optimizers[1].state) == (0, 0, {}, {})
+        start = vector(models[1])
+
+        def train(i):
+            with (a, b)[i] as swarm:
+                for _ in range(own[i]["total_steps"]):
+                    swarm.step(train_step(models[i], optimizers[i]))
+
+        together(train, [0, 1])
+        assert torch.equal(vector(models[0]), vector(models[1]))
+        return start, vector(models[0]), b.report
+
+    _, end, first = run({})
+    start, _, second = run({"round": 2})
+    assert torch.equal(start, end)
+    assert [(site["id"], site["steps"]) for site in second["sites"]] == [(s["id"], s["steps"]) for s in first["sites"]]
+    assert json.loads(murmur("report", tmp_path / "b/rounds/1", "--json").stdout)["model"] == first["model"]

@@ -4,14 +4,25 @@ import { sha256Of } from '../../core/sha256.ts'
 import { elements } from '../../pretrained/huggingface/safetensors.ts'
 import type { Override } from '../specification/overrides.ts'
 import { parseSpecification } from '../specification/parse.ts'
-import type { RunSpecification } from '../specification/schema.ts'
+import { EVALUATION_STEPS, type RunSpecification } from '../specification/schema.ts'
 import type { ExternalModel } from './external-trainer.ts'
 import { averagedTensors, encodeTensorList } from './tensor-list.ts'
 
 /** The other sections of run.yaml describe the built-in training loop. */
-const SECTIONS = ['name', 'time', 'sites', 'averaging', 'shards', 'heartbeat', 'checkpoint', 'evaluation', 'limits']
+const SECTIONS = [
+  'name',
+  'time',
+  'round',
+  'sites',
+  'averaging',
+  'shards',
+  'heartbeat',
+  'checkpoint',
+  'evaluation',
+  'limits',
+]
 
-/** Steps between checkpoints and between evaluations. Longer than the built-in defaults, because GPUs step faster. */
+/** Steps between checkpoints. Longer than the built-in default, because GPUs step faster. */
 const PERIOD = 1000
 
 /**
@@ -28,7 +39,7 @@ export function externalSpecification(
     model: { kind: 'external', sha256: sha256Of(encodeTensorList(model)), parameters },
     data: { partitions: 1 },
     checkpoint: { every: PERIOD },
-    evaluation: { every: PERIOD },
+    evaluation: { every: EVALUATION_STEPS.external },
   }
   // Choosing a variant resets its mapping, and the order of a dictionary should not matter.
   const rank = (key: string): number => 2 * key.split('.').length - Number(CHOOSERS.includes(key.split('.').at(-1)!))

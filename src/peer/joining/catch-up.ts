@@ -126,7 +126,7 @@ class Latecomer {
   /** Takes the copy that its last host handed to another peer. In a new run there is none, and the initial parameters are right. */
   async #takePartOver(signal: AbortSignal): Promise<SwarmProgress | undefined> {
     const { membership, telemetry } = this.#c
-    if (membership.peers().every(({ step }) => step === 0)) return undefined
+    if (!this.#init.specification.round && membership.peers().every(({ step }) => step === 0)) return undefined
     try {
       return await this.adopt([], signal)
     } catch (error) {

@@ -11,7 +11,7 @@ const MOVED = ['checkpoints', 'parts', 'refused-mean', 'own-model', 'events.json
 
 /** What both the earlier run and the next one need. */
 const COPIED =
-  /^(run\.yaml|router\.bin|models\.txt|(tokenizer|model-sources|own-data|privacy|tensors-[0-9a-f]+)\.json)$/
+  /^(run\.yaml|router\.bin|local\.pt|models\.txt|(tokenizer|model-sources|own-data|privacy|tensors-[0-9a-f]+)\.json)$/
 
 /** Holds the next run's first files. Once it exists the change is decided, and a start after a crash completes it. */
 const PENDING = '.next-run'

@@ -3,7 +3,7 @@ import { isErrorCode, MurmurError } from '../../core/errors.ts'
 import { SingleFlight } from '../../core/single-flight.ts'
 import { warn } from '../../core/telemetry.ts'
 import type { SitePlan } from '../progress/site-plan.ts'
-import { DEFAULT_EVALUATION_STEPS, type RunSpecification } from '../specification/schema.ts'
+import { EVALUATION_STEPS, type RunSpecification } from '../specification/schema.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
 
 /** A short run validates after this share of it and these steps, as long as that takes at most this share of the time. */
@@ -71,9 +71,10 @@ export class Validation {
   #isDue(step: number): boolean {
     const { plan, clock } = this.#c
     const { every, batches } = this.#run.evaluation
-    if (step === plan.steps && every === DEFAULT_EVALUATION_STEPS) return false // the ending validates anyway
+    const isDefault = every === EVALUATION_STEPS[this.#run.model.kind === 'external' ? 'external' : 'builtIn']
+    if (step === plan.steps && isDefault) return false // the ending validates anyway
     if (step % every === 0) return true
-    if (every !== DEFAULT_EVALUATION_STEPS || !this.#spent || plan.done > 1 - SHORT_RUN.share / 2) return false
+    if (!isDefault || !this.#spent || plan.done > 1 - SHORT_RUN.share / 2) return false
     if (step - this.#last.step < SHORT_RUN.steps || plan.done - this.#last.done < 0.999 * SHORT_RUN.share) return false
     // The first validation also compiles its graphs.
     const mayBeInflated = this.#spent.ms === 0 && !plan.isOwnLoop

@@ -43,10 +43,11 @@ const checkpoint = z.strictObject({
   }),
 })
 
-export const DEFAULT_EVALUATION_STEPS = 100
+/** A user's own loop often runs on a GPU, which steps faster. */
+export const EVALUATION_STEPS = { builtIn: 100, external: 1000 }
 
 const evaluation = z.strictObject({
-  every: count(1_000_000_000).default(DEFAULT_EVALUATION_STEPS).register(keyDocumentation, {
+  every: count(1_000_000_000).default(EVALUATION_STEPS.builtIn).register(keyDocumentation, {
     description: 'Steps between two validations. At the default, a short run validates more often.',
     unit: 'local steps',
   }),
