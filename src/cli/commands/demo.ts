@@ -10,8 +10,9 @@ import { fetchModels } from '../fetch-models.ts'
 import { addSettingOptions, overridesOf, type SettingOptions } from '../setting-options.ts'
 import { PAGE_PORT } from '../web/page-port.ts'
 
-/** Two to three minutes on two cores. */
-const STEPS = 500
+/** Under two minutes on two cores. In that time, two layers learn more than the default four. */
+const STEPS = 400
+const LAYERS = 2
 
 interface DemoOptions extends DashboardOption, SettingOptions {
   fineTune?: boolean
@@ -29,7 +30,7 @@ export function addDemo(program: Command, run: Runner): void {
     name: 'demo',
     summary: 'Run a swarm on this machine',
     description:
-      'Starts a bootstrap node and four peers, each in its own process on 127.0.0.1. The peers find each other through the bootstrap node, train a small GPT on Moby-Dick, and average their parameters with random peers. One more peer trains alone, for comparison; at the end both continue a sentence. Takes two to four minutes on two cores.',
+      'Starts a bootstrap node and four peers, each in its own process on 127.0.0.1. The peers find each other through the bootstrap node, train a small GPT on Moby-Dick, and average their parameters with random peers. One more peer trains alone, for comparison; at the end both continue a sentence. Takes about two minutes on two cores.',
     examples: [
       ['murmur demo --dashboard', 'Run the swarm and show it in the browser, as `npm start` does'],
       ['murmur demo --fine-tune', 'Fine-tune a pretrained model with LoRA, and compare the swarm with a lone peer'],
@@ -40,7 +41,7 @@ export function addDemo(program: Command, run: Runner): void {
   })
     .argument(
       '[run.yaml]',
-      `Run specification; each peer gets one partition of its data (default: ${STEPS} steps of the default run)`,
+      `Run specification; each peer gets one partition of its data (default: ${STEPS} steps of a GPT with ${LAYERS} layers)`,
     )
     .addOption(
       new Option(
@@ -75,7 +76,7 @@ async function demo(context: CommandContext, options: DemoOptions, path: string 
     data && (await loadSpecification(path, { overrides: asked, data })).specification.data.kind === 'images'
   const isStandard = path === undefined && !isImages && !asked.some(({ key }) => key === 'base')
   const overrides = [
-    ...(fineTune ? fineTuningSettings() : isStandard ? standardSettings() : []),
+    ...(fineTune ? fineTuningSettings() : isStandard ? standardSettings(asked) : []),
     ...asked,
     ...(data
       ? [isImages ? imageSetting(data) : { key: 'data.paths', value: JSON.stringify(data), from: '--data' }]
@@ -112,10 +113,12 @@ function imageSetting([images, labels = images, ...more]: readonly string[]): Ov
 }
 
 /** For a run without run.yaml: with tokens of several letters the model writes words after so few steps. */
-function standardSettings(): Override[] {
+function standardSettings(asked: readonly Override[]): Override[] {
+  const shapesModel = asked.some(({ key }) => /^(model|stages|shards)\b/.test(key))
   const tokenizer = { file: relative('.', shippedTokenizer) }
   return [
     { key: 'steps', value: `${STEPS}`, from: 'murmur demo' },
+    ...(shapesModel ? [] : [{ key: 'model.layers', value: `${LAYERS}`, from: 'murmur demo' }]),
     { key: 'data.tokenizer', value: JSON.stringify(tokenizer), from: 'murmur demo' },
   ]
 }
