@@ -5,7 +5,7 @@ name: Platforms
 on:
   push:
     branches: [main]
-    tags: ['v*']
+    tags: ["v*"]
   pull_request:
   workflow_dispatch:
 
@@ -76,7 +76,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-python@v6
         with:
-          python-version: '3.13'
+          python-version: "3.13"
       - run: python -m pip wheel --no-deps --wheel-dir wheels ./python
       - name: Run the installed wheel
         run: |
