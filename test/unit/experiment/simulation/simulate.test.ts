@@ -134,7 +134,7 @@ test('a cell that reaches its target and then its time limit is finished', async
   const { status, reason, summary } = await simulate(scenario(gossip, { timeLimit: 3, target }))
   t.is(status, 'finished')
   t.truthy(summary.target!.reached)
-  t.regex(reason!, /^3 virtual seconds/)
+  t.regex(reason!, /^The time limit of 3 virtual seconds/)
 })
 
 test('churn and faults may concern the same peers, or the only one', async t => {
@@ -142,7 +142,7 @@ test('churn and faults may concern the same peers, or the only one', async t => 
   const alone = scenario(gossip, { peers: 1, faults: { every: 2 }, seed: 363, timeLimit: 60 })
   for (const cell of [churned, alone]) {
     const run = { ...cell.run, steps: 1_000 }
-    t.regex((await simulate({ ...cell, run })).reason!, /^60 virtual seconds/)
+    t.regex((await simulate({ ...cell, run })).reason!, /^The time limit of 60 virtual seconds/)
   }
 })
 
