@@ -82,6 +82,18 @@ def test_a_loop_without_a_plan_keeps_its_work_and_both_sites_are_told():
     assert "total_steps=" in late.remedy
 
 
+@pytest.mark.parametrize("planned", [0, 1])
+def test_a_site_with_a_plan_waits_for_one_without_that_it_has_not_averaged_with(planned):
+    sites = [Site([0, 1, 2], 3, 1), Site([3, 4, 5], 3, 1)]
+    sites[planned].pause = 0
+    settings = {"averaging.every": 1000, "heartbeat.interval": 2}
+    results = run(
+        sites, lambda site: {"total_steps": None if site.pause else site.steps, "wait_timeout": "30s"}, settings
+    )
+    assert [result.shared_with for result in results] == [["b"], ["a"]]
+    torch.testing.assert_close(sites[0].model.state_dict(), sites[1].model.state_dict())
+
+
 def test_sites_that_validate_on_their_own_classes_take_the_mean():
     sites = [Site([0, 1, 2], 95), Site([3, 4, 5], 95)]
     results = run(sites, lambda site: {"evaluate": site.loss}, {"averaging.algorithm": "diloco"})

@@ -13,6 +13,7 @@ import { isEstablished } from '../../network/membership/status.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
 import type { TokenCounts } from '../progress/swarm-tokens.ts'
 import type { RunSpecification } from '../specification/schema.ts'
+import { hasDistinctSites } from '../specification/sites.ts'
 import type { ExpertHosting } from './expert-hosting.ts'
 import { LARGEST_EXPERT, oversizedExperts } from './expert-size.ts'
 import { fetchCheckedState } from './fetch-checked-state.ts'
@@ -112,7 +113,9 @@ class Latecomer {
   /** Without experts, stages and slices, the introducer has all that is needed. */
   async begin(introducer: PeerId, signal: AbortSignal): Promise<SwarmProgress | undefined> {
     const scattered = this.#hosts.filter(name => isExpert(name) || partOf(name) !== undefined)
-    if (scattered.length > 0 || this.#c.course) await this.#awaitHosts(scattered, signal)
+    // A short loop could otherwise end before the first heartbeat arrives, and wait for nobody.
+    const needsOthers = this.#c.course !== undefined || hasDistinctSites(this.#init.specification)
+    if (scattered.length > 0 || needsOthers) await this.#awaitHosts(scattered, signal)
     if (this.#lacksHost()) return await this.#takePartOver(signal)
     return await this.adopt([introducer], signal)
   }

@@ -97,7 +97,7 @@ export class Roster {
     if (!site) return
     site.report = report
     if (report.progress) site.done = report.progress.done
-    site.counts ||= site.done !== undefined
+    site.counts ||= report.progress !== undefined
     this.news.announce()
   }
 
