@@ -105,8 +105,8 @@ export function outcomeText(outcome: DemoOutcome, directory: string, columns = 1
 
 function samplesText({ prompt, averaged, alone }: DemoSamples, columns: number): string[] {
   return [
-    ...['', 'The swarm writes:', ...wrapped(prompt + averaged, columns)],
-    ...(alone === undefined ? [] : ['', 'The peer that trained alone writes:', ...wrapped(prompt + alone, columns)]),
+    ...['', 'The swarm generates:', ...wrapped(prompt + averaged, columns)],
+    ...(alone === undefined ? [] : ['', 'The peer that trained alone generates:', ...wrapped(prompt + alone, columns)]),
   ]
 }
 
