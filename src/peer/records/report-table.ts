@@ -17,7 +17,8 @@ const NOISE = 0.02
 
 type Column = readonly [title: string, cell: (site: ReportedSite) => string | null]
 
-const percent = (share: number): string => `${Math.round(100 * share)}%`
+/** Never rounds up to 100%, which would claim that nothing was wrong. */
+const percent = (share: number): string => `${Math.min(share < 1 ? 99 : 100, Math.round(100 * share))}%`
 const decimal = (value: number): string =>
   Math.abs(value) < 1e6 && (value === 0 || Math.abs(value) >= 1e-3) ? value.toFixed(3) : value.toExponential(1)
 

@@ -44,6 +44,11 @@ test('the table says in words who got worse, and who has too few examples', t =>
   ])
 })
 
+test('only a perfect score is shown as 100%', t => {
+  const { rows } = reportTable(report(site('a', score(1, 399, 400), score(1, 400, 400))))
+  t.is(rows[0]![4], '399/400 (99%) -> 400/400 (100%)')
+})
+
 test('names stay text in the page and in the terminal', t => {
   const strange = report(site('"><img src=x>\u001b[2J', score(1, 1, 2), score(2, 0, 2)))
   t.notRegex(reportPage(strange, undefined), /<img/)
