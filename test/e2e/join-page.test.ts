@@ -108,6 +108,7 @@ inBrowser('own files are trained on, listed, and removed; what is no text is lef
   await say({ type: 'progress', progress: { ...someProgress, skipped: ['Skipped 1 duplicate document'] } })
   await page.getByText('Skipped 1 duplicate document').waitFor()
   await say({ type: 'failed', error: { code: 'DATA_INVALID', message: 'letters.txt: invalid UTF-8', details: {} } })
+  await heard('look', 2) // a real peer answers only when asked
   await say({ type: 'state', state: 'ready' })
   await page.getByRole('button', { name: 'Start training' }).waitFor()
   t.true(await page.getByText('letters.txt: invalid UTF-8').isVisible())
@@ -124,6 +125,7 @@ inBrowser('a failure says what to do, and the device goes on by itself once it h
   await page.getByRole('alert').getByText('does not answer').waitFor()
   await page.getByRole('button', { name: 'Try again' }).click()
   await page.getByText('Asking the swarm').waitFor()
+  await heard('look', 2)
   await say({ type: 'state', state: 'ready' })
   await page.getByRole('heading', { name: 'Joining tiny-shakespeare' }).waitFor()
   t.false(await page.getByRole('alert').first().isVisible())

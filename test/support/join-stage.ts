@@ -7,8 +7,8 @@ import type { ScriptedPeer } from './scripted-peer.ts'
 export interface JoinStage extends WatchedPage {
   /** What the peer tells the page. */
   say(...messages: readonly PeerMessage[]): Promise<void>
-  /** The newest message of that type that the page has told the peer; waits for the first. */
-  heard<T extends PageMessage['type']>(type: T): Promise<Extract<PageMessage, { type: T }>>
+  /** The newest message of that type that the page has told the peer; waits until there are `count`, by default one. */
+  heard<T extends PageMessage['type']>(type: T, count?: number): Promise<Extract<PageMessage, { type: T }>>
 }
 
 export async function joinStage(browser: Browser, url: string, options?: PageOptions): Promise<JoinStage> {
@@ -21,11 +21,11 @@ export async function joinStage(browser: Browser, url: string, options?: PageOpt
         for (const message of messages) (globalThis as unknown as ScriptedPeer).postMessage(message)
       }, messages)
     },
-    async heard(type) {
+    async heard(type, count = 1) {
       for (;;) {
         const all = await worker.evaluate(() => (globalThis as unknown as ScriptedPeer).heard)
-        const found = all.findLast(message => message.type === type)
-        if (found) return found as never
+        const found = all.filter(message => message.type === type)
+        if (found.length >= count) return found.at(-1) as never
         await watched.page.waitForTimeout(20)
       }
     },
