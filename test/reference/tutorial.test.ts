@@ -11,14 +11,14 @@ import { withPython } from '../support/references.ts'
 const LOOPBACK = ['--listen', '/ip4/127.0.0.1/tcp/0', '--no-mdns']
 const ADDED: Record<string, string[]> = { start: LOOPBACK, join: LOOPBACK, serve: ['--port', '0'] }
 
-/** Any number or hash may differ, and `...` stands for anything. */
+/** Any number or hash may differ, a small loss has an exponent, and `...` stands for anything. */
 function patternOf(line: string): RegExp {
   const escaped = (text: string) => text.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&')
   const loose = (text: string) =>
     text
       .split(/\b[\da-f]{16}\b|\d[\d.]*/)
       .map(escaped)
-      .join('[\\da-f.]+')
+      .join('[\\da-f.]+(?:[-+]\\d+)?')
       .replace(/ +/g, ' +')
   return new RegExp(line.split('...').map(loose).join('.*'))
 }
