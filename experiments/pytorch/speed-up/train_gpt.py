@@ -11,7 +11,8 @@ import murmur_mesh
 
 SITE, SITES, SEED, STEPS = (int(os.environ[f"MURMUR_{key}"]) for key in ("SITE", "SITES", "SEED", "STEPS"))
 RATE, DEVICE_SECONDS = float(os.environ["RATE"]), float(os.getenv("DEVICE_SECONDS", "0"))
-CONTEXT, WIDTH, BATCH, WARMUP_STEPS = 32, 64, 4, 20
+CONTEXT, WIDTH, BATCH = 32, 64, 4
+WARMUP_STEPS = STEPS / 6  # with a shorter one, this model cannot use the higher rate that a larger batch allows
 
 if os.getenv("PIN"):  # the site's peer inherits it
     os.sched_setaffinity(0, [sorted(os.sched_getaffinity(0))[SITE]])
