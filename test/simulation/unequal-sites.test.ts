@@ -138,6 +138,16 @@ test('synchronous sites wait for one that restarts', async t => {
 test('weighed by examples, a boundless claim leaves the others in the model', async t => {
   const run = await trainSites({ a: {}, b: {}, c: {}, d: { attack: 'false-size' } }, { sites: { weights: 'examples' } })
   endAlike(t, run, { within: 0.25 })
+  for (const id of 'abc') {
+    const said = run.all(id, 'warning').filter(({ reason }) => reason === 'weight-dominant')
+    t.is(said.length, 1)
+    t.regex(said[0]!.message, /^d reports 1000000000000 examples/)
+  }
+})
+
+test('sites of ordinary sizes are weighed by examples without a warning', async t => {
+  const run = await trainSites({ a: {}, b: {}, c: {} }, { sites: { weights: 'examples' }, steps: 20 })
+  t.deepEqual(run.warnings('a'), [])
 })
 
 for (const attack of [

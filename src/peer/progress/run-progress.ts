@@ -18,6 +18,7 @@ import type { SavedProgress } from './saved-progress.ts'
 import { SitePlan } from './site-plan.ts'
 import type { SiteReport } from './site-report.ts'
 import { SiteReports } from './site-reports.ts'
+import { WeightWarnings } from './weight-warnings.ts'
 
 /** A site reports after this share of the run or these steps. Both are well within the lead, or two sites could wait for each other. */
 const REPORTED = { share: 0.002, steps: 8 }
@@ -88,6 +89,7 @@ export class RunProgress implements Course {
   readonly #member: SwarmMember
   readonly #init: SwarmMemberInit
   readonly #log: ProgressLog
+  readonly #weights: WeightWarnings
   #phase: 'joining' | 'training' | 'finished' = 'joining'
   /** After its last step, or when it last took the swarm's parameters. */
   #fresh = { done: 0, position: 0 }
@@ -126,6 +128,7 @@ export class RunProgress implements Course {
       onReport: (...report) => this.#onReport(...report),
     })
     this.#log = new ProgressLog({ ...components, plan, roster })
+    this.#weights = new WeightWarnings({ ...components, plan, roster }, run)
     this.pacer = new Pacer(
       { ...components, plan, roster, onWait: (...wait) => this.#onWait(...wait) },
       {
@@ -172,31 +175,16 @@ export class RunProgress implements Course {
   onJoined(): void {
     const { plan } = this
     const { specification, resumed } = this.#init
-    const say = (reason: string, message: string): void => warn(this.#c.telemetry, reason, message)
     this.#phase = 'training'
     this.#refresh()
     this.isLate = !resumed && hasDistinctSites(specification) && isForgotten(0, plan.done)
     if (this.isLate)
-      say(
+      warn(
+        this.#c.telemetry,
         'joined-late',
         `This site joined at ${Math.floor(100 * plan.done)}% of the run, too late for its data to count. It still gets the model`,
       )
-    if (specification.sites?.weights === 'examples' && plan.examples === undefined)
-      say(
-        'weight-unknown',
-        'This run weighs sites by their examples: pass examples= to start() or join(), or this site weighs as much as each partner',
-      )
-    const { algorithm } = specification.averaging
-    if (
-      plan.needsEverySite &&
-      plan.hasDeadline &&
-      !this.#member.averaging.averager.barriers &&
-      !['pairwise', 'sparta'].includes(algorithm)
-    )
-      say(
-        'weight-unused',
-        `${algorithm} averaging cannot weigh sites, so faster sites count more: use pairwise averaging, or --steps`,
-      )
+    this.#weights.onJoined(this.#member.averaging.averager.barriers !== undefined)
   }
 
   /** Waits for slower sites, or catches up with faster ones. @returns the last step that this site may make before it asks again */
@@ -213,6 +201,7 @@ export class RunProgress implements Course {
       this.#rejoinedAt = plan.done
     }
     this.#log.note()
+    this.#weights.checkSizes()
     const { step } = this.#member.progress
     const soon = step + Math.ceil(Math.min(100, step + 1, plan.stepsPerRun / EXCHANGES.least))
     if (plan.hasDeadline && !barriers && plan.needsEverySite) {

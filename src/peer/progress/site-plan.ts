@@ -12,7 +12,7 @@ const RECENT = 16
 const ROUNDING = 1e-6
 
 /** Weighed by examples, a site counts at most this many times as much as the next largest. */
-const LARGEST_SHARE = 10
+export const LARGEST_SHARE = 10
 
 /** Under a deadline, a site lowers its learning rate beyond this multiple of the slowest one's speed, but not below this factor. */
 const DAMPED = { beyond: 4, least: 1 / 16 }
