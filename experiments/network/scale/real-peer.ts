@@ -64,8 +64,10 @@ async function report({ transport }: TrainingStart): Promise<void> {
 async function onReady(start: TrainingStart): Promise<void> {
   const { trainer } = start
   const run = trainer.run.bind(trainer)
+  let isFirst = true
   trainer.run = async (until, ...rest) => {
-    process.send?.('training')
+    if (isFirst) process.send?.('training') // a paced site calls this again after each wait
+    isFirst = false
     for (let { step } = await trainer.save(); step < until; await sleep(1000)) await run(++step, ...rest)
   }
   process.send?.(start.partition)
@@ -79,6 +81,8 @@ const specification = parseSpecification(
     batch: 4,
     shards: 1,
     sites: {},
+    // Paced sites bring their own data, and so negotiate no partitions.
+    ...(scope === 'swarm' && { data: { partitions: 1 } }),
     steps: 1000,
     averaging: { every: EXCHANGE_EVERY },
     heartbeat: { interval, timeout: 5 * interval, scope },

@@ -11,6 +11,9 @@ import type { Cost, Setup } from './setup.ts'
 /** Peers that open their trainers at the same time. */
 const WAVE = 4
 
+/** For each peer: a new swarm first connects and probes all pairs. */
+const SETTLING_MS = 4000
+
 export async function measure(setup: Setup): Promise<Cost[]> {
   await using resources = new AsyncDisposableStack()
   const folder = await mkdtemp(join(tmpdir(), 'murmur-scale-'))
@@ -30,7 +33,7 @@ export async function measure(setup: Setup): Promise<Cost[]> {
   }
   console.log(`Partitions, in order of starting: ${partitions.join(' ')}`)
   await Promise.all(children.map(child => ask(child, 'train')))
-  await sleep(10_000 * setup.interval)
+  await sleep(Math.max(10_000 * setup.interval, SETTLING_MS * setup.peers))
   return await Promise.all(children.map(child => ask<Cost>(child, 'measure')))
 }
 

@@ -160,6 +160,15 @@ export class MembershipView {
     entry.deadline = entry.receivedAt + allowedSilence(entry.status, this.#init.timeoutMs)
   }
 
+  /** Gives every peer the time that this interval allows. A newcomer announces a short one, but its statuses take as long to spread as any. */
+  extend(intervalMs: number): void {
+    for (const entry of this.#entries.values()) {
+      if (entry.doubted || intervalMs <= (entry.status.intervalMs ?? Infinity)) continue
+      const silence = allowedSilence({ ...entry.status, intervalMs }, this.#init.timeoutMs)
+      entry.deadline = Math.max(entry.deadline, entry.receivedAt + silence)
+    }
+  }
+
   /** Removes and returns one peer that was silent for too long; undefined if there is none. */
   expireOne(now: number): PeerId | undefined {
     for (const [peer, { until }] of this.#left) if (until <= now) this.#left.delete(peer)

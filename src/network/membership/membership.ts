@@ -8,7 +8,7 @@ import { Probes } from '../probes.ts'
 import { Quota } from '../quota.ts'
 import type { PeerId, TopicValidator, Transport } from '../transport.ts'
 import { ChangeLog } from './change-log.ts'
-import { grownInterval, hasForgotten } from './heartbeat-interval.ts'
+import { GrowingInterval, hasForgotten } from './heartbeat-interval.ts'
 import { type Member, type MembershipChange, MembershipView } from './membership-view.ts'
 import { OwnStatus, type Statement } from './own-status.ts'
 import {
@@ -94,7 +94,7 @@ export class Membership {
   readonly #onStatus: MembershipComponents['onStatus']
   readonly #topic: string
   readonly #heartbeatMs: number
-  readonly #grows: boolean
+  readonly #grows: GrowingInterval | undefined
   readonly #relays: boolean
   readonly #view: MembershipView
   readonly #reputation: Reputation
@@ -131,7 +131,7 @@ export class Membership {
     this.#probes = new Probes({ ...components, reputation: this.#reputation }, PROBE_PROTOCOL)
     this.#topic = statusTopic(init.run)
     this.#heartbeatMs = heartbeatMs
-    this.#grows = init.grows ?? false
+    this.#grows = init.grows ? new GrowingInterval(heartbeatMs) : undefined
     this.#relays = init.scope !== 'neighbours'
     this.#quota = new Quota(components.clock, { most: MOST_STATUSES, ms: heartbeatMs })
     this.#changes = new ChangeLog(components.clock, this.#telemetry)
@@ -220,6 +220,7 @@ export class Membership {
   async #beat(): Promise<void> {
     while (this.#running) {
       const now = this.#clock.now()
+      if (this.#view.nextExpiry() <= now) this.#view.extend(this.#interval())
       for (let peer = this.#view.expireOne(now); peer; peer = this.#view.expireOne(now)) this.#announce('lost', peer)
       this.#probe()
       this.#changes.sumUp()
@@ -285,7 +286,7 @@ export class Membership {
   }
 
   #interval(): number {
-    return this.#grows ? grownInterval(this.#heartbeatMs, this.#view.countIfPatient()) : this.#heartbeatMs
+    return this.#grows?.at(this.#clock.now(), this.#view.countIfPatient()) ?? this.#heartbeatMs
   }
 
   async #publish(): Promise<void> {

@@ -302,3 +302,25 @@ test('a peer of an earlier release brings a large swarm back to the interval tha
     Array(25).fill(HEARTBEAT),
   )
 })
+
+test('a large swarm gives a newcomer whose statuses are held up as long as any member', async t => {
+  const { swarm } = await grownSwarm()
+  const late = await swarm.peer('late', ['p3'], { grows: true })
+  swarm.transports.get('late')!.publish = async () => {}
+  await swarm.clock.advance(3 * TIMEOUT)
+  t.is(swarm.memberships.get('p0')!.get('late')?.intervalMs, HEARTBEAT)
+  t.is(late.peers().length, 25)
+  await swarm.clock.advance(4 * TIMEOUT)
+  t.false(swarm.seenBy('p0').includes('late'))
+})
+
+test('a swarm that loses most members keeps its interval for a while, since it may be overloaded', async t => {
+  const { swarm, first } = await grownSwarm()
+  for (let i = 5; i < 25; i++) await swarm.transports.get(`p${i}`)!.stop()
+  await swarm.clock.advance(50_000)
+  t.is(first.peers().length, 4)
+  t.is(first.get('p1')!.intervalMs, 12_000)
+  await swarm.clock.advance(60_000)
+  t.is(first.get('p1')!.intervalMs, HEARTBEAT)
+  t.is(first.peers().length, 4)
+})
