@@ -1,6 +1,6 @@
 name: two-cores
 question: How much sooner do two sites with a core each reach a loss than one?
-description: Both schedules end at about the same loss, a little below the target.
+description: Each arm's schedule is only long enough to end below the target.
 command: python train_gpt.py
 baseline: alone
 target: 1.86
