@@ -14,12 +14,15 @@ import { createProgram } from './program.ts'
  */
 const LINGER_MS = 100
 
+/** By then a command has loaded its modules. Once a flag of V8 has changed, it rejects all cached code, including Node's own. */
+const LOADED_MS = 20_000
+
 /** A live view hides the cursor. */
 const SHOW_CURSOR = '\u001b[?25h'
 
 /** Runs the command that this process was started with and sets its exit code. */
 export async function main(): Promise<void> {
-  countBuffersAsMemory()
+  setTimeout(countBuffersAsMemory, LOADED_MS).unref()
   const args = process.argv.slice(2)
   const output = new Output(
     { stdout: process.stdout, stderr: process.stderr, env: process.env },

@@ -6,8 +6,13 @@ import { runInNewContext } from 'node:vm'
  * may keep them for hours.
  */
 export function collectGarbage(): void {
-  setFlagsFromString('--expose-gc')
-  const collect = runInNewContext('gc')
+  let collect: NodeJS.GCFunction | undefined
+  // The flag belongs to the process, so another thread may clear it in between.
+  while (!collect) {
+    setFlagsFromString('--expose-gc')
+    collect = runInNewContext('globalThis.gc')
+  }
+  setFlagsFromString('--no-expose-gc') // while it is set, V8 rejects all cached code
   collect()
   collect({ type: 'minor' }) // buffers are freed in the background, and the next collection waits for that
 }

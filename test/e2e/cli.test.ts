@@ -18,6 +18,7 @@ import { parseSpecification } from '../../src/peer/specification/parse.ts'
 import { runId } from '../../src/peer/specification/run-id.ts'
 import { freshCheckpoint } from '../support/fresh-checkpoint.ts'
 import { ggufFile } from '../support/gguf-file.ts'
+import { oncePrinted } from '../support/murmur-process.ts'
 import { llamaSettings, tinyLlama } from '../support/tiny-gguf.ts'
 import { exchangeEvent, steps } from '../unit/peer/records/events.ts'
 
@@ -144,6 +145,13 @@ test('compiled code is cached for the next start; murmur also starts without a w
   t.true((await readdir(join(cacheDirectory({ XDG_CACHE_HOME: cache }), 'compiled'), { recursive: true })).length > 10)
   const { code, err } = await run(t, ['--version'], withCache(`${bin}/nowhere`))
   t.deepEqual({ code, err }, { code: 0, err: '' })
+})
+
+test('a command begins with the flags of V8 for which Node has cached its own code', async t => {
+  const preload = `import { cachedDataVersionTag } from 'node:v8'
+    const tag = cachedDataVersionTag()
+    ${oncePrinted('Usage', 'console.error(cachedDataVersionTag() === tag)')}`
+  t.like(await run(t, ['--help'], { preload }), { code: 0, err: 'true\n' })
 })
 
 test('showing records loads neither the network nor an engine', async t => {
