@@ -1,6 +1,8 @@
+import { pathToFileURL } from 'node:url'
 import test, { registerCompletionHandler } from 'ava'
 import { libp2pTransport } from '../../src/network/libp2p/transport.ts'
 import type { Transport } from '../../src/network/transport.ts'
+import { fileWith } from '../support/data-files.ts'
 import { packForBrowsers, pageServer } from '../support/page-server.ts'
 import type { PageScope } from '../support/page-worker.ts'
 import { transportSuite } from './transport.ts'
@@ -8,7 +10,8 @@ import { transportSuite } from './transport.ts'
 registerCompletionHandler(() => process.exit()) // a page's worker does not end by itself
 
 // What browsers run, within Node: it has all that a page's transport needs.
-await import(`data:text/javascript,${encodeURIComponent(await packForBrowsers('./page-worker.ts'))}`)
+// From a file, because every stack trace would repeat the megabytes of a data URL.
+await import(pathToFileURL(fileWith('page.mjs', await packForBrowsers('./page-worker.ts'))).href)
 const page = globalThis as unknown as PageScope
 
 /** A peer that pages alone reach. */

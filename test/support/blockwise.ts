@@ -21,9 +21,10 @@ const VOCABULARY = 3200
 export async function adaptedOnDisk(
   settings: object,
   adapter: object = { rank: 2 },
+  vocabulary = VOCABULARY,
 ): Promise<{ model: BlockwiseModel; path: string }> {
   const sizes = { kind: 'llama', layers: 3, width: 16, heads: 4, context: 32 }
-  const { model, memory } = await randomLanguageModel(createModel.settings.parse({ ...sizes, ...settings }), VOCABULARY)
+  const { model, memory } = await randomLanguageModel(createModel.settings.parse({ ...sizes, ...settings }), vocabulary)
   const path = join(mkdtempSync(join(processFolder(), 'base-')), 'weights')
   writeFileSync(path, memory.parameters)
   const tensors = memory.layout.tensors.map(({ name, shape, offset }) => [
@@ -31,16 +32,17 @@ export async function adaptedOnDisk(
     { path, shape, offset: 4 * offset, format: 'F32', order: { kind: 'same' } },
   ])
   const base = { model, memory: new BaseWeights(memory.layout, Object.fromEntries(tensors)) }
-  const init = { data: { kind: 'text', vocabulary: VOCABULARY }, seed: 0, file: '', base } as const
+  const init = { data: { kind: 'text', vocabulary }, seed: 0, file: '', base } as const
   return { model: adapterModel({ context: model.context, ...adapter })(init) as BlockwiseModel, path }
 }
 
-const tokens = (length: number): number[] => Array.from({ length }, (_, i) => (i * i * 977 + length) % VOCABULARY)
+const tokens = (length: number, vocabulary = VOCABULARY): number[] =>
+  Array.from({ length }, (_, i) => (i * i * 977 + length) % vocabulary)
 
 /** A random model with a tied head often predicts its input, so these targets give an accuracy above zero. */
-export const textBatch = (length: number): Batch => ({
-  inputs: Int32Array.from(tokens(length)),
-  targets: Int32Array.from(tokens(length), (token, i) => (i % 4 ? token : i)),
+export const textBatch = (length: number, vocabulary = VOCABULARY): Batch => ({
+  inputs: Int32Array.from(tokens(length, vocabulary)),
+  targets: Int32Array.from(tokens(length, vocabulary), (token, i) => (i % 4 ? token : i % vocabulary)),
 })
 
 /** With a shared prefix. Two in a pass make rows of two sizes. */

@@ -6,6 +6,8 @@ const LONG = [
   'test/compliance/{models,page-transport}',
   'test/unit/cli/{bench/benchmark-parts,hub-data,quantize-model,retrain-model,shrink/make-family}',
   'test/unit/compute/{blockwise/blockwise-graph,models/causal-attention,pipeline/staged-training}',
+  'test/unit/compute/{decoder/large-memory,grammar/constrained-decoding,replica/example-graph}',
+  'test/unit/compute/{slices/sliced-training,trainer/distillation}',
   'test/unit/exchange/rounds/mean-of-changes',
   'test/unit/experiment/{plan/simulate-pipeline,run-experiment,simulation/{mixture,parts,simulate}}',
   'test/unit/peer/{algorithms,experts,limits/pauses,stages}',
