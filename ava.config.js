@@ -1,17 +1,22 @@
 import { createHash } from 'node:crypto'
-import { join, relative } from 'node:path'
+import { basename, join, relative } from 'node:path'
 import { bundledPackages } from './test/support/bundled-packages.ts'
 
 const root = import.meta.dirname
 /** The longest files come first: else one of them runs alone at the end. */
-const isLong = file =>
-  /[\\/](compute|network|peer)\.js$/.test(file) ||
-  /[\\/](fuzz|silent-peers|models|stages|run-experiment|replica-webgpu|swarm|swarm-endings)\.test\.ts$/.test(file)
+const LONG = `
+  between-homes blockwise-webgpu commands dashboard-page fuzz hub next-round replica-webgpu report run-experiment
+  silent-peers slow-relay stages swarm swarm-endings unequal-sites
+`.match(/\S+/g)
+const isLong = file => /[\\/](compute|network|peer)\.js$/.test(file) || LONG.includes(basename(file, '.test.ts'))
 const rank = file => (isLong(file) ? 0 : /__tests__|transport\.test/.test(file) ? 1 : 2)
 const mixed = file => `${rank(file)}${createHash('sha256').update(relative(root, file)).digest('hex')}`
 
 /** AVA turns them on. Stripped types need none, and reading those of tfjs is much of a trainer's start. */
 const NO_SOURCE_MAPS = '--import=data:text/javascript,process.setSourceMapsEnabled(false)'
+
+/** For tests without the references: their results must not depend on the Hub, or on a PyTorch that this machine happens to have. */
+export const SELF_CONTAINED = { HF_HUB_OFFLINE: '1', MURMUR_PYTHON: join(root, 'no-python') }
 
 export default {
   files: ['test/**/*.test.ts'],

@@ -1,4 +1,4 @@
-import config from './ava.config.js'
+import config, { SELF_CONTAINED } from './ava.config.js'
 import { quickFiles } from './test/support/quick-files.ts'
 import { shareProcesses } from './test/support/sharing/share-processes.ts'
 
@@ -8,6 +8,6 @@ const hasArguments = !process.argv.at(-1).endsWith('.config.js')
 export default {
   ...config,
   extensions: { ...config.extensions, js: true },
-  environmentVariables: { ...config.environmentVariables, HF_HUB_OFFLINE: '1' },
+  environmentVariables: { ...config.environmentVariables, ...SELF_CONTAINED },
   files: hasArguments ? quickFiles : shareProcesses(import.meta.dirname, quickFiles),
 }

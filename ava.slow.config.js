@@ -1,12 +1,11 @@
-import config from './ava.config.js'
-import stress from './ava.stress.config.js'
+import config, { SELF_CONTAINED } from './ava.config.js'
 import { quickFiles } from './test/support/quick-files.ts'
 
-const elsewhere = [...quickFiles, ...stress.files, 'test/alone/**', 'test/reference/**']
+const elsewhere = [...quickFiles, 'test/alone/**', 'test/reference/**']
 
 /** `npm run test:slow`: whatever no other script runs, so that no new folder is forgotten. */
 export default {
   ...config,
-  environmentVariables: { ...config.environmentVariables, HF_HUB_OFFLINE: '1' },
+  environmentVariables: { ...config.environmentVariables, ...SELF_CONTAINED },
   files: [...config.files, ...elsewhere.map(pattern => `!${pattern}`)],
 }
