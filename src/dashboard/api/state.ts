@@ -59,7 +59,7 @@ export interface PeerState {
   tokens: number
   /** Over about the last 20 steps. */
   tokensPerSecond: number | null
-  /** Training loss, nats per token: mean of about the last 20 steps. */
+  /** Training loss, nats per token: mean of the recent steps, up to about 20. */
   loss: number | null
   validationLoss: number | null
   /** Median of the last 32 exchanges that it initiated, in local steps. */

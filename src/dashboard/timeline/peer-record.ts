@@ -1,4 +1,5 @@
 import { addOutcome, type ExchangeCounts, noExchanges } from '../../core/exchange-counts.ts'
+import { lossWindow } from '../../core/loss-window.ts'
 import {
   ALL_PEERS,
   ALL_SHARDS,
@@ -77,7 +78,7 @@ export interface PeerRecord {
   readonly partnerSeenAt: number
   /** Shards it exchanged, in order of their names. */
   readonly shards: readonly string[]
-  /** Exponential mean over about the last 20 steps. */
+  /** Exponential mean over the steps of `lossWindow`. */
   readonly recentLoss: number | undefined
   /** Of its latest successful exchanges as initiator, in local steps; as receiver, if it publishes to all peers. */
   readonly recentStaleness: readonly number[]
@@ -93,7 +94,6 @@ export interface PeerRecord {
   readonly distances: Curve
 }
 
-const RECENT_STEPS = 20
 const RECENT_DISTANCES = 8
 const RECENT_EXCHANGES = 32
 const MAX_SHARDS = 128
@@ -139,7 +139,7 @@ export function addObservation(record: PeerRecord, observation: Observation): Pe
   const updated: PeerRecord = { ...common, summary: summarize(record.summary, observation) }
   switch (observation.type) {
     case 'step':
-      return { ...updated, recentLoss: movingMean(record.recentLoss, observation.loss, RECENT_STEPS) }
+      return { ...updated, recentLoss: movingMean(record.recentLoss, observation.loss, lossWindow(observation.step)) }
     case 'trainer':
       return { ...updated, trainer: observation }
     case 'memory':

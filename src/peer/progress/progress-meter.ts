@@ -1,4 +1,6 @@
-/** Steps over which the averages decay. */
+import { lossWindow } from '../../core/loss-window.ts'
+
+/** Steps over which the mean of the time decays. */
 const WINDOW = 20
 
 /** Exponentially smoothed progress of a peer, as it reports it to the others. */
@@ -12,7 +14,8 @@ export class ProgressMeter {
     this.#steps++
     const share = 1 / Math.min(this.#steps, WINDOW)
     // A user's own loop may survive a batch whose loss is NaN.
-    if (Number.isFinite(step.loss)) this.#loss += (1 / Math.min(++this.#losses, WINDOW)) * (step.loss - this.#loss)
+    if (Number.isFinite(step.loss))
+      this.#loss += (step.loss - this.#loss) / Math.min(++this.#losses, lossWindow(this.#losses))
     this.#wallMs += share * (step.wallMs - this.#wallMs)
   }
 

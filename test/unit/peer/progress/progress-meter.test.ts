@@ -19,3 +19,11 @@ test('the mean of the first steps, then the recent ones count most', t => {
   t.true(Math.abs(meter.loss! - 1) < 1e-6)
   t.true(Math.abs(meter.wallMs - 5) < 1e-6)
 })
+
+test('the high first losses of a short run are soon forgotten, and a long run is smoothed', t => {
+  const meter = new ProgressMeter()
+  for (let i = 0; i < 40; i++) meter.add({ loss: i < 5 ? 10 : 0, wallMs: 5 })
+  t.true(meter.loss! < 0.001, `${meter.loss}`)
+  for (let i = 0; i < 400; i++) meter.add({ loss: i % 2, wallMs: 5 })
+  t.true(Math.abs(meter.loss! - 0.5) < 0.02, `${meter.loss}`)
+})
