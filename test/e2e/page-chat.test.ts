@@ -55,7 +55,7 @@ async function serve(port: number, packed: PageServerInit['packed']): Promise<nu
 async function openPage(t: ExecutionContext) {
   const opened = await watchedPage(browser, url)
   t.teardown(opened.close)
-  await opened.page.getByText('reads and writes up to 128 tokens').waitFor()
+  await opened.page.getByText('a context of 128 tokens').waitFor()
   return opened
 }
 
@@ -139,7 +139,7 @@ inBrowser('the page opens without its server, and has the newest files that ther
   const newer = new PackedFile({ type: 'text/javascript', encoding: 'identity', read })
   await serve(Number(new URL(url).port), Promise.resolve(new Map([...files, ['/chat-answer.js', newer]])))
   await page.reload()
-  await page.getByText('reads and writes').waitFor({ state: 'attached' })
+  await page.getByText('a context of').waitFor({ state: 'attached' })
   t.is(await page.locator('#notice').textContent(), '')
   t.is(await page.evaluate(`fetch('/chat-answer.js').then(async answer => (await answer.text()).slice(-5))`), '//new')
   while (!(await kept('/chat-answer.js'))!.endsWith('//new')) await page.waitForTimeout(50)
@@ -150,6 +150,6 @@ inBrowser('the browser keeps the model: it is not loaded again', async t => {
   const { page, faults } = await openPage(t)
   await rm(path)
   await page.reload()
-  await page.getByText('reads and writes up to 128 tokens').waitFor()
+  await page.getByText('a context of 128 tokens').waitFor()
   t.deepEqual(faults, [])
 })

@@ -8,7 +8,7 @@ export function showModel({ id, parameters, context_length, chat_template }: Ser
   setText(byId('title', HTMLElement), id)
   setText(byId('model', HTMLElement), id)
   const size = parameters === undefined ? [] : [`${count(parameters)} parameters`]
-  const room = context_length === undefined ? [] : [`reads and writes up to ${whole(context_length)} tokens`]
+  const room = context_length === undefined ? [] : [`a context of ${whole(context_length)} tokens`]
   setText(byId('facts', HTMLElement), [...size, ...room].join(', '))
   byId('continues', HTMLElement).hidden = chat_template !== false
 }

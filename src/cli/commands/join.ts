@@ -90,7 +90,7 @@ async function join(
 function needsText({ run, name, data, model, models, parameters }: FoundRun, trains = true): string {
   if (!trains) return `Keeping run ${run} (${name}) without training`
   const text = placeholderContent(data.files) === 'examples' ? 'examples with answers' : 'text'
-  const what = data.kind === 'text' ? `${text} (tokenizer ${data.tokenizer})` : 'labelled images'
+  const what = data.kind === 'text' ? text : 'labelled images'
   const size =
     parameters &&
     `, ${model.part ? `a ${model.part} of at most ` : ''}${formatCount(parameters.count)} parameters: ${formatBytes(parameters.fetchBytes)} to fetch`

@@ -28,7 +28,7 @@ export function parseInvitation(text: string): { address: Multiaddr; peer: strin
   if (!address || !peer) {
     throw new MurmurError({
       code: 'INVITATION_MALFORMED',
-      message: `Expected an address such as /ip4/192.0.2.1/tcp/4001/p2p/12D3Koo..., got ${JSON.stringify(text.slice(0, MAX_ADDRESS_LENGTH))}${address ? ', which has no peer id' : ''}`,
+      message: `Expected an address such as /ip4/192.0.2.1/tcp/4001/p2p/12D3Koo..., got ${JSON.stringify(text.slice(0, MAX_ADDRESS_LENGTH))}${address ? ', which has no peer id. If it was cut off, copy the whole line again' : ''}`,
       details: { address: text.slice(0, MAX_ADDRESS_LENGTH) },
     })
   }
