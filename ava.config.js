@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
 import { basename, join, relative } from 'node:path'
 import { bundledPackages } from './test/support/bundled-packages.ts'
+import { GC_OPTIONS } from './test/support/gc-options.ts'
 
 const root = import.meta.dirname
 /** The longest files come first: else one of them runs alone at the end. */
@@ -14,6 +15,7 @@ const mixed = file => `${rank(file)}${createHash('sha256').update(relative(root,
 
 /** AVA turns them on. Stripped types need none, and reading those of tfjs is much of a trainer's start. */
 const NO_SOURCE_MAPS = '--import=data:text/javascript,process.setSourceMapsEnabled(false)'
+const RESOLVE_SOURCE = `--import=${new URL('test/support/resolve-source.ts', import.meta.url)}`
 
 /** For tests without the references: their results must not depend on the Hub, or on a PyTorch that this machine happens to have. */
 export const SELF_CONTAINED = { HF_HUB_OFFLINE: '1', MURMUR_PYTHON: join(root, 'no-python') }
@@ -23,7 +25,7 @@ export default {
   extensions: { ts: 'module' },
   require: ['./test/support/new-connections.ts'],
   workerThreads: false,
-  nodeArguments: [NO_SOURCE_MAPS, await bundledPackages()],
+  nodeArguments: [...GC_OPTIONS, NO_SOURCE_MAPS, await bundledPackages(), RESOLVE_SOURCE],
   // Most processes load the same modules: these are compiled once, which halves the time of many files.
   environmentVariables: { NODE_COMPILE_CACHE: join(root, 'node_modules/.cache/compiled') },
   // Only against hanging: a busy machine is slow, not broken. No test has a limit of its own.

@@ -51,11 +51,14 @@ async function makeBundle(folder: string, { name, entries, options }: BundleInit
 
 const redirect = (specifiers: readonly string[]): string => `import { registerHooks } from 'node:module'
 const specifiers = ${JSON.stringify(specifiers)}
+const folder = new URL('.', import.meta.url).href
+const found = name => ({ url: folder + name, format: 'module', shortCircuit: true })
 registerHooks({
   resolve(specifier, context, next) {
+    // Chunks import each other thousands of times, and Node would look at the disk for each.
+    if (specifier.startsWith('./') && context.parentURL?.startsWith(folder)) return found(specifier.slice(2))
     const i = specifiers.indexOf(specifier)
-    if (i < 0) return next(specifier, context)
-    return { url: new URL('entry-' + i + '.js', import.meta.url).href, format: 'module', shortCircuit: true }
+    return i < 0 ? next(specifier, context) : found('entry-' + i + '.js')
   },
 })`
 

@@ -5,6 +5,7 @@ import { fileURLToPath } from 'node:url'
 import type { ExecutionContext } from 'ava'
 import type { Recorded, TelemetryEvent } from '../../src/core/telemetry.ts'
 import { bundledSource } from './bundled-source.ts'
+import { GC_OPTIONS } from './gc-options.ts'
 
 const bin = fileURLToPath(new URL('../../bin/murmur.js', import.meta.url))
 const bundled = await bundledSource()
@@ -83,7 +84,7 @@ export const INTERRUPT = `process.kill(process.pid, 'SIGINT')`
 
 export function spawnMurmur(t: ExecutionContext, args: readonly string[], init: SpawnInit = {}): MurmurProcess {
   const options = init.preload ? ['--import', `data:text/javascript,${encodeURIComponent(init.preload)}`] : []
-  const murmur = init.program ? [init.program] : [process.execPath, ...options, bin]
+  const murmur = init.program ? [init.program] : [process.execPath, ...GC_OPTIONS, ...options, bin]
   const [command, ...rest] = [...(init.via ?? []), ...murmur, ...args, '--json']
   const child = spawn(command!, rest, {
     stdio: ['ignore', 'pipe', 'pipe'],
