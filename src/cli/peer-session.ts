@@ -4,7 +4,7 @@ import type { LaunchInit } from '../peer/launch.ts'
 import { costOf } from '../peer/records/cost-totals.ts'
 import { resultLines } from '../peer/records/result-text.ts'
 import { lengthFor, servesOthers } from '../peer/records/run-length.ts'
-import { type PeerSummary, summarize, tokensPerSecond, trainingShare } from '../peer/records/summary.ts'
+import { type PeerSummary, summarize, tokensPerSecond, trainingShare, waitingShares } from '../peer/records/summary.ts'
 import type { Listening } from '../peer/run-peer.ts'
 import type { RunSpecification } from '../peer/specification/schema.ts'
 import { predictsTokens } from '../peer/specification/sites.ts'
@@ -17,6 +17,7 @@ import type { PeerOptions } from './peer-options.ts'
 import { type PeerView, silentView } from './progress/peer-view.ts'
 import { privacyText } from './progress/render-peer.ts'
 import { finalMeanText } from './progress/render-plain.ts'
+import { waitedTexts } from './progress/state-text.ts'
 import { noteReach } from './reach-note.ts'
 import { reportText } from './report/report-text.ts'
 import { hasSecretAccess } from './secrets.ts'
@@ -158,6 +159,7 @@ function outcome(summary: PeerSummary) {
     bytesSent,
     tokensPerSecond: tokensPerSecond(summary) ?? null,
     trainingShare: trainingShare(summary) ?? null,
+    waitingShares: waitingShares(summary) ?? null,
     cost: summary.cost && costOf(summary.cost),
     checkpoint: checkpoint?.path ?? null,
     warnings: warnings.reasons,
@@ -187,7 +189,8 @@ function outcomeText(summary: PeerSummary, { specification }: Listening, trains 
       finalMean && finalMeanText(finalMean),
       exchanges.tried > 0 &&
         `${exchanges.ok} of ${exchanges.tried} exchanges succeeded, ${formatBytes(bytesSent)} sent`,
-      share !== undefined && `${formatPercent(share)} of the time in training steps`,
+      share !== undefined &&
+        [`${formatPercent(share)} of the time in training steps`, ...waitedTexts(summary)].join(', '),
       cost && costText(cost),
       ...(summary.result ? resultLines(summary.result) : []),
       checkpoint && `checkpoint ${checkpoint.path}`,

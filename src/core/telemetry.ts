@@ -45,8 +45,18 @@ export interface StepEvent {
   stepMs: number
   /** Milliseconds since the previous step ended: steps, snapshots, deltas and waiting. */
   wallMs: number
+  /** Of `wallMs`; absent if it did not wait. */
+  waited?: Waited | undefined
   /** Epsilon that the peer has spent on its data, and its budget; absent where it does not protect it. */
   privacy?: { spent: number; of: number } | undefined
+}
+
+/** Milliseconds for which training stood still. */
+export interface Waited {
+  /** For a site that is slower, or away. */
+  sitesMs: number
+  /** For parameters to travel, here or at the site that holds this one up. */
+  networkMs: number
 }
 
 /** Of an event between two peers. */

@@ -5,7 +5,7 @@ import type { GradientReducer, ParameterHost } from '../core/parameters.ts'
 import type { ProcessorTime } from '../core/processor-time.ts'
 import type { Random } from '../core/random.ts'
 import type { Reputation } from '../core/reputation.ts'
-import type { ExchangeFailure, ExchangeOutcome, Telemetry } from '../core/telemetry.ts'
+import type { ExchangeFailure, ExchangeOutcome, Telemetry, Waited } from '../core/telemetry.ts'
 import type { PeerId, Transport } from '../network/transport.ts'
 import type { AggregationRule } from './aggregation/aggregation-rule.ts'
 
@@ -92,6 +92,8 @@ export interface AveragerComponents {
   aggregate?: AggregationRule
   /** Present at all peers of a run whose sites bring their own data, and else at none. */
   contribution?: Contribution | undefined
+  /** Told why a round held training up. */
+  onWait?: ((cause: keyof Waited, ms: number) => void) | undefined
   clock: Clock
   /** Absent where exchanges take no processor time, as in virtual time. */
   processorTime?: (() => ProcessorTime) | undefined

@@ -124,12 +124,18 @@ class TrainingPeer implements Peer {
     const { transport } = this.#versions
     const contribution = contributionOf(init.specification, init.moments ?? 'both', () => this.#progress.plan)
     this.#member = new SwarmMember(
-      { ...components, transport, contribution, onStatus: (...status) => this.#onStatus(...status) },
+      {
+        ...components,
+        transport,
+        contribution,
+        onWait: (...wait) => this.#progress.waits.add(...wait),
+        onStatus: (...status) => this.#onStatus(...status),
+      },
       init,
     )
     this.#collection = new PartCollection(components, this.#member, init)
     this.#progress = new RunProgress(components, this.#member, init, lingerMs(init))
-    if (this.#progress.plan.isCoordinated) this.#member.course = this.#progress
+    this.#member.course = this.#progress
     this.#budget = new Budget({ ...components, plan: this.#progress.plan }, this.#member, init.specification)
     this.#scorecard = new Scorecard(components, this.#member, this.#progress, init)
     this.#validation = new Validation(
@@ -306,7 +312,8 @@ class TrainingPeer implements Peer {
     const { privacy } = this.#c
     privacy?.onStep()
     const revealed = privacy && { privacy: { spent: privacy.epsilon, of: privacy.plan.epsilon } }
-    this.#c.telemetry.record({ type: 'step', ...report, tokens, ...this.#budget.followSwarm(), ...revealed })
+    const waited = this.#progress.waits.take()
+    this.#c.telemetry.record({ type: 'step', ...report, ...waited, tokens, ...this.#budget.followSwarm(), ...revealed })
     membership.update({
       step,
       tokens,

@@ -9,7 +9,7 @@ import type { ProcessorTime } from '../core/processor-time.ts'
 import type { Random } from '../core/random.ts'
 import { Reputation } from '../core/reputation.ts'
 import { type Telemetry, warn } from '../core/telemetry.ts'
-import type { AveragerFactory, Contribution } from '../exchange/averager.ts'
+import type { AveragerComponents, AveragerFactory } from '../exchange/averager.ts'
 import { createAverager } from '../exchange/averaging/registry.ts'
 import { Membership } from '../network/membership/membership.ts'
 import { isEstablished, type Status } from '../network/membership/status.ts'
@@ -102,7 +102,7 @@ export class SwarmMember {
   progress: Progress
   /** What the other peers have trained on. */
   readonly others: SwarmTokens
-  /** Set before `join`, where steps do not say how far a peer is. */
+  /** Set before `join`, by a peer that trains. */
   course: Course | undefined
   /** Steps before this session. */
   #firstStep: number
@@ -116,7 +116,10 @@ export class SwarmMember {
   #paused = false
 
   /** @throws MurmurError `USAGE` if `hosts` is empty or names a shard that the layout lacks */
-  constructor(components: SwarmMemberComponents & { contribution?: Contribution | undefined }, init: SwarmMemberInit) {
+  constructor(
+    components: SwarmMemberComponents & Pick<AveragerComponents, 'contribution' | 'onWait'>,
+    init: SwarmMemberInit,
+  ) {
     // After a pause, a new `MixtureHosting` answers in place of the former.
     this.#c = { ...components, transport: withReplaceableHandlers(components.transport) }
     this.#init = init
@@ -305,7 +308,8 @@ export class SwarmMember {
         membership: this.membership,
         established: () => this.established(),
         experts: this.experts,
-        course: this.course,
+        course: this.course?.pace.mode === 'free' ? undefined : this.course,
+        awaitsHeartbeat: this.course !== undefined && this.course.pace.sites !== 'replaceable',
         layout: this.#layout,
         run: this.#run,
       },

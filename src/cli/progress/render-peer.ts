@@ -9,7 +9,7 @@ import type { Paint } from '../paint.ts'
 import { bar, sparkline } from './chart.ts'
 import { healthLine } from './health-line.ts'
 import { fitFields, renderLine, type Span, span, spansWidth } from './line.ts'
-import { stateText, waitingText } from './state-text.ts'
+import { stateText, waitedTexts, waitingText } from './state-text.ts'
 
 export interface RenderOptions {
   /** Size of the terminal, which nothing rendered exceeds. */
@@ -120,6 +120,7 @@ function speedLine(state: PeerSummary, columns: number): Span[] | undefined {
     [
       [span(`${formatCount(rate)} tokens/s`)],
       share === undefined ? undefined : [span(`${formatPercent(share)} in training steps`, 'faint')],
+      ...waitedTexts(state).map(text => [span(text, 'faint')]),
       [span(`${formatCount(state.tokens)} tokens`, 'faint')],
     ],
     columns,

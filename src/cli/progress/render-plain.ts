@@ -5,7 +5,7 @@ import { type PeerSummary, recentTokensPerSecond } from '../../peer/records/summ
 import { formatBytes, formatCount, formatDuration, formatLoss, formatMetrics, formatPercent } from '../format.ts'
 import { printable } from './line.ts'
 import { callsText, copiesText, failures, privacyText, progressText } from './render-peer.ts'
-import { stateText, waitingText } from './state-text.ts'
+import { stateText, waitedTexts, waitingText } from './state-text.ts'
 
 /** One peer's progress as one line of text, for logs. Pure. */
 export function renderPlain(state: PeerSummary, run: RunLength): string {
@@ -27,6 +27,7 @@ export function renderPlain(state: PeerSummary, run: RunLength): string {
     copies && copiesText(copies),
     calls && callsText(calls),
     bytesSent > 0 && `sent ${formatBytes(bytesSent)}`,
+    ...waitedTexts(state),
     waitingText(state),
     left !== undefined && left > 0 && `${formatDuration(left)} left`,
   ]

@@ -39,6 +39,3 @@ export type Feature = keyof typeof FEATURES
 
 /** The features in use, as far as a caller knows. */
 export type Features = Partial<Record<Feature, boolean>>
-
-/** Algorithms that average each shard among its own hosts. All others are `wholeAveraging`. */
-export const SHARDWISE_ALGORITHMS: readonly string[] = ['pairwise', 'sparta', 'push-sum', 'fragments', 'easgd', 'none']

@@ -1,3 +1,4 @@
+import { ALGORITHM_NAMES, type AlgorithmName, traitsOf } from './algorithms.ts'
 import { conflictsOf } from './conflicts.ts'
 import { FEATURES, type Feature } from './features.ts'
 import { RULES } from './rules.ts'
@@ -47,6 +48,22 @@ ${table(
   ROWS.map(row => [nameOf(row), ...COLUMNS.map(column => cell(row, column))]),
 )}
 
+## Averaging algorithms
+
+${table(
+  [
+    'Algorithm',
+    'Synchronous',
+    'Site weights',
+    'Shared moments',
+    'Split models',
+    'Secure aggregation',
+    'PyTorch loops',
+    'Ends with',
+  ],
+  ALGORITHM_NAMES.map(algorithmRow),
+)}
+
 ## All rules
 
 ${table(
@@ -61,6 +78,15 @@ ${table(
   Object.values(FEATURES).map(({ name, by }) => [name, by]),
 )}
 `
+}
+
+const ENDINGS = { mean: 'a final mean', shared: 'the shared model', alone: 'a model at each peer' }
+
+function algorithmRow(algorithm: AlgorithmName): string[] {
+  const { synchronous, weights, moments, shardwise, secure, gradients, ending } = traitsOf({ algorithm })
+  const external = conflictsOf({ external: true, gradientAveraging: gradients }).length === 0
+  const answers = [synchronous, weights, moments, shardwise, secure, external].map(has => (has ? 'yes' : 'no'))
+  return [`\`${algorithm}\``, ...answers, ENDINGS[ending]]
 }
 
 function cell(row: Feature, column: Feature): string {

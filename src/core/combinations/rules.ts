@@ -1,5 +1,6 @@
 import type { ErrorCode } from '../errors.ts'
-import { FEATURES, type Feature, SHARDWISE_ALGORITHMS } from './features.ts'
+import { algorithmsWith } from './algorithms.ts'
+import { FEATURES, type Feature } from './features.ts'
 
 /** None of the features in `any` works with one in `with`. */
 export interface Rule {
@@ -15,7 +16,7 @@ export interface Rule {
   message(one: Feature, other: Feature, details: Readonly<Record<string, unknown>>): string
 }
 
-const SHARDWISE = SHARDWISE_ALGORITHMS.join(', ')
+const SHARDWISE = algorithmsWith('shardwise')
 
 /**
  * The one place that decides which features combine. Of several broken rules, the first is reported. A rule takes effect where a

@@ -34,7 +34,15 @@ interface SitesState {
   done: number | null
 }
 
+/** Shares of the wall time after warm-up that went into waiting, in [0, 1]. */
+interface WaitingShares {
+  sites: number
+  network: number
+}
+
 export interface PeerState {
+  /** What to do, if it mostly waits for the network. */
+  linkRemedy?: string
   sites?: SitesState
   id: string
   /** Short, and unique among the peers: the folder of its records, else the end of its id. */
@@ -72,6 +80,8 @@ export interface PeerState {
   consensusDistance: number | null
   /** Share of the wall time after warm-up that went into steps, in [0, 1]. */
   trainingShare: number | null
+  /** Absent without records, and where nobody has waited. */
+  waitingShares?: WaitingShares
   /** Those that it initiated. Without its records or heartbeats: those that its partners recorded. */
   exchanges: ExchangeCounts
   bytesSent: number
@@ -135,6 +145,8 @@ export interface Totals {
   loss: number | null
   validationLoss: number | null
   trainingShare: number | null
+  /** Absent without records, and where nobody has waited. */
+  waitingShares?: WaitingShares
   /**
    * Root mean square distance of the peers' parameters to their mean, estimated from the latest difference d of each of
    * the n live peers: sqrt(mean(d^2) (n - 1) / (2 n)), exact in expectation for pairs drawn at random.

@@ -26,6 +26,8 @@ export function peerFacts(peer: PeerState, at: Moment): Facts {
     ['Steps between exchanges', quantity(peer.exchangePeriod)],
     ['Steps between copies of an expert', quantity(peer.copyAge)],
     ['Time training', percent(peer.trainingShare)],
+    ['Time waiting for sites', percent(peer.waitingShares?.sites)],
+    ['Time waiting for the network', percent(peer.waitingShares?.network)],
     ['Shards hosted', shardsText(peer.shards)],
     ['Sent, received', `${bytes(peer.bytesSent)}, ${bytes(peer.bytesReceived)}`],
     ['CPU per token', cpuPerToken(peer.cost)],

@@ -47,8 +47,12 @@ function figures({ totals, run }: SwarmModel): Readonly<Record<string, Figure>> 
     staleness: exchanges.ok === 0 ? none : [quantity(staleness.p50), `median; p95 ${quantity(staleness.p95)}`],
     bytesPerToken: [quantity(totals.bytesPerToken), `${bytes(totals.bytesSent)} sent`],
     cost: [cpuPerToken(totals.cost), energyPerToken(totals.cost) ?? ''],
-    trainingShare: totals.trainingShare === null ? none : [percent(totals.trainingShare), 'of wall time'],
+    trainingShare: totals.trainingShare === null ? none : [percent(totals.trainingShare), waitingNote(totals)],
   }
+}
+
+function waitingNote({ waitingShares: shares }: Totals): string {
+  return shares ? `waits: network ${percent(shares.network)}, sites ${percent(shares.sites)}` : 'of wall time'
 }
 
 function progressNote({ totalSteps, totalTokens, done }: Totals): string {

@@ -30,6 +30,13 @@ export function healthOf(states: readonly PeerState[], alerts: readonly Alert[],
   const away = paces.find(({ isAway }) => isAway)
   if (live.length > 0 && worst?.level !== 'critical' && (loss || away))
     return verdict('warning', loss ?? `Waiting for ${away!.name}, which is away`)
+  // Before other alerts: slow and stale exchanges are its symptoms.
+  const limited = live.filter(({ linkRemedy }) => linkRemedy)
+  if (limited[0] && worst?.level !== 'critical')
+    return verdict(
+      'warning',
+      `The network limits ${limited.length > 1 ? peers(limited.length) : limited[0].name}. ${limited[0].linkRemedy}`,
+    )
   if (worst) return { ...reason(states, alerts, worst), level: live.length === 0 ? 'critical' : worst.level }
   const paused = live.filter(({ state }) => state === 'paused').length
   if (paused > 0 && paused === live.length) return verdict('waiting', `Paused: ${peers(paused)}`)

@@ -1,8 +1,9 @@
 import { noExchanges } from '../../core/exchange-counts.ts'
+import { isLinkLimited, linkRemedy } from '../../core/link-limit.ts'
 import { median } from '../../core/median.ts'
 import { costOf } from '../../peer/records/cost-totals.ts'
 import { noStaleness, type StalenessCounts } from '../../peer/records/staleness-counts.ts'
-import { recentTokensPerSecond, trainingShare } from '../../peer/records/summary.ts'
+import { recentTokensPerSecond, trainingShare, waitingShares } from '../../peer/records/summary.ts'
 import type { PeerDetail } from '../api/peer-detail.ts'
 import type { MemoryState, PeerState } from '../api/state.ts'
 import { edgeState, finite } from '../timeline/edge-record.ts'
@@ -21,6 +22,7 @@ export interface ViewContext {
   totalSteps: number | undefined
   /** Where the run's length is in tokens of all peers. */
   totalTokens?: number | undefined
+  algorithm?: string | undefined
 }
 
 /** A peer at a moment. Its own records have more than its heartbeats; the newer one counts where both have a value. Pure. */
@@ -57,9 +59,20 @@ export function peerState(swarm: Swarm, record: PeerRecord, at: number, context:
     memory: memoryState(record),
     cost: summary?.cost ? costOf(summary.cost) : null,
     ...sitesState(record),
+    ...waitingState(record, context),
     warnings: summary?.warnings.total ?? 0,
     lastWarning: summary?.warnings.last ? shortened(summary.warnings.last.message) : null,
   }
+}
+
+function waitingState(
+  { summary }: PeerRecord,
+  { algorithm }: ViewContext,
+): Pick<PeerState, 'waitingShares' | 'linkRemedy'> {
+  const shares = summary && waitingShares(summary)
+  if (!shares || shares.sites + shares.network === 0) return {}
+  const { networkMs = 0, wallMs } = summary.pace
+  return { waitingShares: shares, ...(isLinkLimited(networkMs, wallMs) && { linkRemedy: linkRemedy(algorithm) }) }
 }
 
 function sitesState({ summary }: PeerRecord): Pick<PeerState, 'sites'> {

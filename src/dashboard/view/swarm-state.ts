@@ -27,6 +27,7 @@ export function viewContext(run: {
     timeoutMs: (specification?.heartbeat?.timeout ?? TIMEOUT) * 1000,
     totalSteps: specification?.steps,
     totalTokens: specification?.tokens,
+    algorithm: specification?.averaging?.algorithm,
     thresholds: thresholdsFor(specification),
   }
 }

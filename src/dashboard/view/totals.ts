@@ -30,6 +30,8 @@ export function swarmTotals(swarm: Swarm, states: readonly PeerState[], context:
   const outcomes = records.flatMap(record => record.recentOutcomes)
   const reporting = new Set(states.filter(({ exchanges }) => exchanges.tried > 0).map(({ id }) => id))
   const summaries = records.flatMap(({ summary }) => summary ?? [])
+  const waited = (cause: 'sites' | 'network'): number =>
+    mean(counted.map(state => (state.trainingShare === null ? null : (state.waitingShares?.[cause] ?? 0)))) ?? 0
   return {
     live: live.length,
     lost: states.filter(({ presence }) => presence === 'lost').length,
@@ -47,6 +49,9 @@ export function swarmTotals(swarm: Swarm, states: readonly PeerState[], context:
     loss: mean(counted.map(({ loss }) => loss)),
     validationLoss: mean(counted.map(({ validationLoss }) => validationLoss)),
     trainingShare: mean(counted.map(state => state.trainingShare)),
+    ...(counted.some(state => state.waitingShares) && {
+      waitingShares: { sites: waited('sites'), network: waited('network') },
+    }),
     consensusDistance: consensusEstimate(
       mean(counted.map(({ consensusDistance }) => square(consensusDistance))),
       counted.length,

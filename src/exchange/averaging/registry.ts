@@ -1,3 +1,4 @@
+import type { AlgorithmName } from '../../core/combinations/algorithms.ts'
 import { oneOf } from '../../core/settings/configurable.ts'
 import { allReduce } from './all-reduce.ts'
 import { choco } from './choco.ts'
@@ -14,7 +15,7 @@ import { parameterServer } from './parameter-server.ts'
 import { pushSum } from './push-sum.ts'
 import { sparta } from './sparta.ts'
 
-/** Every algorithm, by its name in run.yaml: a new one is its file and a line here. */
+/** Every algorithm, by its name in run.yaml: a new one is its file, a line here, and its traits in core/combinations/algorithms.ts. */
 export const createAverager = oneOf(
   'algorithm',
   {
@@ -32,6 +33,6 @@ export const createAverager = oneOf(
     moshpit,
     'd-psgd': dPsgd,
     choco,
-  },
+  } satisfies Record<AlgorithmName, unknown>,
   'pairwise',
 )

@@ -46,6 +46,9 @@ interface Request {
  * this peer's memory; one of an earlier round is discarded, and its sender learns the current round.
  */
 export class Mailbox {
+  /** Milliseconds in which the values of some message were arriving. */
+  transferMs = 0
+  #countedUntil = 0
   readonly #components: OutgoingStreamsComponents
   readonly #init: MailboxInit
   readonly #outgoing: OutgoingStreams
@@ -150,8 +153,12 @@ export class Mailbox {
     if (header.part === '') return await sendAnswer(channel, {}, signal)
     const request = await this.#requestFor(channel.peer, header, signal)
     if (!request) await sendAnswer(channel, { overtaken: this.#round }, signal)
+    const { clock } = this.#components
+    const began = clock.now()
     try {
       await receiveBody(channel, header, request, signal)
+      this.transferMs += clock.now() - Math.max(began, this.#countedUntil)
+      this.#countedUntil = clock.now()
       request?.settled.resolve(header.notes)
     } catch (error) {
       request?.settled.reject(error)

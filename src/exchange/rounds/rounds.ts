@@ -25,7 +25,7 @@ export interface RoundsInit {
 
 type RoundsComponents = Pick<
   AveragerComponents,
-  'transport' | 'clock' | 'run' | 'telemetry' | 'aggregate' | 'recheck' | 'reputation'
+  'transport' | 'clock' | 'run' | 'telemetry' | 'aggregate' | 'recheck' | 'reputation' | 'onWait'
 > & {
   /** The other peers that train. */
   others(): readonly string[]
@@ -142,6 +142,7 @@ export class Rounds {
       distance = await task(group)
     }
     const begun = clock.now()
+    const { transferMs } = this.#mailbox
     this.#usual = Math.max(this.#usual, begun - this.#ended)
     this.#rollCall.recall(this.#stopping.signal)
     this.#disputes.repeat()
@@ -157,6 +158,9 @@ export class Rounds {
     }
     if (outcome === 'ok') this.#usual = Math.max(this.#usual / 2, clock.now() - this.#ended)
     this.#ended = clock.now()
+    const networkMs = Math.min(this.#ended - begun, this.#mailbox.transferMs - transferMs)
+    this.#components.onWait?.('networkMs', networkMs)
+    this.#components.onWait?.('sitesMs', this.#ended - begun - networkMs)
     this.#mailbox.enter(this.#next, this.#others())
     countOutcome(this.#init.counters, outcome)
     this.#record({ outcome, distance, ms: clock.now() - begun })

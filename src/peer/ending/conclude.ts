@@ -7,7 +7,6 @@ import { MOST_LISTED } from '../progress/site-report.ts'
 import { missingText, namesText } from '../records/result-text.ts'
 import { shareable } from '../report/build-report.ts'
 import { hashOfModel } from '../report/scorecard.ts'
-import { hasDistinctSites } from '../specification/sites.ts'
 import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../swarm-member.ts'
 import type { Ending } from './finish.ts'
 
@@ -41,7 +40,7 @@ export async function conclude(
   const { progress, ending } = init
   const { roster } = progress
   const model = hashOfModel((await trainer.save()).parameters)
-  const isDistinct = hasDistinctSites(init.specification)
+  const isDistinct = progress.pace.sites !== 'replaceable'
   const others = isDistinct ? missingOthers(member, init) : []
   progress.outcome = {
     model,
@@ -160,6 +159,6 @@ function remedyFor(
   if (missing.length > 0)
     return `To include every site, begin the next round with --round ${(specification.round ?? 1) + 1} and ${together}, and let all join again.`
   if (notSharedWith.length === 0 || !ending.expectsMean) return null
-  if (plan.isOwnLoop && !plan.needsEverySite) return 'To finish together, pass total_steps= at every site.'
+  if (plan.isOwnLoop && plan.pace.sites !== 'needed') return 'To finish together, pass total_steps= at every site.'
   return `To share one model, run the same command again at every site, with ${together}.`
 }

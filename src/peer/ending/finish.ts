@@ -5,7 +5,7 @@ import type { FinalMeanOutcome } from '../../exchange/rounds/final-mean.ts'
 import type { PeerId } from '../../network/transport.ts'
 import { runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
-import { hasDistinctSites, trainsTogether } from '../specification/sites.ts'
+import { trainsTogether } from '../specification/sites.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
 import { CircleMean } from './circle-mean.ts'
 import { type LingerInit, linger } from './linger.ts'
@@ -105,9 +105,9 @@ function isSecure({ averaging }: RunSpecification): boolean {
 }
 
 /** Where all finish at one time, a peer that does not is not waited for. */
-function isTogether(member: SwarmMember, { progress: { plan } }: FinishSettings): boolean {
+function isTogether(member: SwarmMember, { specification, progress: { plan } }: FinishSettings): boolean {
   if (member.circles.every(circle => circle.finished().length === 0)) return false
-  return member.stragglers() === 0 || plan.hasDeadline || plan.needsEverySite
+  return member.stragglers() === 0 || plan.pace.mode !== 'free' || specification.tokens !== undefined
 }
 
 async function takeMeans(
@@ -157,6 +157,6 @@ function honestDistance(member: SwarmMember, init: FinishSettings & { isEarly: b
   const { roster, plan } = init.progress
   const stoppedEarly = roster.missing(plan.position).some(({ reason }) => reason === 'stopped-early')
   const wereApart = distances.length === 0 || init.isEarly || stoppedEarly
-  if (wereApart && hasDistinctSites(init.specification)) return FURTHEST_UNCHECKED * rootMeanSquare(own)
+  if (wereApart && plan.pace.sites !== 'replaceable') return FURTHEST_UNCHECKED * rootMeanSquare(own)
   return AS_PARTNERS * Math.max(0, ...distances)
 }

@@ -1,7 +1,6 @@
 import type { TrainerState } from '../../compute/trainer/trainer.ts'
 import type { RunProgress } from '../progress/run-progress.ts'
 import type { RunSpecification } from '../specification/schema.ts'
-import { hasDistinctSites } from '../specification/sites.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
 
 /** A site has stopped early if another goes on for this share of its steps, and this many. */
@@ -25,8 +24,8 @@ export async function linger(
   signal: AbortSignal,
 ): Promise<boolean> {
   const { plan, roster, pacer, reports } = init.progress
-  const isInStep = (done = 0): boolean => plan.needsEverySite && done >= 1 - EARLY.share
-  const others = hasDistinctSites(init.specification) && !plan.cut.aborted ? roster.followed() : []
+  const isInStep = (done = 0): boolean => plan.pace.sites === 'needed' && done >= 1 - EARLY.share
+  const others = plan.pace.sites !== 'replaceable' && !plan.cut.aborted ? roster.followed() : []
   const behind = others.filter(site => !site.hasFinished && !site.isExcused && !isInStep(site.done))
   const own = behind.length > 0 ? await trainer.save() : undefined
   // A heartbeat may be many steps old.
@@ -37,7 +36,7 @@ export async function linger(
   if (roster.sites.length > 0) await init.save(own)
   await init.announce()
   const end = clock.now() + init.ms
-  if (plan.needsEverySite) await pacer.awaitEnd(signal)
+  if (plan.pace.sites === 'needed') await pacer.awaitEnd(signal)
   else
     while (clock.now() < end && member.unfinished() > 0)
       await clock.sleep(init.specification.heartbeat.interval * 500, signal)

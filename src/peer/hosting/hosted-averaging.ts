@@ -8,14 +8,14 @@ import type { Reputation } from '../../core/reputation.ts'
 import { type ReusedVectors, reusedVectors } from '../../core/reused-vectors.ts'
 import { ALL_PEERS, type Telemetry, type TelemetryEvent, warn } from '../../core/telemetry.ts'
 import { RefusedPartners } from '../../exchange/aggregation/refused-partners.ts'
-import type { Averager, AveragerFactory, Contribution } from '../../exchange/averager.ts'
+import type { Averager, AveragerComponents, AveragerFactory } from '../../exchange/averager.ts'
 import type { Membership } from '../../network/membership/membership.ts'
 import { idWithPath } from '../../network/membership/status.ts'
 import { withReplaceableHandlers } from '../../network/replaceable-handlers.ts'
 import type { Transport } from '../../network/transport.ts'
 import { withPaths } from '../records/with-paths.ts'
 
-interface HostedAveragingComponents {
+interface HostedAveragingComponents extends Pick<AveragerComponents, 'contribution' | 'onWait'> {
   transport: Transport
   trainer: PeerTrainer
   clock: Clock
@@ -25,7 +25,6 @@ interface HostedAveragingComponents {
   telemetry: Telemetry
   membership: Membership
   reputation: Reputation
-  contribution?: Contribution | undefined
 }
 
 interface HostedAveragingInit {
@@ -103,6 +102,7 @@ export class HostedAveraging {
       recheck: peers => membership.recheck(peers),
       reputation,
       contribution: this.#c.contribution,
+      onWait: this.#c.onWait,
       clock,
       processorTime,
       random: count === 0 ? random : random.fork(count), // exchanges must not repeat the ids of former ones

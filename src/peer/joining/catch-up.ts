@@ -13,7 +13,7 @@ import { isEstablished } from '../../network/membership/status.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
 import type { TokenCounts } from '../progress/swarm-tokens.ts'
 import type { RunSpecification } from '../specification/schema.ts'
-import { hasDistinctSites } from '../specification/sites.ts'
+import type { Pace } from '../specification/sites.ts'
 import type { ExpertHosting } from './expert-hosting.ts'
 import { LARGEST_EXPERT, oversizedExperts } from './expert-size.ts'
 import { fetchCheckedState } from './fetch-checked-state.ts'
@@ -36,10 +36,13 @@ export interface CatchUpComponents {
   experts?: ExpertHosting | undefined
   /** @default steps say how far a peer is */
   course?: Course | undefined
+  /** Whether a joiner needs to know the other sites before it trains. @default only with a `course` */
+  awaitsHeartbeat?: boolean
 }
 
 /** Where sites compare shares of the run, because their steps differ. */
 export interface Course {
+  readonly pace: Pace
   /** Waits until the others' progress is known. */
   hear(signal: AbortSignal): Promise<void>
   isStale(): boolean
@@ -114,7 +117,7 @@ class Latecomer {
   async begin(introducer: PeerId, signal: AbortSignal): Promise<SwarmProgress | undefined> {
     const scattered = this.#hosts.filter(name => isExpert(name) || partOf(name) !== undefined)
     // A short loop could otherwise end before the first heartbeat arrives, and wait for nobody.
-    const needsOthers = this.#c.course !== undefined || hasDistinctSites(this.#init.specification)
+    const needsOthers = this.#c.course !== undefined || this.#c.awaitsHeartbeat
     if (scattered.length > 0 || needsOthers) await this.#awaitHosts(scattered, signal)
     if (this.#lacksHost()) return await this.#takePartOver(signal)
     return await this.adopt([introducer], signal)

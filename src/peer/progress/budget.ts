@@ -61,8 +61,8 @@ export class Budget {
     if (this.#member.part?.hasText === false) return Infinity // until those with text are done
     const { time, tokens = 0 } = this.#length
     const { step } = this.#member.progress
-    const { steps, hasDeadline, done } = this.#plan
-    if (this.#plan.cut.aborted || (hasDeadline && done >= 1)) return step
+    const { steps, isPastDeadline } = this.#plan
+    if (this.#plan.cut.aborted || isPastDeadline) return step
     if (time !== undefined) return Infinity
     const left = Math.max(0, tokens - this.#swarmTokens())
     return steps ?? step + Math.ceil(left / this.#trainer.description.tokensPerStep)
@@ -75,12 +75,12 @@ export class Budget {
     const { part, progress } = this.#member
     const servesOthers = part?.hasText === false
     if (servesOthers && part.isOver()) this.#spent.abort(SPENT)
-    if (plan.hasDeadline && plan.done >= 1 && !servesOthers) this.#spent.abort(SPENT)
+    if (plan.isPastDeadline && !servesOthers) this.#spent.abort(SPENT)
     if (tokens === undefined) {
       if (servesOthers) this.#trainer.leadSchedule?.(part.step - progress.step)
       else if (time !== undefined)
         this.#trainer.leadSchedule?.(Math.floor(plan.done * STEPS_OF_TIME) - progress.step, undefined, plan.damping)
-      else if (plan.isCoordinated) this.#trainer.leadSchedule?.(0, plan.steps)
+      else if (plan.pace.mode === 'paced') this.#trainer.leadSchedule?.(0, plan.steps)
       return {}
     }
     const swarmTokens = Math.max(this.#swarmTokens(), Math.floor(plan.done * tokens))

@@ -48,7 +48,7 @@ export class ProgressLog {
     const mostlyWaits = waiting > WAITING.mostly[last?.mostlyWaits ? 1 : 0]
     const slowest = away ?? (isPaced ? waits[0]?.[0] : undefined)
     const isOut = (site: Site): boolean =>
-      site.isExcused || (plan.hasDeadline && site.counts && !site.hasFinished && !roster.isPresent(site))
+      site.isExcused || (plan.pace.mode === 'deadline' && site.counts && !site.hasFinished && !roster.isPresent(site))
     telemetry.record({
       type: 'progress',
       done,
@@ -56,12 +56,13 @@ export class ProgressLog {
       millisecondsLeft: recent.done > 1e-9 ? Math.round(((1 - done) * recent.ms) / recent.done) : undefined,
       slowest: slowest && { ...roster.named(slowest.peer), done: slowest.done ?? 0, isAway: away !== undefined },
       mostlyWaits,
-      without: plan.needsEverySite
-        ? roster.sites
-            .filter(isOut)
-            .slice(0, MOST_LISTED)
-            .map(({ peer }) => roster.named(peer))
-        : [],
+      without:
+        plan.pace.sites === 'needed'
+          ? roster.sites
+              .filter(isOut)
+              .slice(0, MOST_LISTED)
+              .map(({ peer }) => roster.named(peer))
+          : [],
     })
     const decay = Math.exp(-ms / MS.memory)
     this.#waits.clear()

@@ -1,5 +1,5 @@
 import type { StepReport } from '../../compute/trainer/trainer.ts'
-import { abortable } from '../../core/abortable.ts'
+import { traitsOf } from '../../core/combinations/algorithms.ts'
 import { median } from '../../core/median.ts'
 import { type RunResult, warn } from '../../core/telemetry.ts'
 import type { Contribution, SharedMoments } from '../../exchange/averager.ts'
@@ -8,9 +8,11 @@ import type { PeerId } from '../../network/transport.ts'
 import type { Course } from '../joining/catch-up.ts'
 import { runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
-import { hasDistinctSites, trainsTogether } from '../specification/sites.ts'
+import { type Pace, trainsTogether } from '../specification/sites.ts'
 import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../swarm-member.ts'
 import { EarlyStopping } from './early-stopping.ts'
+import { Mixing } from './mixing.ts'
+import { PACE_POLICIES, type PacePolicy } from './pace-policies.ts'
 import { Pacer } from './pacer.ts'
 import { ProgressLog } from './progress-log.ts'
 import { isForgotten, Roster, type Site } from './roster.ts'
@@ -18,10 +20,8 @@ import type { SavedProgress } from './saved-progress.ts'
 import { SitePlan } from './site-plan.ts'
 import type { SiteReport } from './site-report.ts'
 import { SiteReports } from './site-reports.ts'
+import { WaitTimes } from './wait-times.ts'
 import { WeightWarnings } from './weight-warnings.ts'
-
-/** A site reports after this share of the run or these steps. Both are well within the lead, or two sites could wait for each other. */
-const REPORTED = { share: 0.002, steps: 8 }
 
 /** A site that is behind by this share of the run and two steps has stale parameters, and takes the others'. */
 const STALE = 0.05
@@ -34,9 +34,6 @@ const FURTHEST = { paced: 0.5, deadline: 0.9 }
 
 /** In the final mean, a site's weight is within this factor of the median. */
 const WEIGHT_RANGE = 16
-
-/** Share of the run after which a paced site waits for an exchange, if it has had none. */
-const UNMIXED = 0.05
 
 /** Mean weight of a site's exchanges below which it trains as good as alone. */
 const OUTCAST = 0.1
@@ -59,10 +56,10 @@ export function contributionOf(
     period: () => Math.max(EXCHANGES.steps, Math.floor(plan().stepsPerRun / EXCHANGES.least)),
     hasEqualSteps: run.steps !== undefined && run.sites?.weights === 'equal',
     get isCoordinated() {
-      return plan().isCoordinated
+      return plan().pace.mode !== 'free'
     },
     get moments() {
-      return plan().needsEverySite ? moments : 'none'
+      return plan().pace.sites === 'needed' ? moments : 'none'
     },
   }
 }
@@ -70,6 +67,8 @@ export function contributionOf(
 /** A site's place in its run: connects its own plan with what the other sites report. */
 export class RunProgress implements Course {
   readonly plan: SitePlan
+  readonly pace: Pace
+  readonly waits: WaitTimes
   readonly roster: Roster
   readonly reports: SiteReports
   readonly pacer: Pacer
@@ -88,12 +87,13 @@ export class RunProgress implements Course {
   readonly #c: SwarmMemberComponents
   readonly #member: SwarmMember
   readonly #init: SwarmMemberInit
+  readonly #policy: PacePolicy
+  readonly #mixing: Mixing
   readonly #log: ProgressLog
   readonly #weights: WeightWarnings
   #phase: 'joining' | 'training' | 'finished' = 'joining'
   /** After its last step, or when it last took the swarm's parameters. */
   #fresh = { done: 0, position: 0 }
-  #mixed = { done: 0, exchanges: 0 }
   #overrunAt: number | undefined
   #rejoinedAt = -Infinity
   #reported = { done: 0, step: 0 }
@@ -117,6 +117,8 @@ export class RunProgress implements Course {
       { most: run.limits.peers, known: init.alone ? [] : saved?.sites },
     )
     this.plan = plan
+    this.pace = plan.pace
+    this.waits = new WaitTimes(components, run)
     this.roster = roster
     this.result = saved?.result
     this.stoppedAt = saved?.stoppedAt
@@ -136,6 +138,12 @@ export class RunProgress implements Course {
         isSynchronous: averaging.averager.barriers !== undefined,
       },
     )
+    this.#mixing = new Mixing(
+      { ...components, member, plan, waits: this.waits, onChange: () => this.reports.publish() },
+      run,
+    )
+    const parts = { plan, roster, member, pacer: this.pacer, mixing: this.#mixing }
+    this.#policy = PACE_POLICIES[plan.pace.mode]({ ...parts, keepUp: signal => this.#keepUp(signal) })
     this.#refresh()
     membership.watch(() => this.#follow())
   }
@@ -149,7 +157,7 @@ export class RunProgress implements Course {
     const { clock } = this.#c
     const end = clock.now() + FIRST_REPORTS_MS
     while (
-      this.plan.isCoordinated &&
+      this.pace.mode !== 'free' &&
       this.roster.followed().some(({ report }) => !report?.progress) &&
       clock.now() < end
     ) {
@@ -174,10 +182,10 @@ export class RunProgress implements Course {
   /** It holds the swarm's parameters. */
   onJoined(): void {
     const { plan } = this
-    const { specification, resumed } = this.#init
+    const { resumed } = this.#init
     this.#phase = 'training'
     this.#refresh()
-    this.isLate = !resumed && hasDistinctSites(specification) && isForgotten(0, plan.done)
+    this.isLate = !resumed && this.pace.sites !== 'replaceable' && isForgotten(0, plan.done)
     if (this.isLate)
       warn(
         this.#c.telemetry,
@@ -189,8 +197,11 @@ export class RunProgress implements Course {
 
   /** Waits for slower sites, or catches up with faster ones. @returns the last step that this site may make before it asks again */
   async permit(signal: AbortSignal): Promise<number> {
+    return this.plan.cut.aborted ? Infinity : await this.#policy.permit(signal)
+  }
+
+  async #keepUp(signal: AbortSignal): Promise<void> {
     const { plan } = this
-    if (!plan.isCoordinated || plan.cut.aborted) return Infinity
     plan.begin()
     const { barriers } = this.#member.averaging.averager
     if (!barriers && this.isStale()) {
@@ -202,29 +213,18 @@ export class RunProgress implements Course {
     }
     this.#log.note()
     this.#weights.checkSizes()
-    const { step } = this.#member.progress
-    const soon = step + Math.ceil(Math.min(100, step + 1, plan.stepsPerRun / EXCHANGES.least))
-    if (plan.hasDeadline && !barriers && plan.needsEverySite) {
-      const training = this.roster.followed().filter(({ done, hasFinished }) => done !== undefined && !hasFinished)
-      // A site in its first step has taken at least as long as this one so far.
-      plan.slowestMs = Math.max(0, ...training.map(({ report }) => report?.progress?.stepMs || plan.computeMs))
-    }
-    if (plan.hasDeadline) return barriers ? Infinity : soon
-    if (step >= plan.steps!) return Infinity
-    const last = await this.pacer.permit(step, signal)
-    await this.#awaitMixing(signal)
-    // Alone, it looks again soon, since a site may join.
-    return barriers ? Infinity : Math.min(last, soon)
   }
 
   onStep(report: StepReport): void {
     const { plan } = this
     plan.onStep(report)
     const { done, position } = plan
-    if (hasDistinctSites(this.#init.specification)) this.roster.onStep(this.#fresh.position, position)
+    if (this.pace.sites !== 'replaceable') this.roster.onStep(this.#fresh.position, position)
     // A step in which the machine slept leaves the parameters stale, though the clock has kept up.
     const hasSlept =
-      plan.hasDeadline && done - this.#fresh.done > STALE + 2 / plan.stepsPerRun && this.roster.sites.length > 0
+      this.pace.mode === 'deadline' &&
+      done - this.#fresh.done > STALE + 2 / plan.stepsPerRun &&
+      this.roster.sites.length > 0
     this.#fresh = { done: hasSlept ? this.#fresh.done : done, position }
     if (report.step === this.#overrunAt)
       warn(
@@ -232,17 +232,15 @@ export class RunProgress implements Course {
         'plan-exceeded',
         'The run is over, but this loop trains on, so the model may forget the other sites. End the loop when swarm.progress reaches 1',
       )
-    if (!plan.isCoordinated) return
+    if (this.pace.mode === 'free') return
     if (plan.isOwnLoop && report.step === plan.steps! + 1)
       warn(
         this.#c.telemetry,
         'plan-exceeded',
         `The loop goes on beyond total_steps=${plan.steps}, so it trains alone and the model forgets the other sites. A resumed loop should start at swarm.steps`,
       )
-    const isDue =
-      done - this.#reported.done >= REPORTED.share ||
-      (!plan.hasDeadline && report.step - this.#reported.step >= REPORTED.steps)
-    if (isDue) this.#publish()
+    const since = { share: done - this.#reported.done, steps: report.step - this.#reported.step }
+    if (this.#policy.isReportDue(since)) this.#publish()
     this.#log.note()
   }
 
@@ -266,7 +264,7 @@ export class RunProgress implements Course {
   onFinished(): void {
     this.#phase = 'finished'
     this.#publish()
-    if (this.plan.isCoordinated) this.#log.note({ now: true })
+    if (this.pace.mode !== 'free') this.#log.note({ now: true })
   }
 
   /** Its weight in the final mean; undefined in a run without weights. */
@@ -280,9 +278,9 @@ export class RunProgress implements Course {
 
   save(): SavedProgress | undefined {
     const { plan, roster, result } = this
-    const sites = hasDistinctSites(this.#init.specification) ? roster.save() : []
+    const sites = this.pace.sites !== 'replaceable' ? roster.save() : []
     if (plan.cut.aborted) return { done: 1, isCut: true, stoppedAt: this.stoppedAt, steps: plan.steps, sites, result }
-    if (plan.isCoordinated) return { done: plan.done, steps: plan.steps, sites, result }
+    if (this.pace.mode !== 'free') return { done: plan.done, steps: plan.steps, sites, result }
     return sites.length > 0 || result?.finalMean ? { sites, result } : undefined
   }
 
@@ -294,7 +292,7 @@ export class RunProgress implements Course {
     const others = this.roster.followed()
     const { refused, acceptance } = this.#member.averaging
     return (
-      this.#init.specification.averaging.algorithm === 'pairwise' &&
+      traitsOf(this.#init.specification.averaging).rejoinsOutcasts === true &&
       others.length >= 2 &&
       this.plan.done - this.#rejoinedAt > STALE &&
       (acceptance < OUTCAST || 2 * others.filter(({ peer }) => refused.has(peer)).length > others.length)
@@ -312,11 +310,9 @@ export class RunProgress implements Course {
   }
 
   #report(): SiteReport {
-    const { steps, examples, weight, done, isCoordinated, hasDeadline, stepMs } = this.plan
+    const { steps, examples, weight } = this.plan
     const progress =
-      this.#phase === 'joining'
-        ? undefined
-        : { step: this.#member.progress.step, done: isCoordinated ? done : undefined, ...(hasDeadline && { stepMs }) }
+      this.#phase === 'joining' ? undefined : { step: this.#member.progress.step, ...this.#policy.progress() }
     const { start, stoppedAt, outcome: result } = this
     return {
       version: 1,
@@ -334,8 +330,8 @@ export class RunProgress implements Course {
     const isNewPlan = roster.get(peer)?.report?.plan.examples !== report.plan.examples
     roster.onReport(peer, report)
     this.#considerStopping()
-    if (!plan.isCoordinated || this.#phase === 'finished') return
-    if (plan.hasDeadline && this.#phase === 'training') plan.skipTo(roster.front())
+    if (this.pace.mode === 'free' || this.#phase === 'finished') return
+    if (this.#phase === 'training') this.#policy.onReport?.()
     // Once a site has finished, a longer run would leave it behind.
     if (!isNewPlan || roster.sites.some(({ hasFinished }) => hasFinished)) return
     plan.fit(roster.sites.flatMap(site => site.report?.plan.examples ?? []))
@@ -348,7 +344,7 @@ export class RunProgress implements Course {
     if (!this.#stopping || this.#phase !== 'training' || plan.done >= 1) return
     const sites = [{ peer: this.#c.transport.id, report: this.#report() }, ...roster.followed()]
     const [stoppedAt] = sites.flatMap(({ report }) => report?.stoppedAt ?? [])
-    if (plan.isCoordinated && (stoppedAt ?? 0) > plan.done + 2 * STALE + 2 / plan.stepsPerRun) return
+    if (this.pace.mode !== 'free' && (stoppedAt ?? 0) > plan.done + 2 * STALE + 2 / plan.stepsPerRun) return
     const byExamples = this.#init.specification.sites?.weights === 'examples'
     const losses = sites.flatMap(({ peer, report }) =>
       report?.validation ? { peer, ...report.validation, weight: (byExamples && report.plan.examples) || 1 } : [],
@@ -359,37 +355,16 @@ export class RunProgress implements Course {
   }
 
   #follow(): void {
-    if (this.plan.isCoordinated || this.#stopping) this.reports.follow(this.roster.followed().map(({ peer }) => peer))
+    if (this.pace.mode !== 'free' || this.#stopping) this.reports.follow(this.roster.followed().map(({ peer }) => peer))
   }
 
   #onWait(site: Site, ms: number, waitedMs: number): void {
-    this.#log.onWait(site, ms)
+    // A site that waits for its link does not set the pace: the link does.
+    const isNetwork = this.roster.isPresent(site) && site.report?.progress?.waitsForNetwork
+    this.waits.add(isNetwork ? 'networkMs' : 'sitesMs', ms)
+    this.#log.onWait(site, isNetwork ? 0 : ms)
     // Steps begin exchanges, so a waiting site begins its own: after 8, 16, 32 ... seconds, as there is less and less to mix.
     const doublings = (waited: number): number => Math.floor(Math.log2(Math.max(1, waited / 4000)))
-    if (this.#phase !== 'finished' && doublings(waitedMs) !== doublings(waitedMs - ms)) void this.#exchangeAll()
-  }
-
-  /** Fast sites on slow links would keep pace and yet train alone. */
-  async #awaitMixing(signal: AbortSignal): Promise<void> {
-    const { counters, hosts } = this.#member.averaging.averager
-    const exchanges = (): number => counters.ok + counters.served
-    if (exchanges() - this.#mixed.exchanges < hosts.length) {
-      if (this.plan.done - this.#mixed.done < UNMIXED) return
-      await abortable(this.#exchangeAll(), signal).catch(() => {}) // stopped
-    }
-    this.#mixed = { done: this.plan.done, exchanges: exchanges() }
-  }
-
-  /** Not where the user has set a period or a budget. */
-  async #exchangeAll(): Promise<void> {
-    const { averaging } = this.#init.specification
-    if (!('every' in averaging) || averaging.every !== 'auto' || ('budget' in averaging && averaging.budget)) return
-    const {
-      averaging: { averager },
-      membership,
-    } = this.#member
-    await Promise.all(
-      averager.hosts.filter(shard => membership.hosts(shard).length > 0).map(shard => averager.exchange(shard)),
-    )
+    if (this.#phase !== 'finished' && doublings(waitedMs) !== doublings(waitedMs - ms)) void this.#mixing.exchangeAll()
   }
 }

@@ -1,7 +1,7 @@
 import type { PeerTrainer, StepReport } from '../../compute/trainer/trainer.ts'
 import type { Clock } from '../../core/clock.ts'
 import type { RunSpecification } from '../specification/schema.ts'
-import { trainsTogether } from '../specification/sites.ts'
+import { type Pace, paceOf } from '../specification/sites.ts'
 import { stepsOfSites } from './epochs.ts'
 import type { SavedProgress } from './saved-progress.ts'
 
@@ -34,8 +34,9 @@ export class SitePlan {
   computeMs = 0
   /** Milliseconds of a step at the slowest other site, where means are weighted by speed. */
   slowestMs = 0
-  /** Whether all sites end at one moment, by time or tokens, whatever steps they have made. */
-  readonly hasDeadline: boolean
+  readonly pace: Pace
+  /** Whether the run is measured in time or tokens, and not in steps. */
+  readonly #hasDeadline: boolean
   readonly #c: SitePlanComponents
   readonly #run: RunSpecification
   readonly #cut = new AbortController()
@@ -47,27 +48,18 @@ export class SitePlan {
   constructor(components: SitePlanComponents, run: RunSpecification, saved?: SavedProgress) {
     this.#c = components
     this.#run = run
-    this.hasDeadline = (run.time ?? run.tokens) !== undefined
+    this.#hasDeadline = (run.time ?? run.tokens) !== undefined
     if (saved?.isCut) this.endNow()
     const { totalSteps } = components.trainer.description
-    if (!this.hasDeadline) this.steps = this.isOwnLoop ? totalSteps : (saved?.steps ?? run.steps)
-    if (saved?.done !== undefined && (this.hasDeadline || (this.isOwnLoop && saved.steps === totalSteps)))
+    if (!this.#hasDeadline) this.steps = this.isOwnLoop ? totalSteps : (saved?.steps ?? run.steps)
+    this.pace = paceOf(run, this.steps !== undefined)
+    if (saved?.done !== undefined && (this.#hasDeadline || (this.isOwnLoop && saved.steps === totalSteps)))
       this.#origin = { done: saved.done, step: components.step() }
   }
 
   /** Whether a user's loop makes the steps. It cannot be told to add any. */
   get isOwnLoop(): boolean {
     return this.#c.trainer.finished !== undefined
-  }
-
-  /** Whether it waits for the others, or weighs them. */
-  get needsEverySite(): boolean {
-    return trainsTogether(this.#run) && (this.hasDeadline || this.steps !== undefined)
-  }
-
-  /** Whether it keeps to the other sites' progress. */
-  get isCoordinated(): boolean {
-    return this.#run.time !== undefined || this.needsEverySite
   }
 
   /** Share of the run that is over, in [0, 1]; 0 for a loop without a known end. */
@@ -84,9 +76,14 @@ export class SitePlan {
     return Math.min(1, origin.done + (step() - origin.step) / this.stepsPerRun)
   }
 
+  /** Whether the run's time or tokens are used up. */
+  get isPastDeadline(): boolean {
+    return this.#hasDeadline && this.done >= 1
+  }
+
   /** Grows with every step, also where the end is unknown or moves. */
   get position(): number {
-    return this.hasDeadline ? this.done : this.#c.step()
+    return this.#hasDeadline ? this.done : this.#c.step()
   }
 
   /** Steps that a whole run would have at its present rate; Infinity if that is unknown. */
@@ -106,7 +103,7 @@ export class SitePlan {
   /** Gossip keeps the weighted sum of all updates, so a site's influence is its weight times its steps. */
   get weight(): number | undefined {
     const share = this.#run.sites?.weights === 'examples' ? Math.min(this.examples ?? 0, this.#mostExamples) : 1
-    return (this.hasDeadline ? (share * this.stepMs) / this.damping : share / this.stepsPerRun) || undefined
+    return (this.#hasDeadline ? (share * this.stepMs) / this.damping : share / this.stepsPerRun) || undefined
   }
 
   /** A factor of the learning rate. At the full rate, a much faster site forgets the others between two of its exchanges. */
@@ -154,7 +151,7 @@ export class SitePlan {
     const step = this.#c.step()
     if (done <= this.done) return step
     const canSkip = !this.isOwnLoop || (this.#c.trainer.description.skipsSteps && this.#origin.time === undefined)
-    if (!this.hasDeadline && canSkip) return this.stepAt(done)
+    if (!this.#hasDeadline && canSkip) return this.stepAt(done)
     this.#origin = { done, step, time: this.#c.clock.now() }
     return step
   }

@@ -20,6 +20,8 @@ export const siteReport = z.object({
       step: z.int().min(0).optional(),
       /** Under a deadline: milliseconds from one step to the next. */
       stepMs: z.number().min(0).optional(),
+      /** Whether it stands still until its exchanges are through. */
+      waitsForNetwork: z.boolean().optional(),
       /** Share of the run that is over there; absent if its loop has no known end. */
       done: z.number().min(0).max(1).optional(),
     })

@@ -1,3 +1,4 @@
+import { traitsOf } from '../../core/combinations/algorithms.ts'
 import { type Telemetry, warn } from '../../core/telemetry.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import type { Roster } from './roster.ts'
@@ -30,7 +31,12 @@ export class WeightWarnings {
         'This run weighs sites by their examples: pass examples= to start() or join(), or this site weighs as much as each partner',
       )
     const { algorithm } = this.#run.averaging
-    if (plan.needsEverySite && plan.hasDeadline && !isSynchronous && !['pairwise', 'sparta'].includes(algorithm))
+    if (
+      plan.pace.sites === 'needed' &&
+      plan.pace.mode === 'deadline' &&
+      !isSynchronous &&
+      !traitsOf({ algorithm }).weights
+    )
       warn(
         telemetry,
         'weight-unused',

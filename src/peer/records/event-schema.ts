@@ -62,6 +62,7 @@ export const recordedSchema = z.discriminatedUnion('type', [
     gradientNorm: real,
     stepMs: real,
     wallMs: real,
+    waited: z.object({ sitesMs: z.number().min(0), networkMs: z.number().min(0) }).optional(),
     privacy: z.object({ spent: real, of: real }).optional(),
   }),
   z.object({

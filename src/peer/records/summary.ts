@@ -76,6 +76,9 @@ interface Pace {
   readonly steps: number
   readonly stepMs: number
   readonly wallMs: number
+  /** Of `wallMs`: see `Waited`. */
+  readonly sitesMs?: number
+  readonly networkMs?: number
   /** Tokens of the counted steps. */
   readonly tokens: number
   /** Exponential mean of `wallMs` over about the last 20 steps, from the first step on. */
@@ -247,10 +250,13 @@ function afterStepPace({ pace, tokens, lastStep }: PeerSummary, event: Recorded<
   const tokensPerStep = lastStep ? Math.max(0, event.tokens - tokens) : pace.tokensPerStep
   const recent = pace.recentWallMs ?? event.wallMs
   const counted = steps > WARM_UP_STEPS
+  const waited = counted ? event.waited : undefined
   return {
     steps,
     stepMs: pace.stepMs + (counted ? event.stepMs : 0),
     wallMs: pace.wallMs + (counted ? event.wallMs : 0),
+    sitesMs: (pace.sitesMs ?? 0) + (waited?.sitesMs ?? 0),
+    networkMs: (pace.networkMs ?? 0) + (waited?.networkMs ?? 0),
     tokens: pace.tokens + (counted ? tokensPerStep : 0),
     recentWallMs: recent + (event.wallMs - recent) / Math.min(steps, RECENT_STEPS),
     tokensPerStep,
@@ -306,6 +312,12 @@ function afterWarning(before: WarningSummary, event: WarningEvent): WarningSumma
 /** Share of the wall time after warm-up that steps took, in [0, 1]; undefined during warm-up. */
 export function trainingShare({ pace }: PeerSummary): number | undefined {
   return pace.wallMs > 0 ? pace.stepMs / pace.wallMs : undefined
+}
+
+/** The shares of that time in which it waited for another site, and for the network. */
+export function waitingShares({ pace }: PeerSummary): { sites: number; network: number } | undefined {
+  const { wallMs, sitesMs = 0, networkMs = 0 } = pace
+  return wallMs > 0 ? { sites: Math.min(1, sitesMs / wallMs), network: Math.min(1, networkMs / wallMs) } : undefined
 }
 
 /** Tokens per second of wall time after warm-up; undefined during warm-up. */

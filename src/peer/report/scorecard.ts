@@ -78,7 +78,7 @@ export class Scorecard {
   /** A joiner is about to get a partly trained model. Its initial parameters are usually those that the run began with. */
   async measureInitial(signal: AbortSignal): Promise<void> {
     const { plan } = this.#progress
-    if (!this.#lacksBefore || !plan.isCoordinated || plan.isOwnLoop || this.#member.progress.step > 0) return
+    if (!this.#lacksBefore || plan.pace.mode === 'free' || plan.isOwnLoop || this.#member.progress.step > 0) return
     if (this.#init.introducer && this.#init.specification.parent) return
     const model = hashOfModel((await this.#c.trainer.save()).parameters)
     if (this.#init.introducer) this.#initial = { model, score: await this.#measure('starting', signal) }

@@ -1,4 +1,5 @@
 import * as z from 'zod'
+import { traitsOf } from '../../core/combinations/algorithms.ts'
 import { keyDocumentation } from '../../core/settings/setting.ts'
 import type { MembershipInit } from '../../network/membership/membership.ts'
 import { runFeatures } from './run-features.ts'
@@ -47,7 +48,7 @@ export function expectedScope(run: Run): string | undefined {
   const needs = {
     'a budget in `tokens`': run.tokens !== undefined,
     'a model in stages, slices or experts': stages || slices || experts || copies,
-    [`\`${algorithm}\` averaging`]: algorithm !== 'pairwise' && algorithm !== 'sparta',
+    [`\`${algorithm}\` averaging`]: !traitsOf(run.averaging).partialView,
     'a topology other than `random-pairs`': typeof topology === 'object' && topology.kind !== 'random-pairs',
   }
   const need = Object.keys(needs).find(name => needs[name])

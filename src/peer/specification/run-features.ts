@@ -1,11 +1,12 @@
 import { dataKindOf, expertsOf, type ModelConfig, mixtureOf } from '../../compute/models/registry.ts'
-import { type Features, SHARDWISE_ALGORITHMS } from '../../core/combinations/features.ts'
+import { type AlgorithmName, traitsOf } from '../../core/combinations/algorithms.ts'
+import type { Features } from '../../core/combinations/features.ts'
 
 interface Run {
   model: ModelConfig
   data: { kind: string }
   optimizer: { kind: string }
-  averaging: { algorithm: string; secure?: boolean }
+  averaging: { algorithm: AlgorithmName; secure?: boolean }
   teacher?: object | undefined
   quantization?: string | undefined
   stages?: number | undefined
@@ -40,8 +41,8 @@ export function runFeatures({
     slices: slices !== undefined,
     images: data.kind === 'images',
     sgd: optimizer.kind === 'sgd',
-    wholeAveraging: !SHARDWISE_ALGORITHMS.includes(averaging.algorithm),
-    gradientAveraging: averaging.algorithm === 'all-reduce',
+    wholeAveraging: !traitsOf(averaging).shardwise,
+    gradientAveraging: traitsOf(averaging).gradients === true,
     secure: averaging.secure === true,
   }
 }

@@ -4,6 +4,7 @@ import { distillationSettings } from '../../compute/models/distillation-settings
 import { createModel, dataKindOf, mostSlices, transformerOf } from '../../compute/models/registry.ts'
 import { createOptimizer } from '../../compute/optim/registry.ts'
 import { createSchedule } from '../../compute/optim/schedule.ts'
+import { algorithmsWith, traitsOf } from '../../core/combinations/algorithms.ts'
 import { conflictsOf } from '../../core/combinations/conflicts.ts'
 import { isMapping, merged } from '../../core/settings/merge.ts'
 import { type Problem, problemsIn, valueAt } from '../../core/settings/problems.ts'
@@ -223,14 +224,11 @@ export const specificationSchema = z
     if (time !== undefined && (stages ?? slices) !== undefined) refuse(['time'], time, 'left out with stages or slices')
     const obstacle = obstacleToPacing(specification)
     if (sites?.pace === 'together' && obstacle) refuse(['sites', 'pace'], sites.pace, `free with ${obstacle}`)
-    if (
-      sites?.weights === 'examples' &&
-      (obstacle || sites.pace === 'free' || !['pairwise', 'sparta'].includes(averaging.algorithm))
-    )
+    if (sites?.weights === 'examples' && (obstacle || sites.pace === 'free' || !traitsOf(averaging).weights))
       refuse(
         ['sites', 'weights'],
         sites.weights,
-        'equal, unless sites train together with pairwise or sparta averaging',
+        `equal, unless sites train together and average with one of ${algorithmsWith('weights')}`,
       )
     for (const { key = 'model', message } of conflictsOf(runFeatures(specification))) {
       const path = key.split('.')

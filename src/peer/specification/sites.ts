@@ -1,4 +1,5 @@
 import * as z from 'zod'
+import { traitsOf } from '../../core/combinations/algorithms.ts'
 import { keyDocumentation } from '../../core/settings/setting.ts'
 import { runFeatures } from './run-features.ts'
 
@@ -29,7 +30,7 @@ export const STEPS_OF_TIME = 1000
 export function obstacleToPacing(run: Run): string | undefined {
   const { stages, slices, experts, copies } = runFeatures(run)
   if (stages || slices || experts || copies) return 'a model in stages, slices or experts'
-  if (run.averaging.algorithm === 'none') return 'a run without averaging'
+  if (traitsOf(run.averaging).ending === 'alone') return 'a run without averaging'
   return run.heartbeat.scope === 'neighbours' ? '`heartbeat.scope: neighbours`' : undefined
 }
 
@@ -37,9 +38,25 @@ export function obstacleToPacing(run: Run): string | undefined {
 export const trainsTogether = (run: Run): boolean =>
   run.sites !== undefined && run.sites.pace !== 'free' && obstacleToPacing(run) === undefined
 
-/** Whether no site can stand in for another. Also true of fine-tuning runs that are not paced. */
-export const hasDistinctSites = (run: Run): boolean =>
-  obstacleToPacing(run) === undefined && (trainsTogether(run) || ['adapter', 'external'].includes(run.model.kind))
+/** How a site keeps to the others. It is resolved once, when the site's trainer is known. */
+export interface Pace {
+  /** `free`: at its own speed. `paced`: it waits for sites that are behind. `deadline`: all end at one moment. */
+  mode: 'free' | 'paced' | 'deadline'
+  /**
+   * What other sites are to it. `replaceable`: they divide one corpus. `distinct`: they have their own data, so one that is missing
+   * is named. `needed`: they are also weighed, and awaited at the end.
+   */
+  sites: 'replaceable' | 'distinct' | 'needed'
+}
+
+/** @param hasSteps whether this site knows its number of steps, which a user's loop need not say */
+export function paceOf(run: Run & { time?: number | undefined; tokens?: number | undefined }, hasSteps: boolean): Pace {
+  const isTogether = trainsTogether(run)
+  if (isTogether && (run.time ?? run.tokens) !== undefined) return { mode: 'deadline', sites: 'needed' }
+  if (isTogether && hasSteps) return { mode: 'paced', sites: 'needed' }
+  const hasOwnData = isTogether || (!obstacleToPacing(run) && ['adapter', 'external'].includes(run.model.kind))
+  return { mode: run.time === undefined ? 'free' : 'deadline', sites: hasOwnData ? 'distinct' : 'replaceable' }
+}
 
 /** Whether the metric `accuracy` counts single tokens, and not answers or images. */
 export const predictsTokens = ({ model, data }: { model: { kind: string }; data: { kind: string } }): boolean =>

@@ -1,0 +1,48 @@
+/** What an averaging algorithm supports. Checks, warnings and docs/combinations.md follow from this. */
+interface AlgorithmTraits {
+  /** How a run ends: with the mean of all models, with the model that all share already, or with one model a peer. */
+  ending: 'mean' | 'shared' | 'alone'
+  /** Training waits for rounds, which keep the sites in step. */
+  synchronous?: true
+  /** Averages each shard among its own hosts, as split models need. */
+  shardwise?: true
+  /** Sites may weigh differently. */
+  weights?: true
+  /** Sites share their optimizers' moments. */
+  moments?: true
+  /** Has the setting `secure`. */
+  secure?: true
+  /** Works where a peer knows only its neighbours. */
+  partialView?: true
+  /** Averages gradients instead of parameters. */
+  gradients?: true
+  /** A site that most others refuse starts again from their model. */
+  rejoinsOutcasts?: true
+}
+
+const ALGORITHMS = {
+  pairwise: { ending: 'mean', shardwise: true, weights: true, moments: true, partialView: true, rejoinsOutcasts: true },
+  sparta: { ending: 'mean', shardwise: true, weights: true, partialView: true },
+  'push-sum': { ending: 'mean', shardwise: true },
+  fragments: { ending: 'mean', shardwise: true },
+  easgd: { ending: 'mean', shardwise: true },
+  'parameter-server': { ending: 'mean' },
+  none: { ending: 'alone', shardwise: true },
+  'all-reduce': { ending: 'mean', synchronous: true, gradients: true },
+  'local-sgd': { ending: 'mean', synchronous: true, secure: true },
+  diloco: { ending: 'mean', synchronous: true },
+  noloco: { ending: 'mean', synchronous: true },
+  moshpit: { ending: 'mean', synchronous: true, secure: true },
+  'd-psgd': { ending: 'mean', synchronous: true },
+  choco: { ending: 'mean', synchronous: true },
+} satisfies Record<string, AlgorithmTraits>
+
+export type AlgorithmName = keyof typeof ALGORITHMS
+
+export const ALGORITHM_NAMES = Object.keys(ALGORITHMS) as AlgorithmName[]
+
+export const traitsOf = ({ algorithm }: { algorithm: AlgorithmName }): AlgorithmTraits => ALGORITHMS[algorithm]
+
+/** "pairwise, sparta", for messages. */
+export const algorithmsWith = (trait: keyof AlgorithmTraits): string =>
+  ALGORITHM_NAMES.filter(algorithm => traitsOf({ algorithm })[trait]).join(', ')

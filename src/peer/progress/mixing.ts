@@ -1,0 +1,63 @@
+import { abortable } from '../../core/abortable.ts'
+import type { Clock } from '../../core/clock.ts'
+import type { RunSpecification } from '../specification/schema.ts'
+import type { SwarmMember } from '../swarm-member.ts'
+import type { SitePlan } from './site-plan.ts'
+import type { WaitTimes } from './wait-times.ts'
+
+/** Share of the run after which a paced site waits for an exchange, if it has had none. */
+const UNMIXED = 0.05
+
+interface MixingComponents {
+  clock: Clock
+  member: SwarmMember
+  plan: SitePlan
+  waits: WaitTimes
+  /** Called when `isWaiting` has changed. */
+  onChange(): void
+}
+
+/** Fast sites on slow links would keep pace and yet train alone. This holds them until they have averaged. */
+export class Mixing {
+  isWaiting = false
+  readonly #c: MixingComponents
+  /** False where the user has set a period or a budget. */
+  readonly #isAutomatic: boolean
+  #mixed = { done: 0, exchanges: 0 }
+
+  constructor(components: MixingComponents, { averaging }: RunSpecification) {
+    this.#c = components
+    this.#isAutomatic =
+      'every' in averaging && averaging.every === 'auto' && !('budget' in averaging && averaging.budget)
+  }
+
+  async awaitIfOverdue(signal: AbortSignal): Promise<void> {
+    const { member, plan } = this.#c
+    if (!this.#isAutomatic) return
+    const { counters, hosts } = member.averaging.averager
+    const exchanges = (): number => counters.ok + counters.served
+    if (exchanges() - this.#mixed.exchanges < hosts.length) {
+      if (plan.done - this.#mixed.done < UNMIXED) return
+      await this.#waitFor(this.exchangeAll(), signal)
+    }
+    this.#mixed = { done: plan.done, exchanges: exchanges() }
+  }
+
+  async exchangeAll(): Promise<void> {
+    if (!this.#isAutomatic) return
+    const { membership, averaging } = this.#c.member
+    const shards = averaging.averager.hosts.filter(shard => membership.hosts(shard).length > 0)
+    await Promise.all(shards.map(shard => averaging.averager.exchange(shard)))
+  }
+
+  async #waitFor(traffic: Promise<unknown>, signal: AbortSignal): Promise<void> {
+    const { clock, waits, onChange } = this.#c
+    const began = clock.now()
+    this.isWaiting = true
+    onChange()
+    await abortable(traffic, signal).catch(() => {}) // stopped
+    waits.add('networkMs', clock.now() - began)
+    this.isWaiting = false
+    onChange()
+  }
+}
