@@ -28,7 +28,7 @@ export default {
     arrow(
       'exchange-stands-on-core-and-the-port',
       { path: '^src/exchange/' },
-      { path: '^src/(?!core/|exchange/|network/(host|messages|probes|transport)\\.ts$)' },
+      { path: '^src/(?!core/|exchange/|network/(host|messages|probes|request|transport)\\.ts$)' },
       'exchange imports core, the transport port and its messages.',
     ),
     arrow('network-stands-on-core', { path: '^src/network/' }, { path: '^src/(?!core/|network/)' }, ''),
