@@ -760,3 +760,41 @@ export function expandSixBitGroups(bytes: usize, into: usize, count: i32): void 
     }
   }
 }
+
+/** See src/exchange/sparse/selection.ts. */
+export function selectAbove(values: usize, count: i32, threshold: f32, places: usize, picked: usize): i32 {
+  const thresholds = f32x4.splat(threshold)
+  const mask = i32x4.splat(magnitudes)
+  let found = 0
+  for (let first = 0; first < count; first += 32) {
+    const at = values + 4 * <usize>first
+    let hits = 0
+    let i = 0
+    const end = min(32, count - first)
+    for (; i + 4 <= end; i += 4) hits |= i32x4.bitmask(f32x4.ge(v128.and(v128.load(at + 4 * i), mask), thresholds)) << i
+    for (; i < end; i++) hits |= i32(abs<f32>(load<f32>(at + 4 * i)) >= threshold) << i
+    for (; hits; hits &= hits - 1) {
+      store<i32>(places + 4 * found, first + ctz(hits))
+      store<f32>(picked + 4 * found, load<f32>(at + 4 * ctz(hits)))
+      found++
+    }
+  }
+  return found
+}
+
+/** See src/exchange/sparse/selection.ts. `count` is a multiple of 4. */
+export function splitMagnitudes(values: usize, count: i32, middle: f32, codes: usize): f64 {
+  const middles = f32x4.splat(middle)
+  const mask = i32x4.splat(magnitudes)
+  let sums = f32x4.splat(0)
+  for (; count > 0; count -= 4) {
+    const four = v128.load(values)
+    const sizes = v128.and(four, mask)
+    const areHigh = f32x4.gt(sizes, middles)
+    sums = f32x4.add(sums, v128.and(sizes, areHigh))
+    store<u8>(codes++, i32x4.bitmask(four) | (i32x4.bitmask(areHigh) << 4))
+    values += 16
+  }
+  const front = <f64>f32x4.extract_lane(sums, 0) + <f64>f32x4.extract_lane(sums, 1)
+  return front + <f64>f32x4.extract_lane(sums, 2) + <f64>f32x4.extract_lane(sums, 3)
+}

@@ -41,6 +41,7 @@ export interface ParameterHost {
  * optimizer keeps only momentum, `second` holds the mean square of that tensor's momentum, which gives its scale.
  */
 export interface Moments {
+  /** May be empty, to read or mix the second moment alone. */
   first: Float32Array<SharedArrayBuffer>
   second: Float32Array<SharedArrayBuffer>
 }

@@ -24,7 +24,7 @@ export const FORMAT_VERSIONS = {
   revocations: 1,
   router: 1,
   source: 1,
-  specification: 2,
+  specification: 3,
   tensors: 2,
   'text-kind': 1,
   ticket: 1,

@@ -1,6 +1,7 @@
 import type { Clock } from '../core/clock.ts'
 import { addOutcome, type ExchangeCounts, noExchanges } from '../core/exchange-counts.ts'
-import type { Shard } from '../core/layout.ts'
+import type { Shard, TensorSlot } from '../core/layout.ts'
+import type { ModelVersion } from '../core/model-version.ts'
 import type { GradientReducer, ParameterHost } from '../core/parameters.ts'
 import type { ProcessorTime } from '../core/processor-time.ts'
 import type { Random } from '../core/random.ts'
@@ -34,6 +35,40 @@ export interface Averager {
   exchange(shard: string): Promise<ExchangeOutcome>
   readonly barriers?: Barriers
   readonly reduceGradient?: GradientReducer
+  readonly shared?: SharedModel
+}
+
+/** A model that all sites hold beside their own. Checkpoints, joiners and the result get this one. */
+export interface SharedModel {
+  /** False while no site has published anything: the trainer's parameters are then all there is. */
+  readonly hasUpdates: boolean
+  /** Whether this site cannot follow the others by updates, and needs to `catchUp`. */
+  readonly isForked: boolean
+  /**
+   * Starts again from parameters that the trainer has been given.
+   * @param version @default they are a new start
+   * @param values @default the trainer's
+   */
+  reset(version?: ModelVersion, values?: Float32Array): Promise<void>
+  copy(into: Float32Array): Promise<ModelVersion>
+  /**
+   * Gives the trainer the updates that it has missed. The averager must be stopped.
+   * @returns the sites whose model it has to fetch instead; none if the updates sufficed
+   */
+  catchUp(step: number, signal: AbortSignal): Promise<PeerId[]>
+  /** If publishing lags training by more than these steps: resolves when it has caught up. */
+  overdue(steps: number, signal: AbortSignal): Promise<void> | undefined
+  /** Publishes the latest changes, and waits until the others have them. */
+  flush(signal: AbortSignal): Promise<void>
+  /**
+   * Stops averaging, and arrives at one model with these sites.
+   * @returns those that took part, this one included, and whether it holds their model
+   */
+  agree(
+    sites: () => readonly PeerId[],
+    waitMs: number,
+    signal: AbortSignal,
+  ): Promise<{ members: PeerId[]; isShared: boolean }>
 }
 
 /** Where training waits for the others. */
@@ -68,6 +103,10 @@ export interface AveragerComponents {
   parameters: ParameterHost
   /** The shards this peer hosts, as the layout has them. */
   shards: readonly Shard[]
+  /** Of the whole model. @default one for each shard */
+  tensors?: readonly TensorSlot[]
+  /** Whether some peer is about to get the swarm's parameters. @default never */
+  joining?(): boolean
   /** The run's id: partners of another run are refused. */
   run: string
   /** Live peers, this one not among them, that host the shard. */

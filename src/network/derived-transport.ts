@@ -4,6 +4,7 @@ import type { Transport } from './transport.ts'
 export function deriveTransport(transport: Transport, changes: Partial<Omit<Transport, 'id'>>): Transport {
   return {
     id: transport.id,
+    signatures: transport.signatures,
     addresses: () => transport.addresses(),
     relayedAddresses: async signal => (await transport.relayedAddresses?.(signal)) ?? [],
     start: () => transport.start(),

@@ -13,6 +13,8 @@ export type NetworkPath = 'direct' | 'relayed'
 
 export interface Transport {
   readonly id: PeerId
+  /** For messages that other peers pass on. Absent within one process, where ids are not keys. */
+  readonly signatures?: Signatures | undefined
   /** Addresses others can dial, most specific first. Empty before `start`. */
   addresses(): string[]
   /** Its addresses through bootstrap nodes on other machines, after waiting a few seconds for one to relay. @default none */
@@ -49,6 +51,13 @@ export interface Transport {
   watch(listener: (change: ConnectionChange) => void): () => void
   /** Calls back with each problem, past or to come. Returns a function that stops it. @default there are none */
   watchProblems?(listener: (problem: NetworkProblem) => void): () => void
+}
+
+interface Signatures {
+  /** With this peer's identity. */
+  sign(data: Uint8Array): Promise<Uint8Array>
+  /** Never rejects. */
+  verify(peer: PeerId, data: Uint8Array, signature: Uint8Array): Promise<boolean>
 }
 
 export interface ConnectionChange {

@@ -31,11 +31,13 @@ import { sharedSpecification } from './own-data/shared-specification.ts'
 import type { SiteData } from './own-data/site-data.ts'
 import { siteData } from './own-data/stored-data.ts'
 import { type RunPeerInit, type RunRole, runPeer } from './run-peer.ts'
+import { countParameters } from './setup/count-parameters.ts'
 import { type FirstWeights, openFirstWeights } from './setup/first-weights.ts'
 import { identifyFiles } from './setup/identify-files.ts'
 import { identifyRouter, keepRouter } from './setup/run-router.ts'
 import { keepTokenizer } from './setup/run-tokenizer.ts'
 import { dataFiles } from './specification/data-files.ts'
+import { withDefaultAveraging } from './specification/default-averaging.ts'
 import { divisionOf } from './specification/division.ts'
 import { frozenModels } from './specification/frozen-models.ts'
 import { withModelFile } from './specification/model-file.ts'
@@ -269,7 +271,7 @@ type OwnRun = Pick<
 /** The run of this user's own specification, in its directory. */
 async function openOwnRun(
   given: RunSpecification,
-  init: FounderInit & Pick<LaunchInit, 'weights' | 'tokenizerFolder' | 'privacy'> & { mayLackData?: boolean },
+  init: FounderInit & Pick<LaunchInit, 'weights' | 'tokenizerFolder' | 'privacy' | 'hosts'> & { mayLackData?: boolean },
   resources: AsyncDisposableStack,
   signal: AbortSignal,
 ): Promise<OwnRun> {
@@ -289,7 +291,10 @@ async function openOwnRun(
     if (init.mayLackData && isErrorCode(error, 'CORPUS_MISSING')) return undefined
     throw error
   })
-  const asked = await sharedSpecification(local, files, history)
+  // A model that cannot be counted cannot be trained either, and the trainer says better why.
+  const size = async (): Promise<number> =>
+    init.hosts ? 0 : await countParameters(local, { ...files, folder: here }).catch(() => 0)
+  const asked = await sharedSpecification(await withDefaultAveraging(local, history.runs, size), files, history)
   const round = { data: files.data, fingerprint, hasOtherPaths: !history.sameData, privacy: init.privacy }
   const placed = (await beginRound(init.directory, asked, round)) ?? (await placeRun(init.directory, asked))
   const { specification, directory: path, continues, continuedBy } = placed

@@ -394,14 +394,15 @@ class TrainingPeer implements Peer {
     const start = clock.now()
     const state = taken ?? (await trainer.save())
     if (!allFinite(state.parameters)) throw notFinite(`the parameters of step ${state.step}`)
-    const { hosts, progress, others } = this.#member
+    const { hosts, progress, others, shared } = this.#member
+    const version = shared?.hasUpdates && (await shared.copy(state.parameters))
     const { tokens } = progress
     const written = await checkpoints.write({
       ...state,
       tokens,
       othersTokens: others.counts(),
       hosts,
-      progress: this.#progress.save(),
+      progress: version ? { sites: [], ...this.#progress.save(), version } : this.#progress.save(),
     })
     await this.#scorecard.save()
     telemetry.record({ type: 'checkpoint', step: state.step, ...written, ms: clock.now() - start })

@@ -1,6 +1,7 @@
 import { expertsOf, mixtureOf } from '../compute/models/registry.ts'
 import { type PeerTrainer, trainsExperts } from '../compute/trainer/trainer.ts'
 import type { Clock } from '../core/clock.ts'
+import { traitsOf } from '../core/combinations/algorithms.ts'
 import { withDeadline } from '../core/deadline.ts'
 import { MurmurError } from '../core/errors.ts'
 import { isExpert, trainedShards } from '../core/expert-layout.ts'
@@ -9,7 +10,7 @@ import type { ProcessorTime } from '../core/processor-time.ts'
 import type { Random } from '../core/random.ts'
 import { Reputation } from '../core/reputation.ts'
 import { type Telemetry, warn } from '../core/telemetry.ts'
-import type { AveragerComponents, AveragerFactory } from '../exchange/averager.ts'
+import type { AveragerComponents, AveragerFactory, SharedModel } from '../exchange/averager.ts'
 import { createAverager } from '../exchange/averaging/registry.ts'
 import { Membership } from '../network/membership/membership.ts'
 import { isEstablished, type Status } from '../network/membership/status.ts'
@@ -143,7 +144,13 @@ export class SwarmMember {
     this.experts = experts === undefined ? undefined : new ExpertHosting(hosting, experts)
     this.mixture = this.#createMixture()
     this.part = PartHosting.of({ ...hosting, specification: init.specification })
-    const { averager = createAverager(init.specification.averaging), region, lastExchange } = init
+    // A shared model would only cost memory where nobody can come.
+    const isIdle = init.alone && traitsOf(init.specification.averaging).ending === 'shared'
+    const {
+      averager = createAverager(isIdle ? { algorithm: 'none' } : init.specification.averaging),
+      region,
+      lastExchange,
+    } = init
     this.averaging = new HostedAveraging(
       hosting,
       {
@@ -166,6 +173,11 @@ export class SwarmMember {
     return this.shards.map(({ name }) => name)
   }
 
+  /** Undefined unless the algorithm keeps a model that all sites share. */
+  get shared(): SharedModel | undefined {
+    return this.averaging.averager.shared
+  }
+
   /** False for a peer that trains on the text of others alone. */
   get hasText(): boolean {
     return this.part?.hasText ?? true
@@ -182,6 +194,7 @@ export class SwarmMember {
     const { introducer, resumed, alone, region, name } = this.#init
     telemetry.record({ type: 'state', state: 'connecting' })
     this.membership.update({ state: 'joining', shards: this.hosts, backend: trainer.description.backend, region, name })
+    if (resumed?.progress?.version) await this.shared?.reset(resumed.progress.version)
     await this.experts?.kept.start()
     await this.part?.start()
     const layout = () => this.#layout
@@ -193,6 +206,7 @@ export class SwarmMember {
       },
       run: this.#run,
       clock,
+      shared: this.shared,
       kept: (this.experts ?? this.part)?.kept,
       reputation: this.reputation,
       progress: () => ({ ...this.progress, counts: this.#counts() }),
@@ -308,6 +322,7 @@ export class SwarmMember {
         membership: this.membership,
         established: () => this.established(),
         experts: this.experts,
+        shared: this.shared,
         course: this.course?.pace.mode === 'free' ? undefined : this.course,
         awaitsHeartbeat: this.course !== undefined && this.course.pace.sites !== 'replaceable',
         layout: this.#layout,

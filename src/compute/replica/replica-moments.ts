@@ -6,7 +6,7 @@ import type { Replica } from './replica.ts'
 /** @param own part of a state vector @param shared the same part of `Moments` @param bias own values over bias-corrected ones */
 type Visit = (own: Float32Array, shared: Float32Array, bias: number, kind: keyof Moments) => void
 
-/** Translates between a replica's optimizer state and the moments that partners share. Ranges hold whole tensors, as shards do. */
+/** Translates between a replica's optimizer state and the moments that partners share. */
 export class ReplicaMoments {
   readonly #replica: Replica
   readonly #optimizer: OptimizerConfig
@@ -19,6 +19,7 @@ export class ReplicaMoments {
   /** @param age updates since the state was zero */
   async read(offset: number, into: Moments, age: number): Promise<boolean> {
     let found = false
+    into.second.fill(0)
     await this.#each({ offset, moments: into, age, writes: false }, (own, shared, bias, kind) => {
       found = true
       shared.set(own)
@@ -42,26 +43,20 @@ export class ReplicaMoments {
   ): Promise<void> {
     if (age === 0) return
     const { layout, optimizerState } = this.#replica
-    const inside = layout.tensors.filter(
-      slot => slot.offset >= offset && slot.offset + slot.length <= offset + moments.first.length,
-    )
-    const starts = new Map(inside.map(slot => [slot.name, slot.offset - offset]))
+    const starts = new Map(layout.tensors.map(slot => [slot.name, slot.offset - offset]))
     for (const [name, { tensors }] of Object.entries(optimizerState)) {
       const kind = name === 'moment2' ? 'second' : 'first'
-      const slots = tensors.filter(slot => starts.has(slot.name))
-      if (slots.length === 0) continue
-      const begin = slots[0]!.offset
-      const length = slots.at(-1)!.offset + slots.at(-1)!.length - begin
+      const spans = tensors.flatMap(slot => {
+        const start = starts.get(slot.name)!
+        const shared = moments[kind].subarray(Math.max(0, start), Math.max(0, start + slot.length))
+        return shared.length > 0 ? { own: slot.offset - Math.min(0, start), shared } : []
+      })
+      if (spans.length === 0) continue
+      const begin = spans[0]!.own
+      const length = spans.at(-1)!.own + spans.at(-1)!.shared.length - begin
       await this.#replica.visitState?.({ name, offset: begin, length, writes }, values => {
-        for (const slot of slots) {
-          const part = (vector: Float32Array, at: number): Float32Array => vector.subarray(at, at + slot.length)
-          visit(
-            part(values, slot.offset - begin),
-            part(moments[kind], starts.get(slot.name)!),
-            this.#bias(kind, age),
-            kind,
-          )
-        }
+        for (const { own, shared } of spans)
+          visit(values.subarray(own - begin, own - begin + shared.length), shared, this.#bias(kind, age), kind)
       })
     }
   }

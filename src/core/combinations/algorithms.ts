@@ -23,6 +23,7 @@ interface AlgorithmTraits {
 const ALGORITHMS = {
   pairwise: { ending: 'mean', shardwise: true, weights: true, moments: true, partialView: true, rejoinsOutcasts: true },
   sparta: { ending: 'mean', shardwise: true, weights: true, partialView: true },
+  sparse: { ending: 'shared', weights: true, moments: true },
   'push-sum': { ending: 'mean', shardwise: true },
   fragments: { ending: 'mean', shardwise: true },
   easgd: { ending: 'mean', shardwise: true },

@@ -19,7 +19,7 @@ export const FEATURES = {
   statistics: { name: 'Batch statistics', by: 'batch normalisation in a custom model' },
   images: { name: 'Images', by: '`data.kind: images`' },
   sgd: { name: 'SGD', by: '`optimizer.kind: sgd`' },
-  wholeAveraging: { name: 'Whole-model averaging', by: 'the synchronous algorithms and `parameter-server`' },
+  wholeAveraging: { name: 'Whole-model averaging', by: 'the synchronous algorithms, `sparse` and `parameter-server`' },
   gradientAveraging: { name: 'Gradient averaging', by: '`all-reduce`' },
   secure: { name: 'Secure aggregation', by: '`averaging.secure`, a kind of whole-model averaging' },
   privacy: { name: 'Differential privacy', by: '`--privacy`' },

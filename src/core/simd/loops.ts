@@ -68,6 +68,8 @@ export interface Loops {
   encodeFloat16(values: number, count: number, out: number): number
   decodeFloat16(bytes: number, into: number, count: number): number
   topK(values: number, count: number, k: number, into: number, counts: number): void
+  selectAbove(values: number, count: number, threshold: number, places: number, picked: number): number
+  splitMagnitudes(values: number, count: number, middle: number, codes: number): number
   expandHalves(bytes: number, into: number, count: number, isBrain: boolean): void
   expandBytes(bytes: number, into: number, count: number): void
   expandNibbles(bytes: number, into: number, count: number, fifth: boolean, minimum: boolean): void

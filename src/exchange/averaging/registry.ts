@@ -13,6 +13,7 @@ import { noloco } from './noloco.ts'
 import { pairwiseGossip } from './pairwise-gossip.ts'
 import { parameterServer } from './parameter-server.ts'
 import { pushSum } from './push-sum.ts'
+import { sparse } from './sparse.ts'
 import { sparta } from './sparta.ts'
 
 /** Every algorithm, by its name in run.yaml: a new one is its file, a line here, and its traits in core/combinations/algorithms.ts. */
@@ -21,6 +22,7 @@ export const createAverager = oneOf(
   {
     pairwise: pairwiseGossip,
     sparta,
+    sparse,
     'push-sum': pushSum,
     fragments,
     easgd,

@@ -17,13 +17,15 @@ export function encodePlaces(places: Uint32Array, n: number): Uint8Array {
   const bytes = new Uint8Array(placesLength(k, n))
   const lower = lowerBits(k, n)
   const upperAt = 8 * Math.ceil((k * lower) / 8)
-  const set = (bit: number) => {
-    bytes[bit >>> 3]! |= 1 << (bit & 7)
-  }
+  const mask = 2 ** lower - 1
   for (let i = 0; i < k; i++) {
-    const place = places[i]!
-    for (let bit = 0; bit < lower; bit++) if ((place >>> bit) & 1) set(i * lower + bit)
-    set(upperAt + (place >>> lower) + i)
+    const low = places[i]! & mask
+    const first = i * lower
+    let at = first >>> 3
+    bytes[at]! |= low << (first & 7)
+    for (let rest = low >>> (8 - (first & 7)); rest !== 0; rest >>>= 8) bytes[++at] = rest
+    const bit = upperAt + (places[i]! >>> lower) + i
+    bytes[bit >>> 3]! |= 1 << (bit & 7)
   }
   return bytes
 }
@@ -33,24 +35,33 @@ export function decodePlaces(bytes: Uint8Array, k: number, n: number): Uint32Arr
   const places = new Uint32Array(k)
   const lower = lowerBits(k, n)
   const upperAt = 8 * Math.ceil((k * lower) / 8)
-  const isSet = (bit: number) => (bytes[bit >>> 3]! >>> (bit & 7)) & 1
+  const unit = 2 ** lower
   let found = 0
   let before = -1
-  for (let bit = upperAt; bit < 8 * bytes.length; bit++) {
-    if (!isSet(bit)) continue
-    let place = (bit - upperAt - found) * 2 ** lower
-    for (let low = 0; low < lower && found < k; low++) place += isSet(found * lower + low) * 2 ** low
-    if (found === k || place <= before || place >= n) throw invalidPlaces(k, n)
-    places[found++] = place
-    before = place
+  for (let at = upperAt / 8; at < bytes.length; at++) {
+    for (let bits = bytes[at]!; bits !== 0; bits &= bits - 1) {
+      const upper = 8 * at + 31 - Math.clz32(bits & -bits) - upperAt - found
+      const place = upper * unit + (bitsFrom(bytes, found * lower, lower) & (unit - 1))
+      if (found === k || place <= before || place >= n) throw invalidPlaces(k, n)
+      places[found++] = place
+      before = place
+    }
   }
   if (found < k) throw invalidPlaces(k, n)
   return places
 }
 
+/** At least `count` bits, from the bit `first` on. */
+function bitsFrom(bytes: Uint8Array, first: number, count: number): number {
+  let at = first >>> 3
+  let bits = bytes[at]! >>> (first & 7)
+  for (let have = 8 - (first & 7); have < count; have += 8) bits |= bytes[++at]! << have
+  return bits
+}
+
 function lowerBits(k: number, n: number): number {
   let bits = 0
-  while (k * 2 ** (bits + 1) <= n) bits += 1
+  while (k > 0 && k * 2 ** (bits + 1) <= n) bits += 1
   return bits
 }
 

@@ -7,6 +7,7 @@ import { asError, MurmurError } from '../../core/errors.ts'
 import { random } from '../../core/random.ts'
 import { AdmissionGate } from '../admission.ts'
 import type { ByteStream } from '../byte-stream.ts'
+import { deriveTransport } from '../derived-transport.ts'
 import { FramedChannel } from '../framed-channel.ts'
 import { Offences } from '../offences.ts'
 import { Problems } from '../problems.ts'
@@ -40,7 +41,7 @@ import { watchForDuplicates } from './duplicates.ts'
 import { dialFailure, listenFailure } from './failures.ts'
 import { gossipDirectly, renewGossip } from './gossip-renewal.ts'
 import { DirectConnections } from './ice/direct-connections.ts'
-import { loadIdentity, temporaryIdentity } from './identity.ts'
+import { isSignedBy, loadIdentity, temporaryIdentity } from './identity.ts'
 import { Lanes } from './lanes.ts'
 import { createNode, type MurmurNode } from './node.ts'
 import { OpenConnections } from './open-connections.ts'
@@ -111,7 +112,8 @@ export async function libp2pTransport(init: Libp2pTransportInit = {}): Promise<T
       direct: punches ? new DirectConnections(components, { isMember, bindAddress: confinedTo(listen) }) : undefined,
     }
   })
-  return admission.guard(transport)
+  const signatures = { sign: async (data: Uint8Array) => await privateKey.sign(data), verify: isSignedBy }
+  return deriveTransport(admission.guard(transport), { signatures })
 }
 
 function atLeast(option: string, value: number, least: number): number {

@@ -3,7 +3,8 @@ import { buildReport, reportEvent } from '../report/build-report.ts'
 import type { Scorecard, ScorecardComponents } from '../report/scorecard.ts'
 import type { SwarmMember, SwarmMemberInit } from '../swarm-member.ts'
 import { conclude } from './conclude.ts'
-import { ENDS_ALONE, type FinishSettings, finishTogether, lingerMs } from './finish.ts'
+import { ENDS_ALONE, type Ending, type FinishSettings, finishTogether, lingerMs } from './finish.ts'
+import { finishShared } from './finish-shared.ts'
 
 /** Milliseconds that the others get to say which model they kept, however short the linger. */
 const LEAST_RESULTS_MS = 5000
@@ -23,7 +24,12 @@ export async function endRun(
   const { telemetry, transport, reportStore } = components
   const { progress, scorecard, keepers } = init
   const isTogether = member.averages && !keepers.hasFinal
-  const ending = isTogether ? await finishTogether(components, member, init, signal) : ENDS_ALONE
+  const { shared } = member
+  const finish = (): Promise<Ending> =>
+    shared
+      ? finishShared(components, member, { ...init, shared }, signal)
+      : finishTogether(components, member, init, signal)
+  const ending = isTogether ? await finish() : ENDS_ALONE
   await member.averaging.stop()
   const wantsKept = !ending.isMean && !ending.refusedMean
   const kept = wantsKept ? await keepers.adoptFinal(state => init.keep(state, 'own-model'), signal) : undefined

@@ -25,7 +25,9 @@ export async function linger(
 ): Promise<boolean> {
   const { plan, roster, pacer, reports } = init.progress
   const isInStep = (done = 0): boolean => plan.pace.sites === 'needed' && done >= 1 - EARLY.share
-  const others = plan.pace.sites !== 'replaceable' && !plan.cut.aborted ? roster.followed() : []
+  // A shared model has no final mean, in which a site's own parameters could still count.
+  const mayGoBack = plan.pace.sites !== 'replaceable' && !plan.cut.aborted && !member.shared
+  const others = mayGoBack ? roster.followed() : []
   const behind = others.filter(site => !site.hasFinished && !site.isExcused && !isInStep(site.done))
   const own = behind.length > 0 ? await trainer.save() : undefined
   // A heartbeat may be many steps old.

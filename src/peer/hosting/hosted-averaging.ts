@@ -70,7 +70,7 @@ export class HostedAveraging {
   async replace(shards: readonly Shard[]): Promise<void> {
     await this.stop()
     this.acceptance = 1
-    this.averager = this.#create(shards)
+    if (!this.averager.shared) this.averager = this.#create(shards)
     await this.averager.start()
   }
 
@@ -80,7 +80,7 @@ export class HostedAveraging {
     await settledDeadline(clock, this.#init.lastExchangeMs, 'the exchange under way', undefined, deadline =>
       this.averager.stop(deadline),
     ).catch(error => warn(telemetry, 'exchange-cut-short', error))
-    this.#vectors.release()
+    if (!this.averager.shared) this.#vectors.release()
   }
 
   #create(shards: readonly Shard[]): Averager {
@@ -93,6 +93,8 @@ export class HostedAveraging {
       transport,
       parameters: this.#vectors.parameters,
       shards,
+      tensors: this.#c.trainer.layout.tensors,
+      joining: () => membership.peers().some(({ state }) => state === 'joining'),
       run,
       partners: shard => membership.hosts(shard),
       training: shard => membership.training(shard),
@@ -117,7 +119,8 @@ export class HostedAveraging {
     if (event.outcome === 'ok' && this.distances.push(event.weight * event.distance) > RECENT) this.distances.shift()
     if (event.outcome === 'ok' || event.outcome === 'too-far') this.acceptance += (event.weight - this.acceptance) / 4
     // Not rounds, which name no shard: they fail for all members, whoever is to blame.
-    if (event.partner !== ALL_PEERS && this.averager.hosts.includes(event.shard)) this.refused.note(event)
+    if (event.partner !== ALL_PEERS && (this.averager.shared || this.averager.hosts.includes(event.shard)))
+      this.refused.note(event)
     if (event.role !== 'initiator') return
     const { id, partner, shard, outcome, ms, staleness, distance, bytesSent, bytesReceived } = event
     const exchange = {

@@ -8,6 +8,7 @@ import { lowerMedian } from '../../core/median.ts'
 import { sharedFloats } from '../../core/parameters.ts'
 import { partOf } from '../../core/part-layout.ts'
 import { type Telemetry, warn } from '../../core/telemetry.ts'
+import type { SharedModel } from '../../exchange/averager.ts'
 import type { Membership } from '../../network/membership/membership.ts'
 import { isEstablished } from '../../network/membership/status.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
@@ -34,6 +35,7 @@ export interface CatchUpComponents {
   run: string
   /** Undefined for a model without experts. */
   experts?: ExpertHosting | undefined
+  shared?: SharedModel | undefined
   /** @default steps say how far a peer is */
   course?: Course | undefined
   /** Whether a joiner needs to know the other sites before it trains. @default only with a `course` */
@@ -153,12 +155,16 @@ class Latecomer {
     const parameters = sharedFloats(layout.length)
     // Shards that are not hosted, or not by others, stay as they are.
     if (layout.shards.length < trainer.layout.shards.length) await trainer.snapshot(0, parameters, signal)
+    // A shared model is still the pretrained or initial one until the first update.
+    const holdsValues = this.#c.shared !== undefined && this.#step === 0
+    if (holdsValues) await trainer.snapshot(0, parameters, signal)
     const restore = await this.#saveExperts(parameters, signal)
     const components = {
       ...this.#c,
       layout,
       candidates: () => [...first, ...established()],
       optional: isExpert,
+      holdsValues,
       onProgress: fetchProgress(clock, (detail, fraction) =>
         telemetry.record({ type: 'state', state: 'fetching', detail, fraction }),
       ),
@@ -185,6 +191,7 @@ class Latecomer {
     }
     const step = this.#c.course?.skip() ?? Math.max(fetched.step, this.#step)
     await trainer.adopt(parameters, step)
+    await this.#c.shared?.reset(fetched.version, parameters)
     return { step, counts: fetched.counts }
   }
 
@@ -241,18 +248,32 @@ class Latecomer {
   async adoptIfBehind(signal: AbortSignal): Promise<SwarmProgress | undefined> {
     await this.#awaitHosts(this.#added, signal)
     if (this.#added.length > 0 && this.#lacksHost()) return await this.#takePartOver(signal)
-    const peers = this.#peersToFollow()
+    const { shared } = this.#c
+    const peers = shared ? await shared.catchUp(this.#step, signal) : this.#peersToFollow()
+    if (shared && peers.length === 0) return await this.#skipAhead()
     if (peers.length === 0) return undefined
     const keepsOwn = this.#init.resumed !== undefined && this.#added.length === 0
     try {
       // A site's own parameters fit its own data best, so that loss cannot choose: witnesses do.
-      return keepsOwn && !this.#c.course ? await this.#adoptBetter(peers, signal) : await this.adopt(peers, signal)
+      return keepsOwn && !this.#c.course && !shared
+        ? await this.#adoptBetter(peers, signal)
+        : await this.adopt(peers, signal)
     } catch (error) {
       const isTooSlow = keepsOwn && isErrorCode(error, 'TIMED_OUT')
       if (!isTooSlow && !isErrorCode(error, 'STATE_UNAVAILABLE')) throw error
       warn(this.#c.telemetry, 'catch-up-failed', error) // what this peer has is the best there is
       return undefined
     }
+  }
+
+  /** Updates have brought the parameters up to date, but not the step. */
+  async #skipAhead(): Promise<SwarmProgress | undefined> {
+    const { trainer, course, membership } = this.#c
+    const ahead = this.#peersToFollow()
+    if (ahead.length === 0) return undefined
+    const step = course?.skip() ?? lowerMedian(ahead.map(peer => membership.get(peer)!.step))
+    if (step > this.#step) await trainer.restore({ ...(await trainer.save()), step })
+    return { step, counts: {} }
   }
 
   /** Waits as long as a live peer may be silent if this one knows who is there, and else for two heartbeats. */

@@ -1,6 +1,7 @@
 import { settledDeadline, withDeadline } from '../../core/deadline.ts'
 import { MurmurError } from '../../core/errors.ts'
 import type { ParameterLayout, Shard } from '../../core/layout.ts'
+import type { ModelVersion } from '../../core/model-version.ts'
 import { progressClock } from '../../core/progress-clock.ts'
 import { startSha256 } from '../../core/sha256.ts'
 import type { Decoder } from '../../exchange/compression/codec.ts'
@@ -9,6 +10,7 @@ import { type Channel, type PeerId, receiveChunks } from '../../network/transpor
 import type { OnProgress } from './fetch-progress.ts'
 import { type SourceFailure, Sources, type SourcesComponents, type Wanted } from './sources.ts'
 import { ANSWER_TIMEOUT, type Manifest, STATE_PROTOCOL, shardDigest, stateMessages } from './state-protocol.ts'
+import { describeShards } from './state-snapshot.ts'
 
 export interface FetchStateComponents extends SourcesComponents {
   /** Its `shards` are those to fetch. */
@@ -17,6 +19,8 @@ export interface FetchStateComponents extends SourcesComponents {
   /** Shards that the caller can do without. @default none */
   optional?(shard: string): boolean
   onProgress?: OnProgress
+  /** Whether the vector holds values already. Shards that are the source's to the bit then do not travel. @default false */
+  holdsValues?: boolean
 }
 
 export interface FetchedState {
@@ -25,6 +29,8 @@ export interface FetchedState {
   tokens: number
   /** Tokens that each peer has trained on, as the sources have counted them. */
   counts: Readonly<Record<PeerId, number>>
+  /** Of a model that the sites share. */
+  version?: ModelVersion | undefined
   /** Peers that sent at least one shard. */
   sources: PeerId[]
   /** Optional shards that no peer sent. */
@@ -66,6 +72,8 @@ class StateFetch implements Wanted {
   readonly #components: FetchStateComponents
   readonly #into: Float32Array
   readonly #missing: Set<Shard>
+  /** Of the shards that are whole in the vector. */
+  readonly #hashes = new Map<Shard, string>()
   readonly #sources: Sources
   readonly #state: FetchedState
   readonly #total: number
@@ -82,7 +90,9 @@ class StateFetch implements Wanted {
   }
 
   async run(signal: AbortSignal): Promise<FetchedState> {
-    const { optional = () => false } = this.#components
+    const { optional = () => false, holdsValues, layout, clock } = this.#components
+    const held = holdsValues ? await describeShards({ values: this.#into, layout, clock }) : undefined
+    for (const [i, { sha256 }] of held?.entries() ?? []) this.#hashes.set(layout.shards[i]!, sha256)
     if (await this.#sources.takeAll(signal)) return this.#state
     const missing = Array.from(this.#missing, ({ name }) => name)
     if (missing.every(name => optional(name))) return { ...this.#state, missing }
@@ -100,6 +110,7 @@ class StateFetch implements Wanted {
       this.#ask(channel, inner),
     )
     if (manifest === 'busy') return 'busy'
+    this.#follow(manifest)
     const progress = progressClock(clock, () => channel.bytesReceived)
     for (const shard of this.#missing) {
       const offered = manifest.shards.find(({ name }) => name === shard.name)
@@ -108,6 +119,7 @@ class StateFetch implements Wanted {
         this.#takeShard(channel, this.#partialFor(channel.peer, shard, offered, manifest), inner),
       )
       this.#missing.delete(shard)
+      this.#hashes.set(shard, offered.sha256)
       if (!this.#state.sources.includes(channel.peer)) this.#state.sources.push(channel.peer)
       this.#state.step = Math.max(this.#state.step, manifest.step)
       this.#state.tokens = Math.max(this.#state.tokens, manifest.tokens)
@@ -116,9 +128,19 @@ class StateFetch implements Wanted {
     return 'taken'
   }
 
+  /** Shards of two versions of a shared model are no version of it, so those that differ are fetched again. */
+  #follow({ version, shards }: Manifest): void {
+    const before = this.#state.version
+    if (!before && !version) return
+    this.#state.version = version
+    for (const shard of this.#components.layout.shards)
+      if (shards.find(({ name }) => name === shard.name)?.sha256 !== this.#hashes.get(shard)) this.#missing.add(shard)
+  }
+
   async #ask(channel: Channel, signal: AbortSignal): Promise<Manifest | 'busy'> {
     const { run, layout } = this.#components
-    const shards = Array.from(this.#missing, shard => ({ name: shard.name, layout: shardDigest(layout, shard) }))
+    const asked = this.#state.version ? layout.shards : this.#missing
+    const shards = Array.from(asked, shard => ({ name: shard.name, layout: shardDigest(layout, shard) }))
     const snapshot = this.#partial?.peer === channel.peer ? this.#partial.snapshot : undefined
     await stateMessages.send(channel, { type: 'ask', run, snapshot, shards }, signal)
     const answer = await stateMessages.receive(channel, ['manifest', 'refused'], signal)
@@ -147,6 +169,9 @@ class StateFetch implements Wanted {
 
   async #takeShard(channel: Channel, partial: PartialShard, signal: AbortSignal): Promise<void> {
     const { shard, decoder, hash } = partial
+    if (partial.snapshot !== undefined && this.#hashes.get(shard) === partial.sha256)
+      return await stateMessages.send(channel, { type: 'want', shard: shard.name, begin: shard.length }, signal)
+    this.#hashes.delete(shard)
     this.#partial = partial
     await stateMessages.send(channel, { type: 'want', shard: shard.name, begin: Math.floor(partial.bytes / 4) }, signal)
     await receiveChunks(channel, partial.bytes % 4, () => {}, signal) // the stream may have broken within a value

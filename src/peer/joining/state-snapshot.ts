@@ -4,6 +4,7 @@ import { type ParameterHost, sharedFloats } from '../../core/parameters.ts'
 import { rawBytes } from '../../core/raw-bytes.ts'
 import { startSha256 } from '../../core/sha256.ts'
 import { allFinite } from '../../core/vector.ts'
+import type { SharedModel } from '../../exchange/averager.ts'
 import type { Manifest } from './state-protocol.ts'
 
 /** One copy of all parameters, at one step, with its manifest. */
@@ -18,7 +19,9 @@ export interface SnapshotComponents {
   /** Its `shards` are those that the manifest lists. */
   layout: ParameterLayout
   clock: Clock
-  progress(): Pick<Manifest, 'tokens' | 'counts'>
+  /** Is sent in place of the parameters. */
+  shared?: SharedModel | undefined
+  progress(): Pick<Manifest, 'tokens' | 'counts'> & { step?: number }
 }
 
 /** Milliseconds for which new joiners get the same copy: several that come together share it. */
@@ -92,12 +95,13 @@ export class SharedSnapshot {
   }
 
   async #make(snapshot: number): Promise<StateSnapshot> {
-    const { layout, clock, progress } = this.#components
+    const { layout, clock, progress, shared } = this.#components
     const values = sharedFloats(layout.length)
-    const step = await this.#copy(values)
+    const version = await shared?.copy(values)
+    const step = version ? (progress().step ?? 0) : await this.#copy(values)
     const { tokens, counts } = progress()
     const shards = await describeShards({ values, layout, clock })
-    return { values, manifest: shards && { type: 'manifest', snapshot, step, tokens, counts, shards } }
+    return { values, manifest: shards && { type: 'manifest', snapshot, step, tokens, counts, version, shards } }
   }
 
   /**

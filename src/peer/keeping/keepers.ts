@@ -81,6 +81,7 @@ export class Keepers {
       const { parameters } = await fetchParameters(components, { peer, model: report.model }, signal)
       await keepOwn(await trainer.save())
       await trainer.adopt(parameters, this.#member.progress.step)
+      await this.#member.shared?.reset(undefined, parameters)
       return report
     } catch (error) {
       signal.throwIfAborted()

@@ -34,6 +34,10 @@ export class Mixing {
   async awaitIfOverdue(signal: AbortSignal): Promise<void> {
     const { member, plan } = this.#c
     if (!this.#isAutomatic) return
+    if (member.shared) {
+      const overdue = member.shared.overdue(UNMIXED * plan.stepsPerRun, signal)
+      return overdue && (await this.#waitFor(overdue, signal))
+    }
     const { counters, hosts } = member.averaging.averager
     const exchanges = (): number => counters.ok + counters.served
     if (exchanges() - this.#mixed.exchanges < hosts.length) {

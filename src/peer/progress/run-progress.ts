@@ -41,6 +41,9 @@ const OUTCAST = 0.1
 /** Steps that a user's loop may make before it has noticed that the run is over. */
 const OVERRUN_STEPS = 110
 
+/** Steps after which a site that shares a model looks whether it has lost track of it. */
+const FORK_STEPS = 50
+
 const FIRST_REPORTS_MS = 5000
 
 /** @param plan is asked only after the averager was created */
@@ -197,22 +200,26 @@ export class RunProgress implements Course {
 
   /** Waits for slower sites, or catches up with faster ones. @returns the last step that this site may make before it asks again */
   async permit(signal: AbortSignal): Promise<number> {
-    return this.plan.cut.aborted ? Infinity : await this.#policy.permit(signal)
+    if (this.plan.cut.aborted) return Infinity
+    const { shared } = this.#member
+    if (shared?.isForked) await this.#rejoin(signal)
+    const last = await this.#policy.permit(signal)
+    return shared ? Math.min(last, this.#member.progress.step + FORK_STEPS) : last
   }
 
   async #keepUp(signal: AbortSignal): Promise<void> {
-    const { plan } = this
-    plan.begin()
-    const { barriers } = this.#member.averaging.averager
-    if (!barriers && this.isStale()) {
-      await this.#member.rejoin(signal).catch((error: unknown) => {
-        if (!signal.aborted) throw error
-      })
-      this.#refresh()
-      this.#rejoinedAt = plan.done
-    }
+    this.plan.begin()
+    if (!this.#member.averaging.averager.barriers && this.isStale()) await this.#rejoin(signal)
     this.#log.note()
     this.#weights.checkSizes()
+  }
+
+  async #rejoin(signal: AbortSignal): Promise<void> {
+    await this.#member.rejoin(signal).catch((error: unknown) => {
+      if (!signal.aborted) throw error
+    })
+    this.#refresh()
+    this.#rejoinedAt = this.plan.done
   }
 
   onStep(report: StepReport): void {

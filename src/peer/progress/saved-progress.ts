@@ -1,4 +1,5 @@
 import * as z from 'zod'
+import { modelVersion } from '../../core/model-version.ts'
 import { resultSchema } from '../records/event-schema.ts'
 import { missingReason } from '../records/report-schema.ts'
 
@@ -27,6 +28,8 @@ export const savedProgress = z.object({
   stoppedAt: share.optional(),
   sites: z.array(knownSite),
   result: resultSchema.optional(),
+  /** Present if the checkpoint's parameters are a model that the sites share. */
+  version: modelVersion.optional(),
 })
 
 export type KnownSite = z.output<typeof knownSite>

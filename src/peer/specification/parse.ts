@@ -1,4 +1,6 @@
+import { isMapping } from '../../core/settings/merge.ts'
 import { withoutVersion } from '../../core/stored-formats.ts'
+import { leaveAveragingOpen } from './default-averaging.ts'
 import { withFineTuningDefaults } from './fine-tuning-defaults.ts'
 import { withImageDefaults } from './image-defaults.ts'
 import { type Override, overridden, overrideError } from './overrides.ts'
@@ -36,7 +38,9 @@ export function parseSpecification(
     if (overrides.length === 0) return stored.specification
     value = stored.specification
   } else value = withFineTuningDefaults({ file: withImageDefaults(value, overrides, data), overrides, data, isPrivate })
-  const result = checkSpecification(overridden(value, overrides))
-  if ('specification' in result) return result.specification
-  throw overrideError(result.problems, value, overrides) ?? source.problem(result.problems)
+  const asked = overridden(value, overrides)
+  const result = checkSpecification(asked)
+  if ('problems' in result) throw overrideError(result.problems, value, overrides) ?? source.problem(result.problems)
+  if (!isMapping(asked) || asked.averaging === undefined) leaveAveragingOpen(result.specification)
+  return result.specification
 }

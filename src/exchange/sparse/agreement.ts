@@ -1,0 +1,174 @@
+import { messageOf } from '../../core/errors.ts'
+import { updatesIn, versionKey } from '../../core/model-version.ts'
+import { rawBytes } from '../../core/raw-bytes.ts'
+import { sha256Of } from '../../core/sha256.ts'
+import { warn } from '../../core/telemetry.ts'
+import { allFinite, sumOfSquares } from '../../core/vector.ts'
+import type { Channel, PeerId } from '../../network/transport.ts'
+import { ExchangeRefused } from '../failure.ts'
+import { branchesOf, type Gaps, type Survey } from './gaps.ts'
+import type { SparseState } from './inbox.ts'
+import { inTurns, type Range } from './parts.ts'
+import { ask, type Holdings, receiveBytes, sendBytes, whileMoving } from './protocol.ts'
+import type { SparseComponents } from './shared-sum.ts'
+
+/** Milliseconds between two questions to the sites that are not ready. */
+const ASKING_MS = { first: 100, most: 2000 }
+
+/** Questions in a row that may bring nothing, before a site goes on without the answer. */
+const ATTEMPTS = 6
+
+const DIGEST_BYTES = 16
+
+/** How far another site's model may be, relative to the size of this one's, unless most sites have it. */
+const FURTHEST = { sameUpdates: 1e-3, otherUpdates: 0.5 }
+
+interface AgreementComponents extends SparseComponents, SparseState {
+  gaps: Gaps
+  holdings(): Holdings
+  /** Resolves when nothing else changes the shared values. */
+  idle(): Promise<void>
+}
+
+/**
+ * The end of a run. Sites stop taking new updates, fetch those that any of them holds, and compare digests. These differ only after a fork,
+ * or where a sum has left the range of the grid. The minority then fetches the pieces that differ.
+ */
+export class Agreement {
+  /** Once the model is complete. It stays the same after a repair, so that all sites count the same votes. */
+  vote: Holdings | undefined
+  readonly #c: AgreementComponents
+  readonly #pieces: (Range & { isTrained: boolean })[]
+  #digests = ''
+
+  constructor(components: AgreementComponents) {
+    this.#c = components
+    this.#pieces = components.parts.flatMap(({ offset, chunks, statistics }) =>
+      [...chunks, ...statistics].map(({ start, end }, i) => ({
+        start: offset + start,
+        end: offset + end,
+        isTrained: i < chunks.length,
+      })),
+    )
+  }
+
+  /** See `SharedModel.agree`. */
+  async agree(
+    sites: () => readonly PeerId[],
+    waitMs: number,
+    signal: AbortSignal,
+  ): Promise<{ members: PeerId[]; isShared: boolean }> {
+    const { sum, parts, clock, transport, telemetry } = this.#c
+    const closed = await this.#awaitAll(sites, ({ isClosed }) => isClosed, waitMs, signal)
+    await this.#complete(closed, clock.now() + waitMs, signal)
+    await this.#c.idle()
+    for (const part of parts) await sum.fold(part)
+    this.#digests = await this.#digestPieces()
+    this.vote = structuredClone({ ...this.#c.holdings(), digest: digestOf(this.#digests) })
+    const voters = (): PeerId[] => sites().filter(site => closed.has(site))
+    const votes = await this.#awaitAll(voters, ({ digest }) => digest !== undefined, waitMs, signal)
+    const members = [...votes.set(transport.id, this.vote).keys()].sort()
+    const byDigest = Map.groupBy(branchesOf(votes)[0]!, site => votes.get(site)!.digest)
+    const leaders = [...byDigest.values()].reduce((a, b) => (b.length > a.length ? b : a))
+    if (votes.get(leaders[0]!)!.digest === this.vote.digest) return { members, isShared: members.length > 1 }
+    for (let attempt = 0; ; attempt++) {
+      const leader = leaders[attempt % leaders.length]!
+      try {
+        await this.#repair(leader, votes.get(leader)!, 2 * leaders.length > members.length, signal)
+        return { members, isShared: true }
+      } catch (error) {
+        signal.throwIfAborted()
+        if (attempt < ATTEMPTS && !(error instanceof ExchangeRefused)) continue
+        warn(
+          telemetry,
+          'final-mean-failed',
+          `This site keeps its own copy of the shared model, which differs from the others': ${messageOf(error)}`,
+        )
+        return { members, isShared: false }
+      }
+    }
+  }
+
+  async answerRepair(channel: Channel, signal: AbortSignal): Promise<void> {
+    if (!this.vote) throw new ExchangeRefused('busy')
+    await whileMoving(this.#c, channel, signal, async inner => {
+      const theirs = new TextDecoder().decode(await receiveBytes(channel, this.#digests.length, inner))
+      const differ = Uint8Array.from(this.#pieces, (_, i) => Number(nth(theirs, i) !== nth(this.#digests, i)))
+      await sendBytes(channel, differ, inner)
+      for (const { start, end } of this.#pieces.filter((_, i) => differ[i]))
+        await sendBytes(channel, rawBytes(this.#c.sum.values.subarray(start, end)), inner)
+    })
+  }
+
+  /** @returns the holdings of the sites that were ready in time */
+  async #awaitAll(
+    sites: () => readonly PeerId[],
+    isReady: (holdings: Holdings) => boolean,
+    waitMs: number,
+    signal: AbortSignal,
+  ): Promise<Survey> {
+    const { clock, gaps } = this.#c
+    const ready: Survey = new Map()
+    const silences = new Map<PeerId, number>()
+    const awaited = (): PeerId[] => sites().filter(site => !ready.has(site) && (silences.get(site) ?? 0) < ATTEMPTS)
+    const end = clock.now() + waitMs
+    for (let ms = ASKING_MS.first; ; ms = Math.min(ASKING_MS.most, 1.5 * ms)) {
+      const asked = awaited()
+      const survey = await gaps.survey(asked, signal)
+      for (const site of asked) silences.set(site, survey.has(site) ? 0 : 1 + (silences.get(site) ?? 0))
+      for (const [site, holdings] of survey) if (isReady(holdings)) ready.set(site, holdings)
+      if (awaited().length === 0 || clock.now() > end) return ready
+      await clock.sleep(ms, signal)
+    }
+  }
+
+  async #complete(closed: Survey, end: number, signal: AbortSignal): Promise<void> {
+    const { sum, gaps, clock } = this.#c
+    for (let failures = 0; failures < ATTEMPTS && clock.now() < end; ) {
+      const before = updatesIn(sum.version)
+      for (const [site, holdings] of closed) await gaps.fill(site, gaps.offered(holdings), signal)
+      failures = updatesIn(sum.version) > before ? 0 : failures + 1
+    }
+  }
+
+  async #repair(leader: PeerId, wanted: Holdings, isMajority: boolean, signal: AbortSignal): Promise<void> {
+    const { sum, run, clock } = this.#c
+    const fetched = await ask(this.#c, leader, { type: 'repair', run }, signal, channel =>
+      whileMoving(this.#c, channel, signal, inner => this.#fetchPieces(channel, inner)),
+    )
+    let [size, distance] = [0, 0]
+    await inTurns(clock, this.#pieces, ({ start, end, isTrained }, i) => {
+      const [own, theirs] = [sum.values.subarray(start, end), fetched.get(i)]
+      if (theirs && !allFinite(theirs)) throw new ExchangeRefused('not-finite')
+      if (isTrained) size += sumOfSquares(own)
+      if (isTrained && theirs) distance += sumOfSquares(theirs.map((value, at) => value - own[at]!))
+    })
+    if (digestOf(await this.#digestPieces(fetched)) !== wanted.digest)
+      throw new Error('the pieces do not match their digest')
+    const furthest = FURTHEST[versionKey(wanted) === versionKey(sum.version) ? 'sameUpdates' : 'otherUpdates']
+    if (!isMajority && distance > furthest ** 2 * size) throw new ExchangeRefused('too-far')
+    for (const [i, values] of fetched) sum.values.set(values, this.#pieces[i]!.start)
+    sum.version = { base: wanted.base, counts: wanted.counts }
+  }
+
+  async #fetchPieces(channel: Channel, signal: AbortSignal): Promise<Map<number, Float32Array>> {
+    await sendBytes(channel, new TextEncoder().encode(this.#digests), signal)
+    const differ = await receiveBytes(channel, this.#pieces.length, signal)
+    const fetched = new Map<number, Float32Array>()
+    for (const [i, { start, end }] of this.#pieces.entries())
+      if (differ[i]) fetched.set(i, new Float32Array((await receiveBytes(channel, 4 * (end - start), signal)).buffer))
+    return fetched
+  }
+
+  async #digestPieces(replaced?: Map<number, Float32Array>): Promise<string> {
+    const digests: string[] = []
+    await inTurns(this.#c.clock, this.#pieces, ({ start, end }, i) => {
+      digests.push(digestOf(rawBytes(replaced?.get(i) ?? this.#c.sum.values.subarray(start, end))))
+    })
+    return digests.join('')
+  }
+}
+
+const digestOf = (data: string | Uint8Array): string => sha256Of(data).slice(0, DIGEST_BYTES)
+
+const nth = (digests: string, i: number): string => digests.slice(i * DIGEST_BYTES, (i + 1) * DIGEST_BYTES)

@@ -1,0 +1,110 @@
+import { withDeadline } from '../../core/deadline.ts'
+import { type ModelVersion, updatesIn, versionKey } from '../../core/model-version.ts'
+import { receiveMessage, sendMessage } from '../../network/messages.ts'
+import type { Channel, PeerId } from '../../network/transport.ts'
+import { ExchangeRefused } from '../failure.ts'
+import type { Inbox, SparseState } from './inbox.ts'
+import { ask, type Holdings, holdingsSchema, type Request, rangeSchema, sendUpdate, whileMoving } from './protocol.ts'
+import type { SparseComponents } from './shared-sum.ts'
+import { logOf } from './update-store.ts'
+
+const ANSWER_MS = 10_000
+
+/** Milliseconds after which a site turns to the next partner, so that one that trickles cannot hold it. */
+const FILL_MS = 60_000
+
+export type Survey = Map<PeerId, Holdings>
+
+/** Anti-entropy: finds out what other sites hold, and fetches the updates that did not come from their authors. */
+export class Gaps {
+  readonly #c: SparseComponents & SparseState & { inbox: Inbox }
+
+  constructor(components: SparseComponents & SparseState & { inbox: Inbox }) {
+    this.#c = components
+  }
+
+  /** Leaves out the sites that do not answer. */
+  async survey(sites: readonly PeerId[], signal: AbortSignal): Promise<Survey> {
+    const { clock, run } = this.#c
+    const survey: Survey = new Map()
+    const askOne = (site: PeerId): Promise<Holdings> =>
+      withDeadline(clock, ANSWER_MS, `the holdings of ${site}`, signal, inner =>
+        ask(this.#c, site, { type: 'holdings', run }, inner, channel => receiveMessage(channel, holdingsSchema, inner)),
+      )
+    await Promise.allSettled(sites.map(async site => survey.set(site, await askOne(site))))
+    signal.throwIfAborted()
+    return survey
+  }
+
+  /** The logs whose next update a site with these holdings can send. */
+  offered(holdings: Holdings): string[] {
+    return Object.keys(holdings.kept).filter(log => continues(holdings, this.#c.sum.version, log))
+  }
+
+  /** Fetches what a site has of these logs, as far as it gets. Rejects only with the signal's reason. */
+  async fill(site: PeerId, logs: readonly string[], signal: AbortSignal): Promise<void> {
+    const { clock, random } = this.#c
+    if (logs.length === 0) return
+    await withDeadline(clock, FILL_MS, `updates from ${site}`, signal, async inner => {
+      for (const log of random.shuffle([...logs]))
+        await this.#fillLog(site, log, inner).catch(() => inner.throwIfAborted())
+    }).catch(() => signal.throwIfAborted())
+  }
+
+  async answerFill(channel: Channel, { log, from }: Request<'fill'>, signal: AbortSignal): Promise<void> {
+    const { sum, traffic } = this.#c
+    const end = sum.count(log)
+    const tally = traffic.open('initiator', channel)
+    for (let number = from; number < end; number++) {
+      const update = sum.store.get(log, number)
+      if (!update) throw new ExchangeRefused('too-stale')
+      const { author, session } = update.log
+      await whileMoving(this.#c, channel, signal, async inner => {
+        if (number === from) await sendMessage(channel, { author, session, count: end - from }, inner)
+        await sendUpdate(channel, update, inner)
+      })
+      tally.count(update)
+    }
+    tally.end('ok')
+  }
+
+  #fillLog(site: PeerId, id: string, signal: AbortSignal): Promise<void> {
+    const { sum, inbox, run } = this.#c
+    const from = sum.count(id)
+    return ask(this.#c, site, { type: 'fill', run, log: id, from }, signal, async channel => {
+      const range = await whileMoving(this.#c, channel, signal, inner => receiveMessage(channel, rangeSchema, inner))
+      const log = logOf(range)
+      if (log.id !== id) throw new ExchangeRefused('mismatch')
+      await inbox.receive(channel, { log, from, count: range.count }, signal)
+    })
+  }
+}
+
+/**
+ * Groups sites by the version that stored updates can take them to. More than one group is a fork.
+ * @returns the prevailing group first: the largest, then the one that has trained most
+ */
+export function branchesOf(survey: Survey): PeerId[][] {
+  const sites = [...survey.keys()].sort()
+  const groups = Map.groupBy(sites, site => versionKey(reachable(survey.get(site)!, [...survey.values()])))
+  const most = (group: PeerId[], measure: (holdings: Holdings) => number): number =>
+    Math.max(...group.map(site => measure(survey.get(site)!)))
+  const steps = ({ step }: Holdings): number => step
+  return [...groups.values()].sort(
+    (a, b) => b.length - a.length || most(b, updatesIn) - most(a, updatesIn) || most(b, steps) - most(a, steps),
+  )
+}
+
+function reachable({ base, counts }: ModelVersion, sites: readonly Holdings[]): ModelVersion {
+  const version = { base, counts: { ...counts } }
+  for (const log of new Set(sites.flatMap(({ kept }) => Object.keys(kept)))) {
+    const source = (): Holdings | undefined => sites.find(site => continues(site, version, log))
+    for (let site = source(); site; site = source()) version.counts[log] = site.counts[log]!
+  }
+  return version
+}
+
+function continues(source: Holdings, { base, counts }: ModelVersion, log: string): boolean {
+  const lacking = (source.counts[log] ?? 0) - (counts[log] ?? 0)
+  return source.base === base && lacking > 0 && lacking <= (source.kept[log] ?? 0)
+}

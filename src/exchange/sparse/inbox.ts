@@ -1,0 +1,107 @@
+import { MurmurError } from '../../core/errors.ts'
+import { MOST_LOGS } from '../../core/model-version.ts'
+import { sendMessage } from '../../network/messages.ts'
+import type { Channel, PeerId } from '../../network/transport.ts'
+import { ExchangeRefused, failureOf } from '../failure.ts'
+import type { Influence } from './influence.ts'
+import { type Request, receiveUpdate, sendBytes, signedBytes, TAKEN, whileMoving } from './protocol.ts'
+import type { SharedSum, SparseComponents } from './shared-sum.ts'
+import type { Traffic } from './traffic.ts'
+import { decodeUpdate } from './update.ts'
+import type { UpdateBound } from './update-bound.ts'
+import { type Log, logOf, type SignedUpdate } from './update-store.ts'
+
+/** Milliseconds for which an update that seems too large waits: the sizes that its author went by may still be under way. */
+const DOUBT_MS = 5000
+
+/** Updates of one part that may wait to be folded, for each site. */
+const MOST_PENDING = 8
+
+export interface SparseState {
+  sum: SharedSum
+  bound: UpdateBound
+  influence: Influence
+  traffic: Traffic
+}
+
+/** Checks the other sites' updates, and adds each once. */
+export class Inbox {
+  readonly #c: SparseComponents & SparseState
+  readonly #onUpdate: () => void
+
+  constructor(components: SparseComponents & SparseState, onUpdate: () => void) {
+    this.#c = components
+    this.#onUpdate = onUpdate
+  }
+
+  /** Takes updates from their author, until the stream ends. */
+  async answerFeed(channel: Channel, { base, session }: Request<'feed'>, signal: AbortSignal): Promise<void> {
+    const { sum } = this.#c
+    if (base !== sum.version.base) throw new ExchangeRefused('mismatch')
+    const log = logOf({ author: channel.peer, session })
+    const from = sum.count(log.id)
+    const reply = (answer: number): Promise<void> =>
+      whileMoving(this.#c, channel, signal, inner => sendBytes(channel, Uint8Array.of(answer), inner))
+    await whileMoving(this.#c, channel, signal, inner => sendMessage(channel, { from }, inner))
+    try {
+      await this.receive(channel, { log, from, count: Infinity, onTaken: () => reply(TAKEN) }, signal)
+    } catch (error) {
+      if (failureOf(error) !== 'too-far') throw error
+      await reply(0)
+    }
+  }
+
+  /** Takes consecutive updates of one log, from any site. */
+  async receive(
+    channel: Channel,
+    { log, from, count, onTaken }: { log: Log; from: number; count: number; onTaken?(): Promise<void> },
+    signal: AbortSignal,
+  ): Promise<void> {
+    const tally = this.#c.traffic.open('responder', channel)
+    try {
+      for (let number = from; number < from + count; number++) {
+        const bytes = await whileMoving(this.#c, channel, signal, inner => receiveUpdate(this.#c, channel, inner))
+        await this.#take({ ...bytes, log, number }, channel.peer, signal)
+        await onTaken?.()
+        tally.count({ log, number })
+      }
+    } catch (error) {
+      const outcome = failureOf(error)
+      if (outcome === 'invalid' || (outcome === 'too-far' && channel.peer === log.author)) tally.end(outcome)
+      throw error
+    } finally {
+      tally.end('ok')
+    }
+  }
+
+  async #take(signed: SignedUpdate, sender: PeerId, signal: AbortSignal): Promise<void> {
+    const { sum, bound, influence, transport, clock, run, parts, sites } = this.#c
+    const { version } = sum
+    const { id, author } = signed.log
+    if (signed.number < sum.count(id)) return
+    const isForged =
+      (await transport.signatures?.verify(author, signedBytes(run, version.base, signed), signed.signature)) === false
+    if (isForged || id === sum.own.id)
+      throw new MurmurError({
+        code: 'MESSAGE_INVALID',
+        message: `Peer ${sender} sent an update that its author did not sign`,
+      })
+    const update = await decodeUpdate(signed.body, parts, clock)
+    update.scale = Math.min(update.scale, influence.largestScale)
+    const init = { isRelayed: sender !== author, isFirst: signed.number === 0, modelNorm: sum.norm }
+    for (const end = clock.now() + DOUBT_MS; ; await sum.news.next(DOUBT_MS, signal)) {
+      signal.throwIfAborted()
+      if (signed.number < sum.count(id)) return
+      const isFull = init.isFirst && Object.keys(version.counts).length >= MOST_LOGS - 1
+      if (version !== sum.version || signed.number > sum.count(id) || isFull) throw new ExchangeRefused('mismatch')
+      bound.meet([transport.id, ...sites()])
+      const isAdmitted = bound.admits(author, update, init)
+      if (isAdmitted && sum.pending[update.part.index]!.length < MOST_PENDING * (1 + sites().length)) break
+      if (!isAdmitted && clock.now() >= end) throw new ExchangeRefused('too-far')
+    }
+    bound.note(author, update, init.isFirst)
+    influence.note(author, update.weight)
+    sum.add(signed, update)
+    this.#onUpdate()
+  }
+}

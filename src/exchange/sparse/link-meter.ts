@@ -1,0 +1,61 @@
+/** Share of the time between two updates in which one should arrive. The rest is for heartbeats and reports. */
+const USED = 0.9
+
+/** Shorter delays say more about busy processors than about the link. */
+const LEAST_DELAY_MS = 100
+
+/** Weight of the earlier measurements at each new one. */
+const MEMORY = 0.8
+
+/** An update that takes this many times as long as it should is stuck in a queue. */
+const CONGESTED = 4
+
+/**
+ * Finds how much the path to one site carries, from the time that updates take to be confirmed. Like delay-based TCP, it needs no probes
+ * and yields to other traffic, such as that to the other sites.
+ */
+export class LinkMeter {
+  #roundTripMs: number
+  /** The updates under way. `bytes` includes those that were ahead of it. */
+  readonly #flying = new Map<number, { at: number; own: number; bytes: number }>()
+  #mean: { bytes: number; ms: number } | undefined
+
+  constructor(roundTripMs: number) {
+    this.#roundTripMs = roundTripMs
+  }
+
+  sent(number: number, own: number, now: number): void {
+    const bytes = this.#flying.values().reduce((sum, update) => sum + update.own, own)
+    this.#flying.set(number, { at: now, own, bytes })
+  }
+
+  /** @returns the milliseconds that it took */
+  confirmed(number: number, now: number): number | undefined {
+    const update = this.#flying.get(number)
+    if (!update) return undefined
+    this.#flying.delete(number)
+    const latest = { bytes: update.bytes, ms: Math.max(1, now - update.at) }
+    const { bytes, ms } = this.#mean ?? latest
+    this.#mean = { bytes: MEMORY * bytes + (1 - MEMORY) * latest.bytes, ms: MEMORY * ms + (1 - MEMORY) * latest.ms }
+    this.#roundTripMs = Math.min(this.#roundTripMs, latest.ms)
+    return latest.ms
+  }
+
+  /** Bytes to send once in `intervalMs`; undefined before the first measurement. */
+  budget(intervalMs: number): number | undefined {
+    if (!this.#mean) return undefined
+    const { bytes, ms } = this.#mean
+    const perInterval = bytes * Math.min(1, intervalMs / ms)
+    // A shaper lets a short burst through at any speed, so the link may be slower than it seems.
+    return perInterval * Math.min(2, this.#goalMs(intervalMs) / ms)
+  }
+
+  isCongested(intervalMs: number, now: number): boolean {
+    const [oldest] = this.#flying.values()
+    return oldest !== undefined && now - oldest.at > CONGESTED * this.#goalMs(intervalMs)
+  }
+
+  #goalMs(intervalMs: number): number {
+    return this.#roundTripMs + Math.max(LEAST_DELAY_MS, USED * intervalMs)
+  }
+}

@@ -1,0 +1,83 @@
+import type { Clock } from '../../core/clock.ts'
+import { type Block, inTurns, type Part } from './parts.ts'
+
+// Adam scales a faint gradient, such as that against a class which a site lacks, up to a full step. So sites share their second moments,
+// as the means of each block's rows and columns (Shazeer and Stern 2018, arXiv:1804.04235), in a byte each.
+
+const CODES = { perOctave: 3, ofOne: 200 }
+const MEANS = Float32Array.from({ length: 256 }, (_, code) => code && 2 ** ((code - CODES.ofOne) / CODES.perOctave))
+
+/** How far an optimizer moves towards the result of `aimAtSwarm`. It has made a step since it was read, which must still count. */
+export const MOMENT_SHARE = 1 / 2
+
+const rowsOf = ({ start, end, columns }: Block): number => Math.ceil((end - start) / columns)
+
+export const sumsLength = ({ blocks }: Part): number =>
+  blocks.reduce((sum, block) => sum + rowsOf(block) + block.columns, 0)
+
+/** @param second the part's second moments */
+export async function encodeSums(part: Part, second: Float32Array, clock: Pick<Clock, 'turn'>): Promise<Uint8Array> {
+  const codes = new Uint8ClampedArray(sumsLength(part))
+  let at = 0
+  await inTurns(clock, part.blocks, block => {
+    for (const mean of meansOf(block, second)) codes[at++] = CODES.ofOne + CODES.perOctave * Math.log2(mean)
+  })
+  return new Uint8Array(codes.buffer)
+}
+
+/** Turns a site's second moments into the target for `MOMENT_SHARE`: its own detail, with the swarm's row and column means. */
+export async function aimAtSwarm(
+  part: Part,
+  second: Float32Array,
+  sums: { own: Uint8Array; others: readonly Uint8Array[] },
+  clock: Pick<Clock, 'turn'>,
+): Promise<void> {
+  let at = 0
+  await inTurns(clock, part.blocks, block => {
+    const length = rowsOf(block) + block.columns
+    const sites = [sums.own, ...sums.others].map(codes =>
+      new Float64Array(codes.subarray(at, at + length)).map(code => MEANS[code]!),
+    )
+    at += length
+    const totals = sites.map(sumOf)
+    // Huge moments would stop all training, and any slack in this bound would compound.
+    const bound = Math.max(totals[0]!, totals.toSorted((a, b) => b - a)[1] ?? 0)
+    const shares = totals.map(total => Math.min(1, bound / (total || 1)) / sites.length)
+    const swarm = sites[0]!.map((_, i) => sites.reduce((sum, means, site) => sum + shares[site]! * means[i]!, 0))
+    replaceMeans(block, second, sites[0]!, swarm)
+  })
+}
+
+/** Of the columns, then of the rows. */
+function meansOf(block: Block, values: Float32Array): Float64Array {
+  const { start, end, columns } = block
+  const rows = rowsOf(block)
+  const sums = new Float64Array(columns + rows)
+  for (let row = 0, at = start; row < rows; row++) {
+    let sum = 0
+    for (let column = 0; column < columns && at < end; column++, at++) {
+      sum += values[at]!
+      sums[column]! += values[at]!
+    }
+    sums[columns + row] = sum
+  }
+  return sums.map((sum, i) => sum / (i < columns ? rows : columns))
+}
+
+function replaceMeans(
+  { start, end, columns }: Block,
+  values: Float32Array,
+  own: Float64Array,
+  swarm: Float64Array,
+): void {
+  const [ownMean, swarmMean] = [sumOf(own) / own.length || 1, sumOf(swarm) / swarm.length || 1]
+  for (let row = columns, at = start; at < end; row++) {
+    const [ownRow, swarmRow] = [own[row]! / ownMean, swarm[row]! / swarmMean]
+    for (let column = 0; column < columns && at < end; column++, at++) {
+      const wanted = swarmRow * swarm[column]!
+      values[at] = Math.max(wanted / 4, values[at]! + (wanted - ownRow * own[column]!) / MOMENT_SHARE)
+    }
+  }
+}
+
+const sumOf = (values: Float64Array): number => values.reduce((sum, value) => sum + value, 0)

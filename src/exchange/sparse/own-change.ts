@@ -1,0 +1,163 @@
+import { Semaphore } from '../../core/semaphore.ts'
+import { warn } from '../../core/telemetry.ts'
+import { addScaled, blend, copyVector, roughSumOfSquares, triad } from '../../core/vector.ts'
+import type { SparseState } from './inbox.ts'
+import { USUAL_PERIOD } from './influence.ts'
+import { CHUNK, cutRange, inTurns, type Part, TURN } from './parts.ts'
+import { signedBytes } from './protocol.ts'
+import { Selector } from './selection.ts'
+import type { SparseComponents } from './shared-sum.ts'
+import { type CodedChunk, encodeUpdate, entriesOf, GRID, onGrid, type Update } from './update.ts'
+import type { SignedUpdate } from './update-store.ts'
+
+/** What is left of the unsent change after `USUAL_PERIOD` steps (SparseLoCo, arXiv:2508.15706). */
+const DECAY = 0.95
+
+/** Passes over the model in which nothing was large enough to send, before the user is told. */
+const SILENT_PASSES = 10
+
+type Vector = Float32Array<SharedArrayBuffer>
+
+/** The arithmetic of `sparse`: what a site publishes of its own change, and how it follows the shared model. */
+export class OwnChange {
+  readonly #c: SparseComponents & SparseState
+  readonly #selector: Selector
+  readonly #change: Vector
+  /** Error feedback, by part. A site that trains alone needs none. */
+  readonly #unsent = new Map<Part, Vector>()
+  readonly #numbering = new Semaphore(1)
+  #silent = 0
+
+  constructor(components: SparseComponents & SparseState) {
+    const allocate = (length: number): Vector => components.parameters.allocate(length)
+    this.#c = components
+    this.#selector = new Selector(
+      { ...components, allocate },
+      Math.max(...components.parts.map(({ length }) => length)),
+    )
+    this.#change = allocate(CHUNK)
+  }
+
+  forget(): void {
+    for (const unsent of this.#unsent.values()) unsent.fill(0)
+  }
+
+  /**
+   * Adds the site's change of a part to what is unsent, and takes the largest entries out of that.
+   * @param own the trainer's values
+   */
+  async extract(part: Part, own: Vector, density: number): Promise<Omit<Update, 'sums'>> {
+    const { clock, influence, contribution } = this.#c
+    const unsent = await this.#accumulate(part, own)
+    const selected = await this.#selector.select(part, unsent, density)
+    const { period } = influence
+    const factor = influence.factor(density)
+    const size = selected.norm / Math.sqrt(period)
+    const gain = factor * Math.min(1, this.#limit() / (size || 1))
+    const level = (magnitude: number): number => Math.fround(onGrid(gain * magnitude))
+    const chunks = selected.chunks.map(chunk => {
+      const [low, high] = [level(chunk.low), level(chunk.high)]
+      return { ...chunk, low, high, count: low + high > 0 ? chunk.count : 0 }
+    })
+    const filled = chunks.filter(({ count }) => count > 0)
+    await inTurns(clock, filled, chunk => subtract(unsent, chunk, 1 / factor))
+    this.#watchSilence(filled.length > 0)
+    const statistics = Float32Array.from(part.statistics.flatMap(({ start, end }) => [...own.subarray(start, end)]))
+    return { part, weight: contribution?.weight() ?? 0, size, scale: factor * Math.sqrt(period), chunks, statistics }
+  }
+
+  /** Signs an update and adds it to the shared model. */
+  publish(update: Update, onSigned: (signed: SignedUpdate) => void): Promise<void> {
+    const { sum, bound, transport, run } = this.#c
+    return this.#numbering.run(async () => {
+      const numbered = { log: sum.own, number: sum.count(sum.own.id), body: encodeUpdate(update) }
+      const signature =
+        (await transport.signatures?.sign(signedBytes(run, sum.version.base, numbered))) ?? new Uint8Array()
+      bound.note(transport.id, update, numbered.number === 0)
+      onSigned({ ...numbered, signature })
+      sum.add({ ...numbered, signature }, { ...update, chunks: update.chunks.filter(({ count }) => count > 0) })
+    })
+  }
+
+  /**
+   * Moves the trainer to the shared model with all that has arrived, plus its change since it had these values.
+   * @param values are overwritten
+   * @returns the step at which that happened
+   */
+  async rebase(part: Part, values: Vector): Promise<number> {
+    const { sum, clock, parameters, transport } = this.#c
+    const others = (await sum.fold(part)).filter(({ author }) => author !== transport.id)
+    const [shared, unsent] = [sum.of(part), this.#unsent.get(part)]
+    await inTurns(clock, cutRange({ start: 0, end: part.length }, TURN), ({ start, end }) =>
+      addScaled(values.subarray(start, end), shared.subarray(start, end), -1),
+    )
+    const [{ step }] = await Promise.all([
+      parameters.apply(part.offset, values, -1),
+      unsent &&
+        inTurns(
+          clock,
+          others.flatMap(({ chunks }) => chunks),
+          chunk => discount(unsent, chunk),
+        ),
+    ])
+    return step
+  }
+
+  /** Adds what has arrived to the trainer, which keeps all of its own change. */
+  async follow(part: Part, buffer: Vector): Promise<void> {
+    copyVector(buffer, this.#c.sum.of(part))
+    await this.rebase(part, buffer)
+  }
+
+  async #accumulate(part: Part, own: Vector): Promise<Vector> {
+    const { sum, clock, parameters, influence, traffic } = this.#c
+    const unsent = this.#unsent.get(part) ?? parameters.allocate(part.length)
+    this.#unsent.set(part, unsent)
+    const [shared, decay] = [sum.of(part), DECAY ** Math.min(1, influence.period / USUAL_PERIOD)]
+    let squares = 0
+    await inTurns(clock, part.chunks, ({ start, end }) => {
+      const change = this.#change.subarray(0, end - start)
+      triad(change, own.subarray(start, end), shared.subarray(start, end), -1)
+      const added = roughSumOfSquares(change)
+      // The trainer reports its own divergence, and the others must not get it.
+      if (!Number.isFinite(added)) return
+      blend(unsent.subarray(start, end), decay, change, 1)
+      squares += added
+    })
+    traffic.latest.distance = Math.sqrt(squares / part.length)
+    return unsent
+  }
+
+  /** The first updates only announce their size, so that a site with a wrong learning rate is clipped from the start. */
+  #limit(): number {
+    const { bound, sum, transport, parts, sites } = this.#c
+    bound.meet([transport.id, ...sites()])
+    return bound.limitFor(transport.id) ?? (sites().length > 1 && sum.count(sum.own.id) < parts.length ? 0 : Infinity)
+  }
+
+  #watchSilence(hasSent: boolean): void {
+    const { telemetry, parts, traffic } = this.#c
+    if (hasSent) this.#silent = -Infinity
+    if (traffic.latest.distance === 0 || ++this.#silent !== SILENT_PASSES * parts.length) return
+    const message = `This site's changes stay below ${GRID.toPrecision(1)}, the least that sparse averaging sends. Raise the learning rate, or use averaging.algorithm=pairwise`
+    warn(telemetry, 'updates-too-small', message)
+  }
+}
+
+function subtract(unsent: Float32Array, chunk: CodedChunk, scale: number): void {
+  const [places, changes] = entriesOf(chunk)
+  for (let i = 0; i < places.length; i++) unsent[chunk.start + places[i]!]! -= scale * changes[i]!
+}
+
+/**
+ * Where another site has moved a value the way that this one still means to, that much is done. Sites that agree would otherwise overshoot
+ * one after the other: docs/decisions/sparse-updates.md.
+ */
+function discount(unsent: Float32Array, chunk: CodedChunk): void {
+  const [places, changes] = entriesOf(chunk)
+  for (let i = 0; i < places.length; i++) {
+    const at = chunk.start + places[i]!
+    const owed = unsent[at]!
+    unsent[at] = Math.min(Math.max(owed - changes[i]!, Math.min(owed, 0)), Math.max(owed, 0))
+  }
+}

@@ -1,0 +1,91 @@
+import type { TensorSlot } from '../../core/layout.ts'
+
+/** Values that share the two magnitudes of an update. */
+export const CHUNK = 16_384
+
+/** Values between two turns of the event loop: a few milliseconds. */
+export const TURN = 2 ** 19
+
+/** A model has this many parts, unless they would be shorter or longer than this. */
+const PARTS = { usual: 10, shortest: 4096, longest: 2 ** 24 }
+
+export interface Range {
+  start: number
+  end: number
+}
+
+/** Rows of one tensor. The last may be incomplete. */
+export interface Block extends Range {
+  columns: number
+}
+
+/** The stretch of the parameter vector that one update changes. Its ranges count from `offset`, and never span two tensors. */
+export interface Part {
+  index: number
+  offset: number
+  length: number
+  /** The trained values. */
+  blocks: Block[]
+  /** The same values, cut more finely. */
+  chunks: Range[]
+  statistics: Range[]
+}
+
+type Tensor = Pick<TensorSlot, 'offset' | 'length' | 'shape' | 'statistic' | 'padding'>
+
+/** Parts of about equal length, without gaps. All sites must cut alike, so this belongs to the protocol. */
+export function cutParts(tensors: readonly Tensor[]): Part[] {
+  const total = tensors.reduce((sum, { length, padding = 0 }) => sum + length + padding, 0)
+  const size = Math.max(PARTS.shortest, total / Math.max(PARTS.usual, Math.ceil(total / PARTS.longest)))
+  const parts: Part[] = []
+  for (const tensor of tensors) {
+    const columns = columnsOf(tensor)
+    const end = tensor.offset + tensor.length
+    for (let at = tensor.offset; at < end; ) {
+      if (at >= parts.length * size)
+        parts.push({ index: parts.length, offset: at, length: 0, blocks: [], chunks: [], statistics: [] })
+      const part = parts.at(-1)!
+      const rows = Math.max(1, Math.ceil(Math.min(TURN, parts.length * size - at) / columns))
+      const range = { start: at - part.offset, end: Math.min(end, at + rows * columns) - part.offset }
+      if (tensor.statistic) part.statistics.push(range)
+      else part.blocks.push({ ...range, columns })
+      at = part.offset + range.end
+    }
+  }
+  return parts.map(part => ({
+    ...part,
+    length: (parts[part.index + 1]?.offset ?? total) - part.offset,
+    chunks: part.blocks.flatMap(block => cutRange(block, CHUNK)),
+  }))
+}
+
+export function cutRange({ start, end }: Range, size: number): Range[] {
+  return Array.from({ length: Math.ceil((end - start) / size) }, (_, i) => ({
+    start: start + i * size,
+    end: Math.min(end, start + (i + 1) * size),
+  }))
+}
+
+export const lengthOf = (ranges: readonly Range[]): number =>
+  ranges.reduce((sum, { start, end }) => sum + end - start, 0)
+
+/** Visits ranges in order, and lets the thread serve the network in between. */
+export async function inTurns<R extends Range>(
+  clock: { turn(): Promise<void> },
+  ranges: readonly R[],
+  visit: (range: R, index: number) => void,
+): Promise<void> {
+  let values = 0
+  for (const [index, range] of ranges.entries()) {
+    visit(range, index)
+    values += range.end - range.start
+    if (values < TURN) continue
+    values = 0
+    await clock.turn()
+  }
+}
+
+function columnsOf({ shape, length }: Tensor): number {
+  const row = shape.length > 1 ? length / shape[0]! : length
+  return row > 1 && row <= 4 * CHUNK ? row : Math.min(length, 1024)
+}

@@ -1,0 +1,143 @@
+import * as z from 'zod'
+import { withDeadline } from '../../core/deadline.ts'
+import { MurmurError } from '../../core/errors.ts'
+import { countsByLog, modelVersion, shortHash } from '../../core/model-version.ts'
+import { progressClock } from '../../core/progress-clock.ts'
+import { sha256Of } from '../../core/sha256.ts'
+import { sendMessage } from '../../network/messages.ts'
+import { request } from '../../network/request.ts'
+import { type Channel, type PeerId, receiveChunks } from '../../network/transport.ts'
+import type { SparseComponents } from './shared-sum.ts'
+import { mostBytes } from './update.ts'
+import type { SignedUpdate } from './update-store.ts'
+
+/**
+ * A stream begins with one of four requests (bulk in brackets):
+ *
+ *     feed      ->  position, then for each [update] of the author a byte: TAKEN, or not
+ *     holdings  ->  holdings
+ *     fill      ->  range, [updates]
+ *     repair, [digests of pieces]  ->  [a byte a piece: whether it differs], [those pieces]
+ */
+export const SPARSE_PROTOCOL = '/murmuration/sparse/1.0.0'
+
+/** Milliseconds without progress after which a stream is given up. */
+export const SILENCE_MS = 30_000
+
+export const TAKEN = 1
+
+const count = z.int().min(0)
+const run = z.string().max(128)
+const session = z.string().max(64)
+
+export const requestSchema = z.discriminatedUnion('type', [
+  z.object({ type: z.literal('feed'), run, base: shortHash, session }),
+  z.object({ type: z.literal('holdings'), run }),
+  z.object({ type: z.literal('fill'), run, log: shortHash, from: count }),
+  z.object({ type: z.literal('repair'), run }),
+])
+
+export const positionSchema = z.object({ from: count })
+
+export const rangeSchema = z.object({ author: z.string().max(128), session, count })
+
+export const holdingsSchema = modelVersion.extend({
+  /** How many of each log's last updates it can send. */
+  kept: countsByLog,
+  step: count,
+  /** At the end of a run: it takes no new updates from their authors. */
+  isClosed: z.boolean(),
+  /** Then: the digest of its model, once it has all that the others hold. */
+  digest: shortHash.optional(),
+})
+
+export type Holdings = z.output<typeof holdingsSchema>
+export type Request<Type = string> = Extract<z.output<typeof requestSchema>, { type: Type }>
+
+/** What an author signs. */
+export const signedBytes = (
+  run: string,
+  base: string,
+  { log, number, body }: Omit<SignedUpdate, 'signature'>,
+): Uint8Array => new TextEncoder().encode(JSON.stringify([SPARSE_PROTOCOL, run, base, log.id, number, sha256Of(body)]))
+
+/** Opens a stream with a request, and closes it after `talk`. */
+export function ask<T>(
+  { transport, clock, parts }: SparseComponents,
+  peer: PeerId,
+  message: Request,
+  signal: AbortSignal,
+  talk: (channel: Channel) => Promise<T>,
+): Promise<T> {
+  const expectedBytes = message.type === 'holdings' ? 0 : parts[0]!.length
+  const stream = withDeadline(clock, SILENCE_MS, `a stream to ${peer}`, signal, inner =>
+    transport.open(peer, SPARSE_PROTOCOL, inner, expectedBytes),
+  )
+  return request(stream, async channel => {
+    await whileMoving({ clock }, channel, signal, inner => sendMessage(channel, message, inner))
+    return await talk(channel)
+  })
+}
+
+/** Gives a task time for as long as bytes move on its stream. */
+export function whileMoving<T>(
+  { clock }: Pick<SparseComponents, 'clock'>,
+  channel: Channel,
+  signal: AbortSignal,
+  task: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const progress = progressClock(clock, () => channel.bytesSent + channel.bytesReceived)
+  return withDeadline(progress, SILENCE_MS, `sparse updates with ${channel.peer}`, signal, task)
+}
+
+const PREFIX_BYTES = 5
+const WRITE_BYTES = 64 * 1024
+
+/** The lengths of body and signature, then the signature and the body. */
+export function sendUpdate(channel: Channel, { body, signature }: SignedUpdate, signal: AbortSignal): Promise<void> {
+  const frame = new Uint8Array(PREFIX_BYTES + signature.length + body.length)
+  new DataView(frame.buffer).setUint32(0, body.length, true)
+  frame.set([signature.length, ...signature], PREFIX_BYTES - 1)
+  frame.set(body, PREFIX_BYTES + signature.length)
+  return sendBytes(channel, frame, signal)
+}
+
+/** @throws MurmurError `MESSAGE_INVALID` */
+export async function receiveUpdate(
+  { parts }: SparseComponents,
+  channel: Channel,
+  signal: AbortSignal,
+): Promise<Pick<SignedUpdate, 'body' | 'signature'>> {
+  const prefix = new DataView((await receiveBytes(channel, PREFIX_BYTES, signal)).buffer)
+  const [bytes, signed] = [prefix.getUint32(0, true), prefix.getUint8(PREFIX_BYTES - 1)]
+  if (parts.every(part => bytes > mostBytes(part)))
+    throw new MurmurError({
+      code: 'MESSAGE_INVALID',
+      message: `Peer ${channel.peer} announced an update of ${bytes} bytes`,
+    })
+  const both = await receiveBytes(channel, signed + bytes, signal)
+  return { signature: both.subarray(0, signed), body: both.subarray(signed) }
+}
+
+export function sendBytes(channel: Channel, bytes: Uint8Array, signal: AbortSignal): Promise<void> {
+  // A channel may keep or free what it is given.
+  function* copies(): Generator<Uint8Array> {
+    for (let at = 0; at < bytes.length; at += WRITE_BYTES) yield bytes.slice(at, at + WRITE_BYTES)
+  }
+  return channel.sendBulk(copies(), signal)
+}
+
+export async function receiveBytes(
+  channel: Channel,
+  length: number,
+  signal: AbortSignal,
+): Promise<Uint8Array<ArrayBuffer>> {
+  const bytes = new Uint8Array(length)
+  let at = 0
+  const keep = (chunk: Uint8Array): void => {
+    bytes.set(chunk, at)
+    at += chunk.length
+  }
+  await receiveChunks(channel, length, keep, signal)
+  return bytes
+}

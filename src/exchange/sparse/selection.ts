@@ -1,0 +1,107 @@
+import { simdFor } from '../../core/arena.ts'
+import type { Clock } from '../../core/clock.ts'
+import type { Random } from '../../core/random.ts'
+import { topK } from '../../core/top-k.ts'
+import { sumOfSquares } from '../../core/vector.ts'
+import { encodePlaces } from '../compression/elias-fano.ts'
+import { CHUNK, inTurns, type Part } from './parts.ts'
+import { type CodedChunk, countHigh, GRID } from './update.ts'
+
+/** The threshold comes from a sample that has about `hits` values above it. */
+const SAMPLE = { hits: 512, most: 2 ** 17 }
+
+/** A sample errs, and many values may be equal: so much more than was asked for is taken at most. */
+const OVERRUN = 1.15
+
+interface SelectorComponents {
+  allocate(length: number): Float32Array
+  clock: Clock
+  random: Random
+}
+
+/** Picks the largest values of a part, wherever they are, and codes each as a sign and one of its chunk's two magnitudes. */
+export class Selector {
+  readonly #c: SelectorComponents
+  /** Never in use across a turn of the event loop. */
+  readonly #values: Float32Array
+  readonly #places: Uint32Array
+
+  /** @param longest values of the longest part */
+  constructor(components: SelectorComponents, longest: number) {
+    this.#c = components
+    const length = Math.min(longest + 4, Math.max(CHUNK, SAMPLE.most))
+    this.#values = components.allocate(length)
+    const { buffer, byteOffset } = components.allocate(length)
+    this.#places = new Uint32Array(buffer, byteOffset, length)
+  }
+
+  /** @param density share of the values to pick @returns `norm`: of the picked values */
+  async select(part: Part, values: Float32Array, density: number): Promise<{ chunks: CodedChunk[]; norm: number }> {
+    const threshold = Math.max(GRID / 2, this.#threshold(values, density))
+    const chunks: CodedChunk[] = []
+    let [left, squares] = [Math.ceil(OVERRUN * density * part.length), 0]
+    await inTurns(this.#c.clock, part.chunks, ({ start, end }) => {
+      const count = Math.min(left, selectAbove(values.subarray(start, end), threshold, this.#places, this.#values))
+      left -= count
+      const picked = this.#values.subarray(0, 4 * Math.ceil(count / 4)).fill(0, count)
+      squares += sumOfSquares(picked)
+      const places = encodePlaces(this.#places.subarray(0, count), end - start)
+      chunks.push({ start, end, count, places, ...quantize(picked, count) })
+    })
+    return { chunks, norm: Math.sqrt(squares) }
+  }
+
+  #threshold(values: Float32Array, density: number): number {
+    const size = Math.min(values.length, SAMPLE.most, Math.ceil(SAMPLE.hits / density))
+    const stride = values.length / size
+    const sample = this.#values.subarray(0, size)
+    // Equal strides could hit the same column of every row.
+    for (let i = 0; i < size; i++)
+      sample[i] = values[Math.floor(i * stride) + this.#c.random.integer(Math.floor(stride))]!
+    const largest = this.#places.subarray(0, Math.ceil(density * size))
+    topK(sample, largest)
+    return largest.reduce((least, at) => Math.min(least, Math.abs(sample[at]!)), Infinity)
+  }
+}
+
+/** The magnitudes are the means of those below and above the mean. */
+function quantize(picked: Float32Array, count: number): Pick<CodedChunk, 'low' | 'high' | 'codes'> {
+  const codes = new Uint8Array(picked.length / 4)
+  if (count === 0) return { low: 0, high: 0, codes }
+  const sum = splitMagnitudes(picked, 0, codes)
+  const upper = splitMagnitudes(picked, Math.fround(sum / count), codes)
+  const highs = countHigh(codes, count)
+  return { low: Math.max(0, sum - upper) / Math.max(1, count - highs), high: upper / Math.max(1, highs), codes }
+}
+
+/** Collects the values of at least this magnitude, and their indices. @returns their number */
+function selectAbove(values: Float32Array, threshold: number, places: Uint32Array, picked: Float32Array): number {
+  const simd = simdFor(values.length, values, places, picked)
+  if (simd)
+    return simd.loops.selectAbove(values.byteOffset, values.length, threshold, places.byteOffset, picked.byteOffset)
+  let found = 0
+  for (let i = 0; i < values.length; i++) {
+    if (!(Math.abs(values[i]!) >= threshold)) continue
+    places[found] = i
+    picked[found++] = values[i]!
+  }
+  return found
+}
+
+/** Fills in `CodedChunk.codes`. @returns the sum of the magnitudes above `middle` */
+function splitMagnitudes(values: Float32Array, middle: number, codes: Uint8Array): number {
+  const simd = simdFor(0, values)
+  if (simd) {
+    const sum = simd.loops.splitMagnitudes(values.byteOffset, values.length, middle, simd.scratch.byteOffset)
+    codes.set(simd.scratch.subarray(0, codes.length))
+    return sum
+  }
+  const lanes = new Float32Array(4)
+  codes.fill(0)
+  for (let i = 0; i < values.length; i++) {
+    const isHigh = Math.abs(values[i]!) > middle
+    if (isHigh) lanes[i & 3]! += Math.abs(values[i]!)
+    codes[i >> 2]! |= (Number(values[i]! < 0) | (Number(isHigh) << 4)) << (i & 3)
+  }
+  return lanes.reduce((sum, lane) => sum + lane, 0)
+}

@@ -1,0 +1,146 @@
+import type { ModelVersion } from '../../core/model-version.ts'
+import { News } from '../../core/news.ts'
+import { rawBytes } from '../../core/raw-bytes.ts'
+import { remember } from '../../core/remember.ts'
+import { Semaphore } from '../../core/semaphore.ts'
+import { startSha256 } from '../../core/sha256.ts'
+import { copyVector, sumOfSquares } from '../../core/vector.ts'
+import type { PeerId } from '../../network/transport.ts'
+import type { AveragerComponents } from '../averager.ts'
+import { cutRange, inTurns, type Part, TURN } from './parts.ts'
+import { addExactly, type Update } from './update.ts'
+import { type Log, logOf, type SignedUpdate, UpdateStore } from './update-store.ts'
+
+/** Bytes of stored updates. A site that lacks many more gets the model sooner by fetching it. */
+const STORED = { perValue: 2, least: 32 * 2 ** 20 }
+
+const MOST_SITES = 256
+
+export interface SparseComponents extends AveragerComponents {
+  parts: readonly Part[]
+  /** The other sites that are present. */
+  sites(): readonly PeerId[]
+}
+
+/** What a site's latest updates of a part said beside their changes. */
+type Notes = Pick<Update, 'statistics' | 'sums'>
+
+/** The shared model as this site knows it: the start plus all updates that it holds. They stay sparse until their part is folded. */
+export class SharedSum {
+  /** Without the updates in `pending`. */
+  readonly values: Float32Array<SharedArrayBuffer>
+  readonly pending: (Update & { author: PeerId })[][]
+  /** Announced at each update, and whenever something else happens that a task of `sparse` may wait for. */
+  readonly news: News
+  /** With the updates in `pending`. The base is empty before `reset`. */
+  version: ModelVersion = { base: '', counts: {} }
+  store = new UpdateStore(0)
+  /** The log that this site writes. */
+  own!: Log
+  /** Euclidean, of the values at `reset`. */
+  norm = 0
+  readonly #c: SparseComponents
+  readonly #notes: Map<PeerId, Notes>[]
+  readonly #turns = new Semaphore(1)
+
+  constructor(components: SparseComponents) {
+    const { parts, parameters, clock } = components
+    this.#c = components
+    this.values = parameters.allocate(parts.reduce((sum, { length }) => sum + length, 0))
+    this.pending = parts.map(() => [])
+    this.#notes = parts.map(() => new Map())
+    this.news = new News(clock)
+  }
+
+  count(log: string): number {
+    return this.version.counts[log] ?? 0
+  }
+
+  of({ offset, length }: Part): Float32Array<SharedArrayBuffer> {
+    return this.values.subarray(offset, offset + length)
+  }
+
+  /** See `SharedModel.reset`. */
+  reset(version?: ModelVersion, values?: Float32Array): Promise<void> {
+    const { parts, parameters, clock, transport, random } = this.#c
+    return this.#turns.run(async () => {
+      this.version = { base: '', counts: {} }
+      if (values) await this.#copy(this.values, values)
+      else await Promise.all(parts.map(part => parameters.snapshot(part.offset, this.of(part))))
+      const hash = startSha256()
+      let squares = 0
+      await inTurns(clock, cutRange({ start: 0, end: this.values.length }, TURN), ({ start, end }) => {
+        squares += sumOfSquares(this.values.subarray(start, end))
+        if (!version) hash.update(rawBytes(this.values.subarray(start, end)))
+      })
+      this.norm = Math.sqrt(squares)
+      this.store = new UpdateStore(Math.max(STORED.least, STORED.perValue * this.values.length))
+      for (const updates of this.pending) updates.length = 0
+      for (const notes of this.#notes) notes.clear()
+      // The random stream is the same after a restart, and the date may be the same after a reset.
+      this.own = logOf({ author: transport.id, session: `${Math.floor(clock.date())}-${random.integer(2 ** 30)}` })
+      this.version = structuredClone(version) ?? { base: hash.hex().slice(0, 16), counts: {} }
+    })
+  }
+
+  /** @param signed must be the next of its log */
+  add(signed: SignedUpdate, update: Update): void {
+    const { id, author } = signed.log
+    this.version.counts[id] = signed.number + 1
+    this.store.add(signed)
+    this.pending[update.part.index]!.push({ ...update, author })
+    const notes = this.#notes[update.part.index]!
+    const sums = (update.sums.length === 0 && notes.get(author)?.sums) || update.sums.slice()
+    remember(notes, author, { statistics: update.statistics, sums }, MOST_SITES)
+    this.news.announce()
+  }
+
+  /** Of those of these sites that have sent some, in an order that is the same everywhere. */
+  notesOf(part: Part, sites: readonly PeerId[]): Notes[] {
+    return sites.toSorted().flatMap(site => this.#notes[part.index]!.get(site) ?? [])
+  }
+
+  /** Moves a part's pending updates into `values`. @returns them */
+  fold(part: Part): Promise<SharedSum['pending'][number]> {
+    return this.#turns.run(async () => {
+      const updates = this.pending[part.index]!.splice(0)
+      await this.#addUp(part, this.of(part), updates)
+      this.news.announce()
+      return updates
+    })
+  }
+
+  /** Copies the model with all its updates. */
+  copy(into: Float32Array): Promise<ModelVersion> {
+    return this.#turns.run(async () => {
+      const [version, pending] = [structuredClone(this.version), this.pending.map(updates => [...updates])]
+      await this.#copy(into, this.values)
+      for (const part of this.#c.parts) {
+        const updates = pending[part.index]!
+        if (updates.length > 0) await this.#addUp(part, into.subarray(part.offset), updates)
+      }
+      return version
+    })
+  }
+
+  async #addUp(part: Part, values: Float32Array, updates: readonly Update[]): Promise<void> {
+    const { clock, transport, sites } = this.#c
+    await inTurns(
+      clock,
+      updates.flatMap(({ chunks }) => chunks),
+      chunk => addExactly(values, chunk),
+    )
+    // Statistics get the plain mean: a sum of late changes could make a variance negative.
+    const notes = this.notesOf(part, [transport.id, ...sites()])
+    let at = 0
+    for (const { start, end } of notes.length > 0 ? part.statistics : [])
+      for (let i = start; i < end; i++, at++)
+        values[i] = notes.reduce((sum, { statistics }) => sum + statistics[at]!, 0) / notes.length
+  }
+
+  #copy(into: Float32Array, from: Float32Array): Promise<void> {
+    return inTurns(this.#c.clock, cutRange({ start: 0, end: from.length }, TURN), ({ start, end }) =>
+      copyVector(into.subarray(start, end), from.subarray(start, end)),
+    )
+  }
+}

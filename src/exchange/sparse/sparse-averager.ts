@@ -1,0 +1,256 @@
+import { MurmurError } from '../../core/errors.ts'
+import { type ModelVersion, updatesIn } from '../../core/model-version.ts'
+import { receiveMessage, sendMessage } from '../../network/messages.ts'
+import type { Channel, PeerId } from '../../network/transport.ts'
+import type { Averager, AveragerComponents, AveragingCounters, ExchangeOutcome, SharedModel } from '../averager.ts'
+import { ExchangeRefused } from '../failure.ts'
+import { Agreement } from './agreement.ts'
+import { Feeds } from './feeds.ts'
+import { branchesOf, Gaps } from './gaps.ts'
+import { Inbox, type SparseState } from './inbox.ts'
+import { Influence, type InfluenceSettings } from './influence.ts'
+import { cutParts } from './parts.ts'
+import { type Holdings, requestSchema, SILENCE_MS, SPARSE_PROTOCOL, whileMoving } from './protocol.ts'
+import { Publisher } from './publisher.ts'
+import { SharedSum, type SparseComponents } from './shared-sum.ts'
+import { Traffic } from './traffic.ts'
+import { UpdateBound } from './update-bound.ts'
+
+const MS = {
+  /** Between two looks at a random partner's holdings. */
+  gossip: 2000,
+  /** For a joiner's heartbeat, after it has asked for the model. */
+  joiner: 10_000,
+  /** For the last updates to arrive when a site leaves. */
+  leave: 600,
+  /** Until a site that took the others' model looks for a fork again; doubled each time. */
+  fork: 5000,
+  /** Between two looks at who is still there, during a wait. */
+  look: 250,
+}
+
+/** Periods by which publishing may fall behind before a paced site waits for it. */
+const MOST_LAG = 2
+
+/** Runs `sparse` at one site. Unlike other averagers it can start again after `stop`, because it holds the shared model. */
+export class SparseAverager implements Averager, SharedModel {
+  readonly hosts: readonly string[]
+  readonly counters: AveragingCounters
+  readonly shared: SharedModel = this
+  isForked = false
+  readonly #c: SparseComponents & SparseState
+  readonly #feeds: Feeds
+  readonly #publisher: Publisher
+  readonly #inbox: Inbox
+  readonly #gaps: Gaps
+  readonly #agreement: Agreement
+  /** A site has one stream of each kind: a new one ends the former. */
+  readonly #streams = new Map<string, AbortController>()
+  #running: AbortController | undefined
+  #isServing = false
+  #isClosed = false
+  /** Whether the trainer has moved on without publishing, as it does until another site comes. */
+  #hasMoved = false
+  /** The same, unless a joiner may just have got the shared model as it is. */
+  #isOutdated = true
+  #resetting: Promise<void> | undefined
+  /** The sites that refuse this one's updates, if most do. */
+  #refusing: PeerId[] = []
+  #lentAt = -Infinity
+  #forks = { count: 0, nextAt: 0 }
+
+  /** @throws MurmurError `USAGE` unless the peer hosts the whole model */
+  constructor(given: AveragerComponents, settings: InfluenceSettings) {
+    const { shards, tensors = shards.map(shard => ({ ...shard, shape: [shard.length] })) } = given
+    const components = { ...given, parts: cutParts(tensors), sites: () => given.partners(shards[0]!.name) }
+    const sum = new SharedSum(components)
+    if (shards.reduce((total, { length }) => total + length, 0) !== sum.values.length)
+      throw new MurmurError({ code: 'USAGE', message: 'sparse averaging needs every peer to host the whole model' })
+    const [traffic, bound] = [new Traffic(components), new UpdateBound(components.parts.length)]
+    this.#c = { ...components, sum, traffic, bound, influence: new Influence(components, settings) }
+    this.hosts = shards.map(({ name }) => name)
+    this.counters = traffic.counters
+    this.#feeds = new Feeds(components, sum, traffic)
+    this.#publisher = new Publisher({ ...this.#c, feeds: this.#feeds })
+    this.#inbox = new Inbox(this.#c, () => this.#publisher.advance())
+    this.#gaps = new Gaps({ ...this.#c, inbox: this.#inbox })
+    const own = { holdings: () => this.#holdings(), idle: () => this.#publisher.idle() }
+    this.#agreement = new Agreement({ ...this.#c, ...own, gaps: this.#gaps })
+  }
+
+  get hasUpdates(): boolean {
+    return !this.#isOutdated && updatesIn(this.#c.sum.version) > 0
+  }
+
+  async start(): Promise<void> {
+    await this.#renew()
+    this.#running = new AbortController()
+    this.#gossip(this.#running.signal).catch(() => {}) // stopped
+    if (this.#isServing) return
+    this.#isServing = true
+    await this.#c.transport.handle(SPARSE_PROTOCOL, (channel, signal) => this.#answer(channel, signal))
+  }
+
+  /** It still answers questions about the model, which other sites need until they have ended too. */
+  async stop(signal: AbortSignal): Promise<void> {
+    this.#running?.abort('stopped')
+    this.#running = undefined
+    await this.#publisher.idle()
+    await this.#await(() => this.#feeds.isDrained, MS.leave, signal)
+    this.#feeds.follow([])
+  }
+
+  onStep(step: number): void {
+    const { sites, joining, clock } = this.#c
+    if (!this.#running || this.#resetting) return
+    this.#publisher.step = step
+    if (sites().length === 0 && !joining?.() && !this.hasUpdates) {
+      this.#hasMoved = true
+      this.#isOutdated ||= clock.now() > this.#lentAt + MS.joiner
+    } else if (this.#isOutdated)
+      this.#renew().catch(() => {}) // the trainer says why
+    else {
+      this.#feeds.follow(sites())
+      this.#publisher.onStep(step)
+    }
+  }
+
+  /** All parts, whatever the shard. */
+  async exchange(): Promise<ExchangeOutcome> {
+    if (!this.#running) return 'cancelled'
+    await this.flush(this.#running.signal)
+    return this.#c.sites().length === 0 ? 'no-partner' : this.#feeds.isDrained ? 'ok' : 'timed-out'
+  }
+
+  async flush(signal: AbortSignal): Promise<void> {
+    if (!this.#running || this.#isOutdated || this.#resetting || (this.#c.sites().length === 0 && !this.hasUpdates))
+      return
+    this.#publisher.flush()
+    await this.#await(() => this.#publisher.isIdle && this.#feeds.isDrained, 4 * SILENCE_MS, signal)
+  }
+
+  overdue(steps: number, signal: AbortSignal): Promise<void> | undefined {
+    if (this.#publisher.lag <= Math.max(steps, MOST_LAG * this.#c.influence.period)) return undefined
+    return this.#await(() => this.#publisher.lag === 0, SILENCE_MS, signal)
+  }
+
+  async reset(version?: ModelVersion, values?: Float32Array): Promise<void> {
+    this.#feeds.follow([])
+    this.#resetting = this.#publisher.idle().then(() => this.#c.sum.reset(version, values))
+    await this.#resetting.finally(() => {
+      this.#resetting = undefined
+    })
+    this.#publisher.forget()
+    this.#hasMoved = this.#isOutdated = false
+  }
+
+  async copy(into: Float32Array): Promise<ModelVersion> {
+    this.#isOutdated ||= this.#hasMoved && !this.hasUpdates
+    await this.#renew()
+    this.#lentAt = this.#c.clock.now()
+    return await this.#c.sum.copy(into)
+  }
+
+  async catchUp(step: number, signal: AbortSignal): Promise<PeerId[]> {
+    const { transport, sites, clock } = this.#c
+    this.#publisher.step = step
+    if (this.isForked)
+      this.#forks = { count: this.#forks.count + 1, nextAt: clock.now() + MS.fork * 2 ** this.#forks.count }
+    this.isForked = false
+    const refusing = this.#refusing.splice(0)
+    if (refusing.length > 0) return refusing
+    await this.#renew()
+    const survey = await this.#gaps.survey(sites(), signal)
+    const leaders = branchesOf(new Map(survey).set(transport.id, this.#holdings()))[0]!
+    if (!leaders.includes(transport.id)) return leaders
+    for (const [site, holdings] of survey) await this.#gaps.fill(site, this.#gaps.offered(holdings), signal)
+    await this.#publisher.followAll()
+    return []
+  }
+
+  async agree(sites: () => readonly PeerId[], waitMs: number, signal: AbortSignal): ReturnType<SharedModel['agree']> {
+    await this.stop(signal)
+    await this.#renew()
+    this.#isClosed = true
+    return await this.#agreement.agree(sites, waitMs, signal)
+  }
+
+  /** The shared model starts from wherever a lone site has got to. */
+  async #renew(): Promise<void> {
+    await (this.#resetting ?? (this.#isOutdated && this.reset()))
+  }
+
+  #holdings(): Holdings {
+    const { version, store } = this.#c.sum
+    return { ...version, kept: store.kept, step: this.#publisher.step, isClosed: this.#isClosed }
+  }
+
+  async #answer(channel: Channel, outer: AbortSignal): Promise<void> {
+    const request = await whileMoving(this.#c, channel, outer, inner => receiveMessage(channel, requestSchema, inner))
+    if (request.run !== this.#c.run) throw new ExchangeRefused('mismatch')
+    await this.#renew()
+    if (request.type === 'holdings')
+      return await whileMoving(this.#c, channel, outer, inner =>
+        sendMessage(channel, this.#agreement.vote ?? this.#holdings(), inner),
+      )
+    const [key, over] = [`${request.type} ${channel.peer}`, new AbortController()]
+    this.#streams.get(key)?.abort(new ExchangeRefused('cancelled'))
+    this.#streams.set(key, over)
+    const signal = AbortSignal.any([outer, over.signal])
+    try {
+      if (request.type === 'fill') await this.#gaps.answerFill(channel, request, signal)
+      else if (request.type === 'repair') await this.#agreement.answerRepair(channel, signal)
+      else if (this.#running)
+        await this.#inbox.answerFeed(channel, request, AbortSignal.any([signal, this.#running.signal]))
+    } finally {
+      if (this.#streams.get(key) === over) this.#streams.delete(key)
+    }
+  }
+
+  async #gossip(signal: AbortSignal): Promise<never> {
+    const { clock, random, sites, sum } = this.#c
+    for (;;) {
+      await clock.sleep(MS.gossip, signal, { ref: false })
+      if (sites().length === 0) continue
+      await this.#renew()
+      signal.throwIfAborted()
+      this.#feeds.follow(sites())
+      this.#publisher.advance()
+      const partner = sites()[random.integer(sites().length)]!
+      const holdings = (await this.#gaps.survey([partner], signal)).get(partner)
+      if (!holdings) continue
+      await this.#lookForFork(partner, holdings, signal)
+      // Most of what it has in addition is still on its way from the authors.
+      const before = { ...sum.version.counts }
+      await clock.sleep(MS.gossip, signal, { ref: false })
+      await this.#gaps.fill(
+        partner,
+        this.#gaps.offered(holdings).filter(log => sum.count(log) === (before[log] ?? 0)),
+        signal,
+      )
+    }
+  }
+
+  async #lookForFork(partner: PeerId, holdings: Holdings, signal: AbortSignal): Promise<void> {
+    const { transport, sites, clock } = this.#c
+    if (this.isForked || clock.now() < this.#forks.nextAt) return
+    // A refused update blocks all later ones of its log.
+    if (2 * this.#feeds.refusing.length > sites().length) {
+      this.#refusing = this.#feeds.refusing
+      this.isForked = true
+    } else if (branchesOf(new Map([[partner, holdings]]).set(transport.id, this.#holdings())).length > 1) {
+      const survey = await this.#gaps.survey(sites(), signal)
+      this.isForked = !branchesOf(survey.set(transport.id, this.#holdings()))[0]!.includes(transport.id)
+    }
+  }
+
+  /** Keeps publishing while no steps are made. Never rejects. */
+  async #await(isDone: () => boolean, ms: number, signal: AbortSignal): Promise<void> {
+    const { clock, sum, sites } = this.#c
+    for (const end = clock.now() + ms; !signal.aborted && clock.now() < end; await sum.news.next(MS.look, signal)) {
+      if (this.#running) this.#feeds.follow(sites())
+      this.#publisher.advance()
+      if (isDone()) return
+    }
+  }
+}

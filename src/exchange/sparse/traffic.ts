@@ -1,0 +1,76 @@
+import { ALL_SHARDS, type ExchangeEvent, type ExchangeOutcome } from '../../core/telemetry.ts'
+import type { Channel, PeerId } from '../../network/transport.ts'
+import { type AveragingCounters, countOutcome, countStaleness, zeroCounters } from '../averager.ts'
+import { exchangeEvent } from '../exchange-event.ts'
+import type { SparseComponents } from './shared-sum.ts'
+import type { SignedUpdate } from './update-store.ts'
+
+/** Counts the updates on one stream. */
+export interface StreamTally {
+  /** An update has arrived, after so many milliseconds. */
+  count(update: Pick<SignedUpdate, 'log' | 'number'>, ms?: number): void
+  /** Reports what is left. */
+  end(outcome: ExchangeOutcome): void
+}
+
+/** Reports one pass over the model, from one site to another, as an exchange: an event for each update would flood logs and heartbeats. */
+export class Traffic {
+  readonly counters: AveragingCounters = zeroCounters()
+  /** Of the latest rebase. */
+  latest = { staleness: 0, distance: 0 }
+  readonly #c: SparseComponents
+
+  constructor(components: SparseComponents) {
+    this.#c = components
+  }
+
+  /** @param role the initiator sends the updates */
+  open(role: ExchangeEvent['role'], channel: Channel): StreamTally {
+    const receiver = role === 'initiator' ? channel.peer : this.#c.transport.id
+    let counted = { sent: 0, received: 0 }
+    let last: { id: string; ms: number } | undefined
+    const end = (outcome: ExchangeOutcome): void => {
+      if (outcome === 'ok' && !last) return
+      const bytes = {
+        bytesSent: channel.bytesSent - counted.sent,
+        bytesReceived: channel.bytesReceived - counted.received,
+      }
+      this.record(role, channel.peer, { outcome, ...last, ...bytes })
+      counted = { sent: channel.bytesSent, received: channel.bytesReceived }
+      last = undefined
+    }
+    return {
+      end,
+      count: ({ log, number }, ms = 0) => {
+        last = { id: `${log.id.slice(0, 6)}-${number}-${receiver.slice(-6)}`, ms: Math.round(ms) }
+        if (number % this.#c.parts.length === 0) end('ok')
+      },
+    }
+  }
+
+  record(
+    role: ExchangeEvent['role'],
+    partner: PeerId,
+    known: Partial<ExchangeEvent> & { outcome: ExchangeOutcome },
+  ): void {
+    const { telemetry, reputation, clock } = this.#c
+    const isOk = known.outcome === 'ok'
+    const subject = {
+      role,
+      partner,
+      shard: ALL_SHARDS,
+      id: `sparse-${Math.floor(clock.date())}-${partner.slice(-6)}`,
+      ms: 0,
+    }
+    const event = exchangeEvent({ ...subject, ...(isOk && { ...this.latest, weight: 1 }), ...known })
+    this.counters.bytesSent += event.bytesSent
+    this.counters.bytesReceived += event.bytesReceived
+    if (role === 'initiator') countOutcome(this.counters, event.outcome)
+    if (isOk) {
+      reputation.delivered(partner)
+      if (role === 'initiator') countStaleness(this.counters, event.staleness)
+      else this.counters.served++
+    }
+    telemetry.record(event)
+  }
+}

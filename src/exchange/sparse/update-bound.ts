@@ -1,0 +1,97 @@
+import { median } from '../../core/median.ts'
+import { remember } from '../../core/remember.ts'
+import type { PeerId } from '../../network/transport.ts'
+import { normOf, type Update } from './update.ts'
+
+/** An author clips its update to this many times the others' size. Of two sites, either may be the odd one. */
+const ALLOWED = { amongMany: 2, ofTwo: 8 }
+
+/**
+ * Sites must take the same updates, though each knows other sizes. So a receiver allows more than an author, and more again if a third
+ * site has taken the update.
+ */
+const TOLERATED = { direct: 2, relayed: 8 }
+
+/** Before any size is known, an update may be this many times as large as the model. */
+const UNCHECKED = 10
+
+/** Starts of one site that another takes note of. Without a limit, it could use up `MOST_LOGS`. */
+const MOST_SESSIONS = 128
+
+const MOST_SITES = 256
+
+interface Account {
+  /** As claimed in its latest update of each part. */
+  sizes: Map<number, number>
+  peak: number
+  updates: number
+  /** Sum of their real sizes. */
+  spent: number
+  sessions: number
+}
+
+/**
+ * Bounds each site's updates by those of the others. An update's norm over its `scale` is its real size, which does not depend on the
+ * author's weight or period. Its `size` says what that would have been without clipping.
+ */
+export class UpdateBound {
+  readonly #accounts = new Map<PeerId, Account>()
+  /** Identities are free, so authors that this site has never met share one account, and have no say. */
+  readonly #strangers = newAccount()
+  readonly #parts: number
+
+  constructor(parts: number) {
+    this.#parts = parts
+  }
+
+  /** Called with the sites that are present, this one included. */
+  meet(sites: readonly PeerId[]): void {
+    for (const site of sites) remember(this.#accounts, site, this.#accounts.get(site) ?? newAccount(), MOST_SITES)
+  }
+
+  /** The largest size that a site may publish; undefined until another has published. */
+  limitFor(author: PeerId): number | undefined {
+    const recent = this.#others(author).map(({ sizes }) => Math.max(...sizes.values()))
+    return recent.length > 0 ? this.#allowed * median(recent) : undefined
+  }
+
+  /** It may be old, so the largest sizes so far count. */
+  admits(author: PeerId, update: Update, init: { isRelayed: boolean; isFirst: boolean; modelNorm: number }): boolean {
+    const [account, others] = [this.#accountOf(author), this.#others(author)]
+    if (init.isFirst && account.sessions >= MOST_SESSIONS) return false
+    if (others.length === 0) return normOf(update) <= UNCHECKED * Math.max(1, init.modelNorm)
+    const peaks = others.map(({ peak }) => peak)
+    const usual = Math.min(Math.max(...peaks), ALLOWED.ofTwo * median(peaks))
+    const limit =
+      this.#allowed * TOLERATED[init.isRelayed && account !== this.#strangers ? 'relayed' : 'direct'] * usual
+    // Many updates must not do what one may not. Of two sites, one may train on alone.
+    const turns = others.length < 2 ? Infinity : others.reduce((sum, { updates }) => sum + updates, this.#parts)
+    return sizeOf(update) <= limit && account.spent <= turns * limit
+  }
+
+  /** Called with each update that enters the model. */
+  note(author: PeerId, update: Update, isFirst: boolean): void {
+    const account = this.#accountOf(author)
+    if (update.size > 0) account.sizes.set(update.part.index, update.size)
+    account.peak = Math.max(account.peak, update.size)
+    account.spent += sizeOf(update)
+    account.updates++
+    if (isFirst) account.sessions++
+  }
+
+  get #allowed(): number {
+    return this.#accounts.size > 2 ? ALLOWED.amongMany : ALLOWED.ofTwo
+  }
+
+  #accountOf(author: PeerId): Account {
+    return this.#accounts.get(author) ?? this.#strangers
+  }
+
+  #others(author: PeerId): Account[] {
+    return [...this.#accounts].flatMap(([site, account]) => (site !== author && account.peak > 0 ? account : []))
+  }
+}
+
+const newAccount = (): Account => ({ sizes: new Map(), peak: 0, updates: 0, spent: 0, sessions: 0 })
+
+const sizeOf = (update: Update): number => normOf(update) / Math.max(1e-9, update.scale)
