@@ -40,8 +40,10 @@ export interface Averager {
 
 /** A model that all sites hold beside their own. Checkpoints, joiners and the result get this one. */
 export interface SharedModel {
-  /** False while no site has published anything: the trainer's parameters are then all there is. */
-  readonly hasUpdates: boolean
+  /** After `agree`: the model itself, which changes no more. */
+  readonly final: { parameters: Float32Array; version: ModelVersion } | undefined
+  /** Whether the trainer has parameters that it will never publish, because it has trained alone. */
+  readonly isBehindTrainer: boolean
   /** Whether this site cannot follow the others by updates, and needs to `catchUp`. */
   readonly isForked: boolean
   /**
@@ -51,6 +53,8 @@ export interface SharedModel {
    */
   reset(version?: ModelVersion, values?: Float32Array): Promise<void>
   copy(into: Float32Array): Promise<ModelVersion>
+  /** The same for another member, with all that the trainer has learned alone. */
+  lend(into: Float32Array): Promise<ModelVersion>
   /**
    * Gives the trainer the updates that it has missed. The averager must be stopped.
    * @returns the sites whose model it has to fetch instead; none if the updates sufficed

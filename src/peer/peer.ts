@@ -8,6 +8,7 @@ import { allFinite } from '../core/vector.ts'
 import type { SharedMoments } from '../exchange/averager.ts'
 import type { Status } from '../network/membership/status.ts'
 import type { PeerId } from '../network/transport.ts'
+import { stateToKeep } from './checkpoint/state-to-keep.ts'
 import { warnIfRelayed } from './connection/relay-warning.ts'
 import { VersionWatch } from './connection/version-watch.ts'
 import { warnIfAlone } from './connection/warn-if-alone.ts'
@@ -392,10 +393,11 @@ class TrainingPeer implements Peer {
   async #save(taken?: TrainerState): Promise<void> {
     const { clock, trainer, checkpoints, telemetry } = this.#c
     const start = clock.now()
-    const state = taken ?? (await trainer.save())
-    if (!allFinite(state.parameters)) throw notFinite(`the parameters of step ${state.step}`)
-    const { hosts, progress, others, shared } = this.#member
-    const version = shared?.hasUpdates && (await shared.copy(state.parameters))
+    const { version, ...state } = taken
+      ? { ...taken, version: undefined }
+      : await stateToKeep(trainer, this.#member.shared)
+    if (!version && !allFinite(state.parameters)) throw notFinite(`the parameters of step ${state.step}`)
+    const { hosts, progress, others } = this.#member
     const { tokens } = progress
     const written = await checkpoints.write({
       ...state,

@@ -45,7 +45,10 @@ class Moments:
             for index, span, part in self._parameters.split(offset, values):
                 # Dropping an earlier partner's second moment would leave its first one without a bound.
                 place = (index, moment), span.start
-                earlier, taken = self._pending.get(place, (part, 0.0))
+                if place not in self._pending:
+                    self._pending[place] = part.copy(), share
+                    continue
+                earlier, taken = self._pending[place]
                 both = share + (1 - share) * taken
                 self._pending[place] = earlier + (part - earlier) * np.float32(share / both), both
 
@@ -59,7 +62,7 @@ class Moments:
                 if found := self._find(key):
                     tensor, bias = found
                     flat = tensor.flatten().to(torch.promote_types(tensor.dtype, torch.float32))
-                    flat[start : start + len(values)].lerp_(torch.from_numpy(bias * values).to(flat), share)
+                    flat[start : start + len(values)].lerp_(torch.from_numpy(values).to(flat).mul_(bias), share)
                     tensor.copy_(flat.view(tensor.shape))
                     changed.append(key)
             self._copies |= {key: copy.cpu() for key in self._wanted if (copy := self._corrected(key)) is not None}

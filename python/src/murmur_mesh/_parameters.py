@@ -60,6 +60,11 @@ class Piece:
         tensor = self.tensor()
         exact = torch.promote_types(tensor.dtype, torch.float32)
         value = torch.from_numpy(self.pending).view(tensor.shape).to(tensor.device, exact)
+        if not self.replaces and tensor.dtype == exact and self.entry.role != "statistic":
+            tensor.add_(value)  # one pass, as the loop waits for it
+            self.pending = None
+            self.renew()
+            return
         if not self.replaces:
             value += tensor
             if self._stays_positive:

@@ -31,6 +31,8 @@ export interface PeerTrainer extends ParameterHost, Partial<Scheduling & Evaluat
     signal: AbortSignal,
     reduceGradient?: GradientReducer,
   ): Promise<void>
+  /** Present if its state is nothing but parameters: `save` with these in their place, at no cost. */
+  stateWith?(parameters: Float32Array): TrainerState
   /** A consistent copy of the state that a restart needs. The arrays are valid until the next `save`. */
   save(): Promise<TrainerState>
   /**

@@ -71,11 +71,14 @@ function replaceMeans(
   swarm: Float64Array,
 ): void {
   const [ownMean, swarmMean] = [sumOf(own) / own.length || 1, sumOf(swarm) / swarm.length || 1]
+  const gain = 1 / MOMENT_SHARE
   for (let row = columns, at = start; at < end; row++) {
-    const [ownRow, swarmRow] = [own[row]! / ownMean, swarm[row]! / swarmMean]
+    const ownRow = own[row]! / ownMean
+    const swarmRow = swarm[row]! / swarmMean
     for (let column = 0; column < columns && at < end; column++, at++) {
       const wanted = swarmRow * swarm[column]!
-      values[at] = Math.max(wanted / 4, values[at]! + (wanted - ownRow * own[column]!) / MOMENT_SHARE)
+      const target = values[at]! + gain * (wanted - ownRow * own[column]!)
+      values[at] = target > wanted / 4 ? target : wanted / 4
     }
   }
 }

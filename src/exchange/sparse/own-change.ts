@@ -13,8 +13,8 @@ import type { SignedUpdate } from './update-store.ts'
 /** What is left of the unsent change after `USUAL_PERIOD` steps (SparseLoCo, arXiv:2508.15706). */
 const DECAY = 0.95
 
-/** Passes over the model in which nothing was large enough to send, before the user is told. */
-const SILENT_PASSES = 10
+/** Passes over the model with updates that are too small or too large, before the user is told. */
+const ODD_PASSES = 5
 
 type Vector = Float32Array<SharedArrayBuffer>
 
@@ -27,6 +27,7 @@ export class OwnChange {
   readonly #unsent = new Map<Part, Vector>()
   readonly #numbering = new Semaphore(1)
   #silent = 0
+  #clipped = 0
 
   constructor(components: SparseComponents & SparseState) {
     const allocate = (length: number): Vector => components.parameters.allocate(length)
@@ -53,15 +54,18 @@ export class OwnChange {
     const { period } = influence
     const factor = influence.factor(density)
     const size = selected.norm / Math.sqrt(period)
-    const gain = factor * Math.min(1, this.#limit() / (size || 1))
+    const allowed = Math.min(1, this.#limit() / (size || 1))
+    // The further beyond the limit, the likelier a mistake, which would do harm even at the limit.
+    const gain = factor * allowed ** 2
     const level = (magnitude: number): number => Math.fround(onGrid(gain * magnitude))
     const chunks = selected.chunks.map(chunk => {
       const [low, high] = [level(chunk.low), level(chunk.high)]
       return { ...chunk, low, high, count: low + high > 0 ? chunk.count : 0 }
     })
     const filled = chunks.filter(({ count }) => count > 0)
-    await inTurns(clock, filled, chunk => subtract(unsent, chunk, 1 / factor))
+    await inTurns(clock, filled, chunk => subtract(unsent, chunk, 1 / gain))
     this.#watchSilence(filled.length > 0)
+    if (allowed > 0) this.#watchClipping(allowed)
     const statistics = Float32Array.from(part.statistics.flatMap(({ start, end }) => [...own.subarray(start, end)]))
     return { part, weight: contribution?.weight() ?? 0, size, scale: factor * Math.sqrt(period), chunks, statistics }
   }
@@ -135,10 +139,20 @@ export class OwnChange {
     return bound.limitFor(transport.id) ?? (sites().length > 1 && sum.count(sum.own.id) < parts.length ? 0 : Infinity)
   }
 
+  #watchClipping(allowed: number): void {
+    const { telemetry, parts } = this.#c
+    this.#clipped = allowed < 1 / 2 ? this.#clipped + 1 : Math.min(this.#clipped, Math.max(0, this.#clipped - 1))
+    if (this.#clipped < ODD_PASSES * parts.length) return
+    this.#clipped = -Infinity
+    const message =
+      "This site's updates are several times as large as the others', so they hardly count. Compare the sites' learning rates and inputs"
+    warn(telemetry, 'updates-clipped', message)
+  }
+
   #watchSilence(hasSent: boolean): void {
     const { telemetry, parts, traffic } = this.#c
     if (hasSent) this.#silent = -Infinity
-    if (traffic.latest.distance === 0 || ++this.#silent !== SILENT_PASSES * parts.length) return
+    if (traffic.latest.distance === 0 || ++this.#silent !== ODD_PASSES * parts.length) return
     const message = `This site's changes stay below ${GRID.toPrecision(1)}, the least that sparse averaging sends. Raise the learning rate, or use averaging.algorithm=pairwise`
     warn(telemetry, 'updates-too-small', message)
   }

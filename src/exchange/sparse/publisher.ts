@@ -1,5 +1,6 @@
 import { isErrorCode } from '../../core/errors.ts'
 import { warn } from '../../core/telemetry.ts'
+import type { PeerId } from '../../network/transport.ts'
 import type { Feeds } from './feeds.ts'
 import type { SparseState } from './inbox.ts'
 import { aimAtSwarm, encodeSums, MOMENT_SHARE, sumsLength } from './moment-sums.ts'
@@ -48,6 +49,8 @@ export class Publisher {
   /** With the step at which each became due. */
   readonly #due = new Map<Part, number>()
   readonly #busy = new Map<Part, Promise<void>>()
+  /** The sites that a part's last rebase did not wait for. */
+  readonly #late = new Map<Part, PeerId[]>()
   readonly #free: Buffers[] = []
   readonly #longest: number
   readonly #history: { updates: number; sumsAt: number; step: number }[]
@@ -101,7 +104,10 @@ export class Publisher {
       this.#begin(part, buffers => this.#publishAndRebase(part, buffers))
     }
     const backlog = BACKLOG * (1 + sites().length)
-    for (const part of parts) if (sum.pending[part.index]!.length > backlog && this.#hasRoom(part)) this.#follow(part)
+    for (const part of parts) {
+      const isComplete = this.#late.has(part) && this.#unheard(part, this.#late.get(part)!).length === 0
+      if ((isComplete || sum.pending[part.index]!.length > backlog) && this.#hasRoom(part)) this.#follow(part)
+    }
   }
 
   /** Gives the trainer all updates that have arrived. */
@@ -116,6 +122,7 @@ export class Publisher {
   /** Drops what is due, and lets what is under way end. */
   async idle(): Promise<void> {
     this.#due.clear()
+    this.#late.clear()
     this.#hurry.abort('stopping')
     while (this.#busy.size > 0) await Promise.all(this.#busy.values())
   }
@@ -140,6 +147,7 @@ export class Publisher {
 
   #begin(part: Part, task: (buffers: Buffers) => Promise<void>): void {
     const { parameters, telemetry, sum } = this.#c
+    this.#late.delete(part)
     const buffers = this.#free.pop() ?? { values: parameters.allocate(this.#longest) }
     const report = (error: unknown): void => {
       // A trainer that has failed or diverged says so itself.
@@ -176,15 +184,20 @@ export class Publisher {
     traffic.latest.staleness = rebased - step
   }
 
-  /** Updates that come later count only at the part's next turn. */
+  /** A site that is ahead goes on without the others' updates, and adds them once they are all there. */
   async #awaitOthers(part: Part, step: number): Promise<void> {
     const { sum, clock, influence, training, shards } = this.#c
     const { signal } = this.#hurry
     const last = step + Math.min(DELAY, influence.period - 1)
     const end = clock.now() + (DELAY + 1) * this.#rhythm().ms
-    const lacks = (site: string): boolean => !sum.pending[part.index]!.some(({ author }) => author === site)
-    while (!signal.aborted && this.step < last && clock.now() < end && training(shards[0]!.name).some(lacks))
+    const late = (): PeerId[] => this.#unheard(part, training(shards[0]!.name))
+    while (!signal.aborted && this.step < last && clock.now() < end && late().length > 0)
       await sum.news.next(Math.ceil(end - clock.now()), signal)
+    if (late().length > 0 && !signal.aborted) this.#late.set(part, late())
+  }
+
+  #unheard(part: Part, sites: readonly PeerId[]): PeerId[] {
+    return sites.filter(site => !this.#c.sum.pending[part.index]!.some(({ author }) => author === site))
   }
 
   #nextBytes(): number {
@@ -213,9 +226,9 @@ export class Publisher {
     const { parameters, contribution } = this.#c
     const history = this.#history[part.index]!
     const since = ++history.updates - history.sumsAt
-    // Moments change fastest at the start.
-    const every = Math.max(Math.min(SUMS_EVERY, history.sumsAt), (SUMS_EVERY * sumsLength(part)) / bytes)
-    if (since < every || (contribution?.moments ?? 'none') === 'none' || !parameters.readMoments) return undefined
+    const every = Math.max(history.sumsAt > 0 ? SUMS_EVERY : 0, (SUMS_EVERY * sumsLength(part)) / bytes)
+    if (since < every || this.#hurry.signal.aborted) return undefined
+    if ((contribution?.moments ?? 'none') === 'none' || !parameters.readMoments) return undefined
     history.sumsAt = history.updates
     buffers.moments ??= parameters.allocate(this.#longest)
     const second = buffers.moments.subarray(0, part.length)

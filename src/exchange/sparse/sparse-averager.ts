@@ -37,6 +37,7 @@ export class SparseAverager implements Averager, SharedModel {
   readonly hosts: readonly string[]
   readonly counters: AveragingCounters
   readonly shared: SharedModel = this
+  final: SharedModel['final']
   isForked = false
   readonly #c: SparseComponents & SparseState
   readonly #feeds: Feeds
@@ -78,7 +79,11 @@ export class SparseAverager implements Averager, SharedModel {
     this.#agreement = new Agreement({ ...this.#c, ...own, gaps: this.#gaps })
   }
 
-  get hasUpdates(): boolean {
+  get isBehindTrainer(): boolean {
+    return this.#isOutdated || (this.#hasMoved && !this.#hasUpdates)
+  }
+
+  get #hasUpdates(): boolean {
     return !this.#isOutdated && updatesIn(this.#c.sum.version) > 0
   }
 
@@ -104,7 +109,7 @@ export class SparseAverager implements Averager, SharedModel {
     const { sites, joining, clock } = this.#c
     if (!this.#running || this.#resetting) return
     this.#publisher.step = step
-    if (sites().length === 0 && !joining?.() && !this.hasUpdates) {
+    if (sites().length === 0 && !joining?.() && !this.#hasUpdates) {
       this.#hasMoved = true
       this.#isOutdated ||= clock.now() > this.#lentAt + MS.joiner
     } else if (this.#isOutdated)
@@ -123,10 +128,16 @@ export class SparseAverager implements Averager, SharedModel {
   }
 
   async flush(signal: AbortSignal): Promise<void> {
-    if (!this.#running || this.#isOutdated || this.#resetting || (this.#c.sites().length === 0 && !this.hasUpdates))
+    if (!this.#running || this.#isOutdated || this.#resetting || (this.#c.sites().length === 0 && !this.#hasUpdates))
       return
     this.#publisher.flush()
-    await this.#await(() => this.#publisher.isIdle && this.#feeds.isDrained, 4 * SILENCE_MS, signal)
+    const { step } = this.#publisher
+    // Once training goes on, there is always more to publish.
+    await this.#await(
+      () => this.#publisher.step > step || (this.#publisher.isIdle && this.#feeds.isDrained),
+      4 * SILENCE_MS,
+      signal,
+    )
   }
 
   overdue(steps: number, signal: AbortSignal): Promise<void> | undefined {
@@ -136,6 +147,7 @@ export class SparseAverager implements Averager, SharedModel {
 
   async reset(version?: ModelVersion, values?: Float32Array): Promise<void> {
     this.#feeds.follow([])
+    this.final = undefined
     this.#resetting = this.#publisher.idle().then(() => this.#c.sum.reset(version, values))
     await this.#resetting.finally(() => {
       this.#resetting = undefined
@@ -144,11 +156,15 @@ export class SparseAverager implements Averager, SharedModel {
     this.#hasMoved = this.#isOutdated = false
   }
 
-  async copy(into: Float32Array): Promise<ModelVersion> {
-    this.#isOutdated ||= this.#hasMoved && !this.hasUpdates
+  copy(into: Float32Array): Promise<ModelVersion> {
+    return this.#c.sum.copy(into)
+  }
+
+  async lend(into: Float32Array): Promise<ModelVersion> {
+    this.#isOutdated = this.isBehindTrainer
     await this.#renew()
     this.#lentAt = this.#c.clock.now()
-    return await this.#c.sum.copy(into)
+    return await this.copy(into)
   }
 
   async catchUp(step: number, signal: AbortSignal): Promise<PeerId[]> {
@@ -170,9 +186,12 @@ export class SparseAverager implements Averager, SharedModel {
 
   async agree(sites: () => readonly PeerId[], waitMs: number, signal: AbortSignal): ReturnType<SharedModel['agree']> {
     await this.stop(signal)
+    this.#isOutdated = this.isBehindTrainer
     await this.#renew()
     this.#isClosed = true
-    return await this.#agreement.agree(sites, waitMs, signal)
+    const agreed = await this.#agreement.agree(sites, waitMs, signal)
+    this.final = { parameters: this.#c.sum.values, version: this.#c.sum.version }
+    return agreed
   }
 
   /** The shared model starts from wherever a lone site has got to. */

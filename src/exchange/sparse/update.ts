@@ -11,10 +11,14 @@ import { inTurns, lengthOf, type Part, type Range } from './parts.ts'
 /** Changes are multiples of this, so float32 adds them exactly, in any order, while a parameter stays below 8. */
 export const GRID = 2 ** -21
 
-export const onGrid = (value: number): number => Math.floor(value / GRID + 0.5) * GRID
+/** With literals, because V8 would load the constant and divide for each value. */
+export const onGrid = (value: number): number => Math.floor(value * 2 ** 21 + 0.5) * 2 ** -21
 
 /** Share of a part's values that an update changes. Error feedback leaves little to gain beyond the most. */
 export const DENSITY = { least: 1 / 4096, most: 1 / 8 }
+
+/** Of an update. Every site spends processor time on each, so on a fast link more would only make updates rarer. */
+const MOST_ENTRIES = 2 ** 19
 
 /** Of any number in an update but statistics. No run is long enough to add these up to infinity. */
 const LARGEST = 1e18
@@ -49,7 +53,7 @@ export interface Update {
 /** The density at which an update takes about so many bytes. */
 export function densityFor(part: Part, bytes: number): number {
   const bits = (8 * (bytes - CHUNK_HEADER_BYTES * part.chunks.length)) / part.length
-  let density = DENSITY.most
+  let density = Math.min(DENSITY.most, MOST_ENTRIES / part.length)
   while (density > DENSITY.least && density * (4 - Math.log2(density)) > bits) density *= 0.95
   return density
 }

@@ -1,12 +1,13 @@
 import type { ReportedSite, RunReport, SiteScores } from '../../core/run-report.ts'
 import { Semaphore } from '../../core/semaphore.ts'
 import { type MissingSite, type NamedSite, type RunResult, warn } from '../../core/telemetry.ts'
+import { stateToKeep } from '../checkpoint/state-to-keep.ts'
 import type { Site } from '../progress/roster.ts'
 import type { RunProgress } from '../progress/run-progress.ts'
 import { MOST_LISTED } from '../progress/site-report.ts'
 import { missingText, namesText } from '../records/result-text.ts'
 import { shareable } from '../report/build-report.ts'
-import { hashOfModel } from '../report/scorecard.ts'
+import { hashInTurns } from '../report/scorecard.ts'
 import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../swarm-member.ts'
 import type { Ending } from './finish.ts'
 
@@ -39,7 +40,7 @@ export async function conclude(
   const { trainer, telemetry, transport } = components
   const { progress, ending } = init
   const { roster } = progress
-  const model = hashOfModel((await trainer.save()).parameters)
+  const model = await hashInTurns((await stateToKeep(trainer, member.shared)).parameters, components.clock)
   const isDistinct = progress.pace.sites !== 'replaceable'
   const others = isDistinct ? missingOthers(member, init) : []
   progress.outcome = {

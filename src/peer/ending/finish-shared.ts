@@ -1,11 +1,14 @@
 import type { SharedModel } from '../../exchange/averager.ts'
 import type { PeerId } from '../../network/transport.ts'
+import { stateToKeep } from '../checkpoint/state-to-keep.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
 import { ENDS_ALONE, type Ending, type FinishSettings, lingerMs } from './finish.ts'
 import { linger } from './linger.ts'
 
 /** Milliseconds that finished sites give each other, however short the linger. */
 const LEAST_AGREEMENT_MS = 30_000
+
+const UNSAVED_MS = 10_000
 
 /** `finishTogether` where the sites share a model already: they only make sure that all hold the same updates. */
 export async function finishShared(
@@ -14,7 +17,7 @@ export async function finishShared(
   init: FinishSettings & { shared: SharedModel },
   signal: AbortSignal,
 ): Promise<Ending> {
-  const { trainer, telemetry } = components
+  const { trainer, telemetry, clock } = components
   const { shared } = init
   const expectsMean = init.finalMean !== false
   const announce = async (): Promise<void> => {
@@ -22,13 +25,22 @@ export async function finishShared(
     member.membership.update({ state: 'lingering' })
   }
   await shared.flush(signal)
-  await linger(components, member, { ...init, ms: lingerMs(init), announce }, signal)
+  // The others hold this site's work, so only a long wait is worth a checkpoint.
+  const over = new AbortController()
+  const saving = clock.sleep(UNSAVED_MS, over.signal).then(
+    () => init.save(),
+    () => {},
+  )
+  try {
+    await linger(components, member, { ...init, ms: lingerMs(init), announce, save: async () => {} }, signal)
+  } finally {
+    over.abort('the wait is over')
+    await saving
+  }
   const sites = (): PeerId[] => (expectsMean ? member.circles[0]!.finished() : [])
-  if (sites().length === 0 && !shared.hasUpdates) return { ...ENDS_ALONE, expectsMean }
+  if (sites().length === 0 && shared.isBehindTrainer) return { ...ENDS_ALONE, expectsMean }
   const { members, isShared } = await shared.agree(sites, Math.max(LEAST_AGREEMENT_MS, lingerMs(init)), signal)
-  const state = await trainer.save()
-  await shared.copy(state.parameters)
-  await trainer.restore(state)
+  await trainer.restore(await stateToKeep(trainer, shared))
   if (isShared) await init.evaluate()
   return { ...ENDS_ALONE, expectsMean, members, isMean: isShared }
 }

@@ -14,12 +14,10 @@ import type { MomentShares, Moments, Stamp } from '../../core/parameters.ts'
 import { random } from '../../core/random.ts'
 import { Semaphore } from '../../core/semaphore.ts'
 import { allFinite } from '../../core/vector.ts'
+import { LARGE_MODEL } from '../checkpoint/state-to-keep.ts'
 import type { ExternalStep, ExternalTrainer } from './external-trainer.ts'
 import type { Span } from './match-tensors.ts'
 import { SpanMap } from './span-map.ts'
-
-/** Values from which a copy of the model is worth a garbage collection. */
-const LARGE = 2 ** 25
 
 /** Nats. Its validation data may have nothing in common with its partners' data, so an honest mean can be somewhat worse. */
 const LOSS_TOLERANCE = 0.5
@@ -130,11 +128,15 @@ export class ExternalHost implements PeerTrainer {
 
   /** Without optimizer and data position, which belong to the loop. Shard by shard, so that exchanges go on meanwhile. */
   async save(): Promise<TrainerState> {
-    if (this.layout.length >= LARGE) collectGarbage()
+    if (this.layout.length >= LARGE_MODEL) collectGarbage()
     const parameters = new Float32Array(this.layout.length)
     const step = this.#step
     for (const { offset, length } of this.layout.shards)
       await this.snapshot(offset, parameters.subarray(offset, offset + length))
+    return this.stateWith(parameters, step)
+  }
+
+  stateWith(parameters: Float32Array, step: number = this.#step): TrainerState {
     return { parameters, step, optimizer: {}, optimizerAge: 0, batches: random(step).save() }
   }
 
@@ -143,7 +145,7 @@ export class ExternalHost implements PeerTrainer {
   }
 
   async adopt(parameters: Float32Array, step: number): Promise<void> {
-    if (this.layout.length >= LARGE) collectGarbage()
+    if (this.layout.length >= LARGE_MODEL) collectGarbage()
     await this.#turns.run(() => this.#spans.write(0, parameters, (own, part) => this.#trainer.write(own, part)))
     this.#step = step
   }

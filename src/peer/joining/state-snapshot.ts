@@ -97,7 +97,7 @@ export class SharedSnapshot {
   async #make(snapshot: number): Promise<StateSnapshot> {
     const { layout, clock, progress, shared } = this.#components
     const values = sharedFloats(layout.length)
-    const version = await shared?.copy(values)
+    const version = await shared?.lend(values)
     const step = version ? (progress().step ?? 0) : await this.#copy(values)
     const { tokens, counts } = progress()
     const shards = await describeShards({ values, layout, clock })
