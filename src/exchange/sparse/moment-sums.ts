@@ -78,7 +78,7 @@ function replaceMeans(
     for (let column = 0; column < columns && at < end; column++, at++) {
       const wanted = swarmRow * swarm[column]!
       const target = values[at]! + gain * (wanted - ownRow * own[column]!)
-      values[at] = target > wanted / 4 ? target : wanted / 4
+      values[at] = Math.max(target, wanted / 4)
     }
   }
 }

@@ -24,8 +24,8 @@ const GROWTH_ALONE = 1.005
 /** Steps for which a rebase waits for the other sites' updates of the same part. */
 const DELAY = 2
 
-/** Moment sums go with one in so many updates of a part, and take at most that share of the bytes. */
-const SUMS_EVERY = 4
+/** Moment sums take at most this share of the bytes. A long part has them only with one in so many updates, as they double its cost. */
+const SUMS = { share: 1 / 6, long: 2 ** 19, every: 4 }
 
 /** Pending updates of a part, for each site, beyond which they are not left until its turn. */
 const BACKLOG = 2
@@ -226,7 +226,8 @@ export class Publisher {
     const { parameters, contribution } = this.#c
     const history = this.#history[part.index]!
     const since = ++history.updates - history.sumsAt
-    const every = Math.max(history.sumsAt > 0 ? SUMS_EVERY : 0, (SUMS_EVERY * sumsLength(part)) / bytes)
+    const cost = sumsLength(part) / bytes
+    const every = history.sumsAt === 0 ? cost : Math.max(cost / SUMS.share, part.length > SUMS.long ? SUMS.every : 1)
     if (since < every || this.#hurry.signal.aborted) return undefined
     if ((contribution?.moments ?? 'none') === 'none' || !parameters.readMoments) return undefined
     history.sumsAt = history.updates
