@@ -63,7 +63,7 @@ def site(args: argparse.Namespace, invitations: "Queue[str]", directory: str, is
     options: murmur_mesh.Options = {"listen": "/ip4/127.0.0.1/tcp/0", "mdns": False, "quiet": True, "wait_for": 2}
     options["directory"] = directory
     with (
-        murmur_mesh.start(model, optimizer, **options)
+        murmur_mesh.start(model, optimizer, settings={"averaging.algorithm": "pairwise"}, **options)
         if is_founder
         else murmur_mesh.join(model, optimizer, invitations.get(), **options)
     ) as swarm:

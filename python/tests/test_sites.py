@@ -73,6 +73,28 @@ def test_unequal_sites_end_with_one_model_near_the_pooled_one():
     assert (sorted(results[0].shared_with), results[0].missing, results[0].remedy) == (["b", "c"], {}, None)
 
 
+def test_sparse_sites_share_statistics_and_keep_local_tensors():
+    sites = [Site([0, 1, 2], 200, 0.02), Site([3, 4, 5], 100, 0.04)]
+    for site, mean in zip(sites, [1e6, 3e6], strict=True):
+        site.model.register_buffer("running_mean", torch.zeros(2))
+        site.model.register_buffer("own", torch.tensor([mean]))
+        site.model.register_forward_hook(lambda model, _, output: (model.running_mean.copy_(model.own), output)[1])
+        site.accuracy = lambda _: None  # a forward pass would change the statistic again
+    options = {"local": "own", "roles": {"running_mean": "statistic"}}
+    results = run(sites, lambda site: {"total_steps": site.steps, **options}, {"averaging.algorithm": "sparse"})
+    assert [result.shared_with for result in results] == [["b"], ["a"]]
+    assert [site.model.own.item() for site in sites] == [1e6, 3e6]
+    assert sites[0].model.running_mean.tolist() == sites[1].model.running_mean.tolist()
+    assert 1.2e6 < sites[0].model.running_mean[0] < 2.8e6
+    assert all(map(torch.equal, *(site.model.parameters() for site in sites)))
+    assert Site.accuracy(sites[0]) > 0.8
+
+
+def test_a_large_model_averages_sparsely_by_default():
+    with murmur_mesh.start(nn.Linear(4000, 2600), None, **LOCAL) as swarm:
+        assert "algorithm: sparse" in (swarm.directory / "run.yaml").read_text()
+
+
 def test_a_loop_without_a_plan_keeps_its_work_and_both_sites_are_told():
     sites = [Site([0, 1, 2], 60, 0.02), Site([3, 4, 5], 200, 0.08)]
     early, late = run(sites, lambda _: {"linger": 3})

@@ -66,13 +66,9 @@ export interface SharedModel {
   flush(signal: AbortSignal): Promise<void>
   /**
    * Stops averaging, and arrives at one model with these sites.
-   * @returns those that took part, this one included, and whether it holds their model
+   * @returns those that took part, this one included
    */
-  agree(
-    sites: () => readonly PeerId[],
-    waitMs: number,
-    signal: AbortSignal,
-  ): Promise<{ members: PeerId[]; isShared: boolean }>
+  agree(sites: () => readonly PeerId[], waitMs: number, signal: AbortSignal): Promise<PeerId[]>
 }
 
 /** Where training waits for the others. */

@@ -4,6 +4,7 @@ import { noAveraging } from '../../src/exchange/averaging/no-averaging.ts'
 import { pairwiseGossip } from '../../src/exchange/averaging/pairwise-gossip.ts'
 import { parameterServer } from '../../src/exchange/averaging/parameter-server.ts'
 import { pushSum } from '../../src/exchange/averaging/push-sum.ts'
+import { sparse } from '../../src/exchange/averaging/sparse.ts'
 import { sparta } from '../../src/exchange/averaging/sparta.ts'
 import { averagerSuite } from './averager.ts'
 
@@ -25,4 +26,5 @@ averagerSuite('push-sum, int8', () => pushSum({ every: 3, codec: 'int8' }), { ke
 averagerSuite('EASGD', () => easgd({ every: 3 }), { keepsSum: false }) // but that over peers and centre
 averagerSuite('parameter server', () => parameterServer({ every: 2 }), { keepsSum: false })
 averagerSuite('parameter server, int8', () => parameterServer({ codec: 'int8', bound: 4 }), { keepsSum: false })
+averagerSuite('sparse', () => sparse({ every: 2 }), { keepsSum: false, exchangesAtRest: false })
 averagerSuite('fragments', () => fragments({ every: 2, length: 500 }), { keepsSum: false })

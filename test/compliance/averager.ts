@@ -5,13 +5,15 @@ import { averagingSwarm, conserved, relativeDrift } from '../support/averaging-p
 interface AveragerTraits {
   /** What averaging changes at one peer it changes at another, with the opposite sign. @default true */
   keepsSum?: boolean
+  /** It has something to exchange without a step. @default true */
+  exchangesAtRest?: boolean
 }
 
 /** What every averaging algorithm must do, whatever it is. */
 export function averagerSuite(
   name: string,
   factory: () => AveragerFactory,
-  { keepsSum = true }: AveragerTraits = {},
+  { keepsSum = true, exchangesAtRest = true }: AveragerTraits = {},
 ): void {
   test(`${name}: equal parameters stay bit for bit what they are (acceptance check 5)`, async t => {
     const swarm = await averagingSwarm({
@@ -50,8 +52,8 @@ export function averagerSuite(
     t.deepEqual(averager.hosts, ['shard-0'])
     for (let i = 0; i < 3; i++) await averager.exchange('shard-0')
     const { tried, ok, failed } = averager.counters
-    t.is(tried, 3)
-    t.is(ok + Object.values(failed).reduce((sum, count) => sum + count, 0), 3)
+    t.is(tried, exchangesAtRest ? 3 : 0)
+    t.is(ok + Object.values(failed).reduce((sum, count) => sum + count, 0), tried)
     await swarm.stop()
   })
 

@@ -175,3 +175,38 @@ inBrowser('the dashboard opens a finished run on its result, with names as text'
   t.is(await page.locator('#result tbody th').textContent(), '<b>lab</b>')
   t.regex((await page.locator('#result').textContent())!, /0\/4 \(0%\) → .*Too few validation examples at <b>/)
 })
+
+test.serial(
+  'sparse LoRA sites, one of them private, leave one model with their keeper and begin the next round',
+  async t => {
+    const [lab, clinic, host] = [site('lab', 'cat', 'x', 90, 8), site('clinic', 'dog', 'y', 90, 8), folderWith({})]
+    const run = [
+      '--base',
+      await tinyModelFolder(t),
+      '--steps',
+      '40',
+      '--wait-for',
+      '2',
+      '--set',
+      'averaging.algorithm=sparse',
+    ]
+    const reports: RunReport[] = []
+    for (const round of [1, 2]) {
+      const founder = spawnMurmur(t, ['start', ...run, '--round', `${round}`, ...lab.args])
+      const [invitation] = (await founder.listening()).invitations
+      const keeper = spawnMurmur(t, ['join', invitation!, '--no-train', '-d', host, ...LOCAL])
+      await keeper.event('state', ({ state }) => state === 'serving')
+      const joiner = spawnMurmur(t, ['join', invitation!, '--privacy', `epsilon=${20 * round}`, ...clinic.args])
+      await succeed(t, founder, joiner)
+      keeper.kill('SIGINT')
+      await succeed(t, keeper)
+      reports.push(await reportOf(lab.directory))
+      for (const directory of [lab.directory, clinic.directory, host])
+        t.is(await modelOf(directory), reports.at(-1)!.model)
+      t.true(joiner.all('exchange').some(({ role, outcome }) => role === 'initiator' && outcome === 'ok'))
+    }
+    const [first, second] = reports.map(({ sites }) => sites.find(({ name }) => name === 'lab')!)
+    t.true(first!.after!.loss < first!.before!.loss)
+    t.true(Math.abs(second!.before!.loss - first!.after!.loss) < 1e-4)
+  },
+)

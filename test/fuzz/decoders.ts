@@ -8,11 +8,15 @@ import type { Encoding } from '../../src/exchange/compression/codec.ts'
 import { type CodecId, codecs } from '../../src/exchange/compression/codecs.ts'
 import { randomK } from '../../src/exchange/compression/random-k.ts'
 import { topK } from '../../src/exchange/compression/top-k.ts'
+import { sumsLength } from '../../src/exchange/sparse/moment-sums.ts'
+import { cutParts } from '../../src/exchange/sparse/parts.ts'
+import { addExactly, decodeUpdate, encodeUpdate } from '../../src/exchange/sparse/update.ts'
 import { readCheckpoint, writeCheckpoint } from '../../src/peer/checkpoint/checkpoint.ts'
 import { parseInvitation } from '../../src/peer/joining/invitation.ts'
 import { parseEvent } from '../../src/peer/records/read-events.ts'
 import { openGguf } from '../../src/pretrained/gguf/open-gguf.ts'
 import { ggufFile } from '../support/gguf-file.ts'
+import { clock, noise, updateOf } from '../support/sparse-updates.ts'
 import { tinyGpt2, tinyLlama } from '../support/tiny-gguf.ts'
 import { tinyTokenizerJson } from '../support/tiny-tokenizer.ts'
 
@@ -32,6 +36,7 @@ const VALUES = 700
 export async function decoders(folder: string): Promise<Decoder[]> {
   return [
     ...valueDecoders(),
+    await updateDecoder(),
     await tokenizerDecoder(),
     await checkpointDecoder(folder),
     ggufDecoder(folder),
@@ -71,6 +76,25 @@ function readValues(encoding: Encoding, bytes: Uint8Array): void {
   decoder.end()
   if (!allFinite(room)) throw new Error('The decoder took values that are not finite')
   if (room[0] !== 7 || room.at(-1) !== 7) throw new Error('The decoder wrote beside its place')
+}
+
+async function updateDecoder(): Promise<Decoder> {
+  const parts = cutParts([
+    { offset: 0, length: VALUES, shape: [7, 100] },
+    { offset: VALUES, length: 2, shape: [2], statistic: true },
+  ])
+  const update = await updateOf(parts[0]!, noise(VALUES + 2, 'fuzz'), 0.1)
+  return {
+    name: 'sparse update',
+    weight: 100,
+    originals: [update, { ...update, sums: new Uint8Array(sumsLength(update.part)) }].map(encodeUpdate),
+    async read(bytes) {
+      const room = new Float32Array(2 * VALUES)
+      for (const chunk of (await decodeUpdate(bytes, parts, clock)).chunks) addExactly(room, chunk)
+      if (!allFinite(room)) throw new Error('The update has values that are not finite')
+      if (room.subarray(VALUES).some(Boolean)) throw new Error('The update wrote beside its place')
+    },
+  }
 }
 
 async function tokenizerDecoder(): Promise<Decoder> {

@@ -104,9 +104,10 @@ async function twoSites(
   base: string,
   backends: [string, string],
   expected: string[],
+  ...more: string[]
 ): Promise<string> {
   const runs = [folderWith({}), folderWith({})] as const
-  const settings = ['--base', base, '--steps', '20', '--learning-rate', '0.01', '--wait-for', '2']
+  const settings = ['--base', base, '--steps', '20', '--learning-rate', '0.01', '--wait-for', '2', ...more]
   const founder = spawnMurmur(t, [
     'start',
     ...settings,
@@ -149,6 +150,17 @@ async function twoSites(
 
 withPython('a built-in site and a PyTorch site end with one adapter', async t => {
   await twoSites(t, await tinyModelFolder(t), ['cpu', 'pytorch'], ['cpu', 'pytorch'])
+})
+
+withPython('so they do with sparse averaging', async t => {
+  await twoSites(
+    t,
+    await tinyModelFolder(t),
+    ['pytorch', 'cpu'],
+    ['pytorch', 'cpu'],
+    '--set',
+    'averaging.algorithm=sparse',
+  )
 })
 
 const block = { hidden_size: 32, intermediate_size: 32, num_hidden_layers: 2, num_attention_heads: 2 }

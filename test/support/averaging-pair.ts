@@ -34,6 +34,8 @@ export interface SwarmInit {
   hosts?: readonly string[][]
   /** Where each peer is. @default nowhere */
   regions?: string[]
+  /** In place of the memory network, for a virtual clock. */
+  transportOf?(id: string): Transport
   wrap?: (transport: Transport, peer: number) => Transport
 }
 
@@ -50,9 +52,9 @@ export async function averagingSwarm({ clock = turnClock(), ...init }: SwarmInit
   const gone = new Set<string>()
   for (const [i, id] of ids.entries()) {
     const stream = random('swarm').fork(id)
-    const transport = (init.wrap ?? (t => t))(network.transport(id), i)
+    const transport = (init.wrap ?? (t => t))(init.transportOf?.(id) ?? network.transport(id), i)
     await transport.start()
-    for (const { id: other } of peers) await transport.dial(`/memory/${other}`, new AbortController().signal)
+    for (const other of peers) await transport.dial(other.transport.addresses()[0]!, new AbortController().signal)
     for (const other of ids) await transport.learn(other, [`/memory/${other}`])
     const initial =
       init.initial?.(i, layout.length, stream) ?? Float32Array.from({ length: layout.length }, () => stream.normal())

@@ -2,7 +2,7 @@ import { random } from '../../src/core/random.ts'
 import type { TelemetryEvent } from '../../src/core/telemetry.ts'
 import { VirtualTime } from '../../src/core/virtual-time.ts'
 import { type AttackInit, attacks } from '../../src/experiment/attacks/attacks.ts'
-import { disguise } from '../../src/experiment/attacks/disguise.ts'
+import { type Disguise, disguise } from '../../src/experiment/attacks/disguise.ts'
 import { writeDrawnDigits } from '../../src/experiment/simulation/drawn-digits.ts'
 import { openPool } from '../../src/experiment/simulation/open-pool.ts'
 import { VirtualPeer } from '../../src/experiment/simulation/virtual-peer.ts'
@@ -22,12 +22,21 @@ export interface VirtualSite {
   restarts?: number
   clockOffset?: number
   attack?: AttackInit['kind']
+  /** It trains on, but nothing passes between it and the sites without this. */
+  apart?: [from: number, to: number]
+  /** Changes its ports, while it still counts as honest. */
+  ports?(time: VirtualTime): Partial<Disguise>
 }
 
 const data = await writeDrawnDigits(processFolder())
 
 /** Sites with different digits train a classifier in virtual time. Each is judged on all digits, by the model that it ends with. */
-export async function trainSites(sites: Record<string, VirtualSite>, settings: object = {}, latency = 10) {
+export async function trainSites(
+  sites: Record<string, VirtualSite>,
+  settings: object = {},
+  latency = 10,
+  megabits = 100,
+) {
   const ids = Object.keys(sites)
   const specification = parseSpecification(
     JSON.stringify({
@@ -46,12 +55,15 @@ export async function trainSites(sites: Record<string, VirtualSite>, settings: o
   )
   const pool = await openPool(specification, { peers: ids.length })
   const [time, stream] = [new VirtualTime(), random('sites')]
-  const links = new DisturbedLinks(time, createLinks({ kind: 'uniform', latency }, ids, stream.fork('links')))
+  const links = new DisturbedLinks(
+    time,
+    createLinks({ kind: 'uniform', latency, up: megabits, down: megabits }, ids, stream.fork('links')),
+  )
   const network = simulatedNetwork({ time, random: stream.fork('network'), links })
   const events: (TelemetryEvent & { by: string; at: number })[] = []
   const ends: Promise<void>[] = []
   const peers: VirtualPeer[] = ids.map((id, i) => {
-    const { step = 0.2, joins, sleeps, dies, restarts, clockOffset = 0, attack } = sites[id]!
+    const { step = 0.2, joins, sleeps, dies, restarts, clockOffset = 0, attack, apart, ports } = sites[id]!
     const end = Promise.withResolvers<void>()
     if (!attack && (dies === undefined || restarts !== undefined)) ends.push(end.promise)
     const honest = () => peers.flatMap(peer => (sites[peer.id]!.attack ? [] : (peer.sample?.parameters ?? [])))
@@ -68,7 +80,9 @@ export async function trainSites(sites: Record<string, VirtualSite>, settings: o
         quorum: joins ? 1 : Object.values(sites).filter(site => !site.joins).length,
         steps: () => () => 1000 * step + links.pausedFor(id),
         keepsCheckpoints: true,
-        disguise: attack && disguise(attacks[attack](knowledge), knowledge),
+        disguise: attack
+          ? disguise(attacks[attack](knowledge), knowledge)
+          : ports && { ...disguise({}, knowledge), ...ports(time) },
         onEvent: event => void events.push({ ...event, by: id, at: time.now() / 1000 }),
         onEnd: error => (error ? end.reject(error) : end.resolve()),
       },
@@ -78,6 +92,12 @@ export async function trainSites(sites: Record<string, VirtualSite>, settings: o
       seconds !== undefined && time.schedule(1000 * seconds, task)
     at(joins ?? 0, () => time.busy(peer.start(joins ? ids[0] : undefined)))
     at(sleeps?.[0], () => links.pause(id, 1000 * (sleeps![1] - sleeps![0])))
+    at(apart?.[0], () => {
+      for (const other of ids.filter(each => !sites[each]!.apart)) {
+        links.hold(id, other, 1000 * (apart![1] - apart![0]))
+        links.hold(other, id, 1000 * (apart![1] - apart![0]))
+      }
+    })
     at(dies, () => peer.kill())
     at(restarts, () => time.busy(peer.start()))
     return peer
@@ -93,6 +113,7 @@ export async function trainSites(sites: Record<string, VirtualSite>, settings: o
       )
     return {
       accuracy,
+      parameters: (id: string) => peers[ids.indexOf(id)]!.last!.parameters,
       seconds: time.now() / 1000,
       all,
       result: (id: string) => all(id, 'result').at(-1)!,

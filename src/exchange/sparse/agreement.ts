@@ -1,15 +1,16 @@
+import { settledDeadline } from '../../core/deadline.ts'
 import { messageOf } from '../../core/errors.ts'
-import { updatesIn, versionKey } from '../../core/model-version.ts'
+import { updatesIn } from '../../core/model-version.ts'
 import { rawBytes } from '../../core/raw-bytes.ts'
 import { sha256Of } from '../../core/sha256.ts'
 import { warn } from '../../core/telemetry.ts'
 import { allFinite, sumOfSquares } from '../../core/vector.ts'
 import type { Channel, PeerId } from '../../network/transport.ts'
-import { ExchangeRefused } from '../failure.ts'
+import { ExchangeRefused, failureOf } from '../failure.ts'
 import { branchesOf, type Gaps, type Survey } from './gaps.ts'
 import type { SparseState } from './inbox.ts'
 import { inTurns, type Range } from './parts.ts'
-import { ask, type Holdings, receiveBytes, sendBytes, whileMoving } from './protocol.ts'
+import { ask, type Holdings, receiveBytes, SILENCE_MS, sendBytes, whileMoving } from './protocol.ts'
 import type { SparseComponents } from './shared-sum.ts'
 
 /** Milliseconds between two questions to the sites that are not ready. */
@@ -21,7 +22,7 @@ const ATTEMPTS = 6
 const DIGEST_BYTES = 16
 
 /** How far another site's model may be, relative to the size of this one's, unless most sites have it. */
-const FURTHEST = { sameUpdates: 1e-3, otherUpdates: 0.5 }
+const FURTHEST = 0.5
 
 interface AgreementComponents extends SparseComponents, SparseState {
   gaps: Gaps
@@ -53,40 +54,29 @@ export class Agreement {
   }
 
   /** See `SharedModel.agree`. */
-  async agree(
-    sites: () => readonly PeerId[],
-    waitMs: number,
-    signal: AbortSignal,
-  ): Promise<{ members: PeerId[]; isShared: boolean }> {
-    const { sum, parts, clock, transport, telemetry } = this.#c
-    const closed = await this.#awaitAll(sites, ({ isClosed }) => isClosed, waitMs, signal)
-    await this.#complete(closed, clock.now() + waitMs, signal)
+  async agree(sites: () => readonly PeerId[], waitMs: number, signal: AbortSignal): Promise<PeerId[]> {
+    const { sum, parts, clock, transport } = this.#c
+    // Votes are awaited for longer than another site can take to cast its own, whoever holds it up.
+    const votingEnd = clock.now() + 2 * waitMs + SILENCE_MS
+    const closed = await this.#awaitAll(sites, ({ isClosed }) => isClosed, clock.now() + waitMs, signal)
+    await settledDeadline(clock, waitMs, 'the last updates', signal, inner => this.#complete(closed, inner)).catch(() =>
+      signal.throwIfAborted(),
+    )
     await this.#c.idle()
     for (const part of parts) await sum.fold(part)
     this.#digests = await this.#digestPieces()
     this.vote = structuredClone({ ...this.#c.holdings(), digest: digestOf(this.#digests) })
     const voters = (): PeerId[] => sites().filter(site => closed.has(site))
-    const votes = await this.#awaitAll(voters, ({ digest }) => digest !== undefined, waitMs, signal)
+    const votes = await this.#awaitAll(voters, ({ digest }) => digest !== undefined, votingEnd, signal)
     const members = [...votes.set(transport.id, this.vote).keys()].sort()
-    const byDigest = Map.groupBy(branchesOf(votes)[0]!, site => votes.get(site)!.digest)
-    const leaders = [...byDigest.values()].reduce((a, b) => (b.length > a.length ? b : a))
-    if (votes.get(leaders[0]!)!.digest === this.vote.digest) return { members, isShared: members.length > 1 }
-    for (let attempt = 0; ; attempt++) {
-      const leader = leaders[attempt % leaders.length]!
-      try {
-        await this.#repair(leader, votes.get(leader)!, 2 * leaders.length > members.length, signal)
-        return { members, isShared: true }
-      } catch (error) {
-        signal.throwIfAborted()
-        if (attempt < ATTEMPTS && !(error instanceof ExchangeRefused)) continue
-        warn(
-          telemetry,
-          'final-mean-failed',
-          `This site keeps its own copy of the shared model, which differs from the others': ${messageOf(error)}`,
-        )
-        return { members, isShared: false }
-      }
+    const candidates = branchesOf(votes).flatMap(branch =>
+      [...Map.groupBy(branch, site => votes.get(site)!.digest).values()].sort((a, b) => b.length - a.length),
+    )
+    // If a model cannot be had, as when its only holder has crashed, all turn to the next.
+    for (const holders of candidates) {
+      if (votes.get(holders[0]!)!.digest === this.vote.digest || (await this.#adopt(holders, votes, signal))) break
     }
+    return members
   }
 
   async answerRepair(channel: Channel, signal: AbortSignal): Promise<void> {
@@ -104,14 +94,13 @@ export class Agreement {
   async #awaitAll(
     sites: () => readonly PeerId[],
     isReady: (holdings: Holdings) => boolean,
-    waitMs: number,
+    end: number,
     signal: AbortSignal,
   ): Promise<Survey> {
     const { clock, gaps } = this.#c
     const ready: Survey = new Map()
     const silences = new Map<PeerId, number>()
     const awaited = (): PeerId[] => sites().filter(site => !ready.has(site) && (silences.get(site) ?? 0) < ATTEMPTS)
-    const end = clock.now() + waitMs
     for (let ms = ASKING_MS.first; ; ms = Math.min(ASKING_MS.most, 1.5 * ms)) {
       const asked = awaited()
       const survey = await gaps.survey(asked, signal)
@@ -122,12 +111,31 @@ export class Agreement {
     }
   }
 
-  async #complete(closed: Survey, end: number, signal: AbortSignal): Promise<void> {
-    const { sum, gaps, clock } = this.#c
-    for (let failures = 0; failures < ATTEMPTS && clock.now() < end; ) {
+  async #complete(closed: Survey, signal: AbortSignal): Promise<void> {
+    const { sum, gaps } = this.#c
+    for (let failures = 0; failures < ATTEMPTS; ) {
       const before = updatesIn(sum.version)
       for (const [site, holdings] of closed) await gaps.fill(site, gaps.offered(holdings), signal)
       failures = updatesIn(sum.version) > before ? 0 : failures + 1
+    }
+  }
+
+  async #adopt(holders: readonly PeerId[], votes: Survey, signal: AbortSignal): Promise<boolean> {
+    for (let attempt = 0; ; attempt++) {
+      const holder = holders[attempt % holders.length]!
+      try {
+        await this.#repair(holder, votes.get(holder)!, 2 * holders.length > votes.size, signal)
+        return true
+      } catch (error) {
+        signal.throwIfAborted()
+        if (attempt < ATTEMPTS && failureOf(error) !== 'too-far') continue
+        warn(
+          this.#c.telemetry,
+          'final-mean-failed',
+          `Peer ${holder} ends with another model, which this site could not take: ${messageOf(error)}`,
+        )
+        return false
+      }
     }
   }
 
@@ -145,8 +153,7 @@ export class Agreement {
     })
     if (digestOf(await this.#digestPieces(fetched)) !== wanted.digest)
       throw new Error('the pieces do not match their digest')
-    const furthest = FURTHEST[versionKey(wanted) === versionKey(sum.version) ? 'sameUpdates' : 'otherUpdates']
-    if (!isMajority && distance > furthest ** 2 * size) throw new ExchangeRefused('too-far')
+    if (!isMajority && distance > FURTHEST ** 2 * size) throw new ExchangeRefused('too-far')
     for (const [i, values] of fetched) sum.values.set(values, this.#pieces[i]!.start)
     sum.version = { base: wanted.base, counts: wanted.counts }
   }

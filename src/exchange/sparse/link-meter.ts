@@ -18,7 +18,8 @@ export class LinkMeter {
   #roundTripMs: number
   /** The updates under way. `bytes` includes those that were ahead of it. */
   readonly #flying = new Map<number, { at: number; own: number; bytes: number }>()
-  #mean: { bytes: number; ms: number } | undefined
+  /** Weighted by bytes: a part with little to send, such as an embedding, says little about the link. */
+  #mean = { bytes: 0, ms: 0, weight: 0 }
 
   constructor(roundTripMs: number) {
     this.#roundTripMs = roundTripMs
@@ -35,15 +36,17 @@ export class LinkMeter {
     if (!update) return undefined
     this.#flying.delete(number)
     const latest = { bytes: update.bytes, ms: Math.max(1, now - update.at) }
-    const { bytes, ms } = this.#mean ?? latest
-    this.#mean = { bytes: MEMORY * bytes + (1 - MEMORY) * latest.bytes, ms: MEMORY * ms + (1 - MEMORY) * latest.ms }
+    const { bytes, ms } = this.#mean
+    const weight = MEMORY * this.#mean.weight + update.own
+    const share = update.own / weight
+    this.#mean = { bytes: bytes + share * (latest.bytes - bytes), ms: ms + share * (latest.ms - ms), weight }
     this.#roundTripMs = Math.min(this.#roundTripMs, latest.ms)
     return latest.ms
   }
 
   /** Bytes to send once in `intervalMs`; undefined before the first measurement. */
   budget(intervalMs: number): number | undefined {
-    if (!this.#mean) return undefined
+    if (this.#mean.weight === 0) return undefined
     const { bytes, ms } = this.#mean
     const perInterval = bytes * Math.min(1, intervalMs / ms)
     // A shaper lets a short burst through at any speed, so the link may be slower than it seems.

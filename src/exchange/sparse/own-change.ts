@@ -160,18 +160,22 @@ export class OwnChange {
 
 function subtract(unsent: Float32Array, chunk: CodedChunk, scale: number): void {
   const [places, changes] = entriesOf(chunk)
-  for (let i = 0; i < places.length; i++) unsent[chunk.start + places[i]!]! -= scale * changes[i]!
+  const values = unsent.subarray(chunk.start)
+  for (let i = 0; i < places.length; i++) values[places[i]!]! -= scale * changes[i]!
 }
 
 /**
  * Where another site has moved a value the way that this one still means to, that much is done. Sites that agree would otherwise overshoot
  * one after the other: docs/decisions/sparse-updates.md.
  */
-function discount(unsent: Float32Array, chunk: CodedChunk): void {
+export function discount(unsent: Float32Array, chunk: CodedChunk): void {
   const [places, changes] = entriesOf(chunk)
+  const values = unsent.subarray(chunk.start)
   for (let i = 0; i < places.length; i++) {
-    const at = chunk.start + places[i]!
-    const owed = unsent[at]!
-    unsent[at] = Math.min(Math.max(owed - changes[i]!, Math.min(owed, 0)), Math.max(owed, 0))
+    const owed = values[places[i]!]!
+    // Clamps `owed - change` between 0 and `owed`. Branches would be mispredicted half of the time.
+    const centred = owed / 2 - changes[i]!
+    const radius = Math.abs(owed / 2)
+    values[places[i]!] = (owed + Math.abs(centred + radius) - Math.abs(centred - radius)) / 2
   }
 }

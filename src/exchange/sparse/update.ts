@@ -133,10 +133,8 @@ export function countHigh(codes: Uint8Array, count: number): number {
 /** Adds a chunk to a part of the shared model. A value moves onto the grid when it first changes. */
 export function addExactly(values: Float32Array, chunk: CodedChunk): void {
   const [places, changes] = entriesOf(chunk)
-  for (let i = 0; i < places.length; i++) {
-    const at = chunk.start + places[i]!
-    values[at] = onGrid(values[at]!) + changes[i]!
-  }
+  const own = values.subarray(chunk.start)
+  for (let i = 0; i < places.length; i++) own[places[i]!] = onGrid(own[places[i]!]!) + changes[i]!
 }
 
 /** The places within a chunk, and the change at each. */

@@ -39,8 +39,9 @@ export async function finishShared(
   }
   const sites = (): PeerId[] => (expectsMean ? member.circles[0]!.finished() : [])
   if (sites().length === 0 && shared.isBehindTrainer) return { ...ENDS_ALONE, expectsMean }
-  const { members, isShared } = await shared.agree(sites, Math.max(LEAST_AGREEMENT_MS, lingerMs(init)), signal)
+  const members = await shared.agree(sites, Math.max(LEAST_AGREEMENT_MS, lingerMs(init)), signal)
   await trainer.restore(await stateToKeep(trainer, shared))
-  if (isShared) await init.evaluate()
-  return { ...ENDS_ALONE, expectsMean, members, isMean: isShared }
+  const isMean = members.length > 1
+  if (isMean) await init.evaluate()
+  return { ...ENDS_ALONE, expectsMean, members, isMean }
 }

@@ -38,3 +38,28 @@ test('a run that lacks a site is not healthy, while it runs or afterwards', t =>
   const { health } = stateAfter({ type: 'result', ...result }, { type: 'state', state: 'stopped' })
   t.like(health, { level: 'warning', sentence: 'Finished: 1 peer. The sites have different models' })
 })
+
+test('a run that mostly waits for its link is not healthy, and names the remedy', t => {
+  const step = {
+    type: 'step',
+    loss: 1,
+    tokens: 0,
+    learningRate: 1,
+    gradientNorm: 1,
+    stepMs: 1000,
+    wallMs: 10_000,
+  } as const
+  const after = (networkMs: number) =>
+    stateAfter(
+      ...Array.from({ length: 20 }, (_, i) => ({
+        ...step,
+        step: i + 1,
+        waited: { networkMs, sitesMs: 9000 - networkMs },
+      })),
+    )
+  const { health, totals } = after(8000)
+  t.is(health.level, 'warning')
+  t.regex(health.sentence, /^The network limits .*algorithm=sparse/)
+  t.like(totals, { trainingShare: 0.1, waitingShares: { network: 0.8, sites: 0.1 } })
+  t.is(after(3000).health.level, 'healthy')
+})

@@ -1,0 +1,165 @@
+import ava, { type ExecutionContext } from 'ava'
+import { random } from '../../src/core/random.ts'
+import { SPARSE_PROTOCOL } from '../../src/exchange/sparse/protocol.ts'
+import { deriveTransport } from '../../src/network/derived-transport.ts'
+import { faultyTransport } from '../support/faulty-transport.ts'
+import { trainSites, type VirtualSite } from '../support/virtual-sites.ts'
+
+const test = ava.serial
+const SPARSE = { averaging: { algorithm: 'sparse' } }
+const UNEQUAL = { a: { step: 0.02 }, b: { step: 0.1 }, c: { step: 0.4 } }
+const THREE = { a: {}, b: {}, c: {} }
+const train = (sites: Record<string, VirtualSite>, settings = {}) => trainSites(sites, { ...SPARSE, ...settings })
+type Run = Awaited<ReturnType<typeof train>>
+
+/** A site alone knows less than half of the digits. */
+function endAlike(t: ExecutionContext, run: Run, { above = 0.7, sites = 'abc', fetched = '' } = {}) {
+  t.log(run.accuracy.a, run.seconds, [...sites].map(id => run.warnings(id).join()).join(' | '))
+  t.true(run.accuracy.a! > above)
+  for (const id of sites) {
+    t.like(run.result(id), { model: run.result('a').model, finalMean: true })
+    t.deepEqual(run.parameters(id), run.parameters('a'))
+    t.deepEqual(run.all(id, 'final-mean'), [])
+    if (!fetched.includes(id))
+      t.false(
+        run.all(id, 'state').some(({ state }) => state === 'fetching'),
+        `${id} fetched the model`,
+      )
+  }
+}
+
+function waited(run: Run, id: string, cause: 'sitesMs' | 'networkMs') {
+  const steps = run.all(id, 'step')
+  return (
+    steps.reduce((sum, step) => sum + (step.waited?.[cause] ?? 0), 0) /
+    steps.reduce((sum, step) => sum + step.wallMs, 0)
+  )
+}
+
+test('equal sites learn each other’s classes without a warning', async t => {
+  const run = await train(THREE)
+  endAlike(t, run)
+  t.deepEqual([...'abc'].flatMap(run.warnings), [])
+})
+
+test('a fast site waits for the slow one, and not for the network', async t => {
+  const run = await train(UNEQUAL)
+  endAlike(t, run)
+  t.true(waited(run, 'a', 'sitesMs') > 0.9)
+  t.is(waited(run, 'a', 'networkMs'), 0)
+})
+
+test('under a deadline, speed buys no influence', async t => {
+  const run = await train(UNEQUAL, { steps: undefined, time: '1m' })
+  endAlike(t, run)
+  t.true(run.all('a', 'step').length > 15 * run.all('c', 'step').length)
+})
+
+test('sites can be weighed by their examples', async t => {
+  endAlike(t, await train(THREE, { sites: { weights: 'examples' } }))
+})
+
+test('a site that crashes gets the missing updates, and not the model', async t => {
+  const run = await train({ ...THREE, c: { dies: 28, restarts: 100 } })
+  endAlike(t, run)
+  t.true(run.all('c', 'step').length <= 200)
+})
+
+test('so does one that sleeps under a deadline', async t => {
+  endAlike(t, await train({ ...THREE, c: { sleeps: [15, 40] } }, { steps: undefined, time: 100 }))
+})
+
+test('two halves that trained apart add up their updates', async t => {
+  const apart: VirtualSite = { apart: [10, 35] }
+  endAlike(t, await train({ a: {}, b: {}, c: apart, d: apart }, { steps: undefined, time: 80 }), { sites: 'abcd' })
+})
+
+test('only a late site fetches the model', async t => {
+  endAlike(t, await train({ ...THREE, c: { joins: 10 } }), { fetched: 'c' })
+})
+
+test('sites join one that began alone', async t => {
+  endAlike(t, await train({ a: {}, b: { joins: 5 }, c: { joins: 8 } }), { fetched: 'bc' })
+})
+
+test('sites that all crash go on from the best checkpoint', async t => {
+  const run = await train({
+    a: { dies: 20, restarts: 40 },
+    b: { dies: 25, restarts: 41 },
+    c: { dies: 25, restarts: 60 },
+  })
+  endAlike(t, run, { fetched: 'abc' })
+})
+
+test('a site alone trains as it would without averaging', async t => {
+  const [sparse, pairwise] = [await train({ a: {} }), await trainSites({ a: {} })]
+  t.is(sparse.result('a').model, pairwise.result('a').model)
+})
+
+test('on a slow link, dense averaging names the network and its remedy, and sparse keeps training', async t => {
+  const onLink = (settings: object, megabits = 0.3) =>
+    trainSites(
+      { a: { step: 0.04 }, b: { step: 0.04 }, c: { step: 0.04 } },
+      {
+        model: { kind: 'mlp', hidden: [1024] },
+        optimizer: { kind: 'adamw', learningRate: 0.01 },
+        steps: 250,
+        ...settings,
+      },
+      10,
+      megabits,
+    )
+  for (const averaging of [{}, { algorithm: 'local-sgd' }]) {
+    const dense = await onLink({ averaging })
+    t.true(waited(dense, 'a', 'networkMs') > 0.6)
+    t.regex(dense.all('a', 'warning').find(({ reason }) => reason === 'link-limited')!.message, /algorithm=sparse/)
+    t.false(dense.all('a', 'progress').some(({ mostlyWaits }) => mostlyWaits))
+  }
+  const [slow, fast] = [await onLink(SPARSE), await onLink(SPARSE, 100)]
+  const sent = (run: Run) => run.all('a', 'exchange').reduce((sum, { bytesSent }) => sum + bytesSent, 0)
+  t.log(sent(slow), sent(fast), fast.accuracy.a)
+  endAlike(t, slow)
+  t.true(waited(slow, 'a', 'networkMs') + waited(slow, 'a', 'sitesMs') < 0.1)
+  t.true(sent(slow) > (0.6 * 10 * 0.3e6) / 8, 'it uses most of the link')
+  t.true(sent(fast) > 1.3 * sent(slow))
+})
+
+/**
+ * Streams break before and after any message, which loses updates and confirmations, so updates are sent again. Delays reorder the sites'
+ * updates, and let a partner's copy overtake the author's.
+ */
+const unreliable =
+  (seed: string): VirtualSite['ports'] =>
+  time => ({
+    transport(transport) {
+      const stream = random(seed)
+      const faulty = faultyTransport(transport, async () => {
+        if (stream.integer(150) === 0) await time.sleep(stream.integer(6000))
+        return stream.integer(60) === 0
+      })
+      const by = (protocol: string) => (protocol === SPARSE_PROTOCOL ? faulty : transport)
+      return deriveTransport(transport, {
+        open: (peer, protocol, signal) => by(protocol).open(peer, protocol, signal),
+        handle: (protocol, handler) => by(protocol).handle(protocol, handler),
+      })
+    },
+  })
+
+for (let seed = 0; seed < Number(process.env.MURMUR_TEST_SEEDS ?? 4); seed++) {
+  test(`loss, duplication, reordering and crashes leave one model, seed ${seed}`, async t => {
+    const stream = random(seed)
+    const site = (id: string): VirtualSite => ({ step: 0.2 + stream.integer(20) / 100, ports: unreliable(id + seed) })
+    const dies = 5 + stream.integer(5000) / 100
+    const c = { ...site('c'), dies, restarts: dies + 1 + stream.integer(30) }
+    const d = { ...site('d'), dies: 5 + stream.integer(5000) / 100 }
+    endAlike(t, await train({ a: site('a'), b: site('b'), c, d }), { above: 0.55, fetched: 'c' })
+  })
+}
+
+for (const attack of ['stalling', 'rushing', 'false-moments', 'stale-replay', 'scaling'] as const) {
+  test(`${attack} neither splits nor ruins the honest sites`, async t => {
+    const run = await train({ ...THREE, d: { attack } })
+    endAlike(t, run, { above: 0.6 })
+    t.is(run.warnings('d').includes('updates-clipped'), ['stale-replay', 'scaling'].includes(attack))
+  })
+}

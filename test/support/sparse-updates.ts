@@ -1,0 +1,35 @@
+import { systemClock } from '../../src/core/clock.ts'
+import { random } from '../../src/core/random.ts'
+import { lengthOf, type Part } from '../../src/exchange/sparse/parts.ts'
+import { Selector } from '../../src/exchange/sparse/selection.ts'
+import type { Update } from '../../src/exchange/sparse/update.ts'
+
+export const clock = systemClock
+
+export function noise(length: number, seed: string, size = 0.01) {
+  const stream = random(seed)
+  return new Float32Array(length).map(() => size * stream.normal())
+}
+
+/** The largest of these values, without any bound. */
+export async function updateOf(
+  part: Part,
+  values: Float32Array,
+  density: number,
+  allocate = (length: number): Float32Array => new Float32Array(length),
+): Promise<Update> {
+  const { chunks, norm } = await new Selector({ allocate, clock, random: random(0) }, part.length).select(
+    part,
+    values,
+    density,
+  )
+  return {
+    part,
+    weight: 0,
+    size: norm,
+    scale: 1,
+    chunks,
+    statistics: new Float32Array(lengthOf(part.statistics)),
+    sums: new Uint8Array(),
+  }
+}

@@ -1,0 +1,32 @@
+import test from 'ava'
+import { LinkMeter } from '../../../../src/exchange/sparse/link-meter.ts'
+
+/** The share of a link of 1,000 bytes a millisecond that the meter arrives at. */
+function usedShare({ stepMs = 1000, roundTripMs = 50, first = 1000, isEmpty = (_step: number): boolean => false }) {
+  const meter = new LinkMeter(roundTripMs)
+  const arrivals: [number, number][] = []
+  let [freeAt, sum] = [0, 0]
+  for (let step = 0; step < 400; step++) {
+    const now = step * stepMs
+    while (arrivals[0] && arrivals[0][1] <= now) meter.confirmed(...arrivals.shift()!)
+    const budget = meter.budget(stepMs) ?? first
+    const bytes = isEmpty(step) ? 100 : budget
+    meter.sent(step, bytes, now)
+    freeAt = Math.max(freeAt, now) + bytes / 1000
+    arrivals.push([step, freeAt + roundTripMs])
+    if (step >= 300) sum += budget
+  }
+  return sum / (100 * stepMs * 1000)
+}
+
+for (const [when, link] of Object.entries({
+  'from below': {},
+  'from above': { first: 5e6 },
+  'if steps are shorter than the round trip': { stepMs: 30, roundTripMs: 200 },
+  'if most parts have nothing to send': { isEmpty: (step: number) => step % 10 < 7 },
+})) {
+  test(`the budget finds the link's rate ${when}`, t => {
+    const share = usedShare(link)
+    t.true(share > 0.8 && share < 1.05, `${share}`)
+  })
+}

@@ -1,0 +1,105 @@
+import test from 'ava'
+import { createArena } from '../../../../src/core/arena.ts'
+import { layoutParameters } from '../../../../src/core/layout.ts'
+import { random } from '../../../../src/core/random.ts'
+import { aimAtSwarm, encodeSums, MOMENT_SHARE } from '../../../../src/exchange/sparse/moment-sums.ts'
+import { discount } from '../../../../src/exchange/sparse/own-change.ts'
+import { cutParts, lengthOf } from '../../../../src/exchange/sparse/parts.ts'
+import {
+  addExactly,
+  decodeUpdate,
+  densityFor,
+  encodeUpdate,
+  mostBytes,
+} from '../../../../src/exchange/sparse/update.ts'
+import { logOf, UpdateStore } from '../../../../src/exchange/sparse/update-store.ts'
+import { clock, noise, updateOf } from '../../../support/sparse-updates.ts'
+
+const tensorsOf = (...shapes: number[][]) =>
+  layoutParameters(shapes.map((shape, i) => ({ name: `${i}`, part: 'all', shape }))).tensors
+const parts = cutParts(tensorsOf([7], [1001, 499]))
+const part = parts[0]!
+
+test('parts cover every value once, and no chunk spans two tensors', t => {
+  for (const shapes of [[[]], [[3], [50_257, 768], [768], [5, 3, 3, 3], [2, 100_000], [70_001]], [[250_000, 4000]]]) {
+    const tensors = tensorsOf(...shapes)
+    const cut = cutParts(tensors)
+    const chunks = cut.flatMap(({ offset, chunks }) => chunks.map(({ start, end }) => [offset + start, offset + end]))
+    t.true(chunks.every(([start], i) => start === (chunks[i - 1]?.[1] ?? 0)))
+    t.true(tensors.every(({ offset, length }) => chunks.some(([, end]) => end === offset + length)))
+    t.true(cut.every(({ length, chunks }) => length === lengthOf(chunks) && length < 1.01 * 2 ** 24))
+  }
+})
+
+test('an update has the largest values with their signs, in the bytes that were allowed', async t => {
+  const values = noise(part.length, 'a')
+  for (const bytes of [300, 3000]) {
+    const body = encodeUpdate(await updateOf(part, values, densityFor(part, bytes)))
+    t.true(body.length > 0.8 * bytes && body.length < 1.15 * bytes, `${body.length}`)
+    const sent = new Float32Array(part.length)
+    for (const chunk of (await decodeUpdate(body, parts, clock)).chunks) addExactly(sent, chunk)
+    const least = Math.min(...values.filter((_, i) => sent[i] !== 0).map(Math.abs))
+    t.true(values.every((value, i) => (sent[i] === 0 ? Math.abs(value) < least : Math.abs(sent[i]! / value - 1) < 0.5)))
+  }
+})
+
+test('values of equal size do not overrun the limit', async t => {
+  const body = encodeUpdate(await updateOf(part, new Float32Array(part.length).fill(0.01), 1 / 8))
+  t.true(body.length > part.length / 20 && body.length <= mostBytes(part))
+})
+
+test('SIMD and plain loops give the same bytes', async t => {
+  const arena = createArena()
+  const values = arena.floats(part.length)
+  values.set(noise(part.length, 'b'))
+  t.deepEqual(
+    encodeUpdate(await updateOf(part, values, 0.1, length => arena.floats(length))),
+    encodeUpdate(await updateOf(part, values.slice(), 0.1)),
+  )
+})
+
+test('updates add up to the same bits in any order', async t => {
+  const updates = await Promise.all(
+    [1e-5, 1e-3, 1e-2, 0.1, 0.3].map(async size =>
+      decodeUpdate(encodeUpdate(await updateOf(part, noise(part.length, `${size}`, size), 1 / 8)), parts, clock),
+    ),
+  )
+  const sums = [1, 2, 3].map(seed => {
+    const values = noise(part.length, 'start')
+    for (const chunk of random(seed).shuffle(updates.flatMap(({ chunks }) => chunks))) addExactly(values, chunk)
+    return Buffer.from(values.buffer)
+  })
+  t.true(sums.every(sum => sum.equals(sums[0]!)))
+})
+
+test('the store drops the oldest updates beyond its limit', t => {
+  const store = new UpdateStore(35_000)
+  const log = logOf({ author: 'a', session: '1' })
+  for (let number = 0; number < 10; number++)
+    store.add({ log, number, body: new Uint8Array(10_000), signature: new Uint8Array() })
+  t.deepEqual(store.kept, { [log.id]: 3 })
+  t.deepEqual(
+    [6, 7].map(number => store.get(log.id, number)?.number),
+    [undefined, 7],
+  )
+})
+
+test('a row that only another site trains gets the mean moment, but no more than honest sites have', async t => {
+  const [small] = cutParts(tensorsOf([2, 2]))
+  for (const theirs of [4, 4 * 2 ** 12]) {
+    const own = Float32Array.of(4, 4, 0, 0)
+    const sums = {
+      own: await encodeSums(small!, own, clock),
+      others: [await encodeSums(small!, Float32Array.of(0, 0, theirs, theirs), clock)],
+    }
+    await aimAtSwarm(small!, own, sums, clock)
+    t.is(MOMENT_SHARE * own[2]!, 2)
+  }
+})
+
+test('what another site has done is taken off the unsent change, but never beyond zero', async t => {
+  const { chunks } = await updateOf(cutParts(tensorsOf([5]))[0]!, Float32Array.of(2, 2, 2, -2, -2), 1)
+  const unsent = Float32Array.of(5, 1, -3, -3, 0)
+  discount(unsent, chunks[0]!)
+  t.deepEqual([...unsent], [3, 0, -3, -1, 0])
+})

@@ -1,0 +1,39 @@
+import test from 'ava'
+import { countParameters } from '../../../../src/peer/setup/count-parameters.ts'
+import { withDefaultAveraging } from '../../../../src/peer/specification/default-averaging.ts'
+import { parseSpecification } from '../../../../src/peer/specification/parse.ts'
+import { canonicalSpecification } from '../../../../src/peer/specification/run-id.ts'
+import { storedYaml } from '../../../../src/peer/specification/stored-yaml.ts'
+
+const LARGE = 'model: {layers: 6, width: 384, heads: 6}\n'
+const SPARSE = 'averaging: {algorithm: sparse}\n'
+
+async function algorithmOf(yaml: string, ...earlier: string[]) {
+  const run = parseSpecification(yaml)
+  const runs = earlier.map(each => parseSpecification(each))
+  return (await withDefaultAveraging({ ...run }, runs, () => countParameters(run, { folder: '.' }))).averaging.algorithm
+}
+
+test('new runs of over 10 M parameters average sparsely', async t => {
+  t.is(await algorithmOf(LARGE), 'sparse')
+  t.is(await algorithmOf(LARGE.replace('layers: 6', 'layers: 5')), 'pairwise')
+  t.is(await algorithmOf('{model: {kind: mlp, hidden: [4000, 4000]}, data: {kind: images, images: a}}'), 'sparse')
+})
+
+test('other choices, split models and stored runs keep pairwise', async t => {
+  for (const more of [
+    'averaging: {algorithm: pairwise}',
+    'averaging: {codec: int8}',
+    'stages: 2',
+    'heartbeat: {scope: neighbours}',
+  ])
+    t.is(await algorithmOf(LARGE + more), 'pairwise', more)
+  t.is(await algorithmOf(storedYaml(parseSpecification(LARGE))), 'pairwise')
+  t.is(await algorithmOf(LARGE, LARGE), 'pairwise')
+  t.is(await algorithmOf(LARGE, LARGE + SPARSE), 'sparse')
+})
+
+test('earlier releases are asked to upgrade, and split models are refused', t => {
+  t.is(JSON.parse(canonicalSpecification(parseSpecification(SPARSE))).version, 3)
+  t.throws(() => parseSpecification(`${SPARSE}stages: 2`), { message: /stages.*"sparse"/ })
+})
