@@ -32,7 +32,7 @@ parser.add_argument("--steps", type=int, default=250)
 parser.add_argument("--rate", type=float, default=3e-4)
 parser.add_argument("--ratio", type=float, default=20)
 parser.add_argument("--step-seconds", type=float, default=1.5)
-parser.add_argument("--every", type=int, default=60, help="steps between pairwise's exchanges, which sets its bytes")
+parser.add_argument("--every", type=int, default=125, help="steps between pairwise's exchanges, which sets its bytes")
 parser.add_argument("--site", nargs=3, help=argparse.SUPPRESS)
 options = parser.parse_args()
 
