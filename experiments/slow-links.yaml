@@ -6,20 +6,20 @@ description: >-
   about 50 for GPT-2 small on a GPU at 100 Mb/s. All-reduce always has a fast link. DiLoCo waits for its rounds, so compare its time too.
 baseline: all-reduce, AdamW
 measure: loss at equal tokens
-target: 2.2
+target: 2.4
 seeds: 3
-samples: 10
+samples: 6
 peers: 8
 run:
   model: { layers: 2, width: 64, heads: 2, context: 32 }
   batch: 4
-  steps: 400
+  steps: 300
   shards: 4
   data: { paths: [], partitions: 8 }
-  evaluation: { every: 1000000000, batches: 32 }
+  evaluation: { every: 1000000000, batches: 24 }
   checkpoint: { every: 1000000000 }
   heartbeat: { interval: 2, timeout: 20 }
-compute: { base: 20, stragglers: { probability: 0 } }
+compute: { base: 100, stragglers: { probability: 0 } }
 arms:
   - name: all-reduce, AdamW
     run:
@@ -57,7 +57,7 @@ arms:
       averaging: { algorithm: diloco, every: 10, compressor: top-k, fraction: 0.02, codec: int8, outerMomentum: 0.5 }
 conditions:
   R:
-    "1": { links: { kind: uniform, latency: 2, up: 47.4, down: 47.4 } }
-    "10": { links: { kind: uniform, latency: 2, up: 4.74, down: 4.74 } }
-    "50": { links: { kind: uniform, latency: 2, up: 0.948, down: 0.948 } }
-    "200": { links: { kind: uniform, latency: 2, up: 0.237, down: 0.237 } }
+    "1": { links: { kind: uniform, latency: 10, up: 9.48, down: 9.48 } }
+    "10": { links: { kind: uniform, latency: 10, up: 0.948, down: 0.948 } }
+    "50": { links: { kind: uniform, latency: 10, up: 0.19, down: 0.19 } }
+    "200": { links: { kind: uniform, latency: 10, up: 0.0474, down: 0.0474 } }

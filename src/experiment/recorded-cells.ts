@@ -42,6 +42,8 @@ export interface Cell {
   conditions: Treatment['conditions']
   seed: number
   settings: Settings
+  /** Of all that its result depends on, but for the seed. */
+  digest: string
   /** Of its record. */
   path: string
   /** For files that the cell itself writes; the cell makes it. */
@@ -62,6 +64,7 @@ export class RecordedCells {
   /** How every cell is measured, and when it ends. */
   readonly #measurement: Omit<CellInit, 'seed'>
   readonly #work: number
+  readonly #computed = new Map<string, ReturnType<CellRunner['run']>>()
   readonly #files = new FileContents()
   /** Of finished cells, in the unit of `workOf`. */
   #finishedWork = 0
@@ -87,7 +90,7 @@ export class RecordedCells {
     const file = `${name.replaceAll(/[^\p{L}\p{N}.]+/gu, '-')}-${digest}`
     const { directory } = this.#init
     const path = join(recordsFolder(directory), `${file}.json`)
-    return { name, arm, conditions, seed, settings, path, directory: join(directory, 'runs', file) }
+    return { name, arm, conditions, seed, settings, digest, path, directory: join(directory, 'runs', file) }
   }
 
   /** The record that an earlier run of the same cell wrote. @throws MurmurError `RECORD_INVALID`, `STORAGE_FAILED` */
@@ -171,15 +174,23 @@ export class RecordedCells {
     await Promise.all(this.#runners.map(runner => runner.close()))
   }
 
-  async #compute(cell: Cell, signal: AbortSignal, onProgress: (fraction: number) => void): Promise<CellRecord> {
-    const { name, margin } = this.#experiment
+  async #run(cell: Cell, signal: AbortSignal, onProgress: (fraction: number) => void): ReturnType<CellRunner['run']> {
     const runner = this.#idle.pop() ?? this.#open()
-    const { outcome, wallSeconds } = await runner.run(
+    const result = await runner.run(
       cell.settings,
       { seed: cell.seed, ...this.#measurement },
       { signal, onProgress, directory: cell.directory },
     )
     this.#idle.push(runner)
+    return result
+  }
+
+  async #compute(cell: Cell, signal: AbortSignal, onProgress: (fraction: number) => void): Promise<CellRecord> {
+    const { name, margin } = this.#experiment
+    // An arm that overrides a condition has the same cell under each of its labels, and a simulation would only repeat itself.
+    const key = this.#init.openRunner ? cell.path : `${cell.arm} ${cell.seed} ${cell.digest}`
+    if (!this.#computed.has(key)) this.#computed.set(key, this.#run(cell, signal, onProgress))
+    const { outcome, wallSeconds } = await this.#computed.get(key)!
     const record: CellRecord = {
       format: 1,
       experiment: name,

@@ -121,6 +121,7 @@ test('on a slow link, dense averaging names the network and its remedy, and spar
   endAlike(t, slow)
   t.true(waited(slow, 'a', 'networkMs') + waited(slow, 'a', 'sitesMs') < 0.1)
   t.true(sent(slow) > (0.6 * 10 * 0.3e6) / 8, 'it uses most of the link')
+  t.true(sent(slow) < (slow.seconds * 0.3e6) / 8, 'and no more')
   t.true(sent(fast) > 1.3 * sent(slow))
 })
 

@@ -47,6 +47,11 @@ export class Flows {
     return Math.min(out.bandwidth / sending, into.bandwidth / receiving, this.#links.limit(from, to))
   }
 
+  /** Bytes a millisecond. */
+  uplink(peer: PeerId): number {
+    return this.#port(this.#out, peer, 'up').bandwidth
+  }
+
   #ports(from: PeerId, to: PeerId): { out: Port; into: Port } {
     return { out: this.#port(this.#out, from, 'up'), into: this.#port(this.#in, to, 'down') }
   }

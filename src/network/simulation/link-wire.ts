@@ -24,6 +24,9 @@ const BATCH_BYTES = 256 * 1024
 /** What fits in one packet takes its time, but no part of the bandwidth from others. */
 const PACKET_BYTES = 1460
 
+/** Unless it takes longer than a packet at 10 Mb/s: many small messages could then exceed a slow link. */
+const PACKET_MS = 1.2
+
 interface Chunk {
   bytes: number
   arrive: () => void
@@ -56,7 +59,7 @@ export class LinkWire implements Wire {
     if (this.#flow) {
       this.#queue.push(chunk)
       if (this.#batchBegan === this.#c.time.now()) this.#flow.extend(this.#fillBatch())
-    } else if (bytes <= PACKET_BYTES) {
+    } else if (bytes <= Math.min(PACKET_BYTES, PACKET_MS * this.#c.flows.uplink(this.#from))) {
       this.#sendPacket(chunk)
     } else {
       this.#queue.push(chunk)
