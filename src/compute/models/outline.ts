@@ -18,6 +18,8 @@ export const outlineSchema = z.object({
     )
     .min(1)
     .max(20_000),
+  /** transformers refuses its config.json if 30.0 becomes 30. */
+  needsFloats: z.literal(true).optional(),
 })
 
 /** All that murmur knows of an architecture that only PyTorch computes. */

@@ -2,6 +2,7 @@ import type { ChildProcessWithoutNullStreams } from 'node:child_process'
 import { systemClock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
 import { type ErrorCode, MurmurError, messageOf } from '../../core/errors.ts'
+import { addChildTime } from '../../core/processor-time.ts'
 import { rawBytes } from '../../core/raw-bytes.ts'
 import { Semaphore } from '../../core/semaphore.ts'
 
@@ -9,7 +10,7 @@ export const INSTALL_PYTORCH =
   "run `pip install './python[finetune]'` in a clone of murmur, or set MURMUR_PYTHON to a Python that has it"
 
 /** As in python/src/murmur_mesh/_worker/__main__.py, which describes the frames. */
-const PROTOCOL = 1
+const PROTOCOL = 2
 
 /** For a device that hangs. One step of a large model on a CPU can take most of an hour. */
 const DEADLINE_MS = 3 * 3_600_000
@@ -109,9 +110,10 @@ export class PythonWorker implements AsyncDisposable {
     const lengths = new Uint8Array(Uint32Array.of(json.length, values.byteLength).buffer)
     for (const bytes of [lengths, json, rawBytes(values)]) this.#child.stdin.write(bytes)
     const [jsonBytes, valueBytes] = new Uint32Array(await this.#read(lengths.length))
-    const reply: Fields & { error?: { code: ErrorCode; message: string } } = JSON.parse(
+    const reply: Fields & { cpuMs?: number; error?: { code: ErrorCode; message: string } } = JSON.parse(
       new TextDecoder().decode(await this.#read(jsonBytes!)),
     )
+    addChildTime(reply.cpuMs ?? 0)
     if (reply.error) throw new MurmurError({ ...reply.error, details: { backend: 'pytorch' } })
     return { ...reply, values: new Float32Array(await this.#read(valueBytes!)) }
   }

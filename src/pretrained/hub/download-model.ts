@@ -7,7 +7,7 @@ import { storageError } from '../../core/storage.ts'
 import { splitPaths } from '../gguf/split-gguf.ts'
 import { folderTokens } from '../huggingface/folder-tokens.ts'
 import { PEFT_CONFIG, peftFolderOf, readPeftConfig } from '../huggingface/peft-config.ts'
-import { readJson } from '../huggingface/read-json.ts'
+import { readJson, readTaggedConfig } from '../huggingface/read-json.ts'
 import type { FetchInit } from '../model-progress.ts'
 import { outlineConfig } from '../transformers/outline-config.ts'
 import { chooseGguf, chooseWeights, isPeft, requireFolderFiles, SMALL_FILES } from './choose-files.ts'
@@ -127,7 +127,7 @@ async function downloadFolder(download: Download, { commit, files }: Listing): P
   const [configFile] = named(['config.json'])
   if (configFile) await downloadFile(download, configFile)
   const config = await readJson(folder, 'config.json')
-  if (configFile) await outlineConfig(model, config, download.signal)
+  if (configFile) await outlineConfig(model, await readTaggedConfig(folder), download.signal)
   requireFolderFiles(model, paths)
   for (const file of named(isPeft(paths) ? [PEFT_CONFIG, ...SMALL_FILES] : SMALL_FILES))
     await downloadFile(download, file)

@@ -8,7 +8,7 @@ import { outlineConfig } from '../transformers/outline-config.ts'
 import { outlinedWeights } from '../transformers/packed-folder.ts'
 import { folderTokens } from './folder-tokens.ts'
 import { peftFolderOf } from './peft-config.ts'
-import { readJson, readText } from './read-json.ts'
+import { readJson, readTaggedConfig, readText } from './read-json.ts'
 import { findTensors } from './weight-files.ts'
 import { openWeights } from './weights.ts'
 
@@ -38,7 +38,7 @@ export async function describeModelFolder(path: string, signal?: AbortSignal): P
     throw invalidModel(path, `expected a whole model, found a PEFT adapter: ${uses}`)
   }
   const config = await readJson(path, CONFIG)
-  const outline = await outlineConfig(path, config, signal)
+  const outline = await outlineConfig(path, await readTaggedConfig(path), signal)
   if (outline) {
     const tokens = await folderTokens(path, {
       ...(config.text_config as object),
@@ -70,5 +70,5 @@ export async function transformersFolder(path: string): Promise<TransformersMode
     name,
     { path: file, offset: begin, format: dtype, shape, order: { kind: 'same' } },
   ])
-  return { config: await readJson(path, CONFIG), tensors: Object.fromEntries(stored) }
+  return { config: await readTaggedConfig(path), tensors: Object.fromEntries(stored) }
 }

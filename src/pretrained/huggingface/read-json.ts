@@ -3,6 +3,7 @@ import * as z from 'zod'
 import { readEditedFile } from '../../compute/data/files/read-edited-file.ts'
 import { isErrno, storageError } from '../../core/storage.ts'
 import { invalidModel } from '../invalid-model.ts'
+import { tagWholeFloat } from './config-floats.ts'
 
 const objectSchema = z.record(z.string(), z.unknown())
 
@@ -18,14 +19,24 @@ export async function readText(folder: string, name: string): Promise<string | u
 }
 
 /** An object in JSON, empty if the file is missing. @throws MurmurError `CHECKPOINT_INVALID`, `STORAGE_FAILED` */
-export async function readJson(folder: string, name: string): Promise<Readonly<Record<string, unknown>>> {
+export async function readJson(
+  folder: string,
+  name: string,
+  reviver?: typeof tagWholeFloat,
+): Promise<Readonly<Record<string, unknown>>> {
   const text = await readText(folder, name)
   try {
-    return text === undefined ? {} : objectSchema.parse(JSON.parse(name === 'config.json' ? tagInfinity(text) : text))
+    return text === undefined
+      ? {}
+      : objectSchema.parse(JSON.parse(name === 'config.json' ? tagInfinity(text) : text, reviver))
   } catch (cause) {
     throw invalidModel(folder, `expected an object in JSON in ${name}`, cause)
   }
 }
+
+/** A config.json that is passed on to transformers. @throws MurmurError as `readJson` */
+export const readTaggedConfig = (folder: string): ReturnType<typeof readJson> =>
+  readJson(folder, 'config.json', tagWholeFloat)
 
 /** transformers 4 wrote a bare `Infinity` into the configs of Mamba models. This is how version 5 spells it. */
 const tagInfinity = (json: string): string =>

@@ -2,6 +2,7 @@ import { type ModelOutline, outlineSchema } from '../../compute/models/outline.t
 import { askPython } from '../../compute/pytorch/python-worker.ts'
 import { isErrorCode, MurmurError } from '../../core/errors.ts'
 import type { Config } from '../architectures/architecture.ts'
+import { withPlainNumbers } from '../huggingface/config-floats.ts'
 import { requireSupportedConfig, requireUnquantized } from '../huggingface/supported-config.ts'
 import { invalidModel } from '../invalid-model.ts'
 import { readFields } from '../read-fields.ts'
@@ -12,30 +13,34 @@ let latest: { json: string; outline: ModelOutline } | undefined
 /**
  * Asks transformers about a config.json that the built-in engine refuses.
  * @param path of the model, for messages
+ * @param tagged see `readTaggedConfig`
  * @returns undefined if the engine computes the model
  * @throws MurmurError `CHECKPOINT_INVALID` if neither does
  */
 export async function outlineConfig(
   path: string,
-  config: Config,
+  tagged: Config,
   signal?: AbortSignal,
 ): Promise<ModelOutline | undefined> {
+  const config = withPlainNumbers(tagged)
   requireUnquantized(path, config)
   try {
     requireSupportedConfig(path, config)
     return undefined
   } catch (refusal) {
     if (!isErrorCode(refusal, 'CHECKPOINT_INVALID') || typeof config.model_type !== 'string') throw refusal
-    const json = JSON.stringify(config)
+    const json = JSON.stringify(tagged)
     if (latest?.json === json) return latest.outline
-    const values = await askPython<Config>('outline', { config }, signal).catch((error: unknown) => {
-      if (signal?.aborted || !(error instanceof MurmurError)) throw error
-      throw invalidModel(
-        path,
-        error.code === 'CHECKPOINT_INVALID' ? error.message : `${refusal.details.problem}. ${error.message}`,
-        error,
-      )
-    })
+    const values = await askPython<Config>('outline', { config: tagged, plain: config }, signal).catch(
+      (error: unknown) => {
+        if (signal?.aborted || !(error instanceof MurmurError)) throw error
+        throw invalidModel(
+          path,
+          error.code === 'CHECKPOINT_INVALID' ? error.message : `${refusal.details.problem}. ${error.message}`,
+          error,
+        )
+      },
+    )
     latest = { json, outline: readFields(outlineSchema, { path, values }) }
     return latest.outline
   }

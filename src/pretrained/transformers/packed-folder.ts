@@ -6,6 +6,7 @@ import type { StoredTensor } from '../../compute/weights/stored-tensor.ts'
 import { precisionOf } from '../../compute/weights/tensor-format.ts'
 import type { GgufHeader } from '../gguf/gguf-header.ts'
 import { encodeGgufHeader, type StoredValues } from '../gguf/header-bytes.ts'
+import { withPlainNumbers } from '../huggingface/config-floats.ts'
 import { elementBytes, elements, type TensorDtype } from '../huggingface/safetensors.ts'
 import { invalidModel } from '../invalid-model.ts'
 import type { DescribedModel } from '../load-model.ts'
@@ -51,7 +52,10 @@ export function* storedChunks(tensor: StoredTensor): Generator<Uint8Array> {
 /** The content of the file. It depends neither on the folder's name nor on how its weights are sharded. */
 export function* packFolder(described: DescribedModel, tokenizer: StoredValues): Generator<Uint8Array> {
   const { outline, model } = described.outlined!
-  const { _name_or_path, transformers_version, ...config } = model.config
+  // Stored runs pin the hash of a file without tags.
+  const { _name_or_path, transformers_version, ...config } = outline.needsFloats
+    ? model.config
+    : withPlainNumbers(model.config)
   const sorted = Object.entries(model.tensors).toSorted(([a], [b]) => (a < b ? -1 : 1))
   const tensors = sorted.map(([name, { format, shape }]) => ({ name, format, shape }))
   const metadata: StoredValues = {

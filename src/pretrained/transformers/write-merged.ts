@@ -3,9 +3,10 @@ import type { TransformersModel } from '../../compute/models/frozen-model.ts'
 import { Scratch } from '../../compute/weights/scratch.ts'
 import { formatOf, type StoredTensor } from '../../compute/weights/stored-tensor.ts'
 import { MurmurError } from '../../core/errors.ts'
+import { configText } from '../huggingface/config-floats.ts'
 import { elements, encodeHeader, type TensorDtype } from '../huggingface/safetensors.ts'
 import { tokenizerFiles } from '../huggingface/tokenizer-files.ts'
-import { encodeFloats, FLOAT_DTYPES, type FloatDtype, jsonFile, writeFiles } from '../huggingface/write-files.ts'
+import { encodeFloats, FLOAT_DTYPES, type FloatDtype, writeFiles } from '../huggingface/write-files.ts'
 import type { StreamedModel } from '../streamed-model.ts'
 import { storedChunks } from './packed-folder.ts'
 
@@ -39,7 +40,7 @@ export async function writeMerged(
   })
   const files = {
     ...tokenizerFiles(Buffer.from(JSON.stringify(model.tokenizer.json())), model, model.model.context),
-    'config.json': jsonFile(JSON.parse(written)),
+    'config.json': configText(JSON.parse(written)),
     'model.safetensors': mergedFile(tensors, changes, dtype),
   }
   return await writeFiles(folder, files, signal)

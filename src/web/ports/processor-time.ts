@@ -5,3 +5,6 @@ import { encryptionMs } from './timed-encryption.ts'
 export function processorTime(): ProcessorTime {
   return { thread: encryptionMs(), process: performance.now() }
 }
+
+/** A page starts no processes. */
+export function addChildTime(_ms: number): void {}

@@ -5,12 +5,13 @@ import os
 import signal
 import struct
 import sys
+import time
 from importlib.metadata import PackageNotFoundError, version
 from typing import Any
 
 from . import Json, Refusal
 
-PROTOCOL = 1
+PROTOCOL = 2
 LENGTHS = struct.Struct("<II")
 
 
@@ -66,6 +67,7 @@ def main() -> None:
     requests, replies = sys.stdin.buffer, os.fdopen(os.dup(1), "wb")
     os.dup2(2, 1)  # libraries print
     worker = Worker()
+    reported = 0.0
     while lengths := requests.read(LENGTHS.size):
         text, values = map(requests.read, LENGTHS.unpack(lengths))
         try:
@@ -76,7 +78,9 @@ def main() -> None:
             message = f"PyTorch failed with {type(error).__name__}: {' '.join(str(error).split())[:400]}"
             reply = {"error": {"code": "BACKEND_UNAVAILABLE", "message": message}}
         result = memoryview(reply.pop("values").float().cpu().numpy() if "values" in reply else b"")
-        text = json.dumps(reply).encode()
+        spent = time.process_time() - reported
+        reported += spent
+        text = json.dumps({**reply, "cpuMs": 1000 * spent}).encode()
         replies.write(LENGTHS.pack(len(text), result.nbytes) + text)
         replies.write(result)
         replies.flush()

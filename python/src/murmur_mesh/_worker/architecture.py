@@ -22,7 +22,7 @@ MAMBA = {"falcon_h1", "falcon_mamba", "mamba", "mamba2", "nemotron_h"}
 
 
 def trusted(value: Any) -> Any:
-    if isinstance(value, dict) and "__float__" in value:  # how transformers writes Infinity
+    if isinstance(value, dict) and "__float__" in value:  # how transformers writes Infinity, and murmur 30.0
         return float(value["__float__"])
     if isinstance(value, dict):
         return {key: trusted(each) for key, each in value.items() if not UNTRUSTED.search(key)}
@@ -66,11 +66,21 @@ def linear_layers(model: Any) -> list[Json]:
     return layers
 
 
-def outline(config: Json) -> Json:
+def is_accepted(config: Json) -> bool:
+    try:
+        skeleton(config)
+    except Exception:  # each architecture validates in its own way
+        return False
+    return True
+
+
+def outline(config: Json, plain: Json) -> Json:
+    """`plain` is the config with integers for its whole floats."""
     model = skeleton(config)
     declared = getattr(model.config.get_text_config(), "max_position_embeddings", None)
     return {
         "context": min(declared or 65_536, 65_536),
         "vocabulary": model.get_input_embeddings().weight.shape[0],
         "layers": linear_layers(model),
+        **({} if is_accepted(plain) else {"needsFloats": True}),
     }
