@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
+import { readsBefore } from '../compute/data/files/reader-version.ts'
 import type { Fields } from '../compute/data/files/record-schema.ts'
 import { isInRunDirectory, readRunSpecification, runPaths } from '../peer/checkpoint/run-directory.ts'
 import { checkOwnData } from '../peer/joining/own-files.ts'
@@ -61,7 +62,7 @@ async function ownFiles(
   const { data, validation, reading } = (await founderData(given, { ...asked, directory, isStored })).own
   const isRemembered = data && !named.data && !isDeepStrictEqual(data, dataFiles(given))
   if (isRemembered) context.output.line(`Reading ${data.join(', ')}, as at the last start of this run`)
-  const fields = stored || reading?.reader ? undefined : fieldsOf(given)
+  const fields = stored || readsBefore(3, reading ?? {}) ? undefined : fieldsOf(given)
   // A node that hosts a later stage or slice need not have the files of run.yaml.
   if (named.data || (fields && !divisionOf(given))) await checkOwnData(given, { data, validation, reading }, fields)
   const isKept = stored && tokenizerFile(given) === 'tokenizer.json' && existsSync(home.tokenizer)

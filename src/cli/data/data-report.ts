@@ -9,8 +9,11 @@ import type { TextFiles, TextInput } from '../../compute/data/text-input.ts'
 import type { Tokenizer } from '../../compute/data/tokenizer.ts'
 import { dataInit } from '../../compute/trainer/open-run.ts'
 import { MurmurError } from '../../core/errors.ts'
+import { describeBase } from '../../peer/model-files/kept-model.ts'
+import { withLabelDefault, withReading } from '../../peer/own-data/site-data.ts'
 import { dataConfig, type OwnData } from '../../peer/progress/settle-run.ts'
 import type { RunSpecification } from '../../peer/specification/schema.ts'
+import { tuningFormat } from '../../pretrained/tuning-format.ts'
 
 /** Tokens that are shown of a document. */
 const SHOWN_TOKENS = 200
@@ -51,14 +54,16 @@ interface Contents {
 
 /** @param specification with the hashes of its files. @throws MurmurError as training on the same files would */
 export async function reportData(specification: RunSpecification, init: ReportInit): Promise<DataReport> {
-  const { data } = specification
+  const { data, base, teacher } = specification
   if (data.kind !== 'text')
     throw new MurmurError({
       code: 'USAGE',
       message: `\`murmur data\` previews text only, but this run trains on ${data.kind}`,
     })
-  const place = dataInit(await dataConfig(specification, init), 0, init)
-  const { found, input } = await openText(data, place)
+  const { reading } = withLabelDefault(specification, {})
+  const place = dataInit(await dataConfig(specification, { ...init, reading }), 0, init)
+  if (base && !teacher?.template) place.format = await tuningFormat(await describeBase(base))
+  const { found, input } = await openText(withReading(data, reading), place)
   requireFields(found, init.ownFields)
   const { sizes, counts, trained, warnings, samples } =
     found.content === 'examples'

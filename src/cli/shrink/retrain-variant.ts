@@ -73,6 +73,6 @@ export async function dataOf(
   const data = run?.specification.data
   if (!run || data?.kind !== 'text') return { paths: paths && [...paths] }
   const own = await checkpointData({ ...run, path }, { data: paths })
-  const { fields, format, reader, system } = withReading(data, own.reading)
-  return { paths: [...(own.data ?? data.paths)], fields, format, reader, system, tokenizer: run.tokenizer }
+  const { fields, format, reader, trainLabels, system } = withReading(data, own.reading)
+  return { paths: [...(own.data ?? data.paths)], fields, format, reader, trainLabels, system, tokenizer: run.tokenizer }
 }

@@ -1,8 +1,10 @@
 import { type DataFile, type ReadSettings, readRecords, readText } from './files/data-file.ts'
+import type { Place } from './files/invalid-data.ts'
 import { textOf } from './files/record-content.ts'
+import { type TemplateMarks, templateMarks } from './template-marks.ts'
 import { textChunks } from './text-chunks.ts'
 import type { TextFormat } from './text-format.ts'
-import type { TokenSource } from './tokenise.ts'
+import type { TokenSink, TokenSource } from './tokenise.ts'
 import type { Tokenizer } from './tokenizer.ts'
 
 /** A text file, or each record of a file, as one document between the model's begin and end tokens. */
@@ -14,23 +16,41 @@ export function documentSource(
 ): TokenSource {
   const { begins, ends } = settings.reader === 1 ? { begins: [], ends: [] } : format
   const [before, after] = [Int32Array.from(begins), Int32Array.from(ends.slice(0, 1))]
+  const end = after.length > 0 && !settings.reader ? tokenizer.decode(after) : ''
+  const hasBegin = (tokens: Int32Array): boolean => !settings.reader && before.every((token, i) => tokens[i] === token)
+  let marks: TemplateMarks | undefined
+  const writeDocument = async (
+    pieces: AsyncIterable<string> | Iterable<string>,
+    place: Place,
+    sink: TokenSink,
+  ): Promise<void> => {
+    marks ??= await templateMarks(format)
+    let last: string | undefined
+    let hasMarkers = false
+    for await (const text of textChunks(pieces)) {
+      const tokens = tokenizer.encode(text)
+      if (last === undefined && !hasBegin(tokens)) await sink.add(before)
+      await sink.add(tokens, text)
+      hasMarkers ||= marks.hasMarkers(text)
+      last = text.trimEnd() || (last ?? '')
+    }
+    if (last === undefined) await sink.add(before)
+    if (!(end && last?.endsWith(end) && tokenizer.encode(end).includes(after[0]!))) await sink.add(after)
+    sink.endDocument()
+    if (hasMarkers) await sink.note('markers', place)
+  }
   return {
     files,
     id: JSON.stringify(['documents', tokenizer.id, begins, ends[0], settings.fields, settings.format, settings.reader]),
     vocabulary: tokenizer.vocabulary,
     async write(file, sink) {
-      const writeDocument = async (pieces: AsyncIterable<string> | Iterable<string>): Promise<void> => {
-        await sink.add(before)
-        for await (const text of textChunks(pieces)) await sink.add(tokenizer.encode(text), text)
-        await sink.add(after)
-        sink.endDocument()
-      }
-      if (file.format === 'text') return await writeDocument(readText(file, sink.onRead))
-      for await (const { values, schema, place, unread } of readRecords(file, settings, sink.onRead)) {
+      if (file.format === 'text') return await writeDocument(readText(file, sink.onRead), { path: file.path }, sink)
+      for await (const { values, schema, place, unread, doubt } of readRecords(file, settings, sink.onRead)) {
         sink.noteUnread(unread)
+        if (doubt) await sink.note(doubt, place)
         const text = textOf(values[schema.columns.text!], schema.columns.text!, place)
         if (text.trim() === '') await sink.note('empty', place)
-        else await writeDocument([text])
+        else await writeDocument([text], place, sink)
       }
     },
   }

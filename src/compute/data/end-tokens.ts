@@ -1,6 +1,9 @@
 /** Texts of the special tokens with which common models end a text or a turn, whether or not their files declare all of them. */
 const ENDS = ['<|endoftext|>', '<|end_of_text|>', '<|im_end|>', '<|eot_id|>', '<|eom_id|>', '<|end|>', '</s>']
 
+/** Marks the conversation format of gpt-oss. */
+export const HARMONY = '<|channel|>'
+
 /** A token that texts name, such as `<|im_end|>`. */
 export interface SpecialToken {
   id: number
@@ -9,6 +12,8 @@ export interface SpecialToken {
 
 /** @param declared by the model's files */
 export function endTokens(special: readonly SpecialToken[], declared: readonly number[]): number[] {
-  const known = special.filter(({ content }) => ENDS.includes(content)).map(({ id }) => id)
+  // gpt-oss closes its reasoning with <|end|>, and answers after it.
+  const ends = special.some(({ content }) => content === HARMONY) ? ENDS.filter(end => end !== '<|end|>') : ENDS
+  const known = special.filter(({ content }) => ends.includes(content)).map(({ id }) => id)
   return [...new Set([...declared, ...known])]
 }

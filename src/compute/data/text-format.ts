@@ -9,6 +9,8 @@ export interface TextFormat {
   begins: readonly number[]
   /** Tokens that end a document or an answer. Training appends the first. */
   ends: readonly number[]
+  /** Those of `ends` that a frozen base cannot learn to generate; never all. @default none */
+  unlearned?: readonly number[]
 }
 
 export const formatOfModel = ({ chat, begins, ends }: TextFormat & { chat: ChatTemplate }): TextFormat => ({

@@ -1,7 +1,9 @@
 import type { CorpusDocument, SkippedFile } from './corpus-document.ts'
 import type { ReadSettings } from './files/data-file.ts'
 import { invalidData } from './files/invalid-data.ts'
+import { readsBefore } from './files/reader-version.ts'
 import { type Split, splitFiles } from './files/split-files.ts'
+import { splitRows } from './files/split-rows.ts'
 import { type Survey, surveyFiles, surveyWarnings } from './files/survey-files.ts'
 import { findDocuments } from './find-documents.ts'
 import type { OpenDataInit } from './open-data.ts'
@@ -40,7 +42,7 @@ export async function findTextFiles(
   const passed: SkippedFile[] = []
   const documents = files ? files.map(documentOf) : findDocuments(paths, directory, file => passed.push(file))
   // A folder often holds its validation file too.
-  const heldPaths = new Set(held?.files.map(({ path }) => path))
+  const heldPaths = new Set(held?.files.filter(({ split }) => !split).map(({ path }) => path))
   const found = await surveyFiles(
     documents.filter(({ path }) => !heldPaths.has(path)),
     settings,
@@ -51,7 +53,10 @@ export async function findTextFiles(
       `holds ${held.content}, but the training data holds ${found.content}`,
     )
   }
-  const split = settings.reader ? undefined : splitFiles(found.files, purpose, purpose === 'train' && !held)
+  const needsValidation = purpose === 'train' && !held
+  const split = readsBefore(3, settings)
+    ? undefined
+    : splitRows(splitFiles(found.files, purpose, needsValidation, readsBefore(4, settings)), purpose, needsValidation)
   const survey = {
     ...found,
     files: split?.files ?? found.files,

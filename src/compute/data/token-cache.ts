@@ -48,7 +48,7 @@ class TokenCache {
   readonly #path: string
 
   constructor(source: TokenSource, init: TokenCacheInit) {
-    const paths = source.files.map(({ path }) => path)
+    const paths = source.files.map(({ path, split = '' }) => `${path}\0${split}`)
     const contents = source.files.map(
       ({ path, bytes }) => `${path}\0${bytes}\0${statSync(path, { throwIfNoEntry: false })?.mtimeMs}`,
     )

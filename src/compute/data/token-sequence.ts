@@ -16,8 +16,17 @@ export interface TokenisedCorpus extends TokenSequence {
   readonly notes: TokenNotes
 }
 
-/** Why a record is not trained on, or only in part. */
-export type Omission = 'empty' | 'tooLong' | 'shortened' | 'rejected' | 'reasoning'
+/** Why a record is not trained on, or perhaps not as its user expects. */
+export type Omission =
+  | 'empty'
+  | 'tooLong'
+  | 'shortened'
+  | 'rejected'
+  | 'reasoning'
+  | 'hidden'
+  | 'joined'
+  | 'markers'
+  | 'otherEnd'
 
 /** What tokenising found out. It is cached with the tokens, so that every start reports it. */
 export interface TokenNotes extends Partial<Record<Omission, { count: number; first: string; longest: number }>> {

@@ -116,7 +116,7 @@ function utf8Length(text: string): number {
 
 /** A line for each kind of record that is not trained on in full. @param context that examples had to fit */
 export function noteWarnings(
-  { empty, tooLong, shortened, rejected, reasoning, unread }: TokenNotes,
+  { empty, tooLong, shortened, rejected, reasoning, hidden, joined, markers, otherEnd, unread }: TokenNotes,
   context?: number,
 ): string[] {
   const long = (verb: string, { count, first, longest }: NonNullable<typeof tooLong>): string =>
@@ -128,9 +128,17 @@ export function noteWarnings(
         ? `Not read: ${names}. To use other columns, pass --set 'data.fields={system: A, prompt: [B, C], completion: D}'`
         : `Only the text is read, not ${names}: to train on answers, pass --set 'data.fields={prompt: text, completion: COLUMN}'`),
     rejected &&
-      `Skipped ${plural(rejected.count, 'record')} whose label is false, which marks a bad answer (first: ${rejected.first})`,
+      `Skipped ${plural(rejected.count, 'record')} whose label is false or 0, which marks a bad answer (first: ${rejected.first})`,
     reasoning &&
       `The chat template has no place for the reasoning_content of ${plural(reasoning.count, 'example')} (first: ${reasoning.first}); to train on it, put it into the content`,
+    hidden &&
+      `Read ${plural(hidden.count, 'hidden row')} (first: ${hidden.first}); to leave out what a filter hides, copy the visible rows to a new workbook`,
+    joined &&
+      `In ${plural(joined.count, 'record')}, a quoted cell seems to hold whole rows (first: ${joined.first}); if a quote is part of the text, double it and put its cell in quotes`,
+    markers &&
+      `Found the chat template's markers in ${plural(markers.count, 'record')} (first: ${markers.first}), so ${context ? 'they may be there twice' : 'questions are trained like answers'}: give conversations as "messages" without markers`,
+    otherEnd &&
+      'The base never learned the token with which its chat template ends a turn, so answers end with its end-of-text token instead',
     empty &&
       `Skipped ${plural(empty.count, 'record')} ${context ? 'without a prompt or answer' : 'without text'} (first: ${empty.first})`,
     tooLong && long('Skipped', tooLong),

@@ -20,7 +20,7 @@ const recordSchema = z.object({
   data: paths,
   validation: paths,
   model: z.string().optional(),
-  reading: z.object(readSettings).optional(),
+  reading: z.object(readSettings).omit({ trainLabels: true }).optional(),
   fingerprint: z.object({ content: z.string(), stamp: z.string() }).optional(),
 })
 
@@ -59,6 +59,8 @@ export async function readDataRecord(
     const moved = resolve(directory, relative(record.directory, file))
     return !existsSync(file) && existsSync(moved) ? moved : file
   })
+  // Release 0.3.0 wrote the first version, and named no reader for its own rules.
+  if ((JSON.parse(text).version ?? 1) === 1) found.reading = { reader: 3, ...found.reading }
   return { ...found, hasMoved: record.directory !== resolve(directory) }
 }
 

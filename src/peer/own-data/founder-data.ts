@@ -9,7 +9,7 @@ import { runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { absolutePath, type DataRecord, readDataRecord } from './data-record.ts'
 import type { RunHistory } from './shared-specification.ts'
-import { type SiteData, withRemembered } from './site-data.ts'
+import { type SiteData, withLabelDefault, withRemembered } from './site-data.ts'
 import { siteData } from './stored-data.ts'
 
 export interface FounderInit extends SiteData {
@@ -39,7 +39,7 @@ export async function founderData(given: RunSpecification, init: FounderInit): P
   const earlier = await earlierRuns(init.directory)
   const same = earlier.findLast(run => hasSameData(run, given, asked.data))
   const origin = same ?? (init.isStored ? { directory: init.directory, specification: given } : undefined)
-  const own = origin ? await siteData(origin.directory, origin.specification, asked) : asked
+  const own = origin ? await siteData(origin.directory, origin.specification, asked) : withLabelDefault(given, asked)
   requireRealPaths(own.data ?? dataFiles(origin?.specification ?? given))
   const runs = [...earlier.map(run => run.specification), ...(init.isStored ? [given] : [])]
   const sameData = init.isStored || !written ? given : same?.specification

@@ -1,4 +1,5 @@
 import type { ReadSettings } from '../../compute/data/files/data-file.ts'
+import { placeholderContent } from '../../compute/data/own-placeholder.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 
 /** The files that a site's own user named for a run. Other members learn none of this. */
@@ -14,7 +15,16 @@ export interface SiteData {
 /** The run's data settings as they apply at one site. */
 export function withReading<Data extends RunSpecification['data']>(data: Data, reading: ReadSettings = {}): Data {
   const given = Object.entries(reading).filter(([, value]) => value !== undefined)
-  return data.kind === 'text' ? { ...data, ...Object.fromEntries(given) } : data
+  if (data.kind !== 'text') return data
+  const older = data.reader && { reader: Math.min(data.reader, reading.reader ?? Infinity) }
+  return { ...data, ...Object.fromEntries(given), ...older }
+}
+
+/** Whoever fine-tunes on labelled texts wants the labels. That default stays out of the specification, whose id it would change. */
+export function withLabelDefault({ base, data }: RunSpecification, own: SiteData): SiteData {
+  if (data.kind !== 'text' || !base) return own
+  const trainLabels = data.trainLabels ?? placeholderContent(data.paths) !== 'documents'
+  return { ...own, reading: { ...own.reading, trainLabels } }
 }
 
 /** What the user names now has priority. Validation files belong to the data that they were named with. */

@@ -8,7 +8,7 @@ import { runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { readDataRecord } from './data-record.ts'
 import { earlierReader } from './earlier-reader.ts'
-import { type SiteData, withRemembered } from './site-data.ts'
+import { type SiteData, withLabelDefault, withRemembered } from './site-data.ts'
 
 // A stored or received specification may name any file of this machine, whose text could then be read out of the weights. Every command
 // therefore takes a run's files from here, never from its specification.
@@ -17,7 +17,7 @@ import { type SiteData, withRemembered } from './site-data.ts'
 export async function siteData(directory: string, specification: RunSpecification, given: SiteData): Promise<SiteData> {
   const record = await readDataRecord(directory, runId(specification))
   const reader = record ? undefined : await earlierReader(directory, specification, given.data)
-  return withRemembered(given, record ?? { reading: { reader } })
+  return withLabelDefault(specification, withRemembered(given, record ?? { reading: { reader } }))
 }
 
 /**

@@ -1,4 +1,3 @@
-import { formatOfModel } from '../../compute/data/text-format.ts'
 import type { StoredBase, TransformersModel } from '../../compute/models/frozen-model.ts'
 import { transformerOf } from '../../compute/models/registry.ts'
 import type { StoredTensor } from '../../compute/weights/stored-tensor.ts'
@@ -7,6 +6,7 @@ import { isGain } from '../architectures/architecture.ts'
 import { architectureOf } from '../architectures/architectures.ts'
 import { invalidModel } from '../invalid-model.ts'
 import { createDescribed } from '../load-model.ts'
+import { tuningFormat } from '../tuning-format.ts'
 import { readStored } from './describe-gguf.ts'
 import { readIndex, shardPath, withGgufFile } from './gguf-file.ts'
 import { INDEX_EXTENSION, placeInShards } from './gguf-shards.ts'
@@ -21,7 +21,7 @@ import { describeGguf } from './open-gguf.ts'
 export async function storedBase(path: string): Promise<StoredBase> {
   const described = await describeGguf(path)
   const { settings, model } = await createDescribed(described)
-  const common = { settings, vocabulary: model.vocabulary, format: formatOfModel(described) }
+  const common = { settings, vocabulary: model.vocabulary, format: await tuningFormat(described) }
   const { outlined } = described
   if (outlined) return { ...common, tensors: {}, outline: outlined.outline, transformers: outlined.model }
   const locate = await locateGgufTensors(path, model.parameters)

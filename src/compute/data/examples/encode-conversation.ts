@@ -12,6 +12,9 @@ export interface Example {
   trained: boolean[]
 }
 
+/** Characters. No token is that long on average, and a text of many megabytes takes gigabytes to tokenise. */
+const HOPELESS = { perToken: 256, least: 1e6 }
+
 /** The tokens of a conversation so far, and how it was rendered. */
 interface History {
   tokens: number[]
@@ -50,23 +53,32 @@ export class ConversationEncoder {
 
   /**
    * The conversation up to its last answer that fits the context: half an answer would teach the model never to stop.
+   * @param options `prompt` is the rendered prompt of the only answer, to which no template is applied
    * @returns `needed`, the context that all of it needs, if that is more
    * @throws Error if the template refuses the conversation, or rewrites its earlier turns beyond recognition
    */
   encode(
     turns: readonly Turn[],
     context: number,
-    options: ChatOptions = {},
+    { prompt: given, ...options }: ChatOptions & { prompt?: string | undefined } = {},
   ): Example & { needed?: number; lacksReasoning?: boolean } {
     const messages = turns.map(({ isTrained: _, ...message }) => message)
     const render = (count: number, addGenerationPrompt = false): string =>
-      renderChat(this.#chat, messages.slice(0, count), { ...options, now: this.#now, addGenerationPrompt })
+      given === undefined
+        ? renderChat(this.#chat, messages.slice(0, count), { ...options, now: this.#now, addGenerationPrompt })
+        : given + (addGenerationPrompt ? '' : messageText(this.#chat, messages.at(-1)!) + this.#endOfTurn(given))
+    const isHopeless = ({ length }: string): boolean => length > Math.max(HOPELESS.least, HOPELESS.perToken * context)
+    const wholeLength = (): number => {
+      const whole = render(turns.length)
+      return isHopeless(whole) ? whole.length : this.#tokens(whole).length
+    }
     let history: History = { tokens: [], text: '', tail: [] }
     let trained: boolean[] = []
     let lacksReasoning = false
     for (const [i, turn] of turns.entries()) {
       if (!turn.isTrained) continue
       const [before, rendered, content] = [render(i, true), render(i + 1), messageText(this.#chat, turn)]
+      if (isHopeless(rendered)) return { tokens: history.tokens, trained, needed: wholeLength() }
       const { reasoning_content: reasoning } = turn
       const text = this.#isEarlier
         ? rendered
@@ -83,13 +95,21 @@ export class ConversationEncoder {
       // The last token is a target only.
       if (tokens.length - 1 > context) {
         const isLast = !turns.slice(i + 1).some(turn => turn.isTrained)
-        const needed = isLast ? tokens.length - 1 : this.#tokens(render(turns.length)).length
+        const needed = isLast ? tokens.length - 1 : wholeLength()
         return { tokens: history.tokens, trained, needed: Math.max(needed, tokens.length - 1) }
       }
       trained = tokens.map((_, at) => at >= Math.max(1, prompt.length) || (trained[at] ?? false))
       history = { tokens, text, tail }
     }
     return { tokens: history.tokens, trained, lacksReasoning }
+  }
+
+  /** As a rendered prompt ends its own last turn; empty if that takes no end token. */
+  #endOfTurn(prompt: string): string {
+    const ends = this.#format.ends
+      .map(token => this.#tokenizer.decode([token]))
+      .filter(end => prompt.lastIndexOf(end) > 0)
+    return ends.toSorted((a, b) => prompt.lastIndexOf(b) - prompt.lastIndexOf(a))[0] ?? ''
   }
 
   #tokens(text: string): number[] {

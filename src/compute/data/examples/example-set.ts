@@ -1,15 +1,13 @@
 import { MurmurError } from '../../../core/errors.ts'
 import { startsOf } from '../corpus.ts'
 import type { DataFile } from '../files/data-file.ts'
-import { invalidData } from '../files/invalid-data.ts'
-import { withSystem } from '../files/record-content.ts'
 import type { TextInput } from '../text-input.ts'
 import { tokenisedCorpus } from '../token-cache.ts'
 import { hashDocuments, rehash } from '../token-hashes.ts'
 import type { TokenisedCorpus, TokenNotes } from '../token-sequence.ts'
-import { noteWarnings, type TokenSink, type TokenSource } from '../tokenise.ts'
-import { ConversationEncoder, type Example } from './encode-conversation.ts'
-import { type Conversation, contentHash, readExamples } from './read-examples.ts'
+import { noteWarnings } from '../tokenise.ts'
+import type { Example } from './encode-conversation.ts'
+import { exampleSource } from './example-source.ts'
 
 /** Tokenised examples, read from the token cache by index. It stores twice each token, plus one if the loss counts it. */
 export class ExampleSet {
@@ -37,6 +35,11 @@ export class ExampleSet {
     throw new MurmurError({ code: 'CORPUS_TOO_SMALL', message: ['No example is left', ...set.warnings].join('. ') })
   }
 
+  /** Records that were too long, or lacked a prompt or an answer. */
+  get skipped(): number {
+    return (this.notes.tooLong?.count ?? 0) + (this.notes.empty?.count ?? 0)
+  }
+
   at(index: number): Example {
     const stored = new Int32Array(this.sizes[index]!)
     this.#file.read(this.#starts[index]!, stored)
@@ -50,43 +53,5 @@ export class ExampleSet {
 
   close(): void {
     this.#file.close()
-  }
-}
-
-async function exampleSource(
-  files: readonly DataFile[],
-  { tokenizer, format, settings }: TextInput,
-  context: number,
-): Promise<TokenSource> {
-  const encoder = await ConversationEncoder.open(tokenizer, format, settings.reader !== undefined)
-  const encode = ({ turns, tools, variables, place }: Conversation): ReturnType<typeof encoder.encode> => {
-    try {
-      return encoder.encode(withSystem(turns, settings.system), context, { tools, variables })
-    } catch (cause) {
-      throw invalidData(place, (cause as Error).message, cause)
-    }
-  }
-  const writeExample = async (example: Conversation, sink: TokenSink): Promise<void> => {
-    const { turns, place } = example
-    sink.noteUnread(example.unread)
-    if (example.isRejected) return await sink.note('rejected', place)
-    if (!turns.some(({ isTrained }) => isTrained)) return await sink.note('empty', place)
-    const { tokens, trained, needed, lacksReasoning } = encode(example)
-    if (lacksReasoning) await sink.note('reasoning', place)
-    if (needed) await sink.note(tokens.length > 0 ? 'shortened' : 'tooLong', place, needed)
-    if (tokens.length === 0) return
-    await sink.add(
-      new Int32Array(tokens.map((token, i) => 2 * token + (trained[i] ? 1 : 0))),
-      turns.map(({ content }) => content).join(''),
-    )
-    sink.endDocument({ trained: trained.filter(Boolean).length, hash: contentHash(example) })
-  }
-  return {
-    files,
-    id: JSON.stringify(['examples', tokenizer.id, format, settings.fields, settings.system, context, settings.reader]),
-    vocabulary: 2 * tokenizer.vocabulary,
-    async write(file, sink) {
-      for await (const example of readExamples(file, settings, sink.onRead)) await writeExample(example, sink)
-    },
   }
 }

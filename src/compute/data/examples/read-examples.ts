@@ -3,12 +3,15 @@ import { sha256Of } from '../../../core/sha256.ts'
 import type { ChatOptions, Tool } from '../chat-template.ts'
 import { type DataFile, type DataRecord, type ReadSettings, readRecords } from '../files/data-file.ts'
 import { invalidData, type Place } from '../files/invalid-data.ts'
+import { readsBefore } from '../files/reader-version.ts'
 import { booleanOf, conversationOf, offeredTools, parsedCell, type Turn } from '../files/record-content.ts'
+import { requireWithinLimits } from '../files/record-limits.ts'
 import { withoutForeignArguments } from '../files/record-tools.ts'
+import { isBadRating } from '../files/row-marks.ts'
 import { withNumbers } from '../written-numbers.ts'
 
 /** An example before any template is applied. */
-export interface Conversation extends Pick<ChatOptions, 'variables'> {
+export interface Conversation extends Pick<ChatOptions, 'variables'>, Pick<DataRecord, 'doubt'> {
   turns: Turn[]
   tools: Tool[]
   place: Place
@@ -24,13 +27,17 @@ export async function* readExamples(
   settings: ReadSettings,
   onRead?: (bytes: number) => void,
 ): AsyncGenerator<Conversation> {
-  const isEarlier = settings.reader !== undefined
+  const isEarlier = readsBefore(3, settings)
   for await (const record of readRecords(file, settings, onRead)) {
     const { columns, rating } = record.schema
-    const values = isEarlier || file.format === 'json' ? record.values : withParsedLists(record)
-    const isGood = rating === undefined ? undefined : booleanOf(values[rating] === '' || (values[rating] ?? true))
+    const values = isEarlier || file.format === 'json' ? record.values : withParsedLists(record, settings)
+    const isGood = rating === undefined ? undefined : ratingOf(values[rating], file)
     const unread = record.unread.filter(name => name !== rating || isGood === undefined)
-    const reading = { isEarlier, onUnread: (name: string) => unread.push(name) }
+    const reading = {
+      isEarlier,
+      hasOnlyMessages: readsBefore(4, settings),
+      onUnread: (name: string) => unread.push(name),
+    }
     const tools = offeredTools(values, columns, record.place, isEarlier)
     const turns = answersOnly(conversationOf(values, columns, record.place, reading))
     yield {
@@ -40,9 +47,14 @@ export async function* readExamples(
       place: record.place,
       isRejected: isGood === false,
       unread,
+      doubt: record.doubt,
     }
   }
 }
+
+/** Undefined if the value is no rating. */
+const ratingOf = (value: unknown, { isRated }: DataFile): boolean | undefined =>
+  isRated ? !isBadRating(value) : booleanOf(value === '' || (value ?? true))
 
 /** 52 bits that depend on neither the file's format nor the template, which may print today's date. */
 export function contentHash({ turns, tools }: Conversation): number {
@@ -51,12 +63,16 @@ export function contentHash({ turns, tools }: Conversation): number {
 }
 
 /** A table can hold a list of messages only as text. */
-function withParsedLists({ values, schema: { columns }, place }: DataRecord): DataRecord['values'] {
+function withParsedLists(
+  { values, schema: { columns }, place }: DataRecord,
+  { reader }: ReadSettings,
+): DataRecord['values'] {
   const lists = [columns.prompt, columns.completion, columns.messages].flatMap(name => {
     const cell = name && values[name]
-    if (typeof cell !== 'string' || !/^\s*\[\s*\{/.test(cell)) return []
+    if (typeof cell !== 'string' || !(reader ? /^\s*\[\s*\{/ : /^\s*(\[\s*)?\{/).test(cell)) return []
     if (!/["'](role|from)["']\s*:\s*["'](system|user|human|assistant|gpt)["']/.test(cell)) return []
     const list = parsedCell(cell)
+    requireWithinLimits(list, place)
     if (list) return [[name, list]]
     throw invalidData(
       place,

@@ -81,9 +81,28 @@ function recordOf(given: readonly string[], { names, delimiter }: Header, place:
   const unread = names.flatMap((name, i) => (name === '' && cells[i] ? `the unnamed column ${i + 1}` : []))
   return {
     unread,
+    ...(given.some(cell => holdsRows(cell, delimiter, names.length)) && { doubt: 'joined' }),
     value: Object.fromEntries(names.flatMap((name, i) => (name === '' ? [] : [[name, given[i]]]))),
     place,
   }
+}
+
+/** Whether a cell would complete its row and go on with whole ones, were its quotes text. Commas before a space or thousands are prose. */
+function holdsRows(cell: string, delimiter: string, columns: number): boolean {
+  if (columns < 2 || !cell.includes('\n')) return false
+  const [first, ...inner] = cell.split('\n').map(
+    line =>
+      line
+        .split(delimiter)
+        .slice(1)
+        .filter(rest => /^(?!\d{3}\b)\S/.test(rest)).length,
+  )
+  const last = inner.pop()!
+  return (
+    first! + last >= columns - 1 &&
+    [first!, last].every(count => count < columns) &&
+    inner.every(count => count === columns - 1)
+  )
 }
 
 function findHeader({ path, head, recognises }: CsvInit): Header {

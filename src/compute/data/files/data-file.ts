@@ -8,7 +8,11 @@ import { filePieces, PIECE_BYTES } from './file-pieces.ts'
 import { invalidData, listSome, type Place } from './invalid-data.ts'
 import { jsonRecords } from './json-records.ts'
 import type { RawRecord } from './raw-record.ts'
+import { readsBefore } from './reader-version.ts'
+import { requireWithinLimits } from './record-limits.ts'
 import { columnsRead, expectedFields, type Fields, type RecordSchema, schemaOf } from './record-schema.ts'
+import { type RowMarks, splitColumn, splitOfRecord } from './row-marks.ts'
+import type { Part } from './split-files.ts'
 
 // The one way into a data file: decompress, decode, parse records.
 
@@ -16,11 +20,13 @@ export interface ReadSettings {
   fields?: Fields | undefined
   /** `text` takes JSON and CSV files for plain text, as in a corpus of source code. */
   format?: 'text' | undefined
-  /** For stored runs. 1: every file is raw text. 2: records, without splits, ratings, reasoning and exact values. */
+  /** A record with `text` is an example if it also has an answer, such as `label`. */
+  trainLabels?: boolean | undefined
+  /** For stored runs: the rules of an earlier release (docs/data.md#stored-runs). */
   reader?: number | undefined
 }
 
-export interface DataFile extends CorpusDocument {
+export interface DataFile extends CorpusDocument, RowMarks {
   format: 'text' | 'json' | 'csv' | 'parquet' | 'xlsx' | 'binary'
   compression?: 'gzip' | 'zstd' | undefined
   encoding?: Encoding | undefined
@@ -28,9 +34,11 @@ export interface DataFile extends CorpusDocument {
   isVerbatim?: boolean
   /** Taken for UTF-8 whatever it holds, with its line ends as they are. */
   isRaw?: boolean
+  /** Only the rows of this split are read. @default all */
+  split?: Part
 }
 
-export interface DataRecord {
+export interface DataRecord extends Pick<RawRecord, 'doubt'> {
   values: Readonly<Record<string, unknown>>
   schema: RecordSchema
   place: Place
@@ -45,7 +53,7 @@ export async function sniffFile(document: CorpusDocument, settings: ReadSettings
   if (settings.reader === 1) return { ...document, format: 'text', isVerbatim: true, isRaw: true }
   const raw = await headOf(document)
   if (startsWith(raw, 'PAR1')) return { ...document, format: 'parquet' }
-  if (startsWith(raw, 'PK\x03\x04') && /\.xls[xm]$/i.test(document.name) && !settings.reader)
+  if (startsWith(raw, 'PK\x03\x04') && /\.xls[xm]$/i.test(document.name) && !readsBefore(3, settings))
     return { ...document, format: 'xlsx' }
   const isZstd = startsWith(raw, '\x28\xb5\x2f\xfd') || startsWith(raw, '\x50\x2a\x4d\x18')
   const compression = startsWith(raw, '\x1f\x8b') ? 'gzip' : isZstd ? 'zstd' : undefined
@@ -56,26 +64,26 @@ export async function sniffFile(document: CorpusDocument, settings: ReadSettings
   if (text.startsWith('version https://git-lfs')) {
     throw invalidData({ path: document.path }, 'is a Git LFS pointer, not the data: run `git lfs pull`')
   }
-  const format = settings.format ?? formatOf(document.name, text, settings.fields)
+  const format = settings.format ?? formatOf(document.name, text, settings)
   const isVerbatim = format === 'text' && !compression && encoding === 'utf-8' && !/^\ufeff|[\r\ufffd]/.test(text)
   return { ...document, format, compression, encoding, isVerbatim }
 }
 
-function formatOf(name: string, head: string, fields: Fields | undefined): DataFile['format'] {
+function formatOf(name: string, head: string, settings: ReadSettings): DataFile['format'] {
   const plain = name.replace(/\.(gz|zstd?)$/i, '')
   if (/\.(jsonl?|ndjson|jsonlines)$/i.test(plain)) return 'json'
   if (/\.[ct]sv$/i.test(plain)) return 'csv'
   // Notepad appends .txt to any name, and Excel's "Unicode Text" is a table in a .txt file.
   if (/^\s*\[?\s*\{\s*"/.test(head)) {
     const keys = Array.from(head.matchAll(/"([^"\n]{1,200})"\s*:/g), match => match[1]!)
-    return schemaOf(keys, { fields }) ? 'json' : 'text'
+    return schemaOf(keys, settings) ? 'json' : 'text'
   }
   const cells = head
     .split(/[\r\n]/, 1)[0]!
     .replaceAll('"', '')
     .split(/[\t,;]/)
   const isHeader = cells.length > 1 && cells.every(cell => cell.length < 40 && !cell.startsWith(' '))
-  return isHeader && schemaOf(cells, { fields }) ? 'csv' : 'text'
+  return isHeader && schemaOf(cells, settings) ? 'csv' : 'text'
 }
 
 async function headOf(file: Omit<DataFile, 'format'>): Promise<Uint8Array> {
@@ -115,7 +123,7 @@ export async function* readRawRecords(
 ): AsyncGenerator<RawRecord> {
   const { path, format, encoding } = file
   const recognises = (names: readonly string[]): boolean => schemaOf(names, settings) !== undefined
-  const isEarlier = settings.reader !== undefined
+  const isEarlier = readsBefore(3, settings)
   if (format === 'json')
     return yield* jsonRecords(readText(file, onRead), path, recognises, isEarlier ? JSON.parse : parseAsWritten)
   const { csvRecords, parquetRecords, xlsxRecords } = await import('./node-readers.ts')
@@ -126,12 +134,17 @@ export async function* readRawRecords(
   const source = new Corpus([file])
   const select = (names: readonly string[]): string[] => {
     const schema = schemaOf(names, settings)
-    return schema ? columnsRead(schema).concat(schema.rating ?? []) : []
+    return schema ? columnsRead(schema).concat(schema.rating ?? [], splitColumn(names, schema) ?? []) : []
   }
   try {
-    yield* format === 'xlsx'
-      ? xlsxRecords(source, { path, recognises })
-      : parquetRecords(source, { path, onRead, select, isEarlier })
+    const records =
+      format === 'xlsx'
+        ? xlsxRecords(source, { path, recognises, isEarlier: readsBefore(4, settings) })
+        : parquetRecords(source, { path, onRead, select, isEarlier })
+    for await (const record of records) {
+      if (!settings.reader) requireWithinLimits(record.value, record.place)
+      yield record
+    }
   } finally {
     source.close()
   }
@@ -152,11 +165,12 @@ export async function* readRecords(
       throw invalidData(record.place, `expected ${last.schema.name} as in the records before, found ${schema.name}`)
     }
     last = { names, schema }
-    const read = columnsRead(schema)
+    if (file.split && splitOfRecord(record, schema) !== file.split) continue
+    const read = [...columnsRead(schema), file.splits && splitColumn(fieldNames(record), schema)]
     const unread = fieldNames(record)
       .filter(name => !read.includes(name))
       .concat(record.unread ?? [])
-    yield { values: record.value as DataRecord['values'], schema, place: record.place, unread }
+    yield { values: record.value as DataRecord['values'], schema, place: record.place, unread, doubt: record.doubt }
   }
 }
 

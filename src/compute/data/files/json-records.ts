@@ -1,8 +1,13 @@
 import { isMapping } from '../../../core/settings/merge.ts'
 import { invalidData, type Place } from './invalid-data.ts'
-import { MAX_RECORD_CHARACTERS, type RawRecord, RECORD_TOO_LONG, type Recognises } from './raw-record.ts'
-
-const MAX_DEPTH = 100
+import {
+  MAX_DEPTH,
+  MAX_RECORD_CHARACTERS,
+  type RawRecord,
+  RECORD_TOO_DEEP,
+  RECORD_TOO_LONG,
+  type Recognises,
+} from './raw-record.ts'
 
 /**
  * The objects of JSON Lines, of a JSON array, or of a wrapper such as `{"data": [...]}`. Files are often named for the wrong one of these,
@@ -104,8 +109,7 @@ class ObjectSplitter {
   }
 
   #open(): void {
-    if (++this.#depth > MAX_DEPTH)
-      throw invalidData(this.#place, `the record is nested deeper than the limit of ${MAX_DEPTH} levels`)
+    if (++this.#depth > MAX_DEPTH) throw invalidData(this.#place, RECORD_TOO_DEEP)
   }
 
   #readInString(character: string): void {

@@ -1,4 +1,5 @@
 import type { Place } from './invalid-data.ts'
+import type { Part } from './split-files.ts'
 
 /** A JSON value, or a row of a table by its column names. */
 export interface RawRecord {
@@ -6,6 +7,10 @@ export interface RawRecord {
   place: Place
   /** What its file has beside it, and is not in `value`. */
   unread?: readonly string[]
+  /** The split that its sheet's name gives. */
+  split?: Part | undefined
+  /** Why its user may not mean it as it is read: the sheet hides it, or a stray quote has joined several rows. */
+  doubt?: 'hidden' | 'joined' | undefined
 }
 
 /** Whether a record with these field names can be trained on. */
@@ -13,5 +18,9 @@ export type Recognises = (names: readonly string[]) => boolean
 
 /** A record is held in memory whole. The longest novels have a few million characters. */
 export const MAX_RECORD_CHARACTERS = 64_000_000
+
+export const MAX_DEPTH = 100
+
+export const RECORD_TOO_DEEP = `the record is nested deeper than the limit of ${MAX_DEPTH} levels`
 
 export const RECORD_TOO_LONG = `the record that starts here is longer than the limit of ${MAX_RECORD_CHARACTERS / 1e6} MB, or is never closed`

@@ -10,7 +10,10 @@ export const readSettings = {
   format: z.enum(['text']).optional().register(keyDocumentation, {
     description: '`text` reads JSON and CSV files as plain text, not as records.',
   }),
-  reader: z.int().min(1).max(2).optional().register(keyDocumentation, {
+  trainLabels: z.boolean().optional().register(keyDocumentation, {
+    description: 'Whether a `label` beside `text` is trained as its answer. Without this key: if the run has a base.',
+  }),
+  reader: z.int().min(1).max(3).optional().register(keyDocumentation, {
     description: 'Reads files as an earlier release did (docs/data.md#stored-runs). Its runs do so without this key.',
   }),
 }

@@ -1,5 +1,6 @@
 import { isMapping } from '../../../core/settings/merge.ts'
 import type { ChatMessage, TemplateMessage, Tool } from '../chat-template.ts'
+import { spacedJson } from '../tool-syntax.ts'
 import { parseAsWritten, withNumbers } from '../written-numbers.ts'
 import { invalidData, type Place } from './invalid-data.ts'
 import type { Columns } from './record-schema.ts'
@@ -28,6 +29,8 @@ const TRAINING_KEYS = ['train', 'training', 'loss']
 interface Reading {
   /** As `data.reader: 2` asks. */
   isEarlier: boolean
+  /** Every list is one of messages, even an empty one, as `data.reader: 3` asks. */
+  hasOnlyMessages?: boolean
   onUnread?(name: string): void
 }
 
@@ -41,26 +44,37 @@ export function conversationOf(
   reading: Reading = { isEarlier: false },
 ): Turn[] {
   const at = (role: Role): unknown => (columns[role] === undefined ? undefined : record[columns[role]])
-  const text = (role: Role): string => textOf(at(role), columns[role] ?? role, place)
+  const text = (role: Role): string => valueText(at(role))
+  const isList = (role: Role): boolean =>
+    reading.hasOnlyMessages ? Array.isArray(at(role)) : [at(role)].flat().some(isMessage)
   const list = (role: Role): Turn[] => turnsOf(at(role), columns[role]!, place, reading)
   const more = [columns.input ?? [], columns.context ?? []].flat()
   const prompt = (): Turn[] => {
-    if (Array.isArray(at('prompt'))) {
+    if (isList('prompt') || (Array.isArray(at('prompt')) && text('prompt') === '[]')) {
       for (const name of more) reading.onUnread?.(name)
       return untrained(list('prompt'))
     }
-    const parts = [text('prompt'), ...more.map(name => textOf(record[name], name, place))]
+    const parts = [text('prompt'), ...more.map(name => valueText(record[name]))]
     return [turn('user', parts.filter(part => part.trim() !== '').join('\n\n'))]
   }
   const pair = (): Turn[] => {
     const asked = [...historyOf(at('history'), place), ...prompt()]
-    const completion = Array.isArray(at('completion')) ? list('completion') : [turn('assistant', text('completion'))]
+    const completion = isList('completion') ? list('completion') : [turn('assistant', text('completion'))]
     return reading.isEarlier ? [...asked, ...completion] : joined(asked, completion)
   }
   const turns = withSystem(columns.messages ? list('messages') : pair(), text('system'))
   if (text('system') && turns[0]?.content !== text('system'))
     reading.onUnread?.(`${columns.system} beside a system message`)
   return turns
+}
+
+/** An extracted object may have a `role` or a `from` too. */
+function isMessage(value: unknown): boolean {
+  if (!isMapping(value)) return false
+  const name = value.role ?? value.from
+  const role = typeof name === 'string' && ROLES.get(name.trim().toLowerCase())
+  if (role && ('content' in value || 'value' in value)) return true
+  return role === 'assistant' || ('role' in value && 'content' in value)
 }
 
 const untrained = (turns: readonly Turn[]): Turn[] => turns.map(each => ({ ...each, isTrained: false }))
@@ -94,17 +108,22 @@ export function withSystem(turns: Turn[], system: string | undefined): Turn[] {
   return system && turns[0]?.role !== 'system' ? [turn('system', system), ...turns] : turns
 }
 
-/** Class labels are often numbers. A missing value is empty. @throws MurmurError `DATA_INVALID` */
+/** Class labels are often numbers, and the answers of an extraction task objects. A missing value is empty. */
+function valueText(value: unknown): string {
+  const text = value && typeof value === 'object' ? spacedJson(value) : String(value ?? '')
+  return withNumbers(text).replaceAll(/\r\n?/g, '\n').toWellFormed()
+}
+
+/** Where JSON makes no sense. @throws MurmurError `DATA_INVALID` */
 export function textOf(value: unknown, field: string, place: Place): string {
-  if (value === null || value === undefined) return ''
-  if (typeof value !== 'object') return withNumbers(String(value)).replaceAll(/\r\n?/g, '\n').toWellFormed()
+  if (value === null || typeof value !== 'object') return valueText(value)
   throw invalidData(place, `expected text in "${field}", found ${Array.isArray(value) ? 'a list' : 'an object'}`)
 }
 
 const turn = (role: ChatMessage['role'], content: string): Turn => ({ role, content, isTrained: role === 'assistant' })
 
 function turnsOf(given: unknown, field: string, place: Place, reading: Reading): Turn[] {
-  const list = parsedCell(given, reading.isEarlier)
+  const list = isMessage(given) ? [given] : parsedCell(given, reading.isEarlier)
   if (!Array.isArray(list) || !list.every(isMapping))
     throw invalidData(place, `expected a JSON list of messages in "${field}"`)
   return list.map((message, i) => {
@@ -161,8 +180,10 @@ function bodyOf(
 }
 
 function contentOf(content: unknown, place: Place): string {
-  if (!Array.isArray(content)) return textOf(content, 'content', place)
-  const parts = content.map(part => {
+  const isPart =
+    isMapping(content) && typeof content.type === 'string' && /^(text|image|audio|video)(_url)?$/.test(content.type)
+  if (!Array.isArray(content) && !isPart) return valueText(content)
+  const parts = [content].flat().map(part => {
     if (isMapping(part) && typeof part.text === 'string') return textOf(part.text, 'text', place)
     throw invalidData(place, 'expected only text among the content parts of a message')
   })

@@ -1,6 +1,7 @@
 import * as z from 'zod'
 import { keyDocumentation } from '../../../core/settings/setting.ts'
 import { withoutEscapes } from './invalid-data.ts'
+import { readsBefore } from './reader-version.ts'
 
 const name = () => z.string().min(1).max(200)
 const column = (description: string) => name().optional().register(keyDocumentation, { description })
@@ -42,8 +43,20 @@ export interface RecordSchema {
 
 export const columnsRead = ({ columns }: RecordSchema): string[] => Object.values(columns).flat()
 
+interface KnownSchema {
+  name: string
+  columns: Roles
+  optional?: Roles
+}
+
+interface SchemaSettings {
+  fields?: Fields | undefined
+  trainLabels?: boolean | undefined
+  reader?: number | undefined
+}
+
 /** In order of precedence: Alpaca files often have a rendered `text` too, and chat files a `prompt`. */
-const KNOWN: readonly { name: string; columns: Roles; optional?: Roles }[] = [
+const KNOWN: readonly KnownSchema[] = [
   { name: 'OpenAI messages', columns: { messages: 'messages' } },
   { name: 'ShareGPT', columns: { messages: 'conversations' } },
   {
@@ -55,17 +68,37 @@ const KNOWN: readonly { name: string; columns: Roles; optional?: Roles }[] = [
   { name: 'Alpaca', columns: { prompt: 'instruction', completion: 'response' }, optional: { input: 'context' } },
   { name: 'prompt and completion', columns: { prompt: 'prompt', completion: 'completion' } },
   { name: 'prompt and response', columns: { prompt: 'prompt', completion: 'response' } },
-  { name: 'text', columns: { text: 'text' } },
 ]
+const TEXT: KnownSchema = { name: 'text', columns: { text: 'text' } }
+const PREFERENCES: KnownSchema = {
+  name: 'ShareGPT preferences',
+  columns: { prompt: 'conversations', completion: 'chosen' },
+}
+const PAIRS: readonly KnownSchema[] = [
+  {
+    name: 'question and answer',
+    columns: { prompt: 'question', completion: 'answer' },
+    optional: { input: 'context' },
+  },
+  { name: 'input and output', columns: { prompt: 'input', completion: 'output' } },
+]
+const LABELLED: readonly KnownSchema[] = [
+  { name: 'text and label', columns: { prompt: 'text', completion: 'label_text' } },
+  { name: 'text and label', columns: { prompt: 'text', completion: 'label' } },
+]
+
+function knownSchemas({ reader, trainLabels }: SchemaSettings): KnownSchema[] {
+  if (reader) return [...KNOWN, TEXT]
+  return [PREFERENCES, ...KNOWN, ...(trainLabels ? [...PAIRS, ...LABELLED, TEXT] : [TEXT, ...PAIRS])]
+}
 
 /**
  * How to read a record with these field names, in any letter case. Sites bring different files, so one without the run's `fields` may
  * have a known schema instead, if that gives the same kind of data.
  */
-export function schemaOf(
-  names: readonly string[],
-  { fields, reader }: { fields?: Fields | undefined; reader?: number | undefined },
-): RecordSchema | undefined {
+export function schemaOf(names: readonly string[], settings: SchemaSettings): RecordSchema | undefined {
+  const { fields } = settings
+  const isEarlier = readsBefore(3, settings)
   const find = (wanted: string): string[] => {
     const name = names.find(each => each === wanted) ?? names.find(each => normalised(each) === normalised(wanted))
     return name === undefined ? [] : [name]
@@ -80,20 +113,20 @@ export function schemaOf(
       .every(name => find(name).length > 0)
   const [prompt, ...more] = [fields?.prompt ?? []].flat()
   const isNamed = fields !== undefined && fits(fields)
-  const found: (typeof KNOWN)[number] | undefined = isNamed
+  const found: KnownSchema | undefined = isNamed
     ? { name: 'data.fields', columns: { ...fields, prompt } }
-    : KNOWN.find(({ columns }) => (!fields || !columns.text === !fields.text) && fits(columns))
+    : knownSchemas(settings).find(({ columns }) => (!fields || !columns.text === !fields.text) && fits(columns))
   if (!found || found.columns.text) return found && { name: found.name, columns: present(found.columns) }
   const columns = present({
     ...found.columns,
     ...(!isNamed && { system: 'system', ...found.optional }),
     ...((!isNamed || fields.messages) && { tools: 'tools', functions: 'functions' }),
-    ...(!reader && { variables: 'chat_template_kwargs' }),
+    ...(!isEarlier && { variables: 'chat_template_kwargs' }),
   })
   const unused = (wanted: readonly string[]): string[] =>
     wanted.flatMap(find).filter(name => !Object.values(columns).includes(name))
-  const context = unused(isNamed ? more : found.name === 'Alpaca' && !reader ? ['context'] : [])
-  const [rating] = reader ? [] : unused(ratingColumns(columns)).filter(name => !context.includes(name))
+  const context = unused(isNamed ? more : found.name === 'Alpaca' && !isEarlier ? ['context'] : [])
+  const [rating] = isEarlier ? [] : unused(ratingColumns(columns)).filter(name => !context.includes(name))
   return { name: found.name, columns: { ...columns, ...(context.length > 0 && { context }) }, rating }
 }
 

@@ -3,6 +3,9 @@ import { listSome } from './invalid-data.ts'
 
 export type Split = 'train' | 'validation' | 'test'
 
+/** `other` is what has no known name, such as `unsupervised`. */
+export type Part = Split | 'other'
+
 type Candidate = CorpusDocument & { format: string }
 
 /** The words by which `datasets` recognises splits. */
@@ -22,6 +25,9 @@ export function splitOfName(name: string, forms = [WHOLE_NAME, PART_OF_NAME]): S
   return forms.flatMap(form => parts.flatMap(part => form.filter(([, pattern]) => pattern.test(part))))[0]?.[0]
 }
 
+/** Unlike `training_requests`, such a name cannot be a topic. */
+export const isTrainingSplit = (name: string): boolean => splitOfName(name, [WHOLE_NAME]) === 'train'
+
 export interface SplitFiles<File> {
   files: File[]
   validation: File[]
@@ -32,13 +38,16 @@ export interface SplitFiles<File> {
 /**
  * The files of a data set that serve a purpose. A file that the user named is always among them.
  * @param needsValidation whether a validation split is wanted beside them
+ * @param isEarlier files of no known split are training data, as `data.reader: 3` asks
  */
 export function splitFiles<File extends Candidate>(
   all: readonly File[],
   purpose: Split,
   needsValidation: boolean,
+  isEarlier: boolean,
 ): SplitFiles<File> {
   const splits = splitsOf(all)
+  if (!isEarlier) for (const file of besideTraining(all)) splits.set(file, 'other')
   const found = (split: Split): File[] => all.filter(file => !file.isNamed && splits.get(file) === split)
   const order: Split[] = purpose === 'test' ? ['test', 'validation'] : [purpose]
   const wanted = order.find(split => all.some(file => splits.get(file) === split))
@@ -52,7 +61,11 @@ export function splitFiles<File extends Candidate>(
     validation,
     skipped: all
       .filter(file => !used.has(file))
-      .map(file => ({ path: file.path, reason: `${splits.get(file)} split` })),
+      .map(file => ({
+        path: file.path,
+        reason:
+          splits.get(file) === 'other' ? 'not in the training split; name it to use it' : `${splits.get(file)} split`,
+      })),
     warnings: [
       ...(validation.length > 0 ? [`Used for validation, not for training: ${listed(validation)}`] : []),
       ...(misused.length > 0 ? [`Used for training, though named as test or validation data: ${listed(misused)}`] : []),
@@ -60,10 +73,24 @@ export function splitFiles<File extends Candidate>(
   }
 }
 
+const isData = ({ format, name }: Candidate): boolean => format !== 'text' || /\.(txt|raw|tokens)(\.\w+)?$/i.test(name)
+
+/** The files of no split in each folder or glob that has a training split. Among plain texts, a train is often just a train. */
+function besideTraining(files: readonly Candidate[]): Candidate[] {
+  const found = files.filter(file => !file.isNamed && isData(file))
+  return [...Map.groupBy(found, ({ path, name }) => path.slice(0, -name.length)).values()].flatMap(group => {
+    const hasHeldOut = group.some(({ name }) => (splitOfName(name) ?? 'train') !== 'train')
+    const hasTraining = group.some(({ name, format }) =>
+      format === 'text'
+        ? hasHeldOut && isTrainingSplit(name)
+        : isTrainingSplit(name) || (hasHeldOut && splitOfName(name) === 'train'),
+    )
+    return hasTraining ? group.filter(({ name }) => !splitOfName(name)) : []
+  })
+}
+
 /** blood_test.csv is a split only beside a training split, and the tests in a corpus of source code never are. */
-function splitsOf(files: readonly Candidate[]): Map<Candidate, Split> {
-  const isData = ({ format, name }: Candidate): boolean =>
-    format !== 'text' || /\.(txt|raw|tokens)(\.\w+)?$/i.test(name)
+function splitsOf(files: readonly Candidate[]): Map<Candidate, Part> {
   const hasTrain = files.some(file => isData(file) && splitOfName(file.name) === 'train')
   const splitOf = (file: Candidate): Split | undefined => {
     if (hasTrain) return isData(file) ? splitOfName(file.name) : undefined

@@ -2,7 +2,10 @@ import { MurmurError } from '../../../core/errors.ts'
 import type { CorpusDocument, SkippedFile } from '../corpus-document.ts'
 import { type DataFile, fieldNames, type ReadSettings, readRawRecords, sniffFile, unknownFields } from './data-file.ts'
 import { invalidData, listSome, plural } from './invalid-data.ts'
+import type { RawRecord } from './raw-record.ts'
+import { readsBefore } from './reader-version.ts'
 import { columnsRead, type Fields, type RecordSchema, schemaOf } from './record-schema.ts'
+import { findRowMarks, namesSplit, type RowMarks } from './row-marks.ts'
 
 export interface SurveyedFile extends DataFile {
   /** Of its first record; absent for plain text. */
@@ -46,7 +49,7 @@ export async function surveyFiles(documents: readonly CorpusDocument[], settings
   const [lost] = ['Arrow', 'spreadsheet', 'unknown fields'].flatMap(wanted =>
     skipped.filter(({ reason }) => reason === wanted),
   )
-  if (!settings.reader && isDataSet(usable, skipped)) {
+  if (!readsBefore(3, settings) && isDataSet(usable, skipped)) {
     for (const file of usable.filter(isCard))
       skip(file, {
         reason: 'describes the data',
@@ -91,6 +94,7 @@ async function surveyFile(document: CorpusDocument, settings: ReadSettings): Pro
       if (!schema) return { reason: 'unknown fields', error: unknownFields(record, settings) }
       return {
         ...file,
+        ...(await rowMarks(file, record, schema, settings)),
         schema,
         ignored: fieldNames(record).filter(name => !columnsRead(schema).includes(name)),
       }
@@ -101,6 +105,26 @@ async function surveyFile(document: CorpusDocument, settings: ReadSettings): Pro
     throw error
   }
   return { reason: 'no records', error: invalidData({ path }, 'has no records') }
+}
+
+/** A start surveys its files several times. */
+const knownMarks = new Map<string, RowMarks>()
+const MOST_KNOWN = 10_000
+
+/** Reads the whole file, if its first record has a split or a rating. */
+async function rowMarks(
+  file: DataFile,
+  first: RawRecord,
+  schema: RecordSchema,
+  settings: ReadSettings,
+): Promise<RowMarks> {
+  if (settings.reader || !(schema.rating || namesSplit(first, schema))) return {}
+  // Not imported, because browser peers bundle this too.
+  const changed = file.file?.lastModified ?? process.getBuiltinModule('node:fs').statSync(file.path).ctimeMs
+  const key = JSON.stringify([file.path, file.bytes, changed, schema])
+  const marks = knownMarks.get(key) ?? (await findRowMarks(readRawRecords(file, settings), schema))
+  if (knownMarks.size < MOST_KNOWN) knownMarks.set(key, marks)
+  return marks
 }
 
 function binaryFile(path: string): Unusable {

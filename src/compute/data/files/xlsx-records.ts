@@ -1,7 +1,7 @@
 import type { Corpus } from '../corpus.ts'
 import { MAX_HEADER_LINE, requireDistinct } from './csv-records.ts'
 import type { RawRecord, Recognises } from './raw-record.ts'
-import { splitOfName } from './split-files.ts'
+import { isTrainingSplit, splitOfName } from './split-files.ts'
 import type { Sheet } from './xlsx-sheets.ts'
 
 interface Table {
@@ -11,24 +11,29 @@ interface Table {
 }
 
 /**
- * The rows of every visible sheet with known column names, except sheets named as a test or validation split.
+ * The rows of every visible sheet with known column names.
+ * @param init `isEarlier` leaves out test and validation sheets, as `data.reader: 3` asks
  * @throws MurmurError `DATA_INVALID`
  */
 export async function* xlsxRecords(
   source: Pick<Corpus, 'bytes' | 'read'>,
-  { path, recognises }: { path: string; recognises: Recognises },
+  { path, recognises, isEarlier }: { path: string; recognises: Recognises; isEarlier: boolean },
 ): AsyncGenerator<RawRecord> {
   const { xlsxSheets } = await import('./xlsx-sheets.ts')
-  const sheets = (await xlsxSheets(source, path)).filter(({ rows }) => rows.size > 0)
+  const sheets = (await xlsxSheets(source, path, isEarlier)).filter(({ rows }) => rows.size > 0)
   const known = tablesIn(sheets, recognises)
-  const training = known.filter(({ sheet }) => (splitOfName(sheet.name) ?? 'train') === 'train')
+  const training = known.filter(({ sheet }) => !isEarlier || (splitOfName(sheet.name) ?? 'train') === 'train')
   // Without known names, the likeliest header lets the caller say which columns there are.
   const likely = [...tablesIn(sheets, names => names.length > 1), ...tablesIn(sheets, () => true)].slice(0, 1)
   const tables = [training, known].find(({ length }) => length > 0) ?? likely
   const unread = sheets
     .filter(sheet => !tables.some(table => table.sheet === sheet))
     .map(({ name }) => `the sheet ${name}`)
-  for (const table of tables) yield* recordsOf(table, path, unread)
+  const unnamed = tables.some(({ sheet }) => isTrainingSplit(sheet.name)) ? 'other' : 'train'
+  for (const table of tables) {
+    const split = splitOfName(table.sheet.name) ?? unnamed
+    for (const record of recordsOf(table, path, unread)) yield { ...record, split }
+  }
 }
 
 function tablesIn(sheets: readonly Sheet[], isHeader: Recognises): Table[] {
@@ -48,6 +53,7 @@ function* recordsOf({ sheet, header }: Table, path: string, unread: readonly str
     yield {
       value: Object.fromEntries(columns.map(([column, name]) => [name.trim(), cells[column] ?? ''])),
       place: { path, sheet: sheet.name, row },
+      doubt: sheet.hiddenRows.has(row) ? 'hidden' : undefined,
       unread: [
         ...unread,
         ...Object.keys(cells).flatMap(column => (column in names ? [] : `the unnamed column ${column}`)),

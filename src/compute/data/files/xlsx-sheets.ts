@@ -5,13 +5,17 @@ import { MurmurError, messageOf } from '../../../core/errors.ts'
 import { sha256Of } from '../../../core/sha256.ts'
 import type { Corpus } from '../corpus.ts'
 import { invalidData } from './invalid-data.ts'
+import { respelled } from './xlsx-spelling.ts'
 
 /** A workbook is parsed whole, which takes many times the size of its XML. */
 const MAX_BYTES = 32e6
+const LAST_ROW = 2 ** 20
 
 export interface Sheet {
   name: string
   isHidden: boolean
+  /** By a filter, or by hand. */
+  hiddenRows: ReadonlySet<number>
   /** The text of the cells that have any, by row number and column letters. */
   rows: Map<number, Record<string, string>>
 }
@@ -21,17 +25,21 @@ type Worksheet = Workbook['sheets'][number]
 /** A start looks at its files several times. */
 let last: { hash: string; sheets: Sheet[] } | undefined
 
-/** @throws MurmurError `DATA_INVALID` */
-export async function xlsxSheets(source: Pick<Corpus, 'bytes' | 'read'>, path: string): Promise<Sheet[]> {
+/** @param isEarlier as `data.reader: 3` asks @throws MurmurError `DATA_INVALID` */
+export async function xlsxSheets(
+  source: Pick<Corpus, 'bytes' | 'read'>,
+  path: string,
+  isEarlier = false,
+): Promise<Sheet[]> {
   try {
     const bytes = Buffer.alloc(source.bytes > MAX_BYTES ? 0 : source.bytes)
     source.read(0, bytes)
-    const hash = sha256Of(bytes)
+    const hash = `${sha256Of(bytes)} ${isEarlier}`
     if (last?.hash === hash) return last.sheets
     if (source.bytes > MAX_BYTES || !unpacksWithinLimit(bytes))
       throw invalidData({ path }, `unpacks to more than the limit of ${MAX_BYTES / 1e6} MB: save it as CSV UTF-8`)
-    const book = await convertBinary(bytes, path, { skipMerged: false })
-    last = { hash, sheets: book.sheets.map(sheet => sheetOf(sheet, book)) }
+    const book = await convertBinary(isEarlier ? bytes : await respelled(bytes), path, { skipMerged: false })
+    last = { hash, sheets: book.sheets.map(sheet => sheetOf(sheet, book, isEarlier)) }
     return last.sheets
   } catch (cause) {
     if (cause instanceof MurmurError) throw cause
@@ -60,11 +68,15 @@ function unpacksWithinLimit(zip: Buffer): boolean {
   return left > 0
 }
 
-function sheetOf({ name, hidden, cells, merges = [] }: Worksheet, book: Workbook): Sheet {
+function sheetOf(
+  { name, hidden, cells, merges = [], rows: heights = [] }: Worksheet,
+  book: Workbook,
+  isEarlier: boolean,
+): Sheet {
   const rows: Sheet['rows'] = new Map()
   for (const [address, cell] of Object.entries(cells)) {
     const [column, row] = positionOf(address)
-    const text = cellText(cell, book)
+    const text = cellText(cell, book, isEarlier)
     if (text.trim() !== '') rows.set(row, Object.assign(rows.get(row) ?? {}, { [column]: text }))
   }
   // A cell that spans several rows, such as their common category, is stored in the first only.
@@ -74,7 +86,10 @@ function sheetOf({ name, hidden, cells, merges = [] }: Worksheet, book: Workbook
     const text = rows.get(top)?.[column]
     for (let row = top; text && row <= bottom; row++) if (rows.has(row)) rows.get(row)![column] = text
   }
-  return { name, isHidden: Boolean(hidden), rows }
+  const hiddenRows = new Set<number>()
+  for (const { start, end } of heights.filter(({ size }) => size === 0))
+    for (let row = start; row <= Math.min(end, LAST_ROW); row++) hiddenRows.add(row)
+  return { name, isHidden: Boolean(hidden), hiddenRows, rows }
 }
 
 function positionOf(address: string): [column: string, row: number] {
@@ -83,10 +98,15 @@ function positionOf(address: string): [column: string, row: number] {
 }
 
 /** Numbers as the sheet shows them, such as 00501 or 15%. Dates in ISO form, because their look depends on the viewer's country. */
-function cellText({ v: value, t: type, s: style = 0 }: Worksheet['cells'][string], book: Workbook): string {
+function cellText(
+  { v: value, t: type, s: style = 0 }: Worksheet['cells'][string],
+  book: Workbook,
+  isEarlier: boolean,
+): string {
   if (typeof value !== 'number') return type === 'e' ? '' : String(value ?? '')
   const pattern = book.styles?.[style]?.numberFormat ?? 'General'
   const kind = getFormatInfo(pattern).type
+  if (kind === 'datetime' && value < 1 && !isEarlier) return format('hh:mm:ss', value)
   if (kind === 'date' || kind === 'datetime') {
     const days = value + (book.calculationProperties?.epoch === 1904 ? 1462 : 0)
     return format(kind === 'date' || Number.isInteger(days) ? 'yyyy-mm-dd' : 'yyyy-mm-dd hh:mm:ss', days)

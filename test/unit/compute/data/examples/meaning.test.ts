@@ -1,8 +1,11 @@
 import { readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { deflateRawSync } from 'node:zlib'
+import { ZipArchive } from '@borgar/zip'
 import test from 'ava'
 import { ExampleSet } from '../../../../../src/compute/data/examples/example-set.ts'
+import { readExamples } from '../../../../../src/compute/data/examples/read-examples.ts'
+import type { Split } from '../../../../../src/compute/data/files/split-files.ts'
 import { requireFields } from '../../../../../src/compute/data/files/survey-files.ts'
 import { openText, type TextConfig, textData } from '../../../../../src/compute/data/text-data.ts'
 import { findTextFiles } from '../../../../../src/compute/data/text-input.ts'
@@ -125,14 +128,17 @@ test('a workbook gives its cells as they are shown, and names what it leaves out
     'both',
     'More',
   ])
-  t.regex(warnings, /^Not read: the sheet Notes, the sheet test, the unnamed column D\..*sheet Cases, row 12/s)
+  t.regex(
+    warnings,
+    /^Skipped 1 row \(test split\).*Not read: the sheet Notes, the unnamed column D\..*sheet Cases, row 12/s,
+  )
   t.is((await read('sheet.xlsx')).answers[0], 'Shelf 2.')
 })
 
 test('refusals name the way forward', async t => {
   const header = Buffer.from('PK\x03\x04\0\0\0\0\x08'.padEnd(30, '\0'))
   for (const [path, message] of [
-    ['dataset-clone', /found the fields question, answer.*data\.fields/],
+    [folderWith({ 'README.md': 'About', 'a.csv': 'query,reply\na,b' }), /found the fields query, reply.*data\.fields/],
     ['saved', /load_from_disk\(".*train"\)\.to_parquet/],
     ['acme/tickets', /write hf:\/\/datasets\/acme\/tickets$/],
     [fileWith('a.csv', `prompt,completion\na,"[{'role': 'assistant', 'content': 'b'}]"`), /line 2.*json\.dumps/],
@@ -204,4 +210,121 @@ test('a thought is opened and closed once, also where the template drops it', as
 test('documents that join a run on examples get a warning', async t => {
   const { warnings } = await findTextFiles({ paths: ['builtin:moby-dick'], directory }, { paths: ['own:examples'] })
   t.regex(warnings[0]!, /^The run trains on examples, but these files hold documents/)
+})
+
+const table = (text: string): string => fileWith('a.csv', text)
+
+test('common pairs of columns train their answers', async t => {
+  for (const header of ['Question,Answer', 'input,output', 'text,label'])
+    t.deepEqual((await read(table(`${header}\na,0`), { trainLabels: true })).texts, ['a«0»'])
+  t.deepEqual((await read(table('text,label,label_text\na,0,billing'), { trainLabels: true })).answers, ['billing'])
+  for (const settings of [{}, { trainLabels: true, reader: 3 }])
+    t.is((await findTextFiles({ paths: [table('text,label\na,b')], directory }, settings)).content, 'documents')
+  t.is((await read('dataset-clone')).answers.length, 12)
+  await t.throwsAsync(read('dataset-clone', { reader: 3 }), { message: /found the fields question, answer/ })
+})
+
+test('objects and lists are trained as JSON, and a single message as a message', async t => {
+  const values = [
+    '{"price": 4.50, "to": "é"}',
+    '[{"name": "Ann", "role": "user"}]',
+    '{"from": "Oslo", "value": 3}',
+    '[]',
+  ]
+  const path = fileWith('a.jsonl', values.map(value => `{"input": "a", "output": ${value}}\n`).join(''))
+  t.deepEqual((await read(path)).answers, values)
+  for (const settings of [{}, named('conversations', 'chosen')])
+    t.like((await read('pref-sharegpt.jsonl', settings)).texts, [
+      'HelloYes?\nMy invoice 0 is wrong«billing»',
+      'My router 1 is wrong«network»',
+    ])
+})
+
+/** Examples to use, and for validation. */
+async function counts(path: string, places: { purpose?: Split; validationPaths?: string[] } = {}, reader?: number) {
+  const { files, validation = [] } = await findTextFiles({ paths: [path], directory, ...places }, { reader })
+  const count = async (some: typeof files) =>
+    (await Promise.all(some.map(file => Array.fromAsync(readExamples(file, { reader }))))).flat().length
+  return [await count(files), await count(validation)]
+}
+
+test('a column or the sheets split a file', async t => {
+  for (const path of ['split-column.csv', 'three-sheets.xlsx']) {
+    t.regex((await openFiles(path, {}, { directory })).describe().summary, /30 for training, 6 for validation/)
+    t.deepEqual(await counts(path, { validationPaths: [path] }), [30, 6])
+    t.deepEqual(await counts(path, { purpose: 'test' }), [9, 0])
+    t.regex((await read(path)).warnings, /^Used for validation.* 6 rows.*\nSkipped 9 rows \(test split\).*$/)
+  }
+  t.deepEqual(await counts('split-column.csv', {}, 3), [45, 0])
+  t.deepEqual(await counts('three-sheets.xlsx', {}, 3), [30, 0])
+  const rows = (...splits: string[]): string =>
+    `prompt,completion,Split\n${splits.map((split, i) => `a,${i},${split}`).join('\n')}`
+  t.deepEqual((await read(table(rows('unsupervised', ' Train', 'TEST')))).answers, ['1'])
+  t.deepEqual((await read(table(rows('holdout', '')))).answers, ['1'])
+  t.regex((await read(table(rows('2:1', '3:1')))).warnings, /^Not read: Split/)
+  t.regex((await read(table(rows('test')))).warnings, /^Used for training, though/)
+  t.deepEqual(await counts(folderWith({ 'a.csv': rows('train'), 'b.csv': rows('test', 'dev') })), [1, 1])
+})
+
+test('beside a training split, files of other names are left out', async t => {
+  const trained = async (names: string, reader?: number): Promise<string> => {
+    const files = names.split(' ').map(name => [name, name.endsWith('.txt') ? 'a' : '{"text": "a"}'])
+    const found = await findTextFiles({ paths: [folderWith(Object.fromEntries(files))], directory }, { reader })
+    return found.files.map(({ name }) => name).join(' ')
+  }
+  t.is(await trained('holdout-00000-of-00001.jsonl train-00000-of-00001.jsonl'), 'train-00000-of-00001.jsonl')
+  t.is(await trained('all.jsonl qa_train.jsonl qa_test.jsonl'), 'qa_train.jsonl')
+  t.is(await trained('all.jsonl train.jsonl test.jsonl', 3), 'all.jsonl train.jsonl')
+  for (const topics of ['bus.txt train.txt', 'billing.jsonl training_requests.jsonl'])
+    t.is(await trained(topics), topics)
+})
+
+test('a label of 0 marks a bad answer, unless it is one of several classes', async t => {
+  const kept = async (labels: string, reader?: number): Promise<string> => {
+    const rows = labels.split(' ').map(label => `a,${label},${label}`)
+    return (await read(table(['prompt,completion,label', ...rows].join('\n')), { reader })).answers.join(' ')
+  }
+  t.deepEqual(
+    [await kept('0 1'), await kept('1.0 0.0'), await kept('-1 1'), await kept('No Yes')],
+    ['1', '1.0', '1', 'Yes'],
+  )
+  t.deepEqual([await kept('0 1 2'), await kept('-1 0 1'), await kept('0 1', 3)], ['0 1 2', '-1 0 1', '0 1'])
+})
+
+test('hidden rows and rows that a quote has joined are counted', async t => {
+  const zip = new ZipArchive(new Uint8Array(readFileSync(join(directory, 'filtered.xlsx'))).buffer)
+  const sheet = 'xl/worksheets/sheet1.xml'
+  await zip.write(sheet, (await zip.readText(sheet))!.replaceAll('hidden="1"', 'hidden="true"'))
+  for (const path of ['filtered.xlsx', fileWith('libre.xlsx', new Uint8Array(zip.toArrayBuffer()))])
+    t.regex((await read(path)).warnings, /^Read 6 hidden rows/)
+  t.regex((await read('quotes.tsv')).warnings, /^In 1 record, a quoted cell seems to hold whole rows.*line 2/)
+  t.is((await read(table('prompt,completion\n"Hello,\nwell, it cost 1,200",billing'))).warnings, '')
+})
+
+test("LibreOffice's and East Asian dates", async t => {
+  t.deepEqual((await read('dates-1904.xlsx')).answers, ['2025-03-04'])
+  t.deepEqual((await read('dates-1904.xlsx', { reader: 3 })).answers, ['2021-03-03'])
+  t.deepEqual((await read('east-asian-dates.xlsx')).answers, Array(4).fill('2023-03-15'))
+})
+
+test('limits hold in Parquet and within cells', async t => {
+  await t.throwsAsync(read('long-cell.parquet'), { code: 'DATA_INVALID', message: /row \d+: .*limit of 64 MB/ })
+  const deep = `[{"role": "user", "content": {"a": ${'['.repeat(200)}${']'.repeat(200)}}}]`
+  await t.throwsAsync(read(fileWith('a.tsv', `prompt\tcompletion\n${deep}\tb`)), { message: /line 2: .*100 levels/ })
+  t.regex((await read(table(`prompt,completion\na,b\na,${'b'.repeat(2e6)}`))).warnings, /^Skipped 1 example longer/)
+})
+
+const TURNS =
+  "{% for m in messages %}<{{ m.role }}>{{ m.content + '$' }}{% endfor %}{{ '<assistant> ' if add_generation_prompt else '' }}"
+
+test('no template or end token is applied twice', async t => {
+  const path = table('prompt,completion\n<user>a$<assistant>,b$\n<user>a$<assistant> ,b')
+  t.like(await read(path, {}, TURNS), { texts: Array(2).fill('<user>a$<assistant> «b$»'), warnings: '' })
+  const earlier = await read(path, { reader: 3 }, TURNS)
+  t.regex(earlier.texts[0]!, /^<user><user>/)
+  t.regex(earlier.warnings, /^Found the chat template's markers in 2 records/)
+})
+
+test('the Harmony format is refused by name', async t => {
+  await t.throwsAsync(read('context.jsonl', {}, `${TURNS}<|channel|>`), { code: 'USAGE', message: /Harmony/ })
 })

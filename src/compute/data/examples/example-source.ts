@@ -1,0 +1,128 @@
+import { MurmurError } from '../../../core/errors.ts'
+import { runWithin } from '../../../core/run-within.ts'
+import { HARMONY } from '../end-tokens.ts'
+import type { DataFile } from '../files/data-file.ts'
+import { invalidData } from '../files/invalid-data.ts'
+import { readsBefore } from '../files/reader-version.ts'
+import { type Turn, withSystem } from '../files/record-content.ts'
+import { templateMarks } from '../template-marks.ts'
+import type { TextFormat } from '../text-format.ts'
+import type { TextInput } from '../text-input.ts'
+import type { Omission } from '../token-sequence.ts'
+import type { TokenSink, TokenSource } from '../tokenise.ts'
+import { ConversationEncoder, type Example } from './encode-conversation.ts'
+import { type Conversation, contentHash, readExamples } from './read-examples.ts'
+
+/** Setting a deadline takes longer than rendering an example, so a group of them shares one. */
+const GROUP = { examples: 256, characters: 100_000, ms: 5000 }
+
+interface Encoded extends Example {
+  notes: Omission[]
+  needed?: number
+}
+
+type Encode = (example: Conversation) => Encoded
+
+/** Each record as one example for `ExampleSet`. @throws MurmurError `USAGE` for a chat format that cannot be served */
+export async function exampleSource(
+  files: readonly DataFile[],
+  input: TextInput,
+  context: number,
+): Promise<TokenSource> {
+  const { tokenizer, format, settings } = input
+  if (!settings.reader && format.template?.jinja.includes(HARMONY)) {
+    const message =
+      "The base's chat format (Harmony, as in gpt-oss) is not supported: served answers would hold its channel markers. Choose another base, or train this one on documents"
+    throw new MurmurError({ code: 'USAGE', message })
+  }
+  const encode = await encoderOf(input, context)
+  return {
+    files,
+    id: JSON.stringify(['examples', tokenizer.id, format, settings.fields, settings.system, context, settings.reader]),
+    vocabulary: 2 * tokenizer.vocabulary,
+    async write(file, sink) {
+      for await (const group of inGroups(readExamples(file, settings, sink.onRead)))
+        for (const [i, encoded] of encodeGroup(group, encode).entries()) await writeExample(group[i]!, encoded, sink)
+    },
+  }
+}
+
+async function* inGroups(examples: AsyncIterable<Conversation>): AsyncGenerator<Conversation[]> {
+  const group: Conversation[] = []
+  let characters = 0
+  for await (const example of examples) {
+    characters += JSON.stringify([example.turns, example.tools, example.variables]).length
+    if (group.push(example) < GROUP.examples && characters < GROUP.characters) continue
+    characters = 0
+    yield group.splice(0)
+  }
+  yield group
+}
+
+function encodeGroup(group: readonly Conversation[], encode: Encode): Encoded[] {
+  const one: Encode = example => {
+    try {
+      return encode(example)
+    } catch (cause) {
+      throw invalidData(example.place, (cause as Error).message, cause)
+    }
+  }
+  try {
+    return runWithin(GROUP.ms, () => group.map(one))
+  } catch (error) {
+    if (error instanceof MurmurError) throw error
+    // The machine may only be slow. With a deadline each, the record at fault is named.
+    return group.map(one)
+  }
+}
+
+async function encoderOf({ tokenizer, format, settings }: TextInput, context: number): Promise<Encode> {
+  const encoder = await ConversationEncoder.open(tokenizer, format, readsBefore(3, settings))
+  const isCurrent = !settings.reader
+  const marks = await templateMarks(format)
+  const ends = isCurrent ? format.ends.map(token => tokenizer.decode([token])).filter(Boolean) : []
+  return ({ turns: given, tools, variables, isRejected }) => {
+    if (isRejected || !given.some(({ isTrained }) => isTrained))
+      return { tokens: [], trained: [], notes: [isRejected ? 'rejected' : 'empty'] }
+    const turns = given.map(turn => withoutEnd(turn, ends))
+    const prompt = isCurrent && turns.length === 2 ? marks.asPrompt(turns[0]!.content) : undefined
+    const encoded = encoder.encode(withSystem(turns, settings.system), context, { tools, variables, prompt })
+    const learnable = isCurrent ? withLearnableEnd(encoded, format) : undefined
+    const notes = [
+      encoded.lacksReasoning && 'reasoning',
+      encoded.needed && (encoded.tokens.length > 0 ? 'shortened' : 'tooLong'),
+      !prompt && turns.some(({ content }) => marks.hasMarkers(content)) && 'markers',
+      learnable && 'otherEnd',
+    ] as const
+    return { ...encoded, ...learnable, notes: notes.filter(note => typeof note === 'string') }
+  }
+}
+
+/** The template adds an answer's end token. A </s> that closes an HTML tag is none. */
+function withoutEnd(turn: Turn, ends: readonly string[]): Turn {
+  const content = turn.content.trimEnd()
+  const end = ends.find(each => content.endsWith(each) && !(each === '</s>' && content.includes('<s>')))
+  return end && turn.role === 'assistant' ? { ...turn, content: content.slice(0, -end.length) } : turn
+}
+
+/** Undefined if it has one. Earlier answers keep the template's token, as served prompts do, but the loss leaves it out. */
+function withLearnableEnd({ tokens, trained }: Example, { ends, unlearned }: TextFormat): Example | undefined {
+  if (!unlearned?.includes(tokens.at(-1)!)) return undefined
+  const changed = tokens.with(-1, ends.find(token => !unlearned.includes(token))!)
+  return { tokens: changed, trained: trained.map((isTrained, i) => isTrained && !unlearned.includes(changed[i]!)) }
+}
+
+async function writeExample(
+  example: Conversation,
+  { tokens, trained, notes, needed }: Encoded,
+  sink: TokenSink,
+): Promise<void> {
+  sink.noteUnread(example.unread)
+  for (const note of notes.concat(example.doubt ?? [])) await sink.note(note, example.place, needed)
+  if (tokens.length === 0) return
+  await sink.add(
+    new Int32Array(tokens.map((token, i) => 2 * token + (trained[i] ? 1 : 0))),
+    example.turns.map(({ content }) => content).join(''),
+  )
+  sink.endDocument({ trained: trained.filter(Boolean).length, hash: contentHash(example) })
+}
