@@ -1,3 +1,4 @@
+import { plainChat } from '../compute/data/chat-template.ts'
 import { TextGenerator } from '../compute/generate/generator.ts'
 import { MurmurError } from '../core/errors.ts'
 import type { CommandContext } from './command.ts'
@@ -6,6 +7,7 @@ import type { WriterOptions } from './writer-options.ts'
 
 export interface GenerateOptions extends WriterOptions {
   prompt: string
+  chat?: boolean
   tokens: number
   temperature: number
   topK: number
@@ -16,17 +18,19 @@ export interface GenerateOptions extends WriterOptions {
 /** Prints a text that a model continues, as it is written. @throws MurmurError see `openWriter` */
 export async function writeText(context: CommandContext, path: string, options: GenerateOptions): Promise<void> {
   const { output, signal } = context
-  const { prompt, tokens: count, temperature, topK, topP, seed } = options
-  if (prompt === '') throw new MurmurError({ code: 'USAGE', message: 'Expected some text after --prompt, got none' })
+  const { prompt, chat, tokens: count, temperature, topK, topP, seed } = options
+  if ((chat ? prompt.trim() : prompt) === '')
+    throw new MurmurError({ code: 'USAGE', message: 'Expected some text after --prompt, got none' })
 
   await using resources = new AsyncDisposableStack()
   const room = { tokens: Buffer.byteLength(prompt) + count }
   const { opened, generator } = await openWriter(context, path, options, room, resources)
   let text = ''
-  if (!output.json) await output.stream(prompt, signal)
+  if (!output.json && !chat) await output.stream(prompt, signal)
   const texts = new TextGenerator(generator, opened.tokenizer)
-  const { begins, ends } = opened
-  const init = { prompt, count, temperature, topK, topP, seed, begins, ends }
+  const asked = chat ? opened.chat([{ role: 'user', content: prompt }]) : prompt
+  const begins = chat && opened.chat !== plainChat ? [] : opened.begins // a model's own template writes them
+  const init = { prompt: asked, count, temperature, topK, topP, seed, begins, ends: opened.ends }
   for await (const piece of texts.text(init, signal)) {
     text += piece
     if (!output.json) await output.stream(piece, signal)

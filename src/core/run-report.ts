@@ -7,6 +7,8 @@ export interface Score {
   exactMatch: number | null
   /** Validation examples; null if unknown. */
   count: number | null
+  /** Only for long answers: how many were generated for the metrics `chrF` and `ended`. */
+  generated?: number | undefined
   /** Such as `tokenAccuracy`, or those that a PyTorch site names. */
   metrics: Record<string, number>
 }
@@ -15,6 +17,8 @@ export interface Score {
 export interface SiteScores {
   /** Steps that it computed itself; null if unknown. */
   steps: number | null
+  /** Training records that were too long, or lacked a prompt or an answer. Absent if there were none, or under privacy. */
+  skipped?: number | undefined
   before: Score | null
   after: Score | null
   /** Whether `before` is of a partly trained model, because the site never had the starting one. */
@@ -47,3 +51,7 @@ export interface RunReport {
   stoppedAt: number | null
   sites: ReportedSite[]
 }
+
+/** Long answers that are right rarely match exactly, so a share near zero cannot tell a good model from a broken one. */
+export const isExactMatchTelling = ({ exactMatch, generated }: Pick<Score, 'exactMatch' | 'generated'>): boolean =>
+  exactMatch !== null && (generated === undefined || exactMatch >= 0.1)

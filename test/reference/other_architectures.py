@@ -10,10 +10,11 @@ from peft import AutoPeftModelForCausalLM
 from transformers import AutoConfig, AutoModelForCausalLM, AutoTokenizer
 
 
-def save(folder: str, config: dict[str, Any]) -> None:
+def save(folder: str, config: dict[str, Any], floats: dict[str, int] | None = None) -> None:
     """Replaces the model in a folder, and keeps its tokenizer and end tokens."""
     generation = Path(folder, "generation_config.json")
     kept = generation.read_bytes()
+    config |= {key: float(value) for key, value in (floats or {}).items()}
     torch.manual_seed(0)
     AutoModelForCausalLM.from_config(AutoConfig.for_model(**config)).save_pretrained(folder)
     generation.write_bytes(kept)

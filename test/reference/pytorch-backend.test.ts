@@ -7,6 +7,8 @@ import { openCheckpoint } from '../../src/peer/checkpoint/open-checkpoint.ts'
 import { folderToGguf } from '../../src/pretrained/gguf/folder-to-gguf.ts'
 import { storedBase } from '../../src/pretrained/gguf/locate-tensors.ts'
 import { openGguf } from '../../src/pretrained/gguf/open-gguf.ts'
+import { configText } from '../../src/pretrained/huggingface/config-floats.ts'
+import { readTaggedConfig } from '../../src/pretrained/huggingface/read-json.ts'
 import { generatorOf } from '../../src/pretrained/open-model.ts'
 import { chat } from '../support/adapter-step.ts'
 import { fileWith, folderWith, jsonl } from '../support/data-files.ts'
@@ -200,6 +202,74 @@ withPython(
         `${configs[i]!.model_type}: ${distance(base)}, ${distance(merged)}`,
       )
       t.is(texts[i], text)
+    }
+  },
+)
+
+withPython('every causal configuration keeps its types, for the worker and in an export', async t => {
+  const cases: string[][] = []
+  for (const written of await runPython<string[]>('causal_configs.py', {})) {
+    const config = await readTaggedConfig(folderWith({ 'config.json': written }))
+    cases.push([written, JSON.stringify(config), configText(config)])
+  }
+  t.true(cases.length > 150)
+  t.deepEqual(await runPython('causal_configs.py', { cases }), [])
+  t.false(cases.some(([, , exported]) => /"__float__": "-?\d/.test(exported!)))
+})
+
+withPython(
+  'architectures with whole floats are trained and exported by the command, and transformers loads them',
+  async t => {
+    const { hidden_size, num_hidden_layers, vocab_size } = text
+    const mamba = {
+      hidden_size,
+      num_hidden_layers,
+      vocab_size,
+      num_heads: 4,
+      head_dim: 16,
+      n_groups: 1,
+      state_size: 8,
+      chunk_size: 4,
+    }
+    const gemma4 = { layer_types: ['sliding_attention', 'full_attention'], vocab_size_per_layer_input: vocab_size }
+    const kinds = [
+      { config: { model_type: 'gemma2', ...text } },
+      { config: { model_type: 'gemma4_text', ...text, ...gemma4 }, floats: { final_logit_softcapping: 30 } },
+      { config: { model_type: 'mamba2', ...mamba } },
+    ]
+    const bases = await Promise.all(kinds.map(async kind => ({ ...kind, folder: await tinyModelFolder(t) })))
+    await runPython('other_architectures.py', { task: 'save', cases: bases })
+    const cases: object[] = []
+    for (const base of bases) {
+      const run = folderWith({})
+      const folder = join(run, 'exported')
+      await result(
+        'train',
+        '--base',
+        base.folder,
+        '--data',
+        examples('cat', 'purr', 10),
+        '--steps',
+        '3',
+        '--learning-rate',
+        '0.02',
+        '--threads',
+        '1',
+        '-d',
+        run,
+      )
+      await result('export', run, '--huggingface', folder)
+      cases.push({ folder, prompt: 'the cat', count: 1 })
+    }
+    const loaded = await runPython<Record<'base' | 'adapted' | 'merged', number[]>[]>('other_architectures.py', {
+      task: 'load',
+      cases,
+    })
+    for (const [i, { base, adapted, merged }] of loaded.entries()) {
+      const [before, after] = [base, merged].map(logits =>
+        relativeError(Float32Array.from(logits), Float32Array.from(adapted)),
+      )
+      t.true(before! > 0.01 && after! < 1e-4, `${kinds[i]!.config.model_type}: ${before}, ${after}`)
     }
   },
 )

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { ExecutionContext } from 'ava'
 import { tokenTexts } from '../../src/compute/data/tokenizer-json.ts'
+import { tensorOf } from '../../src/compute/models/model-memory.ts'
 import { createModel } from '../../src/compute/models/registry.ts'
 import { writeHuggingFace } from '../../src/pretrained/huggingface/write-folder.ts'
 import { randomLanguageModel } from './random-language-model.ts'
@@ -36,6 +37,8 @@ export function sentencePieceJson(): object {
 
 interface FolderInit {
   tokenizer?: object
+  /** `<stop>` and `<pad>` share a row of the head, like tokens that pretraining never saw. */
+  isStopUnlearned?: boolean
   /** Applied to each weight. */
   round?(value: number): number
 }
@@ -43,13 +46,14 @@ interface FolderInit {
 /** A Hugging Face folder of a random Llama chat model, removed after the test. */
 export async function tinyModelFolder(
   t: ExecutionContext,
-  { tokenizer = sentencePieceJson(), round = Math.fround }: FolderInit = {},
+  { tokenizer = sentencePieceJson(), round = Math.fround, isStopUnlearned }: FolderInit = {},
 ): Promise<string> {
   const path = await mkdtemp(join(tmpdir(), 'murmur-model-'))
   t.teardown(() => rm(path, { recursive: true }))
   const sizes = { layers: 2, width: 64, heads: 2, keyValueHeads: 1, inner: 96, context: 128 }
   const model = createModel.settings.parse({ kind: 'llama', ...sizes, rotaryBase: 10_000, epsilon: 1e-5, tied: false })
   const { memory } = await randomLanguageModel(model, STOP + 1)
+  if (isStopUnlearned) tensorOf(memory, 'lm_head.weight').copyWithin(STOP * sizes.width, specialIds.pad * sizes.width)
   const state = { tensors: memory.layout.tensors, parameters: memory.parameters.map(round) }
   await writeHuggingFace(path, { model, state, tokenizer: Buffer.from(JSON.stringify(tokenizer)) })
   const files = {

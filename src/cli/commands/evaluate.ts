@@ -1,6 +1,9 @@
+import { writeFile } from 'node:fs/promises'
 import { type Command, Option } from 'commander'
 import type { ExpertData } from '../../compute/data/open-data.ts'
 import { type WeightFormat, weightFormats } from '../../compute/decoder/weight-format.ts'
+import { isExactMatchTelling } from '../../core/run-report.ts'
+import { storageError } from '../../core/storage.ts'
 import type { OpenedCheckpoint } from '../../peer/checkpoint/open-checkpoint.ts'
 import type { AnyModel } from '../../pretrained/streamed-model.ts'
 import { integer } from '../arguments.ts'
@@ -10,6 +13,7 @@ import { connect } from '../connect.ts'
 import { formatCount, formatLoss, formatMetrics } from '../format.ts'
 import type { Output } from '../output.ts'
 import { dataOption, fromOption, languageModelArgument, modelOption, validationOption } from '../path-options.ts'
+import { requireNothing } from '../require-nothing.ts'
 import { type SettingOptions, setOption } from '../setting-options.ts'
 
 interface EvaluateOptions extends ComputeOptions, Pick<SettingOptions, 'set'> {
@@ -19,23 +23,35 @@ interface EvaluateOptions extends ComputeOptions, Pick<SettingOptions, 'set'> {
   batches?: number
   weights?: WeightFormat
   from?: string[]
+  answers?: number
+  show?: number | true
+  html?: string | true
+  force?: boolean
 }
+
+/** Examples whose answers are shown by default. */
+const SHOWN = { terminal: 5, page: 50 }
 
 export function addEvaluate(program: Command, run: Runner): void {
   const command = addCommand(program, {
     name: 'evaluate',
     summary: "Measure a model's validation loss and metrics",
     description:
-      "Uses the run's validation set, which is the same on every machine that has the same data. Files of examples in --data are evaluated in full, including exact match. A pretrained model is evaluated on --data, by default Moby-Dick. To compare models with different tokenizers, compare their bits per byte.",
+      "Uses the run's validation set, which is the same on every machine that has the same data. Files of examples in --data are evaluated in full, with exact match or, for long answers, chrF. Several models are compared on the same examples. A pretrained model is evaluated on --data, by default Moby-Dick. To compare models with different tokenizers, compare their bits per byte.",
     examples: [
       ['murmur evaluate runs/murmuration', 'Evaluate the newest checkpoint of a run'],
-      ['murmur evaluate runs/murmuration --batches 100', 'Evaluate on more data'],
-      ['murmur evaluate runs/murmuration --data texts/', 'Read the data from another folder'],
+      ['murmur evaluate runs/murmuration --show', "Read its answers beside the base's"],
+      ['murmur evaluate runs/murmuration runs/alone', 'See whether joining beat training alone'],
       ['murmur evaluate runs/murmuration --data test.csv --json', 'Measure exact match on a test set'],
       ['murmur evaluate model.gguf --data texts/', 'Evaluate a pretrained model on your text'],
     ],
   })
     .addArgument(languageModelArgument())
+    .argument('[others...]', 'Models to compare it with')
+    .option('--show [n]', `Print the answers to n examples (default: ${SHOWN.terminal})`, integer(1, 1000))
+    .option('--html [file]', 'Write them to a page, which holds your data (default: answers.html)')
+    .option('--force', 'Overwrite that file')
+    .option('--answers <n>', 'Answers to generate for chrF (default: 200 if they are long)', integer(0))
     .option('--batches <n>', "Batches in the validation set (default: the specification's)", integer(1))
     .addOption(dataOption())
     .addOption(validationOption())
@@ -49,7 +65,32 @@ export function addEvaluate(program: Command, run: Runner): void {
         'Weight format in memory; float32 is exact (default: float32 up to 250 million parameters, else int8, or int4 for a 4-bit base)',
       ).choices(weightFormats),
     )
-    .action(run(evaluate))
+    .action(
+      // The models keep the names that the user typed, also those from the Hub.
+      run((context, options: EvaluateOptions, path: string, others: string[]) =>
+        others.length > 0 || options.show || options.html
+          ? compare(context, options, command.args)
+          : evaluate(context, options, path),
+      ),
+    )
+}
+
+async function compare(context: CommandContext, options: EvaluateOptions, names: readonly string[]): Promise<void> {
+  const { output } = context
+  const file = options.html === true ? 'answers.html' : options.html
+  if (file && !options.force) await requireNothing(file)
+  if (options.batches) output.warn('--batches has no effect: examples are measured whole')
+  const { compareModels } = await import('../compare/compare-models.ts')
+  const { comparisonPage, comparisonText } = await import('../compare/comparison-views.ts')
+  const printed = options.show === true ? SHOWN.terminal : (options.show ?? 0)
+  const comparison = await compareModels(context, names, { ...options, show: Math.max(printed, file ? SHOWN.page : 0) })
+  const result = { ...comparison, samples: comparison.samples.slice(0, printed) }
+  output.result(result, () => comparisonText(result))
+  if (!file) return
+  await writeFile(file, comparisonPage(comparison), { mode: 0o600 }).catch((error: unknown) => {
+    throw storageError('write', file, error)
+  })
+  output.line(`Wrote ${file}`)
 }
 
 async function evaluate(context: CommandContext, options: EvaluateOptions, path: string): Promise<void> {
@@ -103,7 +144,8 @@ async function evaluateCheckpoint(context: CommandContext, options: EvaluateOpti
     await trainer.adopt(state.parameters, state.step)
     const { step, loss, metrics, tokens } = await trainer.evaluate()
     signal.throwIfAborted()
-    const { bytesPerToken } = trainer.description
+    const { bytesPerToken, hasLongAnswers } = trainer.description
+    if (hasLongAnswers) output.line('Add --show to generate answers and score them')
     report(output, {
       checkpoint,
       step,
@@ -126,12 +168,15 @@ async function reportExamples(
   open: () => Promise<AnyModel & { path: string; step?: number }>,
 ): Promise<boolean> {
   const { examplesToEvaluate } = await import('../data/evaluation-data.ts')
-  const examples = await examplesToEvaluate(context, checkpoint, options)
+  const examples = await examplesToEvaluate(checkpoint, options)
+  if (!examples && options.answers) context.output.warn('--answers has no effect without --show, or examples in --data')
   if (!examples) return false
+  const { warnOfTrained } = await import('../data/trained-examples.ts')
+  if (checkpoint) await warnOfTrained(context, checkpoint, examples.found.files, examples.settings)
   if (options.batches) context.output.warn('--batches has no effect: files of examples are measured whole')
   const { evaluateExamples } = await import('../evaluate-examples.ts')
   const model = await open()
-  const score = await evaluateExamples(context, model, { ...options, ...examples })
+  const score = await evaluateExamples(context, model, { ...options, ...examples, show: 0 })
   report(context.output, { ...score, checkpoint: model.path, step: model.step, isText: true })
   return true
 }
@@ -145,6 +190,9 @@ interface Evaluation {
   tokens: number
   /** Of a file that was measured whole. */
   examples?: number
+  skipped?: number
+  /** Answers behind `chrF` and `ended`. */
+  generated?: number | undefined
   bytesPerToken: number | undefined
   isText: boolean
   /** The format in which the model was held, unless a trainer measured it. */
@@ -152,23 +200,35 @@ interface Evaluation {
 }
 
 function report(output: Output, evaluation: Evaluation): void {
-  const { checkpoint, step, loss, metrics, tokens, examples, bytesPerToken, isText, weights } = evaluation
+  const { checkpoint, step, loss, metrics, tokens, examples, skipped, generated, bytesPerToken, isText, weights } =
+    evaluation
   const derived: Record<string, number> = {
     ...(isText && { perplexity: Math.exp(loss) }),
     ...(bytesPerToken && { bitsPerByte: loss / Math.LN2 / bytesPerToken }),
   }
-  output.result({ checkpoint, step, validationLoss: loss, ...derived, metrics, tokens, examples, weights }, () => {
-    const { perplexity, bitsPerByte } = derived
-    const measured = `measured on ${formatCount(tokens)} ${isText ? 'tokens' : 'examples'}${examples ? ` of ${examples} examples` : ''}`
-    return [
-      `validation loss ${formatLoss(loss)}${perplexity ? ` nats per token (perplexity ${perplexity.toFixed(2)})` : ''}${formatMetrics(metrics, isText)}`,
-      bitsPerByte && `${bitsPerByte.toFixed(4)} bits per byte of text`,
-      step === undefined ? measured : `step ${step}, ${measured}`,
-      weights && weights !== 'float32' && `with ${weights} weights; --weights float32 is exact`,
-    ]
-      .filter(Boolean)
-      .join('\n')
-  })
+  output.result(
+    { checkpoint, step, validationLoss: loss, ...derived, metrics, tokens, examples, skipped, generated, weights },
+    () => {
+      const { perplexity, bitsPerByte } = derived
+      const { chrF, ended, exactMatch, ...others } = metrics
+      const measured = `measured on ${formatCount(tokens)} ${isText ? 'tokens' : 'examples'}${examples ? ` of ${examples} examples` : ''}`
+      return [
+        `validation loss ${formatLoss(loss)}${perplexity ? ` nats per token (perplexity ${perplexity.toFixed(2)})` : ''}${formatMetrics(generated ? others : metrics, isText)}`,
+        generated && generatedText(metrics, generated),
+        bitsPerByte && `${bitsPerByte.toFixed(4)} bits per byte of text`,
+        step === undefined ? measured : `step ${step}, ${measured}`,
+        skipped && `${skipped} examples were skipped`,
+        weights && weights !== 'float32' && `with ${weights} weights; --weights float32 is exact`,
+      ]
+        .filter(Boolean)
+        .join('\n')
+    },
+  )
+}
+
+function generatedText({ chrF = 0, ended = 0, exactMatch = 0 }: Evaluation['metrics'], generated: number): string {
+  const exact = isExactMatchTelling({ exactMatch, generated }) ? formatMetrics({ exactMatch }) : ''
+  return `chrF ${chrF.toFixed(1)}${exact}; ${Math.round(ended * generated)} of ${generated} generated answers end`
 }
 
 /** For a model with experts: all of them if they can be fetched, else those of the checkpoint. */

@@ -12,6 +12,7 @@ export function addGenerate(program: Command, run: Runner): void {
     description: 'The same model, prompt, options and seed give the same text.',
     examples: [
       ['murmur generate runs/murmuration --prompt "The whale "', 'Continue a prompt'],
+      ['murmur generate runs/murmuration --chat --prompt "Hello"', 'Ask a fine-tuned model'],
       ['murmur generate runs/murmuration --tokens 500 --temperature 0.5', 'Generate longer, less random text'],
       ['murmur generate runs/murmuration --temperature 0', 'Always pick the most probable token'],
       [
@@ -22,6 +23,7 @@ export function addGenerate(program: Command, run: Runner): void {
   })
     .addArgument(writingModelArgument())
     .option('--prompt <text>', 'Text to continue', '\n')
+    .option('--chat', "Answer the prompt as a user's message, with the chat template")
     .option('--tokens <n>', 'Tokens to generate', integer(0), 200)
     .option('--temperature <t>', 'Randomness; 0 always picks the most probable token', number(0), 0.8)
     .option('--top-k <k>', 'Sample from the k most probable tokens only; 0 samples from all', integer(0), 0)

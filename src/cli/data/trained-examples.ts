@@ -1,5 +1,6 @@
 import { contentHash, readExamples } from '../../compute/data/examples/read-examples.ts'
 import type { DataFile, ReadSettings } from '../../compute/data/files/data-file.ts'
+import type { OpenData } from '../../compute/data/open-data.ts'
 import { openPartition } from '../../compute/trainer/open-run.ts'
 import { MurmurError } from '../../core/errors.ts'
 import type { OpenedCheckpoint } from '../../peer/checkpoint/open-checkpoint.ts'
@@ -9,38 +10,52 @@ import { trainerConfig } from '../../peer/setup/trainer-settings.ts'
 import type { CommandContext } from '../command.ts'
 import { showTokenising } from '../progress/tokenising.ts'
 
+export type RunCheckpoint = Pick<OpenedCheckpoint, 'path' | 'specification' | 'tokenizer'>
+
 /** Says how many of the examples in some files are also in this site's training data. @throws MurmurError `DATA_INVALID` */
 export async function warnOfTrained(
   context: CommandContext,
-  checkpoint: OpenedCheckpoint,
+  checkpoint: RunCheckpoint,
   files: readonly DataFile[],
   settings: ReadSettings,
+  { only, name }: { only?: ReadonlySet<number>; name?: string } = {},
 ): Promise<void> {
   const trained = await trainedHashes(context, checkpoint)
   let [seen, all] = [0, 0]
   for (const file of trained.size > 0 ? files : []) {
     for await (const example of readExamples(file, settings)) {
+      const hash = contentHash(example)
+      if (only && !only.has(hash)) continue
       all++
-      if (trained.has(contentHash(example))) seen++
+      if (trained.has(hash)) seen++
     }
   }
   if (seen > 0)
     context.output.warn(
-      `${seen} of these ${all} examples were trained on, so the scores overstate how the model does on new data`,
+      `${seen} of these ${all} examples were trained on${name ? ` by ${name}` : ''}, so the scores overstate how the model does on new data`,
     )
 }
 
-async function trainedHashes({ output, signal }: CommandContext, checkpoint: OpenedCheckpoint): Promise<Set<number>> {
+/** How this site's data was split for a run; undefined if it has none. @throws MurmurError see `checkpointData`, `openPartition` */
+export async function splitOfRun(
+  { output, signal }: CommandContext,
+  checkpoint: RunCheckpoint,
+): Promise<Pick<OpenData, 'trainedHashes' | 'heldHashes'> | undefined> {
+  const own = await checkpointData(checkpoint, {})
+  if (!own.data) return undefined
+  const { specification, tokenizer } = checkpoint
+  const config = specification.base
+    ? await dataConfig(specification, own)
+    : trainerConfig({ specification, tokenizer, partition: 0 }, { ...own, compute: {} })
+  const data = await showTokenising(output, onProgress => openPartition(config, 0, { signal, onProgress }))
+  data.train.close()
+  return data
+}
+
+async function trainedHashes(context: CommandContext, checkpoint: RunCheckpoint): Promise<Set<number>> {
+  const { output, signal } = context
   try {
-    const own = await checkpointData(checkpoint, {})
-    if (!own.data) return new Set()
-    const { specification, tokenizer } = checkpoint
-    const config = specification.base
-      ? await dataConfig(specification, own)
-      : trainerConfig({ specification, tokenizer, partition: 0 }, { ...own, compute: {} })
-    const data = await showTokenising(output, onProgress => openPartition(config, 0, { signal, onProgress }))
-    data.train.close()
-    return new Set(data.trainedHashes?.())
+    return new Set((await splitOfRun(context, checkpoint))?.trainedHashes?.())
   } catch (error) {
     if (!(error instanceof MurmurError) || signal.aborted) throw error
     output.line("The run's training data cannot be read here, so these examples were not compared with it")

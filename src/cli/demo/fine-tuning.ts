@@ -78,7 +78,7 @@ export async function runFineTuningDemo(context: CommandContext, init: DemoInit)
     const model = await streamAdapted({ ...opened, state: { ...opened.state, parameters } })
     const { metrics, answers } = await evaluateExamples(context, model, { found, settings, samples })
     outcome.accuracy[arm] = metrics.exactMatch
-    for (const [i, answer] of answers.entries()) outcome.answers[i]![arm] = answer
+    for (const [i, answer] of answers.entries()) outcome.answers[i]![arm] = answer.text
   }
   output.result(outcome, () => outcomeText(outcome, directory))
 }

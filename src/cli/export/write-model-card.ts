@@ -65,6 +65,7 @@ function evaluation(report: RunReport, siteNames: boolean): string[] {
     name: 'total',
     examples: sum(measured.map(({ examples }) => examples)) || null,
     share: null,
+    skipped: sum(measured.map(({ skipped = 0 }) => skipped)) || undefined,
     before: pooled(measured.map(({ before }) => before!)),
     after: pooled(measured.map(({ after }) => after!)),
   }
@@ -87,5 +88,12 @@ function pooled(scores: readonly Score[]): Score {
   const mean = (key: 'loss' | 'exactMatch'): number =>
     sum(scores.map((score, i) => score[key]! * weights[i]!)) / sum(weights)
   const exactMatch = scores.every(score => score.exactMatch !== null) ? mean('exactMatch') : null
-  return { loss: mean('loss'), exactMatch, count: isCounted ? sum(weights) : null, metrics: {} }
+  const total = { loss: mean('loss'), exactMatch, count: isCounted ? sum(weights) : null, metrics: {} }
+  if (scores.some(({ generated }) => generated === undefined)) return total
+  // A mean over some sites could not be compared with one over others.
+  if (!scores.every(({ generated }) => generated)) return { ...total, generated: 0 }
+  const metric = (name: string): number =>
+    sum(scores.map(({ metrics }, i) => (metrics[name] ?? 0) * weights[i]!)) / sum(weights)
+  const generated = sum(scores.map(score => score.generated!))
+  return { ...total, generated, metrics: { chrF: metric('chrF'), ended: metric('ended') } }
 }

@@ -1,11 +1,11 @@
 import type { RunReport } from '../../core/run-report.ts'
 import { inlineSvg } from '../../experiment/figure/drawing.ts'
 import { type LineChart, lineChart } from '../../experiment/figure/line-chart.ts'
-import { element, escapeText } from '../../experiment/figure/svg.ts'
-import { pageStyle } from '../../experiment/report/page-style.ts'
+import { element } from '../../experiment/figure/svg.ts'
 import { reportTable } from '../../peer/records/report-table.ts'
 import { shareableReport } from '../../peer/report/build-report.ts'
 import type { RunSpecification } from '../../peer/specification/schema.ts'
+import { pageTable, plainPage, tag } from './plain-page.ts'
 import { runFacts } from './run-facts.ts'
 
 /** More lines in one chart cannot be told apart. */
@@ -16,35 +16,27 @@ const LOGARITHMIC = 20
 
 const LEGEND =
   "Each site measured the model before and after training, on validation data of its own. Share is its part of all sites' training steps. A lower loss is better."
-const ANSWERS =
-  'Exact match counts whole answers that the model reproduces. Token accuracy counts single tokens, so it can be high while most answers are wrong.'
-
-const tag = (name: string, text: string, attributes = {}): string => element(name, attributes, escapeText(text))
+const COLUMNS = new Map([
+  ['exact match', 'Exact match counts whole answers that the model reproduces.'],
+  ['chrF', 'chrF, from 0 to 100, is the overlap of generated answers with the reference answers.'],
+  ['token accuracy', 'Token accuracy counts single tokens, so it can be high while most answers are wrong.'],
+])
 
 /** One file without scripts or links. It is meant to be sent on, so it lacks numbers that this site withholds. */
 export function reportPage(own: RunReport, specification: RunSpecification | undefined): string {
   const report = shareableReport(own)
   const { titles, rows, notes } = reportTable(report)
   const title = specification ? `Training report: ${specification.name}` : 'Training report'
-  const row = ([name, ...cells]: readonly string[]): string =>
-    element('tr', {}, tag('th', name!, { scope: 'row' }), ...cells.map(cell => tag('td', cell.replace(' -> ', ' → '))))
-  const head = element('thead', {}, element('tr', {}, ...titles.map(each => tag('th', each, { scope: 'col' }))))
   const facts = [...(specification ? runFacts(specification) : []), ['Model SHA-256', report.model] as const]
   const body = [
-    tag('h1', title),
-    tag('p', titles.includes('token accuracy') ? `${LEGEND} ${ANSWERS}` : LEGEND, { class: 'faint' }),
-    element('div', { class: 'scroll' }, element('table', {}, head, element('tbody', {}, '', ...rows.map(row)))),
+    tag('p', [LEGEND, ...titles.flatMap(each => COLUMNS.get(each) ?? [])].join(' '), { class: 'faint' }),
+    pageTable(titles, rows),
     ...notes.map(note => tag('p', note)),
     ...figures(report),
     tag('h2', 'The run'),
     element('dl', {}, ...facts.map(([name, value]) => tag('dt', name) + tag('dd', value))),
   ]
-  return `<!doctype html>
-<html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width, initial-scale=1">
-<meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'">
-${tag('title', title)}<style>${pageStyle}main{max-width:60rem}figure{margin-top:1.5rem}</style></head>
-<body><main>${body.join('\n')}</main></body></html>
-`
+  return plainPage(title, body, 'main{max-width:64rem}figure{margin-top:1.5rem}')
 }
 
 function figures({ sites }: RunReport): string[] {

@@ -18,6 +18,10 @@ export interface OpenData {
   readonly validation: readonly Batch[]
   /** Of examples with answers: at least those of `validation`, each as a batch of its own. */
   readonly answers?: readonly Batch[] | undefined
+  /** Whether those answers are sentences rather than labels. */
+  readonly hasLongAnswers?: boolean
+  /** Training records that were too long, or lacked a prompt or an answer. */
+  readonly skipped?: number
   /** Fraction of all data in this peer's partition. */
   readonly share: number
   /** Present where batches hold examples of any length (`examples/example-batch.ts`), not the model's inputs. */
@@ -26,6 +30,8 @@ export interface OpenData {
   readonly warnings?: readonly string[]
   /** The `contentHash` of each example that is not held out. */
   trainedHashes?(): number[]
+  /** The same of each that is, in random order. */
+  heldHashes?(): number[]
   describe(): DataDescription
 }
 

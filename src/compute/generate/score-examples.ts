@@ -1,13 +1,6 @@
-import type { Example } from '../data/examples/encode-conversation.ts'
+import { type Answer, answersOf, answerText } from '../data/examples/answers.ts'
 import type { ExampleSet } from '../data/examples/example-set.ts'
-import type { Tokenizer } from '../data/tokenizer.ts'
-import type { TokenGenerator } from './token-generator.ts'
-
-export interface AnsweringModel {
-  generator: TokenGenerator
-  tokenizer: Tokenizer
-  ends: readonly number[]
-}
+import { type AnsweringModel, generateAnswer } from './generated-answers.ts'
 
 export interface ExampleScore {
   /** Mean over the tokens of the answers, in nats. */
@@ -15,6 +8,8 @@ export interface ExampleScore {
   tokens: number
   bytesPerToken: number
   examples: number
+  /** Of each example; its loss is the sum over its tokens. */
+  each: { loss: number; isExact: boolean }[]
   metrics: {
     /** Share of those tokens that the model finds most probable. */
     accuracy: number
@@ -32,8 +27,10 @@ export async function scoreExamples(
 ): Promise<ExampleScore> {
   const sums = { loss: 0, tokens: 0, bytes: 0, right: 0, exact: 0 }
   const examples = set.sizes.length
+  const each: ExampleScore['each'] = []
   for (let index = 0; index < examples; index++) {
     let isExact = true
+    const lossBefore = sums.loss
     for (const { prompt, answer } of answersOf(set.at(index))) {
       const reviewed = await model.generator.review([...prompt, ...answer], prompt.length, signal)
       const best = reviewed.map(each => each.best)
@@ -44,6 +41,7 @@ export async function scoreExamples(
       isExact &&= await reproduces(model, { prompt, answer, best }, signal)
     }
     sums.exact += Number(isExact)
+    each.push({ loss: sums.loss - lossBefore, isExact })
     onExample?.(index + 1)
   }
   const { loss, tokens, bytes, right, exact } = sums
@@ -52,22 +50,9 @@ export async function scoreExamples(
     tokens,
     bytesPerToken: bytes / tokens,
     examples,
+    each,
     metrics: { accuracy: right / tokens, exactMatch: exact / examples },
   }
-}
-
-interface Answer {
-  prompt: number[]
-  answer: number[]
-}
-
-/** Each run of trained tokens, with all tokens before it. */
-export function answersOf({ tokens, trained }: Example): Answer[] {
-  return trained.flatMap((isTrained, start) => {
-    if (!isTrained || trained[start - 1]) return []
-    const end = trained.indexOf(false, start)
-    return { prompt: tokens.slice(0, start), answer: tokens.slice(start, end < 0 ? undefined : end) }
-  })
 }
 
 /**
@@ -81,28 +66,7 @@ async function reproduces(
 ): Promise<boolean> {
   const wrong = answer.findIndex((token, i) => token !== best[i])
   if (wrong < 0) return true
-  const expected = textOf(model, answer)
-  const begun = textOf(model, best.slice(0, wrong + 1)).replace(/\ufffd+$/, '')
-  return expected.startsWith(begun) && (await greedyAnswer(model, prompt, 2 * answer.length + 4, signal)) === expected
+  const expected = answerText(model, answer)
+  const begun = answerText(model, best.slice(0, wrong + 1)).replace(/\ufffd+$/, '')
+  return expected.startsWith(begun) && (await generateAnswer(model, { prompt, answer }, signal)).text === expected
 }
-
-/** @param most tokens */
-export async function greedyAnswer(
-  model: AnsweringModel,
-  prompt: readonly number[],
-  most: number,
-  signal: AbortSignal,
-): Promise<string> {
-  const { generator, ends } = model
-  const count = Math.min(most, generator.context - prompt.length)
-  return textOf(
-    model,
-    await Array.fromAsync(
-      generator.generate({ prompt, count, ends, temperature: 0, seed: 0 }, signal),
-      ({ token }) => token,
-    ),
-  )
-}
-
-const textOf = ({ tokenizer, ends }: AnsweringModel, tokens: readonly number[]): string =>
-  tokenizer.decode(tokens.filter(token => !ends.includes(token))).trim()

@@ -76,7 +76,7 @@ export function assembleTrainer(
         dataWarnings: data.warnings,
         epochSteps: epochSteps(data, meanBatch(config, data)),
         examples: data.examples?.count,
-        ...(data.answers && { scoresAnswers: true }),
+        ...(data.answers && { scoresAnswers: true, hasLongAnswers: data.hasLongAnswers, skipped: data.skipped }),
         lossTolerance: data.lengths || config.hasOwnData ? EXAMPLE_TOLERANCE : 0,
         tokensPerStep,
         bytesPerToken: description.kind === 'text' ? description.bytesPerToken : undefined,

@@ -115,6 +115,10 @@ export interface TrainerDescription {
   examples?: number | undefined
   /** Whether its validation data has answers, which can match exactly. @default false */
   scoresAnswers?: boolean | undefined
+  /** Whether those answers are sentences rather than labels. @default false */
+  hasLongAnswers?: boolean | undefined
+  /** Training records that were too long, or lacked a prompt or an answer. @default 0 */
+  skipped?: number | undefined
   /** Steps that a user's own loop is going to make. @default unknown */
   totalSteps?: number | undefined
   /** Whether that loop can leave out its first steps. @default false */

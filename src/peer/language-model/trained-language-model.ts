@@ -20,7 +20,7 @@ export interface TrainedModelInit {
   specification: RunSpecification
   /** With its file where this machine keeps it. @default as the specification names it */
   tokenizer?: TokenizerConfig
-  trainer: Trainer
+  trainer: Pick<Trainer, 'layout' | 'snapshot' | 'slice' | 'stage'>
 }
 
 export type TrainedLanguageModel = AnyModel & {

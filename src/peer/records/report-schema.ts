@@ -21,11 +21,13 @@ export const scoreSchema = z.object({
   loss: measured,
   exactMatch: share.nullable(),
   count: count.nullable(),
+  generated: count.optional(),
   metrics: z.record(z.string().regex(METRIC_NAME), measured).refine(all => Object.keys(all).length <= MOST_METRICS),
 })
 
 export const scoresSchema = z.object({
   steps: count.nullable(),
+  skipped: count.optional(),
   before: scoreSchema.nullable(),
   after: scoreSchema.nullable(),
   measuredLate: z.boolean(),

@@ -1,4 +1,4 @@
-import type { ReportedSite, RunReport, Score } from '../../core/run-report.ts'
+import { isExactMatchTelling, type ReportedSite, type RunReport, type Score } from '../../core/run-report.ts'
 import { MOST_METRICS } from './report-schema.ts'
 import { namesText, REASONS } from './result-text.ts'
 
@@ -14,6 +14,9 @@ const FEW = 30
 
 /** A loss that rose by less than this share counts as unchanged. */
 const NOISE = 0.02
+
+/** Share of the answers that a usable model ends by itself. */
+const MOSTLY = 0.9
 
 type Column = readonly [title: string, cell: (site: ReportedSite) => string | null]
 
@@ -37,21 +40,32 @@ function change(title: string, text: (score: Score) => string | null): Column {
   ]
 }
 
+const METRICS = new Map<string, [title: string, format: (value: number) => string]>([
+  ['tokenAccuracy', ['token accuracy', percent]],
+  ['chrF', ['chrF', value => value.toFixed(1)]],
+  ['ended', ['answers that end', percent]],
+])
+
+const showsExact = ({ before, after }: ReportedSite): boolean =>
+  [before, after].some(score => score && isExactMatchTelling(score))
+
 function metricColumn(name: string): Column {
-  const [title, format] = name === 'tokenAccuracy' ? ['token accuracy', percent] : [name, decimal]
+  const [title, format] = METRICS.get(name) ?? [name, decimal]
   return change(title, ({ metrics }) => (Object.hasOwn(metrics, name) ? format(metrics[name]!) : null))
 }
 
 export function reportTable(report: RunReport & { omitted?: number }): ReportTable {
   const { sites } = report
   const metrics = new Set(sites.flatMap(({ after }) => Object.keys(after?.metrics ?? {})))
+  const [exactTitle, exact] = change('exact match', exactText)
   const all: Column[] = [
     ['site', ({ name }) => name],
     ['examples', ({ examples }) => examples?.toString() ?? null],
+    ['skipped', ({ skipped }) => skipped?.toString() ?? null],
     ['share', ({ share }) => (share === null ? null : percent(share))],
-    ['validated on', ({ after }) => (after?.count && after.exactMatch === null ? `${after.count}` : null)],
+    ['validated on', site => (site.after?.count && !showsExact(site) ? `${site.after.count}` : null)],
     change('loss', ({ loss }) => decimal(loss)),
-    change('exact match', exactText),
+    [exactTitle, site => (showsExact(site) ? exact(site) : null)],
     ...[...metrics].slice(0, MOST_METRICS).map(metricColumn),
   ]
   const columns = all.filter(([, cell]) => sites.some(site => cell(site) !== null))
@@ -67,7 +81,7 @@ const hasFew = ({ after }: ReportedSite): boolean => (after?.count ?? FEW) < FEW
 /** How a site got worse; undefined if it did not. */
 export function decline({ before, after }: ReportedSite): string | undefined {
   if (!before || !after) return undefined
-  if ((after.exactMatch ?? 1) < (before.exactMatch ?? 0))
+  if (isExactMatchTelling(before) && (after.exactMatch ?? 1) < (before.exactMatch ?? 0))
     return `exact match fell from ${exactText(before)} to ${exactText(after)}`
   if (after.loss - before.loss > NOISE * Math.abs(before.loss))
     return `loss rose from ${decimal(before.loss)} to ${decimal(after.loss)}`
@@ -91,6 +105,24 @@ function notesOf({ sites, stoppedAt, omitted = 0 }: RunReport & { omitted?: numb
     ...about(
       hasFew,
       names => `Too few validation examples at ${names} to tell a small change from chance: use ${FEW} or more.`,
+    ),
+    ...about(
+      ({ after }) => after?.generated && (after.metrics.ended ?? 1) < MOSTLY,
+      names => `At ${names}, many answers do not end: read some with \`murmur evaluate --show\`.`,
+    ),
+    ...sites.flatMap(({ name, after }) =>
+      after?.generated && after.generated < (after.count ?? 0)
+        ? `${name} generated ${after.generated} of its ${after.count} answers for chrF.`
+        : [],
+    ),
+    ...about(
+      ({ after }) => after?.generated === 0,
+      names =>
+        `The answers at ${names} are long, and none were generated within this run's limits: judge them with \`murmur evaluate --show\`.`,
+    ),
+    ...about(
+      site => site.skipped,
+      () => 'Skipped examples were longer than the context, or lacked a prompt or an answer: `murmur data` says which.',
     ),
     ...about(
       site => site.measuredLate && site.before,

@@ -1,9 +1,10 @@
 import type * as z from 'zod'
-import type { Evaluation } from '../../compute/trainer/trainer.ts'
+import type { Evaluation, PeerTrainer } from '../../compute/trainer/trainer.ts'
 import { rawBytes } from '../../core/raw-bytes.ts'
 import type { RunReport, Score, SiteScores } from '../../core/run-report.ts'
 import { sha256Of } from '../../core/sha256.ts'
 import { warn } from '../../core/telemetry.ts'
+import { type FinishInit, lingerMs } from '../ending/finish.ts'
 import type { RunProgress } from '../progress/run-progress.ts'
 import {
   METRIC_NAME,
@@ -19,6 +20,21 @@ import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../swa
 
 /** Examples that the report measures for each one that the run trains on, or for each second until its deadline. */
 const SCORED = 0.25
+
+/** Generation takes at most these shares of the time in steps, and of the time for which other sites wait. Opening a model takes seconds. */
+const GENERATION = { ofTraining: 0.1, ofLinger: 0.5, leastMs: 2000 }
+
+type GeneratedScore = Pick<Score, 'generated' | 'metrics'>
+
+/**
+ * Lets each of some adapters answer the same validation prompts, as many as fit into `ms`. Only numbers come back.
+ * @param init `most` prompts
+ */
+export type JudgeAnswers = (
+  adapters: readonly Float32Array[],
+  init: Pick<SwarmMemberInit, 'specification'> & { ms: number; most: number },
+  signal: AbortSignal,
+) => Promise<GeneratedScore[]>
 
 export const baselineSchema = scoresSchema.omit({ after: true }).extend({ start: modelHash.optional() })
 
@@ -37,7 +53,7 @@ export interface ScorecardComponents extends SwarmMemberComponents {
   reportStore?: ReportStore | undefined
 }
 
-export interface ScorecardInit extends SwarmMemberInit {
+export interface ScorecardInit extends SwarmMemberInit, Pick<FinishInit, 'linger'> {
   /** Whether other sites get this site's losses and metrics. @default as before a restart; else true, unless it protects its data */
   shareMetrics?: boolean | undefined
 }
@@ -49,12 +65,14 @@ export class Scorecard {
   readonly scores: SiteScores
   /** Once the run is over. */
   report: RunReport | undefined
-  readonly #c: ScorecardComponents
+  readonly #c: ScorecardComponents & { trainer: PeerTrainer & { judgeAnswers?: JudgeAnswers } }
   readonly #member: SwarmMember
   readonly #progress: RunProgress
   readonly #init: ScorecardInit
   /** The model that the trainer had before it joined. */
   #initial: { model: string; score: Score | null } | undefined
+  /** The adapter that `before` is of. It generates at the end, when the run's time is known. */
+  #start: Float32Array | undefined
 
   constructor(components: ScorecardComponents, member: SwarmMember, progress: RunProgress, init: ScorecardInit) {
     this.#c = components
@@ -64,12 +82,14 @@ export class Scorecard {
     const saved = components.reportStore?.baseline
     const kept = init.resumed && saved
     const { step } = member.progress
+    const { skipped, privacy } = components.trainer.description
     this.scores = {
+      ...(skipped && !privacy ? { skipped } : {}),
       steps: Math.min(step, kept?.steps ?? step),
       before: kept?.before ?? null,
       after: null,
       measuredLate: kept?.measuredLate ?? false,
-      withheld: !(init.shareMetrics ?? !(saved?.withheld || components.trainer.description.privacy)),
+      withheld: !(init.shareMetrics ?? !(saved?.withheld || privacy)),
       curve: kept?.curve.filter(([at]) => at <= step) ?? [],
     }
     progress.start = kept?.start
@@ -94,6 +114,7 @@ export class Scorecard {
       this.scores.before = initial.score
     }
     if (this.scores.before) return
+    this.#start = undefined
     const { progress, membership } = this.#member
     const sources = this.#init.introducer ? membership.peers() : []
     this.scores.measuredLate = plan.done > 0 || [progress, ...sources].some(({ step }) => step > 0)
@@ -105,7 +126,15 @@ export class Scorecard {
 
   /** Called after the last validation, when the parameters are final. */
   async measureAfter(signal: AbortSignal): Promise<void> {
-    if (this.#scoresAnswers) this.scores.after = await this.#measure('final', signal)
+    if (!this.#scoresAnswers) return
+    const { scores } = this
+    scores.after = await this.#measure('final', signal)
+    const [after, before] = await this.#generate(signal).catch((error: unknown) => {
+      if (!signal.aborted) warn(this.#c.telemetry, 'evaluation-failed', error)
+      return []
+    })
+    scores.after = withGenerated(scores.after, after)
+    scores.before = withGenerated(scores.before, before)
   }
 
   onStep(): void {
@@ -151,11 +180,36 @@ export class Scorecard {
     const state = which === 'final' ? 'lingering' : 'connecting'
     if (this.#scoresAnswers) telemetry.record({ type: 'state', state, detail: `measuring the ${which} model` })
     try {
+      if (which === 'starting' && trainer.judgeAnswers) this.#start = await this.#parameters()
       return this.#scoreOf(await trainer.evaluate(signal, { answers: this.#mostAnswers }))
     } catch (error) {
       if (!signal.aborted) warn(telemetry, 'evaluation-failed', error)
       return null
     }
+  }
+
+  async #parameters(): Promise<Float32Array> {
+    return (await this.#c.trainer.save()).parameters.slice()
+  }
+
+  /** Of the final model, and of the starting one unless the site has restarted since. */
+  async #generate(signal: AbortSignal): Promise<GeneratedScore[]> {
+    const { trainer, telemetry, transport, reportStore } = this.#c
+    const most = this.scores.after?.count
+    if (!trainer.judgeAnswers || !most) return []
+    const final = await this.#parameters()
+    // Repeating the command of a finished run trains nothing, so it has no time to generate.
+    const earlier = reportStore?.report?.model === hashOfModel(final) ? reportStore.report.sites : []
+    const known = earlier.find(({ id }) => id === transport.id)?.after
+    if (known?.generated && Math.abs(known.loss - this.scores.after!.loss) < 1e-4) return [known]
+    const { specification, alone } = this.#init
+    const ms = Math.min(
+      GENERATION.ofTraining * this.#progress.plan.computeMs,
+      alone ? Infinity : GENERATION.ofLinger * lingerMs(this.#init),
+    )
+    if (ms < GENERATION.leastMs) return []
+    telemetry.record({ type: 'state', state: 'lingering', detail: 'generating answers for the report' })
+    return await trainer.judgeAnswers(this.#start ? [final, this.#start] : [final], { specification, ms, most }, signal)
   }
 
   #scoreOf({ loss, count, metrics: all }: Evaluation): Score | null {
@@ -165,12 +219,16 @@ export class Scorecard {
       .filter(([name, value]) => METRIC_NAME.test(name) && measured.safeParse(value).success)
       .slice(0, MOST_METRICS)
       .map(([name, value]) => [name === 'accuracy' && ofTokens ? 'tokenAccuracy' : name, value])
+    const long = this.#c.trainer.description.hasLongAnswers && { generated: 0 }
     return (
-      scoreSchema.safeParse({ loss, exactMatch, count: count ?? null, metrics: Object.fromEntries(metrics) }).data ??
-      null
+      scoreSchema.safeParse({ loss, ...long, exactMatch, count: count ?? null, metrics: Object.fromEntries(metrics) })
+        .data ?? null
     )
   }
 }
+
+const withGenerated = (score: Score | null, more: GeneratedScore | undefined): Score | null =>
+  score && more ? { ...score, generated: more.generated, metrics: { ...more.metrics, ...score.metrics } } : score
 
 /** Drops the point whose neighbours are closest, so that a long run stays evenly covered. */
 function thinned(curve: SiteScores['curve']): SiteScores['curve'] {

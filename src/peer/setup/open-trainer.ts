@@ -7,7 +7,7 @@ import { partOf } from '../../core/part-layout.ts'
 import type { Telemetry } from '../../core/telemetry.ts'
 import { tokenisingReport } from './tokenising-report.ts'
 
-/** A trainer in a thread of its own, which records what it is. @throws MurmurError see `workerTrainer` */
+/** A trainer in a thread of its own, which records what it is, and can judge long answers for the report. @throws MurmurError see `workerTrainer` */
 export async function openTrainer(config: TrainerConfig, telemetry: Telemetry, signal: AbortSignal): Promise<Trainer> {
   const trainer = await workerTrainer(config, {
     signal,
@@ -32,7 +32,9 @@ export async function openTrainer(config: TrainerConfig, telemetry: Telemetry, s
   for (const message of description.dataWarnings ?? [])
     telemetry.record({ type: 'warning', reason: 'data-skipped', message })
   if (privacyWarning) telemetry.record({ type: 'warning', reason: 'privacy-noise', message: privacyWarning })
-  return trainer
+  if (!description.hasLongAnswers || config.model.kind !== 'adapter' || config.division) return trainer
+  const { answerJudge } = await import('../report/judge-answers.ts')
+  return Object.assign(trainer, { judgeAnswers: answerJudge(config, trainer, systemClock) })
 }
 
 function describe({ description, layout }: Trainer, shards: readonly string[]): string {

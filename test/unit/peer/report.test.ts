@@ -8,6 +8,7 @@ import { siteReport } from '../../../src/peer/progress/site-report.ts'
 import { parseEvent } from '../../../src/peer/records/read-events.ts'
 import { reportTable } from '../../../src/peer/records/report-table.ts'
 import { mergeReports, reportEvent } from '../../../src/peer/report/build-report.ts'
+import { hashOfModel, type JudgeAnswers, Scorecard } from '../../../src/peer/report/scorecard.ts'
 import { Validation } from '../../../src/peer/report/validation.ts'
 import { parseSpecification } from '../../../src/peer/specification/parse.ts'
 
@@ -42,6 +43,50 @@ test('the table says in words who got worse, and who has too few examples', t =>
     'Too few validation examples at small to tell a small change from chance: use 30 or more.',
     'No validation results came from gone.',
   ])
+})
+
+test('long answers get chrF and the share that ends, instead of an exact match near zero', t => {
+  const long = (right: number, chrF: number, ended: number): Score => ({
+    ...score(1, right, 40),
+    generated: 20,
+    metrics: { chrF, ended },
+  })
+  const { titles, rows, notes } = reportTable(report({ ...site('a', long(1, 20, 1), long(0, 55.54, 0.5)), skipped: 7 }))
+  t.deepEqual(titles, ['site', 'examples', 'skipped', 'share', 'validated on', 'loss', 'chrF', 'answers that end'])
+  t.deepEqual(rows, [['a', '100', '7', '50%', '40', '1.000 -> 1.000', '20.0 -> 55.5', '100% -> 50%']])
+  t.regex(notes.join('\n'), /^At a, many answers do not end.*\na generated 20 of its 40 .*\nSkipped examples/)
+  t.true(reportTable(report(site('a', long(0, 20, 1), long(30, 95, 1)))).titles.includes('exact match'))
+})
+
+test('generation gets a tenth of the time in steps, ends while the others wait, and is not lost by repeating a command', async t => {
+  const measure = async (computeMs: number, earlier?: ReportedSite) => {
+    const parameters = Float32Array.of(1)
+    const judgeAnswers: JudgeAnswers = async (adapters, { ms }) =>
+      adapters.map(([chrF]) => ({ generated: ms, metrics: { chrF: chrF! } }))
+    const trainer = {
+      judgeAnswers,
+      description: { scoresAnswers: true, hasLongAnswers: true },
+      save: async () => ({ parameters }),
+      evaluate: async () => ({ loss: 1, count: 40, metrics: {} }),
+    }
+    const reportStore = { report: earlier && { model: hashOfModel(Float32Array.of(2)), sites: [earlier] } }
+    const card = new Scorecard(
+      { trainer, reportStore, transport: { id: 'a' }, telemetry: { record() {} } } as never,
+      { progress: { step: 0 }, hasText: true } as never,
+      { plan: { done: 0, computeMs } } as never,
+      { specification: parseSpecification(''), linger: 60 },
+    )
+    const { signal } = new AbortController()
+    await card.measureBefore(signal)
+    parameters[0] = 2
+    await card.measureAfter(signal)
+    return card.scores
+  }
+  const scores = await measure(50_000)
+  t.like(scores, { before: { metrics: { chrF: 1 } }, after: { generated: 5000, metrics: { chrF: 2 } } })
+  t.is((await measure(1e7)).after!.generated, 30_000)
+  t.is((await measure(1000)).after!.generated, 0)
+  t.deepEqual((await measure(0, site('a', null, scores.after))).after, scores.after)
 })
 
 test('only a perfect score is shown as 100%', t => {

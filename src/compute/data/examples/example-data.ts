@@ -7,6 +7,7 @@ import { columnsRead } from '../files/record-schema.ts'
 import type { Examples, OpenData, OpenDataInit } from '../open-data.ts'
 import { batchOrder, describePartition, fingerprint, splitInit } from '../peer-partition.ts'
 import type { TextFiles, TextInput } from '../text-input.ts'
+import { hasLongAnswers } from './answers.ts'
 import { exampleBatch, trainedTokens } from './example-batch.ts'
 import { ExampleSet } from './example-set.ts'
 
@@ -83,7 +84,7 @@ function splitOff(hashes: Float64Array, held: Float64Array): ExampleSplit {
 function viewOf(
   { set, heldSet, train, held, warnings }: ExampleSplit & { set: ExampleSet; heldSet: ExampleSet },
   { files }: TextFiles,
-  { tokenizer, settings }: TextInput,
+  { tokenizer, format, settings }: TextInput,
   init: OpenDataInit,
 ): OpenData {
   const { batchSize, partition } = init
@@ -104,17 +105,21 @@ function viewOf(
     ...epochs(examples, batchSize, batchOrder({ ...init, stream })),
     close: () => set.close(),
   })
+  const answers = Array.from(held.subarray(0, Math.max(MOST_ANSWERS, validation.length * batchSize)), index =>
+    heldSet.at(index),
+  )
   const columns = listSome([...new Set(files.flatMap(({ schema }) => columnsRead(schema!)))])
   return {
     train: batches(init.stream),
     reordered: batches,
     examples,
     validation,
-    answers: Array.from(held.subarray(0, Math.max(MOST_ANSWERS, validation.length * batchSize)), index =>
-      exampleBatch([heldSet.at(index)]),
-    ),
+    answers: answers.map(example => exampleBatch([example])),
+    hasLongAnswers: hasLongAnswers({ tokenizer, ends: format.ends }, answers),
+    skipped: set.skipped,
     warnings,
     trainedHashes: () => Array.from(train, index => set.notes.hashes![index]!),
+    heldHashes: () => Array.from(held, index => heldSet.notes.hashes![index]!),
     share: own.length / set.sizes.length,
     lengths: {
       mean: trainTokens / own.length - 1,

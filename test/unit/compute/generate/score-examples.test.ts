@@ -1,5 +1,6 @@
 import test from 'ava'
 import { byteTokenizer } from '../../../../src/compute/data/byte-tokenizer.ts'
+import { generateAnswer } from '../../../../src/compute/generate/generated-answers.ts'
 import { scoreExamples } from '../../../../src/compute/generate/score-examples.ts'
 import type { TokenGenerator } from '../../../../src/compute/generate/token-generator.ts'
 
@@ -24,4 +25,19 @@ test('an answer is exact if its text is, but for white space around it', async t
   for (const said of ['yes.', ' yes.', 'yes\n.']) t.is((await scoreOf(said)).metrics.exactMatch, 1, said)
   for (const said of ['no.', 'ye.', 'yes sir.', 'Yes.', '.']) t.is((await scoreOf(said)).metrics.exactMatch, 0, said)
   t.like(await scoreOf('Yes.'), { loss: 1.5, tokens: 4, metrics: { accuracy: 0.75 } })
+})
+
+test('an answer ends if the model stops within twice the reference and 32 tokens', async t => {
+  const answerOf = (length: number) => {
+    const generator = {
+      context: 100,
+      async *generate({ count }: { count: number }) {
+        for (let i = 0; i < Math.min(count, length); i++) yield { token: 97 }
+      },
+    } as unknown as TokenGenerator
+    const model = { generator, tokenizer: byteTokenizer, ends: [46] }
+    return generateAnswer(model, { prompt: [63], answer: [97, 46] }, new AbortController().signal)
+  }
+  t.deepEqual(await answerOf(1), { text: 'a', ended: true, chrF: 100 })
+  t.like(await answerOf(Infinity), { text: 'a'.repeat(36), ended: false })
 })

@@ -2,6 +2,7 @@ import { appendFileSync, chmodSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { ExecutionContext } from 'ava'
 import { hashFile } from '../../../../src/core/hash-file.ts'
+import { processorTime } from '../../../../src/core/processor-time.ts'
 import { folderToGguf } from '../../../../src/pretrained/gguf/folder-to-gguf.ts'
 import { describeGguf } from '../../../../src/pretrained/gguf/open-gguf.ts'
 import { fileWith, folderWith, jsonl } from '../../../support/data-files.ts'
@@ -38,7 +39,7 @@ async function otherArchitecture(t: ExecutionContext): Promise<string> {
   const folder = await tinyModelFolder(t)
   writeFileSync(
     join(folder, 'config.json'),
-    `{"model_type": "granite", "_name_or_path": "${folder}", "limit": [Infinity, "Infinity"]}`,
+    `{"model_type": "granite", "_name_or_path": "${folder}", "cap": 30.0, "limit": [Infinity, "Infinity"]}`,
   )
   return folder
 }
@@ -83,7 +84,18 @@ test('a base that the engine lacks is known by its content, and other backends r
   writeFileSync(join(folder, 'model.safetensors'), weights)
   t.not(await hashOf(folder), first)
   t.deepEqual((await describeGguf(file)).outlined?.model.config.limit, [{ __float__: 'Infinity' }, 'Infinity'])
+  t.is((await describeGguf(file)).outlined?.model.config.cap, 30, 'as in the files whose hashes stored runs pin')
   await t.throwsAsync(train('--base', file, '--backend', 'cpu'), { code: 'USAGE', message: /With --backend pytorch/ })
   appendFileSync(file, 'more')
   await t.throwsAsync(describeGguf(file), { code: 'CHECKPOINT_INVALID', message: /expected \d+ bytes/ })
+})
+
+test("the processor time that Python reports to the trainer's thread counts for the process", async t => {
+  const day = 86_400_000
+  scriptPython({
+    probe: { device: 'the CPU', accelerated: false },
+    load: { cpuMs: day, error: { code: 'USAGE', message: 'enough' } },
+  })
+  await t.throwsAsync(train('--base', await tinyModelFolder(t), '--backend', 'pytorch'), { message: /enough/ })
+  t.is(Math.floor(processorTime().process / day), 1)
 })

@@ -1,0 +1,155 @@
+import { answersOf, answerText } from '../../compute/data/examples/answers.ts'
+import type { ExampleSet } from '../../compute/data/examples/example-set.ts'
+import { contentHash, readExamples } from '../../compute/data/examples/read-examples.ts'
+import { MurmurError } from '../../core/errors.ts'
+import { streamBase } from '../../peer/adapters/adapted-model.ts'
+import { streamLanguageModel } from '../../peer/language-model/open-language-model.ts'
+import type { AnyModel } from '../../pretrained/streamed-model.ts'
+import type { CommandContext } from '../command.ts'
+import { connect } from '../connect.ts'
+import { type EvaluationOptions, examplesToEvaluate, heldOutExamples } from '../data/evaluation-data.ts'
+import { type RunCheckpoint, warnOfTrained } from '../data/trained-examples.ts'
+import {
+  type AnswerOptions,
+  chooseAnswers,
+  type ExampleFiles,
+  type MeasuredExamples,
+  measureExamples,
+  openExamples,
+} from '../evaluate-examples.ts'
+import { modelPath } from '../fetch-models.ts'
+import { type Comparison, differencesOf } from './comparison.ts'
+
+type CompareOptions = EvaluationOptions & AnswerOptions & { data?: string[] }
+
+interface Candidate {
+  name: string
+  model: AnyModel
+  run?: RunCheckpoint | undefined
+}
+
+/**
+ * Measures models one after the other, on the examples that all of them can read. A lone fine-tuned run is compared with its base.
+ * @throws MurmurError `USAGE` without examples; see `streamLanguageModel`, `measureExamples`
+ */
+export async function compareModels(
+  context: CommandContext,
+  names: readonly string[],
+  options: CompareOptions,
+): Promise<Comparison> {
+  const candidates = await openCandidates(context, names, options)
+  const files = await exampleFiles(context, candidates.find(({ run }) => run)?.run, options)
+  using resources = new DisposableStack()
+  const sets: ExampleSet[] = []
+  for (const { model, run } of candidates) {
+    // A run is asked as it was trained, and a pretrained model like the first run.
+    const data = options.set?.some(({ key }) => key === 'data.system') ? undefined : run?.specification.data
+    const settings = { ...files.settings, ...(data?.kind === 'text' && { system: data.system }) }
+    sets.push(resources.adopt(await openExamples(context, model, { ...files, settings }), set => set.close()))
+  }
+  // Those about a run's own files were given when it trained.
+  const warnings = files.hashes ? [] : [files.found, ...sets].flatMap(each => each.warnings)
+  for (const warning of new Set(warnings)) context.output.warn(warning)
+  const { hashes, views } = commonExamples(sets, files.hashes ?? sets[0]!.notes.hashes!)
+  const choice = chooseAnswers(candidates[0]!.model, views[0]!, options)
+  const scores: (MeasuredExamples & { model: string })[] = []
+  for (const [i, { name, model, run }] of candidates.entries()) {
+    context.output.line(`Evaluating ${name} ...`)
+    if (run) await warnOfTrained(context, run, files.found.files, files.settings, { only: new Set(hashes), name })
+    scores.push({ ...(await measureExamples(context, model, views[i]!, { ...options, ...choice })), model: name })
+  }
+  const shown = choice.samples
+    .slice(0, options.show ?? 0)
+    .map(index => ({ hash: hashes[index]!, wanted: answersOf(views[0]!.at(index)) }))
+  const prompts = await promptsOf(files, new Map(shown.map(({ hash, wanted }) => [hash, wanted.length])))
+  return {
+    examples: hashes.length,
+    skipped: (files.hashes?.length ?? sets[0]!.sizes.length + sets[0]!.skipped) - hashes.length,
+    generated: scores[0]!.generated,
+    models: scores.map(({ model, loss, metrics, weights }) => ({ model, validationLoss: loss, metrics, weights })),
+    differences: scores.slice(1).flatMap(other => differencesOf(scores[0]!, other, other.model)),
+    samples: shown.map(({ hash, wanted }, i) => ({
+      prompt: prompts.get(hash)!,
+      reference: answerText(candidates[0]!.model, wanted.at(-1)!.answer),
+      answers: scores.map(({ answers }) => answers[i]!),
+    })),
+  }
+}
+
+async function openCandidates(
+  context: CommandContext,
+  names: readonly string[],
+  options: CompareOptions,
+): Promise<Candidate[]> {
+  const { output, signal } = context
+  const candidates: Candidate[] = []
+  for (const name of names) {
+    const path = await modelPath(context, name)
+    const model = await streamLanguageModel(
+      path,
+      { ...options, connect },
+      ({ message }) => output.warn(message),
+      signal,
+    )
+    candidates.push({ name, model, run: model.run && { ...model.run, path: model.path } })
+  }
+  const specification = candidates[0]!.run?.specification
+  if (names.length === 1 && specification?.base)
+    candidates.push({ name: 'base', model: await streamBase(specification) })
+  return candidates
+}
+
+async function exampleFiles(
+  context: CommandContext,
+  run: RunCheckpoint | undefined,
+  options: CompareOptions,
+): Promise<ExampleFiles & { hashes?: number[] }> {
+  const isOwn = run && !options.data && !options.validation
+  if (isOwn && options.set?.length)
+    throw new MurmurError({ code: 'USAGE', message: '--set says how to read --data: name the files too' })
+  const files = await (isOwn ? heldOutExamples(context, run) : examplesToEvaluate(run, options))
+  if (files) return files
+  const message = 'Comparing models and generating answers need examples with answers: pass a file of them with --data'
+  throw new MurmurError({ code: 'USAGE', message })
+}
+
+/** A model with a shorter context skips some examples, and drops the last turns of others. */
+function commonExamples(
+  sets: readonly ExampleSet[],
+  wanted: readonly number[],
+): { hashes: number[]; views: Pick<ExampleSet, 'sizes' | 'at'>[] } {
+  const indexed = sets.map(set => ({ set, indices: new Map(set.notes.hashes!.map((hash, index) => [hash, index])) }))
+  const hashes = wanted.filter(hash => {
+    const answers = indexed.map(({ set, indices }) => indices.has(hash) && answersOf(set.at(indices.get(hash)!)).length)
+    return answers.every(count => count && count === answers[0])
+  })
+  if (hashes.length === 0)
+    throw new MurmurError({ code: 'CORPUS_TOO_SMALL', message: 'No example fits the contexts of all these models' })
+  const views = indexed.map(({ set, indices }) => ({
+    sizes: hashes.map(hash => set.sizes[indices.get(hash)!]!),
+    at: (index: number) => set.at(indices.get(hashes[index]!)!),
+  }))
+  return { hashes, views }
+}
+
+/** As the files have them, without a template. @param wanted which answer each asks for, from 1, by the example's hash */
+async function promptsOf(
+  { found, settings }: ExampleFiles,
+  wanted: ReadonlyMap<number, number>,
+): Promise<Map<number, string>> {
+  const prompts = new Map<number, string>()
+  for (const file of found.files) {
+    for await (const example of readExamples(file, settings)) {
+      if (prompts.size === wanted.size) return prompts
+      const hash = contentHash(example)
+      if (!wanted.has(hash)) continue
+      const { turns } = example
+      const before = turns.slice(0, turns.indexOf(turns.filter(({ isTrained }) => isTrained)[wanted.get(hash)! - 1]!))
+      prompts.set(
+        hash,
+        before.map(({ role, content }) => (before.length > 1 ? `${role}: ${content}` : content)).join('\n'),
+      )
+    }
+  }
+  return prompts
+}
