@@ -139,7 +139,8 @@ export default {
     arrow('no-node-in-a-page', { path: PAGES }, { dependencyTypes: ['core'] }, 'A browser has no node: modules.'),
     arrow('pages-by-themselves', { path: '^src/', pathNot: PAGES }, { path: PAGES }, ''),
     arrow('no-test-in-src', { path: '^(src|bootstrap)/' }, { path: '^(test|experiments)/' }, ''),
-    arrow('resolvable', {}, { couldNotResolve: true }, ''),
+    // That package's exports name a declaration file which is not installed; Node and tsc resolve it.
+    arrow('resolvable', {}, { couldNotResolve: true, pathNot: '^@borgar/zip$' }, ''),
   ],
   options: {
     doNotFollow: { path: 'node_modules' },
