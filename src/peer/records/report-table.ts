@@ -112,7 +112,7 @@ function notesOf({ sites, stoppedAt, omitted = 0 }: RunReport & { omitted?: numb
     ),
     ...sites.flatMap(({ name, after }) =>
       after?.generated && after.generated < (after.count ?? 0)
-        ? `${name} generated ${after.generated} of its ${after.count} answers for chrF.`
+        ? `${name} generated ${after.generated} of its ${after.count} answers for chrF${after.generated < FEW ? ', too few to rely on: run `murmur evaluate --show`' : ''}.`
         : [],
     ),
     ...about(
