@@ -64,4 +64,5 @@ for (const domain of DOMAINS) {
     chrF[arm] += metrics.chrF! / DOMAINS.length
   }
 }
-console.log(JSON.stringify({ chrF, shareOfPooledGain: (chrF.swarm - chrF.base) / (chrF.pooled - chrF.base) }))
+const gain = chrF.pooled - chrF.base
+console.log(JSON.stringify({ chrF, shareOfPooledGain: gain > 0 ? (chrF.swarm - chrF.base) / gain : null }))

@@ -13,17 +13,21 @@ export interface RowMarks {
 
 type Values = Readonly<Record<string, unknown>>
 
-const wordOf = (value: unknown): string =>
-  value && typeof value === 'object'
-    ? '?'
-    : withNumbers(String(value ?? ''))
-        .trim()
-        .toLowerCase()
-        .replace(/[.,]0+$/, '')
+/** One spelling for each value; empty for a missing one. */
+function wordOf(value: unknown): string {
+  if (value && typeof value === 'object') return '?'
+  const word = withNumbers(String(value ?? ''))
+    .normalize('NFKC')
+    .trim()
+    .toLowerCase()
+  if (/^(nan|null|#?n\/?a|)$/.test(word)) return ''
+  const number = Number(word.replace(',', '.'))
+  return Number.isNaN(number) ? word : String(number)
+}
 
 export const isBadRating = (value: unknown): boolean => /^(false|0|-1|no|bad)$/.test(wordOf(value))
 
-const isGoodRating = (value: unknown): boolean => /^(true|\+?1|yes|good|)$/.test(wordOf(value))
+const isGoodRating = (value: unknown): boolean => /^(true|1|yes|good|)$/.test(wordOf(value))
 
 export const splitColumn = (names: readonly string[], schema: RecordSchema): string | undefined =>
   names.find(name => /^(data(set)?[-_ ]?)?split$/i.test(name.trim()) && !columnsRead(schema).includes(name))

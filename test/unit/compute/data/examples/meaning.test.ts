@@ -288,6 +288,7 @@ test('a label of 0 marks a bad answer, unless it is one of several classes', asy
     [await kept('0 1'), await kept('1.0 0.0'), await kept('-1 1'), await kept('No Yes')],
     ['1', '1.0', '1', 'Yes'],
   )
+  t.is(await kept('０ 1e0 NaN'), '1e0 NaN')
   t.deepEqual([await kept('0 1 2'), await kept('-1 0 1'), await kept('0 1', 3)], ['0 1 2', '-1 0 1', '0 1'])
 })
 
