@@ -2,10 +2,12 @@ import { MurmurError } from '../../../core/errors.ts'
 import type { Random } from '../../../core/random.ts'
 import type { BatchSource } from '../batches.ts'
 import { listSome, plural } from '../files/invalid-data.ts'
+import { readsBefore } from '../files/reader-version.ts'
 import { columnsRead } from '../files/record-schema.ts'
 import type { Examples, OpenData, OpenDataInit } from '../open-data.ts'
 import { batchOrder, describePartition, fingerprint, splitInit } from '../peer-partition.ts'
 import type { TextFiles, TextInput } from '../text-input.ts'
+import { hasLongAnswers } from './answers.ts'
 import { exampleBatch, trainedTokens } from './example-batch.ts'
 import { ExampleSet } from './example-set.ts'
 
@@ -42,7 +44,7 @@ export async function exampleData(
   try {
     own = found.validation && (await ExampleSet.open(found.validation, input, init.context))
     const seed = splitInit(config, init).random.integer(2 ** 31)
-    const hashesOf = (each: ExampleSet): Float64Array => each.hashes(seed, input.settings.reader !== undefined)
+    const hashesOf = (each: ExampleSet): Float64Array => each.hashes(seed, readsBefore(3, input.settings))
     const split = own ? splitOff(hashesOf(set), hashesOf(own)) : holdOut(hashesOf(set), config.validation)
     const warnings = [...new Set([...found.warnings, ...set.warnings, ...(own?.warnings ?? []), ...split.warnings])]
     return viewOf({ set, heldSet: own ?? set, ...split, warnings }, found, input, init)
@@ -82,14 +84,14 @@ function splitOff(hashes: Float64Array, held: Float64Array): ExampleSplit {
 function viewOf(
   { set, heldSet, train, held, warnings }: ExampleSplit & { set: ExampleSet; heldSet: ExampleSet },
   { files }: TextFiles,
-  { tokenizer, settings }: TextInput,
+  { tokenizer, format, settings }: TextInput,
   init: OpenDataInit,
 ): OpenData {
   const { batchSize, partition } = init
   if (train.length < partition.count) throw tooFew(train.length, partition.count, warnings)
   // With ranges, an example that is too long at one peer only does not move all others to another partition.
   const partitionAt = (i: number): number =>
-    settings.reader ? i % partition.count : Math.floor((i * partition.count) / train.length)
+    readsBefore(3, settings) ? i % partition.count : Math.floor((i * partition.count) / train.length)
   const own = train.filter((_, i) => partitionAt(i) === partition.index)
   const examples: Examples = { count: own.length, batch: indices => exampleBatch(indices.map(i => set.at(own[i]!))) }
   const validation = Array.from(
@@ -103,17 +105,21 @@ function viewOf(
     ...epochs(examples, batchSize, batchOrder({ ...init, stream })),
     close: () => set.close(),
   })
+  const answers = Array.from(held.subarray(0, Math.max(MOST_ANSWERS, validation.length * batchSize)), index =>
+    heldSet.at(index),
+  )
   const columns = listSome([...new Set(files.flatMap(({ schema }) => columnsRead(schema!)))])
   return {
     train: batches(init.stream),
     reordered: batches,
     examples,
     validation,
-    answers: Array.from(held.subarray(0, Math.max(MOST_ANSWERS, validation.length * batchSize)), index =>
-      exampleBatch([heldSet.at(index)]),
-    ),
+    answers: answers.map(example => exampleBatch([example])),
+    hasLongAnswers: hasLongAnswers({ tokenizer, ends: format.ends }, answers),
+    skipped: set.skipped,
     warnings,
     trainedHashes: () => Array.from(train, index => set.notes.hashes![index]!),
+    heldHashes: () => Array.from(held, index => heldSet.notes.hashes![index]!),
     share: own.length / set.sizes.length,
     lengths: {
       mean: trainTokens / own.length - 1,
