@@ -39,20 +39,20 @@ export class Influence {
     return Math.min(USUAL_PERIOD, Math.max(least, contribution?.period() ?? Infinity))
   }
 
-  /** This site's share of all weights, times the outer learning rate. */
-  factor(density: number): number {
+  /** This site's share of all weights, times the outer learning rate. @param steps that the change took */
+  factor(density: number, steps: number): number {
     const own = this.#c.contribution?.weight()
     const weights = [own ?? 1, ...this.#c.sites().map(site => (own ? this.#weights.get(site) || own : 1))]
     const most = WEIGHT_RANGE * lowerMedian(weights)
     const total = weights.reduce((sum, weight) => sum + Math.min(most, weight), 0)
-    return (this.#outerRate(density) * Math.min(most, weights[0]!)) / total
+    return (this.#outerRate(density, steps) * Math.min(most, weights[0]!)) / total
   }
 
   /** Of an honest site's `Update.scale`, which is its factor times the root of its period. */
   get largestScale(): number {
     const { every } = this.#settings
     const share = this.#c.contribution?.hasEqualSteps === false ? 1 : 1 / 2
-    return Math.max(1, share * this.#outerRate(DENSITY.least)) * Math.sqrt(every === 'auto' ? USUAL_PERIOD : every)
+    return Math.max(1, share * this.#outerRate(DENSITY.least, 0)) * Math.sqrt(every === 'auto' ? USUAL_PERIOD : every)
   }
 
   note(site: PeerId, weight: number): void {
@@ -60,10 +60,12 @@ export class Influence {
   }
 
   /** The sparser the updates, the fewer sites move the same value at once, and the further each may: docs/decisions/sparse-updates.md. */
-  #outerRate(density: number): number {
+  #outerRate(density: number, steps: number): number {
     const { outerLearningRate } = this.#settings
     if (outerLearningRate !== 'auto') return outerLearningRate
     const sites = 1 + this.#c.sites().length
-    return Math.min(sites, Math.min(2, Math.sqrt(sites)) * Math.min(2, Math.cbrt(DENSITY.most / density)))
+    const rate = Math.min(sites, Math.min(2, Math.sqrt(sites)) * Math.min(2, Math.cbrt(DENSITY.most / density)))
+    // In a longer period, sites get nearer to their own optima, which a high rate would overshoot.
+    return 1 + (rate - 1) * Math.min(1, USUAL_PERIOD / Math.max(1, steps))
   }
 }

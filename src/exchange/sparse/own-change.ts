@@ -46,13 +46,14 @@ export class OwnChange {
   /**
    * Adds the site's change of a part to what is unsent, and takes the largest entries out of that.
    * @param own the trainer's values
+   * @param steps since the part's last update
    */
-  async extract(part: Part, own: Vector, density: number): Promise<Omit<Update, 'sums'>> {
+  async extract(part: Part, own: Vector, density: number, steps: number): Promise<Omit<Update, 'sums'>> {
     const { clock, influence, contribution } = this.#c
     const unsent = await this.#accumulate(part, own)
     const selected = await this.#selector.select(part, unsent, density)
     const { period } = influence
-    const factor = influence.factor(density)
+    const factor = influence.factor(density, steps)
     const size = selected.norm / Math.sqrt(period)
     const allowed = Math.min(1, this.#limit() / (size || 1))
     // The further beyond the limit, the likelier a mistake, which would do harm even at the limit.

@@ -13,7 +13,7 @@ import { densityFor } from './update.ts'
 const BUFFERS = { least: 3, values: 2 ** 23 }
 
 /** Bytes of an update: for each value until a link is measured, and at least, or its header would be most of it. */
-const BYTES = { first: 0.02, least: 256 }
+const BYTES = { first: 0.02, least: 128 }
 
 /** While a site fetches the model, updates shrink by this factor, so that they are still stored when it needs them. */
 const WHILE_JOINING = 4
@@ -54,7 +54,7 @@ export class Publisher {
   readonly #free: Buffers[] = []
   readonly #longest: number
   readonly #history: { updates: number; sumsAt: number; step: number }[]
-  readonly #recent: { step: number; at: number; parts: number }[] = []
+  readonly #recent: { at: number; parts: number }[] = []
   /** Fires when no rebase should wait. */
   #hurry = new AbortController()
   #bytes: number
@@ -79,11 +79,14 @@ export class Publisher {
 
   /** Sites with equal steps take the same part at the same step. */
   onStep(step: number): void {
-    const { parts, influence, sum } = this.#c
+    const { parts, influence, sum, clock } = this.#c
     const position = (at: number): number => Math.floor((at * parts.length) / influence.period)
     this.step = step
     if (this.#hurry.signal.aborted) this.#hurry = new AbortController()
     for (let at = position(step - 1); at < position(step); at++) this.#makeDue(parts[at % parts.length]!)
+    // Not the rate of actual updates: a congested link would then ask for ever larger and rarer ones.
+    const due = position(step) - position(step - 1)
+    if (due > 0 && this.#recent.push({ at: clock.now(), parts: due }) > RECENT) this.#recent.shift()
     sum.news.announce()
     this.advance()
   }
@@ -172,9 +175,16 @@ export class Publisher {
       parameters.snapshot(part.offset, values),
       this.#readMoments(part, buffers, bytes),
     ])
-    this.#history[part.index]!.step = step
+    const history = this.#history[part.index]!
+    const steps = step - (history.step || step)
+    history.step = step
     const sums = second ? await encodeSums(part, second, clock) : new Uint8Array()
-    const update = await this.#change.extract(part, values, densityFor(part, Math.max(bytes / 2, bytes - sums.length)))
+    const update = await this.#change.extract(
+      part,
+      values,
+      densityFor(part, Math.max(bytes / 2, bytes - sums.length)),
+      steps,
+    )
     await this.#change.publish({ ...update, sums }, signed => feeds.onPublished(signed))
     await this.#awaitOthers(part, step)
     const [rebased] = await Promise.all([
@@ -201,10 +211,7 @@ export class Publisher {
   }
 
   #nextBytes(): number {
-    const { clock, feeds, sites, joining } = this.#c
-    const last = this.#recent.at(-1)
-    if (last?.step === this.step) last.parts++
-    else if (this.#recent.push({ step: this.step, at: clock.now(), parts: 1 }) > RECENT) this.#recent.shift()
+    const { feeds, sites, joining } = this.#c
     const { ms, parts } = this.#rhythm()
     const budget = feeds.budget(ms)
     const wanted = budget === undefined ? this.#bytes * (sites().length > 0 ? 1 : GROWTH_ALONE) : budget / parts

@@ -11,6 +11,7 @@ import type { TrainerConfig } from '../../compute/trainer/trainer-config.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { describeGguf } from '../../pretrained/gguf/open-gguf.ts'
 import type { DescribedModel } from '../../pretrained/load-model.ts'
+import { tuningFormat } from '../../pretrained/tuning-format.ts'
 import { weightScale } from '../../pretrained/weight-scale.ts'
 import { keptModel } from '../model-files/kept-model.ts'
 import { withReading } from '../own-data/site-data.ts'
@@ -96,7 +97,7 @@ export async function dataConfig(
     text.kind === 'text' && text.tokenizer.kind === 'file'
       ? await findTokenizer(text.tokenizer, { directory: tokenizerFolder }, specification)
       : undefined
-  const format = described && formatOfModel(described)
+  const format = described && (source === base ? await tuningFormat(described) : formatOfModel(described))
   return {
     ...config,
     model: await withContext({ ...specification, data: withReading(text, reading) }, described, data),
