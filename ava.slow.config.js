@@ -1,7 +1,8 @@
 import config, { SELF_CONTAINED } from './ava.config.js'
+import stress from './ava.stress.config.js'
 import { quickFiles } from './test/support/quick-files.ts'
 
-const elsewhere = [...quickFiles, 'test/alone/**', 'test/reference/**']
+const elsewhere = [...quickFiles, ...stress.files, 'test/alone/**', 'test/reference/**']
 
 /** `npm run test:slow`: whatever no other script runs, so that no new folder is forgotten. */
 export default {
