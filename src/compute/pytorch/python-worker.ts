@@ -10,7 +10,7 @@ export const INSTALL_PYTORCH =
   "run `pip install './python[finetune]'` in a clone of murmur, or set MURMUR_PYTHON to a Python that has it"
 
 /** As in python/src/murmur_mesh/_worker/__main__.py, which describes the frames. */
-const PROTOCOL = 2
+const PROTOCOL = 1
 
 /** For a device that hangs. One step of a large model on a CPU can take most of an hour. */
 const DEADLINE_MS = 3 * 3_600_000

@@ -31,17 +31,25 @@ export async function outlineConfig(
     if (!isErrorCode(refusal, 'CHECKPOINT_INVALID') || typeof config.model_type !== 'string') throw refusal
     const json = JSON.stringify(tagged)
     if (latest?.json === json) return latest.outline
-    const values = await askPython<Config>('outline', { config: tagged, plain: config }, signal).catch(
-      (error: unknown) => {
-        if (signal?.aborted || !(error instanceof MurmurError)) throw error
-        throw invalidModel(
-          path,
-          error.code === 'CHECKPOINT_INVALID' ? error.message : `${refusal.details.problem}. ${error.message}`,
-          error,
-        )
-      },
-    )
+    const values = await askOutline(config, tagged, signal).catch((error: unknown) => {
+      if (signal?.aborted || !(error instanceof MurmurError)) throw error
+      throw invalidModel(
+        path,
+        error.code === 'CHECKPOINT_INVALID' ? error.message : `${refusal.details.problem}. ${error.message}`,
+        error,
+      )
+    })
     latest = { json, outline: readFields(outlineSchema, { path, values }) }
     return latest.outline
+  }
+}
+
+/** A config that works with integers for its whole floats is stored that way, so that the model keeps its hash. */
+async function askOutline(plain: Config, tagged: Config, signal: AbortSignal | undefined): Promise<Config> {
+  try {
+    return await askPython<Config>('outline', { config: plain }, signal)
+  } catch (error) {
+    if (signal?.aborted || JSON.stringify(plain) === JSON.stringify(tagged)) throw error
+    return { ...(await askPython<Config>('outline', { config: tagged }, signal)), needsFloats: true }
   }
 }

@@ -11,7 +11,7 @@ from typing import Any
 
 from . import Json, Refusal
 
-PROTOCOL = 2
+PROTOCOL = 1
 LENGTHS = struct.Struct("<II")
 
 

@@ -66,21 +66,11 @@ def linear_layers(model: Any) -> list[Json]:
     return layers
 
 
-def is_accepted(config: Json) -> bool:
-    try:
-        skeleton(config)
-    except Exception:  # each architecture validates in its own way
-        return False
-    return True
-
-
-def outline(config: Json, plain: Json) -> Json:
-    """`plain` is the config with integers for its whole floats."""
+def outline(config: Json) -> Json:
     model = skeleton(config)
     declared = getattr(model.config.get_text_config(), "max_position_embeddings", None)
     return {
         "context": min(declared or 65_536, 65_536),
         "vocabulary": model.get_input_embeddings().weight.shape[0],
         "layers": linear_layers(model),
-        **({} if is_accepted(plain) else {"needsFloats": True}),
     }
