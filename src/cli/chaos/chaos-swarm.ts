@@ -24,7 +24,10 @@ interface Components {
 export type ChaosSwarmInit = Pick<
   SwarmInit,
   'directory' | 'specificationPath' | 'run' | 'model' | 'data' | 'peers' | 'partitions'
->
+> & {
+  /** Whether the run ends by itself, with a common model. */
+  finish?: boolean
+}
 
 /** A peer through all its processes. Another peer that takes its place has another name, directory and address. */
 export interface ChaosPeer {
@@ -43,6 +46,9 @@ const BOOTSTRAP = 'bootstrap'
 const START_MS = 120_000
 const BEGIN_MS = 300_000
 const LEAVE_MS = 60_000
+
+/** For a run to end by itself after the last fault. */
+const FINISH_MS = 300_000
 
 const POLL_MS = 100
 
@@ -116,9 +122,11 @@ export class ChaosSwarm {
    * @throws MurmurError `TIMED_OUT` if nobody did
    */
   async finish(signal: AbortSignal): Promise<string[]> {
-    for (const { process } of this.peers) process.signal('SIGINT')
+    const { finish } = this.#init
+    const ms = finish ? FINISH_MS : LEAVE_MS
+    if (!finish) for (const { process } of this.peers) process.signal('SIGINT')
     const ended = this.peers.map(({ process }) =>
-      withDeadline(this.#components.clock, LEAVE_MS, 'the last checkpoint', signal, () => process.ended),
+      withDeadline(this.#components.clock, ms, 'the last checkpoint', signal, () => process.ended),
     )
     const ends = await Promise.allSettled(ended)
     signal.throwIfAborted()
@@ -127,7 +135,7 @@ export class ChaosSwarm {
       return end.status === 'fulfilled' && end.value.code === 0 ? directory : []
     })
     if (written.length > 0) return written
-    const message = `No peer wrote its last checkpoint within ${LEAVE_MS / 1000} s`
+    const message = `No peer wrote its last checkpoint within ${ms / 1000} s`
     throw new MurmurError({ code: 'TIMED_OUT', message })
   }
 
@@ -149,7 +157,7 @@ export class ChaosSwarm {
     const command = [
       ...role,
       ...['--name', name, '--bootstrap', ...(await this.#introducers())],
-      ...['--no-mdns', '--no-relay', '--no-final-mean', '--linger', '0'],
+      ...['--no-mdns', '--no-relay', ...(this.#init.finish ? [] : ['--no-final-mean', '--linger', '0'])],
       ...trainingArguments(this.#init, place % this.#init.partitions, directory),
     ]
     const process = await this.#spawn({ name, proxy }, [...command, ...more])
@@ -182,7 +190,7 @@ export class ChaosSwarm {
     void process.ended.then(end => {
       if (end.signal === 'SIGKILL') process.forgetLost()
       const peer = this.#everybody.find(candidate => candidate.process === process)
-      if (peer && !process.doomed) this.#components.onLoss(peer, end)
+      if (peer && !process.doomed && !(this.#init.finish && end.code === 0)) this.#components.onLoss(peer, end)
     })
     return process
   }

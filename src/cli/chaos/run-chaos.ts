@@ -3,6 +3,9 @@ import { join } from 'node:path'
 import { MurmurError } from '../../core/errors.ts'
 import { random } from '../../core/random.ts'
 import { faultSchedule } from '../../experiment/faults/fault-schedule.ts'
+import { readCheckpoint } from '../../peer/checkpoint/checkpoint.ts'
+import { runPaths } from '../../peer/checkpoint/run-directory.ts'
+import { hashOfModel } from '../../peer/report/scorecard.ts'
 import { dataFiles } from '../../peer/specification/data-files.ts'
 import { runId } from '../../peer/specification/run-id.ts'
 import type { RunSpecification } from '../../peer/specification/schema.ts'
@@ -36,6 +39,8 @@ export interface ChaosInit {
   /** What an undisturbed swarm achieved. @default trains one, if there is to be a comparison */
   baseline?: Achievement | undefined
   comparison: boolean
+  /** The run has a length, and all peers must end with one model. */
+  finish: boolean
 }
 
 interface Disturbed extends Achievement {
@@ -117,6 +122,9 @@ async function runDisturbed(context: CommandContext, init: ChaosInit, surroundin
     const schedule = { peers: init.peers, until: 60_000 * init.minutes, every: 1000 * init.every }
     const faults = faultSchedule(schedule, stream.fork('faults'))
     const achieved = await achievementOf(context, swarm, init, () => survival.run(faults, signal))
+    const models = init.finish ? await modelsOf(swarm) : []
+    if (models.length === 1) output.line(`All peers ended with model ${models[0]!.slice(0, 16)}`)
+    if (models.length > 1) survival.problems.push(`the peers ended with ${models.length} different models`)
     const resources = resourceTrend(swarm.processes.map(({ usage }) => usage))
     return { ...achieved, survival, exchangesLost: lostExchanges(swarm), resources }
   } finally {
@@ -146,14 +154,17 @@ async function runUndisturbed(
   }
 }
 
-async function swarmInit({ directory, specification, model, peers }: ChaosInit, name: string): Promise<ChaosSwarmInit> {
+async function swarmInit(
+  { directory, specification, model, peers, finish }: ChaosInit,
+  name: string,
+): Promise<ChaosSwarmInit> {
   const folder = join(directory, name)
   const specificationPath = join(folder, 'run.yaml')
   await mkdir(folder)
   await writeFile(specificationPath, storedYaml(specification))
   const { partitions } = specification.data
   const run = runId(specification)
-  return { directory: folder, specificationPath, run, model, data: dataFiles(specification), peers, partitions }
+  return { directory: folder, specificationPath, run, model, data: dataFiles(specification), peers, partitions, finish }
 }
 
 /** Measures a swarm that has begun to train. @param train resolves when it has trained enough */
@@ -180,6 +191,14 @@ async function achievementOf(
     processorMs,
     curve: await samples.measure({ specification, model, directory: directories[0]! }),
   }
+}
+
+/** The different hashes of the peers' last checkpoints. */
+async function modelsOf({ peers }: ChaosSwarm): Promise<string[]> {
+  const models = new Set<string>()
+  for (const { directory } of peers)
+    models.add(hashOfModel((await readCheckpoint(runPaths(directory).checkpoints)).state.parameters))
+  return [...models]
 }
 
 function lostExchanges({ processes }: ChaosSwarm): Record<string, number> {

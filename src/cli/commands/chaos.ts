@@ -14,6 +14,7 @@ interface ChaosOptions {
   set?: Override[]
   baseline?: string
   comparison: boolean
+  finish?: boolean
   directory?: string
 }
 
@@ -37,6 +38,7 @@ export function addChaos(program: Command, run: Runner): void {
     .addOption(setOption('Any key of run.yaml, such as optimizer.learningRate=0.002; repeatable'))
     .option('--baseline <file>', 'undisturbed.json of an earlier run, instead of training an undisturbed swarm')
     .option('--no-comparison', 'Do not train an undisturbed swarm')
+    .option('--finish', 'Let the run end after the faults, and require one model; implies --no-comparison')
     .option('-d, --directory <path>', 'New directory for the records (default: runs/chaos-<time>)')
     .action(run(chaos))
 }
@@ -45,8 +47,10 @@ async function chaos(context: CommandContext, options: ChaosOptions, path: strin
   const { moveToOwnNetwork } = await import('../chaos/own-network.ts')
   const { loadSpecification } = await import('../../peer/specification/load.ts')
   const { locateFiles } = await import('../../peer/specification/locate-files.ts')
-  const { seed, minutes, peers, every, set = [], baseline, comparison, directory } = options
-  const overrides = [...(path === undefined ? TINY : []), ...set, setting('steps', ENDLESS)]
+  const { seed, minutes, peers, every, set = [], baseline, finish = false, directory } = options
+  const comparison = options.comparison && !finish
+  const length = finish ? setting('time', 60 * minutes + CALM_SECONDS) : setting('steps', ENDLESS)
+  const overrides = [...(path === undefined ? TINY : []), ...set, length]
   const { specification: written, model } = await loadSpecification(path, { overrides })
   const given = locateFiles(written, { path, overrides }, context.output)
   const fetched = await fetchModels(context, given, { path, overrides }) // while the Hub is in reach
@@ -61,11 +65,14 @@ async function chaos(context: CommandContext, options: ChaosOptions, path: strin
   const known = baseline === undefined ? undefined : await readBaseline(baseline, { run: runId(specification), peers })
   const time = new Date(context.clock.date()).toISOString().slice(0, 19).replaceAll(':', '-')
   await runChaos(context, {
-    ...{ specification, model, seed, minutes, peers, every, comparison },
+    ...{ specification, model, seed, minutes, peers, every, comparison, finish },
     baseline: known,
     directory: await newDirectory(directory ?? join('runs', `chaos-${time}`)),
   })
 }
+
+/** For the last faults to end, and their peers to come back. */
+const CALM_SECONDS = 60
 
 const ENDLESS = 1_000_000_000
 

@@ -1,3 +1,4 @@
+import type { Clock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
 import { type ModelVersion, updatesIn, versionKey } from '../../core/model-version.ts'
 import { receiveMessage, sendMessage } from '../../network/messages.ts'
@@ -49,6 +50,26 @@ export class Gaps {
       for (const log of random.shuffle([...logs]))
         await this.#fillLog(site, log, inner).catch(() => inner.throwIfAborted())
     }).catch(() => signal.throwIfAborted())
+  }
+
+  /** Fetches each log once, from all sites at a time, and gives up on those that are silent. The authors' feeds bring the rest. */
+  async fillFromAll(survey: Survey, signal: AbortSignal): Promise<void> {
+    const { clock, sum } = this.#c
+    const claimed = new Set<string>()
+    const fetchFrom = async (site: PeerId, holdings: Holdings, inner: AbortSignal): Promise<void> => {
+      for (const log of this.offered(holdings)) {
+        if (claimed.has(log)) continue
+        claimed.add(log)
+        await this.fill(site, [log], inner)
+      }
+    }
+    const untilSilent: Clock['sleep'] = async (ms, inner) => {
+      for (let before = -1; updatesIn(sum.version) > before; await clock.sleep(ms, inner))
+        before = updatesIn(sum.version)
+    }
+    await withDeadline({ sleep: untilSilent }, ANSWER_MS / 2, 'the missed updates', signal, inner =>
+      Promise.all([...survey].map(([site, holdings]) => fetchFrom(site, holdings, inner))),
+    ).catch(() => signal.throwIfAborted())
   }
 
   async answerFill(channel: Channel, { log, from }: Request<'fill'>, signal: AbortSignal): Promise<void> {

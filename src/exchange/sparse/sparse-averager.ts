@@ -179,7 +179,7 @@ export class SparseAverager implements Averager, SharedModel {
     const survey = await this.#gaps.survey(sites(), signal)
     const leaders = branchesOf(new Map(survey).set(transport.id, this.#holdings()))[0]!
     if (!leaders.includes(transport.id)) return leaders
-    for (const [site, holdings] of survey) await this.#gaps.fill(site, this.#gaps.offered(holdings), signal)
+    await this.#gaps.fillFromAll(survey, signal)
     await this.#publisher.followAll()
     return []
   }
