@@ -65,12 +65,10 @@ async function openSwarm(time: VirtualTime, init: Partial<SwarmInit>, isCut = (_
       return new Set(peers.map(({ averager }) => averager.shared!.final!.parameters.join())).size
     },
     /** The last peer sends updates of its own making. @returns how many were taken */
-    async inject(
-      to: number,
-      { size = 1e-3, scale = 1, count = 1, signer = peers.at(-1)!.id, session = `${size} ${scale} ${count}` },
-    ) {
+    async inject(to: number, { size = 1e-3, scale = 1, count = 1, signer = peers.at(-1)!.id }) {
       const [{ id, transport }, { base }] = [peers.at(-1)!, await version(to)]
       const part = cutParts(layout.tensors)[0]!
+      const session = `${size} ${scale} ${count}`
       const body = encodeUpdate({ ...(await updateOf(part, noise(part.length, `${to}`, size), 0.1)), scale })
       const channel = await transport.open(peers[to]!.id, SPARSE_PROTOCOL, signal)
       await sendMessage(channel, { type: 'feed', run: 'run', base, session }, signal)

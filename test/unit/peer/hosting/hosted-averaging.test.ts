@@ -38,7 +38,7 @@ test('an averager that is replaced has ended before the next one begins, which g
     {
       ...{ clock, random: random('a'), telemetry: silentTelemetry, reputation: new Reputation(clock) },
       ...{ transport: memoryNetwork().transport('a'), membership: {} as Membership },
-      trainer: { allocate: sharedFloats } as unknown as Trainer,
+      trainer: { allocate: sharedFloats, layout: { tensors: [] } } as unknown as Trainer,
     },
     { run: 'r', factory, region: undefined, lastExchangeMs: 1000 },
     [{ name: 'first', offset: 0, length: 8 }],
