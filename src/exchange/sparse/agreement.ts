@@ -16,7 +16,7 @@ import type { SparseComponents } from './shared-sum.ts'
 /** Milliseconds between two questions to the sites that are not ready. */
 const ASKING_MS = { first: 100, most: 2000 }
 
-/** Questions in a row that may bring nothing, before a site goes on without the answer. */
+/** Fills or repairs in a row that may bring nothing, before a site goes on without them. */
 const ATTEMPTS = 6
 
 const DIGEST_BYTES = 16
@@ -70,7 +70,9 @@ export class Agreement {
     const votes = await this.#awaitAll(voters, ({ digest }) => digest !== undefined, votingEnd, signal)
     const members = [...votes.set(transport.id, this.vote).keys()].sort()
     const candidates = branchesOf(votes).flatMap(branch =>
-      [...Map.groupBy(branch, site => votes.get(site)!.digest).values()].sort((a, b) => b.length - a.length),
+      [...Map.groupBy(branch, site => votes.get(site)!.digest).values()].sort(
+        (a, b) => b.length - a.length || updatesIn(votes.get(b[0]!)!) - updatesIn(votes.get(a[0]!)!),
+      ),
     )
     // If a model cannot be had, as when its only holder has crashed, all turn to the next.
     for (const holders of candidates) {
@@ -99,12 +101,12 @@ export class Agreement {
   ): Promise<Survey> {
     const { clock, gaps } = this.#c
     const ready: Survey = new Map()
-    const silences = new Map<PeerId, number>()
-    const awaited = (): PeerId[] => sites().filter(site => !ready.has(site) && (silences.get(site) ?? 0) < ATTEMPTS)
+    const [began, heardAt] = [clock.now(), new Map<PeerId, number>()]
+    const awaited = (): PeerId[] =>
+      sites().filter(site => !ready.has(site) && clock.now() - (heardAt.get(site) ?? began) < SILENCE_MS)
     for (let ms = ASKING_MS.first; ; ms = Math.min(ASKING_MS.most, 1.5 * ms)) {
-      const asked = awaited()
-      const survey = await gaps.survey(asked, signal)
-      for (const site of asked) silences.set(site, survey.has(site) ? 0 : 1 + (silences.get(site) ?? 0))
+      const survey = await gaps.survey(awaited(), signal)
+      for (const site of survey.keys()) heardAt.set(site, clock.now())
       for (const [site, holdings] of survey) if (isReady(holdings)) ready.set(site, holdings)
       if (awaited().length === 0 || clock.now() > end) return ready
       await clock.sleep(ms, signal)

@@ -167,6 +167,7 @@ export class Feeds {
         const { number } = update
         confirming = confirming.then(() => confirm(number))
         confirming.catch(fail)
+        if (next < this.#published) await clock.turn()
       }
     } finally {
       await confirming // a refusal says more than the broken stream after it

@@ -85,6 +85,7 @@ export class Gaps {
         await sendUpdate(channel, update, inner)
       })
       tally.count(update)
+      await this.#c.clock.turn()
     }
     tally.end('ok')
   }

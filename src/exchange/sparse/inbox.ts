@@ -64,6 +64,7 @@ export class Inbox {
         await this.#take({ ...bytes, log, number }, channel.peer, signal)
         await onTaken?.()
         tally.count({ log, number })
+        await this.#c.clock.turn() // a backlog arrives at once, and would hold up heartbeats for seconds
       }
     } catch (error) {
       const outcome = failureOf(error)

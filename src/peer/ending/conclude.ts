@@ -52,10 +52,12 @@ export async function conclude(
   // A finished run that is started again has met nobody, and its model is what it was.
   const earlier = progress.result?.model === model ? progress.result : undefined
   const isWhole = !member.part && !member.experts && !member.mixture
+  // A mean reaches all its members, but a site may fail to complete a shared model.
+  const presumesShared = ending.isMean && (!member.shared || ending.members.length > ALL_ASKED)
   const shares = ({ peer, report }: Site): boolean =>
     report?.result && isWhole
       ? report.result.model === model
-      : (ending.isMean && ending.members.includes(peer)) ||
+      : (presumesShared && ending.members.includes(peer)) ||
         (earlier?.sharedWith.some(site => site.peer === peer) ?? false)
   const matters = (site: Site): boolean =>
     isWhole && site.counts && (isDistinct || roster.isPresent(site) || ending.members.includes(site.peer))
