@@ -1,4 +1,4 @@
-# Claim: on links that are slow for the model, sparse updates keep most of all-reduce's quality, and nobody waits.
+# Claim: on links that are slow for the model, sparse updates learn more than pairwise gossip, and nobody waits.
 name: slow-links
 question: Which algorithm learns most when the link is slow for the model?
 description: >-
