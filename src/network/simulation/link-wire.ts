@@ -64,6 +64,7 @@ export class LinkWire implements Wire {
     } else {
       this.#queue.push(chunk)
       this.#flow = this.#c.flows.start(this.#from, this.#to, this.#fillBatch(), () => this.#batchLeft())
+      if (bytes <= PACKET_BYTES) this.#batchBegan = -1 // a header arrives before the values behind it
     }
   }
 
