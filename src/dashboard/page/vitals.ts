@@ -52,7 +52,9 @@ function figures({ totals, run }: SwarmModel): Readonly<Record<string, Figure>> 
 }
 
 function waitingNote({ waitingShares: shares }: Totals): string {
-  return shares ? `waits: network ${percent(shares.network)}, sites ${percent(shares.sites)}` : 'of wall time'
+  if (!shares || Math.max(shares.network, shares.sites) < 0.01) return 'of wall time'
+  // There is room for one cause; a peer's card has both.
+  return shares.network > shares.sites ? `${percent(shares.network)} network` : `${percent(shares.sites)} for sites`
 }
 
 function progressNote({ totalSteps, totalTokens, done }: Totals): string {
