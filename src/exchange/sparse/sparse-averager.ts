@@ -231,11 +231,11 @@ export class SparseAverager implements Averager, SharedModel {
     for (;;) {
       await clock.sleep(MS.gossip, signal, { ref: false })
       if (sites().length === 0) continue
+      const partner = sites()[random.integer(sites().length)]!
       await this.#renew()
       signal.throwIfAborted()
       this.#feeds.follow(sites())
       this.#publisher.advance()
-      const partner = sites()[random.integer(sites().length)]!
       const holdings = (await this.#gaps.survey([partner], signal)).get(partner)
       if (!holdings) continue
       await this.#lookForFork(partner, holdings, signal)

@@ -4,7 +4,7 @@ import { expectedScope } from './heartbeat-scope.ts'
 import { runFeatures } from './run-features.ts'
 import type { RunSpecification } from './schema.ts'
 
-/** Trained parameters above which a new run averages sparsely. Below, `pairwise` learns as much on the links that people have. */
+/** Trained parameters above which a new run averages sparsely. Below, `pairwise` learns more, as its exchanges fit an ordinary link. */
 const SPARSE_ABOVE = 10_000_000
 
 /** The `averaging` sections that hold nothing but defaults. Copies of a specification share that object until they change it. */
