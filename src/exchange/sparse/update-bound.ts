@@ -12,7 +12,10 @@ const ALLOWED = { amongMany: 2, ofTwo: 8 }
  */
 const TOLERATED = { direct: 2, relayed: 8 }
 
-/** Before any size is known, an update may be this many times as large as the model. */
+/** Passes over the model before one site's sizes alone can refuse another's: its learning rate may still be warming up. */
+const WARM_UP_PASSES = 10
+
+/** Until then, an update may be this many times as large as the model. */
 const UNCHECKED = 10
 
 /** Starts of one site that another takes note of. Without a limit, it could use up `MOST_LOGS`. */
@@ -51,7 +54,7 @@ export class UpdateBound {
 
   /** The largest size that a site may publish; undefined until another has published. */
   limitFor(author: PeerId): number | undefined {
-    const recent = this.#others(author).map(({ sizes }) => Math.max(...sizes.values()))
+    const recent = this.#others(author).flatMap(({ sizes }) => (sizes.size > 0 ? Math.max(...sizes.values()) : []))
     return recent.length > 0 ? this.#allowed * median(recent) : undefined
   }
 
@@ -59,7 +62,10 @@ export class UpdateBound {
   admits(author: PeerId, update: Update, init: { isRelayed: boolean; isFirst: boolean; modelNorm: number }): boolean {
     const [account, others] = [this.#accountOf(author), this.#others(author)]
     if (init.isFirst && account.sessions >= MOST_SESSIONS) return false
-    if (others.length === 0) return normOf(update) <= UNCHECKED * Math.max(1, init.modelNorm)
+    // Also if it is refused: a site that has just begun must learn that the others' updates are all this large.
+    account.peak = Math.max(account.peak, update.size)
+    if (others.length < 2 && (others[0]?.updates ?? 0) < WARM_UP_PASSES * this.#parts)
+      return normOf(update) <= UNCHECKED * Math.max(1, init.modelNorm)
     const peaks = others.map(({ peak }) => peak)
     const usual = Math.min(Math.max(...peaks), ALLOWED.ofTwo * median(peaks))
     const limit =

@@ -12,6 +12,7 @@ import {
   encodeUpdate,
   mostBytes,
 } from '../../../../src/exchange/sparse/update.ts'
+import { UpdateBound } from '../../../../src/exchange/sparse/update-bound.ts'
 import { logOf, UpdateStore } from '../../../../src/exchange/sparse/update-store.ts'
 import { clock, noise, updateOf } from '../../../support/sparse-updates.ts'
 
@@ -102,4 +103,18 @@ test('what another site has done is taken off the unsent change, but never beyon
   const unsent = Float32Array.of(5, 1, -3, -3, 0)
   discount(unsent, chunks[0]!)
   t.deepEqual([...unsent], [3, 0, -3, -1, 0])
+})
+
+test('a site that is warming up does not refuse the others', async t => {
+  const [tiny, usual] = [
+    await updateOf(part, noise(part.length, 'a', 1e-5), 0.01),
+    await updateOf(part, noise(part.length, 'b'), 0.01),
+  ]
+  const bound = new UpdateBound(1)
+  const admits = (author: string) => bound.admits(author, usual, { isRelayed: false, isFirst: false, modelNorm: 1 })
+  bound.meet(['own', 'a', 'b'])
+  bound.note('own', tiny, true)
+  t.true(admits('a'))
+  for (let i = 0; i < 10; i++) bound.note('own', tiny, false)
+  t.deepEqual(['a', 'b', 'a'].map(admits), [false, true, true])
 })
