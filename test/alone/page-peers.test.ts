@@ -82,6 +82,19 @@ inBrowser('a page that trains with WebGPU averages with a Node peer', async t =>
   t.like(await node.event('status', ({ peer }) => peer === page), { backend: 'webgpu' })
 })
 
+inBrowser('a page takes and publishes sparse updates', async t => {
+  const { node, peer, url } = await startRun(t, {
+    averaging: { algorithm: 'sparse' },
+    heartbeat: { interval: 1, timeout: 60 },
+  })
+  await openPage(t, url, 'cpu')
+  const page = await newestPeer(node, [peer])
+  for (const role of ['initiator', 'responder']) {
+    const { bytesSent, bytesReceived } = await node.event('exchange', event => isOk(page)(event) && event.role === role)
+    t.is(bytesSent > bytesReceived, role === 'initiator')
+  }
+})
+
 inBrowser('two Node peers and two pages train together; one page sleeps and returns, one is killed', async t => {
   const first = await startRun(t, { heartbeat: { interval: 1, timeout: 10 } })
   const { node: a, peer: idA, invitation, url, folder, text } = first
