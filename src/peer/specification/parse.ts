@@ -38,9 +38,9 @@ export function parseSpecification(
     if (overrides.length === 0) return stored.specification
     value = stored.specification
   } else value = withFineTuningDefaults({ file: withImageDefaults(value, overrides, data), overrides, data, isPrivate })
-  const asked = overridden(value, overrides)
-  const result = checkSpecification(asked)
+  const result = checkSpecification(overridden(value, overrides))
   if ('problems' in result) throw overrideError(result.problems, value, overrides) ?? source.problem(result.problems)
-  if (!isMapping(asked) || asked.averaging === undefined) leaveAveragingOpen(result.specification)
+  const sections = [...Object.keys(isMapping(value) ? value : {}), ...overrides.map(({ key }) => key.split('.')[0])]
+  if (!sections.includes('averaging')) leaveAveragingOpen(result.specification)
   return result.specification
 }

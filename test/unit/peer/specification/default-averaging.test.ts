@@ -37,3 +37,10 @@ test('earlier releases are asked to upgrade, and split models are refused', t =>
   t.is(JSON.parse(canonicalSpecification(parseSpecification(SPARSE))).version, 3)
   t.throws(() => parseSpecification(`${SPARSE}stages: 2`), { message: /stages.*"sparse"/ })
 })
+
+test('only a flag about averaging counts as a choice', async t => {
+  for (const [key, algorithm] of Object.entries({ steps: 'sparse', 'averaging.every': 'pairwise' })) {
+    const run = parseSpecification('', { overrides: [{ key, value: '5', from: '--set' }] })
+    t.is((await withDefaultAveraging(run, [], async () => 1e8)).averaging.algorithm, algorithm)
+  }
+})
