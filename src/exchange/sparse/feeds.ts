@@ -46,9 +46,9 @@ export class Feeds {
     return [...this.#feeds].flatMap(([site, { hasRefused }]) => (hasRefused ? site : []))
   }
 
-  /** Bytes that the slowest path carries in that time: every site needs every update. Undefined if none is measured. */
-  budget(intervalMs: number): number | undefined {
-    const budgets = [...this.#feeds.values()].flatMap(({ meter }) => meter?.budget(intervalMs) ?? [])
+  /** `LinkMeter.budget` of the slowest path: every site needs every update. Undefined if none is measured. */
+  budget(intervalMs: number, updates: number): number | undefined {
+    const budgets = [...this.#feeds.values()].flatMap(({ meter }) => meter?.budget(intervalMs, updates) ?? [])
     return budgets.length > 0 ? Math.min(...budgets) : undefined
   }
 

@@ -44,13 +44,13 @@ export class LinkMeter {
     return latest.ms
   }
 
-  /** Bytes to send once in `intervalMs`; undefined before the first measurement. */
-  budget(intervalMs: number): number | undefined {
+  /** Bytes for each of so many updates in `intervalMs`; undefined before the first measurement. */
+  budget(intervalMs: number, updates = 1): number | undefined {
     if (this.#mean.weight === 0) return undefined
     const { bytes, ms } = this.#mean
     const perInterval = bytes * Math.min(1, intervalMs / ms)
     // A shaper lets a short burst through at any speed, so the link may be slower than it seems.
-    return perInterval * Math.min(2, this.#goalMs(intervalMs) / ms)
+    return perInterval * Math.min(2, this.#goalMs(intervalMs) / ms / updates)
   }
 
   isCongested(intervalMs: number, now: number): boolean {

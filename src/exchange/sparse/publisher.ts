@@ -213,8 +213,7 @@ export class Publisher {
   #nextBytes(): number {
     const { feeds, sites, joining } = this.#c
     const { ms, parts } = this.#rhythm()
-    const budget = feeds.budget(ms)
-    const wanted = budget === undefined ? this.#bytes * (sites().length > 0 ? 1 : GROWTH_ALONE) : budget / parts
+    const wanted = feeds.budget(ms, parts) ?? this.#bytes * (sites().length > 0 ? 1 : GROWTH_ALONE)
     // The measurement follows what is sent, so it must not count while less is sent on purpose.
     if (joining?.()) return Math.max(BYTES.least, Math.min(wanted, this.#bytes / WHILE_JOINING))
     this.#bytes = Math.min(this.#longest, Math.max(BYTES.least, wanted))

@@ -30,3 +30,10 @@ for (const [when, link] of Object.entries({
     t.true(share > 0.8 && share < 1.05, `${share}`)
   })
 }
+
+test('on a fast link, updates grow also if a step has several', t => {
+  const meter = new LinkMeter(1)
+  meter.sent(0, 1000, 0)
+  meter.confirmed(0, 2)
+  t.is(meter.budget(1000, 5), 2000)
+})
