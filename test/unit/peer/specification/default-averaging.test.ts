@@ -39,7 +39,7 @@ test('earlier releases are asked to upgrade, and split models are refused', t =>
 })
 
 test('only a flag about averaging counts as a choice', async t => {
-  for (const [key, algorithm] of Object.entries({ steps: 'sparse', 'averaging.every': 'pairwise' })) {
+  for (const [key, algorithm] of Object.entries({ steps: 'sparse', 'averaging.every': 'pairwise' } as const)) {
     const run = parseSpecification('', { overrides: [{ key, value: '5', from: '--set' }] })
     t.is((await withDefaultAveraging(run, [], async () => 1e8)).averaging.algorithm, algorithm)
   }
