@@ -30,6 +30,8 @@ export interface ParameterHost {
    * undefined where there is no such batch. Absent where nothing can be computed.
    */
   tryOut?(offset: number, delta: Float32Array<SharedArrayBuffer>, scale: number): Promise<Trial | undefined>
+  /** Replaces values by the nearest that the parameters from `offset` can hold. Absent where those are float32. */
+  round?: ((offset: number, values: Float32Array) => void) | undefined
   /** Copies the optimizer's moments of the parameters from `offset`. Resolves with false if it has none yet. */
   readMoments?(offset: number, into: Moments): Promise<boolean>
   /** Moves the optimizer's moments towards a partner's at the next step boundary. */

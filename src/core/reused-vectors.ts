@@ -29,6 +29,7 @@ export function reusedVectors(host: ParameterHost): ReusedVectors {
       snapshot: (...read) => host.snapshot(...read),
       peek: (...read) => host.peek?.(...read),
       apply: (...change) => host.apply(...change),
+      round: host.round,
       readMoments: host.readMoments?.bind(host),
       mixMoments: host.mixMoments?.bind(host),
       ...(host.tryOut && { tryOut: (...change) => host.tryOut!(...change) }),

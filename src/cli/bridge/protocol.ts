@@ -24,6 +24,7 @@ const trainerSchema = tensorListSchema.extend({
   plan: z
     .object({ steps: count.min(1).optional(), examples: count.min(1).optional(), skips: z.boolean().optional() })
     .optional(),
+  rounded: z.record(z.string(), z.enum(['bfloat16', 'float16'])).optional(),
   moments: z.boolean().optional(),
   evaluates: z.boolean().default(false),
   evaluatesFirst: z.boolean().optional(),

@@ -23,6 +23,7 @@ export class RemoteTrainer implements ExternalTrainer {
   readonly evaluate: ExternalTrainer['evaluate']
   readonly evaluatesFirst: ExternalTrainer['evaluatesFirst']
   readonly plan: ExternalTrainer['plan']
+  readonly rounded: AnnouncedTrainer['rounded']
   readonly readMoment: ExternalTrainer['readMoment']
   readonly #frames: Frames
   readonly #lost = new AbortController()
@@ -44,6 +45,7 @@ export class RemoteTrainer implements ExternalTrainer {
     this.progress = announced.progress
     this.evaluatesFirst = announced.evaluatesFirst
     this.plan = announced.plan
+    this.rounded = announced.rounded
     if (announced.moments) this.readMoment = (...read) => this.#readMoment(...read)
     if (announced.evaluates) this.evaluate = (signal = this.lost) => abortable(this.#ask({ type: 'evaluate' }), signal)
     this.#listen(onStop).catch((error: unknown) => this.#lost.abort(error))

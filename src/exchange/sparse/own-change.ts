@@ -3,7 +3,7 @@ import { warn } from '../../core/telemetry.ts'
 import { addScaled, blend, copyVector, roughSumOfSquares, triad } from '../../core/vector.ts'
 import type { SparseState } from './inbox.ts'
 import { USUAL_PERIOD } from './influence.ts'
-import { CHUNK, cutRange, inTurns, type Part, TURN } from './parts.ts'
+import { CHUNK, cutRange, inTurns, type Part, type Range } from './parts.ts'
 import { signedBytes } from './protocol.ts'
 import { Selector } from './selection.ts'
 import type { SparseComponents } from './shared-sum.ts'
@@ -23,6 +23,7 @@ export class OwnChange {
   readonly #c: SparseComponents & SparseState
   readonly #selector: Selector
   readonly #change: Vector
+  readonly #rounded: Vector
   /** Error feedback, by part. A site that trains alone needs none. */
   readonly #unsent = new Map<Part, Vector>()
   readonly #numbering = new Semaphore(1)
@@ -37,6 +38,7 @@ export class OwnChange {
       Math.max(...components.parts.map(({ length }) => length)),
     )
     this.#change = allocate(CHUNK)
+    this.#rounded = allocate(CHUNK)
   }
 
   forget(): void {
@@ -92,9 +94,9 @@ export class OwnChange {
   async rebase(part: Part, values: Vector): Promise<number> {
     const { sum, clock, parameters, transport } = this.#c
     const others = (await sum.fold(part)).filter(({ author }) => author !== transport.id)
-    const [shared, unsent] = [sum.of(part), this.#unsent.get(part)]
-    await inTurns(clock, cutRange({ start: 0, end: part.length }, TURN), ({ start, end }) =>
-      addScaled(values.subarray(start, end), shared.subarray(start, end), -1),
+    const unsent = this.#unsent.get(part)
+    await inTurns(clock, cutRange({ start: 0, end: part.length }, CHUNK), range =>
+      addScaled(values.subarray(range.start, range.end), this.#shared(part, range), -1),
     )
     const [{ step }] = await Promise.all([
       parameters.apply(part.offset, values, -1),
@@ -111,18 +113,33 @@ export class OwnChange {
   /** Adds what has arrived to the trainer, which keeps all of its own change. */
   async follow(part: Part, buffer: Vector): Promise<void> {
     copyVector(buffer, this.#c.sum.of(part))
+    this.#c.parameters.round?.(part.offset, buffer)
     await this.rebase(part, buffer)
   }
 
+  /**
+   * At most a chunk of the shared model, as the trainer would hold it; valid until the next call. Published as a site's own change, the
+   * rounding to 16 bits would undo every update below that resolution.
+   */
+  #shared(part: Part, { start, end }: Range): Float32Array {
+    const { sum, parameters } = this.#c
+    const exact = sum.of(part).subarray(start, end)
+    if (!parameters.round) return exact
+    const rounded = this.#rounded.subarray(0, end - start)
+    copyVector(rounded, exact)
+    parameters.round(part.offset + start, rounded)
+    return rounded
+  }
+
   async #accumulate(part: Part, own: Vector): Promise<Vector> {
-    const { sum, clock, parameters, influence, traffic } = this.#c
+    const { clock, parameters, influence, traffic } = this.#c
     const unsent = this.#unsent.get(part) ?? parameters.allocate(part.length)
     this.#unsent.set(part, unsent)
-    const [shared, decay] = [sum.of(part), DECAY ** Math.min(1, influence.period / USUAL_PERIOD)]
+    const decay = DECAY ** Math.min(1, influence.period / USUAL_PERIOD)
     let squares = 0
     await inTurns(clock, part.chunks, ({ start, end }) => {
       const change = this.#change.subarray(0, end - start)
-      triad(change, own.subarray(start, end), shared.subarray(start, end), -1)
+      triad(change, own.subarray(start, end), this.#shared(part, { start, end }), -1)
       const added = roughSumOfSquares(change)
       // The trainer reports its own divergence, and the others must not get it.
       if (!Number.isFinite(added)) return
