@@ -13,10 +13,12 @@ import murmur_mesh
 from murmur_mesh._optimizer import WatchedOptimizer
 from murmur_mesh._site import Site
 
+SITE = Site(torch.device("cpu"))
+
 
 def test_a_replaced_optimizer_and_updates_without_hooks_are_steps():
     model, other = network(), network()
-    with closing(WatchedOptimizer(torch.optim.SGD(model.parameters()), model)) as watched:
+    with closing(WatchedOptimizer(torch.optim.SGD(model.parameters()), model, SITE)) as watched:
         watched.settle()
         train_step(other, torch.optim.SGD(other.parameters()))
         assert not watched.take_step()
@@ -33,12 +35,12 @@ def test_a_replaced_optimizer_and_updates_without_hooks_are_steps():
 def test_several_optimizers_resume(tmp_path):
     model = network()
     first, second = ([torch.optim.Adam(model[i].parameters()) for i in (0, 3)] for _ in range(2))
-    with closing(WatchedOptimizer(first, model)) as watched:
+    with closing(WatchedOptimizer(first, model, SITE)) as watched:
         for optimizer in first:
             train_step(model, optimizer)
         watched.save(tmp_path, 1)
-    with closing(WatchedOptimizer(second, model)) as watched:
-        watched.resume(tmp_path, 1, Site(torch.device("cpu")))
+    with closing(WatchedOptimizer(second, model, SITE)) as watched:
+        watched.resume(tmp_path, 1)
     torch.testing.assert_close(*([each.state_dict()["state"] for each in both] for both in (first, second)))
 
 

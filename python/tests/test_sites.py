@@ -116,12 +116,6 @@ def test_a_site_with_a_plan_waits_for_one_without_that_it_has_not_averaged_with(
     torch.testing.assert_close(sites[0].model.state_dict(), sites[1].model.state_dict())
 
 
-def test_sites_that_validate_on_their_own_classes_take_the_mean():
-    sites = [Site([0, 1, 2], 95), Site([3, 4, 5], 95)]
-    results = run(sites, lambda site: {"evaluate": site.loss}, {"averaging.algorithm": "diloco"})
-    assert [result.shared_with for result in results] == [["b"], ["a"]]
-
-
 def test_a_loop_finds_the_deadline_in_its_progress():
     with murmur_mesh.start(nn.Linear(2, 2), None, settings={"time": "1s"}, **LOCAL) as swarm:
         while swarm.progress < 1 and swarm.steps < 6000:

@@ -1,5 +1,6 @@
 import signal
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
@@ -99,6 +100,28 @@ def test_a_paused_loop_serves_a_late_joiner_and_its_exchanges():
             assert spread(paused, late) < 0.02
             assert compiled(torch.ones(1, 8)) == paused(torch.ones(1, 8)) != output
             close_all(founder, joiner)
+
+
+def test_a_founder_awaits_its_quorum_before_its_first_update():
+    founder, joiner = network(), network(1)
+    first = founder[3].weight.detach().clone()
+    optimizer = torch.optim.SGD(founder.parameters(), 0.1)
+    options = {**LOCAL, "wait_for": 2, "wait_timeout": "120s"}
+    with murmur_mesh.start(founder, optimizer, settings=PATIENT, **options) as a, ThreadPoolExecutor() as pool:
+        step = pool.submit(train_step, founder, optimizer)
+        with murmur_mesh.join(joiner, None, a.invitation, **options) as b:
+            step.result()
+            assert torch.equal(joiner[3].weight, first)
+            assert not torch.equal(founder[3].weight, first)
+            close_all(a, b)
+
+
+def test_a_founder_that_has_invited_nobody_yet_may_update():
+    model = network()
+    optimizer = torch.optim.SGD(model.parameters())
+    with murmur_mesh.start(model, optimizer, wait_for=2, wait_timeout="30s", quiet=True, **LOCAL) as swarm:
+        train_step(model, optimizer)
+    assert "quorum-missed" not in [event["reason"] for event in events(swarm.directory, "warning")]
 
 
 def test_another_model_is_refused_with_the_first_tensor_that_differs():

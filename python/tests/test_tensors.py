@@ -1,7 +1,8 @@
+import tracemalloc
+
 import numpy as np
 import pytest
 import torch
-import torch.distributed as dist
 from support import LOCAL, network, shift, vector
 from torch import nn
 
@@ -45,12 +46,10 @@ def test_compiled_modules_keep_their_names():
 
 
 @pytest.mark.parametrize(
-    ("devices", "queued"),
-    [({"cpu"}, set()), ({"cpu"}, {"cpu"}), (set(), set())],
-    ids=["direct", "gathered", "host copy"],
+    ("devices", "room"), [({"cpu"}, 1000), ({"cpu"}, 50), (set(), 1000)], ids=["direct", "overflowing", "host copy"]
 )
-def test_any_range_is_read_and_changed_like_a_flat_vector(monkeypatch, devices, queued):
-    monkeypatch.setattr(_parameters, "QUEUED_DEVICES", queued)
+def test_any_range_is_read_and_changed_like_a_flat_vector(monkeypatch, devices, room):
+    monkeypatch.setattr(_parameters, "PENDING_VALUES", room)
     monkeypatch.setattr(_parameters, "PIECE_VALUES", 40)
     monkeypatch.setattr(_parameters, "THREAD_SAFE_DEVICES", devices)
     model = nn.Sequential(nn.Conv2d(2, 5, 3), nn.Linear(7, 11)).to(memory_format=torch.channels_last)
@@ -82,6 +81,40 @@ def test_deltas_below_the_resolution_of_bfloat16_add_up():
     assert model.weight.tolist() == [1.25] * 4
 
 
+@pytest.mark.parametrize("dtype", [torch.bfloat16, torch.float16])
+def test_without_a_residual_small_deltas_add_up_on_average_and_writes_are_the_same_everywhere(monkeypatch, dtype):
+    monkeypatch.setattr(_parameters, "RESIDUAL_VALUES", 0)
+    model = nn.LayerNorm(10_000, bias=False, dtype=dtype)
+    subject, generator = parameters(model), torch.get_rng_state()
+    for _ in range(128):
+        subject.add(0, np.full(9000, 2**-13, np.float32))
+        subject.commit()
+    assert vector(model)[:9000].mean() - 1 == pytest.approx(2**-6, rel=0.05)
+    assert model.weight[9000:].tolist() == [1] * 1000
+    assert torch.equal(torch.get_rng_state(), generator)
+    mean = torch.randn(10_000)
+    subject.write(0, mean.numpy().copy())
+    pending = subject.read(0, 10_000)
+    subject.commit()
+    assert pending.tolist() == model.weight.tolist() == mean.to(dtype).tolist()
+
+
+def test_what_waits_for_a_paused_loop_takes_less_memory_than_the_model(monkeypatch):
+    for name in "PIECE_VALUES", "PENDING_VALUES", "RESIDUAL_VALUES":
+        monkeypatch.setattr(_parameters, name, 2**15)
+    model = nn.LayerNorm(2**22, bias=False, dtype=torch.bfloat16)
+    tracemalloc.start()
+    subject = parameters(model)
+    for change in subject.write, subject.add:
+        for offset in range(0, 2**22, 2**16):
+            change(offset, np.full(2**16, 2, np.float32))
+    _, peak = tracemalloc.get_traced_memory()
+    tracemalloc.stop()
+    subject.commit()
+    assert peak < model.weight.nbytes / 4
+    assert (model.weight == 4).all()
+
+
 def test_a_stale_delta_cannot_make_a_variance_negative():
     model = nn.BatchNorm1d(2)
     subject = parameters(model)
@@ -109,15 +142,3 @@ def test_a_model_that_cannot_be_averaged_is_refused(model, message):
 def test_the_optimizer_of_another_model_is_refused():
     with pytest.raises(MurmurError, match="updates none of the model's parameters"):
         murmur_mesh.start(network(), torch.optim.SGD(network().parameters()), **LOCAL)
-
-
-def test_fsdp_is_refused_by_name(monkeypatch):
-    from torch.distributed.fsdp import fully_shard
-
-    monkeypatch.setenv("GLOO_SOCKET_IFNAME", "lo")
-    dist.init_process_group("gloo", store=dist.HashStore(), rank=0, world_size=1)
-    try:
-        with pytest.raises(MurmurError, match=r"^FSDP is not supported"):
-            murmur_mesh.start(fully_shard(network()), None, **LOCAL)
-    finally:
-        dist.destroy_process_group()

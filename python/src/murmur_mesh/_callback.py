@@ -12,7 +12,7 @@ from typing_extensions import Unpack
 
 from ._errors import warn
 from ._joining import Joining, advance, examples_of
-from ._model import unsupported
+from ._sharding import unsupported
 from ._swarm import Options, Swarm
 
 
@@ -35,8 +35,8 @@ class MurmurCallback(TrainerCallback):
     def on_train_begin(
         self, args: TrainingArguments, state: TrainerState, control: TrainerControl, **kwargs: Any
     ) -> None:
-        if args.fsdp or args.deepspeed:
-            raise unsupported("FSDP" if args.fsdp else "DeepSpeed")
+        if args.deepspeed:
+            raise unsupported("DeepSpeed")
         if args.load_best_model_at_end:
             warn(
                 "load_best_model_at_end would drop what other sites taught since that checkpoint, so train() ends with "

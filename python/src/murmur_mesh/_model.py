@@ -1,4 +1,4 @@
-"""Finds what of a model travels, and refuses models whose parameters one process cannot see whole."""
+"""Finds what of a model travels."""
 
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Set
@@ -11,16 +11,11 @@ from torch import Tensor, nn
 
 from ._errors import MurmurError
 from ._roles import Role, Roles, buffer_role
+from ._sharding import is_sharded, local, own_rank, require_supported, rows_by_rank, unsupported
+from ._site import Site
 
 SAMPLE = 16
 WRAPPERS = re.compile(r"(?:(?<=\.)|^)(?:_orig_mod|_checkpoint_wrapped_module)\.")
-SHARDED = {
-    "FullyShardedDataParallel": "FSDP",
-    "FlatParameter": "FSDP",
-    "FSDPModule": "FSDP",
-    "DeepSpeedEngine": "DeepSpeed",
-    "DTensor": "DTensor (FSDP or tensor parallelism)",
-}
 
 
 @dataclass(frozen=True)
@@ -43,22 +38,13 @@ def unwrap(model: nn.Module) -> nn.Module:
     return model if inner is None else unwrap(inner)
 
 
-def unsupported(what: str) -> MurmurError:
-    return MurmurError(f"{what} is not supported: every rank must hold all trainable parameters, as with plain DDP")
-
-
 def model_entries(model: nn.Module, roles: Roles) -> list[Entry]:
     """Parameters that are trainable or have been given a role, then persistent buffers. Tied tensors count once."""
-    for item in (*model.modules(), *model.parameters()):
-        if hasattr(item, "ds_id"):
-            raise unsupported("DeepSpeed")
-        for kind in type(item).__mro__:
-            if kind.__name__ in SHARDED:
-                raise unsupported(SHARDED[kind.__name__])
+    require_supported(model)
     tied: dict[object, list[Entry]] = {}
     for entry in _tensors(model):
         if (value := entry.get()).numel() > 0:
-            address = value.data_ptr() if _is_plain(value) else 0
+            address = id(value) if is_sharded(value) else value.data_ptr() if _is_plain(value) else 0
             tied.setdefault((value.device, address or entry.name, value.numel()), []).append(entry)
     roles.require_matches([entry.name for group in tied.values() for entry in group])
     entries = []
@@ -66,6 +52,8 @@ def model_entries(model: nn.Module, roles: Roles) -> list[Entry]:
         role = roles.of([each.name for each in (entry, *others)])
         if role in ("trained", "statistic") and not _fits_vector(entry.get()):
             raise MurmurError(f"{entry.name} cannot be averaged: expected finite floating-point values")
+        if role == "constant" and is_sharded(entry.get()):
+            raise MurmurError(f"{entry.name} is sharded, so it cannot be copied as a constant: freeze it instead")
         if role or entry.role == "trained" or entry.owner is not None:
             entries.append(replace(entry, role=role or entry.role))
     if not any(entry.role == "trained" for entry in entries):
@@ -78,11 +66,11 @@ def vector_entries(entries: list[Entry]) -> list[Entry]:
     return [entry for entry in entries if entry.role != "local" and _fits_vector(entry.get())]
 
 
-def announcement(model: nn.Module, entries: list[Entry]) -> dict[str, Any]:
-    """What the peer compares with the run before anything is averaged."""
+def announcement(model: nn.Module, entries: list[Entry], site: Site) -> dict[str, Any]:
+    """What the peer compares with the run before anything is averaged. All ranks call this together."""
     base = getattr(getattr(model, "config", None), "name_or_path", None)
     with_role = {entry.name for entry in entries}
-    constants = {WRAPPERS.sub("", name): values for name, values in _constants(model).items()}
+    constants = {WRAPPERS.sub("", name): values for name, values in _constants(model, site).items()}
     return {
         "backend": f"pytorch {entries[0].get().device.type}",
         "tensors": [
@@ -114,12 +102,17 @@ def sample_of(value: Tensor, count: int = SAMPLE) -> list[float]:
     return value.flatten()[:: max(1, value.numel() // count)][:count].float().nan_to_num(0, 0, 0).tolist()
 
 
+def is_finite(value: Tensor) -> bool:
+    """Needs no temporary tensor of its size."""
+    return value.numel() == 0 or bool(torch.stack(value.aminmax()).isfinite().all())
+
+
 def _config_labels(model: nn.Module, entries: list[Entry]) -> list[str]:
     for module in model.modules():
         if isinstance(names := getattr(getattr(module, "config", None), "id2label", None), Mapping):
             labels = [str(names[key]) for key in sorted(names, key=int)]
-            local = [entry.get() for entry in entries if entry.role == "local"]
-            has_own_head = any(value.dim() > 1 and len(value) == len(labels) for value in local)
+            kept = [entry.get() for entry in entries if entry.role == "local"]
+            has_own_head = any(value.dim() > 1 and len(value) == len(labels) for value in kept)
             return [] if has_own_head or labels == [f"LABEL_{i}" for i in range(len(labels))] else labels
     return []
 
@@ -134,12 +127,17 @@ def _tensors(model: nn.Module) -> Iterator[Entry]:
         if key not in owner._non_persistent_buffers_set and is_real and buffer.numel() > 0:
             yield Entry(WRAPPERS.sub("", name), partial(getattr, owner, key), buffer_role(owner, key, buffer), owner)
     for name, value in parameters:
-        if not value.requires_grad and type(value) is nn.Parameter:
-            yield Entry(WRAPPERS.sub("", name), value.detach, "constant")
+        if not value.requires_grad and (type(value) is nn.Parameter or is_sharded(value)):
+            yield _frozen_entry(name, value)
+
+
+def _frozen_entry(name: str, value: nn.Parameter) -> Entry:
+    return Entry(WRAPPERS.sub("", name), lambda: value, "constant")
 
 
 def _fits_vector(value: Tensor) -> bool:
-    return _is_plain(value) and not value.isinf().any()
+    # All ranks must come to the same answer, whatever their shards hold.
+    return _is_plain(value) and (is_sharded(value) or is_finite(value.detach()) or not value.isinf().any())
 
 
 def _parameter_entry(name: str, value: nn.Parameter) -> Entry:
@@ -147,7 +145,7 @@ def _parameter_entry(name: str, value: nn.Parameter) -> Entry:
         raise MurmurError(f"{name} has no values yet: load its weights, or run a lazy module once, before joining")
     if not _is_plain(value):
         raise MurmurError(f"{name} is not supported: expected a dense real tensor, got {value.dtype} ({value.layout})")
-    if not value.isfinite().all():
+    if not is_finite(local(value)):
         raise MurmurError(f"{name} holds NaN or infinity")
     return Entry(WRAPPERS.sub("", name), lambda: value)
 
@@ -157,11 +155,21 @@ def _is_plain(value: Tensor) -> bool:
     return is_dense and value.is_floating_point() and value.element_size() >= 2
 
 
-def _constants(model: nn.Module) -> dict[str, list[float]]:
+def _sample_of_shard(value: Tensor) -> list[float]:
+    """This rank's stretch of what `sample_of` takes from the whole."""
+    stride = max(1, value.numel() // SAMPLE)
+    before = sum(rows_by_rank(value)[: own_rank()]) * value.shape[1:].numel()
+    return local(value).flatten()[-before % stride :: stride].float().nan_to_num(0, 0, 0).tolist()
+
+
+def _constants(model: nn.Module, site: Site) -> dict[str, list[float]]:
     constants: dict[str, list[float]] = {}
-    for name, value in model.named_parameters():
-        # Quantised weights are subclasses, and may differ between sites.
-        if not value.requires_grad and type(value) is nn.Parameter and _is_plain(value):
+    frozen = {name: value for name, value in model.named_parameters() if not value.requires_grad and _is_plain(value)}
+    shards = site.gather({name: _sample_of_shard(value) for name, value in frozen.items() if is_sharded(value)})
+    for name, value in frozen.items():
+        if is_sharded(value):
+            constants[name] = [each for samples in shards for each in samples[name]][:SAMPLE]
+        elif type(value) is nn.Parameter:  # quantised weights are subclasses, and may differ between sites
             constants[name] = sample_of(value)
     for name, module in model.named_modules():
         matrices = dict(module.named_children()).get("lora_A")

@@ -1,26 +1,53 @@
 """The optimizer's moments, which partners share so that all sites scale their gradients alike."""
 
 import threading
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from pathlib import Path
+from typing import Any, NamedTuple
 
 import numpy as np
 import torch
 from torch import Tensor
 from torch.optim import Optimizer
 
-from ._parameters import THREAD_SAFE_DEVICES, Floats, Parameters, Piece
+from ._parameters import THREAD_SAFE_DEVICES, Parameters
+from ._sharding import is_sharded, local, own_rank
+from ._stash import Stash
+from ._transfer import Floats, batches, download, move
 
 Key = tuple[int, str]
 """The index of a piece, and "first" or "second"."""
 
+PENDING_VALUES = 2**24
+# In torch, and in bitsandbytes.
+ADAM_NAMES = ("exp_avg", "exp_avg_sq"), ("state1", "state2")
+
+
+class _Place(NamedTuple):
+    key: Key
+    start: int
+    stop: int
+
+
+class _Found(NamedTuple):
+    tensor: Tensor
+    step: Tensor | float
+    bias: Callable[[float], float]
+    """The tensor's ratio to the bias-corrected moment, at a step."""
+
 
 class Moments:
-    """Knows the state of Adam and its relatives, of RMSprop, and momentum. Only `commit` changes the optimizer."""
+    """Knows the state of Adam and its relatives, RMSprop, Adagrad and momentum. Only `commit` changes the optimizer."""
 
-    def __init__(self, parameters: Parameters, optimizers: Callable[[], Sequence[Optimizer]]) -> None:
+    def __init__(
+        self, parameters: Parameters, optimizers: Callable[[], Sequence[Optimizer]], folder: Path | None = None
+    ) -> None:
         self._parameters, self._optimizers = parameters, optimizers
-        # One entry for each part of a piece, so a paused loop collects no more than one copy.
-        self._pending: dict[tuple[Key, int], tuple[Floats, float]] = {}
+        self.ranks = parameters.ranks
+        """Who answers for the moments of each piece."""
+        self._rank = own_rank()
+        self._shares: dict[_Place, float] = {}
+        self._stash = Stash[_Place](min(2 * parameters.length, PENDING_VALUES), folder)
         # Of devices that only the loop's thread may read: what was asked for, and what the loop then copied.
         self._wanted: set[Key] = set()
         self._copies: dict[Key, Tensor] = {}
@@ -29,85 +56,122 @@ class Moments:
 
     def read(self, moment: str, offset: int, length: int) -> Floats:
         values = np.zeros(length, np.float32)
+        parts = self._own_parts(moment, offset, values)
         with self._lock:
-            for index, span, part in self._parameters.split(offset, values):
-                if self._parameters.pieces[index].tensor().device.type in THREAD_SAFE_DEVICES:
-                    found = self._corrected((index, moment))
-                else:
-                    self._wanted.add((index, moment))
-                    found = self._copies.get((index, moment))
-                if found is not None:
-                    part[:] = found[span].cpu().numpy()
+            direct = []
+            for place, part in parts.items():
+                if self._parameters.pieces[place.key[0]].tensor().device.type in THREAD_SAFE_DEVICES:
+                    direct.append(place)
+                    continue
+                self._wanted.add(place.key)
+                if place.key in self._copies:
+                    torch.from_numpy(part).copy_(self._copies[place.key][place.start : place.stop])
+            for place, found in self._corrected(direct).items():
+                torch.from_numpy(parts[place]).copy_(found)
         return values
 
     def mix(self, moment: str, offset: int, values: Floats, share: float) -> None:
         with self._lock:
-            for index, span, part in self._parameters.split(offset, values):
+            for place, part in self._own_parts(moment, offset, values).items():
                 # Dropping an earlier partner's second moment would leave its first one without a bound.
-                place = (index, moment), span.start
-                if place not in self._pending:
-                    self._pending[place] = part.copy(), share
-                    continue
-                earlier, taken = self._pending[place]
-                both = share + (1 - share) * taken
-                self._pending[place] = earlier + (part - earlier) * np.float32(share / both), both
+                both = share + (1 - share) * self._shares.get(place, 0)
+                if place in self._shares:
+                    earlier = self._stash.get(place)
+                    part = earlier + (part - earlier) * np.float32(share / both)
+                self._stash.put(place, part)
+                self._shares[place] = both
 
     def commit(self) -> list[Key]:
         """Moves what has arrived into the optimizer. Returns what changed."""
-        if not (self._pending or self._wanted):
+        if not (self._shares or self._wanted):
             return []
-        changed: list[Key] = []
         with self._lock:
-            for (key, start), (values, share) in self._pending.items():
-                if found := self._find(key):
-                    tensor, bias = found
+            shares, wanted, self._shares, self._wanted = self._shares, self._wanted, {}, set()
+            found = self._with_biases(place.key for place in shares)
+            for batch in batches((place for place in shares if place.key in found), _length):
+                arrived = {place: torch.from_numpy(self._stash.get(place)) for place in batch}
+                for place, values in move(arrived, lambda place: found[place.key][0].device).items():
+                    tensor, bias = found[place.key]
                     flat = tensor.flatten().to(torch.promote_types(tensor.dtype, torch.float32))
-                    flat[start : start + len(values)].lerp_(torch.from_numpy(values).to(flat).mul_(bias), share)
+                    flat[place.start : place.stop].lerp_(values.to(flat).mul_(bias), shares[place])
                     tensor.copy_(flat.view(tensor.shape))
-                    changed.append(key)
-            self._copies |= {key: copy.cpu() for key in self._wanted if (copy := self._corrected(key)) is not None}
-            self._pending, self._wanted = {}, set()
-        return changed
+            self._stash.clear()
+            for batch in batches((_Place(key, 0, self._parameters.pieces[key[0]].length) for key in wanted), _length):
+                # Moments travel in a byte each, so 16 bits lose nothing.
+                self._copies |= {place.key: copy.bfloat16() for place, copy in self._corrected(batch).items()}
+        return list(found)
 
     def tensor(self, key: Key) -> Tensor:
         found = self._find(key)
         assert found
-        return found[0]
+        return found.tensor
 
-    def _corrected(self, key: Key) -> Tensor | None:
-        if found := self._find(key):
-            return found[0].flatten().float() / found[1]
-        # Momentum alone travels as a multiple of its own size.
-        first = self._corrected((key[0], "first")) if key[1] == "second" else None
-        return None if first is None else first.square().mean().expand_as(first)
+    def close(self) -> None:
+        with self._lock:
+            self._shares, self._copies = {}, {}
+            self._stash.close()
 
-    def _find(self, key: Key) -> tuple[Tensor, float] | None:
-        """The optimizer's own tensor, and its ratio to the bias-corrected moment."""
-        piece, is_first = self._parameters.pieces[key[0]], key[1] == "first"
+    def _own_parts(self, moment: str, offset: int, values: Floats) -> dict[_Place, Floats]:
+        parts = self._parameters.split(offset, values)
+        return {_Place((i, moment), at.start, at.stop): part for i, at, part in parts if self.ranks[i] == self._rank}
+
+    def _corrected(self, places: list[_Place]) -> dict[_Place, Tensor]:
+        """On the host."""
+        found = self._with_biases(place.key for place in places)
+        found |= self._with_biases((place.key[0], "first") for place in places if place.key not in found)
+        tensors, biases = {}, {}
+        for place in places:
+            if own := found.get(place.key):
+                tensors[place], biases[place] = own[0].flatten()[place.start : place.stop], own[1]
+            elif first := found.get((place.key[0], "first")):  # momentum alone travels as a multiple of its own size
+                tensors[place], biases[place] = first[0].float().square().mean(), first[1] ** 2
+        return {at: (value.float() / biases[at]).expand(_length(at)) for at, value in download(tensors).items()}
+
+    def _with_biases(self, keys: Iterable[Key]) -> dict[Key, tuple[Tensor, float]]:
+        found = {key: each for key in keys if (each := self._find(key))}
+        # Fused and capturable optimizers count steps on the device.
+        steps = download({key: local(each.step) for key, each in found.items() if isinstance(each.step, Tensor)})
+        biases = {key: each.bias(float(steps.get(key, each.step))) for key, each in found.items()}
+        return {key: (found[key].tensor, bias) for key, bias in biases.items() if bias > 0}
+
+    def _find(self, key: Key) -> _Found | None:
+        piece = self._parameters.pieces[key[0]]
         parameter = piece.entry.get()
         optimizer = next((each for each in self._optimizers() if each.state.get(parameter)), None)
         if optimizer is None:
             return None
-        state, group = optimizer.state[parameter], optimizer.param_groups[self._group(optimizer, piece)]
-        step = float(state.get("step", 0))
-        if "exp_avg_sq" in state and "betas" in group:
-            tensor = state.get("exp_avg" if is_first else "exp_avg_sq")
-            bias = 1 - float(group["betas"][0 if is_first else 1]) ** step
-        elif "square_avg" in state and "alpha" in group and not (is_first or group.get("centered")):
-            tensor, bias = state["square_avg"], 1 - group["alpha"] ** step
-        elif is_first and set(state) == {"momentum_buffer"} and group.get("momentum", 1) < 1:
-            tensor = state["momentum_buffer"]
-            bias = (1 - group.get("dampening", group["momentum"])) / (1 - group["momentum"])
-        else:
+        state, group = optimizer.state[parameter], optimizer.param_groups[self._group(optimizer, parameter)]
+        name, bias = _recognize(state, group, is_first=key[1] == "first")
+        tensor = state.get(name)
+        if not isinstance(tensor, Tensor) or tensor.shape != parameter.shape or is_sharded(tensor) != piece.is_shard:
             return None
-        # 8-bit optimizers keep integers, or subclasses of Tensor.
-        if type(tensor) is not Tensor or not tensor.is_floating_point() or tensor.shape != parameter.shape or bias <= 0:
+        # 8-bit optimizers keep integers, or subclasses of Tensor. The momentum of a sparse gradient is sparse.
+        if tensor.layout != torch.strided or type(local(tensor)) is not Tensor or not tensor.is_floating_point():
             return None
-        return (tensor[piece.rows] if tensor.dim() > 0 else tensor), bias
+        return _Found(piece.rows_of(tensor), state.get("step", 0), bias)
 
-    def _group(self, optimizer: Optimizer, piece: Piece) -> int:
-        key = id(optimizer), id(piece.entry.get())
+    def _group(self, optimizer: Optimizer, parameter: Tensor) -> int:
+        key = id(optimizer), id(parameter)
         if self._groups.get(key, len(optimizer.param_groups)) >= len(optimizer.param_groups):
             for index, group in enumerate(optimizer.param_groups):
-                self._groups |= {(id(optimizer), id(parameter)): index for parameter in group["params"]}
+                self._groups |= {(id(optimizer), id(each)): index for each in group["params"]}
         return self._groups.get(key, 0)
+
+
+def _recognize(
+    state: Mapping[str, Any], group: Mapping[str, Any], *, is_first: bool
+) -> tuple[str | None, Callable[[float], float]]:
+    """A moment's name in an optimizer's state, and its bias."""
+    if "betas" in group and (names := next((pair for pair in ADAM_NAMES if pair[1] in state), None)):
+        return names[not is_first], lambda step: 1 - float(group["betas"][not is_first]) ** step
+    if "square_avg" in state and "alpha" in group and not (is_first or group.get("centered")):
+        return "square_avg", lambda step: 1 - group["alpha"] ** step
+    if "sum" in state and not is_first:
+        return "sum", lambda step: step
+    if is_first and set(state) == {"momentum_buffer"} and (momentum := group.get("momentum", 1)) < 1:
+        return "momentum_buffer", lambda _: (1 - group.get("dampening", momentum)) / (1 - momentum)
+    return None, lambda _: 0
+
+
+def _length(place: _Place) -> int:
+    return place.stop - place.start

@@ -1,7 +1,7 @@
 """Watches the user's optimizer, and keeps its state between sessions."""
 
 import math
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -12,9 +12,11 @@ from torch.optim.optimizer import register_optimizer_step_post_hook, register_op
 
 from ._errors import MurmurError, warn
 from ._files import save_file
+from ._sharding import is_a, is_sharded, local, packed, unpacked, unsupported
 from ._site import Site
 
 FILE = "optimizer.pt"
+ZERO = "ZeroRedundancyOptimizer"
 PROBED_TENSORS = 8
 PROBED_VALUES = 256
 
@@ -24,13 +26,18 @@ Optimizers = Optimizer | Sequence[Optimizer]
 class WatchedOptimizer:
     """All optimizers of a model, also those that the script makes later."""
 
-    def __init__(self, optimizer: Optimizers, model: nn.Module) -> None:
+    def __init__(self, optimizer: Optimizers, model: nn.Module, site: Site) -> None:
         layers = [_layers(each) for each in (optimizer if isinstance(optimizer, list | tuple) else [optimizer])]
         self.is_private = any(hasattr(layer, "noise_multiplier") for each in layers for layer in each)
         self.optimizers = [each[-1] for each in layers]
         """Those in use, without their wrappers. The list is replaced and never changed, so any thread may read it."""
         self._own = set(model.parameters())
-        updated = {value for each in self.optimizers for value in _updated(each)}
+        self._site = site
+        self.partitioned = {value for value in self._own if is_sharded(value)}.union(*map(_partitioned, layers))
+        """Parameters whose state is not the same at all ranks."""
+        self.before_step: Callable[[], None] | None = None
+        """Called once, before the next update of the model."""
+        updated = {value for each in layers for value in _updated(each[-1]) | _partitioned(each)}
         strangers = updated - self._own
         if strangers == updated:
             raise MurmurError("The optimizer updates none of the model's parameters; master weights are not supported")
@@ -56,37 +63,70 @@ class WatchedOptimizer:
             return True
         # A replayed CUDA graph and a hand-written update run no hook, so only the values tell.
         before, self._probe = self._probe, self._take_probe()
-        return before is not None and not all(map(torch.equal, before, self._probe))
+        has_changed = before is not None and not all(map(torch.equal, before, self._probe))
+        return self._site.sum(has_changed)[0] > 0 if self.partitioned else has_changed
+
+    def owners(self, tensors: list[torch.Tensor]) -> list[int]:
+        """The first rank that has each tensor's state. All ranks call this together."""
+        own = {value for each in self.optimizers for value in _updated(each)}
+        held = self._site.gather([value in own for value in tensors])
+        return [ranks.index(True) if any(ranks) else 0 for ranks in zip(*held, strict=True)]
 
     def settle(self) -> None:
         """Called after the swarm has changed the model, which is not a step."""
         self._probe = None if self._was_seen else self._take_probe()
 
     def close(self) -> None:
+        self.before_step = None
         for hook in self._hooks:
             hook.remove()
 
     def save(self, directory: Path, step: int) -> None:
-        first, *others = ({"kind": _kind(each), "state": each.state_dict()["state"]} for each in self.optimizers)
-        save_file({"step": step, **first, "others": others}, directory / FILE, "The optimizer's state")
+        if self._site.is_leader or self.partitioned:
+            first, *others = ({"kind": _kind(each), "state": _state(each)} for each in self.optimizers)
+            save_file({"step": step, **first, "others": others}, self._path(directory), "The optimizer's state")
 
-    def resume(self, directory: Path, step: int, site: Site) -> None:
+    def resume(self, directory: Path, step: int) -> None:
         """Loads the state saved at this very step. Hyperparameters stay as the script has them."""
-        self._saved = site.share(_read(directory / FILE, step) if site.is_leader else [])
+        site, path = self._site, self._path(directory)
+        saved = _read(path, step) if site.is_leader or self.partitioned else []
+        if site.is_leader and not path.exists() and any(directory.glob("optimizer*.pt")):
+            warn("The optimizer starts afresh, because its state was saved by other ranks or sharded differently")
+        if self.partitioned:
+            self._saved = saved if all(site.gather(bool(saved))) else []
+        else:
+            self._saved = self._shared(saved) if site.size > 1 else saved
         unclaimed = list(self._saved)
         for optimizer in self.optimizers:
             _load(optimizer, unclaimed)
 
+    def _path(self, directory: Path) -> Path:
+        return directory / (self._site.own_file(FILE) if self.partitioned else FILE)
+
+    def _shared(self, saved: list[dict[str, Any]]) -> list[dict[str, Any]]:
+        device = self._probed[0].device if self._probed else torch.device("cpu")
+        outline = self._site.share([{**each, "state": {key: {} for key in each["state"]}} for each in saved])
+        return [
+            {**each, "state": {key: self._site.share_state(state, device) for key, state in each["state"].items()}}
+            for each in saved or outline
+        ]
+
     def _take_probe(self) -> list[torch.Tensor]:
-        flat = (value.detach().flatten() for value in self._probed)
+        flat = (local(value).flatten() for value in self._probed)
         return [value[:: max(1, len(value) // PROBED_VALUES)].nan_to_num() for value in flat]
 
     @torch.compiler.disable  # type: ignore[untyped-decorator]
     def _adopt(self, stepping: Optimizer, *_: object) -> None:
-        if (optimizer := _layers(stepping)[-1]) in self.optimizers or not (updated := _updated(optimizer)) & self._own:
-            return
-        self.optimizers = [*(each for each in self.optimizers if not _updated(each) <= updated), optimizer]
-        _load(optimizer, self._saved)
+        layers = _layers(stepping)
+        if (optimizer := layers[-1]) not in self.optimizers:
+            if not (updated := _updated(optimizer) | _partitioned(layers)) & self._own:
+                return
+            self.partitioned |= _partitioned(layers)
+            self.optimizers = [*(each for each in self.optimizers if not _updated(each) <= updated), optimizer]
+            _load(optimizer, self._saved)
+        if hook := self.before_step:
+            self.before_step = None
+            hook()
 
     @torch.compiler.disable  # type: ignore[untyped-decorator]
     def _on_step(self, stepping: Optimizer, *_: object) -> None:
@@ -94,14 +134,35 @@ class WatchedOptimizer:
 
 
 def _layers(optimizer: object) -> list[Optimizer]:
-    """An optimizer inside the wrappers of accelerate, Lightning and Opacus, outermost first."""
+    """An optimizer inside the wrappers of accelerate, Lightning, Opacus and ZeRO, outermost first."""
     inner = getattr(optimizer, "original_optimizer", None) or getattr(optimizer, "optimizer", None)
+    if is_a(optimizer, ZERO):
+        inner = getattr(optimizer, "optim", None)
     layers = [optimizer] if isinstance(optimizer, Optimizer) else []
     if isinstance(inner, Optimizer) and inner is not optimizer:
         layers += _layers(inner)
     if not layers:
         raise MurmurError(f"Expected a torch.optim.Optimizer, a list of them or None, got {type(optimizer).__name__}")
     return layers
+
+
+def _partitioned(layers: list[Any]) -> set[nn.Parameter]:
+    """The parameters that ZeRO divides among the ranks."""
+    zero = next((layer for layer in layers if is_a(layer, ZERO)), None)
+    if zero is None:
+        return set()
+    if zero is layers[-1]:
+        raise MurmurError(f"{ZERO} with overlap_with_ddp is not supported: call its step() in your loop instead")
+    if zero.world_size != torch.distributed.get_world_size():
+        raise unsupported(f"{ZERO} over a subgroup of the ranks")
+    return _updated(zero)
+
+
+def _state(optimizer: Optimizer) -> dict[int, Any]:
+    state: dict[int, Any] = optimizer.state_dict()["state"]
+    if not any(map(is_sharded, _updated(optimizer))):
+        return state
+    return {index: {key: packed(value) for key, value in each.items()} for index, each in state.items()}
 
 
 def _updated(optimizer: Optimizer) -> set[nn.Parameter]:
@@ -117,6 +178,9 @@ def _load(optimizer: Optimizer, saved: list[dict[str, Any]]) -> None:
     """Takes the first state of its kind out of `saved`."""
     index = next((i for i, each in enumerate(saved) if each["kind"] == _kind(optimizer)), None)
     if index is not None and (state := saved.pop(index)["state"]):
+        for at, parameter in enumerate(value for group in optimizer.param_groups for value in group["params"]):
+            if at in state and is_sharded(parameter):
+                state[at] = {key: unpacked(value, parameter) for key, value in state[at].items()}
         optimizer.load_state_dict({**optimizer.state_dict(), "state": state})
 
 
@@ -124,7 +188,7 @@ def _read(path: Path, step: int) -> list[dict[str, Any]]:
     if not path.exists():
         return []
     try:
-        saved = torch.load(path, map_location="cpu", weights_only=True)
+        saved = torch.load(path, map_location="cpu", weights_only=True, mmap=True)
         states = [{"kind": each["kind"], "state": dict(each["state"])} for each in (saved, *saved.get("others", []))]
         return states if saved["step"] == step else []
     except Exception as error:  # torch.load has no error type of its own

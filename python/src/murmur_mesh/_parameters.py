@@ -2,166 +2,161 @@
 
 import threading
 from bisect import bisect_right
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from itertools import cycle, islice
+from pathlib import Path
 
 import numpy as np
 import torch
-from numpy.typing import NDArray
 from torch import Tensor
 
-from ._model import Entry
-
-Floats = NDArray[np.float32]
+from ._model import Entry, is_finite
+from ._rounding import DROPPED_BITS, Rounding
+from ._sharding import is_sharded, local, own_rank, rows_by_rank
+from ._stash import Stash
+from ._transfer import Floats, batches, download, move
 
 PIECE_VALUES = 2**20
 # Other devices, such as mps, must be used by one thread. The peer then reads a host copy, which the loop renews.
 THREAD_SAFE_DEVICES = {"cpu", "cuda", "xpu"}
-# Each copy from these waits for all kernels queued before it, so a read gathers its tensors and copies once.
-QUEUED_DEVICES = {"cuda", "xpu"}
 RENEWED_PER_STEP = 2**22
+# In memory: three of the longest parts of `sparse`, with the pieces at their edges.
+PENDING_VALUES = 52 * 2**20
+# Up to so many 16-bit weights, what rounding drops is kept exactly. Beyond, it would take twice the model's memory.
+RESIDUAL_VALUES = 2**25
 
 
 class Piece:
-    """Some rows of a tensor. To the swarm, their value includes `pending`."""
+    """Some rows of a tensor, counted among those that `rank` holds. That rank answers for them."""
 
-    def __init__(self, entry: Entry, rows: slice, offset: int) -> None:
-        self.entry, self.rows, self.offset = entry, rows, offset
-        self.length = self.tensor().numel()
-        # Deltas that wait for the end of a step, and what rounding to 16 bits left of earlier ones.
-        self.pending: Floats | None = None
-        self.replaces = False  # `pending` is the whole value
+    def __init__(self, entry: Entry, rank: int, rows: slice, offset: int) -> None:
+        whole = entry.get()
+        self.entry, self.rank, self.rows, self.offset = entry, rank, rows, offset
+        self.length: int = (rows.stop - rows.start) * whole.shape[1:].numel()
+        self.is_shard = is_sharded(whole)
+        self.is_rounded = False
+        self.residual: Floats | None = None
+        self.host_copy: Tensor | None = None
         is_variance = "var" in entry.name.rpartition(".")[2]
         self._stays_positive = entry.role == "statistic" and (is_variance or bool((self.tensor() > 0).all()))
-        self.host_copy = None if self.tensor().device.type in THREAD_SAFE_DEVICES else self._fetch(slice(None)).copy()
 
     def tensor(self) -> Tensor:
-        tensor = self.entry.get().detach()
-        return tensor[self.rows] if tensor.dim() > 0 else tensor
+        return self.rows_of(self.entry.get())
 
-    def read(self, span: slice, fetched: Floats | None = None) -> Floats:
-        if self.pending is not None and self.replaces:
-            return self.pending[span]
-        if (values := fetched) is None:
-            values = self._fetch(span) if self.host_copy is None else self.host_copy[span]
-        return values if self.pending is None else values + self.pending[span]
+    def rows_of(self, whole: Tensor) -> Tensor:
+        return local(whole)[self.rows] if whole.dim() > 0 else local(whole)
 
-    def add(self, span: slice, delta: Floats) -> None:
-        if self.pending is None:
-            self.pending = np.zeros(self.length, np.float32)
-        self.pending[span] += delta
-
-    def write(self, span: slice, values: Floats) -> None:
-        whole = self.read(slice(None)).copy()
-        whole[span] = values
-        self.pending, self.replaces = whole, True
-
-    def commit(self) -> None:
+    def commit(self, value: Tensor, rounding: Rounding, *, replaces: bool) -> Tensor | None:
+        """Overwrites `value`. Returns the new residual, if it keeps one."""
         tensor = self.tensor()
-        exact = torch.promote_types(tensor.dtype, torch.float32)
-        value = torch.from_numpy(self.pending).view(tensor.shape).to(tensor.device, exact)
-        if not self.replaces and tensor.dtype == exact and self.entry.role != "statistic":
+        value = value.view(tensor.shape).to(torch.promote_types(tensor.dtype, torch.float32))
+        is_statistic = self.entry.role == "statistic"
+        if not (replaces or is_statistic) and tensor.dtype == value.dtype and self.residual is None:
             tensor.add_(value)  # one pass, as the loop waits for it
-            self.pending = None
-            self.renew()
-            return
-        if not self.replaces:
+            return None
+        if not replaces:
             value += tensor
             if self._stays_positive:
                 # A stale or quantised delta can overshoot, and a negative variance gives NaN in evaluation.
                 value = value.where((value > 0) | (tensor < 0), tensor)
-        if self.entry.role == "statistic":  # no defence has bounded it
+            if self.residual is None and tensor.dtype in DROPPED_BITS:
+                rounding.apply(value, tensor.dtype)
+        if is_statistic:  # no defence has bounded it
             value = value.where(value.to(tensor.dtype).isfinite(), tensor)
         tensor.copy_(value)
-        self.pending = None if tensor.dtype == exact else value.sub_(tensor).flatten().cpu().numpy()
-        self.replaces = False
-        self.renew()
-
-    def renew(self) -> None:
-        if self.host_copy is not None:
-            self.host_copy[:] = self._fetch(slice(None))
-
-    def _fetch(self, span: slice) -> Floats:
-        return self.tensor().flatten()[span].cpu().float().numpy()
+        return None if self.residual is None else value.sub_(tensor)
 
 
 class Parameters:
-    """`read`, `add` and `write` are for any thread. Only `commit`, in the loop's thread, changes the model.
+    """`read`, `add` and `write` are for any thread, and skip other ranks' pieces. Only `commit` changes the model.
 
-    A read does not wait for the optimizer, so it may see part of an update. That is harmless: both partners derive one
-    delta from what was read, and the sum over the swarm is preserved.
+    To the swarm, a piece's value includes its residual and what is pending. A read does not wait for the optimizer, so
+    it may see part of an update. That is harmless: both partners derive one delta from what was read, and the sum over
+    the swarm is preserved.
     """
 
-    def __init__(self, entries: list[Entry]) -> None:
-        self.pieces: list[Piece] = []
-        offset = 0
-        for entry in entries:
-            tensor = entry.get()
-            rows = tensor.shape[0] if tensor.dim() > 0 else 1
-            together = max(1, PIECE_VALUES * rows // tensor.numel())
-            for row in range(0, rows, together):
-                self.pieces.append(Piece(entry, slice(row, row + together), offset))
-                offset += self.pieces[-1].length
-        self._copied = [piece for piece in self.pieces if piece.host_copy is not None]
-        self._oldest = cycle(self._copied)
-        self._changed: set[int] = set()
+    def __init__(self, entries: list[Entry], folder: Path | None = None) -> None:
+        self.pieces = list(_cut(entries))
+        self.ranks = [piece.rank for piece in self.pieces]
+        self.length = sum(piece.length for piece in self.pieces)
+        self._rank = own_rank()
+        self._own = [piece for piece in self.pieces if piece.rank == self._rank]
+        self._pending: dict[int, bool] = {}  # whether the stash has a piece's whole value, or a delta
+        self._stash = Stash[int](min(self.length, PENDING_VALUES), folder)
+        self._rounding = Rounding()
         self._lock = threading.Lock()
+        narrow = [piece for piece in self.pieces if piece.entry.get().dtype in DROPPED_BITS]
+        is_large = sum(piece.length for piece in narrow if piece.entry.role == "trained") > RESIDUAL_VALUES
+        for piece in narrow:
+            piece.is_rounded = is_large and piece.entry.role == "trained"
+            if piece.rank == self._rank and not piece.is_rounded:
+                piece.residual = np.zeros(piece.length, np.float32)
+        self._copied = [piece for piece in self._own if piece.tensor().device.type not in THREAD_SAFE_DEVICES]
+        self._oldest = cycle(self._copied)
+        for piece in self._copied:
+            piece.host_copy = torch.empty(piece.length, dtype=piece.tensor().dtype, device="cpu")
+        _renew(self._copied)
+
+    def rounded(self) -> dict[str, str]:
+        """The types of the tensors that keep no residual, by name."""
+        entries = (piece.entry for piece in self.pieces if piece.is_rounded)
+        return {entry.name: str(entry.get().dtype).removeprefix("torch.") for entry in entries}
 
     def read(self, offset: int, length: int) -> Floats:
-        values = np.empty(length, np.float32)
         with self._lock:
-            parts = list(self.split(offset, values))
-            fetched = self._gather({index: span for index, span, _ in parts})
-            for index, span, part in parts:
-                part[:] = self.pieces[index].read(span, fetched.get(index))
-        return values
+            return self._read(offset, length)
 
     def add(self, offset: int, delta: Floats) -> None:
         with self._lock:
-            for index, span, part in self.split(offset, delta):
-                self.pieces[index].add(span, part)
-                self._changed.add(index)
+            for index, span, part in self._own_parts(offset, delta):
+                whole, length = part, self.pieces[index].length
+                if index in self._pending or len(part) < length:
+                    whole = self._stash.get(index) if index in self._pending else np.zeros(length, np.float32)
+                    whole[span] += part
+                self._stash.put(index, whole)
+                self._pending.setdefault(index, False)
 
     def write(self, offset: int, values: Floats) -> None:
         with self._lock:
-            for index, span, part in self.split(offset, values):
-                self.pieces[index].write(span, part)
-                self._changed.add(index)
+            for index, span, part in self._own_parts(offset, values):
+                whole, piece = part, self.pieces[index]
+                if len(part) < piece.length:
+                    whole = self._read(piece.offset, piece.length)
+                    whole[span] = part
+                if piece.is_rounded:  # to the nearest, and now: all sites then hold and read back the same values
+                    whole = torch.from_numpy(whole).to(piece.entry.get().dtype).float().numpy()
+                self._stash.put(index, whole)
+                self._pending[index] = True
 
     def commit(self) -> list[int]:
-        """Moves what has arrived into the model. Returns the indices of the pieces that changed."""
-        if not self._changed:
+        """Moves what has arrived into the model. Returns the changed pieces of which other ranks have copies."""
+        if not self._pending:
             return []
         with self._lock:
-            changed = sorted(self._changed)
-            for index in changed:
-                self._changed.remove(index)
-                self.pieces[index].commit()
-        return changed
+            changed = sorted(self._pending)
+            for batch in batches(changed, lambda index: self.pieces[index].length):
+                self._commit(batch)
+            self._stash.clear()
+        return [index for index in changed if not self.pieces[index].is_shard]
 
     def renew_copies(self, *, everything: bool) -> None:
-        renewed = 0
+        pieces, values = [], 0
         for piece in islice(self._oldest, len(self._copied)):
+            pieces.append(piece)
+            values += piece.length
+            if values >= RENEWED_PER_STEP and not everything:
+                break
+        if pieces:
             with self._lock:
-                piece.renew()
-            renewed += piece.length
-            if renewed >= RENEWED_PER_STEP and not everything:
-                return
+                _renew(pieces)
 
     def are_finite(self) -> bool:
-        return all(piece.tensor().isfinite().all() for piece in self.pieces)
+        return all(is_finite(piece.tensor()) for piece in self._own)
 
-    def _gather(self, spans: dict[int, slice]) -> dict[int, Floats]:
-        devices: dict[torch.device, dict[int, Tensor]] = {}
-        for index, span in spans.items():
-            if (tensor := self.pieces[index].tensor()).device.type in QUEUED_DEVICES:
-                devices.setdefault(tensor.device, {})[index] = tensor.flatten()[span]
-        fetched: dict[int, Floats] = {}
-        for parts in devices.values():
-            whole = torch.cat(list(parts.values())).cpu().float()
-            for index, part in zip(parts, whole.split([len(part) for part in parts.values()]), strict=True):
-                fetched[index] = part.numpy()
-        return fetched
+    def close(self) -> None:
+        with self._lock:
+            self._pending = {}
+            self._stash.close()
 
     def split(self, offset: int, values: Floats) -> Iterator[tuple[int, slice, Floats]]:
         index = bisect_right(self.pieces, offset, key=lambda piece: piece.offset) - 1
@@ -170,3 +165,55 @@ class Parameters:
             count = min(len(values), self.pieces[index].length - start)
             yield index, slice(start, start + count), values[:count]
             index, start, values = index + 1, 0, values[count:]
+
+    def _own_parts(self, offset: int, values: Floats) -> list[tuple[int, slice, Floats]]:
+        return [part for part in self.split(offset, values) if self.ranks[part[0]] == self._rank]
+
+    def _read(self, offset: int, length: int) -> Floats:
+        values = np.empty(length, np.float32)
+        parts = self._own_parts(offset, values)
+        held = download({i: _readable(self.pieces[i])[span] for i, span, _ in parts if not self._pending.get(i)})
+        for index, span, part in parts:
+            if index not in held:
+                part[:] = self._stash.get(index)[span]
+                continue
+            torch.from_numpy(part).copy_(held[index])
+            if (residual := self.pieces[index].residual) is not None:
+                part += residual[span]
+            if index in self._pending:
+                part += self._stash.get(index)[span]
+        return values
+
+    def _commit(self, batch: list[int]) -> None:
+        arrived, residuals = {}, {}
+        for index in batch:
+            values, residual = self._stash.get(index), self.pieces[index].residual
+            arrived[index] = torch.from_numpy(values if residual is None or self._pending[index] else values + residual)
+        for index, value in move(arrived, lambda index: self.pieces[index].tensor().device).items():
+            piece = self.pieces[index]
+            if (left := piece.commit(value, self._rounding, replaces=self._pending.pop(index))) is not None:
+                residuals[piece] = left
+        for piece, left in download(residuals).items():
+            torch.from_numpy(piece.residual).copy_(left)
+        _renew(self.pieces[index] for index in batch)
+
+
+def _cut(entries: list[Entry]) -> Iterator[Piece]:
+    offset = 0
+    for entry in entries:
+        together = max(1, PIECE_VALUES // entry.get().shape[1:].numel())
+        for rank, rows in enumerate(rows_by_rank(entry.get())):
+            for row in range(0, rows, together):
+                yield (piece := Piece(entry, rank, slice(row, min(rows, row + together)), offset))
+                offset += piece.length
+
+
+def _readable(piece: Piece) -> Tensor:
+    return piece.tensor().flatten() if piece.host_copy is None else piece.host_copy
+
+
+def _renew(pieces: Iterable[Piece]) -> None:
+    copies = {piece: piece.host_copy for piece in pieces if piece.host_copy is not None}
+    for batch in batches(copies, lambda piece: piece.length):
+        for piece, values in download({piece: piece.tensor() for piece in batch}).items():
+            copies[piece].copy_(values)

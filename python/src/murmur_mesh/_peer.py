@@ -18,9 +18,9 @@ from typing import Any
 import numpy as np
 
 from ._errors import MurmurError
-from ._moments import Moments
 from ._node import murmur_command
-from ._parameters import Floats, Parameters
+from ._requests import KINDS, Request, Requests
+from ._transfer import Floats
 
 PROTOCOL_VERSION = 1
 PREFIX = struct.Struct("<II")
@@ -32,20 +32,14 @@ class Peer:
     """Threads answer the child, so the loop never blocks on it, and partners never wait for the loop."""
 
     def __init__(
-        self,
-        options: Mapping[str, object],
-        hello: Mapping[str, object],
-        parameters: Parameters,
-        *,
-        quiet: bool,
-        moments: Moments | None = None,
+        self, options: Mapping[str, object], hello: Mapping[str, object], requests: Requests | None, *, quiet: bool
     ) -> None:
         if sys.platform == "win32":
             raise MurmurError("Windows is not supported: use WSL")
         self.latest: dict[str, dict[str, Any]] = {}  # the last notification of each type
         self.evaluations: deque[int] = deque()
         self.news = threading.Event()
-        self._parameters, self._moments = parameters, moments
+        self._requests = requests
         self._outbox: SimpleQueue[tuple[Mapping[str, object], Floats | None] | None] = SimpleQueue()
         self._heard = time.monotonic()
         self._cause = ""
@@ -105,28 +99,21 @@ class Peer:
                 self._handle(json.loads(self._read(text)), np.frombuffer(self._read(size), np.float32))
                 self._heard = time.monotonic()
                 self.news.set()
-        except (EOFError, OSError):
+        except (EOFError, ConnectionError):
             self.news.set()
         except Exception as error:  # the child would wait for its reply for ever
-            self._fail(f"the model could not be read: {error!r}")
+            self._fail(f"the model could not be read or changed: {error!r}")
 
     def _handle(self, message: dict[str, Any], values: Floats) -> None:
-        reply = {"type": "reply", "id": message.get("id")}
         match message["type"]:
-            case "read":
-                self.send(reply, self._parameters.read(message["offset"], message["length"]))
-            case "add":
-                values *= message["scale"]
-                self._parameters.add(message["offset"], values)
-                self.send(reply)
-            case "write":
-                self._parameters.write(message["offset"], values)
-                self.send(reply)
-            case "read-moment" if self._moments:
-                self.send(reply, self._moments.read(message["moment"], message["offset"], message["length"]))
-            case "mix-moment" if self._moments:
-                self._moments.mix(message["moment"], message["offset"], values, message["share"])
-                self.send(reply)
+            case kind if kind in KINDS and self._requests:
+                if kind == "add":
+                    values *= message["scale"]
+                fields: dict[str, Any] = {"length": len(values)}
+                fields |= {key: message[key] for key in Request._fields if key in message}
+                self.send(
+                    {"type": "reply", "id": message["id"]}, self._requests.answer(Request(kind, **fields), values)
+                )
             case "evaluate":
                 self.evaluations.append(message["id"])
             case other:

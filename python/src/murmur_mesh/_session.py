@@ -1,13 +1,12 @@
-"""Membership of the swarm, across restarts of the peer process. Under DDP only rank 0 has one."""
+"""Membership of the swarm, across restarts of the peer process. Of several ranks, only rank 0 has one."""
 
 import time
 from collections.abc import Mapping
 from typing import Any
 
 from ._errors import MurmurError, warn
-from ._moments import Moments
-from ._parameters import Parameters
 from ._peer import Peer
+from ._requests import Requests
 
 FIRST_RETRY_SECONDS = 1.0
 LONGEST_RETRY_SECONDS = 60.0
@@ -17,21 +16,15 @@ class Session:
     """Each `has_...` and `may_...` method is a condition that the loop polls; none blocks."""
 
     def __init__(
-        self,
-        options: Mapping[str, object],
-        hello: dict[str, Any],
-        parameters: Parameters,
-        *,
-        quiet: bool,
-        moments: Moments | None = None,
+        self, options: Mapping[str, object], hello: dict[str, Any], requests: Requests, *, quiet: bool
     ) -> None:
-        self.peer: Peer | None = Peer(options, hello, parameters, quiet=quiet, moments=moments)
-        self._moments = moments
+        self.peer: Peer | None = Peer(options, hello, requests, quiet=quiet)
+        self._requests = requests
         self.known: dict[str, dict[str, Any]] = {}  # notifications, also of earlier processes
         self.fixed: dict[str, str] = {}  # too large for `known`, which every step sends to all ranks
         self.step = 0
         self._tokens = 0
-        self._options, self._hello, self._parameters, self._quiet = options, hello, parameters, quiet
+        self._options, self._hello, self._parameters, self._quiet = options, hello, requests.parameters, quiet
         self._retry_seconds = FIRST_RETRY_SECONDS
         self._retry_at = 0.0
         self._awaited: int | None = None  # a reported step at a barrier
@@ -47,6 +40,10 @@ class Session:
         """False during the wait for a quorum."""
         self._supervise()
         return self.peer is None or self.peer.until is not None
+
+    def may_update(self) -> bool:
+        """The same inside the optimizer's step, where the loop cannot evaluate for a peer that waits for that."""
+        return self.may_begin() or bool(self.peer and self.peer.evaluations)
 
     def report(self, tokens: int, measurements: Mapping[str, float]) -> None:
         self._supervise()
@@ -115,9 +112,7 @@ class Session:
         trainer = {**self._hello["trainer"], "progress": {"step": self.step, "tokens": self._tokens}}
         options = {**self._options, "wait_for": None}
         try:
-            self.peer = Peer(
-                options, {**self._hello, "trainer": trainer}, self._parameters, quiet=self._quiet, moments=self._moments
-            )
+            self.peer = Peer(options, {**self._hello, "trainer": trainer}, self._requests, quiet=self._quiet)
         except OSError as error:
             self._back_off()
             warn(f"The peer process could not be restarted: {error}")

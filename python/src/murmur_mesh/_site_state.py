@@ -13,6 +13,7 @@ from ._errors import MurmurError, warn
 from ._files import save_file
 from ._model import Entry, sample_of
 from ._roles import is_frozen_layer
+from ._sharding import is_sharded, local
 from ._site import Site
 
 FILE = "local.pt"
@@ -23,10 +24,13 @@ COPIED_BYTES = 2**22
 
 
 class SiteState:
-    def __init__(self, entries: list[Entry]) -> None:
+    def __init__(self, entries: list[Entry], site: Site) -> None:
+        self._site = site
         self._entries = {entry.name: entry for entry in entries}
         self._constants = [entry for entry in entries if entry.role == "constant"]
-        self._kept = [entry for entry in entries if entry.role == "local" or _is_copied(entry)]
+        kept = [entry for entry in entries if entry.role == "local" or _is_copied(entry)]
+        self._kept = [entry for entry in kept if not is_sharded(entry.get())]
+        self._shards = [entry for entry in kept if is_sharded(entry.get())]
         # Running statistics are meant to be replaced on joining. Other buffers may be a site's own choice.
         buffers = [e for e in entries if e.owner is not None and not hasattr(e.owner, "track_running_stats")]
         self._samples = _samples([entry for entry in buffers if entry.role != "local"])
@@ -57,12 +61,19 @@ class SiteState:
             elif value.numel() > 1 and not torch.equal(value, theirs):
                 warn(f"{name} of your checkpoint differs from the run's: if that is meant, pass local=[{name!r}]")
 
-    def resume(self, directory: Path, site: Site) -> None:
-        saved = site.share(self._read(directory / FILE) if site.is_leader else {})
-        if isinstance(saved, MurmurError):
-            raise saved
-        for name, value in saved.items():
-            _assign(self._entries[name].get(), value)
+    def resume(self, directory: Path) -> None:
+        site, problem = self._site, None
+        try:
+            whole = _read(directory / FILE, self._kept) if site.is_leader else {}
+            shards = _read(directory / site.own_file(FILE), self._shards)
+        except MurmurError as error:
+            whole, shards, problem = {}, {}, error
+        if site.is_leader and not shards and not problem and (other := next(directory.glob("local-*.pt"), None)):
+            problem = MurmurError(f"{other} was sharded differently: resume with the same ranks, or move it away")
+        if problem := next(filter(None, site.gather(problem)), None):
+            raise problem
+        for name, value in (site.share_state(whole, torch.device("cpu")) | shards).items():
+            _assign(local(self._entries[name].get()), value)
 
     def begin(self, *, is_new: bool) -> None:
         """Called once the model holds the run's values."""
@@ -74,10 +85,10 @@ class SiteState:
         self._samples = _samples([entry for entry in self._constants if entry.get().is_floating_point()])
 
     def save(self, directory: Path) -> None:
-        tensors = {entry.name: entry.get().detach().cpu().clone() for entry in self._kept}
-        # As with the peer's checkpoints, a diverged model does not replace the last good one.
-        if tensors and not any(value.isnan().any() for value in tensors.values()):
-            save_file(tensors, directory / FILE, "The site's local tensors")
+        _save(directory / self._site.own_file(FILE), self._shards)
+        if not self._site.is_leader:
+            return
+        _save(directory / FILE, self._kept)
         if names := self._changed():
             self._samples = {}
             warn(f"Training changes {_listed(names)}, a constant: roles={{{names[0]!r}: 'statistic'}} averages it")
@@ -90,14 +101,23 @@ class SiteState:
             if before.shape != now[name].shape or not before.allclose(now[name], rtol=0.01)
         ]
 
-    def _read(self, path: Path) -> dict[str, Tensor] | MurmurError:
-        if not self._kept or not path.exists():
-            return {}
-        try:
-            saved = torch.load(path, map_location="cpu", weights_only=True)
-            return {e.name: saved[e.name].reshape(e.get().shape) for e in self._kept if e.name in saved}
-        except Exception:  # torch.load has no error type of its own
-            return MurmurError(f"{path} is damaged or of another model: move it away to start the local tensors afresh")
+
+def _save(path: Path, entries: list[Entry]) -> None:
+    tensors = {entry.name: local(entry.get()).to("cpu", copy=True) for entry in entries}
+    # As with the peer's checkpoints, a diverged model does not replace the last good one.
+    if tensors and not any(value.isnan().any() for value in tensors.values()):
+        save_file(tensors, path, "The site's local tensors")
+
+
+def _read(path: Path, entries: list[Entry]) -> dict[str, Tensor]:
+    if not entries or not path.exists():
+        return {}
+    try:
+        saved = torch.load(path, map_location="cpu", weights_only=True, mmap=True)
+        return {e.name: saved[e.name].reshape(local(e.get()).shape) for e in entries if e.name in saved}
+    except Exception:  # torch.load has no error type of its own
+        message = f"{path} is damaged or of another model: move it away to start the local tensors afresh"
+        raise MurmurError(message) from None
 
 
 def _is_copied(entry: Entry) -> bool:

@@ -21,9 +21,11 @@ from ._moments import Key, Moments
 from ._optimizer import Optimizers, WatchedOptimizer
 from ._parameters import Parameters
 from ._peer import Peer
+from ._requests import Requests
 from ._result import Result, result_of
 from ._roles import Role, Roles
 from ._session import Session
+from ._sharding import sharded_modules
 from ._site import Site
 from ._site_state import SiteState
 from ._termination import exit_on_sigterm
@@ -89,19 +91,25 @@ class Swarm:
     ) -> None:
         plan = _plan(options)
         self._model = unwrap(model)
+        self._sharded = sharded_modules(self._model)
+        self._reshard()
         entries = model_entries(self._model, Roles(options.pop("local", ()), options.pop("roles", None)))
         declared = meanings(self._model, entries, options.pop("labels", None), options.pop("features", None))
-        self._parameters = Parameters(vector_entries(entries))
-        self._state = SiteState(entries)
+        self._site = Site(entries[0].get().device)
+        directory = self._site.share(Path(options.get("directory") or _new_directory()).expanduser().absolute())
+        self._parameters = Parameters(vector_entries(entries), directory)
+        self._state = SiteState(entries, self._site)
         with_role = {entry.name for entry in entries}
         self._frozen = {
             name: value
             for name, value in self._model.named_parameters()
             if not (value.requires_grad or name in with_role)
         }
-        self._site = Site(entries[0].get().device)
-        self._optimizer = None if optimizer is None else WatchedOptimizer(optimizer, self._model)
-        self._moments = Moments(self._parameters, lambda: self._optimizer.optimizers if self._optimizer else [])
+        self._optimizer = watched = None if optimizer is None else WatchedOptimizer(optimizer, self._model, self._site)
+        self._moments = Moments(self._parameters, lambda: watched.optimizers if watched else [], directory)
+        if watched and watched.partitioned and not self._sharded:
+            self._moments.ranks = watched.owners([piece.entry.get() for piece in self._parameters.pieces])
+        self._requests = Requests(self._parameters, self._moments)
         self._shares_loss = options.pop("share_loss", not (self._optimizer and self._optimizer.is_private))
         self._evaluate = options.pop("evaluate", None)
         if self._evaluate and not self._shares_loss:
@@ -115,36 +123,38 @@ class Swarm:
         self.steps = 0
         """Optimizer steps so far. A resumed peer begins at its own count; for a late one, see `skip_steps`."""
         step, quiet = options.pop("step", None), options.pop("quiet", False)
+        self._has_invited = not quiet or "invitation" in run
         self._restore_sigterm = exit_on_sigterm()
         try:
-            directory = Path(options.get("directory") or _new_directory()).expanduser().absolute()
+            self._requests.connect()
+            trainer = announcement(self._model, entries, self._site)
             is_new = not any(directory.glob("checkpoints/*.safetensors"))
             # A joiner at step 0 takes the swarm's parameters in any case.
             has_own_state = bool(step) or (step == 0 and "invitation" not in run)
             if self._site.is_leader:
-                trainer = {**announcement(self._model, entries), "evaluates": self._evaluate is not None}
+                trainer |= {"evaluates": self._evaluate is not None, "rounded": self._parameters.rounded()}
                 trainer |= {**declared, "fixed": self._state.describe(), "plan": plan, "moments": True}
                 trainer["evaluatesFirst"] = True
                 if step or (has_own_state and not is_new):
                     trainer["progress"] = {"step": step, "tokens": 0}
                 flags = {"linger": LINGER_SECONDS, **options, "directory": directory}
-                self._session = Session(
-                    flags, {**run, "trainer": trainer}, self._parameters, quiet=quiet, moments=self._moments
-                )
+                self._session = Session(flags, {**run, "trainer": trainer}, self._requests, quiet=quiet)
             self._wait(Session.has_joined)
             fixed = self._site.share(self._session.fixed if self._session else {})
             self._state.copy_constants(fixed, has_trained=has_own_state)
             if not has_own_state:
                 # A run with changed settings continues in a new directory.
-                for place in dict.fromkeys([self._site.share(directory), self.directory]):
-                    self._state.resume(place, self._site)
+                for place in dict.fromkeys([directory, self.directory]):
+                    self._state.resume(place)
             self._state.begin(is_new=is_new)
             if self._optimizer and not has_own_state:
-                self._optimizer.resume(self.directory, self.steps, self._site)
+                self._optimizer.resume(self.directory, self.steps)
         except BaseException:
             self._release()
             raise
         atexit.register(self._stop)
+        if watched and self._site.share(bool(options.get("wait_for"))):
+            watched.before_step = self._hold
         self._has_started = True
         self._reported_at = self._returned_at = time.perf_counter()
 
@@ -152,6 +162,7 @@ class Swarm:
     def invitation(self) -> str:
         """The text that lets others join. Keep it as secret as the model."""
         if invitation := self._known["listening"]["invitation"]:
+            self._has_invited = True
             return str(invitation)
         raise MurmurError("This peer cannot invite others: its own invitation is for it alone")
 
@@ -200,6 +211,8 @@ class Swarm:
         if not self._has_trained:
             self._wait(Session.may_begin)
             self._has_trained = True
+            if self._optimizer:
+                self._optimizer.before_step = None
             self._reported_at = time.perf_counter() - step_seconds
         self._report(step_seconds)
         self._wait(Session.may_continue)
@@ -227,6 +240,22 @@ class Swarm:
         elif not self._is_closed:
             self._stop()
 
+    def _hold(self) -> None:
+        """Awaits the quorum before the first update, so that joiners with the same weights need not fetch them.
+
+        Nobody can come while the invitation is unknown. The model is not touched, as a backward pass may still need it.
+        """
+        session, began = self._session, time.perf_counter()
+        while self._site.share(session is not None and self._has_invited and not session.may_update()):
+            if session:
+                session.wait_for_news()
+        self._returned_at += time.perf_counter() - began
+
+    def _reshard(self) -> None:
+        """After a forward pass alone, FSDP keeps gathered copies, which hide the shards and miss their changes."""
+        for module in self._sharded:
+            module.reshard()
+
     def _report(self, step_seconds: float) -> None:
         own, self._accumulated = self._accumulated, _Batches()
         losses, batches, tokens = self._site.sum(own.losses, own.count, own.tokens)
@@ -240,6 +269,7 @@ class Swarm:
         self._reported_at = now
         if self._session:
             self._session.report(int(tokens), measurements)
+        self.steps += 1
 
     def _wait(self, condition: Callable[[Session], bool]) -> None:
         """Does on all ranks what only the loop's thread may do, at least once, until the leader's condition holds."""
@@ -250,12 +280,10 @@ class Swarm:
                 raise turn
             assert turn
             self.steps, self._known = turn.steps, turn.known
-            for index in turn.changed if self._site.size > 1 else ():
-                self._site.share_tensor(self._parameters.pieces[index].tensor())
-            for key in turn.mixed if self._site.size > 1 else ():
-                self._site.share_tensor(self._moments.tensor(key))
+            self._spread(turn)
             if turn.evaluation is not None:
                 reply = reply_of(self._validate(), self._site)
+                self._reshard()
                 if session and session.peer:
                     session.peer.send({"type": "reply", "id": turn.evaluation, **reply})
             if turn.is_last:
@@ -264,6 +292,22 @@ class Swarm:
                 return
             if session:
                 session.wait_for_news()
+
+    def _spread(self, turn: "_Turn") -> None:
+        """Each rank commits what it alone holds, and gets the rest from the leader."""
+        self._reshard()
+        if self._site.size == 1:
+            return
+        if not self._site.is_leader:
+            self._parameters.commit()
+            self._moments.commit()
+            self._parameters.renew_copies(everything=True)
+        pieces = self._parameters.pieces
+        for index in turn.changed:
+            self._site.share_tensor(pieces[index].tensor())
+        for key in turn.mixed:
+            if self._optimizer and pieces[key[0]].entry.get() not in self._optimizer.partitioned:
+                self._site.share_tensor(self._moments.tensor(key))
 
     def _lead(self, session: Session, condition: Callable[[Session], bool]) -> "_Turn | MurmurError":
         # The commit comes last, so that it has all that the peer sent before it let the loop go on or evaluate.
@@ -297,7 +341,7 @@ class Swarm:
 
     def _follow_checkpoints(self) -> None:
         written = self._known.get("status", {}).get("checkpoints", 0)
-        if self._session and written != self._checkpoints:
+        if written != self._checkpoints:
             self._checkpoints = written
             self._state.save(self.directory)
 
@@ -309,13 +353,15 @@ class Swarm:
     def _stop(self) -> None:
         """Leaves with a checkpoint. Makes no collective call, because other ranks may have failed."""
         try:
+            self._requests.leave()
             if self._session:
                 self._session.leave(final_mean=False)
                 while not self._session.has_left():
                     self._session.wait_for_news()
-                self._state.save(self.directory)
-                if self._optimizer and self._has_trained:
-                    self._optimizer.save(self.directory, self._session.step)
+                self._requests.close()  # so that all ranks save at once
+            self._state.save(self.directory)
+            if self._optimizer and self._has_trained:
+                self._optimizer.save(self.directory, self._session.step if self._session else self.steps)
         finally:
             self._release()
 
@@ -327,6 +373,7 @@ class Swarm:
             self._optimizer.close()
         if self._session:
             self._session.close()
+        self._requests.close()
 
 
 @dataclass
@@ -373,7 +420,7 @@ def join(model: nn.Module, optimizer: Optimizers | None, invitation: str, **opti
 
 def describe(invitation: str) -> dict[str, Any]:
     """The specification of a run (docs/run-specification.md), without joining it."""
-    peer = Peer({}, {"invitation": invitation}, Parameters([]), quiet=True)
+    peer = Peer({}, {"invitation": invitation}, None, quiet=True)
     try:
         while not peer.has_ended():
             time.sleep(0.05)
