@@ -107,6 +107,8 @@ export interface AveragerComponents {
   tensors?: readonly TensorSlot[]
   /** Whether some peer is about to get the swarm's parameters. @default never */
   joining?(): boolean
+  /** Whether this site must keep its values to itself for now. Pairs and `sparse` obey. @default never */
+  isHeld?(): boolean
   /** The run's id: partners of another run are refused. */
   run: string
   /** Live peers, this one not among them, that host the shard. */

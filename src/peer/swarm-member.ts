@@ -105,6 +105,8 @@ export class SwarmMember {
   readonly others: SwarmTokens
   /** Set before `join`, by a peer that trains. */
   course: Course | undefined
+  /** See `withdraw`. */
+  isLeftOut = false
   /** Steps before this session. */
   #firstStep: number
   readonly #c: SwarmMemberComponents
@@ -211,7 +213,7 @@ export class SwarmMember {
       reputation: this.reputation,
       progress: () => ({ ...this.progress, counts: this.#counts() }),
       // Old parameters are better than none, while the whole swarm is paused.
-      ready: () => this.#ready || (this.#paused && this.established().length === 0),
+      ready: () => !this.isLeftOut && (this.#ready || (this.#paused && this.established().length === 0)),
     })
     await serveWitness({
       ...this.#c,
@@ -220,7 +222,7 @@ export class SwarmMember {
         return layout()
       },
       run: this.#run,
-      ready: () => this.#ready,
+      ready: () => this.#ready && !this.isLeftOut,
     })
     await this.membership.start(signal)
     const isNew = introducer !== undefined && !resumed
@@ -231,6 +233,13 @@ export class SwarmMember {
     await this.mixture?.start(isBehind, signal)
     this.#ready = true
     await this.averaging.averager.start()
+  }
+
+  /** Trains alone for the rest of this session. It hosts nothing, so nobody averages with it or takes its parameters. */
+  withdraw(): void {
+    this.isLeftOut = true
+    this.membership.update({ shards: [] })
+    void this.averaging.stop()
   }
 
   /** Hosts nothing until `resume`, so that the others go on as if it had left. Heartbeats continue. Never rejects. */
@@ -245,6 +254,7 @@ export class SwarmMember {
   async resume(signal: AbortSignal): Promise<void> {
     const { specification, alone } = this.#init
     this.#paused = false
+    if (this.isLeftOut) return
     this.membership.update({ state: 'joining', shards: this.hosts })
     const mayLag = !alone && this.averages && this.established().length > 0
     const isBehind = mayLag && (await this.#catchUp({ specification, resumed: this.progress }, signal))
@@ -256,9 +266,10 @@ export class SwarmMember {
 
   /** Takes the swarm's parameters in place of stale ones. The trainer must be idle. */
   async rejoin(signal: AbortSignal): Promise<void> {
+    if (this.isLeftOut) return
     await this.averaging.stop()
     await this.#catchUp({ specification: this.#init.specification, resumed: this.progress }, signal).finally(() =>
-      this.averaging.replace(this.shards),
+      this.isLeftOut ? undefined : this.averaging.replace(this.shards),
     )
     this.#c.telemetry.record({ type: 'state', state: 'training', detail: 'rejoined the other sites' })
   }

@@ -51,6 +51,7 @@ export function inPairs(components: AveragerComponents, context: ExchangeContext
       ...shared,
       stepMs,
       isOverdrawn,
+      isHeld: components.isHeld,
       rest,
       patience: () => (context.isPaced ? slow() + (site ? SLOW * stepMs() : 0) : Infinity),
       find: offer => {
@@ -82,7 +83,7 @@ export function inPairs(components: AveragerComponents, context: ExchangeContext
       let failed: ExchangeResult | undefined
       while (!signal.aborted) {
         await turns.idle(signal).catch(() => {})
-        const partner = init.pick(shard.name)
+        const partner = components.isHeld?.() ? undefined : init.pick(shard.name)
         if (partner === undefined || !pace.isDue(partner)) return failed ?? { outcome: 'no-partner' }
         const isProven = reputation.isProven(partner)
         if (failed && !isProven) return failed

@@ -46,6 +46,8 @@ export interface IncomingExchangesInit {
   patience?(): number
   /** Whether offers are refused for a while. @default never */
   isOverdrawn?(): boolean
+  /** The same for a moment, so that partners need not back off. @default never */
+  isHeld?: (() => boolean) | undefined
   /** Called with each stream when it is over. */
   onBytes(traffic: Traffic): void
 }
@@ -254,7 +256,7 @@ export class IncomingExchanges<Answer> {
   }
 
   #whyRefused(peer: PeerId, { id, run, version }: Offer): Refusal | undefined {
-    if (this.#refusing) return 'cancelled'
+    if (this.#refusing || this.#init.isHeld?.()) return 'cancelled'
     if (run !== this.#components.run || version !== VERSION) return 'mismatch'
     if (this.decisions.find(peer, id)) return 'invalid'
     return this.#init.isOverdrawn?.() || !this.#components.reputation.deserves(peer) ? 'busy' : undefined

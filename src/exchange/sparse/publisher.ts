@@ -102,7 +102,7 @@ export class Publisher {
   advance(): void {
     const { parts, sum, feeds, sites } = this.#c
     for (const part of this.#due.keys()) {
-      if (!this.#hasRoom(part) || feeds.isCongested(this.#rhythm().ms)) break
+      if (!this.#hasRoom(part) || this.#c.isHeld?.() || feeds.isCongested(this.#rhythm().ms)) break
       this.#due.delete(part)
       this.#begin(part, buffers => this.#publishAndRebase(part, buffers))
     }

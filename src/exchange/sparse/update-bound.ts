@@ -42,6 +42,7 @@ export class UpdateBound {
   /** Identities are free, so authors that this site has never met share one account, and have no say. */
   readonly #strangers = newAccount()
   readonly #parts: number
+  #present = 0
 
   constructor(parts: number) {
     this.#parts = parts
@@ -49,6 +50,7 @@ export class UpdateBound {
 
   /** Called with the sites that are present, this one included. */
   meet(sites: readonly PeerId[]): void {
+    this.#present = sites.length
     for (const site of sites) remember(this.#accounts, site, this.#accounts.get(site) ?? newAccount(), MOST_SITES)
   }
 
@@ -86,7 +88,7 @@ export class UpdateBound {
   }
 
   get #allowed(): number {
-    return this.#accounts.size > 2 ? ALLOWED.amongMany : ALLOWED.ofTwo
+    return this.#present > 2 ? ALLOWED.amongMany : ALLOWED.ofTwo
   }
 
   #accountOf(author: PeerId): Account {

@@ -15,8 +15,10 @@ import { random } from '../../core/random.ts'
 import { Semaphore } from '../../core/semaphore.ts'
 import { allFinite } from '../../core/vector.ts'
 import { LARGE_MODEL } from '../checkpoint/state-to-keep.ts'
+import type { Reading } from '../comparison/vitals.ts'
 import type { ExternalStep, ExternalTrainer } from './external-trainer.ts'
 import type { Span } from './match-tensors.ts'
+import { roundingOf } from './rounding.ts'
 import { SpanMap } from './span-map.ts'
 
 /** Nats. Its validation data may have nothing in common with its partners' data, so an honest mean can be somewhat worse. */
@@ -30,6 +32,9 @@ export class ExternalHost implements PeerTrainer {
   readonly layout: ParameterLayout
   readonly description: TrainerDescription
   readonly evaluate?: (signal?: AbortSignal) => Promise<Evaluation>
+  readonly round: PeerTrainer['round']
+  /** Of the latest step. */
+  readings: readonly Reading[] = []
   readonly #trainer: ExternalTrainer
   readonly #clock: Clock
   readonly #spans: SpanMap
@@ -46,6 +51,7 @@ export class ExternalHost implements PeerTrainer {
     { layout, spans }: { layout: ParameterLayout; spans: readonly Span[] },
   ) {
     this.layout = layout
+    this.round = roundingOf(trainer, spans)
     this.#trainer = trainer
     this.#clock = clock
     this.#spans = new SpanMap(spans)
@@ -155,6 +161,7 @@ export class ExternalHost implements PeerTrainer {
     const { step, loss, tokens = 0, learningRate = Number.NaN, gradientNorm = Number.NaN } = report
     const { wallMs = now - this.#previousEnd!, stepMs = wallMs } = report
     this.#previousEnd = now
+    this.readings = report.readings ?? []
     this.#step = step
     this.description.tokensPerStep += (tokens - this.description.tokensPerStep) / ++this.#reports
     return { step, loss, tokens, learningRate, gradientNorm, stepMs, wallMs }

@@ -1,5 +1,6 @@
 import type { StepReport } from '../../compute/trainer/trainer.ts'
 import type { Moments } from '../../core/parameters.ts'
+import type { Reading } from '../comparison/vitals.ts'
 
 export interface ExternalTensor {
   name: string
@@ -42,7 +43,11 @@ interface ExternalPlan {
   skips?: boolean | undefined
 }
 
-export type ExternalStep = Pick<StepReport, 'step' | 'loss'> & Partial<StepReport>
+export type ExternalStep = Pick<StepReport, 'step' | 'loss'> &
+  Partial<StepReport> & {
+    /** What the loop measured in this step, for the sites to compare (docs/mistakes.md). @default none */
+    readings?: readonly Reading[] | undefined
+  }
 
 /**
  * A training loop of the user's own, as `external` of `startPeer` or `joinPeer`. Offsets count float32 values in its tensors, laid end to
@@ -58,6 +63,8 @@ export interface ExternalTrainer extends ExternalModel {
   readonly progress?: { step: number; tokens: number } | undefined
   /** Given with `steps`, the loop keeps pace with the other sites (docs/sites.md). */
   readonly plan?: ExternalPlan | undefined
+  /** The types of trained tensors that drop what 16 bits cannot hold, by name. @default `read` returns exactly what was written */
+  readonly rounded?: Readonly<Record<string, 'bfloat16' | 'float16'>> | undefined
   /** Copies a bias-corrected moment of the optimizer, with zeros where it has none. Needs `mixMoment`. */
   readMoment?: ((moment: keyof Moments, offset: number, into: Float32Array) => void | Promise<void>) | undefined
   /** Moves that moment `share` of the way to these values. */

@@ -1,6 +1,7 @@
 import type { PeerTrainer } from '../../compute/trainer/trainer.ts'
 import type { Clock } from '../../core/clock.ts'
 import { settledDeadline } from '../../core/deadline.ts'
+import { isErrorCode } from '../../core/errors.ts'
 import type { Shard } from '../../core/layout.ts'
 import type { ProcessorTime } from '../../core/processor-time.ts'
 import type { Random } from '../../core/random.ts'
@@ -12,7 +13,7 @@ import type { Averager, AveragerComponents, AveragerFactory } from '../../exchan
 import type { Membership } from '../../network/membership/membership.ts'
 import { idWithPath } from '../../network/membership/status.ts'
 import { withReplaceableHandlers } from '../../network/replaceable-handlers.ts'
-import type { Transport } from '../../network/transport.ts'
+import type { PeerId, Transport } from '../../network/transport.ts'
 import { withPaths } from '../records/with-paths.ts'
 
 interface HostedAveragingComponents extends Pick<AveragerComponents, 'contribution' | 'onWait'> {
@@ -52,6 +53,10 @@ export class HostedAveraging {
   readonly distances: number[] = []
   /** The weight of its recent exchanges, as a decaying mean. Low where the defence holds it apart from everybody. */
   acceptance = 1
+  /** See `AveragerComponents`. Set by a site that compares its training with the others'. */
+  isHeld = (): boolean => false
+  /** For warnings. Set by a site that keeps a roster. */
+  nameOf = (peer: PeerId): string => peer
   #count = 0
 
   constructor(components: HostedAveragingComponents, init: HostedAveragingInit, shards: readonly Shard[]) {
@@ -59,10 +64,7 @@ export class HostedAveraging {
     this.#init = init
     this.#transport = withReplaceableHandlers(components.transport)
     this.#vectors = reusedVectors(components.trainer)
-    this.refused = new RefusedPartners(components.telemetry, peer => {
-      const name = components.membership.get(peer)?.name
-      return name ? `${name} (${peer})` : peer
-    })
+    this.refused = new RefusedPartners(components.telemetry, peer => this.nameOf(peer))
     this.averager = this.#create(shards)
   }
 
@@ -79,7 +81,9 @@ export class HostedAveraging {
     const { clock, telemetry } = this.#c
     await settledDeadline(clock, this.#init.lastExchangeMs, 'the exchange under way', undefined, deadline =>
       this.averager.stop(deadline),
-    ).catch(error => warn(telemetry, 'exchange-cut-short', error))
+    ).catch(error => {
+      if (!isErrorCode(error, 'TIMED_OUT')) warn(telemetry, 'exchange-cut-short', error)
+    })
     if (!this.averager.shared) this.#vectors.release()
   }
 
@@ -95,6 +99,7 @@ export class HostedAveraging {
       shards,
       tensors: this.#c.trainer.layout.tensors,
       joining: () => membership.peers().some(({ state }) => state === 'joining'),
+      isHeld: () => this.isHeld(),
       run,
       partners: shard => membership.hosts(shard),
       training: shard => membership.training(shard),

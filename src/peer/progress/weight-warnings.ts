@@ -1,6 +1,7 @@
 import { traitsOf } from '../../core/combinations/algorithms.ts'
 import { type Telemetry, warn } from '../../core/telemetry.ts'
 import type { RunSpecification } from '../specification/schema.ts'
+import { trainsTogether } from '../specification/sites.ts'
 import type { Roster } from './roster.ts'
 import { LARGEST_SHARE, type SitePlan } from './site-plan.ts'
 
@@ -15,6 +16,7 @@ export class WeightWarnings {
   readonly #c: WeightComponents
   readonly #run: RunSpecification
   #hasNamedLargest = false
+  #hasAskedForSteps = false
 
   constructor(components: WeightComponents, run: RunSpecification) {
     this.#c = components
@@ -42,6 +44,20 @@ export class WeightWarnings {
         'weight-unused',
         `${algorithm} averaging cannot weigh sites, so faster sites count more: use pairwise averaging, or --steps`,
       )
+  }
+
+  /** A loop without a known end runs ahead of sites that keep pace. */
+  checkPlans(): void {
+    const { telemetry, plan, roster } = this.#c
+    if (this.#hasAskedForSteps || plan.pace.mode !== 'free' || !trainsTogether(this.#run)) return
+    const paced = roster.sites.find(({ report }) => report?.plan.steps !== undefined)
+    if (!paced) return
+    this.#hasAskedForSteps = true
+    warn(
+      telemetry,
+      'plan-unknown',
+      `${roster.named(paced.peer).name} keeps pace with the other sites, but this loop cannot: pass total_steps= to start() or join(), or the model may forget the sites that finish first`,
+    )
   }
 
   /** Nobody can verify a size, and a true one of this kind harms the small sites as much as a false one. */

@@ -5,6 +5,8 @@ import { runFeatures } from './run-features.ts'
 
 export const epochCount = () => z.union([z.literal('auto'), z.number().gt(0).max(10_000)])
 
+export const DEFAULT_TOLERANCE = 10
+
 export const siteSettings = z.strictObject({
   pace: z.enum(['auto', 'together', 'free']).default('auto').register(keyDocumentation, {
     description: 'Whether sites stay in step until the end; `auto`: if the run allows it.',
@@ -12,6 +14,13 @@ export const siteSettings = z.strictObject({
   weights: z.enum(['equal', 'examples']).default('equal').register(keyDocumentation, {
     description: 'How sites are weighted in the average.',
   }),
+  tolerance: z
+    .number()
+    .min(2)
+    .optional()
+    .register(keyDocumentation, {
+      description: `A site whose training differs from most sites' by this factor is left out; ${DEFAULT_TOLERANCE} if unset.`,
+    }),
   epochs: epochCount().optional().register(keyDocumentation, {
     description: 'Filled in from `epochs`: `steps` grows until the largest site makes this many.',
     unit: 'epochs',

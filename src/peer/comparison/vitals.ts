@@ -1,0 +1,69 @@
+import * as z from 'zod'
+
+/** Causes come before their effects, and a message names the first that differs. */
+export const MEASURES = ['rate', 'statistic', 'gradient', 'update'] as const
+
+const MOST_READINGS = 16
+
+/** A site is judged by its first steps: later it has converged, or diverged, or spoilt the others' measurements. */
+export const OPENING_STEPS = 4
+
+const size = z
+  .number()
+  .min(0)
+  .transform(value => Math.min(value, 1e30))
+
+const subject = z.object({
+  measure: z.enum(MEASURES),
+  /** The optimizer or tensor. Only readings of the same are compared. */
+  of: z.string().regex(/^\P{C}{0,128}$/u),
+})
+
+/** `ceiling` is the most that the same setup could have shown on other data. */
+export const readingsSchema = z.array(subject.extend({ value: size, ceiling: size })).max(MOST_READINGS)
+
+const difference = subject.extend({ ratio: size, isLeftOut: z.boolean() })
+
+/** What a site tells the others about its training. */
+export const vitalsSchema = z.object({
+  /** Steps of this session, up to `OPENING_STEPS`. */
+  steps: z.int().min(0),
+  readings: readingsSchema,
+  /** Its own finding: no site can accuse another. */
+  difference: difference.optional(),
+})
+
+export type Reading = z.output<typeof readingsSchema>[number]
+export type Difference = z.output<typeof difference>
+export type Vitals = z.output<typeof vitalsSchema>
+
+/** Whether another site has found that it differs, and has withdrawn from averaging. */
+export const isLeftOut = (site: { report?: { vitals?: Vitals | undefined } }): boolean =>
+  site.report?.vitals?.difference?.isLeftOut === true
+
+export const followsLoss = ({ measure }: Reading): boolean => measure === 'gradient' || measure === 'update'
+
+/** Sums up a session's readings: each value is the lower of its first steps' peak and the latest, each ceiling the highest so far. */
+export class OwnReadings {
+  readonly #known = new Map<string, { reading: Reading; opening: number; count: number }>()
+
+  get all(): Reading[] {
+    return Array.from(this.#known.values(), ({ reading }) => reading)
+  }
+
+  add(reading: Reading, loss: number): void {
+    // A model that fits a site's data has small gradients there, in proportion to the loss. New data would look like a mistake beside it.
+    const fit = followsLoss(reading) ? Math.min(1, Math.abs(loss)) : 1
+    const key = `${reading.measure} ${reading.of}`
+    if (!(fit > 0) || (!this.#known.has(key) && this.#known.size >= MOST_READINGS)) return
+    const known = this.#known.get(key) ?? { reading, opening: 0, count: 0 }
+    const isOpening = known.count++ < OPENING_STEPS
+    if (isOpening) known.opening = Math.max(known.opening, reading.value)
+    known.reading = {
+      ...reading,
+      value: isOpening ? known.opening : Math.min(known.opening, reading.value),
+      ceiling: Math.max(known.reading.ceiling, reading.ceiling / fit),
+    }
+    this.#known.set(key, known)
+  }
+}
