@@ -1,4 +1,4 @@
-export type MissingReason = 'absent' | 'late' | 'slow' | 'stopped-early' | 'not-averaged'
+export type MissingReason = 'absent' | 'late' | 'slow' | 'stopped-early' | 'not-averaged' | 'differs'
 
 /** How one model does on one site's validation data. */
 export interface Score {

@@ -323,6 +323,7 @@ class TrainingPeer implements Peer {
       staleness: median(averaging.averager.counters.staleness),
       tokensPerSecond: (own * 1000) / this.#meter.wallMs,
     })
+    this.#progress.comparison.onStep(report.loss, this.#scorecard.scores.withheld)
     this.#progress.onStep(report)
     this.#member.onStep(step)
     this.#scorecard.onStep()

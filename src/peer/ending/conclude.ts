@@ -2,6 +2,7 @@ import type { ReportedSite, RunReport, SiteScores } from '../../core/run-report.
 import { Semaphore } from '../../core/semaphore.ts'
 import { type MissingSite, type NamedSite, type RunResult, warn } from '../../core/telemetry.ts'
 import { stateToKeep } from '../checkpoint/state-to-keep.ts'
+import { isLeftOut } from '../comparison/vitals.ts'
 import type { Site } from '../progress/roster.ts'
 import type { RunProgress } from '../progress/run-progress.ts'
 import { MOST_LISTED } from '../progress/site-report.ts'
@@ -62,7 +63,8 @@ export async function conclude(
   const matters = (site: Site): boolean =>
     isWhole && site.counts && (isDistinct || roster.isPresent(site) || ending.members.includes(site.peer))
   const reason = isDistinct
-    ? (ownAbsence(transport.id, init) ?? progress.result?.missing.find(({ peer }) => peer === transport.id)?.reason)
+    ? ((member.isLeftOut ? 'differs' : ownAbsence(transport.id, init)) ??
+      progress.result?.missing.find(({ peer }) => peer === transport.id)?.reason)
     : undefined
   const seen = {
     model,
@@ -76,7 +78,7 @@ export async function conclude(
     refusedMean: ending.refusedMean ?? earlier?.refusedMean,
   }
   const found = init.kept ? resultOfReport(init.kept, transport.id, init) : seen
-  const remedy = remedyFor(found, init)
+  const remedy = progress.comparison.remedy ?? remedyFor(found, init)
   progress.result = { ...found, remedy }
   if (ending.expectsMean && found.notSharedWith.length > 0) {
     const message = `There is no common final mean with ${namesText(found.notSharedWith)}, so the sites end with different models`
@@ -85,13 +87,15 @@ export async function conclude(
   if (found.missing.length > 0)
     warn(telemetry, 'site-missing', `The model may lack the data of ${missingText(found.missing)}. ${remedy}`)
   const [first = Infinity, last = -Infinity] = [init.scores.before?.loss, init.scores.after?.loss]
-  if (isDistinct && roster.sites.length > 0 && last > WORSE * first) {
+  if (isDistinct && !member.isLeftOut && roster.sites.length > 0 && last > WORSE * first) {
     const losses = `its validation loss rose from ${first.toFixed(3)} to ${last.toFixed(3)}`
-    warn(
-      telemetry,
-      'model-worse',
-      `The model got worse on this site's data: ${losses}. Check the learning rate, and the other sites' data and weights`,
-    )
+    const scores = roster.sites.flatMap(({ report }) => report?.result?.scores ?? [])
+    const improved = scores.filter(({ before, after }) => before && after && after.loss < before.loss)
+    const advice =
+      2 * improved.length > 1 + roster.sites.length
+        ? "It improved at most sites, so check this site's labels and how its data is prepared"
+        : "Check the learning rate, and every site's labels, data and weight"
+    warn(telemetry, 'model-worse', `The model got worse on this site's data: ${losses}. ${advice}`)
   }
   telemetry.record({ type: 'result', ...progress.result })
   return progress.result
@@ -146,7 +150,9 @@ async function askOthers(
     }
   }
   const isEnding = (site: Site): boolean =>
-    ending.expectsMean ? ending.members.includes(site.peer) : site.hasFinished && site.counts
+    ending.expectsMean
+      ? ending.members.includes(site.peer) || (isLeftOut(site) && site.hasFinished)
+      : site.hasFinished && site.counts
   await Promise.all(asked.filter(isEnding).map(ask))
 }
 

@@ -1,3 +1,4 @@
+import { finishLeftOut } from '../comparison/finish-left-out.ts'
 import type { Keepers } from '../keeping/keepers.ts'
 import { buildReport, reportEvent } from '../report/build-report.ts'
 import type { Scorecard, ScorecardComponents } from '../report/scorecard.ts'
@@ -29,7 +30,9 @@ export async function endRun(
     shared
       ? finishShared(components, member, { ...init, shared }, signal)
       : finishTogether(components, member, init, signal)
-  const ending = isTogether ? await finish() : ENDS_ALONE
+  const ending = isTogether
+    ? await (member.isLeftOut ? finishLeftOut(components, member, init, signal) : finish())
+    : ENDS_ALONE
   await member.averaging.stop()
   const wantsKept = !ending.isMean && !ending.refusedMean
   const kept = wantsKept ? await keepers.adoptFinal(state => init.keep(state, 'own-model'), signal) : undefined
@@ -42,5 +45,5 @@ export async function endRun(
   const own = { id: transport.id, name: init.name ?? 'this site', ...scores }
   scorecard.report = buildReport(progress, result, own, kept ?? reportStore?.report)
   telemetry.record(reportEvent(scorecard.report))
-  await keepers.handOver(scorecard.report, { waitMs, save: init.save }, signal)
+  if (!member.isLeftOut) await keepers.handOver(scorecard.report, { waitMs, save: init.save }, signal)
 }

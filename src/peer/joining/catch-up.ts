@@ -12,6 +12,7 @@ import type { SharedModel } from '../../exchange/averager.ts'
 import type { Membership } from '../../network/membership/membership.ts'
 import { isEstablished } from '../../network/membership/status.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
+import type { SavedProgress } from '../progress/saved-progress.ts'
 import type { TokenCounts } from '../progress/swarm-tokens.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import type { Pace } from '../specification/sites.ts'
@@ -57,7 +58,7 @@ export interface CatchUpInit {
   /** The peer that invited this one. */
   introducer?: PeerId
   /** What an earlier session finished, and the shards that it hosted. */
-  resumed?: { step: number; hosts?: readonly string[] }
+  resumed?: { step: number; hosts?: readonly string[]; progress?: SavedProgress | undefined }
 }
 
 /** What the swarm had done when this peer took its parameters. */
@@ -252,7 +253,8 @@ class Latecomer {
     const peers = shared ? await shared.catchUp(this.#step, signal) : this.#peersToFollow()
     if (shared && peers.length === 0) return await this.#skipAhead()
     if (peers.length === 0) return undefined
-    const keepsOwn = this.#init.resumed !== undefined && this.#added.length === 0
+    const { resumed } = this.#init
+    const keepsOwn = resumed !== undefined && !resumed.progress?.isLeftOut && this.#added.length === 0
     try {
       // A site's own parameters fit its own data best, so that loss cannot choose: witnesses do.
       return keepsOwn && !this.#c.course && !shared
@@ -306,6 +308,7 @@ class Latecomer {
    */
   #peersToFollow(): PeerId[] {
     const { membership, course, established } = this.#c
+    if (this.#init.resumed?.progress?.isLeftOut) return [...established()]
     if (course && this.#init.resumed) return course.isStale() ? [...established()] : []
     const tolerated = this.#toleratedLag()
     const peers = membership.peers().filter(({ shards }) => this.#hosts.some(name => shards.includes(name)))

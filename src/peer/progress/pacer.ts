@@ -1,6 +1,7 @@
 import prettyMilliseconds from 'pretty-ms'
 import type { Clock } from '../../core/clock.ts'
 import { type Telemetry, warn } from '../../core/telemetry.ts'
+import { isLeftOut } from '../comparison/vitals.ts'
 import type { Roster, Site } from './roster.ts'
 import type { SitePlan } from './site-plan.ts'
 
@@ -128,6 +129,8 @@ export class Pacer {
   #keepsWaiting(site: Site, waitedMs: number): boolean {
     const { roster, telemetry } = this.#c
     const isPresent = roster.isPresent(site)
+    if (!isPresent && isLeftOut(site)) site.isExcused = true
+    if (site.isExcused) return false
     const patience = this.#init.patienceMs[isPresent ? 'present' : 'away']
     const isOver = waitedMs >= patience || this.#hasHeldTooLong(site)
     if (isPresent && !isOver) this.#announced.delete(site)

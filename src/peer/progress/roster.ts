@@ -5,6 +5,7 @@ import { PEER_ID } from '../../core/peer-name.ts'
 import type { MissingSite, NamedSite } from '../../core/telemetry.ts'
 import { isEstablished, type Status } from '../../network/membership/status.ts'
 import type { PeerId } from '../../network/transport.ts'
+import { isLeftOut } from '../comparison/vitals.ts'
 import type { KnownSite } from './saved-progress.ts'
 import type { SiteReport } from './site-report.ts'
 
@@ -136,11 +137,13 @@ export class Roster {
   missing(end: number): MissingSite[] {
     // Where the pace is passed on from site to site, leads add up.
     const hops = this.#sites.size > ALL_FOLLOWED ? Math.log2(this.#sites.size) : 1
-    return this.sites.flatMap(({ peer, gap, counts }) =>
-      counts && gap && gap.steps >= hops * MISSED.steps && isForgotten(gap.from / end, gap.to / end)
+    return this.sites.flatMap(site => {
+      const { peer, gap, counts } = site
+      if (isLeftOut(site)) return { ...this.named(peer), reason: 'differs' }
+      return counts && gap && gap.steps >= hops * MISSED.steps && isForgotten(gap.from / end, gap.to / end)
         ? { ...this.named(peer), reason: gap.reason }
-        : [],
-    )
+        : []
+    })
   }
 
   save(): KnownSite[] {

@@ -5,6 +5,8 @@ import { type RunResult, warn } from '../../core/telemetry.ts'
 import type { Contribution, SharedMoments } from '../../exchange/averager.ts'
 import type { Status } from '../../network/membership/status.ts'
 import type { PeerId } from '../../network/transport.ts'
+import { SiteComparison } from '../comparison/site-comparison.ts'
+import { isLeftOut } from '../comparison/vitals.ts'
 import type { Course } from '../joining/catch-up.ts'
 import { runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
@@ -75,6 +77,7 @@ export class RunProgress implements Course {
   readonly roster: Roster
   readonly reports: SiteReports
   readonly pacer: Pacer
+  readonly comparison: SiteComparison
   /** Of this session, or of the checkpoint. */
   result: RunResult | undefined
   /** Set for the others to read, when this site has its final model. */
@@ -132,6 +135,8 @@ export class RunProgress implements Course {
       own: () => this.#report(),
       onReport: (...report) => this.#onReport(...report),
     })
+    this.comparison = new SiteComparison({ ...components, member, roster, reports: this.reports }, init)
+    averaging.nameOf = peer => roster.named(peer).name
     this.#log = new ProgressLog({ ...components, plan, roster })
     this.#weights = new WeightWarnings({ ...components, plan, roster }, run)
     this.pacer = new Pacer(
@@ -270,6 +275,7 @@ export class RunProgress implements Course {
   /** After its last step, and again when the wait for the others is over. */
   onFinished(): void {
     this.#phase = 'finished'
+    this.comparison.onFinished()
     this.#publish()
     if (this.pace.mode !== 'free') this.#log.note({ now: true })
   }
@@ -286,6 +292,8 @@ export class RunProgress implements Course {
   save(): SavedProgress | undefined {
     const { plan, roster, result } = this
     const sites = this.pace.sites !== 'replaceable' ? roster.save() : []
+    if (this.#member.isLeftOut && !result && !plan.cut.aborted)
+      return { done: plan.done, steps: plan.steps, sites, isLeftOut: true }
     if (plan.cut.aborted) return { done: 1, isCut: true, stoppedAt: this.stoppedAt, steps: plan.steps, sites, result }
     if (this.pace.mode !== 'free') return { done: plan.done, steps: plan.steps, sites, result }
     return sites.length > 0 || result?.finalMean ? { sites, result } : undefined
@@ -296,7 +304,7 @@ export class RunProgress implements Course {
    * fault, and an attacker that has pulled this site away never refuses it.
    */
   #isOutcast(): boolean {
-    const others = this.roster.followed()
+    const others = this.roster.followed().filter(site => !isLeftOut(site))
     const { refused, acceptance } = this.#member.averaging
     return (
       traitsOf(this.#init.specification.averaging).rejoinsOutcasts === true &&
@@ -326,7 +334,8 @@ export class RunProgress implements Course {
       plan: { steps, examples, weight },
       progress,
       start,
-      validation: this.#validation,
+      vitals: this.comparison.vitals,
+      validation: this.#member.isLeftOut ? undefined : this.#validation,
       stoppedAt,
       result,
     }
@@ -336,6 +345,8 @@ export class RunProgress implements Course {
     const { plan, roster } = this
     const isNewPlan = roster.get(peer)?.report?.plan.examples !== report.plan.examples
     roster.onReport(peer, report)
+    this.comparison.onReport(peer)
+    this.#weights.checkPlans()
     this.#considerStopping()
     if (this.pace.mode === 'free' || this.#phase === 'finished') return
     if (this.#phase === 'training') this.#policy.onReport?.()
@@ -362,7 +373,8 @@ export class RunProgress implements Course {
   }
 
   #follow(): void {
-    if (this.pace.mode !== 'free' || this.#stopping) this.reports.follow(this.roster.followed().map(({ peer }) => peer))
+    if (this.pace.mode !== 'free' || this.#stopping || this.plan.isOwnLoop)
+      this.reports.follow(this.roster.followed().map(({ peer }) => peer))
   }
 
   #onWait(site: Site, ms: number, waitedMs: number): void {

@@ -26,6 +26,8 @@ export const savedProgress = z.object({
   isCut: z.boolean().optional(),
   /** Share of the run at which early stopping ended it. */
   stoppedAt: share.optional(),
+  /** Whether the site trained alone, so that a restart must take the others' parameters. */
+  isLeftOut: z.boolean().optional(),
   sites: z.array(knownSite),
   result: resultSchema.optional(),
   /** Present if the checkpoint's parameters are a model that the sites share. */

@@ -1,4 +1,5 @@
 import * as z from 'zod'
+import { vitalsSchema } from '../comparison/vitals.ts'
 import { measured, missingReason, modelHash, scoresSchema } from '../records/report-schema.ts'
 
 export const SITE_PROTOCOL = '/murmuration/site/1.0.0'
@@ -26,6 +27,7 @@ export const siteReport = z.object({
       done: z.number().min(0).max(1).optional(),
     })
     .optional(),
+  vitals: vitalsSchema.optional().catch(undefined),
   /** Hash of the run's starting model, if the site has had it. */
   start: modelHash.optional(),
   /** With early stopping: its latest validation loss, and the share of the run at which it stopped. */

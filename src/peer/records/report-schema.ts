@@ -6,7 +6,7 @@ export const MOST_POINTS = 64
 export const MOST_SITES = 256
 export const METRIC_NAME = /^[\w@][\w@./ -]{0,31}$/
 
-export const missingReason = z.enum(['absent', 'late', 'slow', 'stopped-early', 'not-averaged'])
+export const missingReason = z.enum(['absent', 'late', 'slow', 'stopped-early', 'not-averaged', 'differs'])
 
 /** Bounded, so that sums and chart axes of other sites' numbers stay finite. */
 export const measured = z.number().min(-1e30).max(1e30)

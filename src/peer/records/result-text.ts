@@ -4,6 +4,7 @@ const MOST_NAMED = 8
 
 export const REASONS: Record<MissingSite['reason'], string> = {
   absent: 'was away towards the end',
+  differs: 'was left out because it trained differently',
   late: 'joined too late to count',
   slow: 'fell too far behind',
   'stopped-early': 'finished long before the others',
