@@ -94,3 +94,23 @@ def test_micro_batches_count_as_one_step():
 def test_a_wrong_setting_is_named(options, message):
     with pytest.raises(MurmurError, match=message):
         murmur_mesh.start(network(), None, **options, **LOCAL)
+
+
+def test_a_run_loads_with_its_integer_buffers_and_local_tensors():
+    trained, loaded = network(0), network(1)
+    for model in trained, loaded:
+        model.register_buffer("order", torch.randperm(50))
+        model.scale = torch.nn.Parameter(torch.rand(()))
+    optimizer = torch.optim.SGD(trained.parameters())
+    settings = {"averaging.algorithm": "diloco", "averaging.every": 2}
+    with murmur_mesh.start(trained, optimizer, directory="run", local="3.*", settings=settings, **LOCAL) as swarm:
+        for _ in range(4):
+            swarm.step(train_step(trained, optimizer))
+    murmur_mesh.load(loaded, "run")
+    torch.testing.assert_close(loaded.state_dict(), trained.state_dict(), rtol=0, atol=0)
+    with pytest.raises(MurmurError, match="of another model"):
+        murmur_mesh.load(network(width=5), "run")
+    with pytest.raises(MurmurError, match=r"4\.weight is neither"):
+        murmur_mesh.load(loaded.append(torch.nn.Linear(1, 1)), "run")
+    with pytest.raises(MurmurError, match="cannot be read"):
+        murmur_mesh.load(loaded, "run/run.yaml")

@@ -1,9 +1,12 @@
+import gc
+import weakref
+
 import pytest
 import torch
 from support import LOCAL, events
-from transformers import LlamaConfig, LlamaForCausalLM, Trainer, TrainingArguments
+from transformers import LlamaConfig, LlamaForCausalLM, Trainer, TrainerCallback, TrainingArguments
 
-from murmur_mesh import MurmurCallback
+from murmur_mesh import MurmurCallback, MurmurWarning
 
 
 def train(*callbacks, resume=None):
@@ -34,3 +37,28 @@ def test_the_peer_records_what_the_trainer_logs_and_follows_its_checkpoint():
     assert [event["step"] for event in steps] == [1, 2, 3, 4, 3, 4]
     assert [event["loss"] for event in steps[:4]] == pytest.approx(expected, abs=1e-4)
     assert steps[0]["tokens"] == 2 * 8 * 6
+
+
+class OutOfMemory(TrainerCallback):
+    def on_step_begin(self, args, state, control, model, **_):
+        self.weight = weakref.ref(model.lm_head.weight)
+        if state.global_step == 2:
+            raise torch.OutOfMemoryError
+
+
+def test_a_failed_trainer_takes_its_swarm_and_model_with_it():
+    with pytest.raises(torch.OutOfMemoryError):
+        train(MurmurCallback(directory="run", **LOCAL), failure := OutOfMemory())
+    gc.collect()
+    assert events("run", "checkpoint")[-1]["step"] == 2
+    gc.collect()  # the first collection has stopped the swarm
+    assert failure.weight() is None
+
+
+def test_a_cell_can_run_again_while_the_notebook_holds_the_failed_one():
+    held = MurmurCallback(directory="run", **LOCAL)
+    with pytest.raises(torch.OutOfMemoryError):
+        train(held, OutOfMemory())
+    with pytest.warns(MurmurWarning, match="still open"):
+        train(MurmurCallback(directory="run", **LOCAL))
+    assert [event["step"] for event in events("run", "step")] == [1, 2, 3, 4]

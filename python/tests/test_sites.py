@@ -141,3 +141,33 @@ def test_moments_are_bias_corrected_and_two_partners_within_a_step_both_count():
     moments.mix("second", 0, np.float32([0, 0]), 0.5)
     moments.commit()
     assert moments.read("second", 0, 2) == pytest.approx([26, 4])
+
+
+def adam_of_bitsandbytes(weights):
+    import bitsandbytes
+
+    return bitsandbytes.optim.AdamW32bit(weights)
+
+
+@pytest.mark.parametrize(
+    ("make", "is_sparse", "before", "after"),
+    [
+        (torch.optim.Adagrad, True, [4, 0], [6, 4]),
+        (torch.optim.SparseAdam, True, [4, 0], [6, 4]),
+        (lambda weights: torch.optim.SGD(weights, momentum=0.9), True, [0, 0], [0, 0]),
+        (adam_of_bitsandbytes, False, [4, 0], [6, 4]),
+    ],
+    ids=["Adagrad", "SparseAdam", "sparse momentum", "bitsandbytes"],
+)
+def test_second_moments_of_an_embedding_table(make, is_sparse, before, after):
+    table = nn.Embedding(2, 1, sparse=is_sparse)
+    optimizer = make([table.weight])
+    moments = Moments(Parameters([Entry("weight", lambda: table.weight)]), lambda: [optimizer])
+    table(torch.tensor([0, 0])).sum().backward()
+    for _ in range(3):
+        optimizer.step()
+    assert moments.read("second", 0, 2) == pytest.approx(before, rel=1e-3)
+    for moment in "first", "second":
+        moments.mix(moment, 0, np.float32([8, 8]), 0.5)
+    moments.commit()
+    assert moments.read("second", 0, 2) == pytest.approx(after, rel=1e-3)

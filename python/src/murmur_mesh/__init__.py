@@ -3,20 +3,34 @@
 from importlib import import_module
 from typing import TYPE_CHECKING
 
-from ._errors import MurmurError, MurmurWarning
+from ._errors import MurmurError, MurmurWarning, RunEnded
 from ._result import Result
 
 if TYPE_CHECKING:
     from ._callback import MurmurCallback as MurmurCallback
+    from ._checkpoint import load
     from ._swarm import Options, Swarm, describe, join, start
 
-__all__ = ["MurmurError", "MurmurWarning", "Options", "Result", "Swarm", "describe", "join", "start"]
+__all__ = [
+    "MurmurError",
+    "MurmurWarning",
+    "Options",
+    "Result",
+    "RunEnded",
+    "Swarm",
+    "describe",
+    "join",
+    "load",
+    "start",
+]
 
 
 def __getattr__(name: str) -> object:
     # Lazy, so that the `murmur` command does not import torch, and only the callback needs transformers.
     if name == "MurmurCallback":
         return getattr(import_module("._callback", __name__), name)
+    if name == "load":
+        return getattr(import_module("._checkpoint", __name__), name)
     if name in __all__:
         return getattr(import_module("._swarm", __name__), name)
     raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

@@ -1,8 +1,11 @@
 """Connects transformers' `Trainer`, and so TRL's trainers, to a swarm."""
 
 import math
+import os
+import threading
+import weakref
 from collections.abc import Mapping
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from typing import Any
 
 import torch
@@ -10,7 +13,7 @@ from torch import nn
 from transformers import TrainerCallback, TrainerControl, TrainerState, TrainingArguments
 from typing_extensions import Unpack
 
-from ._errors import warn
+from ._errors import RunEnded, warn
 from ._joining import Joining, advance, examples_of
 from ._sharding import unsupported
 from ._swarm import Options, Swarm
@@ -42,20 +45,22 @@ class MurmurCallback(TrainerCallback):
                 "load_best_model_at_end would drop what other sites taught since that checkpoint, so train() ends with "
                 "the swarm's final mean; trainer.state.best_model_checkpoint still names this site's best checkpoint"
             )
-        self._abandon()
+        _abandon(self._resources, os.getpid())
         model = kwargs["model"]
         defaults: Options = {"step": state.global_step or None, "total_steps": state.max_steps, "skip_steps": True}
         defaults["examples"] = examples_of(kwargs.get("train_dataloader"))
         self.swarm = self._resources.enter_context(self._joining.open(model, kwargs["optimizer"], defaults))
         self._is_open = True
+        # Trainer tells no callback of an exception, and an open swarm would keep the model on its device.
+        weakref.finalize(self, _abandon, self._resources, os.getpid()).atexit = False
         if (skipped := min(self.swarm.steps, state.max_steps) - state.global_step) > 0:
             scheduler = kwargs["lr_scheduler"]
             advance(getattr(scheduler, "scheduler", scheduler), skipped)  # accelerate may wrap it
             state.global_step += skipped
-        # Callbacks see the loss only when it is logged.
-        self._resources.enter_context(
-            model.register_forward_hook(torch.compiler.disable(self._on_forward), with_kwargs=True)
-        )
+        # Callbacks see the loss only when it is logged. The hook is weak, as the swarm holds the model.
+        on_forward = weakref.WeakMethod(self._on_forward)
+        hook = torch.compiler.disable(lambda *passed: (method := on_forward()) and method(*passed))
+        self._resources.enter_context(model.register_forward_hook(hook, with_kwargs=True))
 
     def on_step_end(self, args: TrainingArguments, state: TrainerState, control: TrainerControl, **kwargs: Any) -> None:
         assert self.swarm
@@ -66,9 +71,10 @@ class MurmurCallback(TrainerCallback):
             loss /= len(self._losses)
         elif args.average_tokens_across_devices:
             loss *= args.world_size
-        self.swarm.step(loss, self._tokens)
+        with suppress(RunEnded):
+            self.swarm.step(loss, self._tokens)
         self._losses, self._tokens = [], 0
-        control.should_training_stop |= self.swarm.progress >= 1  # a deadline, or early stopping
+        control.should_training_stop |= self.swarm.progress >= 1  # a deadline, early stopping or an order
         if control.should_training_stop:
             self._finish(args, control)
 
@@ -96,10 +102,6 @@ class MurmurCallback(TrainerCallback):
         control.should_save |= args.save_strategy in ("steps", "epoch")
         self._loads_best, args.load_best_model_at_end = args.load_best_model_at_end, False
 
-    def _abandon(self) -> None:
-        """Leaves without the final mean, after a `train()` that failed or was interrupted."""
-        self._resources.__exit__(KeyboardInterrupt, KeyboardInterrupt(), None)
-
     def _on_forward(self, model: nn.Module, _: object, inputs: dict[str, Any], output: object) -> None:
         if not (model.training and torch.is_grad_enabled()):
             return
@@ -111,3 +113,13 @@ class MurmurCallback(TrainerCallback):
             self._tokens += ids.numel()
         elif (labels := inputs.get("labels")) is not None:
             self._tokens += len(labels)
+
+
+def _abandon(resources: ExitStack, process: int) -> None:
+    """Leaves without the final mean, after a `train()` that failed or was interrupted."""
+    if os.getpid() != process:  # a forked worker has collected its copy
+        return
+    if threading.current_thread().name == "murmur":  # the collector runs in any thread, and leaving needs this one
+        threading.Thread(target=_abandon, args=(resources, process), daemon=False).start()
+    else:
+        resources.__exit__(KeyboardInterrupt, KeyboardInterrupt(), None)

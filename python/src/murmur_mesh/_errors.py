@@ -9,6 +9,10 @@ class MurmurError(RuntimeError):
         self.exit_code = exit_code
 
 
+class RunEnded(SystemExit):
+    """From `swarm.step`: the organizer has ended the run, or this site has left it. The `with` block swallows it."""
+
+
 class MurmurWarning(UserWarning):
     """Training goes on, but not as a full member of the swarm."""
 

@@ -10,6 +10,8 @@ from ._requests import Requests
 
 FIRST_RETRY_SECONDS = 1.0
 LONGEST_RETRY_SECONDS = 60.0
+# TOPOLOGY_IMPOSSIBLE and NOT_ADMITTED: a new process would fare no better, and the site would train alone.
+FINAL_EXIT_CODES = 17, 28
 
 
 class Session:
@@ -22,6 +24,8 @@ class Session:
         self._requests = requests
         self.known: dict[str, dict[str, Any]] = {}  # notifications, also of earlier processes
         self.fixed: dict[str, str] = {}  # too large for `known`, which every step sends to all ranks
+        self.order: str | None = None  # "end" or "leave"
+        self._refusal: MurmurError | None = None
         self.step = 0
         self._tokens = 0
         self._options, self._hello, self._parameters, self._quiet = options, hello, requests.parameters, quiet
@@ -39,7 +43,7 @@ class Session:
     def may_begin(self) -> bool:
         """False during the wait for a quorum."""
         self._supervise()
-        return self.peer is None or self.peer.until is not None
+        return self.peer is None or self.peer.until is not None or self.order is not None
 
     def may_update(self) -> bool:
         """The same inside the optimizer's step, where the loop cannot evaluate for a peer that waits for that."""
@@ -58,10 +62,22 @@ class Session:
 
     def may_continue(self) -> bool:
         """False while a synchronous algorithm averages, or slower sites catch up."""
-        if self._awaited is None:
+        if self._awaited is not None:
+            self._supervise()
+        if self._refusal:
+            raise self._refusal
+        if self._awaited is None or self.peer is None or self.order:
             return True
+        return (self.peer.until or 0) > self._awaited
+
+    def may_leave(self) -> bool:
+        """Others hear of it from the peer, so one that has died is restarted first."""
         self._supervise()
-        return self.peer is None or (self.peer.until or 0) > self._awaited
+        if self._refusal:
+            raise self._refusal
+        if self.peer is None and self._retry_seconds >= LONGEST_RETRY_SECONDS:
+            raise MurmurError("The peer is not running, so the other sites cannot be told: use `murmur leave`")
+        return self.order == "leave" or (self.peer is not None and "ready" in self.peer.latest)
 
     def leave(self, *, final_mean: bool) -> None:
         self._parameters.renew_copies(everything=True)
@@ -79,7 +95,9 @@ class Session:
         return self.peer is None
 
     def wait_for_news(self) -> None:
-        if self.peer and self.peer.news.wait(0.05):
+        if self.peer is None:
+            time.sleep(0.05)
+        elif self.peer.news.wait(0.05):
             self.peer.news.clear()
 
     def close(self) -> MurmurError | None:
@@ -88,19 +106,26 @@ class Session:
 
     def _follow(self, peer: Peer) -> None:
         self.known |= peer.latest
+        self.order = self.known.get("status", {}).get("order") or self.order
         self.fixed = self.known.pop("fixed", {}).get("data", {})
         self.step = max(self.step, self.known.get("ready", {}).get("step", 0))
 
     def _supervise(self) -> None:
         if self.peer is None:
-            if time.monotonic() >= self._retry_at:
+            if time.monotonic() >= self._retry_at and not (self._refusal or self.order == "leave"):
                 self._restart()
         elif self.peer.has_ended():
+            peer, end = self.peer, self.close()
+            self._follow(peer)
             self.known.pop("status", None)
+            if end and end.exit_code in FINAL_EXIT_CODES:
+                self._refusal = end
+            if self._refusal or self.order == "leave":
+                return
             if time.monotonic() > self._retry_at + LONGEST_RETRY_SECONDS:
                 self._retry_seconds = FIRST_RETRY_SECONDS
             self._back_off()
-            warn(f"The peer process ended at step {self.step} ({self.close()}); training goes on, and will rejoin")
+            warn(f"The peer process ended at step {self.step} ({end}); training goes on, and will rejoin")
         else:
             self._follow(self.peer)
 

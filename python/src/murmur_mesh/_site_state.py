@@ -57,7 +57,7 @@ class SiteState:
             except (zlib.error, ValueError, RuntimeError) as error:
                 raise MurmurError(f"The run's copy of {name} is damaged") from error
             if not has_trained:
-                _assign(value, theirs)
+                assign(value, theirs)
             elif value.numel() > 1 and not torch.equal(value, theirs):
                 warn(f"{name} of your checkpoint differs from the run's: if that is meant, pass local=[{name!r}]")
 
@@ -73,7 +73,7 @@ class SiteState:
         if problem := next(filter(None, site.gather(problem)), None):
             raise problem
         for name, value in (site.share_state(whole, torch.device("cpu")) | shards).items():
-            _assign(local(self._entries[name].get()), value)
+            assign(local(self._entries[name].get()), value)
 
     def begin(self, *, is_new: bool) -> None:
         """Called once the model holds the run's values."""
@@ -125,7 +125,7 @@ def _is_copied(entry: Entry) -> bool:
     return entry.role == "constant" and not is_base and entry.get().numel() <= COPIED_VALUES
 
 
-def _assign(tensor: Tensor, value: Tensor) -> None:
+def assign(tensor: Tensor, value: Tensor) -> None:
     if not torch.equal(tensor, value.to(tensor)):  # an expanded tensor, such as position ids, cannot be written
         tensor.detach().copy_(value)
 

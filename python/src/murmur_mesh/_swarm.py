@@ -4,6 +4,7 @@ import atexit
 import math
 import os
 import secrets
+import threading
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
@@ -14,7 +15,7 @@ import torch
 from torch import nn
 from typing_extensions import Self, Unpack
 
-from ._errors import MurmurError, warn
+from ._errors import MurmurError, RunEnded, warn
 from ._evaluation import Evaluation, checked, reply_of
 from ._model import announcement, meanings, model_entries, unwrap, vector_entries
 from ._moments import Key, Moments
@@ -31,6 +32,9 @@ from ._site_state import SiteState
 from ._termination import exit_on_sigterm
 
 LINGER_SECONDS = 600
+
+# With the directories that they were given.
+_open: dict["Swarm", Path] = {}
 
 
 class Options(TypedDict, total=False):
@@ -97,6 +101,8 @@ class Swarm:
         declared = meanings(self._model, entries, options.pop("labels", None), options.pop("features", None))
         self._site = Site(entries[0].get().device)
         directory = self._site.share(Path(options.get("directory") or _new_directory()).expanduser().absolute())
+        self._origin = os.getpid(), threading.get_ident(), "invitation" in run
+        self._replace_earlier(directory)
         self._parameters = Parameters(vector_entries(entries), directory)
         self._state = SiteState(entries, self._site)
         with_role = {entry.name for entry in entries}
@@ -116,6 +122,8 @@ class Swarm:
             self._evaluate = None
             warn("This site withholds its losses, so `evaluate` is not called: pass share_loss=True to use it")
         self._checkpoints = 0
+        self._stopping = threading.RLock()
+        self._order: str | None = None
         self._session: Session | None = None
         self._known: dict[str, dict[str, Any]] = {}
         self._accumulated = _Batches()
@@ -153,6 +161,7 @@ class Swarm:
             self._release()
             raise
         atexit.register(self._stop)
+        _open[self] = directory
         if watched and self._site.share(bool(options.get("wait_for"))):
             watched.before_step = self._hold
         self._has_started = True
@@ -184,7 +193,7 @@ class Swarm:
     @property
     def progress(self) -> float:
         """The share of the run that is over, a few seconds ago. With `time` or early stopping, loop until it is 1."""
-        return float(self._known.get("status", {}).get("done", 0))
+        return 1.0 if self._order else float(self._known.get("status", {}).get("done", 0))
 
     @property
     def result(self) -> Result | None:
@@ -216,6 +225,9 @@ class Swarm:
             self._reported_at = time.perf_counter() - step_seconds
         self._report(step_seconds)
         self._wait(Session.may_continue)
+        if self._order:
+            (self.close if self._order == "end" else self.leave)()
+            raise RunEnded
         self._warn_of_unfrozen()
         self._follow_checkpoints()
         self._returned_at = time.perf_counter()
@@ -231,14 +243,35 @@ class Swarm:
         finally:
             self._stop()
 
+    def leave(self) -> None:
+        """Leaves the run for good, with a checkpoint and without the final mean. The other sites stop waiting."""
+        if self._is_closed:
+            return
+        try:
+            self._wait(Session.may_leave)
+            self._parameters.renew_copies(everything=True)
+            if self._session and self._session.peer and self._order != "leave":
+                self._session.peer.send({"type": "leave"})
+            self._wait(Session.has_left)
+        finally:
+            self._stop()
+
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
+    def __exit__(self, kind: type[BaseException] | None, *_: object) -> bool | None:
         if kind is None:
             self.close()
-        elif not self._is_closed:
+        else:
             self._stop()
+        return kind is RunEnded and self._order is not None
+
+    def _replace_earlier(self, directory: Path) -> None:
+        """A notebook's cell that is run again finds the swarm of its first run still open."""
+        for earlier, place in list(_open.items()):
+            if earlier._origin == self._origin and (place == directory or earlier._model is self._model):
+                earlier._stop()
+                warn(f"An earlier swarm with this model or directory was still open, and has been stopped: {place}")
 
     def _hold(self) -> None:
         """Awaits the quorum before the first update, so that joiners with the same weights need not fetch them.
@@ -279,7 +312,7 @@ class Swarm:
             if isinstance(turn, MurmurError):
                 raise turn
             assert turn
-            self.steps, self._known = turn.steps, turn.known
+            self.steps, self._known, self._order = turn.steps, turn.known, turn.order
             self._spread(turn)
             if turn.evaluation is not None:
                 reply = reply_of(self._validate(), self._site)
@@ -319,9 +352,8 @@ class Swarm:
         # A request that came together with "ready" waits until start() has returned.
         if session.peer and session.peer.evaluations and not (is_last and condition is Session.has_joined):
             evaluation = session.peer.evaluations.popleft()
-        return _Turn(
-            is_last, evaluation, self._parameters.commit(), self._moments.commit(), session.step, session.known
-        )
+        changed, mixed = self._parameters.commit(), self._moments.commit()
+        return _Turn(is_last, evaluation, changed, mixed, session.step, session.known, session.order)
 
     def _validate(self) -> dict[str, float]:
         assert self._evaluate
@@ -352,6 +384,12 @@ class Swarm:
 
     def _stop(self) -> None:
         """Leaves with a checkpoint. Makes no collective call, because other ranks may have failed."""
+        with self._stopping:  # a collected callback may be stopping it in another thread
+            if not self._is_closed:
+                self._is_closed = True
+                self._save_and_release()
+
+    def _save_and_release(self) -> None:
         try:
             self._requests.leave()
             if self._session:
@@ -368,6 +406,7 @@ class Swarm:
     def _release(self) -> None:
         self._is_closed = True
         atexit.unregister(self._stop)
+        _open.pop(self, None)
         self._restore_sigterm()
         if self._optimizer:
             self._optimizer.close()
@@ -398,6 +437,7 @@ class _Turn:
     mixed: list[Key]
     steps: int
     known: dict[str, dict[str, Any]]
+    order: str | None
 
 
 def start(

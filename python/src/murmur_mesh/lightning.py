@@ -3,12 +3,12 @@
 import math
 import sys
 from collections.abc import Mapping
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from typing import TYPE_CHECKING, Any
 
 from typing_extensions import Unpack
 
-from ._errors import warn
+from ._errors import RunEnded, warn
 from ._joining import Joining, advance, examples_of
 from ._swarm import Options, Swarm
 
@@ -62,7 +62,8 @@ class MurmurCallback(pl.Callback):
         if not (self.swarm and self._is_open):
             return
         loss = outputs.get("loss") if isinstance(outputs, Mapping) else outputs
-        self.swarm.step(math.nan if loss is None else float(loss) * trainer.accumulate_grad_batches)
+        with suppress(RunEnded):
+            self.swarm.step(math.nan if loss is None else float(loss) * trainer.accumulate_grad_batches)
         # Lightning does not know of the steps that a resumed or late site has skipped.
         is_due = (self._stops_early and self.swarm.steps >= self._total) or self.swarm.progress >= 1
         is_last_batch = (

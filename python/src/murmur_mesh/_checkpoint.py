@@ -1,0 +1,58 @@
+"""Loads what a run has saved into a model, outside the run."""
+
+import json
+import os
+from pathlib import Path
+
+import numpy as np
+import torch
+from torch import Tensor, nn
+
+from ._errors import MurmurError
+from ._model import WRAPPERS, unwrap
+from ._sharding import is_sharded
+from ._site_state import FILE, assign
+
+
+def load(model: nn.Module, path: str | os.PathLike[str]) -> None:
+    """Loads a checkpoint, or a run directory's latest, with that site's constants and local tensors.
+
+    Frozen weights are in neither, so build the model as for training.
+    """
+    file = Path(path).expanduser().absolute()
+    if file.is_dir():
+        file = max(file.glob("checkpoints/*.safetensors"), default=file)
+    if not file.is_file():
+        raise MurmurError(f"Expected a checkpoint or a run directory that has one, got {path}")
+    try:
+        saved = _mapped(file)
+        if (kept := file.parent.parent / FILE).exists():
+            saved = torch.load(kept, map_location="cpu", weights_only=True, mmap=True) | saved
+    except Exception as error:  # torch.load has no error type of its own
+        raise MurmurError(f"{file} or its {FILE} cannot be read: {type(error).__name__}") from error
+    inner = unwrap(model)
+    named = *inner.named_parameters(remove_duplicate=False), *inner.named_buffers(remove_duplicate=False)
+    own = {WRAPPERS.sub("", name): value for name, value in named}
+    if any(map(is_sharded, own.values())):
+        raise MurmurError("Load the checkpoint before sharding the model")
+    for name, value in saved.items():
+        if name not in own or own[name].shape != value.shape:
+            raise MurmurError(f"{file} is of another model: this one has no {name} of shape {list(value.shape)}")
+    loaded = {own[name].data_ptr() for name in saved}
+    for name, value in own.items():
+        if value.requires_grad and value.numel() > 0 and value.data_ptr() not in loaded:
+            raise MurmurError(f"{name} is neither in {file} nor in {FILE}: freeze what was frozen in the run")
+    for name, value in saved.items():
+        assign(own[name], value)
+
+
+def _mapped(file: Path) -> dict[str, Tensor]:
+    """A checkpoint's tensors, which are all float32."""
+    content = np.memmap(file, np.uint8, "c")
+    start = 8 + int(content[:8].view("<u8")[0])
+    header = json.loads(content[8:start].tobytes())
+    return {
+        name: torch.from_numpy(content[start:][slice(*each["data_offsets"])].view("<f4")).view(each["shape"])
+        for name, each in header.items()
+        if name != "__metadata__"
+    }

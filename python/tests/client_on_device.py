@@ -1,0 +1,93 @@
+"""The client on the emulated device. test_client_device.py runs these in a process of their own."""
+
+from contextlib import contextmanager
+
+import numpy as np
+import pytest
+import torch
+from emulated_device import rules
+from support import LOCAL, PATIENT, events, together
+from torch import nn
+
+import murmur_mesh
+from murmur_mesh import _parameters
+from murmur_mesh._model import model_entries
+from murmur_mesh._moments import Moments
+from murmur_mesh._roles import Roles
+
+STEPS = 30
+
+
+def imitate(device):
+    rules.like_mps = device == "mps"
+    (_parameters.THREAD_SAFE_DEVICES.discard if rules.like_mps else _parameters.THREAD_SAFE_DEVICES.add)("emu")
+
+
+@contextmanager
+def costs(waits, down=0, up=0):
+    rules.waits.clear()
+    rules.copied.clear()
+    yield
+    assert (rules.waits.total(), rules.copied["cpu"], rules.copied["emu"]) == (waits, down, up)
+
+
+@pytest.mark.parametrize("dtype", [torch.float32, torch.bfloat16])
+def test_an_exchange_of_420_tensors_waits_a_few_times(dtype):
+    imitate("cuda")
+    model = nn.ParameterList(torch.randn(2, 2, dtype=dtype) for _ in range(420)).to("emu")
+    optimizer = torch.optim.AdamW(model.parameters(), fused=True)
+    parameters = _parameters.Parameters(model_entries(model, Roles()))
+    moments = Moments(parameters, lambda: [optimizer])
+    for value in model:
+        value.grad = value.detach()
+    optimizer.step()
+    ones, size, steps = np.ones(1680, np.float32), 1680 * dtype.itemsize, 420 * 4
+    with costs(1, down=size):
+        parameters.read(0, 1680)
+    with costs(4, down=2 * (size + steps)):
+        for moment in "first", "second":
+            moments.read(moment, 0, 1680)
+            moments.mix(moment, 0, ones, 0.5)
+    has_residual = dtype != torch.float32
+    with costs(1 + has_residual, down=has_residual * ones.nbytes, up=ones.nbytes):
+        parameters.add(0, ones)
+        parameters.commit()
+    with costs(2, down=2 * steps, up=2 * ones.nbytes):
+        moments.commit()
+
+
+@pytest.mark.parametrize("algorithm", ["pairwise", "sparse"])
+@pytest.mark.parametrize("device", ["cuda", "mps"])
+def test_two_sites_end_with_one_model(monkeypatch, device, algorithm):
+    imitate(device)
+    if algorithm == "sparse":
+        monkeypatch.setattr(_parameters, "RESIDUAL_VALUES", 0)
+
+    def build(dtype, **flags):
+        model = nn.Sequential(nn.Conv2d(2, 4, 3), nn.BatchNorm2d(4), nn.Flatten(), nn.Linear(16, 1))
+        model.register_buffer("order", torch.arange(4))
+        model.to("emu", dtype, memory_format=torch.channels_last)
+        return model, torch.optim.AdamW(model.parameters(), 0.01, **flags)
+
+    def train(site):
+        swarm, (model, optimizer) = site
+        with swarm:
+            for _ in range(STEPS):
+                inputs = torch.randn(8, 2, 4, 4).to(model[0].weight)
+                loss = (model(inputs) - inputs[:, 0, 1, 1:2]).square().mean()
+                loss.backward()
+                optimizer.step()
+                optimizer.zero_grad()
+                swarm.step(loss)
+
+    first, second = build(torch.float32, fused=True), build(torch.bfloat16, foreach=True, capturable=device == "cuda")
+    options = {**LOCAL, "wait_for": 2, "total_steps": STEPS, "evaluate": lambda: torch.ones((), device="emu")}
+    a = murmur_mesh.start(*first, settings=PATIENT | {"averaging.algorithm": algorithm}, **options)
+    b = murmur_mesh.join(*second, a.invitation, name="b", **options)
+    rules.waits.clear()
+    rules.copied.clear()
+    together(train, [(a, first), (b, second)])
+    print(rules.waits, rules.copied, a.exchanges, b.exchanges, len(events(a.directory, "exchange")))
+    assert a.result.shared_with == ["b"]
+    for one, other in zip(first[0].parameters(), second[0].parameters(), strict=True):
+        assert torch.equal(one.cpu().bfloat16(), other.cpu())
