@@ -49,7 +49,7 @@ class Session:
         """The same inside the optimizer's step, where the loop cannot evaluate for a peer that waits for that."""
         return self.may_begin() or bool(self.peer and self.peer.evaluations)
 
-    def report(self, tokens: int, measurements: Mapping[str, float]) -> None:
+    def report(self, tokens: int, measurements: Mapping[str, object]) -> None:
         self._supervise()
         self.step += 1
         self._tokens += tokens

@@ -30,6 +30,7 @@ from ._sharding import sharded_modules
 from ._site import Site
 from ._site_state import SiteState
 from ._termination import exit_on_sigterm
+from ._vitals import Vitals
 
 LINGER_SECONDS = 600
 
@@ -121,6 +122,11 @@ class Swarm:
         if self._evaluate and not self._shares_loss:
             self._evaluate = None
             warn("This site withholds its losses, so `evaluate` is not called: pass share_loss=True to use it")
+        self._vitals = Vitals(
+            entries if self._site.is_leader else [],
+            lambda: watched.optimizers if watched else [],
+            private=bool(self._optimizer and self._optimizer.is_private),
+        )
         self._checkpoints = 0
         self._stopping = threading.RLock()
         self._order: str | None = None
@@ -296,6 +302,7 @@ class Swarm:
         measurements = {
             "loss": losses / batches if self._shares_loss else math.nan,
             "learningRate": self._optimizer.learning_rate if self._optimizer else math.nan,
+            "readings": self._vitals.take(self.steps + 1),
             "stepMs": 1000 * step_seconds,
             "wallMs": 1000 * (now - self._reported_at),
         }
@@ -305,6 +312,10 @@ class Swarm:
         self.steps += 1
 
     def _wait(self, condition: Callable[[Session], bool]) -> None:
+        with self._vitals.ignoring():
+            self._take_turns(condition)
+
+    def _take_turns(self, condition: Callable[[Session], bool]) -> None:
         """Does on all ranks what only the loop's thread may do, at least once, until the leader's condition holds."""
         session = self._session
         while True:
@@ -408,6 +419,7 @@ class Swarm:
         atexit.unregister(self._stop)
         _open.pop(self, None)
         self._restore_sigterm()
+        self._vitals.close()
         if self._optimizer:
             self._optimizer.close()
         if self._session:
