@@ -6,8 +6,9 @@ import { resultLines } from '../peer/records/result-text.ts'
 import { lengthFor, servesOthers } from '../peer/records/run-length.ts'
 import { type PeerSummary, summarize, tokensPerSecond, trainingShare, waitingShares } from '../peer/records/summary.ts'
 import type { Listening } from '../peer/run-peer.ts'
+import { refuseExposure } from '../peer/secure/boundary.ts'
 import type { RunSpecification } from '../peer/specification/schema.ts'
-import { predictsTokens } from '../peer/specification/sites.ts'
+import { predictsTokens, trainsTogether } from '../peer/specification/sites.ts'
 import { type CommandContext, commandName } from './command.ts'
 import { costText } from './cost-text.ts'
 import { type DashboardOption, openDashboard } from './dashboard-option.ts'
@@ -65,6 +66,7 @@ export async function showPeer(
         },
       ],
       async onListening(listening) {
+        refuseExposure(listening.specification, { '--web': page, '--share': options?.share })
         where = listening
         const { specification, ...named } = listening
         dashboard?.source.describe(listening)
@@ -112,9 +114,13 @@ export async function showPeer(
 
 function invitationText({ specification, directory }: Listening, invitation: string): string {
   if (hasSecretAccess()) return `The invitation is in ${runPaths(directory).invitations}`
+  const keywords = [
+    trainsTogether(specification) && specification.time === undefined ? ', total_steps=total_steps' : '',
+    specification.sites?.weights === 'examples' ? ', examples=examples' : '',
+  ].join('')
   const line =
     specification.model.kind === 'external'
-      ? `murmur_mesh.join(model, optimizer, '${invitation}')`
+      ? `murmur_mesh.join(model, optimizer, '${invitation}'${keywords})`
       : `${commandName()} join '${invitation}'`
   return `To join from another machine:\n  ${line}`
 }
@@ -168,6 +174,7 @@ function outcome(summary: PeerSummary) {
       ? {
           model: summary.report.model,
           stoppedAt: summary.report.stoppedAt,
+          stoppedBy: summary.report.stoppedBy,
           sites: summary.report.sites,
           omitted: summary.report.omitted,
         }

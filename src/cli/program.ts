@@ -28,6 +28,7 @@ import { addShrink } from './commands/shrink.ts'
 import { addSnapshot } from './commands/snapshot.ts'
 import { addStart } from './commands/start.ts'
 import { addStatus } from './commands/status.ts'
+import { addSteering } from './commands/steer.ts'
 import { addTrain } from './commands/train.ts'
 import { withLocalData } from './data/fetch-data.ts'
 import { formatHelp, setExamples } from './help/format-help.ts'
@@ -75,6 +76,7 @@ export function createProgram({ run: runner, output }: ProgramComponents): Comma
   addStart(program, run)
   addJoin(program, run)
   addInvite(program, run)
+  addSteering(program, run)
   addIdentity(program, run)
   addTrain(program, run)
   addBootstrap(program, run)

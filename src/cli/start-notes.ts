@@ -14,7 +14,10 @@ export function continuationText({ run, step, changes, round, earlier }: Continu
     ? `Round ${round} begins with the last round's model, a full budget and a fresh schedule`
     : `Continuing run ${run} from step ${step} with ${listChanges(changes)}`
   const text = earlier ? `${start}. The earlier result is in ${relative('.', earlier)}` : start
-  return hasPeers ? `${text}\nThis is a new run: other peers must join again, with the new invitation` : text
+  const advice = round
+    ? ''
+    : '. If they still train, it is better to end that run with `murmur stop`, and begin the next --round'
+  return hasPeers ? `${text}\nThis is a new run: other peers must join again, with the new invitation${advice}` : text
 }
 
 export function successorText({ directory, changes }: Successor): string {

@@ -19,3 +19,6 @@ export function requirePeerName(name: string): string {
 
 /** An id as peers of the real mesh have it, in base 58. */
 export const PEER_ID = /^[1-9A-HJ-NP-Za-km-z]{46,64}$/
+
+/** What a peer is called wherever another has the same name, as sites on one machine do by default. */
+export const distinctName = (name: string, peer: string): string => `${name}-${peer.slice(-6)}`

@@ -1,4 +1,13 @@
-export type MissingReason = 'absent' | 'late' | 'slow' | 'stopped-early' | 'not-averaged' | 'differs'
+export type MissingReason =
+  | 'absent'
+  | 'late'
+  | 'slow'
+  | 'stopped-early'
+  | 'not-averaged'
+  | 'differs'
+  | 'apart'
+  | 'left'
+  | 'removed'
 
 /** How one model does on one site's validation data. */
 export interface Score {
@@ -47,8 +56,10 @@ export interface ReportedSite extends SiteScores {
 export interface RunReport {
   /** SHA-256 of the final parameters. */
   model: string
-  /** Share of the run at which early stopping ended it; null if it did not. */
+  /** Share of the run at which it ended early; null if it did not. */
   stoppedAt: number | null
+  /** Absent if early stopping ended it. */
+  stoppedBy?: 'organizer' | undefined
   sites: ReportedSite[]
 }
 

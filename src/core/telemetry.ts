@@ -1,5 +1,6 @@
 import { messageOf } from './errors.ts'
 import type { MissingReason, RunReport } from './run-report.ts'
+import type { Wait } from './wait.ts'
 
 /**
  * The typed events that a peer records. It writes them to events.jsonl; the progress view, the demo's summary and the dashboard
@@ -26,6 +27,31 @@ export type TelemetryEvent =
   | TrainerEvent
   | MemoryEvent
   | CostEvent
+  | TransferEvent
+  | WaitingEvent
+  | OrderEvent
+
+/** Another member has read this peer's parameters. */
+export interface TransferEvent {
+  type: 'transfer'
+  partner: string
+  /** Where it connected from. An observer's id says nothing, since it is new each time. */
+  address: string
+  content: 'parameters' | 'samples' | 'expert'
+  bytes: number
+}
+
+interface WaitingEvent {
+  type: 'waiting'
+  /** Absent when the wait is over. */
+  wait?: Wait | undefined
+}
+
+/** This site stops training, because the organizer has ended the run or its own user has withdrawn it. */
+interface OrderEvent {
+  type: 'order'
+  order: 'end' | 'leave'
+}
 
 export interface StepEvent {
   type: 'step'

@@ -9,6 +9,7 @@ import type { Reputation } from '../core/reputation.ts'
 import type { ExchangeFailure, ExchangeOutcome, Telemetry, Waited } from '../core/telemetry.ts'
 import type { PeerId, Transport } from '../network/transport.ts'
 import type { AggregationRule } from './aggregation/aggregation-rule.ts'
+import type { CommonMean } from './secure/common-mean.ts'
 
 /**
  * An averaging algorithm at work: decides when and with which peers this peer averages, and how values are combined and
@@ -133,6 +134,8 @@ export interface AveragerComponents {
   aggregate?: AggregationRule
   /** Present at all peers of a run whose sites bring their own data, and else at none. */
   contribution?: Contribution | undefined
+  /** Where secure aggregation keeps the last mean, which outlives an averager. @default in the averager */
+  commonMean?: CommonMean | undefined
   /** Told why a round held training up. */
   onWait?: ((cause: keyof Waited, ms: number) => void) | undefined
   clock: Clock

@@ -5,6 +5,7 @@ export function deriveTransport(transport: Transport, changes: Partial<Omit<Tran
   return {
     id: transport.id,
     signatures: transport.signatures,
+    orders: transport.orders,
     addresses: () => transport.addresses(),
     relayedAddresses: async signal => (await transport.relayedAddresses?.(signal)) ?? [],
     start: () => transport.start(),

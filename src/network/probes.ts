@@ -26,11 +26,12 @@ export class Probes {
     this.#protocol = protocol
   }
 
-  /** Answers others. */
-  async start(): Promise<void> {
+  /** Answers others, until the signal fires. */
+  async start(until?: AbortSignal): Promise<void> {
     const { transport, clock } = this.#c
     await transport.handle(this.#protocol, (channel, signal) =>
       withDeadline(clock, ANSWER_MS, `a probe of ${channel.peer}`, signal, async inner => {
+        until?.throwIfAborted()
         await channel.receive(inner)
         await channel.send(EMPTY, inner)
       }),

@@ -15,6 +15,8 @@ export interface Transport {
   readonly id: PeerId
   /** For messages that other peers pass on. Absent within one process, where ids are not keys. */
   readonly signatures?: Signatures | undefined
+  /** Absent in a public run, which has no key. */
+  readonly orders?: RunOrders | undefined
   /** Addresses others can dial, most specific first. Empty before `start`. */
   addresses(): string[]
   /** Its addresses through bootstrap nodes on other machines, after waiting a few seconds for one to relay. @default none */
@@ -51,6 +53,14 @@ export interface Transport {
   watch(listener: (change: ConnectionChange) => void): () => void
   /** Calls back with each problem, past or to come. Returns a function that stops it. @default there are none */
   watchProblems?(listener: (problem: NetworkProblem) => void): () => void
+}
+
+/** What the holder of the run's key has signed, as far as it has reached this peer. */
+export interface RunOrders {
+  hasEnded(): boolean
+  isRemoved(peer: PeerId): boolean
+  /** Calls back with each new order. Returns a function that stops it. */
+  watch(listener: () => void): () => void
 }
 
 interface Signatures {

@@ -16,7 +16,7 @@ import { choosePart } from './hosting/hosted-part.ts'
 import { fetchFile } from './joining/file-protocol.ts'
 import { type FindRunInit, type FoundRun, findRun } from './joining/find-run.ts'
 import { type Invitation, introducersOf } from './joining/invitation.ts'
-import { KnownMembers, readKnownMembers } from './joining/known-members.ts'
+import { KnownMembers, readKnownMembers, redial } from './joining/known-members.ts'
 import { type JoinerNeeds, joinerNeeds } from './joining/needs.ts'
 import { checkOwnData, requireOwnFiles } from './joining/own-files.ts'
 import { openRunKey, readRevocations, shownTicket } from './joining/run-key.ts'
@@ -213,7 +213,11 @@ async function followMembers(
   resources: AsyncDisposableStack,
   signal: AbortSignal,
 ): Promise<LaunchInit['onStatus']> {
-  for (const address of await readKnownMembers(directory.paths)) transport.dial(address, signal).catch(() => {}) // it may have left
+  const over = new AbortController()
+  resources.defer(() => over.abort())
+  const until = AbortSignal.any([signal, over.signal])
+  for (const address of await readKnownMembers(directory.paths))
+    redial({ transport, clock: systemClock }, address, until).catch(() => {}) // stopped
   const members = resources.use(new KnownMembers(systemClock, directory.paths))
   return (peer, status) => {
     members.receive(peer, status)

@@ -2,20 +2,20 @@ import type { Registry } from 'prom-client'
 import { systemClock } from '../core/clock.ts'
 import { RunAccess } from '../network/access/run-access.ts'
 import { libp2pTransport } from '../network/libp2p/transport.ts'
-import type { Status } from '../network/membership/status.ts'
 import { StatusObserver } from '../network/membership/status-observer.ts'
 import type { PeerId, Transport } from '../network/transport.ts'
 import { type FindRunInit, findRun } from './joining/find-run.ts'
 import { type Invitation, introducersOf } from './joining/invitation.ts'
 import { runId } from './specification/run-id.ts'
 import type { RunSpecification } from './specification/schema.ts'
+import { type ObservedStatus, withWaits } from './steering/observed-waits.ts'
 
 export interface ObserveInit extends Pick<FindRunInit, 'waitTimeout'> {
   /** Where libp2p's own metrics go. */
   metrics?: Registry
   /** Called once, when the run is known. */
   onRun(run: { run: string; specification: RunSpecification }): void
-  onStatus(peer: PeerId, status: Status): void
+  onStatus(peer: PeerId, status: ObservedStatus): void
 }
 
 /** A running observer. */
@@ -48,7 +48,8 @@ export async function observeRun(invitation: Invitation, init: ObserveInit, sign
   const { specification } = await findRun(transport, invitation, signal, { waitTimeout: init.waitTimeout })
   const run = runId(specification)
   init.onRun({ run, specification })
-  const observer = new StatusObserver({ transport, clock: systemClock }, { run, onStatus: init.onStatus })
+  const onStatus = withWaits({ transport, clock: systemClock, run }, init.onStatus, signal)
+  const observer = new StatusObserver({ transport, clock: systemClock }, { run, onStatus })
   resources.defer(() => observer.stop())
   await observer.start(signal)
   const held = resources.move()

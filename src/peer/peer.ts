@@ -25,9 +25,13 @@ import type { PrivacyBudget } from './progress/privacy-budget.ts'
 import { ProgressMeter } from './progress/progress-meter.ts'
 import { contributionOf, RunProgress } from './progress/run-progress.ts'
 import type { SavedProgress } from './progress/saved-progress.ts'
+import { quorumWaiver } from './progress/start-rule.ts'
 import type { TokenCounts } from './progress/swarm-tokens.ts'
 import { Scorecard, type ScorecardComponents, type ScorecardInit } from './report/scorecard.ts'
 import { Validation } from './report/validation.ts'
+import { confined } from './secure/boundary.ts'
+import { SecureCourse } from './secure/secure-course.ts'
+import { Steering } from './steering/steering.ts'
 import { SwarmMember } from './swarm-member.ts'
 
 export interface PeerComponents extends CollectionComponents, ScorecardComponents {
@@ -82,7 +86,7 @@ export interface Peer {
 
 /** The same peer on a real mesh, in one process and in virtual time: the components decide. @throws MurmurError `USAGE` */
 export function createPeer(components: PeerComponents, init: PeerInit): Peer {
-  return new TrainingPeer(components, init)
+  return new TrainingPeer({ ...components, transport: confined(components.transport, init.specification) }, init)
 }
 
 /**
@@ -112,6 +116,8 @@ class TrainingPeer implements Peer {
   readonly #scorecard: Scorecard
   readonly #validation: Validation
   readonly #keepers: Keepers
+  readonly #steering: Steering
+  readonly #secure: SecureCourse | undefined
   readonly #checkpoint: SingleFlight
   /** The user's wish to stop, once training has begun. */
   #interrupted: AbortSignal | undefined
@@ -144,6 +150,10 @@ class TrainingPeer implements Peer {
       init.specification,
     )
     this.#keepers = new Keepers(components, this.#member, this.#progress, init.specification)
+    const { commonMean: mean } = this.#member
+    const site = { ...components, member: this.#member, progress: this.#progress }
+    this.#secure = mean && new SecureCourse({ ...site, mean }, init.waitTimeout)
+    this.#steering = new Steering(site, init.specification)
     this.#checkpoint = new SingleFlight(() => this.#warnIfFailing('checkpoint-failed', () => this.#save()))
   }
 
@@ -159,6 +169,7 @@ class TrainingPeer implements Peer {
       if (!(await this.#c.pauseReason?.())) await this.#scorecard.measureInitial(signal)
       await this.#versions.follow(this.#member.join(signal))
       this.#progress.onJoined()
+      this.#steering.start()
       this.#watch(training.signal)
       await this.#train(signal).finally(async () => {
         training.abort()
@@ -204,7 +215,9 @@ class TrainingPeer implements Peer {
     await measured
     this.#c.trainer.onJoined?.()
     this.#warnIfUnheard()
-    await awaitQuorum(this.#c, this.#member, { ...this.#init, isOver: () => this.#keepers.hasFinal }, signal)
+    const isWaived = quorumWaiver({ ...this.#c, member: this.#member, progress: this.#progress }, this.#init)
+    const isOver = (): boolean => this.#keepers.hasFinal || isWaived()
+    await awaitQuorum(this.#c, this.#member, { ...this.#init, isOver, waiting: this.#progress.waiting }, signal)
     await awaitExperts(this.#c, this.#member, this.#init, signal)
     await this.#progress.hear(signal)
     // A run that has ended needs nobody, and might wait for ever.
@@ -257,7 +270,9 @@ class TrainingPeer implements Peer {
   }
 
   async #takeSteps(signal: AbortSignal): Promise<void> {
-    const { barriers, reduceGradient } = this.#member.averaging.averager
+    const { averager } = this.#member.averaging
+    const { reduceGradient } = averager
+    const barriers = this.#secure ?? averager.barriers
     const finished = () => this.#member.progress.step
     const { privacy, throttle, trainer } = this.#c
     const over = this.#over(signal)
@@ -271,6 +286,7 @@ class TrainingPeer implements Peer {
       await barriers?.synchronize(barrier, over)
       this.#validation.onRound(barrier)
     }
+    if (finished() < this.#budget.lastStep()) await this.#secure?.synchronize(finished(), over)
     do {
       const permitted = await this.#progress.permit(over)
       await (throttle ? throttle(() => advance(finished() + 1), over) : advance(permitted))
@@ -337,6 +353,7 @@ class TrainingPeer implements Peer {
     const progress = this.#progress
     progress.onFinished()
     await this.#checkpoint.idle() // it reads the state that the final mean changes
+    await this.#steering.catchUp(signal)
     // Peers without text train on until those with text have finished.
     if (this.#member.part && !this.#member.averages) this.#member.membership.update({ state: 'lingering' })
     const evaluate = () => this.#validation.measure(signal)
@@ -346,7 +363,7 @@ class TrainingPeer implements Peer {
     }
     const save = (state?: TrainerState): Promise<void> =>
       this.#warnIfFailing('checkpoint-failed', () => this.#save(state))
-    const parts = { progress, scorecard: this.#scorecard, keepers: this.#keepers }
+    const parts = { progress, scorecard: this.#scorecard, keepers: this.#keepers, secure: this.#secure }
     await endRun(this.#c, this.#member, { ...this.#init, ...parts, evaluate, keep, save }, signal)
     await this.#collection.finish(signal)
     await this.#member.part?.serveOut(this.#init.linger ?? DEFAULT_LINGER, signal)
@@ -358,6 +375,7 @@ class TrainingPeer implements Peer {
     if (failure === undefined) await this.#validation.idle()
     this.#enter('stopping')
     this.#progress.reports.stop()
+    this.#steering.stop()
     this.#keepers.stop()
     await this.#member.leave()
     try {
@@ -400,12 +418,16 @@ class TrainingPeer implements Peer {
     if (!version && !allFinite(state.parameters)) throw notFinite(`the parameters of step ${state.step}`)
     const { hosts, progress, others } = this.#member
     const { tokens } = progress
+    // After a restart, a site of a secure run must have something that it may show to joiners.
+    const { values: common, generation } = this.#member.commonMean ?? {}
+    const origin = common ? { generation } : version && { version }
     const written = await checkpoints.write({
       ...state,
+      ...(common && { parameters: common }),
       tokens,
       othersTokens: others.counts(),
       hosts,
-      progress: version ? { sites: [], ...this.#progress.save(), version } : this.#progress.save(),
+      progress: origin ? { sites: [], ...this.#progress.save(), ...origin } : this.#progress.save(),
     })
     await this.#scorecard.save()
     telemetry.record({ type: 'checkpoint', step: state.step, ...written, ms: clock.now() - start })

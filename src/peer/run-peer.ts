@@ -19,6 +19,7 @@ import type { Status } from '../network/membership/status.ts'
 import { withReplaceableHandlers } from '../network/replaceable-handlers.ts'
 import type { PeerId, Transport } from '../network/transport.ts'
 import type { AuditLogComponents } from './audit/audit-log.ts'
+import { withTransferEvents } from './audit/transfers.ts'
 import { writeCheckpoint } from './checkpoint/checkpoint.ts'
 import { partStore } from './checkpoint/collected-parts.ts'
 import type { Continuation, Successor } from './checkpoint/place-run.ts'
@@ -50,6 +51,7 @@ import { withPaths } from './records/with-paths.ts'
 import { openReportStore } from './report/report-files.ts'
 import { openTensorBoard } from './report/tensorboard.ts'
 import { ComputingSpeed } from './resources/computing-speed.ts'
+import { confined } from './secure/boundary.ts'
 import { loadWeights, resume } from './setup/first-state.ts'
 import type { FirstWeights } from './setup/first-weights.ts'
 import { openTrainer } from './setup/open-trainer.ts'
@@ -59,6 +61,7 @@ import { type TrainerMachine, type TrainerRole, trainerConfig } from './setup/tr
 import { runFeatures } from './specification/run-features.ts'
 import { canonicalSpecification, runId } from './specification/run-id.ts'
 import type { RunSpecification } from './specification/schema.ts'
+import { refuseIfLeft, whenLeft } from './steering/left-file.ts'
 import type { SwarmMemberInit } from './swarm-member.ts'
 
 /** A peer's part in a run, found out before it starts. */
@@ -154,7 +157,7 @@ export interface Listening {
  * the parameters of that part's hosts.
  */
 export async function runPeer(peer: RunRole, init: RunPeerInit, signal: AbortSignal): Promise<void> {
-  const role = { ...peer, transport: withReplaceableHandlers(peer.transport) }
+  const role = { ...peer, transport: withReplaceableHandlers(confined(peer.transport, peer.specification)) }
   let part = await runOnce(role, init, signal)
   const { weights: _, ...moved } = role
   const quiet = { ...init, onListening: undefined, onReady: undefined }
@@ -168,6 +171,7 @@ export async function runPeer(peer: RunRole, init: RunPeerInit, signal: AbortSig
 async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): Promise<number | undefined> {
   const { specification, directory, transport } = peer
   const run = runId(specification)
+  refuseIfLeft(directory.paths.root, run)
   const name = requirePeerName(init.name ?? peerNameOf(hostname()))
   const kept = await openPrivacy(directory.paths, init.privacy)
   if (kept && init.external)
@@ -223,8 +227,11 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
     assignments?.receive(from, status)
     init.onStatus?.(from, status)
   }
+  const audited = withTransferEvents(transport, telemetry)
+  const left = whenLeft({ transport, telemetry }, { directory: directory.paths.root, run }, sampling.signal)
+  const over = AbortSignal.any([signal, left])
   if (peer.isKeeper) {
-    await keepRun({ ...peer, name, paths: directory.paths, telemetry, reportStore, onStatus }, signal)
+    await keepRun({ ...peer, transport: audited, name, paths: directory.paths, telemetry, reportStore, onStatus }, over)
     return undefined
   }
   const { trainer, resumed, experts } = init.external
@@ -249,7 +256,7 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
     : withTrainingCost(adviseForm({ telemetry, trainer }, specification, memory), cost, resumed?.tokens)
   const training = createPeer(
     {
-      transport,
+      transport: audited,
       trainer,
       checkpoints,
       reportStore,
@@ -265,6 +272,8 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
     {
       specification,
       resumed,
+      // A snapshot and a loop's own checkpoint name no hosts.
+      isFounding: !joins && !reportStore.baseline && (peer.continues !== undefined || !resumed?.hosts),
       introducer,
       alone,
       joins,
@@ -283,7 +292,7 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
     },
   )
   starting = false // from here on it records its end itself
-  return await training.run(signal)
+  return await training.run(over)
 }
 
 interface StartedTrainer extends Pick<SwarmMemberInit, 'resumed'>, Pick<TrainerRole, 'experts'> {

@@ -9,9 +9,11 @@ import type { ParameterLayout, Shard } from '../core/layout.ts'
 import type { ProcessorTime } from '../core/processor-time.ts'
 import type { Random } from '../core/random.ts'
 import { Reputation } from '../core/reputation.ts'
-import { type Telemetry, warn } from '../core/telemetry.ts'
+import type { Telemetry } from '../core/telemetry.ts'
 import type { AveragerComponents, AveragerFactory, SharedModel } from '../exchange/averager.ts'
 import { createAverager } from '../exchange/averaging/registry.ts'
+import { CommonMean } from '../exchange/secure/common-mean.ts'
+import { SecureAverager } from '../exchange/secure/secure-averager.ts'
 import { Membership } from '../network/membership/membership.ts'
 import { isEstablished, type Status } from '../network/membership/status.ts'
 import { withReplaceableHandlers } from '../network/replaceable-handlers.ts'
@@ -28,7 +30,9 @@ import { MAX_COUNTS } from './joining/state-protocol.ts'
 import { serveWitness } from './joining/witnesses.ts'
 import type { SavedProgress } from './progress/saved-progress.ts'
 import { SwarmTokens, type TokenCounts } from './progress/swarm-tokens.ts'
+import { declareCommon, shownParameters } from './secure/boundary.ts'
 import { membershipOf } from './specification/heartbeat-scope.ts'
+import { runFeatures } from './specification/run-features.ts'
 import { runId } from './specification/run-id.ts'
 import type { RunSpecification } from './specification/schema.ts'
 
@@ -60,6 +64,8 @@ export interface SwarmMemberInit {
   /** What an earlier session finished, and the shards that it hosted; the trainer already holds its state. @default nothing */
   resumed?: Progress &
     Pick<SwarmMemberInit, 'hosts'> & { othersTokens?: TokenCounts | undefined; progress?: SavedProgress | undefined }
+  /** Whether `resumed` comes from another run, and is what this one starts from. @default false */
+  isFounding?: boolean
   /** Gets the swarm's parameters before training, from this peer first. @default trains from its own */
   introducer?: PeerId
   /** No other peer can reach it, so it looks for none. @default false */
@@ -91,6 +97,8 @@ const isAwaited = ({ state }: Status): boolean => !['lingering', 'paused', 'serv
 export class SwarmMember {
   readonly membership: Membership
   readonly averaging: HostedAveraging
+  /** Undefined without secure aggregation. */
+  readonly commonMean: CommonMean | undefined
   /** Where a peer holds only the experts that it hosts; else undefined. */
   readonly experts: ExpertHosting | undefined
   /** Where a peer holds all experts and trains some; else undefined. */
@@ -147,7 +155,10 @@ export class SwarmMember {
     this.mixture = this.#createMixture()
     this.part = PartHosting.of({ ...hosting, specification: init.specification })
     // A shared model would only cost memory where nobody can come.
-    const isIdle = init.alone && traitsOf(init.specification.averaging).ending === 'shared'
+    const isIdle =
+      init.alone &&
+      (traitsOf(init.specification.averaging).ending === 'shared' || runFeatures(init.specification).secure)
+    const commonMean = new CommonMean()
     const {
       averager = createAverager(isIdle ? { algorithm: 'none' } : init.specification.averaging),
       region,
@@ -157,12 +168,15 @@ export class SwarmMember {
       hosting,
       {
         run: this.#run,
-        factory: averager,
+        factory: parts => averager({ ...parts, commonMean }),
         region,
         lastExchangeMs: lastExchange === undefined ? LEAVE_MS.exchange : lastExchange * 1000,
       },
       this.shards,
     )
+    this.commonMean = this.averaging.averager instanceof SecureAverager ? commonMean : undefined
+    if (this.commonMean && this.shards.length < components.trainer.layout.shards.length)
+      throw new MurmurError({ code: 'USAGE', message: 'Secure aggregation needs peers that host the whole model' })
   }
 
   /** Those that this peer hosts. */
@@ -200,9 +214,12 @@ export class SwarmMember {
     await this.experts?.kept.start()
     await this.part?.start()
     const layout = () => this.#layout
+    const generation = resumed?.step && !this.#init.isFounding ? resumed.progress?.generation : 0
+    if (generation !== undefined) await declareCommon(trainer, this.commonMean, generation)
+    const parameters = shownParameters(trainer, this.commonMean)
     await serveState({
       transport,
-      parameters: trainer,
+      parameters,
       get layout() {
         return layout()
       },
@@ -213,11 +230,14 @@ export class SwarmMember {
       reputation: this.reputation,
       progress: () => ({ ...this.progress, counts: this.#counts() }),
       // Old parameters are better than none, while the whole swarm is paused.
-      ready: () => !this.isLeftOut && (this.#ready || (this.#paused && this.established().length === 0)),
+      ready: () =>
+        !this.commonMean?.isEmpty &&
+        !this.isLeftOut &&
+        (this.#ready || (this.#paused && this.established().length === 0)),
     })
     await serveWitness({
       ...this.#c,
-      parameters: trainer,
+      parameters,
       get layout() {
         return layout()
       },
@@ -282,14 +302,14 @@ export class SwarmMember {
 
   /** Hands experts, a stage or a slice over that no other peer hosts, announces that it leaves and lets the exchange under way end. Never rejects. */
   async leave(): Promise<void> {
-    const { clock, telemetry } = this.#c
+    const { clock } = this.#c
     await this.#handOver()
     this.#paused = false
     this.part?.stop()
     // Announced first, so that no peer picks a partner that is about to refuse.
     await withDeadline(clock, LEAVE_MS.announcement, 'announcing the leave', undefined, deadline =>
       this.membership.stop(deadline),
-    ).catch(error => warn(telemetry, 'leave-cut-short', error))
+    ).catch(() => {}) // the others notice the silence
     await this.averaging.stop()
   }
 
@@ -343,6 +363,7 @@ export class SwarmMember {
       signal,
     )
     if (!swarm) return false
+    await declareCommon(this.#c.trainer, this.commonMean, 0)
     this.others.adopt(swarm.counts, swarm.step * this.#c.trainer.description.tokensPerStep)
     this.progress = { ...this.progress, step: swarm.step }
     this.#firstStep = swarm.step

@@ -47,7 +47,7 @@ test('a private run admits who is invited, until revoked, and tells all others w
   await a.event('exchange', ({ partner, outcome }) => partner === peer && outcome === 'ok')
 
   await printed(t, 'invite', join(folder, 'a'), '--revoke', peer)
-  await a.event('membership', ({ change, peer: who }) => change === 'lost' && who === peer)
+  await a.event('membership', ({ change, peer: who }) => change === 'left' && who === peer)
   const { code, err } = await b.ended
   t.is(code, exitCodeOf('NOT_ADMITTED'), err)
   t.regex(err, /has revoked this peer/)

@@ -8,6 +8,8 @@ import { tinySpecification } from '../support/swarm-in-process.ts'
 export interface Scene {
   name: string
   specification: RunSpecification
+  /** Further honest peers. @default none */
+  more?: readonly string[]
   /** How peers share the model; undefined if each has and trains all of it. */
   form?: keyof typeof forms
   /** The expert, stage or slice of each peer, where there are some. */
@@ -52,7 +54,12 @@ export function scenes(folder: string): Scene[] {
     parts: forms[form].parts,
     specification: of({ averaging: { every: 2 }, ...forms[form].changes }),
   }))
-  return [...averaging, ...formed, { name: 'sites', specification: of({ averaging: { every: 2 }, sites: {} }) }]
+  const secure = {
+    name: 'secure',
+    more: ['e', 'f'],
+    specification: of({ averaging: { algorithm: 'local-sgd', secure: true, every: 10 }, sites: {} }),
+  }
+  return [...averaging, ...formed, secure, { name: 'sites', specification: of({ averaging: { every: 2 }, sites: {} }) }]
 }
 
 const algorithms = () => keyTree(createAverager.settings).variants.map(({ discriminator }) => discriminator!.value)

@@ -72,6 +72,7 @@ class SwarmRun {
   readonly #random: Random
   readonly #network: SimulatedNetwork
   readonly #scene: Scene
+  readonly #peers: readonly string[]
   readonly #trainers: SceneTrainers
   readonly #init: SwarmRunInit
   readonly #members: Member[] = []
@@ -86,10 +87,15 @@ class SwarmRun {
 
   constructor(scene: Scene, trainers: SceneTrainers, init: SwarmRunInit) {
     this.#scene = scene
+    this.#peers = [...PEERS, ...(scene.more ?? [])]
     this.#trainers = trainers
     this.#init = init
     this.#random = random(init.seed)
-    const links = createLinks({ kind: 'uniform', latency: 1 }, [...PEERS, ...STRANGERS], this.#random.fork('links'))
+    const links = createLinks(
+      { kind: 'uniform', latency: 1 },
+      [...this.#peers, ...STRANGERS],
+      this.#random.fork('links'),
+    )
     this.#network = simulatedNetwork({ time: this.#time, random: this.#random.fork('network'), links })
   }
 
@@ -104,7 +110,7 @@ class SwarmRun {
 
   async #main(): Promise<void> {
     await null // the run of virtual time has begun
-    for (const index of PEERS.keys()) if (index !== JOINER) await this.#start(index)
+    for (const index of this.#peers.keys()) if (index !== JOINER) await this.#start(index)
     const attack = this.#attack()
     await this.#reached(5)
     await this.#start(JOINER)
@@ -121,9 +127,9 @@ class SwarmRun {
   }
 
   async #start(index: number): Promise<void> {
-    const id = PEERS[index]!
+    const id = this.#peers[index]!
     const { specification, form, parts } = this.#scene
-    const trainer = await this.#time.busy(this.#trainers.trainer(index, this.#time))
+    const trainer = await this.#time.busy(this.#trainers.trainer(index % PEERS.length, this.#time))
     const transport = this.#transportOf(index)
     await transport.start()
     const components = { transport, clock: this.#time }
@@ -132,7 +138,11 @@ class SwarmRun {
     if (introducer) await askAsJoiner(components, introducer, specification, this.#over.signal)
     const events: TelemetryEvent[] = []
     const telemetry = { record: (event: TelemetryEvent) => this.#record(id, events, event) }
-    const partitions = { run: runId(specification), count: PEERS.length, fixed: introducer ? undefined : index }
+    const partitions = {
+      run: runId(specification),
+      count: PEERS.length,
+      fixed: introducer ? undefined : index % PEERS.length,
+    }
     takePartition({ ...components, telemetry }, partitions, this.#over.signal).catch(error => {
       if (!this.#over.signal.aborted) throw error
     })
@@ -149,7 +159,7 @@ class SwarmRun {
         specification,
         introducer,
         linger: 30,
-        quorum: index === JOINER ? 1 : PEERS.length - 1,
+        quorum: index === JOINER ? 1 : this.#peers.length - 1,
         hosts: form === 'mixture' ? trainedShards(trainer.layout, [expertName(parts![index]!)]) : undefined,
       },
     )
@@ -166,7 +176,7 @@ class SwarmRun {
 
   #transportOf(index: number): Transport {
     const { record, attack } = this.#init
-    const transport = this.#network.transport(PEERS[index]!)
+    const transport = this.#network.transport(this.#peers[index]!)
     if (record) return record.record(transport)
     if (attack && index === LEAVER) return lying(transport, this.#attacker('liar', attack))
     return deriveTransport(transport, {

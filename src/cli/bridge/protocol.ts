@@ -59,6 +59,7 @@ export const clientMessageSchema = z.discriminatedUnion('type', [
   }),
   z.object({ type: z.literal('finish') }),
   z.object({ type: z.literal('stop') }),
+  z.object({ type: z.literal('leave') }),
 ])
 
 export type Hello = z.output<typeof helloSchema>
@@ -80,6 +81,6 @@ export type PeerMessage =
   | { type: 'fixed'; data: Record<string, string> }
   | { type: 'ready'; step: number }
   | { type: 'run'; until: number | null }
-  | { type: 'status'; peers: number; exchanges: number; checkpoints: number; done?: number }
+  | { type: 'status'; peers: number; exchanges: number; checkpoints: number; done?: number; order?: 'end' | 'leave' }
   | ({ type: 'result' } & RunResult)
   | ReportEvent

@@ -25,6 +25,8 @@ export class RemoteTrainer implements ExternalTrainer {
   readonly plan: ExternalTrainer['plan']
   readonly rounded: AnnouncedTrainer['rounded']
   readonly readMoment: ExternalTrainer['readMoment']
+  /** Called when the program withdraws its site for good. */
+  onLeave: (() => Promise<void>) | undefined
   readonly #frames: Frames
   readonly #lost = new AbortController()
   readonly #awaited = new Map<number, { into: Float32Array | undefined; resolve(reply: ExternalEvaluation): void }>()
@@ -128,6 +130,9 @@ export class RemoteTrainer implements ExternalTrainer {
         case 'finish':
           this.#isFinished = true
           this.#running?.end()
+          break
+        case 'leave':
+          await this.onLeave?.()
           break
         case 'stop':
           onStop()

@@ -10,13 +10,13 @@ import { type Invitation, parseInvitation } from '../../peer/joining/invitation.
 import { joinPeer, type LaunchInit, startPeer } from '../../peer/launch.ts'
 import { visit } from '../../peer/observe.ts'
 import type { RecordSink } from '../../peer/records/recorder.ts'
+import { markLeft } from '../../peer/steering/left-file.ts'
 import { openGate } from '../admission-options.ts'
 import type { CommandContext } from '../command.ts'
 import type { DashboardOption } from '../dashboard-option.ts'
 import { type PeerOptions, peerInit } from '../peer-options.ts'
 import { showPeer } from '../peer-session.ts'
 import { inExperiment } from './experiment-site.ts'
-import { withFormerPort } from './former-port.ts'
 import { Frames, parseMessage } from './frames.ts'
 import { BRIDGE_VERSION, type Hello, helloSchema } from './protocol.ts'
 import { RemoteTrainer } from './remote-trainer.ts'
@@ -42,19 +42,19 @@ export async function runBridge(context: CommandContext, flags: PeerOptions & Da
   const announced = hello.invitation === undefined ? await asFounded(hello.trainer, directory) : hello.trainer
   const external = new RemoteTrainer(frames, announced, () => interrupt.abort('the training program stops'))
   const over = AbortSignal.any([signal, external.lost])
-  const listen = await withFormerPort(options.listen, directory)
   const admission = await openGate(options, over)
   await showPeer(
     context,
     hooks => {
       const init: LaunchInit = {
-        ...peerInit({ ...options, listen }, DEFAULT_DIRECTORY),
+        ...peerInit(options, DEFAULT_DIRECTORY),
         ...hooks,
         admission,
         external,
         sinks: [...hooks.sinks, status],
         async onListening(where) {
           const { run, directory, invitations } = where
+          external.onLeave = () => markLeft(directory, run)
           frames.send({ type: 'listening', run, directory, invitation: invitations[0] ?? null })
           await hooks.onListening(where)
         },
@@ -88,17 +88,19 @@ async function receiveHello(frames: Frames): Promise<Hello> {
 function statusSink(frames: Frames): RecordSink & { send(): void } {
   const status = { peers: 1, exchanges: 0, checkpoints: 0 }
   let done: number | undefined
+  let order: 'end' | 'leave' | undefined
   return {
     write(event) {
       if (event.type === 'membership') status.peers = event.live
       if (event.type === 'exchange' && event.outcome === 'ok') status.exchanges++
       if (event.type === 'checkpoint') status.checkpoints++
       if (event.type === 'progress') done = event.done
-      if (event.type === 'progress' && done === 1) this.send()
+      if (event.type === 'order') order = event.order
+      if (event.type === 'order' || (event.type === 'progress' && done === 1)) this.send()
       if (event.type === 'result' || event.type === 'report') frames.send(event)
     },
     send() {
-      if (!frames.isBackedUp) frames.send({ type: 'status', ...status, done })
+      if (!frames.isBackedUp) frames.send({ type: 'status', ...status, done, order })
     },
   }
 }

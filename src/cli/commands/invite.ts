@@ -40,7 +40,7 @@ export function addInvite(program: Command, run: Runner): void {
       duration,
     )
     .option('--for <peer id>', 'Limit the invitation to this peer', peerId)
-    .option('--revoke <who>', 'Revoke a peer by its id, or an invitation by its text or serial number')
+    .option('--revoke <who>', 'Revoke a peer by its name or id, or an invitation by its text or serial number')
     .addOption(
       addressOption(
         '--address <multiaddr...>',
@@ -56,7 +56,7 @@ export function addInvite(program: Command, run: Runner): void {
 
 async function invite(context: CommandContext, options: InviteOptions, path: string | undefined): Promise<void> {
   const place = path ?? options.directory ?? DEFAULT_DIRECTORY
-  if (options.revoke !== undefined) return await revoke(context, place, options.revoke)
+  if (options.revoke !== undefined) return await (await import('../steer.ts')).revoke(context, place, options.revoke)
   const addresses = options.address && (await checked(options.address))
   const isPlanned = existsSync(place) ? !statSync(place).isDirectory() : addresses !== undefined
   const hasSettings = overridesOf(options).length > 0 || options.data !== undefined
@@ -97,13 +97,4 @@ function addressNeeded(): MurmurError {
   const message =
     'Expected --address with the host:port of a peer or bootstrap node, or the directory of a run that has started'
   return new MurmurError({ code: 'USAGE', message })
-}
-
-async function revoke({ output }: CommandContext, directory: string, text: string): Promise<void> {
-  const { excludeFromRun } = await import('../../peer/joining/invite.ts')
-  const { parseRevocable } = await import('../../peer/joining/invitation.ts')
-  const who = parseRevocable(text)
-  await excludeFromRun(directory, who)
-  output.result({ revoked: who }, () => `Revoked ${who}`)
-  output.line("This directory's peer tells the others within a second if it is running, or else at its next start.")
 }

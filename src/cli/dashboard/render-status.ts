@@ -40,6 +40,7 @@ export function renderStatus(
     healthLine(state.health, state.time),
     headLine(run, state, columns),
     ...failedLines(run),
+    ...waitLines(state),
     ...alertLines(state),
     ...curveLines(state, curves, columns),
     ...costLines(state),
@@ -113,6 +114,21 @@ function failedLines({ sources }: RunInfo): Span[][] {
 /** Bytes have a curve of their own. */
 function costLines({ totals: { cost } }: SwarmState): Span[][] {
   return cost ? [[span('cost'.padEnd(12), 'faint'), span(costText({ ...cost, bytesPerToken: null }))]] : []
+}
+
+function waitLines({ peers, time }: SwarmState): Span[][] {
+  const waits = Map.groupBy(
+    peers.flatMap(({ name, wait }) => (wait ? { name, ...wait } : [])),
+    ({ text }) => text,
+  )
+  return [...waits].slice(0, MOST_ALERTS).map(([text, sites]) => {
+    const { since, limitMs } = sites.reduce((a, b) => (b.since < a.since ? b : a))
+    const length = `${formatDuration(time - since)}${limitMs === null ? '' : ` of at most ${formatDuration(limitMs)}`}`
+    return [
+      span(pad('waiting', LABEL + 1), 'faint'),
+      span(`${length} for ${text}; at ${sites.map(({ name }) => name).join(', ')}`),
+    ]
+  })
 }
 
 function alertLines({ alerts }: SwarmState): Span[][] {

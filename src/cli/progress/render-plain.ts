@@ -1,4 +1,5 @@
 import type { FinalMeanEvent, Recorded } from '../../core/telemetry.ts'
+import { awaitedText } from '../../core/wait.ts'
 import { lengthFor, millisecondsLeft, type RunLength } from '../../peer/records/run-length.ts'
 import { stalenessQuantiles } from '../../peer/records/staleness-counts.ts'
 import { type PeerSummary, recentTokensPerSecond } from '../../peer/records/summary.ts'
@@ -64,6 +65,14 @@ export function renderMoment(event: Recorded, nameOf: (peer: string) => string, 
       return printable(`warning: ${event.message}`)
     case 'trainer':
       return event.memory && printable(event.memory)
+    case 'transfer':
+      return event.content === 'parameters'
+        ? printable(`${nameOf(event.partner)} fetched the model, ${formatBytes(event.bytes)}`)
+        : undefined
+    case 'order':
+      return event.order === 'end' ? 'the organizer has ended the run' : 'leaving the run for good'
+    case 'waiting':
+      return event.wait?.reason === 'secure-group' ? printable(`waiting for ${awaitedText(event.wait)}`) : undefined
     case 'progress':
     case 'report':
     case 'result':

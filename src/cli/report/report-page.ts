@@ -14,6 +14,9 @@ const LINES = 8
 /** Ratio of losses beyond which a linear axis would hide the end of the run. */
 const LOGARITHMIC = 20
 
+/** Losses are other sites' claims. Nearer to zero than this, an axis would have hundreds of decades, or no length. */
+const FAINTEST = 1e-9
+
 const LEGEND =
   "Each site measured the model before and after training, on validation data of its own. Share is its part of all sites' training steps. A lower loss is better."
 const COLUMNS = new Map([
@@ -53,9 +56,9 @@ function figures({ sites }: RunReport): string[] {
       title: 'Validation loss during training',
       x: { label: 'step', kind: 'linear', domain: [0, Math.max(1, ...steps)], format },
       y:
-        low > 0 && high > LOGARITHMIC * low
+        low >= FAINTEST && high > LOGARITHMIC * low
           ? { label: 'loss, logarithmic', kind: 'log', domain: [low / 2, 2 * high], format }
-          : { label: 'loss', kind: 'linear', domain: [Math.min(0, low), 1.05 * Math.max(0, high)], format },
+          : { label: 'loss', kind: 'linear', domain: [Math.min(0, low), 1.05 * Math.max(FAINTEST, high)], format },
       lines: group.map(({ name, curve }, index) => ({
         label: name,
         index,

@@ -42,7 +42,8 @@ export type AlgorithmName = keyof typeof ALGORITHMS
 
 export const ALGORITHM_NAMES = Object.keys(ALGORITHMS) as AlgorithmName[]
 
-export const traitsOf = ({ algorithm }: { algorithm: AlgorithmName }): AlgorithmTraits => ALGORITHMS[algorithm]
+export const traitsOf = ({ algorithm, secure }: { algorithm: AlgorithmName; secure?: boolean }): AlgorithmTraits =>
+  secure ? { ...ALGORITHMS[algorithm], weights: true, moments: true } : ALGORITHMS[algorithm]
 
 /** "pairwise, sparta", for messages. */
 export const algorithmsWith = (trait: keyof AlgorithmTraits): string =>

@@ -44,6 +44,8 @@ export interface PeerState {
   /** What to do, if it mostly waits for the network. */
   linkRemedy?: string
   sites?: SitesState
+  /** Present while it stands still for other sites. */
+  wait?: WaitState
   id: string
   /** Short, and unique among the peers: the folder of its records, else the end of its id. */
   name: string
@@ -171,4 +173,16 @@ export interface StalenessDistribution {
   max: number
   /** Contiguous; `to` is included. At most 32. */
   bins: readonly { from: number; to: number; count: number }[]
+}
+
+export interface WaitState {
+  reason: 'away' | 'behind' | 'quorum' | 'secure-group'
+  /** Whom it waits for and why, to follow "Waiting for". */
+  text: string
+  /** Names of the awaited sites, as far as they are known. */
+  sites: string[]
+  /** When the wait began. */
+  since: number
+  /** Milliseconds after which it gives up; null if that depends on progress. */
+  limitMs: number | null
 }

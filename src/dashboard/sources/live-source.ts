@@ -1,10 +1,9 @@
 import type { Clock } from '../../core/clock.ts'
 import type { Recorded } from '../../core/telemetry.ts'
-import type { Status } from '../../network/membership/status.ts'
 import type { RecordSink } from '../../peer/records/recorder.ts'
 import type { SourceInfo } from '../api/run.ts'
 import { MemoryLog, type MemoryPosition } from '../timeline/memory-log.ts'
-import type { Observation } from '../timeline/observation.ts'
+import type { Heartbeat, Observation } from '../timeline/observation.ts'
 import { Timeline } from '../timeline/timeline.ts'
 import { standingAlerts, viewContext } from '../view/swarm-state.ts'
 import type { ShownSpecification } from './shown-specification.ts'
@@ -80,7 +79,7 @@ export class LiveSource implements Source, RecordSink {
     this.#add(event)
   }
 
-  receive(peer: string, status: Status): void {
+  receive(peer: string, status: Heartbeat['status']): void {
     this.#add({ type: 'heartbeat', time: this.#clock.date(), by: peer, status })
   }
 

@@ -1,4 +1,5 @@
 import type { Recorded } from '../../core/telemetry.ts'
+import type { Wait } from '../../core/wait.ts'
 import type { Status } from '../../network/membership/status.ts'
 
 /** What the dashboard receives: events that peers recorded, and heartbeats that they published. */
@@ -10,5 +11,6 @@ export interface Heartbeat {
   /** When it was received, milliseconds since the Unix epoch. */
   time: number
   by: string
-  status: Status
+  /** An observer adds whom the peer waits for. */
+  status: Status & { wait?: Wait | undefined }
 }

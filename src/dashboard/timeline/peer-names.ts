@@ -1,10 +1,8 @@
+import { distinctName } from '../../core/peer-name.ts'
 import type { Observation } from './observation.ts'
 
 /** All Ed25519 ids begin alike: their ends differ. */
 const SHORTEST = 6
-
-/** Characters of the id that tell peers of one name apart. */
-const APART = 4
 
 /** Names that are remembered; beyond it peers are called by their ids. */
 const MAX_NAMES = 8192
@@ -19,7 +17,7 @@ export class PeerNames {
   nameOf(peer: string): string {
     const name = this.#names.get(peer)
     if (name === undefined) return this.#endOf(peer)
-    return this.#peers.get(name)!.size === 1 ? name : `${name} (${peer.slice(-APART)})`
+    return this.#peers.get(name)!.size === 1 ? name : distinctName(name, peer)
   }
 
   /** Takes the names that an observation gives. */

@@ -11,6 +11,7 @@ import {
   type StatusEvent,
   type TrainerEvent,
 } from '../../core/telemetry.ts'
+import type { Wait } from '../../core/wait.ts'
 import type { Status } from '../../network/membership/status.ts'
 import { addToCurve, type Curve, emptyCurve } from '../../peer/records/curve.ts'
 import { addExchange, type ExchangeTotals, emptyTotals, knowsStaleness } from '../../peer/records/exchange-totals.ts'
@@ -43,7 +44,8 @@ interface Witnessed extends Traffic {
 interface Published {
   readonly time: number
   /** Without addresses if another peer recorded it. */
-  readonly status: Omit<StatusEvent, 'type' | 'peer'> & Partial<Pick<Status, 'addresses' | 'intervalMs'>>
+  readonly status: Omit<StatusEvent, 'type' | 'peer'> &
+    Partial<Pick<Status, 'addresses' | 'intervalMs'>> & { wait?: Wait | undefined }
   /** Whether it was received here: then each of its heartbeats is, and silence means something. */
   readonly direct: boolean
 }

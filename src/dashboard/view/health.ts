@@ -26,6 +26,9 @@ export function healthOf(states: readonly PeerState[], alerts: readonly Alert[],
     return loss ? { ...end, level: 'warning', sentence: `${end.sentence}. ${loss}` } : end
   }
   const [worst] = alerts
+  const [wait] = live.flatMap(each => (each.wait && each.wait.reason !== 'behind' ? each.wait : []))
+  if (wait && worst?.level !== 'critical')
+    return verdict(wait.sites.length > 0 ? 'warning' : 'waiting', `Waiting for ${wait.text}`)
   const paces = live.flatMap(({ sites }) => (sites?.slowest ? { ...sites, ...sites.slowest } : []))
   const away = paces.find(({ isAway }) => isAway)
   if (live.length > 0 && worst?.level !== 'critical' && (loss || away))

@@ -1,6 +1,7 @@
 import { noExchanges } from '../../core/exchange-counts.ts'
 import { isLinkLimited, linkRemedy } from '../../core/link-limit.ts'
 import { median } from '../../core/median.ts'
+import { awaitedText } from '../../core/wait.ts'
 import { costOf } from '../../peer/records/cost-totals.ts'
 import { noStaleness, type StalenessCounts } from '../../peer/records/staleness-counts.ts'
 import { recentTokensPerSecond, trainingShare, waitingShares } from '../../peer/records/summary.ts'
@@ -59,6 +60,7 @@ export function peerState(swarm: Swarm, record: PeerRecord, at: number, context:
     memory: memoryState(record),
     cost: summary?.cost ? costOf(summary.cost) : null,
     ...sitesState(record),
+    ...(presence === 'live' && waitState(record)),
     ...waitingState(record, context),
     warnings: summary?.warnings.total ?? 0,
     lastWarning: summary?.warnings.last ? shortened(summary.warnings.last.message) : null,
@@ -73,6 +75,21 @@ function waitingState(
   if (!shares || shares.sites + shares.network === 0) return {}
   const { networkMs = 0, wallMs } = summary.pace
   return { waitingShares: shares, ...(isLinkLimited(networkMs, wallMs) && { linkRemedy: linkRemedy(algorithm) }) }
+}
+
+function waitState({ summary, heartbeat }: PeerRecord): Pick<PeerState, 'wait'> {
+  const wait = summary ? summary.waiting : heartbeat?.status.wait && { ...heartbeat.status.wait, time: heartbeat.time }
+  if (!wait) return {}
+  const { reason, sites, time, waitedMs, limitMs = null } = wait
+  return {
+    wait: {
+      reason,
+      text: shortened(awaitedText(wait)),
+      sites: sites.map(({ name }) => name),
+      since: time - waitedMs,
+      limitMs,
+    },
+  }
 }
 
 function sitesState({ summary }: PeerRecord): Pick<PeerState, 'sites'> {
@@ -96,6 +113,7 @@ function witnessedDistance({ witnessed: { distances } }: PeerRecord): number {
 
 function pace({ summary, heartbeat }: PeerRecord): number | undefined {
   if (!summary) return heartbeat?.status.tokensPerSecond
+  if (summary.waiting && summary.waiting.reason !== 'behind') return 0
   return summary.state === 'training' ? recentTokensPerSecond(summary) : undefined
 }
 

@@ -3,7 +3,8 @@ import { groupAggregation, groupRule, requireWholeValues } from '../aggregation/
 import { codec } from '../compression/codecs.ts'
 import { compressor, deltaFormat, fraction } from '../compression/compressor.ts'
 import { meanOfChanges } from '../rounds/mean-of-changes.ts'
-import { secure, secureMean } from '../secure/secure-mean.ts'
+import { SecureAverager, USUAL_PERIOD } from '../secure/secure-averager.ts'
+import { secure } from '../secure/secure-mean.ts'
 import { algorithm } from './algorithm.ts'
 import { every } from './due-shards.ts'
 import { barrierTimeout, synchronousAverager } from './synchronous.ts'
@@ -14,7 +15,7 @@ const options = settings(
     source: 'Stich 2019, arXiv:1805.09767',
   },
   {
-    every: every(20, 'Interval between two averaging rounds.'),
+    every: every(USUAL_PERIOD, 'Interval between two averaging rounds.'),
     codec: codec('float32'),
     compressor: compressor(),
     fraction: fraction(),
@@ -30,13 +31,10 @@ const options = settings(
  * since the last time travels, with error feedback: Qsparse-local-SGD (Basu et al. 2019, arXiv:1906.02367).
  */
 export const localSgd = algorithm(options, init => {
+  if (init.secure) return components => new SecureAverager(components, init)
   const formatOf = deltaFormat(init)
   return components =>
     synchronousAverager(components, init, allocate => {
-      if (init.secure) {
-        const average = secureMean(components.clock, allocate)
-        return { mix: average.mean, commit: average.commit }
-      }
       const average = meanOfChanges(allocate, init.codec, formatOf, groupRule(init.aggregation))
       return { begin: average.begin, mix: average.mean, commit: average.commit }
     })

@@ -6,7 +6,8 @@ import { codec } from '../compression/codecs.ts'
 import { decodeAsReceived, wireFormat } from '../compression/wire-format.ts'
 import { groupMean } from '../rounds/group-mean.ts'
 import type { PeerGroup } from '../rounds/peer-group.ts'
-import { secure, secureMean } from '../secure/secure-mean.ts'
+import { SecureAverager, USUAL_PERIOD } from '../secure/secure-averager.ts'
+import { secure } from '../secure/secure-mean.ts'
 import { gridGroups } from '../topology/grid.ts'
 import { randomGroups } from '../topology/groups.ts'
 import { type Grouping, groupOf } from '../topology/mixing.ts'
@@ -22,7 +23,7 @@ const options = settings(
     source: MOSHPIT,
   },
   {
-    every: every(20, 'Interval between two averaging rounds.'),
+    every: every(USUAL_PERIOD, 'Interval between two averaging rounds.'),
     codec: codec('float32'),
     groupSize: count(1_000_000).min(2).default(4).register(keyDocumentation, {
       description: 'Maximum group size.',
@@ -49,10 +50,9 @@ export const moshpit = algorithm(options, ({ every, codec, timeout, groupSize, g
   return components => {
     const groupsOf = (n: number, round: number): Grouping =>
       grid ? gridGroups(n, axes(n, groupSize), round) : randomGroups(n, groupSize, components.run, round)
+    if (secure) return new SecureAverager(components, { every, timeout, groupsOf })
     return synchronousAverager(components, { every, timeout }, allocate => {
-      const average = secure
-        ? secureMean(components.clock, allocate)
-        : groupMean(allocate, codec, groupRule(aggregation))
+      const average = groupMean(allocate, codec, groupRule(aggregation))
       const [own, mean] = [allocate(), allocate()]
       return {
         async mix(everyone, values) {

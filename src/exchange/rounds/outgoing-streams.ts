@@ -31,6 +31,8 @@ const MESSAGES = 16
 /** Milliseconds between two attempts to reach a peer. */
 const RECONNECT_MS = 250
 
+const LAST_ANSWERS_MS = 30_000
+
 interface OutgoingStream {
   channel: Promise<Channel>
   /** The last message on it: the next one waits for it. */
@@ -130,9 +132,18 @@ export class OutgoingStreams {
     for (const peer of [...this.#streams.keys()]) if (!peers.includes(peer)) this.recall([peer])
   }
 
+  /** Messages that have left still arrive: a slower member may need them to finish the round that this one has finished. */
   stop(): void {
-    this.#stopping.abort(new MurmurError({ code: 'CANCELLED', message: 'this peer is stopping' }))
-    this.recall([...this.#streams.keys()])
+    const end = (): void => {
+      this.#stopping.abort(new MurmurError({ code: 'CANCELLED', message: 'this peer is stopping' }))
+      this.recall([...this.#streams.keys()])
+    }
+    const answers = [...this.#streams.values()].flatMap(({ unanswered }) => unanswered.map(({ promise }) => promise))
+    if (answers.length === 0) end()
+    else {
+      const late = this.#components.clock.sleep(LAST_ANSWERS_MS, this.#stopping.signal, { ref: false })
+      void Promise.race([Promise.allSettled(answers), late]).then(end, end)
+    }
   }
 
   #streamTo(to: PeerId, bytes: number, signal: AbortSignal): OutgoingStream {

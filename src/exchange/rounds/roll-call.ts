@@ -26,9 +26,9 @@ export class RollCall {
     this.#probes = new Probes(components, `${protocol}/present`)
   }
 
-  /** Answers others. */
-  async start(): Promise<void> {
-    await this.#probes.start()
+  /** Answers others until the signal fires. A peer that has left the rounds must count as absent, and not as one that stalls them. */
+  async start(until: AbortSignal): Promise<void> {
+    await this.#probes.start(until)
   }
 
   /** Those of some peers that are not known to be absent. */

@@ -21,6 +21,8 @@ export interface RoundsInit {
   /** Largest number of values of a message. */
   longest: number
   counters: AveragingCounters
+  /** Members without whom a round is useless. It then does not pay to leave out a slow one early, or at all. */
+  fewest?: number
 }
 
 type RoundsComponents = Pick<
@@ -115,7 +117,7 @@ export class Rounds {
 
   async start(): Promise<void> {
     this.#ended = this.#components.clock.now()
-    await this.#rollCall.start()
+    await this.#rollCall.start(this.#stopping.signal)
     await this.#disputes.start()
     await this.#mailbox.start()
   }
@@ -284,12 +286,14 @@ export class Rounds {
   #complain(ms: number): void {
     if (!this.#current) return
     const { group, waits } = this.#current
+    if (group.members.length <= (this.#init.fewest ?? 0)) return
     const wait = waits.longest()
     if (wait && wait.ms >= ms) this.#disputes.complain({ accused: wait.peer, round: group.round, done: waits.done })
   }
 
   #patience(): number {
     const { timeout } = this.#init
+    if (this.#init.fewest) return PATIENCE.most * timeout
     return Math.min(PATIENCE.most * timeout, Math.max(PATIENCE.least, PATIENCE.usual * this.#usual))
   }
 

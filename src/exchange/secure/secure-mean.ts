@@ -6,8 +6,7 @@ import { MurmurError } from '../../core/errors.ts'
 import { keyDocumentation } from '../../core/settings/setting.ts'
 import { float32 } from '../compression/float32.ts'
 import type { WireFormat } from '../compression/wire-format.ts'
-import { fingerprint } from '../rounds/fingerprint.ts'
-import type { GroupMean, PeerGroup } from '../rounds/peer-group.ts'
+import type { PeerGroup } from '../rounds/peer-group.ts'
 import { bits } from './bits.ts'
 import { SHARE_BYTES } from './secret-sharing.ts'
 import { DEAL_BYTES, SecureMember, thresholdOf, unmask } from './secure-member.ts'
@@ -26,7 +25,7 @@ export const secure = () =>
 const PATIENCE = { ms: 3000, values: 32 }
 
 /** Milliseconds for the last members, when enough others have revealed their shares. */
-const MOMENT_MS = 500
+const MOMENT_MS = 2000
 
 const exact: WireFormat = { name: 'float32', encoding: float32 }
 
@@ -35,25 +34,15 @@ const exact: WireFormat = { name: 'float32', encoding: float32 }
  * each round, adds up what the others say of their values, asks for the shares that unmask the sum, and sends everybody the mean. Those that
  * drop out after the dealing are left out, or counted if their values have come. A member sends its values once and gets the mean once.
  */
-export function secureMean(clock: Clock, allocate: () => Float32Array): GroupMean {
-  const buffers = { masked: allocate(), received: allocate() }
-  /** Fingerprint of values whose sum somebody may know: in another group, the difference of the sums would reveal a member. */
-  let spent: number | undefined
-  return {
-    commit() {
-      spent = undefined
-    },
-    async mean(group, values) {
-      if (group.members.length < 2) return true
-      const own = fingerprint(values)
-      if (own === spent) throw timedOut('A secure average was not finished, and is not repeated with the same values')
-      const round = new SecureRound(group, { clock, ...buffers })
-      await round.run(values, () => {
-        spent = own
-      })
-      return true
-    },
-  }
+export async function secureMean(
+  group: PeerGroup,
+  values: Float32Array,
+  components: SecureRoundComponents,
+): Promise<void> {
+  const { subject, onReveal } = components
+  const send: PeerGroup['send'] = (to, part, ...rest) => group.send(to, `${subject}-${part}`, ...rest)
+  const receive: PeerGroup['receive'] = (from, part, ...rest) => group.receive(from, `${subject}-${part}`, ...rest)
+  await new SecureRound({ ...group, send, receive }, components).run(values, onReveal)
 }
 
 interface SecureRoundComponents {
@@ -61,6 +50,10 @@ interface SecureRoundComponents {
   /** As long as the values. */
   masked: Float32Array
   received: Float32Array
+  /** Tells the sums of one round apart. */
+  subject: string
+  /** Called before the sum can be known. From then on the values must enter no other sum, even if this one fails. */
+  onReveal(): void
 }
 
 class SecureRound {
@@ -79,7 +72,6 @@ class SecureRound {
     this.#patience = PATIENCE.ms + components.masked.length / PATIENCE.values
   }
 
-  /** @param onReveal called before the sum can be known */
   async run(values: Float32Array, onReveal: () => void): Promise<void> {
     const { members, round } = this.#group
     await this.#deal()

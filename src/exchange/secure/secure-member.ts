@@ -15,6 +15,11 @@ export const thresholdOf = (members: number): number => Math.ceil(members / 2) +
 /** Bits behind the point of the whole numbers that are added. */
 const FRACTION = 20
 
+export const RESOLUTION = 2 ** -FRACTION
+
+/** Values must be below this, so that their sum has 32 bits. */
+export const largestSummand = (members: number): number => 2 ** (31 - FRACTION) / members
+
 /** A public key, and a share of each of two secrets. */
 export const DEAL_BYTES = PUBLIC_KEY_BYTES + 2 * SHARE_BYTES
 
@@ -121,7 +126,7 @@ function removePairs(
 }
 
 function toWhole(values: Float32Array, into: Uint32Array, size: number): void {
-  const most = 2 ** (31 - FRACTION) / size
+  const most = largestSummand(size)
   for (let i = 0; i < values.length; i++) {
     const value = values[i]!
     if (!(Math.abs(value) < most)) {

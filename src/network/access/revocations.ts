@@ -16,6 +16,9 @@ export const revocationsSchema = z.strictObject({
 
 export type Revocations = z.infer<typeof revocationsSchema>
 
+/** The entry that ends a run. In this list it reaches every member at its next connection, also through earlier releases. */
+export const endOf = (run: string): string => `end ${run}`
+
 /** The list with another entry. @throws MurmurError `USAGE` if it is full */
 export function revoke(key: SigningKey, run: string, before: readonly string[], entry: string): Revocations {
   const revoked = [...new Set([...before, entry])]

@@ -10,7 +10,7 @@ import { deriveTransport } from '../derived-transport.ts'
 import { receiveMessage, sendMessage } from '../messages.ts'
 import type { Channel, PeerId, TopicValidator, Transport } from '../transport.ts'
 import { type Admitted, checkCredential, credentialLength, makeCredential } from './credential.ts'
-import { isGenuine, isRevoked, type Revocations, revocationsSchema } from './revocations.ts'
+import { endOf, isGenuine, isRevoked, type Revocations, revocationsSchema } from './revocations.ts'
 import { isExpired, notAdmitted, requireUsable, serialOf, type Ticket } from './ticket.ts'
 
 /** One question, one answer. The peer that asks shows its credential, and gets that of the other if it is admitted. */
@@ -58,6 +58,7 @@ export class RunAccess {
   readonly #members = new Map<PeerId, Admitted & { credential: string }>()
   /** Peers that know this one's credential. */
   readonly #introduced = new Map<PeerId, Promise<void>>()
+  readonly #listeners = new Set<() => void>()
   #revocations: Revocations | undefined
   #introduceAll = () => {}
 
@@ -86,6 +87,12 @@ export class RunAccess {
     if (this.#isExcluded()) this.#onExcluded(excluded())
     this.#introduced.clear()
     this.#introduceAll()
+    for (const listener of this.#listeners) listener()
+  }
+
+  /** Waits for the introductions under way. @returns how many members have this peer's revocations */
+  async introduced(): Promise<number> {
+    return (await Promise.allSettled(this.#introduced.values())).filter(({ status }) => status === 'fulfilled').length
   }
 
   /**
@@ -111,6 +118,14 @@ export class RunAccess {
     })
     if (own) this.#introduceAll()
     return deriveTransport(transport, {
+      orders: ticket && {
+        hasEnded: () => this.#revocations?.revoked.includes(endOf(ticket.run)) ?? false,
+        isRemoved: peer => isRevoked(this.#revocations, peer, this.#members.get(peer)?.serial ?? peer),
+        watch: listener => {
+          this.#listeners.add(listener)
+          return () => this.#listeners.delete(listener)
+        },
+      },
       dial: async (address, signal) => {
         const peer = await transport.dial(address, signal)
         await abortable(introduce(peer), signal).catch((error: unknown) => {

@@ -10,7 +10,7 @@ import { Quota } from '../quota.ts'
 import { request } from '../request.ts'
 import type { PeerId, Transport } from '../transport.ts'
 import { furthestFirst, isRelayed, isSecureWebSocket, MAX_ADDRESSES, usableAddresses } from './addresses.ts'
-import { dialFailure } from './failures.ts'
+import { dialFailure, OTHER_PEER } from './failures.ts'
 import type { MurmurNode } from './node.ts'
 import { PastPeers } from './past-peers.ts'
 import { answerWithPeers, askForPeers, type KnownPeer, MAX_PEERS, PEERS_PROTOCOL } from './peers-protocol.ts'
@@ -152,7 +152,8 @@ export class Discovery {
   #explain(address: Multiaddr, error: unknown): void {
     if (isRelayed(address) || this.#transport.connected().length > 0) return
     const { message, details } = dialFailure(String(address), error)
-    if (details.step !== 'peer' || isSecureWebSocket(address)) this.#problems?.report('bootstrap-unreachable', message)
+    if (details.step !== 'peer' || details.reason === OTHER_PEER || isSecureWebSocket(address))
+      this.#problems?.report('bootstrap-unreachable', message)
   }
 
   #untilLost(peer: PeerId, signal: AbortSignal): Promise<void> {

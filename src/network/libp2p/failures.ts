@@ -28,9 +28,15 @@ export function listenFailure(addresses: readonly string[], error: unknown): unk
   })
 }
 
+export const OTHER_PEER = 'another peer answered'
+
+const NEW_IDENTITY =
+  'if it is a relay that has lost its key, restore its --identity file, or restart the founder and join with its new invitation'
+
 /** A failed dial as one line: what was tried and what happened. */
 export function dialFailure(target: string, error: unknown): MurmurError {
-  const { step = 'peer', remedy } = failedStep(error) ?? {}
+  const { step = 'peer', remedy = dialReason(error) === OTHER_PEER ? NEW_IDENTITY : undefined } =
+    failedStep(error) ?? {}
   return new MurmurError({
     code: 'PEER_UNREACHABLE',
     message: `Could not reach ${target}: ${dialReason(error)}${remedy ? `; ${remedy}` : ''}`,
@@ -52,7 +58,7 @@ function dialReason(error: unknown): string {
   const name = error instanceof Error ? error.name : ''
   const text = textOf(error)
   if (name === 'UnexpectedPeerError' || /match|expected peer|Payload identity/i.test(text)) {
-    return 'another peer answered'
+    return OTHER_PEER
   }
   if (name === 'NoValidAddressesError' || /no valid addresses/i.test(text)) return 'its address is unknown'
   if (/NO_RESERVATION/.test(text)) return 'it is not connected to that relay'

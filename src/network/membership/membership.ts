@@ -179,6 +179,14 @@ export class Membership {
     this.#own.reportCalls(calls)
   }
 
+  /** Counts a peer as left that cannot say so itself. */
+  dismiss(peer: PeerId): void {
+    const status = this.#view.get(peer)
+    if (status)
+      this.#view.receive(peer, { ...status, state: 'leaving', sequence: status.sequence + 1 }, this.#clock.now())
+    this.#announce('left', peer)
+  }
+
   /** The other live peers. */
   peers(): Member[] {
     return this.#view.members()

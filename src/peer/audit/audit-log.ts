@@ -22,7 +22,7 @@ export interface AuditLogInit {
   run: string
 }
 
-/** Milliseconds between two writes: with bounded records, at most 1.5 MB an hour. */
+/** Milliseconds between two writes: with bounded records, at most 2.5 MB an hour. */
 const EVERY_MS = 60_000
 const CLOSE_MS = 2000
 

@@ -36,12 +36,16 @@ const answers = z.strictObject({
   answered: count,
 })
 
+/** Requests of another member for this peer's parameters. */
+const transfers = z.strictObject({ partner: name, address: name, content: name, count, bytes: count })
+
 const content = z.discriminatedUnion('type', [
   /** A peer begins to work on a run. Its configuration is run.yaml, whose hash is the run's id. */
   z.strictObject({ type: z.literal('session'), peer: name, run: name }),
   z.strictObject({ type: z.literal('membership'), ...counted(change) }),
   z.strictObject({ type: z.literal('exchanges'), ...counted(exchanges) }),
   z.strictObject({ type: z.literal('answers'), ...counted(answers) }),
+  z.strictObject({ type: z.literal('transfers'), ...counted(transfers) }),
   /** A checkpoint, and the hash of all that is in it. */
   z.strictObject({ type: z.literal('parameters'), step: count, file: name, sha256 }),
   /** The peer's signature of `previous`, and so of all lines before this one. */

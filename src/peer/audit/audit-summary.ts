@@ -1,7 +1,10 @@
-import type { AnswerEvent, ExchangeEvent, Recorded } from '../../core/telemetry.ts'
+import type { AnswerEvent, ExchangeEvent, Recorded, TransferEvent } from '../../core/telemetry.ts'
 import { type AuditContent, MOST_LISTED } from './audit-record.ts'
 
-type Item<T extends 'answers' | 'exchanges' | 'membership'> = Extract<AuditContent, { type: T }>['listed'][number]
+type Item<T extends 'answers' | 'exchanges' | 'membership' | 'transfers'> = Extract<
+  AuditContent,
+  { type: T }
+>['listed'][number]
 type Parameters = Extract<AuditContent, { type: 'parameters' }>
 
 /** What happened since the last records: its size is bounded however much that was. */
@@ -9,11 +12,13 @@ export class AuditSummary {
   readonly #changes = new Listed<Item<'membership'>>()
   readonly #exchanges = new Listed<Item<'exchanges'>>()
   readonly #answers = new Listed<Item<'answers'>>()
+  readonly #transfers = new Listed<Item<'transfers'>>()
   readonly #parameters: Parameters[] = []
 
   add(event: Recorded): void {
     if (event.type === 'exchange' && event.outcome === 'ok') this.#addExchange(event)
     else if (event.type === 'answer' && event.role === 'responder') this.#addAnswer(event)
+    else if (event.type === 'transfer') this.#addTransfer(event)
     else if (event.type === 'membership') {
       const { change, peer } = event
       this.#changes.add(String(this.#changes.size), () => ({ change, peer }))
@@ -30,6 +35,7 @@ export class AuditSummary {
       ...(changes.size > 0 ? [{ type: 'membership', ...changes.content } as const] : []),
       ...(exchanges.size > 0 ? [{ type: 'exchanges', ...exchanges.content } as const] : []),
       ...(answers.size > 0 ? [{ type: 'answers', ...answers.content } as const] : []),
+      ...(this.#transfers.size > 0 ? [{ type: 'transfers', ...this.#transfers.content } as const] : []),
       ...this.#parameters,
     ]
   }
@@ -40,6 +46,16 @@ export class AuditSummary {
       shard,
       count: (before?.count ?? 0) + 1,
       weight: (before?.weight ?? 0) + weight,
+    }))
+  }
+
+  #addTransfer({ partner, address, content, bytes }: TransferEvent): void {
+    this.#transfers.add(`${partner} ${content}`, before => ({
+      partner,
+      address: address.replaceAll(/\/p2p\/\w+/g, '').slice(0, 96),
+      content,
+      count: (before?.count ?? 0) + 1,
+      bytes: (before?.bytes ?? 0) + bytes,
     }))
   }
 

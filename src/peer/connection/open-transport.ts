@@ -7,6 +7,7 @@ import type { WebSocketGate } from '../../network/libp2p/web-socket-gate.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
 import type { RunPaths } from '../checkpoint/run-directory.ts'
 import { openAccess } from '../joining/open-access.ts'
+import { keepPorts, withFormerPorts } from './former-port.ts'
 import { memberTransport } from './member-transport.ts'
 
 /** How a peer finds others and is found. */
@@ -54,7 +55,10 @@ export async function openTransport(
   resources.defer(() => stopped.abort())
   const access = await openAccess(paths, onExcluded, stopped.signal)
   const own = { identityPath: paths.identity, ...network, relay: { client: relay }, metrics, admission }
-  return await memberTransport(access, ticketOf, own, resources)
+  const listen = await withFormerPorts(network.listen, paths)
+  const transport = await memberTransport(access, ticketOf, { ...own, listen }, resources)
+  await keepPorts(paths, transport.addresses())
+  return transport
 }
 
 /** Signs as this peer. */

@@ -11,6 +11,7 @@ import { shareable } from '../report/build-report.ts'
 import { hashInTurns } from '../report/scorecard.ts'
 import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../swarm-member.ts'
 import type { Ending } from './finish.ts'
+import { type Lack, sidesOf, type Views, verdictOf } from './verdict.ts'
 
 /** Milliseconds between two questions to a site that is still validating the mean, and streams that are open at once. */
 const ASKING = { everyMs: 1000, atOnce: 8 }
@@ -43,11 +44,13 @@ export async function conclude(
   const { roster } = progress
   const model = await hashInTurns((await stateToKeep(trainer, member.shared)).parameters, components.clock)
   const isDistinct = progress.pace.sites !== 'replaceable'
-  const others = isDistinct ? missingOthers(member, init) : []
+  const own = isDistinct
+    ? [...ownAbsence(transport.id, member, init), ...missingOthers(member, init)].slice(0, MOST_LISTED)
+    : []
   progress.outcome = {
     model,
     scores: shareable(init.scores),
-    missing: others.slice(0, MOST_LISTED).map(({ peer, reason }) => ({ peer, reason })),
+    missing: own,
   }
   await askOthers(components, init, signal)
   // A finished run that is started again has met nobody, and its model is what it was.
@@ -61,11 +64,16 @@ export async function conclude(
       : (presumesShared && ending.members.includes(peer)) ||
         (earlier?.sharedWith.some(site => site.peer === peer) ?? false)
   const matters = (site: Site): boolean =>
-    isWhole && site.counts && (isDistinct || roster.isPresent(site) || ending.members.includes(site.peer))
-  const reason = isDistinct
-    ? ((member.isLeftOut ? 'differs' : ownAbsence(transport.id, init)) ??
-      progress.result?.missing.find(({ peer }) => peer === transport.id)?.reason)
-    : undefined
+    isWhole && site.counts && !site.gone && (isDistinct || roster.isPresent(site) || ending.members.includes(site.peer))
+  const views = new Map<string, readonly (Lack & { name?: string | undefined })[]>([[transport.id, own]])
+  for (const { peer, report } of roster.sites)
+    if (isDistinct && report?.result?.model === model) views.set(peer, report.result.missing)
+  // A site that came late has not met those that went before, and takes two others' word for them.
+  const named = (lack: Lack): MissingSite | [] => {
+    if (views.has(lack.peer) || roster.get(lack.peer)) return { ...lack, ...roster.named(lack.peer) }
+    const [, name] = [...views.values()].flatMap(view => view.find(({ peer }) => peer === lack.peer)?.name ?? [])
+    return name ? { ...lack, name } : []
+  }
   const seen = {
     model,
     finalMean: ending.isMean || (earlier?.finalMean ?? false),
@@ -74,18 +82,20 @@ export async function conclude(
       ...(earlier?.sharedWith.filter(({ peer }) => !roster.get(peer)) ?? []),
     ],
     notSharedWith: roster.sites.filter(site => matters(site) && !shares(site)).map(({ peer }) => roster.named(peer)),
-    missing: [...(reason ? [{ peer: transport.id, name: init.name ?? 'this site', reason }] : []), ...others],
+    missing: earlier && views.size <= earlier.sharedWith.length ? earlier.missing : verdictOf(views).flatMap(named),
     refusedMean: ending.refusedMean ?? earlier?.refusedMean,
   }
   const found = init.kept ? resultOfReport(init.kept, transport.id, init) : seen
-  const remedy = progress.comparison.remedy ?? remedyFor(found, init)
+  // What people have decided needs no warning.
+  const lost = found.missing.filter(({ reason }) => reason !== 'left' && reason !== 'removed')
+  const advice = progress.comparison.remedy ?? remedyFor({ ...found, missing: lost }, init)
+  const remedy = advice && partitionText(views, init) + advice
   progress.result = { ...found, remedy }
   if (ending.expectsMean && found.notSharedWith.length > 0) {
     const message = `There is no common final mean with ${namesText(found.notSharedWith)}, so the sites end with different models`
-    warn(telemetry, 'final-mean-missed', found.missing.length > 0 ? message : `${message}. ${remedy}`)
+    warn(telemetry, 'final-mean-missed', lost.length > 0 ? message : `${message}. ${remedy}`)
   }
-  if (found.missing.length > 0)
-    warn(telemetry, 'site-missing', `The model may lack the data of ${missingText(found.missing)}. ${remedy}`)
+  if (lost.length > 0) warn(telemetry, 'site-missing', `The model may lack the data of ${missingText(lost)}. ${remedy}`)
   const [first = Infinity, last = -Infinity] = [init.scores.before?.loss, init.scores.after?.loss]
   if (isDistinct && !member.isLeftOut && roster.sites.length > 0 && last > WORSE * first) {
     const losses = `its validation loss rose from ${first.toFixed(3)} to ${last.toFixed(3)}`
@@ -107,7 +117,7 @@ function resultOfReport({ model, sites }: RunReport, self: string, init: Conclud
   const others = sites.filter(({ id }) => id !== self)
   const sharedWith = others.filter(site => !site.otherModel).map(named)
   const missing = sites.flatMap(site => (site.missing ? { ...named(site), reason: site.missing } : []))
-  if (others.length === sites.length) missing.push({ peer: self, name: init.name ?? 'this site', reason: 'late' })
+  if (others.length === sites.length) missing.push({ ...init.progress.roster.named(self), reason: 'late' })
   const notSharedWith = others.filter(site => site.otherModel).map(named)
   return { model, finalMean: sharedWith.length > 1, sharedWith, notSharedWith, missing }
 }
@@ -120,14 +130,18 @@ function missingOthers(member: SwarmMember, { progress: { roster, plan } }: Conc
   return [...missing, ...refused.map(({ peer }) => ({ ...roster.named(peer), reason: 'not-averaged' as const }))]
 }
 
-/** Why the model lacks this site's own data. Only the others know whether they waited for it. */
-function ownAbsence(self: string, { progress, ending }: ConcludeInit): MissingSite['reason'] | undefined {
-  if (progress.isLate) return 'late'
-  if (!ending.isMean) return undefined
-  if (ending.isEarly) return 'stopped-early'
-  const results = progress.roster.sites.flatMap(({ report }) => report?.result ?? [])
-  const reasons = results.flatMap(({ missing }) => missing.find(({ peer }) => peer === self)?.reason ?? [])
-  return 2 * reasons.length > results.length ? reasons[0] : undefined
+/** What this site knows against itself. Only the others know whether they waited for it. */
+function ownAbsence(self: string, member: SwarmMember, { progress, ending }: ConcludeInit): MissingSite[] {
+  const site = progress.roster.named(self)
+  if (member.isLeftOut) return [{ ...site, reason: 'differs' }]
+  if (progress.isLate) return [{ ...site, reason: 'late' }]
+  if (ending.isMean && ending.isEarly) return [{ ...site, reason: 'stopped-early' }]
+  return progress.result?.missing.filter(({ peer }) => peer === self) ?? []
+}
+
+function partitionText(views: Views, { progress: { roster } }: ConcludeInit): string {
+  const sides = sidesOf(views).map(side => `(${namesText(side.map(peer => roster.named(peer)))})`)
+  return sides.length > 1 ? `The network was split into ${sides.join(' and ')}. ` : ''
 }
 
 async function askOthers(

@@ -2,6 +2,8 @@ import { finishLeftOut } from '../comparison/finish-left-out.ts'
 import type { Keepers } from '../keeping/keepers.ts'
 import { buildReport, reportEvent } from '../report/build-report.ts'
 import type { Scorecard, ScorecardComponents } from '../report/scorecard.ts'
+import { declareCommon } from '../secure/boundary.ts'
+import type { SecureCourse } from '../secure/secure-course.ts'
 import type { SwarmMember, SwarmMemberInit } from '../swarm-member.ts'
 import { conclude } from './conclude.ts'
 import { ENDS_ALONE, type Ending, type FinishSettings, finishTogether, lingerMs } from './finish.ts'
@@ -13,6 +15,7 @@ const LEAST_RESULTS_MS = 5000
 interface EndInit extends FinishSettings, Pick<SwarmMemberInit, 'name'> {
   scorecard: Scorecard
   keepers: Keepers
+  secure: SecureCourse | undefined
 }
 
 /** After a site's last step: arrives at the final model, measures it, and shares the result. Rejects with the signal's reason. */
@@ -31,9 +34,12 @@ export async function endRun(
       ? finishShared(components, member, { ...init, shared }, signal)
       : finishTogether(components, member, init, signal)
   const ending = isTogether
-    ? await (member.isLeftOut ? finishLeftOut(components, member, init, signal) : finish())
+    ? await (member.isLeftOut
+        ? finishLeftOut(components, member, init, signal)
+        : (init.secure?.finish(init, signal) ?? finish()))
     : ENDS_ALONE
   await member.averaging.stop()
+  if (member.isLeftOut && ending.isMean) await declareCommon(components.trainer, member.commonMean, 0)
   const wantsKept = !ending.isMean && !ending.refusedMean
   const kept = wantsKept ? await keepers.adoptFinal(state => init.keep(state, 'own-model'), signal) : undefined
   if (!ending.isMean) await init.evaluate()
@@ -42,7 +48,7 @@ export async function endRun(
   const { scores } = scorecard
   const waitMs = Math.max(LEAST_RESULTS_MS, lingerMs(init))
   const result = await conclude(components, member, { ...init, ending, scores, kept, waitMs }, signal)
-  const own = { id: transport.id, name: init.name ?? 'this site', ...scores }
+  const own = { id: transport.id, name: progress.roster.named(transport.id).name, ...scores }
   scorecard.report = buildReport(progress, result, own, kept ?? reportStore?.report)
   telemetry.record(reportEvent(scorecard.report))
   if (!member.isLeftOut) await keepers.handOver(scorecard.report, { waitMs, save: init.save }, signal)

@@ -75,8 +75,7 @@ export async function finishTogether(
   signal: AbortSignal,
 ): Promise<Ending> {
   const { specification } = init
-  const expectsMean =
-    init.finalMean !== false && !isSecure(specification) && specification.heartbeat.scope !== 'neighbours'
+  const expectsMean = init.finalMean !== false && specification.heartbeat.scope !== 'neighbours'
   const means: CircleMean[] = []
   const announce = async (): Promise<void> => {
     components.telemetry.record({ type: 'state', state: 'lingering' })
@@ -97,11 +96,6 @@ export async function finishTogether(
   } finally {
     for (const mean of means) mean.stop()
   }
-}
-
-/** The last mean would show each peer's parameters to another. */
-function isSecure({ averaging }: RunSpecification): boolean {
-  return 'secure' in averaging && averaging.secure
 }
 
 /** Where all finish at one time, a peer that does not is not waited for. */

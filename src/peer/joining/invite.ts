@@ -59,11 +59,12 @@ export async function excludeFromRun(directory: string, who: string): Promise<vo
   await saveRevocations(paths, revoke(key, run, (await readRevocations(paths))?.revoked ?? [], who))
 }
 
-async function ownRun(paths: RunPaths): Promise<{ key: SigningKey; run: string }> {
+/** @throws MurmurError `USAGE` if the directory lacks the key */
+export async function ownRun(paths: RunPaths): Promise<{ key: SigningKey; run: string }> {
   const [key, specification] = [await readRunKey(paths), await readRunSpecification(paths)]
   if (key) return { key, run: specification ? runId(specification) : meshId(key) }
   const message = specification
-    ? `${paths.root} lacks the key of its run: only the peer that started a private run can invite and revoke`
+    ? `${paths.root} lacks the key of its run: only the peer that started a private run can invite and revoke, or end the run`
     : `${paths.root} holds no run: pass the directory of the peer that started it, or before the first start its run.yaml and --address`
   throw new MurmurError({ code: 'USAGE', message, details: { path: paths.root } })
 }
@@ -75,7 +76,7 @@ async function knownAddresses(paths: RunPaths): Promise<string[]> {
 }
 
 /** Where the peer can be reached, or could when it last ran. */
-async function lastInvitation({ invitations: path, root }: RunPaths): Promise<Invitation> {
+export async function lastInvitation({ invitations: path, root }: RunPaths): Promise<Invitation> {
   await refuseNewer('invitations', path)
   try {
     const [first = ''] = (await readFile(path, 'utf8')).split('\n')

@@ -4,7 +4,7 @@ import type { Clock } from '../../core/clock.ts'
 import { replaceFile } from '../../core/replace-file.ts'
 import type { Status } from '../../network/membership/status.ts'
 import { byReach } from '../../network/reach.ts'
-import type { PeerId } from '../../network/transport.ts'
+import type { PeerId, Transport } from '../../network/transport.ts'
 import type { RunPaths } from '../checkpoint/run-directory.ts'
 
 const MAX_MEMBERS = 8
@@ -21,6 +21,22 @@ const fileOf = ({ root }: RunPaths): string => join(root, 'members.txt')
 export async function readKnownMembers(paths: RunPaths): Promise<string[]> {
   const text = await readFile(fileOf(paths), 'utf8').catch(() => '')
   return text.split('\n', MAX_MEMBERS).filter(line => PLAIN_ADDRESS.test(line))
+}
+
+/** Milliseconds between attempts to reach a member of the last session. */
+const REDIAL_MS = { first: 1000, last: 15_000 }
+
+/** Until it is reached in any way: after a power cut it may start later, and be the only one whose address still holds. */
+export async function redial(
+  { transport, clock }: { transport: Transport; clock: Clock },
+  address: string,
+  signal: AbortSignal,
+): Promise<void> {
+  const peer = address.split('/').at(-1)!
+  for (let ms = REDIAL_MS.first; !transport.connected().includes(peer); ms = Math.min(2 * ms, REDIAL_MS.last)) {
+    await transport.dial(address, signal).catch(() => {})
+    await clock.sleep(ms, signal)
+  }
 }
 
 /** Stores the addresses of a few members, so that later invitations and restarts do not depend on the founder. */

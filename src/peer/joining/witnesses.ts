@@ -50,7 +50,7 @@ const answerSchema = z.strictObject({
 interface ServingComponents {
   transport: Transport
   clock: Clock
-  parameters: ParameterHost
+  parameters: Pick<ParameterHost, 'snapshot'>
   run: string
   /** Its `shards` are those that this peer hosts. */
   layout: ParameterLayout

@@ -11,7 +11,8 @@ import { isEstablished } from '../../network/membership/status.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
 import { serveState } from '../joining/serve-state.ts'
 import { MOST_SITES } from '../records/report-schema.ts'
-import { mergeReports, reportEvent } from '../report/build-report.ts'
+import { reportEvent } from '../report/build-report.ts'
+import { KnownRows } from '../report/known-rows.ts'
 import { askResult, fetchParameters, serveJson } from './result-protocol.ts'
 
 /** Milliseconds: between two looks at the sites, between two copies of an unfinished model, and before a failed site is asked again. */
@@ -47,6 +48,7 @@ export class Keeper {
   /** The final model of each site that has offered one, and the start of the process that did. */
   readonly #offers = new Map<PeerId, { model: string; startedAt: number }>()
   readonly #retryAt = new Map<PeerId, number>()
+  readonly #rows = new KnownRows()
   #copyAt = 0
 
   constructor(components: KeeperComponents, held: HeldModel | undefined) {
@@ -63,6 +65,7 @@ export class Keeper {
     this.#announce()
     for (; ; await clock.sleep(MS.look, signal)) {
       for (const [peer, at] of this.#retryAt) if (at <= clock.now()) this.#retryAt.delete(peer)
+      for (const { peer } of membership.peers()) this.#rows.meet(peer)
       const sites = membership.peers().filter(site => isEstablished(site) && !this.#retryAt.has(site.peer))
       for (const { peer, state, step, startedAt } of random.shuffle(sites)) {
         try {
@@ -116,9 +119,13 @@ export class Keeper {
     if (!report) return
     const { model } = report
     const held = this.#held
-    if (held?.report?.model === model) await this.#hold({ ...held, report: mergeReports(held.report, report, peer) })
+    if (held?.report?.model === model)
+      await this.#hold({ ...held, report: this.#rows.merge(held.report, report, peer) })
     else if (this.#prevails(model, peer))
-      await this.#hold({ ...(await fetchParameters(this.#c, { peer, model }, signal)), report })
+      await this.#hold({
+        ...(await fetchParameters(this.#c, { peer, model }, signal)),
+        report: this.#rows.merge(undefined, report, peer),
+      })
     this.#offers.set(peer, { model, startedAt })
     if (this.#offers.size > MOST_SITES) this.#offers.delete(this.#offers.keys().next().value!)
   }

@@ -1,6 +1,7 @@
 import { warn } from '../../core/telemetry.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
+import type { CurrentWait } from './current-wait.ts'
 
 /** Milliseconds to wait for a quorum. */
 const QUORUM_MS = 60_000
@@ -21,7 +22,7 @@ interface StartInit {
 export async function awaitQuorum(
   { clock, telemetry }: SwarmMemberComponents,
   member: SwarmMember,
-  init: StartInit & { isOver(): boolean },
+  init: StartInit & { isOver(): boolean; waiting: CurrentWait },
   signal: AbortSignal,
 ): Promise<void> {
   const { quorum = 1, specification, waitTimeout } = init
@@ -31,7 +32,17 @@ export async function awaitQuorum(
   const usualMs = specification.base || specification.model.kind === 'external' ? LONG_QUORUM_MS : QUORUM_MS
   const end = clock.now() + (waitTimeout === undefined ? usualMs : waitTimeout * 1000)
   if (missing() > 0) telemetry.record({ type: 'state', state: 'connecting', detail: `waiting for ${quorum} peers` })
-  while (missing() > 0 && clock.now() < end) await clock.sleep(specification.heartbeat.interval * 500, signal)
+  for (const began = clock.now(); missing() > 0 && clock.now() < end; ) {
+    init.waiting.set({
+      reason: 'quorum',
+      sites: [],
+      more: missing(),
+      waitedMs: clock.now() - began,
+      limitMs: end - began,
+    })
+    await clock.sleep(specification.heartbeat.interval * 500, signal)
+  }
+  init.waiting.set(undefined)
   if (missing() > 0) warn(telemetry, 'quorum-missed', new Error(`${missing()} of ${quorum} peers have not joined`))
 }
 

@@ -2,6 +2,7 @@ import prettyMilliseconds from 'pretty-ms'
 import type { Clock } from '../../core/clock.ts'
 import { type Telemetry, warn } from '../../core/telemetry.ts'
 import { isLeftOut } from '../comparison/vitals.ts'
+import type { CurrentWait } from './current-wait.ts'
 import type { Roster, Site } from './roster.ts'
 import type { SitePlan } from './site-plan.ts'
 
@@ -19,11 +20,19 @@ const NEAR = 0.1
 
 const TICK_MS = 500
 
+/** Milliseconds, over a whole run, for which a site may plead that it is itself waiting. Nobody can verify that. */
+const MOST_PLEADED_MS = 1_800_000
+
+/** Milliseconds after the organizer's order in which a site that is away can still join the ending. */
+const LAST_CALL_MS = 30_000
+
 interface PacerComponents {
   clock: Clock
   telemetry: Telemetry
   plan: SitePlan
   roster: Roster
+  self: string
+  waiting: Pick<CurrentWait, 'set'>
   /** Called while this site waits, with the milliseconds since the last call and since the wait began. */
   onWait(slowest: Site, ms: number, waitedMs: number): void
 }
@@ -37,19 +46,25 @@ interface PacerInit {
 
 /** Whoever trains alone erases what the others taught. So a site waits for those behind it, for a bounded time. */
 export class Pacer {
+  /** Longest wait for a site that is away. */
+  readonly awayMs: number
   readonly #c: PacerComponents
   readonly #init: PacerInit
   readonly #excusedAt = new WeakMap<Site, number>()
   readonly #announced = new WeakSet<Site>()
+  readonly #pleadedMs = new WeakMap<Site, number>()
+  #lastCall = Infinity
 
   constructor(components: PacerComponents, init: PacerInit) {
     this.#c = components
     this.#init = init
+    this.awayMs = init.patienceMs.away
   }
 
   /** Waits until this site may make another step. @returns the last step that it may make */
   async permit(step: number, signal: AbortSignal): Promise<number> {
-    const behind = (): Site[] => this.#pacing().filter(site => this.#limitBy(site) <= step)
+    const behind = (): Site[] =>
+      this.#c.plan.cut.aborted ? [] : this.#pacing().filter(site => this.#limitBy(site) <= step)
     this.#readmit()
     await this.#await(behind, () => 0, signal)
     return Math.max(step + 1, Math.min(...this.#pacing().map(site => this.#limitBy(site))))
@@ -57,13 +72,8 @@ export class Pacer {
 
   /** After the last step: waits for the others as long as they make progress. */
   async awaitEnd(signal: AbortSignal): Promise<void> {
-    const { roster, clock } = this.#c
-    const isAwaited = (site: Site): boolean => {
-      if (site.isExcused || site.report?.result) return false
-      if (roster.isPresent(site)) return site.counts && !site.hasFinished
-      if (site.hasFinished && (site.status?.state ?? 'leaving') === 'leaving') return false
-      return site.done !== undefined && clock.now() - site.seenAt < this.#init.patienceMs.away
-    }
+    const { roster } = this.#c
+    const isAwaited = (site: Site): boolean => this.#isAwaitedAtEnd(site)
     this.#readmit()
     const progress = (): number =>
       Math.min(
@@ -74,6 +84,28 @@ export class Pacer {
           .map(({ done = 1 }) => done),
       )
     await this.#await(() => roster.sites.filter(isAwaited), progress, signal)
+  }
+
+  /** The run ends now: with all sites that are there, however slow, and soon without the rest. */
+  hurry(): void {
+    const { roster, clock } = this.#c
+    this.#lastCall = clock.now() + LAST_CALL_MS
+    for (const site of roster.sites) if (roster.isPresent(site)) Object.assign(site, { isExcused: false, heldMs: 0 })
+  }
+
+  /** The sites that are away, and may still come back in time. */
+  expected(): Site[] {
+    const { roster } = this.#c
+    return roster.sites.filter(site => !roster.isPresent(site) && this.#isAwaitedAtEnd(site))
+  }
+
+  #isAwaitedAtEnd(site: Site): boolean {
+    const { roster, clock } = this.#c
+    if (site.isExcused || site.report?.result) return false
+    if (roster.isPresent(site)) return site.counts && !site.hasFinished
+    if (site.hasFinished && (site.status?.state ?? 'leaving') === 'leaving') return false
+    if (clock.now() > this.#lastCall && site.status?.state !== 'joining') return false
+    return site.done !== undefined && clock.now() - site.seenAt < this.awayMs
   }
 
   /** A slow site cannot catch up by itself, so it counts again once it has moved and is near. */
@@ -107,23 +139,57 @@ export class Pacer {
   }
 
   async #await(awaited: () => Site[], progress: () => number, signal: AbortSignal): Promise<void> {
-    const { clock, roster, onWait } = this.#c
+    const { clock, roster, onWait, waiting } = this.#c
     let [reached, waitedMs] = [progress(), 0]
+    /** The part of this wait that is each site's fault. */
+    const blamed = new Map<Site, number>()
     while (!signal.aborted) {
-      const sites = awaited().filter(site => this.#keepsWaiting(site, waitedMs))
-      if (sites.length === 0) return
+      const sites = awaited().filter(site => this.#keepsWaiting(site, blamed.get(site) ?? 0))
+      if (sites.length === 0) break
+      const away = sites.filter(site => !roster.isPresent(site))
+      waiting.set({
+        reason: away[0] ? 'away' : 'behind',
+        sites: (away[0] ? away : sites).map(({ peer }) => roster.named(peer)),
+        waitedMs,
+        limitMs: away[0] && this.#awayLimit(),
+      })
       const began = clock.now()
       await roster.news.next(TICK_MS, signal)
       const ms = Math.min(2 * TICK_MS, clock.now() - began) // any more, and it was this machine that slept
       waitedMs += ms
-      for (const site of sites) site.heldMs += ms
+      for (const site of sites.filter(each => !this.#pleads(each, ms))) {
+        site.heldMs += ms
+        blamed.set(site, (blamed.get(site) ?? 0) + ms)
+      }
       onWait(
         sites.reduce((a, b) => ((b.done ?? 0) < (a.done ?? 0) ? b : a)),
         ms,
         waitedMs,
       )
-      if (progress() >= reached + PROGRESS) [reached, waitedMs] = [progress(), 0]
+      if (progress() < reached + PROGRESS) continue
+      ;[reached, waitedMs] = [progress(), 0]
+      blamed.clear()
     }
+    waiting.set(undefined)
+  }
+
+  #awayLimit(): number {
+    return Math.min(this.awayMs, this.#lastCall < Infinity ? LAST_CALL_MS : Infinity)
+  }
+
+  /** A site that waits for a third one is not slow. */
+  #pleads(site: Site, ms: number): boolean {
+    const { roster, self } = this.#c
+    const wait = roster.isPresent(site) && site.report?.wait
+    if (!wait || wait.sites.some(({ peer }) => peer === self)) return false
+    this.#pleadedMs.set(site, (this.#pleadedMs.get(site) ?? 0) + ms)
+    return this.#pleadedMs.get(site)! < MOST_PLEADED_MS
+  }
+
+  /** To wait for a site that most others have given up would only make them wait for this one. */
+  #isGivenUp({ peer }: Site): boolean {
+    const others = this.#c.roster.followed()
+    return 2 * others.filter(({ report }) => report?.dropped?.includes(peer)).length > others.length
   }
 
   #keepsWaiting(site: Site, waitedMs: number): boolean {
@@ -132,7 +198,7 @@ export class Pacer {
     if (!isPresent && isLeftOut(site)) site.isExcused = true
     if (site.isExcused) return false
     const patience = this.#init.patienceMs[isPresent ? 'present' : 'away']
-    const isOver = waitedMs >= patience || this.#hasHeldTooLong(site)
+    const isOver = waitedMs >= patience || this.#hasHeldTooLong(site) || (!isPresent && this.#isGivenUp(site))
     if (isPresent && !isOver) this.#announced.delete(site)
     if (!isOver && (isPresent || this.#announced.has(site))) return true
     const who = `${roster.named(site.peer).name} (${Math.floor(100 * (site.done ?? 0))}%)`
@@ -149,7 +215,7 @@ export class Pacer {
     warn(
       telemetry,
       'site-away',
-      `Waiting up to ${prettyMilliseconds(patience)} for ${who}, which is away; --linger sets that time`,
+      `Waiting up to ${prettyMilliseconds(this.#awayLimit())} for ${who}, which is away; --linger sets that time, and \`murmur remove\` ends the wait`,
     )
     return true
   }

@@ -48,7 +48,8 @@ export class ProgressLog {
     const mostlyWaits = waiting > WAITING.mostly[last?.mostlyWaits ? 1 : 0]
     const slowest = away ?? (isPaced ? waits[0]?.[0] : undefined)
     const isOut = (site: Site): boolean =>
-      site.isExcused || (plan.pace.mode === 'deadline' && site.counts && !site.hasFinished && !roster.isPresent(site))
+      !site.gone &&
+      (site.isExcused || (plan.pace.mode === 'deadline' && site.counts && !site.hasFinished && !roster.isPresent(site)))
     telemetry.record({
       type: 'progress',
       done,

@@ -1,13 +1,13 @@
 import type { Clock } from '../../core/clock.ts'
 import { lowerMedian } from '../../core/median.ts'
 import { News } from '../../core/news.ts'
-import { PEER_ID } from '../../core/peer-name.ts'
+import { distinctName, PEER_ID } from '../../core/peer-name.ts'
 import type { MissingSite, NamedSite } from '../../core/telemetry.ts'
 import { isEstablished, type Status } from '../../network/membership/status.ts'
 import type { PeerId } from '../../network/transport.ts'
 import { isLeftOut } from '../comparison/vitals.ts'
 import type { KnownSite } from './saved-progress.ts'
-import type { SiteReport } from './site-report.ts'
+import { MOST_LISTED, type SiteReport } from './site-report.ts'
 
 /** In a larger swarm a site follows log2(n) others, and the pace reaches it through them. */
 const ALL_FOLLOWED = 8
@@ -33,6 +33,8 @@ export interface Site extends KnownSite {
 
 interface RosterComponents {
   self: PeerId
+  /** This site's. */
+  name?: string | undefined
   clock: Clock
   isLive(peer: PeerId): boolean
   isProven(peer: PeerId): boolean
@@ -66,13 +68,33 @@ export class Roster {
     return this.#sites.get(peer)
   }
 
-  /** Sites on one machine share their default name. */
+  /** Also for this site itself. */
   named(peer: PeerId): NamedSite {
-    const name = this.#sites.get(peer)?.name
-    const isAmbiguous = this.sites.some(other => other.name === name && other.peer !== peer)
+    const all = [{ peer: this.#c.self, name: this.#c.name }, ...this.sites]
+    const name = all.find(site => site.peer === peer)?.name
+    if (!name) return { peer, name: PEER_ID.test(peer) ? peer.slice(-6) : peer }
     return {
       peer,
-      name: name && !isAmbiguous ? name : [name, PEER_ID.test(peer) ? peer.slice(-6) : peer].filter(Boolean).join('-'),
+      name: all.some(other => other.name === name && other.peer !== peer) ? distinctName(name, peer) : name,
+    }
+  }
+
+  /** Nobody waits for this site any more. */
+  release(peer: PeerId, gone: NonNullable<Site['gone']>): void {
+    const site = this.#sites.get(peer)
+    if (site) Object.assign(site, { gone, isExcused: true })
+    this.news.announce()
+  }
+
+  /** What this site tells the others about those that it goes on without. */
+  absences(): Pick<SiteReport, 'dropped' | 'departures'> {
+    const out = this.sites.filter(site => site.isExcused && !this.isPresent(site)).slice(-MOST_LISTED)
+    if (out.length === 0) return {}
+    return {
+      dropped: out.map(({ peer }) => peer),
+      departures: out.flatMap(({ peer, gone }) =>
+        gone?.signature === undefined ? [] : { peer, signature: gone.signature },
+      ),
     }
   }
 
@@ -95,7 +117,7 @@ export class Roster {
 
   onReport(peer: PeerId, report: SiteReport): void {
     const site = this.#sites.get(peer)
-    if (!site) return
+    if (!site || report.departures?.some(each => each.peer === peer)) return
     site.report = report
     if (report.progress) site.done = report.progress.done
     site.counts ||= report.progress !== undefined
@@ -103,8 +125,8 @@ export class Roster {
   }
 
   /** Whether it is live and holds the swarm's parameters. */
-  isPresent({ peer, status }: Site): boolean {
-    return status !== undefined && isEstablished(status) && this.#c.isLive(peer)
+  isPresent({ peer, status, gone }: Site): boolean {
+    return !gone && status !== undefined && isEstablished(status) && this.#c.isLive(peer)
   }
 
   /** The present sites whose progress this one follows. */
@@ -117,7 +139,11 @@ export class Roster {
 
   /** How far the others are. Half of them cannot raise it by lying. */
   front(): number {
-    return lowerMedian(this.followed().flatMap(({ report, done }) => (report?.progress ? (done ?? []) : 0)))
+    return lowerMedian(
+      this.followed().flatMap(({ report, done }) =>
+        report?.progress ? ((report.isOrdered ? report.stoppedAt : done) ?? []) : 0,
+      ),
+    )
   }
 
   /** Notes who missed a step of this site, which took it from one position to another. */
@@ -141,19 +167,27 @@ export class Roster {
       const { peer, gap, counts } = site
       if (isLeftOut(site)) return { ...this.named(peer), reason: 'differs' }
       return counts && gap && gap.steps >= hops * MISSED.steps && isForgotten(gap.from / end, gap.to / end)
-        ? { ...this.named(peer), reason: gap.reason }
+        ? { ...this.named(peer), reason: site.gone?.reason ?? gap.reason }
         : []
     })
   }
 
   save(): KnownSite[] {
     return this.sites
-      .filter(({ counts }) => counts)
-      .map(({ peer, name, done, hasFinished, isExcused, gap }) => ({ peer, name, done, hasFinished, isExcused, gap }))
+      .filter(({ counts, gone }) => counts || gone)
+      .map(({ peer, name, done, hasFinished, isExcused, gap, gone }) => ({
+        peer,
+        name,
+        done,
+        hasFinished,
+        isExcused,
+        gap,
+        gone,
+      }))
   }
 
   #whyOut(site: Site): MissingSite['reason'] | undefined {
-    if (site.hasFinished) return 'stopped-early'
+    if (site.hasFinished) return site.report?.isOrdered ? undefined : 'stopped-early'
     if (!this.isPresent(site)) return 'absent'
     return site.isExcused ? 'slow' : undefined
   }

@@ -12,6 +12,7 @@ import { runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { type Pace, trainsTogether } from '../specification/sites.ts'
 import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../swarm-member.ts'
+import { CurrentWait } from './current-wait.ts'
 import { EarlyStopping } from './early-stopping.ts'
 import { Mixing } from './mixing.ts'
 import { PACE_POLICIES, type PacePolicy } from './pace-policies.ts'
@@ -20,7 +21,7 @@ import { ProgressLog } from './progress-log.ts'
 import { isForgotten, Roster, type Site } from './roster.ts'
 import type { SavedProgress } from './saved-progress.ts'
 import { SitePlan } from './site-plan.ts'
-import type { SiteReport } from './site-report.ts'
+import type { Departure, SiteReport } from './site-report.ts'
 import { SiteReports } from './site-reports.ts'
 import { WaitTimes } from './wait-times.ts'
 import { WeightWarnings } from './weight-warnings.ts'
@@ -74,6 +75,7 @@ export class RunProgress implements Course {
   readonly plan: SitePlan
   readonly pace: Pace
   readonly waits: WaitTimes
+  readonly waiting: CurrentWait
   readonly roster: Roster
   readonly reports: SiteReports
   readonly pacer: Pacer
@@ -86,8 +88,11 @@ export class RunProgress implements Course {
   isLate = false
   /** Hash of the run's starting model, if this site has had it. */
   start: string | undefined
-  /** Share of the run at which early stopping ended it. */
+  /** Share of the run at which it ended early, and whether the organizer ordered that. */
   stoppedAt: number | undefined
+  isOrdered: boolean | undefined
+  /** Called with what another site says about those that have left, unchecked. */
+  onDepartures: ((sender: PeerId, departures: readonly Departure[]) => void) | undefined
   readonly #stopping: EarlyStopping | undefined
   #validation: SiteReport['validation']
   readonly #c: SwarmMemberComponents
@@ -116,6 +121,7 @@ export class RunProgress implements Course {
     const roster = new Roster(
       {
         self: components.transport.id,
+        name: init.name,
         clock: components.clock,
         isLive: peer => membership.get(peer) !== undefined,
         isProven: peer => reputation.isProven(peer),
@@ -126,8 +132,10 @@ export class RunProgress implements Course {
     this.pace = plan.pace
     this.waits = new WaitTimes(components, run)
     this.roster = roster
+    this.waiting = new CurrentWait({ ...components, membership, onChange: () => this.reports.publish() })
     this.result = saved?.result
     this.stoppedAt = saved?.stoppedAt
+    this.isOrdered = saved?.isOrdered
     if (run.evaluation.patience) this.#stopping = new EarlyStopping(run.evaluation.patience)
     this.reports = new SiteReports({
       ...components,
@@ -140,7 +148,14 @@ export class RunProgress implements Course {
     this.#log = new ProgressLog({ ...components, plan, roster })
     this.#weights = new WeightWarnings({ ...components, plan, roster }, run)
     this.pacer = new Pacer(
-      { ...components, plan, roster, onWait: (...wait) => this.#onWait(...wait) },
+      {
+        ...components,
+        plan,
+        roster,
+        self: components.transport.id,
+        waiting: this.waiting,
+        onWait: (...wait) => this.#onWait(...wait),
+      },
       {
         patienceMs: { away: lingerMs, present: Math.max(lingerMs, 1000 * run.heartbeat.timeout) },
         isSynchronous: averaging.averager.barriers !== undefined,
@@ -151,7 +166,7 @@ export class RunProgress implements Course {
       run,
     )
     const parts = { plan, roster, member, pacer: this.pacer, mixing: this.#mixing }
-    this.#policy = PACE_POLICIES[plan.pace.mode]({ ...parts, keepUp: signal => this.#keepUp(signal) })
+    this.#policy = PACE_POLICIES[plan.pace.mode]({ ...parts, keepUp: signal => this.keepUp(signal) })
     this.#refresh()
     membership.watch(() => this.#follow())
   }
@@ -212,7 +227,8 @@ export class RunProgress implements Course {
     return shared ? Math.min(last, this.#member.progress.step + FORK_STEPS) : last
   }
 
-  async #keepUp(signal: AbortSignal): Promise<void> {
+  /** Takes the others' parameters if this site's are stale. */
+  async keepUp(signal: AbortSignal): Promise<void> {
     this.plan.begin()
     if (!this.#member.averaging.averager.barriers && this.isStale()) await this.#rejoin(signal)
     this.#log.note()
@@ -237,7 +253,7 @@ export class RunProgress implements Course {
       this.pace.mode === 'deadline' &&
       done - this.#fresh.done > STALE + 2 / plan.stepsPerRun &&
       this.roster.sites.length > 0
-    this.#fresh = { done: hasSlept ? this.#fresh.done : done, position }
+    this.#fresh = { done: hasSlept || this.isOrdered ? this.#fresh.done : done, position }
     if (report.step === this.#overrunAt)
       warn(
         this.#c.telemetry,
@@ -272,6 +288,14 @@ export class RunProgress implements Course {
     this.#log.note({ now: true })
   }
 
+  endByOrder(): void {
+    this.pacer.hurry()
+    if (this.#phase === 'finished' || this.plan.done >= 1) return
+    this.stoppedAt = this.plan.done
+    this.isOrdered = true
+    this.endNow()
+  }
+
   /** After its last step, and again when the wait for the others is over. */
   onFinished(): void {
     this.#phase = 'finished'
@@ -294,7 +318,16 @@ export class RunProgress implements Course {
     const sites = this.pace.sites !== 'replaceable' ? roster.save() : []
     if (this.#member.isLeftOut && !result && !plan.cut.aborted)
       return { done: plan.done, steps: plan.steps, sites, isLeftOut: true }
-    if (plan.cut.aborted) return { done: 1, isCut: true, stoppedAt: this.stoppedAt, steps: plan.steps, sites, result }
+    if (plan.cut.aborted)
+      return {
+        done: 1,
+        isCut: true,
+        stoppedAt: this.stoppedAt,
+        isOrdered: this.isOrdered,
+        steps: plan.steps,
+        sites,
+        result,
+      }
     if (this.pace.mode !== 'free') return { done: plan.done, steps: plan.steps, sites, result }
     return sites.length > 0 || result?.finalMean ? { sites, result } : undefined
   }
@@ -337,6 +370,9 @@ export class RunProgress implements Course {
       vitals: this.comparison.vitals,
       validation: this.#member.isLeftOut ? undefined : this.#validation,
       stoppedAt,
+      isOrdered: this.isOrdered,
+      wait: this.waiting.value,
+      ...this.roster.absences(),
       result,
     }
   }
@@ -347,6 +383,7 @@ export class RunProgress implements Course {
     roster.onReport(peer, report)
     this.comparison.onReport(peer)
     this.#weights.checkPlans()
+    if (report.departures) this.onDepartures?.(peer, report.departures)
     this.#considerStopping()
     if (this.pace.mode === 'free' || this.#phase === 'finished') return
     if (this.#phase === 'training') this.#policy.onReport?.()
@@ -361,7 +398,7 @@ export class RunProgress implements Course {
     const { plan, roster } = this
     if (!this.#stopping || this.#phase !== 'training' || plan.done >= 1) return
     const sites = [{ peer: this.#c.transport.id, report: this.#report() }, ...roster.followed()]
-    const [stoppedAt] = sites.flatMap(({ report }) => report?.stoppedAt ?? [])
+    const [stoppedAt] = sites.flatMap(({ report }) => (report?.isOrdered ? [] : (report?.stoppedAt ?? [])))
     if (this.pace.mode !== 'free' && (stoppedAt ?? 0) > plan.done + 2 * STALE + 2 / plan.stepsPerRun) return
     const byExamples = this.#init.specification.sites?.weights === 'examples'
     const losses = sites.flatMap(({ peer, report }) =>

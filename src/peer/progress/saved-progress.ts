@@ -14,6 +14,8 @@ const knownSite = z.object({
   hasFinished: z.boolean(),
   /** Whether the run goes on without it, until it has caught up. */
   isExcused: z.boolean(),
+  /** Present if it will not return. One that left has signed that. */
+  gone: z.object({ reason: z.enum(['left', 'removed']), signature: z.string().optional() }).optional(),
   /** The latest stretch of this site's training that the other one missed, as positions of `SitePlan`. */
   gap: z.object({ from: z.number(), to: z.number(), steps: z.int(), reason: missingReason }).optional(),
 })
@@ -28,10 +30,14 @@ export const savedProgress = z.object({
   stoppedAt: share.optional(),
   /** Whether the site trained alone, so that a restart must take the others' parameters. */
   isLeftOut: z.boolean().optional(),
+  /** Whether the organizer ended it there instead. */
+  isOrdered: z.boolean().optional(),
   sites: z.array(knownSite),
   result: resultSchema.optional(),
   /** Present if the checkpoint's parameters are a model that the sites share. */
   version: modelVersion.optional(),
+  /** Present if they are the common mean of a secure run. */
+  generation: z.int().min(0).optional(),
 })
 
 export type KnownSite = z.output<typeof knownSite>

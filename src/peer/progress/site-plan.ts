@@ -40,6 +40,7 @@ export class SitePlan {
   readonly #c: SitePlanComponents
   readonly #run: RunSpecification
   readonly #cut = new AbortController()
+  #cutAt: number | undefined
   #mostExamples = Infinity
   readonly #recentMs: number[] = []
   /** Where counting goes on from: the start, a checkpoint, or where this site rejoined the others. */
@@ -49,7 +50,8 @@ export class SitePlan {
     this.#c = components
     this.#run = run
     this.#hasDeadline = (run.time ?? run.tokens) !== undefined
-    if (saved?.isCut) this.endNow()
+    this.#cutAt = saved?.stoppedAt
+    if (saved?.isCut) this.#cut.abort('the run is over')
     const { totalSteps } = components.trainer.description
     if (!this.#hasDeadline) this.steps = this.isOwnLoop ? totalSteps : (saved?.steps ?? run.steps)
     this.pace = paceOf(run, this.steps !== undefined)
@@ -83,7 +85,7 @@ export class SitePlan {
 
   /** Grows with every step, also where the end is unknown or moves. */
   get position(): number {
-    return this.#hasDeadline ? this.done : this.#c.step()
+    return this.#hasDeadline ? (this.#cutAt ?? this.done) : this.#c.step()
   }
 
   /** Steps that a whole run would have at its present rate; Infinity if that is unknown. */
@@ -100,9 +102,14 @@ export class SitePlan {
     return examples && privacy ? Number(examples.toPrecision(2)) : examples
   }
 
+  /** How much it should count in the model; 0 if that is unknown. */
+  get share(): number {
+    return this.#run.sites?.weights === 'examples' ? Math.min(this.examples ?? 0, this.#mostExamples) : 1
+  }
+
   /** Gossip keeps the weighted sum of all updates, so a site's influence is its weight times its steps. */
   get weight(): number | undefined {
-    const share = this.#run.sites?.weights === 'examples' ? Math.min(this.examples ?? 0, this.#mostExamples) : 1
+    const { share } = this
     return (this.#hasDeadline ? (share * this.stepMs) / this.damping : share / this.stepsPerRun) || undefined
   }
 
@@ -118,6 +125,7 @@ export class SitePlan {
   }
 
   endNow(): void {
+    this.#cutAt ??= this.done
     this.#cut.abort('the run is over')
   }
 

@@ -1,10 +1,16 @@
 import * as z from 'zod'
 import { vitalsSchema } from '../comparison/vitals.ts'
-import { measured, missingReason, modelHash, scoresSchema } from '../records/report-schema.ts'
+import { measured, missingReason, modelHash, scoresSchema, waitSchema } from '../records/report-schema.ts'
 
 export const SITE_PROTOCOL = '/murmuration/site/1.0.0'
 
 export const MOST_LISTED = 64
+
+const peerId = z.string().max(128)
+
+const departure = z.object({ peer: peerId, signature: z.base64().max(128) })
+
+export type Departure = z.output<typeof departure>
 
 /** What a site says about itself: claims, all of them. Later versions may add fields, which are dropped here. */
 export const siteReport = z.object({
@@ -36,11 +42,29 @@ export const siteReport = z.object({
     .optional()
     .catch(undefined),
   stoppedAt: z.number().min(0).max(1).optional(),
+  /** Whether the organizer ended the run at `stoppedAt`. */
+  isOrdered: z.boolean().optional(),
+  wait: waitSchema.optional().catch(undefined),
+  /** Absent sites that it no longer waits for, and sites that have left for good. */
+  dropped: z.array(peerId).max(MOST_LISTED).optional(),
+  departures: z.array(departure).max(MOST_LISTED).optional(),
   result: z
     .object({
       model: modelHash,
       scores: scoresSchema.optional().catch(undefined),
-      missing: z.array(z.object({ peer: z.string().max(128), reason: missingReason.catch('absent') })).max(MOST_LISTED),
+      missing: z
+        .array(
+          z.object({
+            peer: peerId,
+            name: z
+              .string()
+              .regex(/^[\p{L}\p{N}._ -]{1,128}$/u)
+              .optional()
+              .catch(undefined),
+            reason: missingReason.catch('absent'),
+          }),
+        )
+        .max(MOST_LISTED),
     })
     .optional(),
 })

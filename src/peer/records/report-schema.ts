@@ -1,12 +1,23 @@
 import * as z from 'zod'
 import type { RunReport } from '../../core/run-report.ts'
+import { MOST_AWAITED, type Wait } from '../../core/wait.ts'
 
 export const MOST_METRICS = 8
 export const MOST_POINTS = 64
 export const MOST_SITES = 256
 export const METRIC_NAME = /^[\w@][\w@./ -]{0,31}$/
 
-export const missingReason = z.enum(['absent', 'late', 'slow', 'stopped-early', 'not-averaged', 'differs'])
+export const missingReason = z.enum([
+  'absent',
+  'late',
+  'slow',
+  'stopped-early',
+  'not-averaged',
+  'differs',
+  'apart',
+  'left',
+  'removed',
+])
 
 /** Bounded, so that sums and chart axes of other sites' numbers stay finite. */
 export const measured = z.number().min(-1e30).max(1e30)
@@ -16,6 +27,19 @@ export const modelHash = z.string().regex(/^[0-9a-f]{64}$/)
 const count = z.int().min(0)
 const share = z.number().min(0).max(1)
 const label = z.string().regex(/^\P{C}{1,128}$/u)
+
+const duration = z.number().min(0).max(1e12)
+
+export const waitSchema = z.object({
+  reason: z.enum(['away', 'behind', 'quorum', 'secure-group']),
+  sites: z
+    .array(z.object({ peer: label, name: label }))
+    .max(MOST_AWAITED)
+    .readonly(),
+  more: count.optional(),
+  waitedMs: duration,
+  limitMs: duration.optional(),
+}) satisfies z.ZodType<Wait>
 
 export const scoreSchema = z.object({
   loss: measured,
@@ -48,5 +72,6 @@ const site = z.object({
 export const reportSchema = z.object({
   model: modelHash,
   stoppedAt: share.nullable(),
+  stoppedBy: z.literal('organizer').optional(),
   sites: z.array(site).max(MOST_SITES),
 }) satisfies z.ZodType<RunReport>

@@ -88,7 +88,7 @@ export function decline({ before, after }: ReportedSite): string | undefined {
   return undefined
 }
 
-function notesOf({ sites, stoppedAt, omitted = 0 }: RunReport & { omitted?: number }): string[] {
+function notesOf({ sites, stoppedAt, stoppedBy, omitted = 0 }: RunReport & { omitted?: number }): string[] {
   const about = (applies: (site: ReportedSite) => unknown, sentence: (names: string) => string): string[] =>
     sites.some(applies) ? [sentence(namesText(sites.filter(applies)))] : []
   return [
@@ -138,7 +138,11 @@ function notesOf({ sites, stoppedAt, omitted = 0 }: RunReport & { omitted?: numb
     ),
     ...(stoppedAt === null
       ? []
-      : [`The run stopped early, at ${percent(stoppedAt)}: the joint validation loss no longer improved.`]),
+      : [
+          stoppedBy
+            ? `The organizer ended the run${stoppedAt > 0 ? ` at ${percent(stoppedAt)}` : ''}.`
+            : `The run stopped early, at ${percent(stoppedAt)}: the joint validation loss no longer improved.`,
+        ]),
     ...(omitted > 0 ? [`\`murmur report\` shows ${omitted} more sites.`] : []),
   ]
 }

@@ -15,6 +15,7 @@ import {
   type StepEvent,
   type WarningEvent,
 } from '../../core/telemetry.ts'
+import type { Wait } from '../../core/wait.ts'
 import { addCost, type CostTotals, noCost } from './cost-totals.ts'
 import { addToCurve, type Curve, emptyCurve } from './curve.ts'
 import { addExchange, type ExchangeTotals, emptyTotals } from './exchange-totals.ts'
@@ -57,6 +58,8 @@ export interface PeerSummary extends ExchangeTotals {
   readonly finalMean: FinalMeanEvent | undefined
   /** Only where sites train together, or until a deadline. */
   readonly progress?: ProgressEvent | undefined
+  /** As last told, while it lasts. */
+  readonly waiting?: (Wait & { time: number }) | undefined
   /** Undefined until the run is over. */
   readonly result?: RunResult | undefined
   readonly report?: ReportEvent | undefined
@@ -194,6 +197,7 @@ function changes(state: PeerSummary, event: Recorded): Partial<PeerSummary> {
         ...(event.state === 'starting' ? { pace: noPace } : {}),
         ...(event.state === 'paused' && { pace: { ...state.pace, marks: undefined } }),
         ...(event.state === 'starting' && state.result && { result: undefined, report: undefined }),
+        ...(state.waiting && { waiting: undefined }),
         ...event.resumed,
         ...(event.shards && { shards: event.shards }),
       }
@@ -203,6 +207,8 @@ function changes(state: PeerSummary, event: Recorded): Partial<PeerSummary> {
       return { validation: afterEvaluation(state.validation, event) }
     case 'final-mean':
       return { finalMean: event }
+    case 'waiting':
+      return { waiting: event.wait && { ...event.wait, time: event.time } }
     case 'progress':
       return { progress: event }
     case 'result': {
@@ -227,6 +233,8 @@ function changes(state: PeerSummary, event: Recorded): Partial<PeerSummary> {
       return { shards: event.shards }
     case 'answer':
     case 'feedback':
+    case 'transfer':
+    case 'order':
     case 'memory':
     case 'peer':
     case 'status':

@@ -15,7 +15,7 @@ export const shareableReport = (report: RunReport): RunReport => ({ ...report, s
 
 /** @param earlier supplies the sites that are no longer there, if it is about the same model */
 export function buildReport(
-  { roster, plan, stoppedAt }: RunProgress,
+  { roster, plan, stoppedAt, isOrdered }: RunProgress,
   result: RunResult,
   own: SiteScores & Pick<ReportedSite, 'id' | 'name'>,
   earlier: RunReport | undefined,
@@ -23,23 +23,24 @@ export function buildReport(
   const listed = new Set([...result.sharedWith, ...result.notSharedWith, ...result.missing].map(({ peer }) => peer))
   const others = roster.sites
     .filter(({ peer, report }) => listed.has(peer) || report?.result?.scores?.after)
-    .map(({ peer, name, report, status }) => ({
+    .map(({ peer, report, status }) => ({
       id: peer,
-      name: name || roster.named(peer).name,
+      name: roster.named(peer).name,
       examples: report?.plan.examples ?? null,
       ...(report?.result?.scores ?? { ...UNKNOWN, steps: report?.progress?.step ?? status?.step ?? null }),
     }))
-  const sites = [{ ...own, examples: plan.examples ?? null }, ...others].map((site, _, all) => ({
+  const sites = [{ ...own, examples: plan.examples ?? null }, ...others].map(site => ({
     ...site,
-    // Sites on one machine share their default name.
-    name: all.some(other => other !== site && other.name === site.name)
-      ? `${site.name}-${site.id.slice(-6)}`
-      : site.name,
     share: null,
     otherModel: result.notSharedWith.some(({ peer }) => peer === site.id),
     missing: result.missing.find(({ peer }) => peer === site.id)?.reason ?? null,
   }))
-  return mergeReports(earlier, { model: result.model, stoppedAt: stoppedAt ?? null, sites }, own.id)
+  // An order finds the sites at slightly different points.
+  const points = [stoppedAt, ...result.sharedWith.map(({ peer }) => roster.get(peer)?.report?.stoppedAt)]
+  const stop = isOrdered
+    ? { stoppedAt: Math.max(...points.map(at => at ?? 0)), stoppedBy: 'organizer' as const }
+    : { stoppedAt: stoppedAt ?? null }
+  return mergeReports(earlier, { model: result.model, ...stop, sites }, own.id)
 }
 
 /** A report's author is believed about itself, and about sites of which no results are known yet. */
@@ -59,7 +60,8 @@ export function mergeReports(earlier: RunReport | undefined, later: RunReport, a
     share: site.steps === null || total === 0 ? null : site.steps / total,
   }))
   sites.sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }))
-  return { model: later.model, stoppedAt: (known ?? later).stoppedAt, sites }
+  const { stoppedAt, stoppedBy } = known ?? later
+  return { model: later.model, stoppedAt, ...(stoppedBy && { stoppedBy }), sites }
 }
 
 export function reportEvent({ sites, ...report }: RunReport): ReportEvent {

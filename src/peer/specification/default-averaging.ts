@@ -1,6 +1,8 @@
 import { conflictsOf } from '../../core/combinations/conflicts.ts'
+import { isMapping } from '../../core/settings/merge.ts'
 import { createAverager } from '../../exchange/averaging/registry.ts'
 import { expectedScope } from './heartbeat-scope.ts'
+import { type Override, overridden } from './overrides.ts'
 import { runFeatures } from './run-features.ts'
 import type { RunSpecification } from './schema.ts'
 
@@ -30,4 +32,17 @@ export async function withDefaultAveraging(
   if (conflictsOf(runFeatures(sparse)).length > 0 || expectedScope(sparse)) return run
   if (earlier.length > 0 && earlier.every(({ averaging }) => averaging.algorithm !== 'sparse')) return run
   return (await countParameters()) > SPARSE_ABOVE ? sparse : run
+}
+
+/** `averaging.secure: true` without an algorithm means the one that suits most runs. */
+export function withSecureAlgorithm(file: unknown, overrides: readonly Override[]): unknown {
+  if (!isMapping(file)) return file
+  const { averaging = {} } = file
+  if (!isMapping(averaging) || averaging.algorithm !== undefined) return file
+  const asked = overridden(
+    file,
+    overrides.filter(({ key }) => key.startsWith('averaging')),
+  )
+  const isSecure = isMapping(asked) && isMapping(asked.averaging) && asked.averaging.secure === true
+  return isSecure ? { ...file, averaging: { algorithm: 'local-sgd', ...averaging } } : file
 }

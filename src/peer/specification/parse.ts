@@ -1,6 +1,6 @@
 import { isMapping } from '../../core/settings/merge.ts'
 import { withoutVersion } from '../../core/stored-formats.ts'
-import { leaveAveragingOpen } from './default-averaging.ts'
+import { leaveAveragingOpen, withSecureAlgorithm } from './default-averaging.ts'
 import { withFineTuningDefaults } from './fine-tuning-defaults.ts'
 import { withImageDefaults } from './image-defaults.ts'
 import { type Override, overridden, overrideError } from './overrides.ts'
@@ -38,6 +38,7 @@ export function parseSpecification(
     if (overrides.length === 0) return stored.specification
     value = stored.specification
   } else value = withFineTuningDefaults({ file: withImageDefaults(value, overrides, data), overrides, data, isPrivate })
+  value = withSecureAlgorithm(value, overrides)
   const result = checkSpecification(overridden(value, overrides))
   if ('problems' in result) throw overrideError(result.problems, value, overrides) ?? source.problem(result.problems)
   const sections = [...Object.keys(isMapping(value) ? value : {}), ...overrides.map(({ key }) => key.split('.')[0])]

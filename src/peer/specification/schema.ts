@@ -228,7 +228,7 @@ export const specificationSchema = z
       refuse(
         ['sites', 'weights'],
         sites.weights,
-        `equal, unless sites train together and average with one of ${algorithmsWith('weights')}`,
+        `equal, unless sites train together and average securely or with one of ${algorithmsWith('weights')}`,
       )
     for (const { key = 'model', message } of conflictsOf(runFeatures(specification))) {
       const path = key.split('.')

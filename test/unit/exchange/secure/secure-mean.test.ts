@@ -1,4 +1,5 @@
 import test from 'ava'
+import { MurmurError } from '../../../../src/core/errors.ts'
 import { random } from '../../../../src/core/random.ts'
 import { Reputation } from '../../../../src/core/reputation.ts'
 import { VirtualTime } from '../../../../src/core/virtual-time.ts'
@@ -35,11 +36,21 @@ async function average(victim: string, afterBytes: number, noticedMs: number): P
     return { id, transport, rounds, values: new Float32Array(LENGTH).fill(i) }
   })
   const one = async ({ id, rounds, values }: (typeof peers)[number]): Promise<Averaged> => {
-    const secure = secureMean(time, () => new Float32Array(LENGTH))
+    let isSpent = false
+    const onReveal = (): void => {
+      isSpent = true
+    }
     const mean = values.slice()
     const outcome = await rounds.runRound(async group => {
       mean.set(values)
-      await secure.mean(group, mean)
+      if (isSpent) throw new MurmurError({ code: 'TIMED_OUT', message: 'spent' })
+      await secureMean(group, mean, {
+        clock: time,
+        masked: values.slice(),
+        received: values.slice(),
+        subject: 's',
+        onReveal,
+      })
       return 0
     }, never)
     return { id, outcome, values: outcome === 'ok' ? mean : values }
@@ -85,7 +96,7 @@ test('wherever a member dies, the others have one mean, with its values or witho
   t.log([...found].join(', '))
 })
 
-test('if the member that adds up dies, a sum that somebody may know is not repeated', async t => {
+test('if the member that adds up dies, the others learn whether somebody may know the sum', async t => {
   const rest = IDS.filter(id => id !== 'b')
   for (const { values } of await average('b', 1000, 20_000)) t.true(Math.abs(values[0]! - meanOf(rest)) < 1e-5)
   for (const { id, outcome, values } of await average('b', 3200, 20_000)) {

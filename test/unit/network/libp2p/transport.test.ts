@@ -36,7 +36,11 @@ test('a dial fails if another peer answers at the address', async t => {
   const [near, far] = [await start(t), await start(t)]
   const wrong = far.addresses()[0]!.replace(/[^/]+$/, UNKNOWN_PEER)
   const error = await t.throwsAsync(near.dial(wrong, signal), { code: 'PEER_UNREACHABLE' })
-  t.is(error?.message, `Could not reach ${wrong}: another peer answered`)
+  t.true(
+    error?.message.startsWith(
+      `Could not reach ${wrong}: another peer answered; if it is a relay that has lost its key`,
+    ),
+  )
 })
 
 test('announced addresses replace the listen addresses', async t => {

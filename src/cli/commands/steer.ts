@@ -1,0 +1,52 @@
+import type { Command } from 'commander'
+import { addCommand, type CommandContext, type Runner } from '../command.ts'
+
+const DEFAULT_DIRECTORY = 'runs/murmuration'
+
+/** `stop`, `remove` and `leave`. */
+export function addSteering(program: Command, run: Runner): void {
+  addCommand(program, {
+    name: 'stop',
+    summary: 'End a run now, with one model and its report',
+    description:
+      "Signs an order with the run's key. Every site stops training, and ends as after its last step. Works whether or not this directory's peer is running. To train longer, begin the next round afterwards.",
+    examples: [['murmur stop runs/mine', 'End the run that was started in runs/mine']],
+  })
+    .argument('[directory]', 'Run directory of the peer that started the run', DEFAULT_DIRECTORY)
+    .action(run(stop))
+  addCommand(program, {
+    name: 'remove',
+    summary: 'Remove a site from a run',
+    description: "Revokes a site with the run's key, also for later rounds. The others stop waiting for it at once.",
+    examples: [['murmur remove laptop -d runs/mine', 'Remove the site that `murmur status` calls laptop']],
+  })
+    .argument('<site>', 'Its name or peer id')
+    .option('-d, --directory <path>', 'Run directory of the peer that started the run', DEFAULT_DIRECTORY)
+    .action(run(remove))
+  addCommand(program, {
+    name: 'leave',
+    summary: 'Withdraw this site from its run for good',
+    description:
+      'Tells the other sites not to wait for this one, and stops its peer if that is running. After Ctrl-C alone, they expect it back.',
+    examples: [['murmur leave runs/mine', 'Leave the run in runs/mine']],
+  })
+    .argument('<directory>', "This site's run directory")
+    .option('--invitation <text>', 'The one that it joined with, if that was for it alone and its peer is stopped')
+    .action(run(leave))
+}
+
+async function stop(context: CommandContext, _: object, directory: string): Promise<void> {
+  await (await import('../steer.ts')).stopRun(context, directory)
+}
+
+async function remove(context: CommandContext, { directory }: { directory: string }, site: string): Promise<void> {
+  await (await import('../steer.ts')).revoke(context, directory, site)
+}
+
+async function leave(
+  context: CommandContext,
+  { invitation }: { invitation?: string },
+  directory: string,
+): Promise<void> {
+  await (await import('../steer.ts')).leave(context, directory, invitation)
+}

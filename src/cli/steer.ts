@@ -1,0 +1,74 @@
+import { existsSync } from 'node:fs'
+import { MurmurError } from '../core/errors.ts'
+import { distinctName, PEER_ID } from '../core/peer-name.ts'
+import { readRunSpecification, runPaths } from '../peer/checkpoint/run-directory.ts'
+import { isInvitation, parseInvitation, parseRevocable } from '../peer/joining/invitation.ts'
+import { ownRun } from '../peer/joining/invite.ts'
+import { readEvents } from '../peer/records/read-events.ts'
+import { namesText } from '../peer/records/result-text.ts'
+import { leaveRun, orderEnd, orderRevocation, type Told } from '../peer/steering/give-order.ts'
+import type { CommandContext } from './command.ts'
+
+export async function stopRun({ output, signal }: CommandContext, directory: string): Promise<void> {
+  const told = await orderEnd(directory, signal)
+  const round = (await readRunSpecification(runPaths(directory)))?.round ?? 1
+  output.result({ stopped: true, told }, () => 'Ordered the run to end, with one model and its report')
+  output.line(toldText(told))
+  output.line(`To train longer, repeat the start command with --round ${round + 1} once it has ended.`)
+}
+
+/** @param text a site's name or id, or an invitation or its serial */
+export async function revoke({ output, signal }: CommandContext, directory: string, text: string): Promise<void> {
+  await ownRun(runPaths(directory))
+  const isName = !isInvitation(text) && !PEER_ID.test(text)
+  const named = isName ? await siteNamed(directory, text) : undefined
+  const who = named ?? parseRevocable(text)
+  const told = await orderRevocation(directory, who, signal)
+  output.result({ revoked: who, told }, () => (named ? `Removed ${text} (${who})` : `Revoked ${who}`))
+  output.line(toldText(told))
+  if (PEER_ID.test(who)) output.line('Whoever has an invitation for anyone can still join as a new site.')
+}
+
+export async function leave(
+  { output, signal }: CommandContext,
+  directory: string,
+  invitation: string | undefined,
+): Promise<void> {
+  const told = await leaveRun(directory, invitation === undefined ? undefined : parseInvitation(invitation), signal)
+  output.result({ left: true, told }, () => 'This site leaves the run for good')
+  output.line(toldText(told))
+}
+
+function toldText(told: Told): string {
+  if (told === null) return "This directory's peer tells the others within a second."
+  if (told === 0) return 'No member answered: repeat this command when one is running.'
+  return `Told ${told === 1 ? '1 member, which passes' : `${told} members, which pass`} it on.`
+}
+
+/** @returns its id; undefined for the serial of an invitation @throws MurmurError `USAGE` */
+async function siteNamed(directory: string, text: string): Promise<string | undefined> {
+  const names = new Map<string, string>()
+  let self: string | undefined
+  const { events } = runPaths(directory)
+  for await (const event of existsSync(events) ? readEvents(events) : []) {
+    if (event.type === 'status' && event.name) names.set(event.peer, event.name)
+    if (event.type !== 'peer') continue
+    self = event.by
+    names.set(self, event.name)
+  }
+  const all = [...names].map(([peer, name]) => ({ peer, name, full: distinctName(name, peer) }))
+  const found = all.filter(({ name, full }) => text === name || text === full)
+  const refuse = (message: string): never => {
+    throw new MurmurError({ code: 'USAGE', message })
+  }
+  if (found.length > 1)
+    refuse(`Several sites are called ${text}: expected one of ${namesText(found.map(({ full }) => ({ name: full })))}`)
+  if (found[0])
+    return found[0].peer === self ? refuse(`${text} is this directory's own site: use \`murmur leave\``) : found[0].peer
+  // Asked last, because the default name of a site in a container looks the same.
+  if (/^[0-9a-f]{12}$/.test(text)) return undefined
+  const known = namesText(all.filter(({ peer }) => peer !== self)) || 'no other site'
+  return refuse(
+    `Expected a site's name or peer id, or an invitation or its serial, got ${JSON.stringify(text.slice(0, 64))}; this directory knows ${known}`,
+  )
+}

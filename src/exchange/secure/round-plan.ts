@@ -1,0 +1,96 @@
+import * as z from 'zod'
+import { MurmurError } from '../../core/errors.ts'
+import { median } from '../../core/median.ts'
+import type { PeerId } from '../../network/transport.ts'
+import { wireFormat } from '../compression/wire-format.ts'
+import type { PeerGroup } from '../rounds/peer-group.ts'
+import { LEAST_MEMBERS } from './secure-member.ts'
+
+// A secure round opens with every member's position, which says nothing about its parameters. All derive the same plan from these.
+
+const count = z.int().min(0)
+const flag = z.number().transform(Boolean)
+
+/** In the order on the wire. */
+const position = z.object({
+  /** Of its common mean; the generation is -1 without one. */
+  fingerprint: count,
+  generation: z
+    .int()
+    .min(-1)
+    .max(2 ** 40),
+  /** Its steps that are in no sum yet. */
+  fresh: count,
+  /** Its steps still to make; -1 if unknown. */
+  remaining: z.int().min(-1),
+  /** Most steps that it makes between two rounds. */
+  period: z.number().min(1),
+  /** How much it should count in the model; 0 if like the others. */
+  share: z.number().min(0),
+  isFinished: flag,
+  /** Whether it expects a site that is not in the round. */
+  awaitsSite: flag,
+  hasMoments: flag,
+})
+
+export type Position = z.output<typeof position> & { peer: PeerId }
+
+const FIELDS = position.keyof().options
+
+/** The first fields travel as notes, which keep large integers exact. */
+const NOTES = 4
+
+/** A weight stays within this factor of the median, or the mean would be one site's parameters. */
+const WEIGHT_RANGE = 10
+
+/** @returns those of all members, in their order @throws MurmurError `MESSAGE_INVALID` */
+export async function swapPositions(group: PeerGroup, own: Position): Promise<Position[]> {
+  const numbers = FIELDS.map(field => Number(own[field]))
+  const [notes, values] = [numbers.slice(0, NOTES), Float32Array.from(numbers.slice(NOTES))]
+  const format = wireFormat('float32')
+  const heard = group.members.map(async peer => {
+    const theirs = values.slice()
+    const said = [...(peer === group.self ? notes : await group.receive(peer, 'position', theirs, format)), ...theirs]
+    const { data } = position.safeParse(Object.fromEntries(FIELDS.map((field, i) => [field, said[i]])))
+    if (data) return { ...data, peer }
+    throw new MurmurError({ code: 'MESSAGE_INVALID', message: `Expected a position in the run from peer ${peer}` })
+  })
+  const others = group.members.filter(peer => peer !== group.self)
+  await group.all([...heard, ...others.map(peer => group.send(peer, 'position', values, format, notes))])
+  return await Promise.all(heard)
+}
+
+/** Whose parameters are added up. A site without new steps would hide nobody, since all know its parameters. */
+export function contributors(all: readonly Position[]): Position[] {
+  const fresh = all.filter(each => each.fresh > 0)
+  return fresh.length >= LEAST_MEMBERS ? fresh : []
+}
+
+/** In (0, 1]: its share over its steps, so that more steps buy no influence (Wang et al. 2020, arXiv:2007.07481). */
+export function weightOf(peer: PeerId, group: readonly Position[]): number {
+  const usualShare = median(group.flatMap(({ share }) => share || [])) || 1
+  const raw = group.map(({ share, fresh }) => (share || usualShare) / fresh)
+  const usual = median(raw)
+  const weights = raw.map(each => Math.min(WEIGHT_RANGE, Math.max(1 / WEIGHT_RANGE, each / usual)))
+  return weights[group.findIndex(each => each.peer === peer)]! / Math.max(...weights)
+}
+
+/** Steps until the next round. All take the same fraction of what they have left, so their last steps fall into one sum. */
+export function stepsOfTurn({ remaining, period }: Position, all: readonly Position[]): number {
+  if (remaining <= 0) return period
+  const left = all.flatMap(each => (each.isFinished ? [] : each.remaining > 0 ? each.remaining : Infinity))
+  const wanted = Math.min(
+    ...all.flatMap(each => (!each.isFinished && each.remaining > 0 ? each.period / each.remaining : [])),
+  )
+  // Enough sites must make a step in every round.
+  const fraction = Math.max(wanted, 1 / (left.sort((a, b) => b - a)[LEAST_MEMBERS - 1] ?? Infinity))
+  return fraction >= 1 ? remaining : Math.min(remaining - 1, Math.round(fraction * remaining))
+}
+
+/** Groups that are too small for a secure sum become one, or join another. */
+export function largeEnough<T>(groups: readonly (readonly number[])[], members: readonly T[]): T[][] {
+  const large = groups.filter(group => group.length >= LEAST_MEMBERS)
+  const rest = [...members.keys()].filter(rank => !large.some(group => group.includes(rank)))
+  if (rest.length < LEAST_MEMBERS) rest.push(...(large.pop() ?? []))
+  return [...large, rest].map(group => members.filter((_, rank) => group.includes(rank)))
+}

@@ -1,0 +1,227 @@
+import { Semaphore } from '../../core/semaphore.ts'
+import { triad } from '../../core/vector.ts'
+import { distanceBetween } from '../aggregation/distances.ts'
+import {
+  type Averager,
+  type AveragerComponents,
+  type Barriers,
+  type ExchangeOutcome,
+  zeroCounters,
+} from '../averager.ts'
+import { wireFormat } from '../compression/wire-format.ts'
+import type { PeerGroup } from '../rounds/peer-group.ts'
+import { Rounds } from '../rounds/rounds.ts'
+import type { Grouping } from '../topology/mixing.ts'
+import { CommonMean } from './common-mean.ts'
+import { contributors, largeEnough, type Position, stepsOfTurn, swapPositions, weightOf } from './round-plan.ts'
+import { secureMean } from './secure-mean.ts'
+import { LEAST_MEMBERS } from './secure-member.ts'
+import { decodeRoots, encodeRoots, Summands } from './summands.ts'
+
+/** Its own, so that a secure run can refuse the protocol of unmasked rounds. */
+const SECURE_PROTOCOL = '/murmuration/secure/1.0.0'
+
+/** Values that any message may have: the secret shares of a large group outweigh a tiny model. */
+const SHARES = 8192
+
+/** The default of `every`, which a short run of sites with their own data shortens. */
+export const USUAL_PERIOD = 20
+
+interface SecureInit {
+  /** Most local steps between two rounds. */
+  every: number
+  /** Seconds for a round. */
+  timeout: number
+  /** Divides the sites in all rounds but the last. @default they are one group */
+  groupsOf?(sites: number, round: number): Grouping
+}
+
+/** What the site's run adds to its position. */
+export type Stance = Pick<Position, 'remaining' | 'share' | 'isFinished' | 'awaitsSite'>
+
+export interface Meeting {
+  outcome: ExchangeOutcome
+  /** Of the members; none if the round failed. */
+  positions: readonly Position[]
+  /** Whether all had one mean already, and nothing to add to it. */
+  isSettled: boolean
+  /** Steps that this site makes before the next round. */
+  steps: number
+}
+
+const OPEN_ENDED: Stance = { remaining: -1, share: 0, isFinished: false, awaitsSite: false }
+
+/** Rounds of secure sums over the whole model. A site sends its position, masked values and the common mean, and nothing else. */
+export class SecureAverager implements Averager {
+  readonly hosts: readonly string[]
+  readonly counters = zeroCounters()
+  readonly barriers: Barriers = {
+    after: step => (step < this.#turn.from ? this.#turn.from : this.#turn.to),
+    synchronize: async (step, signal) => {
+      if (step > this.#step) this.onStep(step)
+      await this.meet(() => OPEN_ENDED, signal).catch(() => {}) // counted as a failed round
+    },
+  }
+  readonly #c: AveragerComponents
+  readonly #init: SecureInit
+  readonly #mean: CommonMean
+  readonly #rounds: Rounds
+  readonly #summands: Summands
+  readonly #buffers: Record<'own' | 'values' | 'masked' | 'received', Float32Array<SharedArrayBuffer>>
+  readonly #turns = new Semaphore(1)
+  #step = 0
+  #turn = { from: 0, to: 0 }
+  /** Steps since a sum may have become known. Values never enter a second sum, whose difference to the first would expose a site. */
+  #fresh = { parameters: 0, moments: 0 }
+  #overflow: unknown
+
+  constructor(components: AveragerComponents, init: SecureInit) {
+    const { parameters, shards, tensors = [], partners } = components
+    const length = Math.max(...shards.map(shard => shard.offset + shard.length))
+    this.#c = components
+    this.#init = init
+    this.hosts = shards.map(({ name }) => name)
+    this.#mean = components.commonMean ?? new CommonMean()
+    this.#summands = new Summands(length, tensors)
+    const allocate = (): Float32Array<SharedArrayBuffer> => parameters.allocate(this.#summands.length)
+    this.#buffers = { own: parameters.allocate(length), values: allocate(), masked: allocate(), received: allocate() }
+    this.#rounds = new Rounds(
+      // Also sites that have finished, which need the last mean.
+      { ...components, others: () => partners(this.hosts[0]!) },
+      {
+        protocol: SECURE_PROTOCOL,
+        timeout: 1000 * init.timeout,
+        longest: Math.max(SHARES, this.#summands.length),
+        counters: this.counters,
+        fewest: LEAST_MEMBERS,
+      },
+    )
+  }
+
+  async start(): Promise<void> {
+    const { step } = await this.#c.parameters.snapshot(0, this.#buffers.own)
+    this.#step = step
+    this.#turn = { from: step, to: step + this.#init.every }
+    await this.#rounds.start()
+  }
+
+  async stop(): Promise<void> {
+    this.#rounds.stop()
+    await this.#turns.run(async () => {}) // what is under way ends first
+  }
+
+  onStep(step: number): void {
+    this.#step = step
+    this.#fresh.parameters++
+    this.#fresh.moments++
+  }
+
+  async exchange(): Promise<ExchangeOutcome> {
+    const meeting = await this.meet(() => OPEN_ENDED, new AbortController().signal).catch(() => undefined)
+    return meeting?.outcome ?? 'not-finite'
+  }
+
+  /** Takes part in one round. The trainer must be idle. @throws MurmurError `VALUES_INVALID` if its parameters cannot be masked */
+  meet(stance: () => Stance, signal: AbortSignal): Promise<Meeting> {
+    return this.#turns.run(async () => {
+      let positions: Position[] = []
+      const outcome = await this.#rounds.runRound(async group => {
+        const before = this.#mean.values
+        positions = await swapPositions(group, await this.#position(stance()))
+        await this.#mix(group, positions)
+        // Heartbeats publish this distance, so it is between two means.
+        return before ? distanceBetween(before, this.#mean.values!) / Math.sqrt(before.length) : 0
+      }, signal)
+      if (outcome !== 'ok') positions = outcome === 'no-partner' ? [await this.#position(stance())] : []
+      const own = positions.find(({ peer }) => peer === this.#c.transport.id)
+      const steps = own ? stepsOfTurn(own, positions) : this.#init.every
+      this.#turn = { from: this.#step, to: this.#step + steps }
+      if (this.#overflow) throw this.#overflow
+      const areAlike = new Set(positions.map(({ fingerprint }) => fingerprint)).size === 1
+      return { outcome, positions, steps, isSettled: areAlike && contributors(positions).length === 0 }
+    })
+  }
+
+  /** Leaves the second moments in the buffer `own`, if it has some to share. */
+  async #position(stance: Stance): Promise<Position> {
+    const { transport, parameters, contribution } = this.#c
+    const { every } = this.#init
+    const { own } = this.#buffers
+    const sharesMoments = contribution !== undefined && contribution.moments !== 'none' && this.#fresh.moments > 0
+    return {
+      ...stance,
+      peer: transport.id,
+      fingerprint: this.#mean.fingerprint,
+      generation: this.#mean.values ? this.#mean.generation : -1,
+      fresh: this.#fresh.parameters,
+      period: contribution && every === USUAL_PERIOD ? Math.min(every, contribution.period()) : every,
+      hasMoments:
+        sharesMoments && Boolean(await parameters.readMoments?.(0, { first: own.subarray(0, 0), second: own })),
+    }
+  }
+
+  /** Adds up what is fresh, and passes the newest mean to those who lack it. */
+  async #mix(group: PeerGroup, all: readonly Position[]): Promise<void> {
+    const fresh = contributors(all)
+    const newest = all.reduce((a, b) => (b.generation > a.generation ? b : a))
+    const generation = newest.generation + Math.sign(fresh.length)
+    if (generation < 0) return
+    const isLast = fresh.some(({ isFinished, remaining }) => isFinished || remaining === 0)
+    const grouping = isLast || fresh.length === 0 ? undefined : this.#init.groupsOf?.(fresh.length, group.round)
+    const mates = largeEnough(grouping?.groups ?? [], fresh).find(each => each.some(({ peer }) => peer === group.self))
+    if (mates)
+      await this.#adopt(await this.#sum({ ...group, members: mates.map(({ peer }) => peer) }, mates), generation)
+
+    const source = (fresh[0] ?? newest).peer
+    const lacking = all.filter(each => (fresh[0] ? !fresh.includes(each) : each.fingerprint !== newest.fingerprint))
+    const format = wireFormat('float32')
+    if (source === group.self)
+      await group.all(lacking.map(({ peer }) => group.send(peer, 'common', this.#mean.values!, format)))
+    if (lacking.some(({ peer }) => peer === group.self)) {
+      const mean = new Float32Array(this.#buffers.own.length)
+      await group.receive(source, 'common', mean, format)
+      await this.#adopt(mean, generation)
+    }
+    this.#mean.generation = generation
+  }
+
+  async #sum(group: PeerGroup, mates: readonly Position[]): Promise<Float32Array> {
+    const { parameters, clock } = this.#c
+    const { own, values } = this.#buffers
+    const sum = (subject: 'parameters' | 'moments', members: readonly string[]): Promise<void> => {
+      const onReveal = (): void => {
+        this.#fresh[subject] = 0
+      }
+      return secureMean({ ...group, members }, values, { ...this.#buffers, clock, subject, onReveal })
+    }
+    const sharing = mates.flatMap(({ peer, hasMoments }) => (hasMoments ? peer : []))
+    if (sharing.length >= LEAST_MEMBERS && sharing.includes(group.self)) {
+      encodeRoots(own, sharing.length, values.fill(0, own.length))
+      await sum('moments', sharing)
+      decodeRoots(values, sharing.length, own)
+      await parameters.mixMoments?.(0, { first: own.subarray(0, 0), second: own }, { first: 0, second: 1 })
+    }
+    await parameters.snapshot(0, own)
+    try {
+      this.#summands.encode(own, { weight: weightOf(group.self, mates), members: mates.length }, values)
+    } catch (error) {
+      this.#overflow = error
+      throw error
+    }
+    await sum('parameters', group.members)
+    return this.#summands.decode(values)
+  }
+
+  async #adopt(mean: Float32Array, generation: number): Promise<void> {
+    const { parameters } = this.#c
+    const { own } = this.#buffers
+    await parameters.snapshot(0, own)
+    const change = this.#buffers.values.subarray(0, own.length)
+    this.#summands.requirePlausible(mean, own, change)
+    this.#mean.set(mean, { generation, step: this.#step })
+    // Steps that are in no sum yet wait for the next one.
+    if (this.#fresh.parameters > 0) return
+    triad(change, mean, own, -1)
+    await parameters.apply(0, change, 1)
+  }
+}

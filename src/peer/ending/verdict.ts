@@ -1,0 +1,42 @@
+import type { MissingReason } from '../../core/run-report.ts'
+import type { PeerId } from '../../network/transport.ts'
+
+export interface Lack {
+  peer: PeerId
+  reason: MissingReason
+}
+
+/** Whose data each holder of a model thinks that it lacks, its own included. */
+export type Views = ReadonlyMap<PeerId, readonly Lack[]>
+
+/** A site that was cut off takes all others for absent. So the holders of a model vote, and each counts the same votes. */
+export function verdictOf(views: Views): Lack[] {
+  const said = (by: PeerId, about: PeerId): MissingReason | undefined =>
+    views.get(by)?.find(({ peer }) => peer === about)?.reason
+  const subjects = new Set([...views.values()].flat().map(({ peer }) => peer))
+  return [...subjects].sort().flatMap((peer): Lack | [] => {
+    const admitted = said(peer, peer)
+    if (admitted) return { peer, reason: admitted }
+    const voters = [...views.keys()].filter(by => by !== peer).sort()
+    const accusers = voters.filter(by => said(by, peer))
+    // A tie clears a holder, which has in effect voted for itself.
+    if (2 * accusers.length < voters.length + Number(views.has(peer))) return []
+    if (accusers.some(by => said(by, peer) === 'absent' && said(peer, by) === 'absent'))
+      return { peer, reason: 'apart' }
+    const [most] = [...Map.groupBy(accusers, by => said(by, peer)!)].sort(([, a], [, b]) => b.length - a.length)
+    return { peer, reason: most![0] }
+  })
+}
+
+/** The sides of a network partition: holders that did not miss each other. */
+export function sidesOf(views: Views): PeerId[][] {
+  const missed = (by: PeerId, about: PeerId): boolean =>
+    views.get(by)!.some(({ peer, reason }) => peer === about && reason === 'absent')
+  const sides: PeerId[][] = []
+  for (const peer of [...views.keys()].sort()) {
+    const side = sides.find(each => each.every(other => !missed(peer, other) || !missed(other, peer)))
+    if (side) side.push(peer)
+    else sides.push([peer])
+  }
+  return sides
+}

@@ -1,0 +1,79 @@
+import type { PeerId } from '../../network/transport.ts'
+import type { RunProgress } from '../progress/run-progress.ts'
+import type { Departure } from '../progress/site-report.ts'
+import { runId } from '../specification/run-id.ts'
+import type { RunSpecification } from '../specification/schema.ts'
+import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
+import { isGenuineDeparture } from './departure.ts'
+
+interface SteeringComponents extends SwarmMemberComponents {
+  member: SwarmMember
+  progress: RunProgress
+}
+
+/** Carries out at one site what people have decided: the end of the run, a removal, another site's departure. */
+export class Steering {
+  readonly #c: SteeringComponents
+  readonly #run: RunSpecification
+  /** Senders whose departures are being checked, or were forged. */
+  readonly #unheard = new Set<PeerId>()
+  #hasEnded = false
+  #unwatch: (() => void) | undefined
+
+  constructor(components: SteeringComponents, run: RunSpecification) {
+    this.#c = components
+    this.#run = run
+    components.progress.onDepartures = (...told) => void this.#onDepartures(...told)
+  }
+
+  /** Call it once the site holds the swarm's parameters: one that ended sooner would keep stale ones. */
+  start(): void {
+    this.#unwatch = this.#c.transport.orders?.watch(() => this.#obey())
+    this.#obey()
+  }
+
+  stop(): void {
+    this.#unwatch?.()
+  }
+
+  /** After the last step. The order may have woken a site that the others had left behind, and it must not pull them back. */
+  async catchUp(signal: AbortSignal): Promise<void> {
+    const { progress, clock } = this.#c
+    const { roster } = progress
+    if (!progress.isOrdered || progress.result || progress.pace.mode === 'free') return
+    if (roster.sites.length > 0 && roster.followed().length === 0)
+      await clock.sleep(2000 * this.#run.heartbeat.interval, signal)
+    await Promise.all(roster.followed().map(({ peer }) => progress.reports.swap(peer, signal)))
+    await progress.keepUp(signal)
+  }
+
+  #obey(): void {
+    const { transport, telemetry, progress, member } = this.#c
+    for (const { peer, gone } of progress.roster.sites) {
+      if (gone || !transport.orders?.isRemoved(peer)) continue
+      progress.roster.release(peer, { reason: 'removed' })
+      member.membership.dismiss(peer)
+    }
+    if (this.#hasEnded || !transport.orders?.hasEnded()) return
+    this.#hasEnded = true
+    telemetry.record({ type: 'order', order: 'end' })
+    progress.endByOrder()
+  }
+
+  async #onDepartures(sender: PeerId, departures: readonly Departure[]): Promise<void> {
+    const { transport, progress, member } = this.#c
+    const { roster } = progress
+    if (this.#unheard.has(sender) || !roster.get(sender)) return
+    this.#unheard.add(sender)
+    for (const departure of departures) {
+      const { peer, signature } = departure
+      if (!roster.get(peer) || roster.get(peer)?.gone) continue
+      if (!(await isGenuineDeparture(transport, runId(this.#run), departure))) return
+      roster.release(peer, { reason: 'left', signature })
+      // One that still runs says so itself.
+      if (!member.membership.get(peer)) member.membership.dismiss(peer)
+      progress.reports.publish()
+    }
+    this.#unheard.delete(sender)
+  }
+}
