@@ -1,6 +1,7 @@
 import * as z from 'zod'
 import type { Moments } from '../../core/parameters.ts'
 import type { ReportEvent, RunResult } from '../../core/telemetry.ts'
+import { readingsSchema } from '../../peer/comparison/vitals.ts'
 import { tensorListSchema } from '../../peer/external/tensor-list.ts'
 import type { RunSpecification } from '../../peer/specification/schema.ts'
 
@@ -47,6 +48,7 @@ export const clientMessageSchema = z.discriminatedUnion('type', [
     tokens: count,
     learningRate: real,
     gradientNorm: real,
+    readings: readingsSchema.optional().catch(undefined),
     stepMs: z.number().min(0),
     wallMs: z.number().gt(0),
   }),
