@@ -39,6 +39,8 @@ export type { Channel, PeerId, Transport } from './network/transport.ts'
 // Checkpoints and records.
 export { latestCheckpoint, readCheckpoint } from './peer/checkpoint/checkpoint.ts'
 export type { CheckpointState } from './peer/checkpoint/checkpoint-file.ts'
+// A peer from parts.
+export type { CheckpointStore } from './peer/checkpoint/checkpoint-store.ts'
 export type { NetworkInit } from './peer/connection/open-transport.ts'
 // For a training loop of your own: docs/external-trainers.md.
 export { externalSpecification } from './peer/external/external-specification.ts'
@@ -51,8 +53,7 @@ export {
   startPeer,
   trainAlone,
 } from './peer/launch.ts'
-// A peer from parts.
-export { type CheckpointStore, createPeer, type Peer, type PeerComponents, type PeerInit } from './peer/peer.ts'
+export { createPeer, type Peer, type PeerComponents, type PeerInit } from './peer/peer.ts'
 export { readEvents } from './peer/records/read-events.ts'
 export { type PeerSummary, summarize } from './peer/records/summary.ts'
 export { summarizeSwarm } from './peer/records/swarm-summary.ts'

@@ -6,6 +6,7 @@ import {
   type TensorSpec,
   withStatistics,
 } from './layout.ts'
+import { type LongSource, type PagedSource, pagesOf, readRange } from './long-vector.ts'
 
 // A layout for models whose tensors differ in magnitude by any factor: see docs/decisions/tensor-roles.md.
 
@@ -40,22 +41,41 @@ export function layoutAligned(specs: readonly TensorSpec[], init: AlignmentInit)
 }
 
 /** The true values of a flat vector's tensors, in parts and without padding, as files hold them. */
-export function storedValues(tensors: readonly Partial<TensorSlot>[], vector: Float32Array): Float32Array[] {
-  if (tensors[0]?.padding === undefined) return [vector]
-  return tensors.map(({ offset = 0, length = 0, scale }) => {
-    const values = vector.subarray(offset, offset + length)
-    return scale ? values.map(value => value / scale) : values
-  })
+export async function* storedValues(
+  tensors: readonly Partial<TensorSlot>[],
+  vector: LongSource,
+): AsyncGenerator<Float32Array> {
+  for await (const [offset, page] of pagesOf(vector))
+    for (const { values, scale } of tensorsIn(tensors, offset, page))
+      yield scale ? values.map(value => value / scale) : values
 }
 
-/** The reverse, in place: `vector` begins with the stored values, and is as long as the layout. */
-export function alignStored(tensors: readonly TensorSlot[], vector: Float32Array): void {
-  if (tensors[0]?.padding === undefined) return
-  let end = tensors.reduce((sum, { length }) => sum + length, 0)
-  for (const { offset, length, padding = 0, scale } of tensors.toReversed()) {
-    vector.copyWithin(offset, end - length, end)
-    vector.fill(0, offset + length, offset + length + padding)
-    if (scale) for (let i = offset; i < offset + length; i++) vector[i]! *= scale
-    end -= length
+/** The reverse: stored values as a vector of the layout. */
+export function alignStored({ tensors, length }: ParameterLayout, stored: LongSource): PagedSource {
+  return {
+    length,
+    async read(offset, into) {
+      into.fill(0)
+      for (const { values, scale, storedAt } of tensorsIn(tensors, offset, into)) {
+        await readRange(stored, storedAt, values)
+        if (scale) for (let i = 0; i < values.length; i++) values[i]! *= scale
+      }
+    },
+  }
+}
+
+/** What a page of a flat vector holds of each tensor, and where that is without padding. */
+function* tensorsIn(
+  tensors: readonly Partial<TensorSlot>[],
+  start: number,
+  page: Float32Array,
+): Generator<{ values: Float32Array; scale?: number | undefined; storedAt: number }> {
+  if (tensors[0]?.padding === undefined) return yield { values: page, storedAt: start }
+  let stored = 0
+  for (const { offset = 0, length = 0, scale } of tensors) {
+    const [first, end] = [Math.max(start, offset), Math.min(start + page.length, offset + length)]
+    if (first < end)
+      yield { values: page.subarray(first - start, end - start), scale, storedAt: stored + first - offset }
+    stored += length
   }
 }

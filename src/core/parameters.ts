@@ -1,3 +1,5 @@
+import type { LongVector } from './long-vector.ts'
+
 /**
  * The interface between trainer and exchange: a parameter vector with one writer. Other components read snapshots and
  * submit additive deltas, which the writer applies between its steps.
@@ -8,6 +10,8 @@ export interface ParameterHost {
    * the host, so allocate once.
    */
   allocate(length: number): Float32Array<SharedArrayBuffer>
+  /** Zeros for a temporary copy of the model, on disk if it is large. With this, `snapshot` takes any array. @default memory */
+  scratch?(length: number): LongVector
   /**
    * Copies `into.length` parameters from `offset`, all from the same step: during a step if they do not change then, else at its end.
    * A copy has every delta that was submitted before it.
@@ -92,3 +96,6 @@ const SharedBuffer = globalThis.SharedArrayBuffer ?? (ArrayBuffer as unknown as 
 export function sharedFloats(length: number): Float32Array<SharedArrayBuffer> {
   return new Float32Array(new SharedBuffer(length * 4))
 }
+
+export const scratchOf = (host: Pick<ParameterHost, 'scratch'>, length: number): LongVector =>
+  host.scratch?.(length) ?? sharedFloats(length)

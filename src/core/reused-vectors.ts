@@ -26,6 +26,7 @@ export function reusedVectors(host: ParameterHost): ReusedVectors {
   return {
     parameters: {
       allocate,
+      scratch: host.scratch?.bind(host),
       snapshot: (...read) => host.snapshot(...read),
       peek: (...read) => host.peek?.(...read),
       apply: (...change) => host.apply(...change),

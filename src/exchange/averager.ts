@@ -1,6 +1,7 @@
 import type { Clock } from '../core/clock.ts'
 import { addOutcome, type ExchangeCounts, noExchanges } from '../core/exchange-counts.ts'
 import type { Shard, TensorSlot } from '../core/layout.ts'
+import type { LongSource, LongVector } from '../core/long-vector.ts'
 import type { ModelVersion } from '../core/model-version.ts'
 import type { GradientReducer, ParameterHost } from '../core/parameters.ts'
 import type { ProcessorTime } from '../core/processor-time.ts'
@@ -37,6 +38,24 @@ export interface Averager {
   readonly barriers?: Barriers
   readonly reduceGradient?: GradientReducer
   readonly shared?: SharedModel
+  readonly outer?: OuterOptimizer
+}
+
+export interface SavedOuterState {
+  /** The parameters after the last outer step. */
+  phi: Float32Array
+  /** Their momentum. */
+  velocity: Float32Array
+  /** Outer steps so far. */
+  age: number
+}
+
+/** What DiLoCo and its kin keep between rounds, for checkpoints. */
+export interface OuterOptimizer {
+  /** No round runs during the task. */
+  hold(task: (state: SavedOuterState) => Promise<void>): Promise<void>
+  /** After `start`. @param isExact whether the parameters were saved with it; else only the momentum counts */
+  resume(state: SavedOuterState, isExact: boolean): void
 }
 
 /** A model that all sites hold beside their own. Checkpoints, joiners and the result get this one. */
@@ -52,10 +71,10 @@ export interface SharedModel {
    * @param version @default they are a new start
    * @param values @default the trainer's
    */
-  reset(version?: ModelVersion, values?: Float32Array): Promise<void>
-  copy(into: Float32Array): Promise<ModelVersion>
+  reset(version?: ModelVersion, values?: LongSource): Promise<void>
+  copy(into: LongVector): Promise<ModelVersion>
   /** The same for another member, with all that the trainer has learned alone. */
-  lend(into: Float32Array): Promise<ModelVersion>
+  lend(into: LongVector): Promise<ModelVersion>
   /**
    * Gives the trainer the updates that it has missed. The averager must be stopped.
    * @returns the sites whose model it has to fetch instead; none if the updates sufficed

@@ -1,6 +1,7 @@
-import type { Evaluation, StepReport, TrainerState } from '../compute/trainer/trainer.ts'
+import type { Evaluation, StepReport } from '../compute/trainer/trainer.ts'
 import { withDeadline } from '../core/deadline.ts'
 import { isErrorCode, MurmurError } from '../core/errors.ts'
+import { release } from '../core/long-vector.ts'
 import { median } from '../core/median.ts'
 import { SingleFlight } from '../core/single-flight.ts'
 import { type StateEvent, warn } from '../core/telemetry.ts'
@@ -8,13 +9,14 @@ import { allFinite } from '../core/vector.ts'
 import type { SharedMoments } from '../exchange/averager.ts'
 import type { Status } from '../network/membership/status.ts'
 import type { PeerId } from '../network/transport.ts'
-import { stateToKeep } from './checkpoint/state-to-keep.ts'
+import { type AsideFolder, type CheckpointStore, pagedStore } from './checkpoint/checkpoint-store.ts'
+import { type ModelState, stateToKeep } from './checkpoint/model-state.ts'
 import { warnIfRelayed } from './connection/relay-warning.ts'
 import { VersionWatch } from './connection/version-watch.ts'
 import { warnIfAlone } from './connection/warn-if-alone.ts'
 import { saveWhenThereIsSpace } from './ending/await-space.ts'
 import { endRun } from './ending/end-run.ts'
-import { type AsideFolder, DEFAULT_LINGER, type FinishInit, lingerMs } from './ending/finish.ts'
+import { DEFAULT_LINGER, type FinishInit, lingerMs } from './ending/finish.ts'
 import { type CollectionComponents, PartCollection } from './hosting/part-collection.ts'
 import { Keepers } from './keeping/keepers.ts'
 import type { Throttle } from './limits/cpu-throttle.ts'
@@ -24,9 +26,7 @@ import { Budget } from './progress/budget.ts'
 import type { PrivacyBudget } from './progress/privacy-budget.ts'
 import { ProgressMeter } from './progress/progress-meter.ts'
 import { contributionOf, RunProgress } from './progress/run-progress.ts'
-import type { SavedProgress } from './progress/saved-progress.ts'
 import { quorumWaiver } from './progress/start-rule.ts'
-import type { TokenCounts } from './progress/swarm-tokens.ts'
 import { Scorecard, type ScorecardComponents, type ScorecardInit } from './report/scorecard.ts'
 import { Validation } from './report/validation.ts'
 import { confined } from './secure/boundary.ts'
@@ -42,21 +42,6 @@ export interface PeerComponents extends CollectionComponents, ScorecardComponent
   pauseReason?: PauseReason | undefined
   /** Runs each step. @default steps follow each other at once */
   throttle?: Throttle | undefined
-}
-
-/** Where a peer's progress survives it. */
-export interface CheckpointStore {
-  /** Durable once resolved. @throws MurmurError `STORAGE_FAILED` */
-  write(
-    state: TrainerState & {
-      tokens: number
-      othersTokens: TokenCounts
-      hosts: readonly string[]
-      progress?: SavedProgress | undefined
-    },
-  ): Promise<{ path: string; bytes: number; sha256?: string }>
-  /** Stores a model that the peer does not end with, where no restart takes it. @default it is dropped */
-  writeAside?(state: TrainerState, folder: AsideFolder): Promise<{ path: string }>
 }
 
 export interface PeerInit extends ScorecardInit, FinishInit {
@@ -168,6 +153,7 @@ class TrainingPeer implements Peer {
       await this.#keepers.start()
       if (!(await this.#c.pauseReason?.())) await this.#scorecard.measureInitial(signal)
       await this.#versions.follow(this.#member.join(signal))
+      await this.#resumeOuter()
       this.#progress.onJoined()
       this.#steering.start()
       this.#watch(training.signal)
@@ -188,6 +174,14 @@ class TrainingPeer implements Peer {
     })
     if (failure) throw failure.error
     return this.#member.part?.movesTo
+  }
+
+  /** Not after catching up: the other sites then have a newer state, and hand it over. */
+  async #resumeOuter(): Promise<void> {
+    const { averaging, progress } = this.#member
+    const { outer } = averaging.averager
+    const saved = outer && progress.step === this.#init.resumed?.step && (await this.#c.checkpoints.outer?.read())
+    if (saved) outer.resume(saved, saved.step === progress.step)
   }
 
   #watch(signal: AbortSignal): void {
@@ -357,11 +351,11 @@ class TrainingPeer implements Peer {
     // Peers without text train on until those with text have finished.
     if (this.#member.part && !this.#member.averages) this.#member.membership.update({ state: 'lingering' })
     const evaluate = () => this.#validation.measure(signal)
-    const keep = async (state: TrainerState, folder: AsideFolder): Promise<string | undefined> => {
+    const keep = async (state: ModelState, folder: AsideFolder): Promise<string | undefined> => {
       const failed = (error: unknown): undefined => void warn(this.#c.telemetry, 'checkpoint-failed', error)
-      return (await this.#c.checkpoints.writeAside?.(state, folder).catch(failed))?.path
+      return (await pagedStore(this.#c.checkpoints).writeAside?.(state, folder).catch(failed))?.path
     }
-    const save = (state?: TrainerState): Promise<void> =>
+    const save = (state?: ModelState): Promise<void> =>
       this.#warnIfFailing('checkpoint-failed', () => this.#save(state))
     const parts = { progress, scorecard: this.#scorecard, keepers: this.#keepers, secure: this.#secure }
     await endRun(this.#c, this.#member, { ...this.#init, ...parts, evaluate, keep, save }, signal)
@@ -409,28 +403,40 @@ class TrainingPeer implements Peer {
     if (evaluation && !this.#scorecard.scores.withheld) this.#progress.onValidation(evaluation)
   }
 
-  async #save(taken?: TrainerState): Promise<void> {
+  async #save(taken?: ModelState): Promise<void> {
+    const [{ outer }, store] = [this.#member.averaging.averager, this.#c.checkpoints.outer]
+    if (!outer || !store) await this.#write(taken)
+    else await outer.hold(async state => await store.write(state, await this.#write(taken)))
+  }
+
+  /** @returns the checkpoint's step */
+  async #write(taken: ModelState | undefined): Promise<number> {
     const { clock, trainer, checkpoints, telemetry } = this.#c
     const start = clock.now()
     const { version, ...state } = taken
       ? { ...taken, version: undefined }
       : await stateToKeep(trainer, this.#member.shared)
-    if (!version && !allFinite(state.parameters)) throw notFinite(`the parameters of step ${state.step}`)
+    // Pages are checked as they are read.
+    if (!version && state.parameters instanceof Float32Array && !allFinite(state.parameters))
+      throw notFinite(`the parameters of step ${state.step}`)
     const { hosts, progress, others } = this.#member
     const { tokens } = progress
     // After a restart, a site of a secure run must have something that it may show to joiners.
     const { values: common, generation } = this.#member.commonMean ?? {}
     const origin = common ? { generation } : version && { version }
-    const written = await checkpoints.write({
-      ...state,
-      ...(common && { parameters: common }),
-      tokens,
-      othersTokens: others.counts(),
-      hosts,
-      progress: origin ? { sites: [], ...this.#progress.save(), ...origin } : this.#progress.save(),
-    })
+    const written = await pagedStore(checkpoints)
+      .write({
+        ...state,
+        ...(common && { parameters: common }),
+        tokens,
+        othersTokens: others.counts(),
+        hosts,
+        progress: origin ? { sites: [], ...this.#progress.save(), ...origin } : this.#progress.save(),
+      })
+      .finally(() => taken ?? release(state.parameters))
     await this.#scorecard.save()
     telemetry.record({ type: 'checkpoint', step: state.step, ...written, ms: clock.now() - start })
+    return state.step
   }
 
   async #warnIfFailing(reason: string, task: () => Promise<void>): Promise<void> {

@@ -1,5 +1,4 @@
 import { hostname } from 'node:os'
-import { join } from 'node:path'
 import type { TokenizerConfig } from '../compute/data/open-tokenizer.ts'
 import { expertsOf, mixtureOf } from '../compute/models/registry.ts'
 import { trainingBytes } from '../compute/trainer/memory-limit.ts'
@@ -15,13 +14,14 @@ import { processorTime } from '../core/processor-time.ts'
 import { random } from '../core/random.ts'
 import { type Telemetry, warn } from '../core/telemetry.ts'
 import type { Ticket } from '../network/access/ticket.ts'
+import { countServed } from '../network/count-served.ts'
 import type { Status } from '../network/membership/status.ts'
 import { withReplaceableHandlers } from '../network/replaceable-handlers.ts'
 import type { PeerId, Transport } from '../network/transport.ts'
 import type { AuditLogComponents } from './audit/audit-log.ts'
 import { withTransferEvents } from './audit/transfers.ts'
-import { writeCheckpoint } from './checkpoint/checkpoint.ts'
 import { partStore } from './checkpoint/collected-parts.ts'
+import { checkpointStore } from './checkpoint/directory-store.ts'
 import type { Continuation, Successor } from './checkpoint/place-run.ts'
 import { openPrivacy, spentInEarlierRounds } from './checkpoint/privacy-file.ts'
 import type { RunDirectory } from './checkpoint/run-directory.ts'
@@ -39,9 +39,10 @@ import { ownInvitations } from './joining/own-invitations.ts'
 import { serveJoiners } from './joining/serve-joiners.ts'
 import { keepRun } from './keeping/keep-run.ts'
 import { type LimitsInit, openLimits } from './limits/open-limits.ts'
+import { MODEL_PROTOCOL } from './model-files/model-protocol.ts'
 import { openRunModels } from './model-files/run-models.ts'
 import { warnOfAbsentSites } from './next-round/earlier-sites.ts'
-import { type CheckpointStore, createPeer, type PeerInit } from './peer.ts'
+import { createPeer, type PeerInit } from './peer.ts'
 import { PrivacyBudget } from './progress/privacy-budget.ts'
 import { ownMemory, recordMemory } from './records/memory-samples.ts'
 import { openRecords } from './records/open-records.ts'
@@ -59,7 +60,7 @@ import { claimPartition } from './setup/run-partition.ts'
 import { keepTokenizer, type TokenizerSource } from './setup/run-tokenizer.ts'
 import { type TrainerMachine, type TrainerRole, trainerConfig } from './setup/trainer-settings.ts'
 import { runFeatures } from './specification/run-features.ts'
-import { canonicalSpecification, runId } from './specification/run-id.ts'
+import { runId } from './specification/run-id.ts'
 import type { RunSpecification } from './specification/schema.ts'
 import { refuseIfLeft, whenLeft } from './steering/left-file.ts'
 import type { SwarmMemberInit } from './swarm-member.ts'
@@ -234,10 +235,11 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
     await keepRun({ ...peer, transport: audited, name, paths: directory.paths, telemetry, reportStore, onStatus }, over)
     return undefined
   }
+  const served = countServed(transport, MODEL_PROTOCOL)
   const { trainer, resumed, experts } = init.external
     ? await startExternal(init.external, peer, telemetry, signal)
     : await startBuiltIn(
-        { ...peer, tokenizer: tokenizer?.config },
+        { ...peer, transport: served.transport, tokenizer: tokenizer?.config },
         { ...init, privacy: kept?.settings },
         { telemetry, resources },
         signal,
@@ -259,6 +261,7 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
       transport: audited,
       trainer,
       checkpoints,
+      baseBytesSent: served.bytes,
       reportStore,
       storePart: partStore(directory.paths.root, specification),
       privacy: plan && kept && new PrivacyBudget(plan, kept.ledger),
@@ -376,31 +379,4 @@ async function ownExperts(
   if (!experts?.ownText) return experts
   const own = { router: experts.router, expert: experts.hosted[0]! }
   return { ...experts, router: await createOwnRouter(trainerConfig(role, machine), own, signal) }
-}
-
-function checkpointStore(
-  trainer: PeerTrainer,
-  { directory, specification, experts }: RunRole,
-  telemetry: Telemetry,
-): CheckpointStore {
-  const { keep } = specification.checkpoint
-  const constant = {
-    tensors: trainer.layout.tensors,
-    runId: runId(specification),
-    specification: canonicalSpecification(specification),
-    router: experts?.router,
-  }
-  return {
-    writeAside: (state, folder) =>
-      writeCheckpoint(join(directory.paths.root, folder), { ...constant, ...state, tokens: 0 }, { keep: 1 }),
-    async write(state) {
-      const { problems, ...written } = await writeCheckpoint(
-        directory.paths.checkpoints,
-        { ...constant, ...state },
-        { keep },
-      )
-      for (const { message } of problems) telemetry.record({ type: 'warning', reason: 'checkpoint-kept', message })
-      return written
-    },
-  }
 }

@@ -44,6 +44,8 @@ export interface SwarmMemberComponents {
   clock: Clock
   /** What `averaging.every: auto` charges for exchanges. @default exchanges take no processor time */
   processorTime?: () => ProcessorTime
+  /** Bytes of the frozen base that joiners have fetched from this peer. @default 0 */
+  baseBytesSent?(): number
   random: Random
   telemetry: Telemetry
   /** Called with every status that another peer published. Must return at once and never throw. */

@@ -1,4 +1,5 @@
 import type { ParameterLayout } from '../../core/layout.ts'
+import type { PagedVector } from '../../core/long-vector.ts'
 import type { GradientReducer, ParameterHost } from '../../core/parameters.ts'
 import type { RandomState } from '../../core/random.ts'
 import type { SliceHost } from '../../core/slice-host.ts'
@@ -31,8 +32,8 @@ export interface PeerTrainer extends ParameterHost, Partial<Scheduling & Evaluat
     signal: AbortSignal,
     reduceGradient?: GradientReducer,
   ): Promise<void>
-  /** Present if its state is nothing but parameters: `save` with these in their place, at no cost. */
-  stateWith?(parameters: Float32Array): TrainerState
+  /** Present if its parameters are in another process, and are all of its state. The peer then never asks for all at once. */
+  readonly paged?: PagedParameters | undefined
   /** A consistent copy of the state that a restart needs. The arrays are valid until the next `save`. */
   save(): Promise<TrainerState>
   /**
@@ -45,6 +46,11 @@ export interface PeerTrainer extends ParameterHost, Partial<Scheduling & Evaluat
    * Not while running.
    */
   adopt(parameters: Float32Array, step: number): Promise<void>
+}
+
+/** Unlike a snapshot, `read` accepts NaN, which a joiner's uninitialized memory may hold. */
+export interface PagedParameters extends PagedVector {
+  step: number
 }
 
 interface Scheduling {

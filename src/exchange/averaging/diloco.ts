@@ -6,6 +6,7 @@ import { compressor, deltaFormat, fraction } from '../compression/compressor.ts'
 import { meanOfChanges } from '../rounds/mean-of-changes.ts'
 import { algorithm } from './algorithm.ts'
 import { every } from './due-shards.ts'
+import { compareOuter } from './outer-handover.ts'
 import { type OuterRule, outerStep } from './outer-step.ts'
 import { barrierTimeout, synchronousAverager } from './synchronous.ts'
 
@@ -35,15 +36,16 @@ const options = settings(
 /**
  * DiLoCo (Douillard et al. 2023, arXiv:2311.08105): local steps, then an outer step of Nesterov's momentum on what the mean
  * of all peers moved since the last one. Delta = phi - mean theta; m <- mu m + Delta; phi <- phi - nu (Delta + mu m);
- * theta <- phi. Every peer keeps phi and m; one that came late has others, and comes to agree as the rounds go by. Under a lossy
- * codec or a compressor only theta - phi travels, with error feedback, and all begin anew with m = 0 where one of them has another
- * phi. What a compressor leaves out then acts like momentum already: SparseLoCo (Sarfi et al. 2025, arXiv:2508.15706) has mu = 0.
+ * theta <- phi. Every peer keeps phi and m; one that came late gets them from the others. Under a lossy
+ * codec or a compressor only theta - phi travels, with error feedback.
+ * What a compressor leaves out then acts like momentum already: SparseLoCo (Sarfi et al. 2025, arXiv:2508.15706) has mu = 0.
  */
 export const diloco = algorithm(options, init => {
   const formatOf = deltaFormat(init)
   return components =>
     synchronousAverager(components, init, allocate => {
-      const average = meanOfChanges(allocate, init.codec, formatOf, groupRule(init.aggregation))
+      const rule = groupRule(init.aggregation)
+      const average = meanOfChanges(allocate, init.codec, formatOf, rule)
       const outer = outerStep(allocate, nesterov(init.outerLearningRate, init.outerMomentum), components.shards)
       return {
         begin(values) {
@@ -51,9 +53,22 @@ export const diloco = algorithm(options, init => {
           outer.begin(values)
         },
         async mix(group, values) {
-          if (await average.mean(group, values)) outer.step(values)
+          // A robust rule trusts no single member, so none may set another's state.
+          const states = rule ? undefined : compareOuter(group, outer)
+          const common = async (): Promise<Float32Array | undefined> =>
+            (await states?.align()) ? outer.state.phi : undefined
+          const hasReference = await average.mean(states?.group ?? group, values, common)
+          await states?.align()
+          if (hasReference) outer.step(values)
           else outer.restart(values)
           average.take(values)
+        },
+        outer: {
+          state: outer.state,
+          resume(...saved) {
+            outer.resume(...saved)
+            average.begin(outer.state.phi)
+          },
         },
         commit() {
           average.commit()

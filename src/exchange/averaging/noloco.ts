@@ -61,6 +61,7 @@ export const noloco = algorithm(options, ({ every, codec, aggregation, timeout, 
           clipped.begin(values, scratch.own)
         },
         commit: outer.commit,
+        outer,
       }
     })
 })

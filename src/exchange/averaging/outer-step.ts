@@ -13,7 +13,9 @@ export interface OuterState {
 export type OuterRule = (last: Readonly<OuterState>, mean: Float32Array, next: OuterState) => void
 
 /** An outer step that can be tried again: `step` makes phi of the mean, `commit` remembers that it was made. */
-export interface OuterStep extends Required<Pick<Mixing, 'begin' | 'commit'>> {
+export interface OuterStep extends Required<Pick<Mixing, 'begin' | 'commit'>>, NonNullable<Mixing['outer']> {
+  /** Free until the next `step`. */
+  readonly spare: OuterState
   step(mean: Float32Array): void
   /** In the place of `step`: begins anew at `mean`, without momentum. */
   restart(mean: Float32Array): void
@@ -22,9 +24,17 @@ export interface OuterStep extends Required<Pick<Mixing, 'begin' | 'commit'>> {
 /** Keeps phi and velocity, each twice. The statistics of the shards keep the mean: momentum could make a variance negative. */
 export function outerStep(allocate: Allocate, rule: OuterRule, shards: readonly Shard[]): OuterStep {
   const ordered = shards.toSorted((a, b) => a.offset - b.offset)
-  const last = { phi: allocate(), velocity: allocate() }
+  const last = { phi: allocate(), velocity: allocate(), age: 0 }
   const next = { phi: allocate(), velocity: allocate() }
   return {
+    state: last,
+    spare: next,
+    resume({ phi, velocity, age }, isExact) {
+      if (phi.length !== last.phi.length) return // it hosts other shards now
+      if (isExact) last.phi.set(phi)
+      last.velocity.set(velocity)
+      last.age = age
+    },
     begin: values => last.phi.set(values),
     step(mean) {
       rule(last, mean, next)
@@ -40,6 +50,7 @@ export function outerStep(allocate: Allocate, rule: OuterRule, shards: readonly 
       next.velocity.fill(0)
     },
     commit() {
+      last.age++
       last.phi.set(next.phi)
       last.velocity.set(next.velocity)
     },

@@ -9,6 +9,8 @@ import {
   type AveragerComponents,
   type Barriers,
   type ExchangeOutcome,
+  type OuterOptimizer,
+  type SavedOuterState,
   zeroCounters,
 } from '../averager.ts'
 import type { PeerGroup } from '../rounds/peer-group.ts'
@@ -20,7 +22,7 @@ import { sameShards } from './same-shards.ts'
 export const barrierTimeout = () =>
   seconds()
     .default(120)
-    .register(keyDocumentation, { description: 'Longest wait for the slowest peer.', unit: 'seconds' })
+    .register(keyDocumentation, { description: 'Longest wait in a round while no values travel.', unit: 'seconds' })
 
 interface SynchronousInit {
   /** Local steps between two barriers. */
@@ -44,6 +46,8 @@ export interface Mixing {
   reduce?(group: PeerGroup, gradient: Float32Array): Promise<unknown>
   /** The step uses the result of the last `reduce`. */
   commitGradient?(): void
+  /** Goes into checkpoints. */
+  outer?: Pick<OuterOptimizer, 'resume'> & { readonly state: SavedOuterState }
 }
 
 /** Vectors as long as all of this peer's parameters. */
@@ -63,6 +67,7 @@ class SynchronousAverager implements Averager {
   readonly counters = zeroCounters()
   readonly barriers: Barriers
   readonly reduceGradient?: GradientReducer
+  readonly outer?: OuterOptimizer
   readonly #hosted: HostedValues
   readonly #rounds: Rounds
   readonly #mixing: Mixing
@@ -92,7 +97,8 @@ class SynchronousAverager implements Averager {
         await this.#turns.run(() => this.#average(signal))
       },
     }
-    const { reduce } = this.#mixing
+    const { reduce, outer } = this.#mixing
+    if (outer) this.outer = { resume: outer.resume, hold: task => this.#turns.run(() => task(outer.state)) }
     if (reduce) {
       this.reduceGradient = async (gradient, _, signal) => {
         await this.#turns.run(() => this.#reduce(reduce, gradient, signal))

@@ -1,3 +1,4 @@
+import type { Clock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { type Channel, type PeerId, receiveChunks } from '../../network/transport.ts'
@@ -16,6 +17,10 @@ export interface MailboxInit extends OutgoingStreamsInit {
   longest: number
   /** Milliseconds for which a message may wait to be asked for. */
   patience: number
+  /** Measures that patience. @default the ordinary clock */
+  stall?: Pick<Clock, 'sleep'>
+  /** A peer says that values are arriving there. */
+  onProgress?(peer: PeerId): void
 }
 
 /** Another peer has gone on to a later round: its part in this one is not coming any more. */
@@ -48,6 +53,10 @@ interface Request {
 export class Mailbox {
   /** Milliseconds in which the values of some message were arriving. */
   transferMs = 0
+  /** Of values that were asked for, counted as they arrive. */
+  bytesTaken = 0
+  /** Peers to which `announceProgress` is still sending. */
+  readonly #reassured = new Set<PeerId>()
   #countedUntil = 0
   readonly #components: OutgoingStreamsComponents
   readonly #init: MailboxInit
@@ -133,12 +142,23 @@ export class Mailbox {
 
   /** Announces this peer's round to peers that may wait for a message of an earlier one. */
   announceRound(peers: Iterable<PeerId>, round: number): void {
-    const nothing = { round, group: '', part: '', format: wireFormat('float32') }
-    for (const peer of peers) {
-      withDeadline(this.#components.clock, this.#init.patience, 'announcing a round', this.#stopping.signal, signal =>
-        this.#outgoing.sendAtOnce(peer, nothing, new Float32Array(0), [], signal),
-      ).catch(() => {}) // an unreachable peer is gone, or learns it from its own messages
+    for (const peer of peers) void this.#announce(peer, round, [])
+  }
+
+  /** Tells them that values are arriving here. Earlier releases take it for `announceRound`. */
+  announceProgress(peers: readonly PeerId[]): void {
+    for (const peer of peers.filter(each => !this.#reassured.has(each))) {
+      this.#reassured.add(peer)
+      void this.#announce(peer, this.#round, [1]).then(() => this.#reassured.delete(peer))
     }
+  }
+
+  async #announce(peer: PeerId, round: number, notes: readonly number[]): Promise<void> {
+    const { stall = this.#components.clock, patience } = this.#init
+    const nothing = { round, group: '', part: '', format: wireFormat('float32') }
+    await withDeadline(stall, patience, 'announcing a round', this.#stopping.signal, signal =>
+      this.#outgoing.sendAtOnce(peer, nothing, new Float32Array(0), notes, signal),
+    ).catch(() => {}) // an unreachable peer is gone, or learns it from its own messages
   }
 
   /** Takes one message: hands it to the request that waits for it, or discards it. */
@@ -150,13 +170,16 @@ export class Mailbox {
     for (const { from, subject, settled } of this.#requests.values()) {
       if (from === channel.peer && subject.round < header.round) settled.reject(new LaterRound(from, header.round))
     }
+    if (header.part === '' && header.notes.length > 0) this.#init.onProgress?.(channel.peer)
     if (header.part === '') return await sendAnswer(channel, {}, signal)
     const request = await this.#requestFor(channel.peer, header, signal)
     if (!request) await sendAnswer(channel, { overtaken: this.#round }, signal)
     const { clock } = this.#components
     const began = clock.now()
     try {
-      await receiveBody(channel, header, request, signal)
+      await receiveBody(channel, header, request, signal, bytes => {
+        this.bytesTaken += bytes
+      })
       this.transferMs += clock.now() - Math.max(began, this.#countedUntil)
       this.#countedUntil = clock.now()
       request?.settled.resolve(header.notes)
@@ -176,7 +199,7 @@ export class Mailbox {
   async #requestFor(from: PeerId, header: MessageHeader, signal: AbortSignal): Promise<Request | undefined> {
     const key = keyOf(from, header)
     return await withDeadline(
-      this.#components.clock,
+      this.#init.stall ?? this.#components.clock,
       this.#init.patience,
       'waiting for a request',
       signal,
@@ -217,9 +240,14 @@ async function receiveBody(
   { bytes }: MessageHeader,
   request: Request | undefined,
   signal: AbortSignal,
+  onTaken: (bytes: number) => void,
 ): Promise<void> {
   const decoder = request?.subject.format.encoding.decoder(request.into)
-  await receiveChunks(channel, bytes, chunk => request?.open && decoder?.write(chunk), signal)
+  const take = (chunk: Uint8Array): void => {
+    onTaken(chunk.length)
+    decoder?.write(chunk)
+  }
+  await receiveChunks(channel, bytes, chunk => request?.open && take(chunk), signal)
   if (request?.open) decoder?.end()
 }
 

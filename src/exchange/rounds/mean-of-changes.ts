@@ -20,9 +20,10 @@ export interface MeanOfChanges {
   begin(values: Float32Array): void
   /**
    * Puts the mean in place of `values`. It is the reference from the next `commit` on.
+   * @param common asked where references differ: one that all members have after all, to which the mean change is then added
    * @returns whether all had the same reference, or none is needed
    */
-  mean(group: PeerGroup, values: Float32Array): Promise<boolean>
+  mean(group: PeerGroup, values: Float32Array, common?: () => Promise<Float32Array | undefined>): Promise<boolean>
   /** What all members made of the mean becomes the reference in its place. */
   take(values: Float32Array): void
   commit(): void
@@ -50,15 +51,16 @@ export function meanOfChanges(
   let alike = false
   return {
     begin: values => copyVector(reference, values),
-    async mean(group, values) {
+    async mean(group, values, common) {
       triad(next, values, reference, -1)
-      alike = await changes.mean(group, next, fingerprint(reference))
-      if (!alike) {
+      const base = (await changes.mean(group, next, fingerprint(reference))) ? reference : await common?.()
+      alike = base !== undefined
+      if (!base) {
         await exact.mean(group, values)
         copyVector(next, values)
         return false
       }
-      for (const [mean, before, into] of inSlices(next, reference, values)) {
+      for (const [mean, before, into] of inSlices(next, base, values)) {
         addScaled(mean, before, 1)
         copyVector(into, mean)
       }

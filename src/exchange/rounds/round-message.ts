@@ -18,7 +18,7 @@ const messageHeader = z.object({
   round: z.int().min(0),
   /** A hash of the members, so that peers with different membership views do not mix. */
   group: z.string().max(64),
-  /** Distinguishes the messages of one round. Empty: the message only announces that its sender is in this round. */
+  /** Distinguishes the messages of one round. Empty: the message only announces that its sender is in this round, and with a note that it makes progress. */
   part: z.string().max(64),
   /** Number of values, and of the bytes that encode them. */
   length: z.int().min(0),

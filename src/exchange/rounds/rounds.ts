@@ -11,12 +11,13 @@ import { LaterRound, Mailbox } from './mailbox.ts'
 import { type PeerGroup, peerGroup } from './peer-group.ts'
 import { RollCall } from './roll-call.ts'
 import { ROUND_PROTOCOL } from './round-message.ts'
+import { StallClock } from './stall-clock.ts'
 import { Waits } from './waits.ts'
 
 export interface RoundsInit {
   /** Names the streams. @default that of the averaging algorithms */
   protocol?: string
-  /** Milliseconds for a round, waiting for the last peer included. */
+  /** Milliseconds of a round without progress, waiting for the last peer included. */
   timeout: number
   /** Largest number of values of a message. */
   longest: number
@@ -55,7 +56,7 @@ const LATE_MS = 2000
 const PATIENCE = { least: 24_000, usual: 8, most: 3 / 4 }
 
 /** Values a millisecond: 1 Mb/s, which the first round may take. */
-const SLOWEST_LINK = 32
+const FIRST_RATE = 32
 
 /** One attempt at a round. */
 interface Attempt {
@@ -76,6 +77,7 @@ export class Rounds {
   readonly #components: RoundsComponents
   readonly #init: RoundsInit
   readonly #mailbox: Mailbox
+  readonly #stall: StallClock
   readonly #rollCall: RollCall
   readonly #disputes: Disputes
   readonly #stopping = new AbortController()
@@ -96,17 +98,20 @@ export class Rounds {
   constructor(components: RoundsComponents, init: RoundsInit) {
     this.#components = components
     this.#init = init
-    this.#usual = init.longest / SLOWEST_LINK
+    this.#usual = init.longest / FIRST_RATE
     const { protocol = ROUND_PROTOCOL } = init
     this.#rollCall = new RollCall(components, protocol)
     this.#disputes = new Disputes(components, {
       topic: `murmuration/${components.run}${protocol}`,
       onComplaint: () => this.#complain(PATIENCE.least / 2),
     })
+    this.#stall = new StallClock(components.clock, init)
     this.#mailbox = new Mailbox(components, {
       protocol,
       longest: init.longest,
       patience: init.timeout,
+      stall: this.#stall,
+      onProgress: peer => this.#current?.group.members.includes(peer) && this.#stall.onProgress(),
       onBytes: (peer, bytes) => this.#countBytes(peer, bytes),
       onOvertaken: (peer, round) => {
         const { group, over } = this.#current ?? {}
@@ -148,10 +153,11 @@ export class Rounds {
     this.#usual = Math.max(this.#usual, begun - this.#ended)
     this.#rollCall.recall(this.#stopping.signal)
     this.#disputes.repeat()
+    this.#stall.beginRound(this.#mailbox.bytesTaken)
     const cancelled = AbortSignal.any([signal, this.#stopping.signal])
     let outcome: ExchangeOutcome
     try {
-      outcome = await settledDeadline(clock, this.#init.timeout, 'a round', cancelled, inner =>
+      outcome = await settledDeadline(this.#stall, this.#init.timeout, 'a round', cancelled, inner =>
         this.#attempts(measured, inner),
       )
     } catch (error) {
@@ -270,7 +276,9 @@ export class Rounds {
         this.#rollCall.ask(this.#components.others(), this.#stopping.signal)
         patience = 2 * (clock.now() - begun)
       }
-      waits.pass(Math.min(MEMBERSHIP_POLL_MS, clock.now() - slept))
+      if (this.#stall.hasMoved(this.#mailbox.bytesTaken) && clock.now() - begun > this.#patience() / 4)
+        this.#mailbox.announceProgress(this.#others())
+      waits.pass(Math.min(MEMBERSHIP_POLL_MS, this.#stall.pass(clock.now() - slept)))
       this.#complain(this.#patience())
       const members = [transport.id, ...this.#others()].sort()
       if (members.join() !== group.members.join()) over.abort(new Superseded())

@@ -1,10 +1,12 @@
 import { settledDeadline } from '../../core/deadline.ts'
 import { messageOf } from '../../core/errors.ts'
+import { type LongVector, readRange, release, writeRange } from '../../core/long-vector.ts'
 import { updatesIn } from '../../core/model-version.ts'
+import { scratchOf } from '../../core/parameters.ts'
 import { rawBytes } from '../../core/raw-bytes.ts'
 import { sha256Of } from '../../core/sha256.ts'
 import { warn } from '../../core/telemetry.ts'
-import { allFinite, sumOfSquares } from '../../core/vector.ts'
+import { addScaled, allFinite, sumOfSquares } from '../../core/vector.ts'
 import type { Channel, PeerId } from '../../network/transport.ts'
 import { ExchangeRefused, failureOf } from '../failure.ts'
 import { branchesOf, type Gaps, type Survey } from './gaps.ts'
@@ -141,38 +143,54 @@ export class Agreement {
     }
   }
 
+  /** After a fork all pieces differ, so they wait in `staged` until they are checked. */
   async #repair(leader: PeerId, wanted: Holdings, isMajority: boolean, signal: AbortSignal): Promise<void> {
-    const { sum, run, clock } = this.#c
-    const fetched = await ask(this.#c, leader, { type: 'repair', run }, signal, channel =>
-      whileMoving(this.#c, channel, signal, inner => this.#fetchPieces(channel, inner)),
-    )
-    let [size, distance] = [0, 0]
-    await inTurns(clock, this.#pieces, ({ start, end, isTrained }, i) => {
-      const [own, theirs] = [sum.values.subarray(start, end), fetched.get(i)]
-      if (theirs && !allFinite(theirs)) throw new ExchangeRefused('not-finite')
-      if (isTrained) size += sumOfSquares(own)
-      if (isTrained && theirs) distance += sumOfSquares(theirs.map((value, at) => value - own[at]!))
-    })
-    if (digestOf(await this.#digestPieces(fetched)) !== wanted.digest)
-      throw new Error('the pieces do not match their digest')
-    if (!isMajority && distance > FURTHEST ** 2 * size) throw new ExchangeRefused('too-far')
-    for (const [i, values] of fetched) sum.values.set(values, this.#pieces[i]!.start)
-    sum.version = { base: wanted.base, counts: wanted.counts }
+    const { sum, run, clock, parameters } = this.#c
+    const staged = scratchOf(parameters, sum.values.length)
+    try {
+      const { digests, distance } = await ask(this.#c, leader, { type: 'repair', run }, signal, channel =>
+        whileMoving(this.#c, channel, signal, inner => this.#fetchPieces(channel, staged, inner)),
+      )
+      let size = 0
+      await inTurns(clock, this.#pieces, ({ start, end, isTrained }) => {
+        if (isTrained) size += sumOfSquares(sum.values.subarray(start, end))
+      })
+      if (digestOf(this.#pieces.map((_, i) => digests.get(i) ?? nth(this.#digests, i)).join('')) !== wanted.digest)
+        throw new Error('the pieces do not match their digest')
+      if (!isMajority && distance > FURTHEST ** 2 * size) throw new ExchangeRefused('too-far')
+      for (const { start, end } of this.#pieces.filter((_, i) => digests.has(i)))
+        await readRange(staged, start, sum.values.subarray(start, end))
+      sum.version = { base: wanted.base, counts: wanted.counts }
+    } finally {
+      release(staged)
+    }
   }
 
-  async #fetchPieces(channel: Channel, signal: AbortSignal): Promise<Map<number, Float32Array>> {
+  /** @returns the digests of the pieces that differ, and the squared distance from this site's */
+  async #fetchPieces(
+    channel: Channel,
+    into: LongVector,
+    signal: AbortSignal,
+  ): Promise<{ digests: Map<number, string>; distance: number }> {
     await sendBytes(channel, new TextEncoder().encode(this.#digests), signal)
     const differ = await receiveBytes(channel, this.#pieces.length, signal)
-    const fetched = new Map<number, Float32Array>()
-    for (const [i, { start, end }] of this.#pieces.entries())
-      if (differ[i]) fetched.set(i, new Float32Array((await receiveBytes(channel, 4 * (end - start), signal)).buffer))
+    const fetched = { digests: new Map<number, string>(), distance: 0 }
+    for (const [i, { start, end, isTrained }] of this.#pieces.entries()) {
+      if (!differ[i]) continue
+      const theirs = new Float32Array((await receiveBytes(channel, 4 * (end - start), signal)).buffer)
+      if (!allFinite(theirs)) throw new ExchangeRefused('not-finite')
+      fetched.digests.set(i, digestOf(rawBytes(theirs)))
+      await writeRange(into, start, theirs)
+      addScaled(theirs, this.#c.sum.values.subarray(start, end), -1)
+      if (isTrained) fetched.distance += sumOfSquares(theirs)
+    }
     return fetched
   }
 
-  async #digestPieces(replaced?: Map<number, Float32Array>): Promise<string> {
+  async #digestPieces(): Promise<string> {
     const digests: string[] = []
-    await inTurns(this.#c.clock, this.#pieces, ({ start, end }, i) => {
-      digests.push(digestOf(rawBytes(replaced?.get(i) ?? this.#c.sum.values.subarray(start, end))))
+    await inTurns(this.#c.clock, this.#pieces, ({ start, end }) => {
+      digests.push(digestOf(rawBytes(this.#c.sum.values.subarray(start, end))))
     })
     return digests.join('')
   }

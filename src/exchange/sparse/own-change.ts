@@ -7,6 +7,7 @@ import { CHUNK, cutRange, inTurns, type Part, type Range } from './parts.ts'
 import { signedBytes } from './protocol.ts'
 import { Selector } from './selection.ts'
 import type { SparseComponents } from './shared-sum.ts'
+import { discount, narrow, widen } from './unsent.ts'
 import { type CodedChunk, encodeUpdate, entriesOf, GRID, onGrid, type Update } from './update.ts'
 import type { SignedUpdate } from './update-store.ts'
 
@@ -25,7 +26,10 @@ export class OwnChange {
   readonly #change: Vector
   readonly #rounded: Vector
   /** Error feedback, by part. A site that trains alone needs none. */
-  readonly #unsent = new Map<Part, Vector>()
+  readonly #unsent = new Map<Part, Uint16Array>()
+  /** The same of one part at a time, in float32. */
+  #widened: Vector | undefined
+  readonly #widening = new Semaphore(1)
   readonly #numbering = new Semaphore(1)
   #silent = 0
   #clipped = 0
@@ -50,7 +54,17 @@ export class OwnChange {
    * @param own the trainer's values
    * @param steps since the part's last update
    */
-  async extract(part: Part, own: Vector, density: number, steps: number): Promise<Omit<Update, 'sums'>> {
+  extract(part: Part, own: Vector, density: number, steps: number): Promise<Omit<Update, 'sums'>> {
+    return this.#widening.run(async () => {
+      const update = await this.#extract(part, own, density, steps)
+      await inTurns(this.#c.clock, part.chunks, ({ start, end }) =>
+        narrow(this.#widened!.subarray(start, end), this.#unsent.get(part)!.subarray(start, end)),
+      )
+      return update
+    })
+  }
+
+  async #extract(part: Part, own: Vector, density: number, steps: number): Promise<Omit<Update, 'sums'>> {
     const { clock, influence, contribution } = this.#c
     const unsent = await this.#accumulate(part, own)
     const selected = await this.#selector.select(part, unsent, density)
@@ -124,20 +138,24 @@ export class OwnChange {
   #shared(part: Part, { start, end }: Range): Float32Array {
     const { sum, parameters } = this.#c
     const exact = sum.of(part).subarray(start, end)
-    if (!parameters.round) return exact
     const rounded = this.#rounded.subarray(0, end - start)
-    copyVector(rounded, exact)
-    parameters.round(part.offset + start, rounded)
+    copyVector(rounded, exact) // into reach of the SIMD loops
+    parameters.round?.(part.offset + start, rounded)
     return rounded
   }
 
   async #accumulate(part: Part, own: Vector): Promise<Vector> {
     const { clock, parameters, influence, traffic } = this.#c
-    const unsent = this.#unsent.get(part) ?? parameters.allocate(part.length)
-    this.#unsent.set(part, unsent)
+    const stored = this.#unsent.get(part) ?? new Uint16Array(part.length)
+    this.#unsent.set(part, stored)
+    this.#widened ??= parameters.allocate(Math.max(...this.#c.parts.map(({ length }) => length)))
+    // Padding and statistics are in no chunk, but the selector samples them.
+    const unsent = this.#widened.subarray(0, part.length)
+    for (const [i, { end }] of [{ end: 0 }, ...part.blocks].entries()) unsent.fill(0, end, part.blocks[i]?.start)
     const decay = DECAY ** Math.min(1, influence.period / USUAL_PERIOD)
     let squares = 0
     await inTurns(clock, part.chunks, ({ start, end }) => {
+      widen(stored.subarray(start, end), unsent.subarray(start, end))
       const change = this.#change.subarray(0, end - start)
       triad(change, own.subarray(start, end), this.#shared(part, { start, end }), -1)
       const added = roughSumOfSquares(change)
@@ -180,20 +198,4 @@ function subtract(unsent: Float32Array, chunk: CodedChunk, scale: number): void 
   const [places, changes] = entriesOf(chunk)
   const values = unsent.subarray(chunk.start)
   for (let i = 0; i < places.length; i++) values[places[i]!]! -= scale * changes[i]!
-}
-
-/**
- * Where another site has moved a value the way that this one still means to, that much is done. Sites that agree would otherwise overshoot
- * one after the other: docs/decisions/sparse-updates.md.
- */
-export function discount(unsent: Float32Array, chunk: CodedChunk): void {
-  const [places, changes] = entriesOf(chunk)
-  const values = unsent.subarray(chunk.start)
-  for (let i = 0; i < places.length; i++) {
-    const owed = values[places[i]!]!
-    // Clamps `owed - change` between 0 and `owed`. Branches would be mispredicted half of the time.
-    const centred = owed / 2 - changes[i]!
-    const radius = Math.abs(owed / 2)
-    values[places[i]!] = (owed + Math.abs(centred + radius) - Math.abs(centred - radius)) / 2
-  }
 }

@@ -33,10 +33,13 @@ export interface Part {
 
 type Tensor = Pick<TensorSlot, 'offset' | 'length' | 'shape' | 'statistic' | 'padding'>
 
+export const partLength = (total: number): number =>
+  Math.max(PARTS.shortest, total / Math.max(PARTS.usual, Math.ceil(total / PARTS.longest)))
+
 /** Parts of about equal length, without gaps. All sites must cut alike, so this belongs to the protocol. */
 export function cutParts(tensors: readonly Tensor[]): Part[] {
   const total = tensors.reduce((sum, { length, padding = 0 }) => sum + length + padding, 0)
-  const size = Math.max(PARTS.shortest, total / Math.max(PARTS.usual, Math.ceil(total / PARTS.longest)))
+  const size = partLength(total)
   const parts: Part[] = []
   for (const tensor of tensors) {
     const columns = columnsOf(tensor)

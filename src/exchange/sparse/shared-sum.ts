@@ -1,5 +1,8 @@
+import { freeBytes } from '../../core/free-bytes.ts'
+import { type LongSource, type LongVector, readRange, writeRange } from '../../core/long-vector.ts'
 import type { ModelVersion } from '../../core/model-version.ts'
 import { News } from '../../core/news.ts'
+import { sharedFloats } from '../../core/parameters.ts'
 import { rawBytes } from '../../core/raw-bytes.ts'
 import { remember } from '../../core/remember.ts'
 import { Semaphore } from '../../core/semaphore.ts'
@@ -12,7 +15,7 @@ import { addExactly, type Update } from './update.ts'
 import { type Log, logOf, type SignedUpdate, UpdateStore } from './update-store.ts'
 
 /** Bytes of stored updates. A site that lacks many more gets the model sooner by fetching it. */
-const STORED = { perValue: 2, least: 32 * 2 ** 20 }
+export const storedBytes = (length: number): number => Math.max(2 ** 25, Math.min(2 ** 28, 2 * length), length / 2)
 
 const MOST_SITES = 256
 
@@ -27,7 +30,7 @@ type Notes = Pick<Update, 'statistics' | 'sums'>
 
 /** The shared model as this site knows it: the start plus all updates that it holds. They stay sparse until their part is folded. */
 export class SharedSum {
-  /** Without the updates in `pending`. */
+  /** Without the updates in `pending`. Outside the host's arena, whose 4 GiB a large model would fill. */
   readonly values: Float32Array<SharedArrayBuffer>
   readonly pending: (Update & { author: PeerId })[][]
   /** Announced at each update, and whenever something else happens that a task of `sparse` may wait for. */
@@ -44,9 +47,9 @@ export class SharedSum {
   readonly #turns = new Semaphore(1)
 
   constructor(components: SparseComponents) {
-    const { parts, parameters, clock } = components
+    const { parts, clock } = components
     this.#c = components
-    this.values = parameters.allocate(parts.reduce((sum, { length }) => sum + length, 0))
+    this.values = sharedFloats(parts.reduce((sum, { length }) => sum + length, 0))
     this.pending = parts.map(() => [])
     this.#notes = parts.map(() => new Map())
     this.news = new News(clock)
@@ -61,11 +64,11 @@ export class SharedSum {
   }
 
   /** See `SharedModel.reset`. */
-  reset(version?: ModelVersion, values?: Float32Array): Promise<void> {
+  reset(version?: ModelVersion, values?: LongSource): Promise<void> {
     const { parts, parameters, clock, transport, random } = this.#c
     return this.#turns.run(async () => {
       this.version = { base: '', counts: {} }
-      if (values) await this.#copy(this.values, values)
+      if (values) for (const part of parts) await this.#inTurn(readRange(values, part.offset, this.of(part)))
       else await Promise.all(parts.map(part => parameters.snapshot(part.offset, this.of(part))))
       const hash = startSha256()
       let squares = 0
@@ -74,7 +77,7 @@ export class SharedSum {
         if (!version) hash.update(rawBytes(this.values.subarray(start, end)))
       })
       this.norm = Math.sqrt(squares)
-      this.store = new UpdateStore(Math.max(STORED.least, STORED.perValue * this.values.length))
+      this.store = new UpdateStore(storedBytes(this.values.length))
       for (const updates of this.pending) updates.length = 0
       for (const notes of this.#notes) notes.clear()
       // The random stream is the same after a restart, and the date may be the same after a reset.
@@ -111,14 +114,20 @@ export class SharedSum {
   }
 
   /** Copies the model with all its updates. */
-  copy(into: Float32Array): Promise<ModelVersion> {
+  copy(into: LongVector): Promise<ModelVersion> {
     return this.#turns.run(async () => {
       const [version, pending] = [structuredClone(this.version), this.pending.map(updates => [...updates])]
-      await this.#copy(into, this.values)
+      const buffer = new Float32Array(Math.max(...this.#c.parts.map(({ length }) => length)))
       for (const part of this.#c.parts) {
         const updates = pending[part.index]!
-        if (updates.length > 0) await this.#addUp(part, into.subarray(part.offset), updates)
+        const values = updates.length > 0 ? buffer.subarray(0, part.length) : this.of(part)
+        if (updates.length > 0) {
+          copyVector(values, this.of(part))
+          await this.#addUp(part, values, updates)
+        }
+        await this.#inTurn(writeRange(into, part.offset, values))
       }
+      freeBytes(rawBytes(buffer))
       return version
     })
   }
@@ -138,9 +147,8 @@ export class SharedSum {
         values[i] = notes.reduce((sum, { statistics }) => sum + statistics[at]!, 0) / notes.length
   }
 
-  #copy(into: Float32Array, from: Float32Array): Promise<void> {
-    return inTurns(this.#c.clock, cutRange({ start: 0, end: from.length }, TURN), ({ start, end }) =>
-      copyVector(into.subarray(start, end), from.subarray(start, end)),
-    )
+  async #inTurn(copying: Promise<void>): Promise<void> {
+    await copying
+    if (this.values.length > TURN) await this.#c.clock.turn()
   }
 }

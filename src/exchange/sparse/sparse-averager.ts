@@ -1,4 +1,5 @@
 import { MurmurError } from '../../core/errors.ts'
+import type { LongSource, LongVector } from '../../core/long-vector.ts'
 import { type ModelVersion, updatesIn } from '../../core/model-version.ts'
 import { receiveMessage, sendMessage } from '../../network/messages.ts'
 import type { Channel, PeerId } from '../../network/transport.ts'
@@ -9,10 +10,10 @@ import { Feeds } from './feeds.ts'
 import { branchesOf, Gaps } from './gaps.ts'
 import { Inbox, type SparseState } from './inbox.ts'
 import { Influence, type InfluenceSettings } from './influence.ts'
-import { cutParts } from './parts.ts'
+import { cutParts, partLength } from './parts.ts'
 import { type Holdings, requestSchema, SILENCE_MS, SPARSE_PROTOCOL, whileMoving } from './protocol.ts'
 import { Publisher } from './publisher.ts'
-import { SharedSum, type SparseComponents } from './shared-sum.ts'
+import { SharedSum, type SparseComponents, storedBytes } from './shared-sum.ts'
 import { Traffic } from './traffic.ts'
 import { UpdateBound } from './update-bound.ts'
 
@@ -31,6 +32,10 @@ const MS = {
 
 /** Periods by which publishing may fall behind before a paced site waits for it. */
 const MOST_LAG = 2
+
+/** Memory for a model of this length: the shared model, the unsent change, stored updates and seven buffers of a part. */
+export const sparseBytes = (length: number): number =>
+  6 * length + storedBytes(length) + 7 * 4 * Math.ceil(partLength(length))
 
 /** Runs `sparse` at one site. Unlike other averagers it can start again after `stop`, because it holds the shared model. */
 export class SparseAverager implements Averager, SharedModel {
@@ -145,7 +150,7 @@ export class SparseAverager implements Averager, SharedModel {
     return this.#await(() => this.#publisher.lag === 0, SILENCE_MS, signal)
   }
 
-  async reset(version?: ModelVersion, values?: Float32Array): Promise<void> {
+  async reset(version?: ModelVersion, values?: LongSource): Promise<void> {
     this.#feeds.follow([])
     this.final = undefined
     this.#resetting = this.#publisher.idle().then(() => this.#c.sum.reset(version, values))
@@ -156,11 +161,11 @@ export class SparseAverager implements Averager, SharedModel {
     this.#hasMoved = this.#isOutdated = false
   }
 
-  copy(into: Float32Array): Promise<ModelVersion> {
+  copy(into: LongVector): Promise<ModelVersion> {
     return this.#c.sum.copy(into)
   }
 
-  async lend(into: Float32Array): Promise<ModelVersion> {
+  async lend(into: LongVector): Promise<ModelVersion> {
     this.#isOutdated = this.isBehindTrainer
     await this.#renew()
     this.#lentAt = this.#c.clock.now()

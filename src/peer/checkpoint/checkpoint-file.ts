@@ -5,6 +5,7 @@ import type { StateVector } from '../../compute/replica/replica.ts'
 import { storedValues } from '../../core/aligned-layout.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { expertsIn } from '../../core/expert-layout.ts'
+import { type LongSource, pagesOf } from '../../core/long-vector.ts'
 import { sharedFloats } from '../../core/parameters.ts'
 import type { RandomState } from '../../core/random.ts'
 import { rawBytes } from '../../core/raw-bytes.ts'
@@ -50,6 +51,11 @@ export interface CheckpointState {
   runId: string
   /** The run's canonical specification. */
   specification: string
+}
+
+/** The same, with parameters that need not be in memory. */
+export interface PagedCheckpoint extends Omit<CheckpointState, 'parameters'> {
+  parameters: LongSource
 }
 
 /** What the checkpoint must match. */
@@ -100,7 +106,7 @@ const metadataSchema = z.object({
  */
 export async function writeCheckpointFile(
   file: FileHandle,
-  state: CheckpointState,
+  state: PagedCheckpoint,
 ): Promise<{ bytes: number; sha256: string }> {
   const encode = (sha256: string) =>
     encodeHeader({
@@ -126,8 +132,7 @@ export async function writeCheckpointFile(
   const hash = createHash('sha256').update(header)
   let position = header.length
   const staging = new Uint8Array(CHUNK)
-  const parameters = storedValues(state.tensors, state.parameters)
-  for (const vector of [...parameters, ...Object.values(state.optimizer).map(({ values }) => values)]) {
+  const append = async (vector: Float32Array): Promise<void> => {
     const bytes = rawBytes(vector)
     for (let start = 0; start < bytes.length; start += CHUNK) {
       const chunk = staging.subarray(0, Math.min(CHUNK, bytes.length - start))
@@ -137,6 +142,8 @@ export async function writeCheckpointFile(
       position += chunk.length
     }
   }
+  for await (const values of storedValues(state.tensors, state.parameters)) await append(values)
+  for (const { values } of Object.values(state.optimizer)) await append(values)
   const sha256 = hash.digest('hex')
   await writeAll(file, encode(sha256), 0)
   return { bytes: position, sha256 }
@@ -148,10 +155,24 @@ export async function writeCheckpointFile(
  * of another run, `STORAGE_FAILED` when it cannot be read
  */
 export async function readCheckpointFile(path: string, expected: ExpectedCheckpoint = {}): Promise<CheckpointState> {
+  return (await readWith(path, { ...expected, isPaged: false })) as CheckpointState
+}
+
+/** The same, but the parameters stay in the file, which must not be replaced while they are used. */
+export function readPagedCheckpoint(path: string, expected: ExpectedCheckpoint): Promise<PagedCheckpoint> {
+  return readWith(path, { ...expected, isPaged: true })
+}
+
+type Reading = ExpectedCheckpoint & { isPaged: boolean }
+
+const readWith = (path: string, reading: Reading): Promise<PagedCheckpoint> =>
+  withFile(path, file => readOpenFile(file, path, reading))
+
+async function withFile<T>(path: string, read: (file: FileHandle) => Promise<T>): Promise<T> {
   let file: FileHandle | undefined
   try {
     file = await open(path, 'r')
-    return await readOpenFile(file, path, expected)
+    return await read(file)
   } catch (error) {
     throw storageError('read the checkpoint', path, error)
   } finally {
@@ -192,13 +213,14 @@ async function readFromHeader<T>(
   }
 }
 
-async function readOpenFile(file: FileHandle, path: string, expected: ExpectedCheckpoint): Promise<CheckpointState> {
+async function readOpenFile(file: FileHandle, path: string, expected: Reading): Promise<PagedCheckpoint> {
   const { prefix, json, header, start } = await readHeader(file, path)
   const { checkpoint: _, sha256, optimizer: names, ...rest } = readMetadata(header, path)
   const { tensors, state } = ownTensors(header.tensors, names, path)
   requireExpected({ ...rest, tensors }, expected, path)
   const values = header.tensors.reduce((sum, { shape }) => sum + elements(shape), 0)
-  requireFreeMemory(path, values * Float32Array.BYTES_PER_ELEMENT)
+  const length = tensors.reduce((sum, { shape }) => sum + elements(shape), 0)
+  requireFreeMemory(path, (expected.isPaged ? values - length : values) * Float32Array.BYTES_PER_ELEMENT)
 
   const hash = createHash('sha256').update(prefix).update(withoutHash(json, sha256))
   let position = start
@@ -208,7 +230,14 @@ async function readOpenFile(file: FileHandle, path: string, expected: ExpectedCh
     position += vector.byteLength
     return vector
   }
-  const parameters = await readVector(tensors)
+  const leaveInFile = async (): Promise<LongSource> => {
+    const read = (offset: number, into: Float32Array): Promise<void> =>
+      withFile(path, again => readAll(again, rawBytes(into), start + 4 * offset, path))
+    for await (const [, page] of pagesOf({ length, read })) hash.update(rawBytes(page))
+    position += 4 * length
+    return { length, read }
+  }
+  const parameters = await (expected.isPaged ? leaveInFile() : readVector(tensors))
   const optimizer: Record<string, StateVector> = {}
   for (const [name, { tensors }] of Object.entries(state)) {
     optimizer[name] = { tensors, values: await readVector(tensors) }
@@ -299,7 +328,7 @@ function withoutHash(json: Uint8Array, sha256: string): Buffer {
   return bytes
 }
 
-async function writeAll(file: FileHandle, bytes: Uint8Array, position: number): Promise<void> {
+export async function writeAll(file: FileHandle, bytes: Uint8Array, position: number): Promise<void> {
   for (let written = 0; written < bytes.length; ) {
     written += (await file.write(bytes, written, bytes.length - written, position + written)).bytesWritten
   }

@@ -7,9 +7,11 @@ import { invalidCheckpoint } from '../../pretrained/huggingface/safetensors.ts'
 import {
   type CheckpointState,
   type ExpectedCheckpoint,
+  type PagedCheckpoint,
   readCheckpointFile,
   readExperts,
   readHosts,
+  readPagedCheckpoint,
   writeCheckpointFile,
 } from './checkpoint-file.ts'
 import { runStorageError } from './run-directory.ts'
@@ -26,9 +28,9 @@ export interface WrittenCheckpoint {
   problems: readonly MurmurError[]
 }
 
-export interface FoundCheckpoint {
+export interface FoundCheckpoint<State = CheckpointState> {
   path: string
-  state: CheckpointState
+  state: State
   /** One for each newer checkpoint that is damaged. */
   problems: readonly MurmurError[]
 }
@@ -41,7 +43,7 @@ export interface FoundCheckpoint {
  */
 export async function writeCheckpoint(
   directory: string,
-  state: CheckpointState,
+  state: PagedCheckpoint,
   { keep }: WriteCheckpointInit,
 ): Promise<WrittenCheckpoint> {
   const path = join(directory, fileName(state.step))
@@ -82,11 +84,26 @@ export async function latestCheckpoint(
   directory: string,
   expected: ExpectedCheckpoint = {},
 ): Promise<FoundCheckpoint | undefined> {
+  return await newestGood(directory, path => readCheckpointFile(path, expected))
+}
+
+/** The same with `readPagedCheckpoint`. */
+export function latestPaged(
+  directory: string,
+  expected: ExpectedCheckpoint,
+): Promise<FoundCheckpoint<PagedCheckpoint> | undefined> {
+  return newestGood(directory, path => readPagedCheckpoint(path, expected))
+}
+
+async function newestGood<State>(
+  directory: string,
+  read: (path: string) => Promise<State>,
+): Promise<FoundCheckpoint<State> | undefined> {
   const problems: MurmurError[] = []
   for (const { name } of await listCheckpoints(directory)) {
     const path = join(directory, name)
     try {
-      return { path, state: await readCheckpointFile(path, expected), problems }
+      return { path, state: await read(path), problems }
     } catch (error) {
       if (!(error instanceof MurmurError) || error.code !== 'CHECKPOINT_INVALID') throw error
       problems.push(error)
@@ -143,7 +160,7 @@ async function refuseNewerCheckpoints(directory: string): Promise<void> {
   })
 }
 
-async function writeTemporary(path: string, state: CheckpointState): ReturnType<typeof writeCheckpointFile> {
+async function writeTemporary(path: string, state: PagedCheckpoint): ReturnType<typeof writeCheckpointFile> {
   const file = await open(path, 'w')
   try {
     const written = await writeCheckpointFile(file, state)

@@ -7,8 +7,8 @@ import { storageError } from '../../core/storage.ts'
 import { inheritSites } from '../next-round/earlier-sites.ts'
 import { canonicalSpecification, runId } from '../specification/run-id.ts'
 import { MOST_ANCESTORS, type RunSpecification } from '../specification/schema.ts'
-import { latestCheckpoint, listCheckpoints, writeCheckpoint } from './checkpoint.ts'
-import type { CheckpointState } from './checkpoint-file.ts'
+import { latestPaged, listCheckpoints, writeCheckpoint } from './checkpoint.ts'
+import type { PagedCheckpoint } from './checkpoint-file.ts'
 import { isDirectory } from './open-checkpoint.ts'
 import { inheritPrivacy } from './privacy-file.ts'
 import { openRunDirectory, type RunPaths, readRunSpecification, runPaths } from './run-directory.ts'
@@ -81,7 +81,7 @@ async function continueRun(last: PlacedRun, asked: RunSpecification, directory: 
   requireContinuable(last, changes)
   const source = await openRunDirectory(last.directory)
   try {
-    const { state } = (await latestCheckpoint(source.paths.checkpoints, { runId: run }))!
+    const { state } = (await latestPaged(source.paths.checkpoints, { runId: run }))!
     requireUnfinished(last, state, asked)
     const specification = { ...asked, ...lineageAfter(last.specification, last.specification.round) }
     await writeStart(directory, specification, stateFor(state, last.specification, specification), {
@@ -98,7 +98,7 @@ async function continueRun(last: PlacedRun, asked: RunSpecification, directory: 
 async function writeStart(
   path: string,
   specification: RunSpecification,
-  state: CheckpointState,
+  state: PagedCheckpoint,
   source: Source,
 ): Promise<void> {
   const directory = await openRunDirectory(path)
@@ -113,7 +113,7 @@ async function writeStart(
 
 interface Source {
   paths: RunPaths
-  state: CheckpointState
+  state: PagedCheckpoint
 }
 
 /** A founder is the same site in the next run, with the same identity and spent privacy budget. */
@@ -137,7 +137,7 @@ export function lineageAfter(
 }
 
 /** The state of a run as the first one of the next. A new round keeps only the parameters. */
-export function stateFor(state: CheckpointState, before: RunSpecification, after: RunSpecification): CheckpointState {
+export function stateFor(state: PagedCheckpoint, before: RunSpecification, after: RunSpecification): PagedCheckpoint {
   return {
     ...state,
     progress: undefined,
@@ -155,7 +155,7 @@ export function stateFor(state: CheckpointState, before: RunSpecification, after
  * Peers have other ids in the next run, so what all had trained on counts under the id of the last one: in as many equal parts as there
  * were peers, because joiners do not believe that a single one did all of it.
  */
-function earlierTokens(state: CheckpointState): Record<string, number> {
+function earlierTokens(state: PagedCheckpoint): Record<string, number> {
   const peers = 1 + Object.keys(state.othersTokens ?? {}).length
   const part = Math.ceil(swarmTokens(state) / peers)
   return Object.fromEntries(Array.from({ length: peers }, (_, i) => [`${state.runId}-${i}`, part]))
@@ -194,7 +194,7 @@ export function requireContinuable({ directory, specification }: PlacedRun, chan
 /** @throws MurmurError `RUN_MISMATCH` if nothing is left to train */
 function requireUnfinished(
   { directory, specification }: PlacedRun,
-  state: CheckpointState,
+  state: PagedCheckpoint,
   asked: RunSpecification,
 ): void {
   const unit = asked.tokens === undefined ? 'steps' : 'tokens'
@@ -209,6 +209,6 @@ function requireUnfinished(
   })
 }
 
-export function swarmTokens({ tokens, othersTokens = {} }: CheckpointState): number {
+export function swarmTokens({ tokens, othersTokens = {} }: PagedCheckpoint): number {
   return Object.values(othersTokens).reduce((sum, other) => sum + other, tokens)
 }

@@ -1,6 +1,7 @@
+import { collectGarbage } from '../../core/collect-garbage.ts'
+import { type LongVector, MOST_IN_MEMORY, readRange, writeRange } from '../../core/long-vector.ts'
 import { rootMeanSquare } from '../../core/vector.ts'
 import type { RefusedPartners } from '../../exchange/aggregation/refused-partners.ts'
-import { HostedValues } from '../../exchange/averaging/hosted-values.ts'
 import { FinalMean, type FinalMeanOutcome } from '../../exchange/rounds/final-mean.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
 import type { Circle } from './circles.ts'
@@ -8,12 +9,12 @@ import type { Circle } from './circles.ts'
 /** The mean of some shards over the peers that host them. */
 export class CircleMean {
   readonly #circle: Circle
-  readonly #hosted: HostedValues
+  readonly #length: number
   readonly #mean: FinalMean
 
   constructor(components: SwarmMemberComponents, { membership, reputation }: SwarmMember, circle: Circle, run: string) {
     this.#circle = circle
-    this.#hosted = new HostedValues(components.trainer, circle.shards)
+    this.#length = circle.shards.reduce((sum, { length }) => sum + length, 0)
     this.#mean = new FinalMean(
       {
         ...components,
@@ -22,8 +23,12 @@ export class CircleMean {
         recheck: peers => membership.recheck(peers),
         reputation,
       },
-      { circle: circle.name, length: this.#hosted.length },
+      { circle: circle.name, length: this.#length },
     )
+  }
+
+  get isPiece(): boolean {
+    return this.#circle.isPiece ?? false
   }
 
   start(): Promise<void> {
@@ -41,17 +46,48 @@ export class CircleMean {
 
   /** Puts the mean in place of this peer's own values in `parameters`. @param furthest as a share of their size */
   async take(
-    parameters: Float32Array,
+    parameters: LongVector,
     { furthest, weight }: { furthest: number; weight: number | undefined },
     signal: AbortSignal,
   ): Promise<FinalMeanOutcome> {
     if (this.#circle.finished().length === 0) return { outcome: 'no-partner', peers: 1, members: [], distance: 0 }
-    const values = new Float32Array(this.#hosted.length)
-    this.#hosted.read(parameters, values)
+    if (this.#length > MOST_IN_MEMORY) collectGarbage() // the last piece's vectors
+    const values = new Float32Array(this.#length)
+    for (const [offset, part] of this.#parts(values)) await readRange(parameters, offset, part)
     const size = rootMeanSquare(values)
-    const taken = await this.#mean.take(values, signal, weight)
+    let taken = await this.#mean.take(values, signal, weight)
+    if (taken.outcome === 'timed-out') taken = await this.#mean.take(values, signal, weight)
     if (taken.outcome !== 'ok') return { ...taken, members: [] }
-    this.#hosted.write(values, parameters)
+    for (const [offset, part] of this.#parts(values)) await writeRange(parameters, offset, part)
     return size > 0 && taken.distance > furthest * size ? { ...taken, outcome: 'too-far' } : taken
   }
+
+  *#parts(values: Float32Array): Generator<[offset: number, values: Float32Array]> {
+    let at = 0
+    for (const { offset, length } of this.#circle.shards.toSorted((a, b) => a.offset - b.offset)) {
+      yield [offset, values.subarray(at, at + length)]
+      at += length
+    }
+  }
+}
+
+/**
+ * Takes all means in turn. A model that is averaged only in part is no site's model, so one failure ends it.
+ * @returns that failure, or the means that had partners
+ */
+export async function takeAll(
+  means: readonly Pick<CircleMean, 'take' | 'isPiece'>[],
+  ...taking: Parameters<CircleMean['take']>
+): Promise<{ taken: FinalMeanOutcome[]; failure?: string }> {
+  const taken: FinalMeanOutcome[] = []
+  for (const mean of means) {
+    const each = await mean.take(...taking)
+    if (each.members.length > 0) taken.push(each)
+    else if (each.outcome !== 'no-partner') return { taken: [], failure: each.outcome }
+    else if (mean.isPiece) return { taken: [], failure: taken.length > 0 ? each.outcome : undefined }
+  }
+  if (!means[0]?.isPiece) return { taken }
+  // A site that left halfway does not hold the mean.
+  const members = taken[0]!.members.filter(peer => taken.every(each => each.members.includes(peer)))
+  return { taken: taken.map(each => ({ ...each, members, peers: members.length })) }
 }

@@ -1,5 +1,6 @@
 import { isExpert } from '../../core/expert-layout.ts'
 import type { Shard } from '../../core/layout.ts'
+import { MAX_SHARDS } from '../../core/layout.ts'
 import type { Membership } from '../../network/membership/membership.ts'
 import { sameItems } from '../../network/membership/status.ts'
 import type { PeerId } from '../../network/transport.ts'
@@ -8,6 +9,8 @@ import type { PeerId } from '../../network/transport.ts'
 export interface Circle {
   name: string
   shards: readonly Shard[]
+  /** Whether its mean is worth nothing without that of the other circles. */
+  isPiece?: boolean
   /** Its other members that are live and have finished the run. */
   finished(): PeerId[]
 }
@@ -33,11 +36,14 @@ export function circlesOf(shards: readonly Shard[], membership: Membership): Cir
   ]
 }
 
-/** Shards in a piece of a circle. */
-const PIECE = 8
+/** Beyond `MAX_SHARDS` times their usual length shards grow, and a piece has fewer. */
+const PIECE = { shards: 8, values: 2 ** 25 }
+
+export const shardsPerPiece = (shards: readonly Shard[]): number =>
+  shards.length < MAX_SHARDS ? PIECE.shards : Math.min(PIECE.shards, Math.ceil(PIECE.values / shards[0]!.length))
 
 /** The final mean needs several copies of what it averages, so a large model goes piece by piece. */
 export function inPieces(circle: Circle): Circle[] {
-  const pieces = Map.groupBy(circle.shards, (_, i) => Math.floor(i / PIECE))
-  return [...pieces].map(([i, shards]) => ({ ...circle, name: `${circle.name}-${i}`, shards }))
+  const pieces = Map.groupBy(circle.shards, (_, i) => Math.floor(i / shardsPerPiece(circle.shards)))
+  return [...pieces].map(([i, shards]) => ({ ...circle, name: `${circle.name}-${i}`, shards, isPiece: true }))
 }

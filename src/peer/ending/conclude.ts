@@ -1,14 +1,13 @@
 import type { ReportedSite, RunReport, SiteScores } from '../../core/run-report.ts'
 import { Semaphore } from '../../core/semaphore.ts'
 import { type MissingSite, type NamedSite, type RunResult, warn } from '../../core/telemetry.ts'
-import { stateToKeep } from '../checkpoint/state-to-keep.ts'
+import { hashToKeep } from '../checkpoint/model-state.ts'
 import { isLeftOut } from '../comparison/vitals.ts'
 import type { Site } from '../progress/roster.ts'
 import type { RunProgress } from '../progress/run-progress.ts'
 import { MOST_LISTED } from '../progress/site-report.ts'
 import { missingText, namesText } from '../records/result-text.ts'
 import { shareable } from '../report/build-report.ts'
-import { hashInTurns } from '../report/scorecard.ts'
 import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../swarm-member.ts'
 import type { Ending } from './finish.ts'
 import { type Lack, sidesOf, type Views, verdictOf } from './verdict.ts'
@@ -39,10 +38,10 @@ export async function conclude(
   init: ConcludeInit,
   signal: AbortSignal,
 ): Promise<RunResult> {
-  const { trainer, telemetry, transport } = components
+  const { telemetry, transport } = components
   const { progress, ending } = init
   const { roster } = progress
-  const model = await hashInTurns((await stateToKeep(trainer, member.shared)).parameters, components.clock)
+  const model = await hashToKeep(components, member.shared)
   const isDistinct = progress.pace.sites !== 'replaceable'
   const own = isDistinct
     ? [...ownAbsence(transport.id, member, init), ...missingOthers(member, init)].slice(0, MOST_LISTED)

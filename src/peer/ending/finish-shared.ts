@@ -1,6 +1,6 @@
 import type { SharedModel } from '../../exchange/averager.ts'
 import type { PeerId } from '../../network/transport.ts'
-import { stateToKeep } from '../checkpoint/state-to-keep.ts'
+import { restoreModel, stateToKeep } from '../checkpoint/model-state.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
 import { ENDS_ALONE, type Ending, type FinishSettings, lingerMs } from './finish.ts'
 import { linger } from './linger.ts'
@@ -40,7 +40,7 @@ export async function finishShared(
   const sites = (): PeerId[] => (expectsMean ? member.circles[0]!.finished() : [])
   if (sites().length === 0 && shared.isBehindTrainer) return { ...ENDS_ALONE, expectsMean }
   const members = await shared.agree(sites, Math.max(LEAST_AGREEMENT_MS, lingerMs(init)), signal)
-  await trainer.restore(await stateToKeep(trainer, shared))
+  await restoreModel(trainer, await stateToKeep(trainer, shared))
   const isMean = members.length > 1
   if (isMean) await init.evaluate()
   return { ...ENDS_ALONE, expectsMean, members, isMean }

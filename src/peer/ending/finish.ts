@@ -1,13 +1,14 @@
-import type { TrainerState } from '../../compute/trainer/trainer.ts'
+import { type LongSource, type LongVector, pagesOf, release } from '../../core/long-vector.ts'
 import { warn } from '../../core/telemetry.ts'
-import { rootMeanSquare } from '../../core/vector.ts'
-import type { FinalMeanOutcome } from '../../exchange/rounds/final-mean.ts'
+import { sumOfSquares } from '../../core/vector.ts'
 import type { PeerId } from '../../network/transport.ts'
+import type { AsideFolder } from '../checkpoint/checkpoint-store.ts'
+import { copyOf, type ModelState, restoreModel, saveModel } from '../checkpoint/model-state.ts'
 import { runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { trainsTogether } from '../specification/sites.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
-import { CircleMean } from './circle-mean.ts'
+import { CircleMean, takeAll } from './circle-mean.ts'
 import { type LingerInit, linger } from './linger.ts'
 
 /** Seconds. */
@@ -41,13 +42,11 @@ const FURTHEST_UNCHECKED = 0.5
 /** An honest mean is at most this many times as far away as the partners of recent exchanges were. */
 const AS_PARTNERS = 1.5
 
-export type AsideFolder = 'refused-mean' | 'own-model'
-
 export interface FinishSettings extends FinishInit, LingerInit {
   /** Measures the validation loss; null if that failed. */
   evaluate(): Promise<number | null>
   /** Stores a model that this peer does not end with. @returns its path */
-  keep(state: TrainerState, folder: AsideFolder): Promise<string | undefined>
+  keep(state: ModelState, folder: AsideFolder): Promise<string | undefined>
 }
 
 export interface Ending {
@@ -114,43 +113,76 @@ async function takeMeans(
   await member.averaging.stop()
   await Promise.all(means.map(mean => mean.exclude(member.averaging.refused, signal)))
   const before = await evaluate()
-  const state = await trainer.save()
-  const own = before === null ? undefined : state.parameters.slice()
-  const limits = { furthest: own ? Infinity : FURTHEST_UNCHECKED, weight: init.progress.finalWeight() }
-  const taken: FinalMeanOutcome[] = []
-  for (const mean of means) taken.push(await mean.take(state.parameters, limits, signal))
-  signal.throwIfAborted()
-  for (const { outcome } of taken) {
-    if (outcome === 'ok' || outcome === 'no-partner') continue
-    warn(telemetry, 'final-mean-failed', `This site keeps its own parameters: the final mean ended as ${outcome}`)
+  const state = await saveModel(trainer)
+  const own = before === null ? undefined : await copyOf(trainer, state.parameters)
+  try {
+    return await installMean({ trainer, telemetry }, member, { ...init, state, own, before }, signal)
+  } finally {
+    release(state.parameters)
+    release(own)
   }
-  const [largest] = taken.filter(({ members }) => members.length > 0).toSorted((a, b) => b.peers - a.peers)
+}
+
+interface Installing extends FinishSettings {
+  means: readonly CircleMean[]
+  isEarly: boolean
+  /** Becomes the mean. */
+  state: ModelState<LongVector>
+  /** The parameters to go back to, and their validation loss. */
+  own: LongSource | undefined
+  before: number | null
+}
+
+async function installMean(
+  { trainer, telemetry }: Pick<SwarmMemberComponents, 'trainer' | 'telemetry'>,
+  member: SwarmMember,
+  init: Installing,
+  signal: AbortSignal,
+): Promise<Partial<Ending>> {
+  const { means, evaluate, state, own, before } = init
+  const limits = { furthest: own ? Infinity : FURTHEST_UNCHECKED, weight: init.progress.finalWeight() }
+  const { taken, failure = taken.find(({ outcome }) => outcome !== 'ok')?.outcome } = await takeAll(
+    means,
+    state.parameters,
+    limits,
+    signal,
+  )
+  signal.throwIfAborted()
+  if (failure)
+    warn(telemetry, 'final-mean-failed', `This site keeps its own parameters: the final mean ended as ${failure}`)
+  const [largest] = taken.toSorted((a, b) => b.peers - a.peers)
   if (!largest) return {}
   const { members, peers, distance } = largest
   if (taken.some(({ outcome }) => outcome === 'too-far'))
     return { members, refusedMean: await init.keep(state, 'refused-mean') }
-  await trainer.restore(state)
+  await restoreModel(trainer, state)
   const after = await evaluate()
   const { lossTolerance = 0 } = trainer.description
   const isWorse = own && before !== null && after !== null && after > WORSE * before + lossTolerance
-  if (!isWorse || taken.every(mean => mean.distance <= honestDistance(member, init, own))) {
+  if (!isWorse || Math.max(...taken.map(mean => mean.distance)) <= honestDistance(member, init, await sizeOf(own))) {
     telemetry.record({ type: 'final-mean', peers, distance, before, after })
     return { members, isMean: true }
   }
   const refusedMean = await init.keep(state, 'refused-mean')
-  state.parameters.set(own)
-  await trainer.restore(state)
+  await restoreModel(trainer, { ...state, parameters: own })
   const message = `This site keeps its own parameters: the final mean is far from them, and has a loss of ${after.toFixed(3)} instead of ${before.toFixed(3)}`
   warn(telemetry, 'final-mean-worse', message)
   return { members, refusedMean }
 }
 
 /** How far an honest mean can be. It fits all sites' data, so a higher loss on one site's is no evidence against it. */
-function honestDistance(member: SwarmMember, init: FinishSettings & { isEarly: boolean }, own: Float32Array): number {
+function honestDistance(member: SwarmMember, init: FinishSettings & { isEarly: boolean }, size: number): number {
   const { distances } = member.averaging
   const { roster, plan } = init.progress
   const stoppedEarly = roster.missing(plan.position).some(({ reason }) => reason === 'stopped-early')
   const wereApart = distances.length === 0 || init.isEarly || stoppedEarly
-  if (wereApart && plan.pace.sites !== 'replaceable') return FURTHEST_UNCHECKED * rootMeanSquare(own)
+  if (wereApart && plan.pace.sites !== 'replaceable') return FURTHEST_UNCHECKED * size
   return AS_PARTNERS * Math.max(0, ...distances)
+}
+
+/** Root mean square. */
+async function sizeOf(vector: LongSource): Promise<number> {
+  let squares = 0
+  for await (const [, page] of pagesOf(vector)) squares += sumOfSquares(page)
+  return Math.sqrt(squares / vector.length)
 }

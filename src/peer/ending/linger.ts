@@ -1,4 +1,5 @@
-import type { TrainerState } from '../../compute/trainer/trainer.ts'
+import { release } from '../../core/long-vector.ts'
+import { type ModelState, restoreModel, saveModel } from '../checkpoint/model-state.ts'
 import type { RunProgress } from '../progress/run-progress.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
@@ -10,7 +11,7 @@ export interface LingerInit {
   specification: RunSpecification
   progress: RunProgress
   /** Writes a checkpoint, of this state if given. Never rejects. */
-  save(state?: TrainerState): Promise<void>
+  save(state?: ModelState): Promise<void>
 }
 
 /**
@@ -29,7 +30,7 @@ export async function linger(
   const mayGoBack = plan.pace.sites !== 'replaceable' && !plan.cut.aborted && !member.shared
   const others = mayGoBack ? roster.followed() : []
   const behind = others.filter(site => !site.hasFinished && !site.isExcused && !isInStep(site.done))
-  const own = behind.length > 0 ? await trainer.save() : undefined
+  const own = behind.length > 0 ? await saveModel(trainer) : undefined
   // A heartbeat may be many steps old.
   const steps = behind.map(
     async site => ((await reports.swap(site.peer, signal)) && site.report?.progress?.step) || site.status!.step,
@@ -49,9 +50,11 @@ export async function linger(
     ({ status, counts, hasFinished }, i) =>
       counts && status!.step - before[i]! > Math.max(EARLY.steps, hasFinished ? EARLY.share * status!.step : 0),
   )
-  if (!isEarly) return false
-  // Averaging without training has pulled it towards sites that have forgotten its data.
-  await member.averaging.stop()
-  await trainer.restore(own)
-  return true
+  if (isEarly) {
+    // Averaging without training has pulled it towards sites that have forgotten its data.
+    await member.averaging.stop()
+    await restoreModel(trainer, own)
+  }
+  release(own.parameters)
+  return isEarly
 }

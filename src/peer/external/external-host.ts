@@ -1,5 +1,6 @@
 import type {
   Evaluation,
+  PagedParameters,
   PeerTrainer,
   StepReport,
   TrainerDescription,
@@ -7,18 +8,19 @@ import type {
 } from '../../compute/trainer/trainer.ts'
 import { createArena } from '../../core/arena.ts'
 import type { Clock } from '../../core/clock.ts'
-import { collectGarbage } from '../../core/collect-garbage.ts'
 import { MurmurError } from '../../core/errors.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
+import type { LongVector } from '../../core/long-vector.ts'
 import type { MomentShares, Moments, Stamp } from '../../core/parameters.ts'
-import { random } from '../../core/random.ts'
 import { Semaphore } from '../../core/semaphore.ts'
 import { allFinite } from '../../core/vector.ts'
-import { LARGE_MODEL } from '../checkpoint/state-to-keep.ts'
+import { bareState } from '../checkpoint/model-state.ts'
 import type { Reading } from '../comparison/vitals.ts'
 import type { ExternalStep, ExternalTrainer } from './external-trainer.ts'
 import type { Span } from './match-tensors.ts'
+import type { MemoryNeed } from './memory-need.ts'
 import { roundingOf } from './rounding.ts'
+
 import { SpanMap } from './span-map.ts'
 
 /** Nats. Its validation data may have nothing in common with its partners' data, so an honest mean can be somewhat worse. */
@@ -26,6 +28,13 @@ const LOSS_TOLERANCE = 0.5
 
 /** A step may fall between the two. With a partner's first moment over a faint second one, it would be huge. */
 const MOMENTS = ['second', 'first'] as const
+
+interface HostComponents {
+  trainer: ExternalTrainer
+  clock: Clock
+  need: MemoryNeed
+  scratch(length: number): LongVector
+}
 
 /** Presents an `ExternalTrainer` to the peer. Keeps no copy of the parameters, and lets no NaN pass in either direction. */
 export class ExternalHost implements PeerTrainer {
@@ -35,6 +44,9 @@ export class ExternalHost implements PeerTrainer {
   readonly round: PeerTrainer['round']
   /** Of the latest step. */
   readings: readonly Reading[] = []
+  readonly paged: PagedParameters
+  readonly scratch: HostComponents['scratch']
+  readonly #need: MemoryNeed
   readonly #trainer: ExternalTrainer
   readonly #clock: Clock
   readonly #spans: SpanMap
@@ -42,12 +54,11 @@ export class ExternalHost implements PeerTrainer {
   readonly #turns = new Semaphore(1)
   readonly #finished = new AbortController()
   readonly #diverged = new AbortController()
-  #step: number
   #reports = 0
   #previousEnd: number | undefined
 
   constructor(
-    { trainer, clock }: { trainer: ExternalTrainer; clock: Clock },
+    { trainer, clock, scratch, need }: HostComponents,
     { layout, spans }: { layout: ParameterLayout; spans: readonly Span[] },
   ) {
     this.layout = layout
@@ -55,7 +66,16 @@ export class ExternalHost implements PeerTrainer {
     this.#trainer = trainer
     this.#clock = clock
     this.#spans = new SpanMap(spans)
-    this.#step = trainer.progress?.step ?? 0
+    this.scratch = scratch
+    this.#need = need
+    this.paged = {
+      length: layout.length,
+      step: trainer.progress?.step ?? 0,
+      read: (offset, into) =>
+        this.#turns.run(() => this.#spans.read(offset, into, (own, part) => trainer.read(own, part))),
+      write: (offset, values) =>
+        this.#turns.run(() => this.#spans.write(offset, values, (own, part) => trainer.write(own, part))),
+    }
     const { backend = 'external', plan } = trainer
     const data = { data: 'its own', dataShare: 1, lossTolerance: LOSS_TOLERANCE }
     this.description = {
@@ -73,7 +93,7 @@ export class ExternalHost implements PeerTrainer {
       this.evaluate = async signal => {
         const result = await evaluate(signal)
         const { loss, count, metrics = {} } = typeof result === 'number' ? { loss: result } : result
-        return { loss, metrics, ...(count !== undefined && { count }), step: this.#step, tokens: 0 }
+        return { loss, metrics, ...(count !== undefined && { count }), step: this.paged.step, tokens: 0 }
       }
   }
 
@@ -82,24 +102,26 @@ export class ExternalHost implements PeerTrainer {
   }
 
   onJoined(): void {
-    this.#trainer.onReady?.(this.#step)
+    this.#need.announce()
+    this.#trainer.onReady?.(this.paged.step)
   }
 
   async run(until: number, onStep: (report: StepReport) => void, signal: AbortSignal): Promise<void> {
     const over = AbortSignal.any([signal, this.#diverged.signal])
     this.#previousEnd ??= this.#clock.now()
-    await this.#trainer.run({ from: this.#step, until }, step => onStep(this.#count(step)), over)
+    await this.#trainer.run({ from: this.paged.step, until }, step => onStep(this.#count(step)), over)
     this.#diverged.signal.throwIfAborted()
-    if (this.#step < until && !over.aborted) this.#finished.abort('the loop has finished')
+    if (this.paged.step < until && !over.aborted) this.#finished.abort('the loop has finished')
   }
 
   allocate(length: number): Float32Array<SharedArrayBuffer> {
+    this.#need.add(4 * length)
     return this.#arena.floats(length)
   }
 
   /** Stamped when it is asked for: the loop does not stop for it, so parts of it may be a step newer. */
   async snapshot(offset: number, into: Float32Array, signal?: AbortSignal): Promise<Stamp> {
-    const step = this.#step
+    const step = this.paged.step
     await this.#turns.run(async () => {
       await this.#spans.read(offset, into, (own, part) => this.#trainer.read(own, part))
       this.#requireFinite(offset, into)
@@ -111,7 +133,7 @@ export class ExternalHost implements PeerTrainer {
     if (!allFinite(delta) || !Number.isFinite(scale))
       throw new MurmurError({ code: 'VALUES_INVALID', message: 'Expected a delta of finite values' })
     await this.#turns.run(() => this.#spans.write(offset, delta, (own, part) => this.#trainer.add(own, part, scale)))
-    return { step: this.#step }
+    return { step: this.paged.step }
   }
 
   async readMoments(offset: number, into: Moments): Promise<boolean> {
@@ -132,18 +154,10 @@ export class ExternalHost implements PeerTrainer {
       )
   }
 
-  /** Without optimizer and data position, which belong to the loop. Shard by shard, so that exchanges go on meanwhile. */
+  /** Without optimizer and data position, which belong to the loop. */
   async save(): Promise<TrainerState> {
-    if (this.layout.length >= LARGE_MODEL) collectGarbage()
     const parameters = new Float32Array(this.layout.length)
-    const step = this.#step
-    for (const { offset, length } of this.layout.shards)
-      await this.snapshot(offset, parameters.subarray(offset, offset + length))
-    return this.stateWith(parameters, step)
-  }
-
-  stateWith(parameters: Float32Array, step: number = this.#step): TrainerState {
-    return { parameters, step, optimizer: {}, optimizerAge: 0, batches: random(step).save() }
+    return { ...bareState((await this.snapshot(0, parameters)).step), parameters }
   }
 
   restore({ parameters, step }: TrainerState): Promise<void> {
@@ -151,9 +165,8 @@ export class ExternalHost implements PeerTrainer {
   }
 
   async adopt(parameters: Float32Array, step: number): Promise<void> {
-    if (this.layout.length >= LARGE_MODEL) collectGarbage()
-    await this.#turns.run(() => this.#spans.write(0, parameters, (own, part) => this.#trainer.write(own, part)))
-    this.#step = step
+    await this.paged.write(0, parameters)
+    this.paged.step = step
   }
 
   #count(report: ExternalStep): StepReport {
@@ -162,7 +175,7 @@ export class ExternalHost implements PeerTrainer {
     const { wallMs = now - this.#previousEnd!, stepMs = wallMs } = report
     this.#previousEnd = now
     this.readings = report.readings ?? []
-    this.#step = step
+    this.paged.step = step
     this.description.tokensPerStep += (tokens - this.description.tokensPerStep) / ++this.#reports
     return { step, loss, tokens, learningRate, gradientNorm, stepMs, wallMs }
   }
@@ -172,7 +185,7 @@ export class ExternalHost implements PeerTrainer {
     if (!allFinite(values)) {
       const at = offset + values.findIndex(value => !Number.isFinite(value))
       const tensor = this.layout.tensors.findLast(slot => slot.offset <= at)!.name
-      const message = `${tensor} holds NaN or infinity at step ${this.#step}, so this peer leaves the swarm`
+      const message = `${tensor} holds NaN or infinity at step ${this.paged.step}, so this peer leaves the swarm`
       this.#diverged.abort(new MurmurError({ code: 'VALUES_INVALID', message, details: { tensor } }))
     }
     this.#diverged.signal.throwIfAborted()

@@ -4,18 +4,21 @@ import type { PeerTrainer } from '../../compute/trainer/trainer.ts'
 import { systemClock } from '../../core/clock.ts'
 import { requireCombinable } from '../../core/combinations/conflicts.ts'
 import { isErrorCode, MurmurError } from '../../core/errors.ts'
+import { obtainableMemory } from '../../core/free-memory.ts'
 import { replaceFile } from '../../core/replace-file.ts'
 import { sha256Of } from '../../core/sha256.ts'
 import { storageError } from '../../core/storage.ts'
 import type { Telemetry } from '../../core/telemetry.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
 import type { RunDirectory } from '../checkpoint/run-directory.ts'
+import { freeDisk, scratchVector } from '../checkpoint/scratch-file.ts'
 import { fetchFile, serveFile } from '../joining/file-protocol.ts'
 import { runFeatures } from '../specification/run-features.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { ExternalHost } from './external-host.ts'
 import type { ExternalTrainer } from './external-trainer.ts'
 import { matchFixed, matchMeanings, matchTensors, requireSameConstants, withAdapterNames } from './match-tensors.ts'
+import { MemoryNeed } from './memory-need.ts'
 import {
   adapterModelOf,
   decodeTensorList,
@@ -65,7 +68,16 @@ export async function openExternal(
   if (Object.keys(copies).length > 0) trainer.onFixed?.(copies)
   warnOfOtherBase(trainer, specification, telemetry)
   await serveFile({ transport, clock: systemClock }, 'tensors', encodeTensorList(list))
-  const host = new ExternalHost({ trainer, clock: systemClock }, { layout, spans })
+  const { root } = place.directory.paths
+  const need = new MemoryNeed(telemetry, {
+    specification,
+    layout,
+    free: { memory: obtainableMemory(), disk: freeDisk(root) },
+  })
+  const host = new ExternalHost(
+    { trainer, clock: systemClock, need, scratch: length => scratchVector(root, length) },
+    { layout, spans },
+  )
   const { backend, threads, tokensPerStep } = host.description
   const shards = layout.shards.map(({ name }) => name)
   const parameters = layout.tensors.reduce((sum, { length }) => sum + length, 0)

@@ -4,14 +4,16 @@ import { withDeadline } from '../../core/deadline.ts'
 import { isErrorCode } from '../../core/errors.ts'
 import { isExpert } from '../../core/expert-layout.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
+import { copyLong, type LongVector, release } from '../../core/long-vector.ts'
 import { lowerMedian } from '../../core/median.ts'
-import { sharedFloats } from '../../core/parameters.ts'
+import { scratchOf, sharedFloats } from '../../core/parameters.ts'
 import { partOf } from '../../core/part-layout.ts'
 import { type Telemetry, warn } from '../../core/telemetry.ts'
 import type { SharedModel } from '../../exchange/averager.ts'
 import type { Membership } from '../../network/membership/membership.ts'
 import { isEstablished } from '../../network/membership/status.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
+import { adoptModel, restoreModel, saveModel } from '../checkpoint/model-state.ts'
 import type { SavedProgress } from '../progress/saved-progress.ts'
 import type { TokenCounts } from '../progress/swarm-tokens.ts'
 import type { RunSpecification } from '../specification/schema.ts'
@@ -20,6 +22,7 @@ import type { ExpertHosting } from './expert-hosting.ts'
 import { LARGEST_EXPERT, oversizedExperts } from './expert-size.ts'
 import { fetchCheckedState } from './fetch-checked-state.ts'
 import { fetchProgress } from './fetch-progress.ts'
+import type { FetchedState } from './fetch-state.ts'
 import { transferTimeout } from './state-protocol.ts'
 
 export interface CatchUpComponents {
@@ -71,6 +74,9 @@ interface SwarmProgress {
 
 /** Milliseconds in which a joiner finds a peer that sends the parameters, beside the time that they take. */
 const FIND_MS = 120_000
+
+/** Members that send beside the first, and the length from which a model is worth their copies. */
+const MIRRORS = { most: 3, values: 2 ** 20 }
 
 /** A peer that continues gets the swarm's parameters when it is this many exchange periods behind. */
 const RESUME_LAG_PERIODS = 5
@@ -148,35 +154,77 @@ class Latecomer {
 
   /** @param first the peers to ask before all others */
   async adopt(first: readonly PeerId[], signal: AbortSignal): Promise<SwarmProgress> {
-    const { trainer, clock, telemetry, membership, layout: whole, established, experts } = this.#c
-    const alone = experts?.unshared() ?? []
+    const { trainer, layout, course, shared } = this.#c
+    const parameters = trainer.paged ? scratchOf(trainer, layout.length) : sharedFloats(layout.length)
+    try {
+      if (trainer.paged && this.#isUntrained) await copyLong(parameters, trainer.paged)
+      const fetched = await (trainer.paged
+        ? this.#fetch(parameters, { first, alone: [] }, signal)
+        : this.#fetchHosted(parameters as Float32Array<SharedArrayBuffer>, first, signal))
+      const step = course?.skip() ?? Math.max(fetched.step, this.#step)
+      await adoptModel(trainer, parameters, step)
+      await shared?.reset(fetched.version, parameters)
+      return { step, counts: fetched.counts }
+    } finally {
+      release(parameters)
+    }
+  }
+
+  /** It then has the pretrained or initial weights, as the swarm may still have. */
+  get #isUntrained(): boolean {
+    return this.#step === 0
+  }
+
+  /** @param alone shards that no other peer hosts */
+  async #fetch(
+    into: LongVector,
+    { first, alone }: { first: readonly PeerId[]; alone: readonly string[] },
+    signal: AbortSignal,
+  ): Promise<FetchedState> {
+    const { trainer, clock, telemetry, membership, layout: whole, established, shared } = this.#c
     const detail = alone.length > 0 ? `all but ${alone.join(', ')}, which no other peer hosts` : undefined
     telemetry.record({ type: 'state', state: 'fetching', ...(detail && { detail }) })
     const layout = { ...whole, shards: whole.shards.filter(({ name }) => !alone.includes(name)) }
-    const parameters = sharedFloats(layout.length)
-    // Shards that are not hosted, or not by others, stay as they are.
-    if (layout.shards.length < trainer.layout.shards.length) await trainer.snapshot(0, parameters, signal)
-    // A shared model is still the pretrained or initial one until the first update.
-    const holdsValues = this.#c.shared !== undefined && this.#step === 0
-    if (holdsValues) await trainer.snapshot(0, parameters, signal)
-    const restore = await this.#saveExperts(parameters, signal)
+    const candidates = (): PeerId[] => [...new Set([...first, ...established()])]
+    // Under gossip, no two members have the same values once they train.
+    const areAlike = shared !== undefined || membership.peers().every(({ step }) => step === 0)
     const components = {
       ...this.#c,
       layout,
-      candidates: () => [...first, ...established()],
+      candidates,
+      mirrors: areAlike && layout.length >= MIRRORS.values ? candidates().slice(1, 1 + MIRRORS.most) : [],
       optional: isExpert,
-      holdsValues,
+      holdsValues: this.#isUntrained,
+      scratch: trainer.scratch?.bind(trainer),
       onProgress: fetchProgress(clock, (detail, fraction) =>
         telemetry.record({ type: 'state', state: 'fetching', detail, fraction }),
       ),
       others: () => membership.peers().filter(isEstablished),
       hasDistinctData: this.#c.course !== undefined,
-      measure: (values: Float32Array) => this.#measure(values, signal),
+      measure: (values: LongVector) => this.#measure(values, signal),
     }
-    const ms = FIND_MS + transferTimeout(layout.length)
-    const fetched = await withDeadline(clock, ms, 'fetching the parameters', signal, deadline =>
-      fetchCheckedState(components, parameters, deadline),
+    return await withDeadline(
+      clock,
+      FIND_MS + transferTimeout(layout.length),
+      'fetching the parameters',
+      signal,
+      deadline => fetchCheckedState(components, into, deadline),
     )
+  }
+
+  /** For the built-in trainer, which may host experts. */
+  async #fetchHosted(
+    parameters: Float32Array<SharedArrayBuffer>,
+    first: readonly PeerId[],
+    signal: AbortSignal,
+  ): Promise<FetchedState> {
+    const { trainer, telemetry, membership, layout: whole, experts } = this.#c
+    const alone = experts?.unshared() ?? []
+    // Shards that are not hosted, or not by others, stay as they are.
+    const keepsSome = alone.length > 0 || whole.shards.length < trainer.layout.shards.length
+    if (keepsSome || this.#isUntrained) await trainer.snapshot(0, parameters, signal)
+    const restore = await this.#saveExperts(parameters, signal)
+    const fetched = await this.#fetch(parameters, { first, alone }, signal)
     for (const name of fetched.missing) {
       restore(name)
       const message = `${membership.hosts(name).join(', ')} claims to host ${name}, but did not send it`
@@ -190,21 +238,20 @@ class Latecomer {
       const message = `This peer keeps its own ${name}: the values that it received are over ${LARGEST_EXPERT} times as large as the trunk's`
       warn(telemetry, 'expert-refused', new Error(message))
     }
-    const step = this.#c.course?.skip() ?? Math.max(fetched.step, this.#step)
-    await trainer.adopt(parameters, step)
-    await this.#c.shared?.reset(fetched.version, parameters)
-    return { step, counts: fetched.counts }
+    return fetched
   }
 
   /** Takes the swarm's parameters, unless those of this peer's last session are clearly better. */
   async #adoptBetter(peers: readonly PeerId[], signal: AbortSignal): Promise<SwarmProgress | undefined> {
     const { trainer, telemetry } = this.#c
     const before = await this.#loss(signal)
-    const own = await trainer.save()
+    const own = before === undefined ? undefined : await saveModel(trainer)
     const swarm = await this.adopt(peers, signal)
     const after = await this.#loss(signal)
-    if (before === undefined || after === undefined || after <= CLEARLY * before) return swarm
-    await trainer.restore(own)
+    const isWorse = before !== undefined && after !== undefined && after > CLEARLY * before
+    if (isWorse) await restoreModel(trainer, own!)
+    release(own?.parameters)
+    if (!isWorse) return swarm
     const losses = `the loss on local data is ${after.toFixed(2)} with the swarm's and ${before.toFixed(2)} with its own`
     warn(
       telemetry,
@@ -215,8 +262,8 @@ class Latecomer {
   }
 
   /** The loss of some parameters on this peer's own data; undefined if it has none, or computes a part of the model alone. */
-  async #measure(parameters: Float32Array, signal: AbortSignal): Promise<number | undefined> {
-    await this.#c.trainer.adopt(parameters, this.#step)
+  async #measure(parameters: LongVector, signal: AbortSignal): Promise<number | undefined> {
+    await adoptModel(this.#c.trainer, parameters, this.#step)
     return await this.#loss(signal)
   }
 
@@ -274,7 +321,8 @@ class Latecomer {
     const ahead = this.#peersToFollow()
     if (ahead.length === 0) return undefined
     const step = course?.skip() ?? lowerMedian(ahead.map(peer => membership.get(peer)!.step))
-    if (step > this.#step) await trainer.restore({ ...(await trainer.save()), step })
+    if (trainer.paged) trainer.paged.step = Math.max(step, this.#step)
+    else if (step > this.#step) await trainer.restore({ ...(await trainer.save()), step })
     return { step, counts: {} }
   }
 

@@ -1,23 +1,23 @@
-import type { ParameterLayout } from '../../core/layout.ts'
+import type { Shard } from '../../core/layout.ts'
+import { copyLong, type LongVector, release } from '../../core/long-vector.ts'
 import { lowerMedian } from '../../core/median.ts'
-import { sharedFloats } from '../../core/parameters.ts'
+import { type ParameterHost, scratchOf } from '../../core/parameters.ts'
 import type { PeerId } from '../../network/transport.ts'
 import { type FetchedState, type FetchStateComponents, fetchState } from './fetch-state.ts'
-import { describeShards } from './state-snapshot.ts'
 import { askWitnesses, type Witness } from './witnesses.ts'
 
-export interface FetchCheckedComponents extends FetchStateComponents {
+export interface FetchCheckedComponents extends FetchStateComponents, Pick<ParameterHost, 'scratch'> {
   /** Other peers that have the swarm's parameters, and the shards that each of them hosts. */
   others(): readonly { peer: PeerId; shards: readonly string[] }[]
   /** Loss on this peer's own data; undefined where it cannot be measured. */
-  measure(parameters: Float32Array<SharedArrayBuffer>): Promise<number | undefined>
+  measure(parameters: LongVector): Promise<number | undefined>
   /** Witnesses then decide instead of that loss: on data that no other site has, an untrained model can beat the swarm's. */
   hasDistinctData?: boolean
 }
 
 /** What one peer sent, and what the others say about it. */
 interface Candidate {
-  parameters: Float32Array<SharedArrayBuffer>
+  parameters: LongVector
   fetched: FetchedState
   /** Peers with parameters like these, less those with others. */
   support: number
@@ -36,34 +36,38 @@ const MOST_FETCHED = 3
  */
 export async function fetchCheckedState(
   components: FetchCheckedComponents,
-  into: Float32Array<SharedArrayBuffer>,
+  into: LongVector,
   signal: AbortSignal,
 ): Promise<FetchedState> {
   const candidates = [await check(components, into, signal)]
   while (candidates.at(-1)!.support < 0 && candidates.length < MOST_FETCHED) {
     const others = withOthers(components, candidates)
     if (others.length === 0) break
-    const copy = sharedFloats(into.length)
-    copy.set(into)
-    const other = await check({ ...components, candidates: () => others }, copy, signal).catch(() => undefined)
+    const copy = scratchOf(components, into.length)
+    await copyLong(copy, into)
+    const other = await check({ ...components, candidates: () => others, mirrors: [] }, copy, signal).catch(() =>
+      release(copy),
+    )
     signal.throwIfAborted()
     if (!other) break
     candidates.push(other)
   }
   const { parameters, fetched, step } = await best(components, candidates)
-  if (parameters !== into) into.set(parameters)
+  if (parameters !== into) await copyLong(into, parameters)
+  for (const other of candidates.slice(1)) release(other.parameters)
   return { ...fetched, step }
 }
 
 async function check(
   components: FetchCheckedComponents,
-  parameters: Float32Array<SharedArrayBuffer>,
+  parameters: LongVector,
   signal: AbortSignal,
 ): Promise<Candidate> {
-  const fetched = await fetchState(components, parameters, signal)
+  const hashes = new Map<Shard, string>()
+  const fetched = await fetchState({ ...components, hashes }, parameters, signal)
   const peers = components.others().filter(({ peer }) => !fetched.sources.includes(peer))
   if (peers.length === 0) return { parameters, fetched, support: 0, step: fetched.step, witnesses: [] }
-  const digest = await digestOf(parameters, components)
+  const digest = components.layout.shards.map(shard => hashes.get(shard)).join(' ')
   const witnesses = await askWitnesses({ ...components, peers }, parameters, digest, signal)
   const friends = witnesses.filter(({ agrees }) => agrees)
   const step = lowerMedian([fetched.step, ...friends.map(friend => friend.step)])
@@ -100,12 +104,4 @@ async function best(
     if (isBetter) chosen = { candidate, loss }
   }
   return chosen.candidate
-}
-
-async function digestOf(
-  values: Float32Array,
-  { layout, clock }: { layout: ParameterLayout } & Pick<FetchStateComponents, 'clock'>,
-): Promise<string> {
-  const shards = (await describeShards({ values, layout, clock })) ?? []
-  return shards.map(({ sha256 }) => sha256).join(' ')
 }

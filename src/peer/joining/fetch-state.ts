@@ -1,15 +1,13 @@
-import { settledDeadline, withDeadline } from '../../core/deadline.ts'
 import { MurmurError } from '../../core/errors.ts'
 import type { ParameterLayout, Shard } from '../../core/layout.ts'
+import type { LongVector } from '../../core/long-vector.ts'
 import type { ModelVersion } from '../../core/model-version.ts'
-import { progressClock } from '../../core/progress-clock.ts'
-import { startSha256 } from '../../core/sha256.ts'
-import type { Decoder } from '../../exchange/compression/codec.ts'
-import { float32 } from '../../exchange/compression/float32.ts'
-import { type Channel, type PeerId, receiveChunks } from '../../network/transport.ts'
+import type { Channel, PeerId } from '../../network/transport.ts'
 import type { OnProgress } from './fetch-progress.ts'
+import { Mirrors } from './mirrors.ts'
+import { offerOf, ShardReceiver } from './shard-receiver.ts'
 import { type SourceFailure, Sources, type SourcesComponents, type Wanted } from './sources.ts'
-import { ANSWER_TIMEOUT, type Manifest, STATE_PROTOCOL, shardDigest, stateMessages } from './state-protocol.ts'
+import { type Manifest, STATE_PROTOCOL } from './state-protocol.ts'
 import { describeShards } from './state-snapshot.ts'
 
 export interface FetchStateComponents extends SourcesComponents {
@@ -19,8 +17,12 @@ export interface FetchStateComponents extends SourcesComponents {
   /** Shards that the caller can do without. @default none */
   optional?(shard: string): boolean
   onProgress?: OnProgress
-  /** Whether the vector holds values already. Shards that are the source's to the bit then do not travel. @default false */
+  /** Whether the vector holds values already. Blocks that are the source's to the bit then do not travel. @default false */
   holdsValues?: boolean
+  /** Peers that probably have the same values as the first candidate, and send some at the same time. @default none */
+  mirrors?: readonly PeerId[]
+  /** Gets the hash of each shard. */
+  hashes?: Map<Shard, string>
 }
 
 export interface FetchedState {
@@ -31,7 +33,7 @@ export interface FetchedState {
   counts: Readonly<Record<PeerId, number>>
   /** Of a model that the sites share. */
   version?: ModelVersion | undefined
-  /** Peers that sent at least one shard. */
+  /** Peers by whose manifest at least one shard was taken. */
   sources: PeerId[]
   /** Optional shards that no peer sent. */
   missing: string[]
@@ -49,39 +51,33 @@ export interface FetchedState {
  */
 export async function fetchState(
   components: FetchStateComponents,
-  into: Float32Array,
+  into: LongVector,
   signal: AbortSignal,
 ): Promise<FetchedState> {
   return await new StateFetch(components, into).run(signal)
-}
-
-/** The shard that is being received, or was when its stream broke. */
-interface PartialShard {
-  shard: Shard
-  peer: PeerId
-  snapshot: number | undefined
-  sha256: string
-  bytes: number
-  decoder: Decoder
-  hash: ReturnType<typeof startSha256>
 }
 
 class StateFetch implements Wanted {
   readonly protocol = STATE_PROTOCOL
   readonly sticky = true
   readonly #components: FetchStateComponents
-  readonly #into: Float32Array
+  readonly #into: LongVector
   readonly #missing: Set<Shard>
   /** Of the shards that are whole in the vector. */
-  readonly #hashes = new Map<Shard, string>()
+  readonly #hashes: Map<Shard, string>
   readonly #sources: Sources
   readonly #state: FetchedState
   readonly #total: number
-  #partial: PartialShard | undefined
+  readonly #receiver: ShardReceiver
+  #mirrors: Mirrors | undefined
+  /** The hashes of the latest manifest. */
+  #offered = new Map<Shard, string | undefined>()
 
-  constructor(components: FetchStateComponents, into: Float32Array) {
+  constructor(components: FetchStateComponents, into: LongVector) {
     this.#components = components
     this.#into = into
+    this.#hashes = components.hashes ?? new Map()
+    this.#receiver = new ShardReceiver({ ...components, into, hashes: this.#hashes, onBytes: () => this.#report() })
     this.#missing = new Set(components.layout.shards)
     this.#total = this.missing()
     this.#sources = new Sources(components, this)
@@ -93,33 +89,41 @@ class StateFetch implements Wanted {
     const { optional = () => false, holdsValues, layout, clock } = this.#components
     const held = holdsValues ? await describeShards({ values: this.#into, layout, clock }) : undefined
     for (const [i, { sha256 }] of held?.entries() ?? []) this.#hashes.set(layout.shards[i]!, sha256)
-    if (await this.#sources.takeAll(signal)) return this.#state
+    const mirrors = new Mirrors(
+      {
+        ...this.#components,
+        into: this.#into,
+        hashes: this.#hashes,
+        onBytes() {},
+        wanted: shard => this.#offered.get(shard),
+      },
+      this.#components.mirrors ?? [],
+    )
+    this.#mirrors = mirrors
+    if (await this.#sources.takeAll(signal).finally(() => mirrors.stop())) return this.#state
     const missing = Array.from(this.#missing, ({ name }) => name)
     if (missing.every(name => optional(name))) return { ...this.#state, missing }
     throw this.#unavailable()
   }
 
   missing(): number {
-    return 4 * this.#missing.values().reduce((sum, { length }) => sum + length, 0) - (this.#partial?.bytes ?? 0)
+    return (
+      4 * this.#missing.values().reduce((sum, { length }) => sum + length, 0) - (this.#receiver.partial?.bytes ?? 0)
+    )
   }
 
   /** Takes every missing shard that one peer hosts; nothing if it is busy. */
   async takeFrom(channel: Channel, signal: AbortSignal): Promise<'taken' | 'busy'> {
-    const { clock } = this.#components
-    const manifest = await withDeadline(clock, ANSWER_TIMEOUT, `asking ${channel.peer}`, signal, inner =>
-      this.#ask(channel, inner),
-    )
+    const { shards } = this.#components.layout
+    const manifest = await this.#receiver.ask(channel, this.#state.version ? shards : this.#missing, signal)
     if (manifest === 'busy') return 'busy'
+    this.#offered = new Map(shards.map(shard => [shard, offerOf(manifest, shard)?.sha256]))
     this.#follow(manifest)
-    const progress = progressClock(clock, () => channel.bytesReceived)
     for (const shard of this.#missing) {
-      const offered = manifest.shards.find(({ name }) => name === shard.name)
-      if (!offered) continue
-      await settledDeadline(progress, ANSWER_TIMEOUT, `${shard.name} of ${channel.peer}`, signal, inner =>
-        this.#takeShard(channel, this.#partialFor(channel.peer, shard, offered, manifest), inner),
-      )
+      if (!this.#offered.get(shard)) continue
+      await this.#mirrors?.reserve(shard)
+      await this.#receiver.take(channel, shard, manifest, signal)
       this.#missing.delete(shard)
-      this.#hashes.set(shard, offered.sha256)
       if (!this.#state.sources.includes(channel.peer)) this.#state.sources.push(channel.peer)
       this.#state.step = Math.max(this.#state.step, manifest.step)
       this.#state.tokens = Math.max(this.#state.tokens, manifest.tokens)
@@ -137,55 +141,11 @@ class StateFetch implements Wanted {
       if (shards.find(({ name }) => name === shard.name)?.sha256 !== this.#hashes.get(shard)) this.#missing.add(shard)
   }
 
-  async #ask(channel: Channel, signal: AbortSignal): Promise<Manifest | 'busy'> {
-    const { run, layout } = this.#components
-    const asked = this.#state.version ? layout.shards : this.#missing
-    const shards = Array.from(asked, shard => ({ name: shard.name, layout: shardDigest(layout, shard) }))
-    const snapshot = this.#partial?.peer === channel.peer ? this.#partial.snapshot : undefined
-    await stateMessages.send(channel, { type: 'ask', run, snapshot, shards }, signal)
-    const answer = await stateMessages.receive(channel, ['manifest', 'refused'], signal)
-    if (answer.type === 'manifest') return answer
-    if (answer.reason === 'busy') return 'busy'
-    throw new MurmurError({
-      code: answer.reason === 'mismatch' ? 'RUN_MISMATCH' : 'VALUES_INVALID',
-      message: `peer ${channel.peer} refused: ${answer.reason}`,
-    })
-  }
-
-  /** What has arrived of the shard if the same peer still offers the same values, and else a fresh start. */
-  #partialFor(
-    peer: PeerId,
-    shard: Shard,
-    { length, sha256 }: Manifest['shards'][number],
-    { snapshot }: Manifest,
-  ): PartialShard {
-    if (length !== shard.length) throw invalid(peer, `${shard.length} values of ${shard.name}, got ${length}`)
-    const last = this.#partial
-    if (snapshot !== undefined && last?.shard === shard && last.peer === peer && last.sha256 === sha256)
-      return { ...last, snapshot }
-    const decoder = float32.decoder(this.#into.subarray(shard.offset, shard.offset + length))
-    return { shard, peer, snapshot, sha256, bytes: 0, decoder, hash: startSha256() }
-  }
-
-  async #takeShard(channel: Channel, partial: PartialShard, signal: AbortSignal): Promise<void> {
-    const { shard, decoder, hash } = partial
-    if (partial.snapshot !== undefined && this.#hashes.get(shard) === partial.sha256)
-      return await stateMessages.send(channel, { type: 'want', shard: shard.name, begin: shard.length }, signal)
-    this.#hashes.delete(shard)
-    this.#partial = partial
-    await stateMessages.send(channel, { type: 'want', shard: shard.name, begin: Math.floor(partial.bytes / 4) }, signal)
-    await receiveChunks(channel, partial.bytes % 4, () => {}, signal) // the stream may have broken within a value
-    for await (const chunk of channel.receiveBulk(float32.encodedLength(shard.length) - partial.bytes, signal)) {
-      hash.update(chunk)
-      decoder.write(chunk)
-      partial.bytes += chunk.length
-      this.#components.onProgress?.(this.#total - this.missing(), this.#total)
-    }
-    this.#partial = undefined
-    decoder.end()
-    if (hash.hex() !== partial.sha256) {
-      throw invalid(channel.peer, `${shard.name} with the hash of its manifest, got another`)
-    }
+  #report(): void {
+    const isHeld = (shard: Shard): boolean =>
+      this.#hashes.has(shard) && this.#hashes.get(shard) === this.#offered.get(shard)
+    const held = this.#missing.values().reduce((sum, shard) => sum + (isHeld(shard) ? 4 * shard.length : 0), 0)
+    this.#components.onProgress?.(this.#total - this.missing() + held, this.#total)
   }
 
   #unavailable(): MurmurError {
@@ -197,8 +157,4 @@ class StateFetch implements Wanted {
       details: { failures: failures.slice(-16), missing: this.#missing.size },
     })
   }
-}
-
-function invalid(peer: PeerId, problem: string): MurmurError {
-  return new MurmurError({ code: 'MESSAGE_INVALID', message: `Expected from peer ${peer} ${problem}` })
 }

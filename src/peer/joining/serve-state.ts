@@ -1,6 +1,7 @@
 import { withDeadline } from '../../core/deadline.ts'
 import { isErrorCode, MurmurError } from '../../core/errors.ts'
 import type { Shard } from '../../core/layout.ts'
+import { type LongSource, pagesOf } from '../../core/long-vector.ts'
 import { progressClock } from '../../core/progress-clock.ts'
 import type { Reputation } from '../../core/reputation.ts'
 import { drainMs } from '../../core/slowest-link.ts'
@@ -9,7 +10,17 @@ import { sendValues } from '../../exchange/compression/streaming.ts'
 import type { Channel, PeerId, Transport } from '../../network/transport.ts'
 import type { KeptShards } from './kept-shards.ts'
 import { GIVEN_UP, Readers } from './readers.ts'
-import { ANSWER_TIMEOUT, type Refusal, STATE_PROTOCOL, shardDigest, stateMessages } from './state-protocol.ts'
+import {
+  ANSWER_TIMEOUT,
+  blockDigests,
+  blocksOf,
+  preparingMs,
+  type Refusal,
+  STATE_PROTOCOL,
+  shardDigest,
+  stateMessages,
+  type Want,
+} from './state-protocol.ts'
 import { SharedSnapshot, type SnapshotComponents, type StateSnapshot } from './state-snapshot.ts'
 
 export interface ServeStateComponents extends SnapshotComponents {
@@ -57,8 +68,22 @@ class StateSource {
     const isBusy = !ready() || this.#snapshot.isBusy() || reputation.hasWasted(channel.peer)
     if (isBusy) return await this.#refuse(channel, 'busy', signal)
     await this.#serve(channel, signal, inner =>
-      this.#snapshot.read(snapshot => this.#send(channel, snapshot, shards, inner), ask.snapshot),
+      this.#snapshot.read(async snapshot => {
+        if (ask.patient) await this.#reassure(channel, snapshot, inner)
+        await this.#send(channel, await snapshot, shards, inner)
+      }, ask.snapshot),
     )
+  }
+
+  /** A large model takes longer to copy and hash than a joiner waits in silence. */
+  async #reassure(channel: Channel, work: Promise<unknown>, signal: AbortSignal): Promise<void> {
+    for (;;) {
+      const isDone = await this.#within(ANSWER_TIMEOUT / 4, signal, () => Promise.allSettled([work])).catch(() =>
+        signal.throwIfAborted(),
+      )
+      if (isDone) return
+      await this.#within(ANSWER_TIMEOUT, signal, inner => stateMessages.send(channel, { type: 'preparing' }, inner))
+    }
   }
 
   async #serve(channel: Channel, signal: AbortSignal, send: (signal: AbortSignal) => Promise<void>): Promise<void> {
@@ -90,15 +115,33 @@ class StateSource {
     const { clock } = this.#components
     const progress = progressClock(clock, () => channel.bytesSent)
     for (let [served, travelling] = [0, 0]; served < shards.length; served++) {
-      const ms = WANT_MS + drainMs(travelling)
+      const ms = WANT_MS + drainMs(travelling) + preparingMs(Math.max(...shards.map(({ length }) => length)))
       const want = await this.#within(ms, signal, inner => stateMessages.receive(channel, ['want'], inner))
-      const { offset, length } = wantedShard(want.shard, shards, channel.peer)
-      const wanted = values.subarray(offset + (want.begin ?? 0), offset + length)
+      const shard = wantedShard(want.shard, shards, channel.peer)
+      const before = channel.bytesSent
       await withDeadline(progress, ANSWER_TIMEOUT, 'sending parameters to a joiner', signal, inner =>
-        sendValues(channel, float32, wanted, clock, inner),
+        this.#sendShard(channel, values, { ...want, shard }, inner),
       )
-      travelling = wanted.byteLength
+      travelling = channel.bytesSent - before
     }
+  }
+
+  async #sendShard(
+    channel: Channel,
+    values: LongSource,
+    { shard, begin = 0, holds }: Omit<Want, 'shard'> & { shard: Shard },
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { clock } = this.#components
+    let ranges = [{ offset: begin, length: Math.max(0, shard.length - begin) }]
+    if (holds) {
+      const blocks = (await blockDigests(values, shard.offset, shard, clock)).map((digest, i) => digest !== holds[i])
+      await stateMessages.send(channel, { type: 'differs', blocks }, signal)
+      ranges = blocksOf(shard).filter((_, i) => blocks[i])
+    }
+    for (const { offset, length } of ranges)
+      for await (const [, page] of pagesOf(values, { offset: shard.offset + offset, length }))
+        await sendValues(channel, float32, page, clock, signal)
   }
 
   #within<T>(ms: number, signal: AbortSignal, task: (inner: AbortSignal) => Promise<T>): Promise<T> {

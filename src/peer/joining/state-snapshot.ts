@@ -1,6 +1,7 @@
 import type { Clock } from '../../core/clock.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
-import { type ParameterHost, sharedFloats } from '../../core/parameters.ts'
+import { copyLong, filling, type LongSource, type LongVector, pagesOf, release } from '../../core/long-vector.ts'
+import { type ParameterHost, scratchOf } from '../../core/parameters.ts'
 import { rawBytes } from '../../core/raw-bytes.ts'
 import { startSha256 } from '../../core/sha256.ts'
 import { allFinite } from '../../core/vector.ts'
@@ -9,13 +10,15 @@ import type { Manifest } from './state-protocol.ts'
 
 /** One copy of all parameters, at one step, with its manifest. */
 export interface StateSnapshot {
-  values: Float32Array<SharedArrayBuffer>
+  values: LongSource
   /** Undefined if the parameters held NaN or infinity. */
   manifest: Manifest | undefined
 }
 
 export interface SnapshotComponents {
-  parameters: { snapshot(...range: Parameters<ParameterHost['snapshot']>): Promise<{ step: number }> }
+  parameters: Pick<ParameterHost, 'scratch'> & {
+    snapshot(...range: Parameters<ParameterHost['snapshot']>): Promise<{ step: number }>
+  }
   /** Its `shards` are those that the manifest lists. */
   layout: ParameterLayout
   clock: Clock
@@ -42,7 +45,8 @@ const SLICE = 128 * 1024
 interface Held {
   id: number
   made: Promise<StateSnapshot>
-  at: number
+  /** When it was ready. */
+  at?: number
   readers: number
 }
 
@@ -64,52 +68,79 @@ export class SharedSnapshot {
   /** Whether another reader has to wait: there are enough already, or the copy is too old. */
   isBusy(): boolean {
     if (!this.#current?.readers) return false
-    return this.#current.readers >= MAX_READERS || this.#components.clock.now() - this.#current.at >= FRESH
+    return (
+      this.#current.readers >= MAX_READERS || this.#components.clock.now() - (this.#current.at ?? Infinity) >= FRESH
+    )
   }
 
   /**
-   * Calls `read` with a copy that stays as it is meanwhile. Not while busy.
+   * Calls `read` with a coming copy that stays as it is meanwhile. Not while busy.
    * @param resumed the copy of a broken transfer, which is used again if it is still there
    */
-  async read(read: (snapshot: StateSnapshot) => Promise<void>, resumed?: number): Promise<void> {
+  async read(read: (snapshot: Promise<StateSnapshot>) => Promise<void>, resumed?: number): Promise<void> {
     this.#expiry?.abort()
-    if (!this.#current || (this.#current.readers === 0 && this.#current.id !== resumed)) {
+    const { id: last, readers, at } = this.#current ?? {}
+    if (!this.#current || (readers === 0 && last !== resumed && at !== undefined)) {
       const id = this.#made++
-      this.#current = { id, made: this.#make(id), at: this.#components.clock.now(), readers: 0 }
+      this.#drop()
+      const fresh: Held = { id, made: this.#make(id), readers: 0 }
+      fresh.made
+        .catch(() => {})
+        .then(() => {
+          fresh.at = this.#components.clock.now()
+        })
+      this.#current = fresh
     }
     const held = this.#current
     held.readers += 1
     try {
-      await read(await held.made)
-      if (--held.readers === 0) this.#current = undefined
+      await read(held.made)
+      if (--held.readers === 0) this.#drop()
     } catch (error) {
       if (--held.readers === 0) this.#releaseLater().catch(() => {}) // a reader came first
       throw error
     }
   }
 
+  #drop(): void {
+    this.#current?.made.then(
+      ({ values }) => release(values),
+      () => {},
+    )
+    this.#current = undefined
+  }
+
   async #releaseLater(): Promise<void> {
     this.#expiry = new AbortController()
     await this.#components.clock.sleep(RESUME_MS, this.#expiry.signal, { ref: false })
-    if (this.#current?.readers === 0) this.#current = undefined
+    if (this.#current?.readers === 0) this.#drop()
   }
 
   async #make(snapshot: number): Promise<StateSnapshot> {
+    const values = scratchOf(this.#components.parameters, this.#components.layout.length)
+    return await filling(values, this.#fill(values, snapshot))
+  }
+
+  async #fill(values: LongVector, snapshot: number): Promise<StateSnapshot> {
     const { layout, clock, progress, shared } = this.#components
-    const values = sharedFloats(layout.length)
     const version = await shared?.lend(values)
     const step = version ? (progress().step ?? 0) : await this.#copy(values)
     const { tokens, counts } = progress()
     const shards = await describeShards({ values, layout, clock })
-    return { values, manifest: shards && { type: 'manifest', snapshot, step, tokens, counts, version, shards } }
+    return {
+      values,
+      manifest: shards && { type: 'manifest', compares: true, snapshot, step, tokens, counts, version, shards },
+    }
   }
 
   /**
    * Copies the shards one by one: a large vector as a whole has to wait for the end of a step, which may take longer than a joiner waits.
    * @returns the local steps finished
    */
-  async #copy(values: Float32Array<SharedArrayBuffer>): Promise<number> {
+  async #copy(into: LongVector): Promise<number> {
     const { parameters, layout } = this.#components
+    if (parameters.scratch) return await this.#copyPages(into)
+    const values = into as Float32Array<SharedArrayBuffer>
     for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
       const copies = layout.shards.map(({ offset, length }) =>
         parameters.snapshot(offset, values.subarray(offset, offset + length)),
@@ -119,6 +150,16 @@ export class SharedSnapshot {
     }
     return (await parameters.snapshot(0, values)).step
   }
+
+  /** A loop in another process trains on meanwhile, so later pages may be some steps newer. */
+  async #copyPages(into: LongVector): Promise<number> {
+    let step = 0
+    const read = async (offset: number, page: Float32Array): Promise<void> => {
+      step = (await this.#components.parameters.snapshot(offset, page as Float32Array<SharedArrayBuffer>)).step
+    }
+    await copyLong(into, { length: into.length, read })
+    return step
+  }
 }
 
 /** The shards of a vector as a manifest lists them; undefined if it holds NaN or infinity. */
@@ -126,17 +167,18 @@ export async function describeShards({
   values,
   layout,
   clock,
-}: Pick<SnapshotComponents, 'layout' | 'clock'> & { values: Float32Array }): Promise<Manifest['shards'] | undefined> {
+}: Pick<SnapshotComponents, 'layout' | 'clock'> & { values: LongSource }): Promise<Manifest['shards'] | undefined> {
   const shards: Manifest['shards'] = []
   let finite = true
   for (const { name, offset, length } of layout.shards) {
     const hash = startSha256()
-    for (let at = offset; at < offset + length; at += SLICE) {
-      const slice = values.subarray(at, Math.min(at + SLICE, offset + length))
-      finite &&= allFinite(slice)
-      hash.update(rawBytes(slice))
-      await clock.turn()
-    }
+    for await (const [, page] of pagesOf(values, { offset, length }))
+      for (let at = 0; at < page.length; at += SLICE) {
+        const slice = page.subarray(at, at + SLICE)
+        finite &&= allFinite(slice)
+        hash.update(rawBytes(slice))
+        await clock.turn()
+      }
     shards.push({ name, length, sha256: hash.hex() })
   }
   return finite ? shards : undefined

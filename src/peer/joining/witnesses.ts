@@ -3,6 +3,7 @@ import type { Clock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { MAX_SHARDS, type ParameterLayout, type Shard } from '../../core/layout.ts'
+import { type LongSource, readRange } from '../../core/long-vector.ts'
 import { type ParameterHost, type Stamp, sharedFloats } from '../../core/parameters.ts'
 import { type Random, random } from '../../core/random.ts'
 import { Semaphore } from '../../core/semaphore.ts'
@@ -82,9 +83,9 @@ export async function serveWitness(components: ServingComponents): Promise<void>
           Promise.all(
             offsets.map((offset, i) => parameters.snapshot(offset, values.subarray(i * ROW, (i + 1) * ROW), inner)),
           )
-        // All of the same step, which may end while they are read.
+        // A step may end while they are read. A GPU ends one during every attempt.
         let stamps = await read()
-        while (new Set(stamps.map(({ step }) => step)).size > 1) stamps = await read()
+        if (new Set(stamps.map(({ step }) => step)).size > 1) stamps = await read()
         const [{ step }] = stamps as [Stamp]
         await sendMessage(channel, { step, values: [...values] }, inner)
       }, inner)
@@ -114,7 +115,7 @@ export interface Witness {
  */
 export async function askWitnesses(
   components: AskingComponents,
-  values: Float32Array,
+  values: LongSource,
   digest: string,
   signal: AbortSignal,
 ): Promise<Witness[]> {
@@ -129,11 +130,10 @@ export async function askWitnesses(
         return await receiveMessage(channel, answerSchema, inner)
       }),
     )
-    const own = rows.flatMap(([index, place]) => {
-      const offset = shards[index]!.offset + place
-      return [...values.subarray(offset, offset + ROW)]
-    })
-    const distance = relativeDistance(own, theirs)
+    const own = new Float32Array(ROW * ROWS)
+    for (const [i, [index, place]] of rows.entries())
+      await readRange(values, shards[index]!.offset + place, own.subarray(i * ROW, (i + 1) * ROW))
+    const distance = relativeDistance([...own], theirs)
     return { peer, step, agrees: distance < FAR, distance: Number.isNaN(distance) ? Infinity : distance }
   }
   const asked = random(`${digest} ${transport.id}`)

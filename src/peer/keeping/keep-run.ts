@@ -3,18 +3,20 @@ import { alignStored } from '../../core/aligned-layout.ts'
 import { systemClock } from '../../core/clock.ts'
 import { MurmurError } from '../../core/errors.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
+import { copyLong, hashLong, type LongVector } from '../../core/long-vector.ts'
 import { random } from '../../core/random.ts'
 import { type Telemetry, warn } from '../../core/telemetry.ts'
 import { Membership } from '../../network/membership/membership.ts'
 import type { Status } from '../../network/membership/status.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
-import { latestCheckpoint, writeCheckpoint } from '../checkpoint/checkpoint.ts'
+import { latestPaged, writeCheckpoint } from '../checkpoint/checkpoint.ts'
 import type { RunPaths } from '../checkpoint/run-directory.ts'
+import { scratchVector } from '../checkpoint/scratch-file.ts'
 import { decodeTensorList, listPath } from '../external/tensor-list.ts'
 import { serveFile } from '../joining/file-protocol.ts'
 import { openRunModels } from '../model-files/run-models.ts'
 import { shareableReport } from '../report/build-report.ts'
-import { hashOfModel, type ReportStore } from '../report/scorecard.ts'
+import type { ReportStore } from '../report/scorecard.ts'
 import { membershipOf } from '../specification/heartbeat-scope.ts'
 import { canonicalSpecification, runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
@@ -72,7 +74,8 @@ export async function keepRun(init: KeepRunInit, signal: AbortSignal): Promise<v
       await writeModel(init, layout, model)
       if (model.report) await reportStore.writeReport(model.report)
     }
-    await new Keeper({ ...components, membership, layout, store }, await readModel(init, layout)).run(signal)
+    const scratch = (length: number): LongVector => scratchVector(paths.root, length)
+    await new Keeper({ ...components, membership, layout, store, scratch }, await readModel(init, layout)).run(signal)
   } catch (error) {
     if (!signal.aborted) throw error
   } finally {
@@ -96,13 +99,12 @@ async function writeModel(
 
 async function readModel(
   { specification, paths, reportStore: { report } }: KeepRunInit,
-  { tensors, length }: ParameterLayout,
+  layout: ParameterLayout,
 ): Promise<HeldModel | undefined> {
-  const found = await latestCheckpoint(paths.checkpoints, { runId: runId(specification), tensors })
+  const found = await latestPaged(paths.checkpoints, { runId: runId(specification), tensors: layout.tensors })
   if (!found) return undefined
-  const parameters = new Float32Array(length)
-  parameters.set(found.state.parameters)
-  alignStored(tensors, parameters)
-  const isFinal = report?.model === hashOfModel(parameters)
+  const parameters = scratchVector(paths.root, layout.length)
+  await copyLong(parameters, alignStored(layout, found.state.parameters))
+  const isFinal = report?.model === (await hashLong(parameters, systemClock))
   return { parameters, step: found.state.step, report: isFinal ? shareableReport(report) : undefined }
 }

@@ -1,11 +1,11 @@
 import type { Clock } from '../../core/clock.ts'
-import { MurmurError } from '../../core/errors.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
+import { filling, type LongSource, readRange, release } from '../../core/long-vector.ts'
+import type { ParameterHost } from '../../core/parameters.ts'
 import type { Random } from '../../core/random.ts'
 import { Reputation } from '../../core/reputation.ts'
 import type { RunReport } from '../../core/run-report.ts'
 import { type Telemetry, warn } from '../../core/telemetry.ts'
-import { allFinite } from '../../core/vector.ts'
 import type { Membership } from '../../network/membership/membership.ts'
 import { isEstablished } from '../../network/membership/status.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
@@ -22,13 +22,13 @@ const MS = { look: 250, copy: 10_000, retry: 10_000 }
 const COPYING = 0.05
 
 export interface HeldModel {
-  parameters: Float32Array
+  parameters: LongSource
   step: number
   /** Present if the model is final. */
   report?: RunReport | undefined
 }
 
-interface KeeperComponents {
+interface KeeperComponents extends Pick<ParameterHost, 'scratch'> {
   transport: Transport
   clock: Clock
   random: Random
@@ -50,6 +50,7 @@ export class Keeper {
   readonly #retryAt = new Map<PeerId, number>()
   readonly #rows = new KnownRows()
   #copyAt = 0
+  #isBusy = false
 
   constructor(components: KeeperComponents, held: HeldModel | undefined) {
     this.#c = components
@@ -85,13 +86,15 @@ export class Keeper {
     await serveJson(this.#c, 'layout', () => layout)
     await serveJson(this.#c, 'result', () => ({
       report: this.#held?.report,
+      isBusy: this.#isBusy,
       heard: [...this.#offers.keys()].filter(peer => this.#hasOffered(peer)),
     }))
     await serveState({
       ...this.#c,
       parameters: {
+        scratch: this.#c.scratch,
         snapshot: async (offset, into) => {
-          into.set(this.#held!.parameters.subarray(offset, offset + into.length))
+          await readRange(this.#held!.parameters, offset, into)
           return { step: this.#held!.step }
         },
       },
@@ -110,7 +113,7 @@ export class Keeper {
     const { clock } = this.#c
     const began = clock.now()
     if (this.#held?.report || began < this.#copyAt) return
-    await this.#hold(await fetchParameters(this.#c, { peer }, signal))
+    await this.#fetch(peer, undefined, signal)
     this.#copyAt = began + Math.max(MS.copy, (clock.now() - began) / COPYING)
   }
 
@@ -121,11 +124,7 @@ export class Keeper {
     const held = this.#held
     if (held?.report?.model === model)
       await this.#hold({ ...held, report: this.#rows.merge(held.report, report, peer) })
-    else if (this.#prevails(model, peer))
-      await this.#hold({
-        ...(await fetchParameters(this.#c, { peer, model }, signal)),
-        report: this.#rows.merge(undefined, report, peer),
-      })
+    else if (this.#prevails(model, peer)) await this.#fetch(peer, report, signal)
     this.#offers.set(peer, { model, startedAt })
     if (this.#offers.size > MOST_SITES) this.#offers.delete(this.#offers.keys().next().value!)
   }
@@ -138,12 +137,24 @@ export class Keeper {
     return 1 + votes(model) > Math.max(training, votes(this.#held?.report?.model))
   }
 
+  async #fetch(peer: PeerId, report: RunReport | undefined, signal: AbortSignal): Promise<void> {
+    this.#isBusy = true
+    try {
+      const fetched = await fetchParameters(this.#c, { peer, model: report?.model }, signal)
+      await filling(
+        fetched.parameters,
+        this.#hold({ ...fetched, report: report && this.#rows.merge(undefined, report, peer) }),
+      )
+    } finally {
+      this.#isBusy = false
+    }
+  }
+
   async #hold(model: HeldModel): Promise<void> {
-    if (!allFinite(model.parameters))
-      throw new MurmurError({ code: 'VALUES_INVALID', message: 'A site sent a model with NaN or infinity' })
     // Sites count their own steps, and readers take the checkpoint with the highest number.
     const held = { ...model, step: Math.max(model.step, this.#held?.step ?? 0) }
     await this.#c.store(held)
+    if (this.#held?.parameters !== held.parameters) release(this.#held?.parameters)
     this.#held = held
     this.#announce()
   }

@@ -1,8 +1,10 @@
-import type { TrainerState } from '../../compute/trainer/trainer.ts'
 import { messageOf } from '../../core/errors.ts'
+import { release } from '../../core/long-vector.ts'
 import type { RunReport } from '../../core/run-report.ts'
 import { warn } from '../../core/telemetry.ts'
 import type { PeerId } from '../../network/transport.ts'
+import { adoptModel, type ModelState, stateToKeep } from '../checkpoint/model-state.ts'
+import { transferTimeout } from '../joining/state-protocol.ts'
 import type { RunProgress } from '../progress/run-progress.ts'
 import { shareableReport } from '../report/build-report.ts'
 import { runId } from '../specification/run-id.ts'
@@ -62,7 +64,7 @@ export class Keepers {
    * @param keepOwn stores the parameters that are replaced
    */
   async adoptFinal(
-    keepOwn: (state: TrainerState) => Promise<unknown>,
+    keepOwn: (state: ModelState) => Promise<unknown>,
     signal: AbortSignal,
   ): Promise<RunReport | undefined> {
     const { trainer, telemetry } = this.#c
@@ -77,11 +79,17 @@ export class Keepers {
       detail: 'the final model, as the run ended without this site',
     })
     try {
-      const components = { ...this.#c, layout: trainer.layout, run: runId(this.#run) }
+      const components = {
+        ...this.#c,
+        scratch: trainer.scratch?.bind(trainer),
+        layout: trainer.layout,
+        run: runId(this.#run),
+      }
       const { parameters } = await fetchParameters(components, { peer, model: report.model }, signal)
-      await keepOwn(await trainer.save())
-      await trainer.adopt(parameters, this.#member.progress.step)
+      await keepOwn(await stateToKeep(trainer, undefined))
+      await adoptModel(trainer, parameters, this.#member.progress.step)
       await this.#member.shared?.reset(undefined, parameters)
+      release(parameters)
       return report
     } catch (error) {
       signal.throwIfAborted()
@@ -105,10 +113,15 @@ export class Keepers {
     if (present.length === 0) return
     membership.update({ state: 'lingering' })
     await save()
-    const end = clock.now() + waitMs
+    let end = clock.now() + waitMs
+    // The keeper's transfer fails by itself when it stalls. This bounds one that only claims to be busy.
+    const latest = end + transferTimeout(this.#c.trainer.layout.length)
     for (const { peer, name = peer } of present) {
       telemetry.record({ type: 'state', state: 'lingering', detail: `leaving the final model with ${name}` })
-      while (!(await askResult(this.#c, peer, signal)).heard?.includes(transport.id)) {
+      for (;;) {
+        const { heard, isBusy } = await askResult(this.#c, peer, signal)
+        if (heard?.includes(transport.id)) break
+        if (isBusy) end = Math.min(latest, clock.now() + waitMs)
         if (clock.now() > end || !membership.get(peer)) {
           warn(
             telemetry,

@@ -15,7 +15,7 @@ const WAIT = { everyMs: 1000, ms: 1_800_000 }
 const size = z
   .int()
   .min(0)
-  .max(2 ** 31)
+  .max(2 ** 37)
 const name = z.string().min(1).max(512)
 const range = z.object({ name, offset: size, length: size })
 

@@ -1,15 +1,15 @@
 import * as z from 'zod'
 import type { Clock } from '../../core/clock.ts'
-import { withDeadline } from '../../core/deadline.ts'
+import { settledDeadline } from '../../core/deadline.ts'
 import { MurmurError } from '../../core/errors.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
-import { sharedFloats } from '../../core/parameters.ts'
+import { filling, hashLong, type LongVector, release } from '../../core/long-vector.ts'
+import { type ParameterHost, scratchOf } from '../../core/parameters.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
 import { type FetchedState, fetchState } from '../joining/fetch-state.ts'
 import { fetchFile, serveFile } from '../joining/file-protocol.ts'
 import { transferTimeout } from '../joining/state-protocol.ts'
 import { MOST_SITES, reportSchema } from '../records/report-schema.ts'
-import { hashOfModel } from '../report/scorecard.ts'
 
 // Sites and keepers (`join --no-train`) ask each other for a small JSON file. The parameters travel as they do to a joiner.
 
@@ -18,6 +18,8 @@ const heldResult = z.object({
   report: reportSchema.optional(),
   /** From a keeper: the sites that need not wait for it any longer. */
   heard: z.array(z.string().max(128)).max(MOST_SITES).optional(),
+  /** From a keeper: whether it is fetching or storing a model. */
+  isBusy: z.boolean().optional(),
 })
 
 type HeldResult = z.output<typeof heldResult>
@@ -44,15 +46,19 @@ export async function askResult(link: Link, peer: PeerId, signal: AbortSignal): 
 
 /** @param model the hash that they must have @throws MurmurError `STATE_UNAVAILABLE`, `TIMED_OUT` */
 export async function fetchParameters(
-  components: Link & { layout: ParameterLayout; run: string },
+  components: Link & Pick<ParameterHost, 'scratch'> & { layout: ParameterLayout; run: string },
   { peer, model }: { peer: PeerId; model?: string | undefined },
   signal: AbortSignal,
-): Promise<FetchedState & { parameters: Float32Array<SharedArrayBuffer> }> {
+): Promise<FetchedState & { parameters: LongVector }> {
   const { clock, layout } = components
-  const parameters = sharedFloats(layout.length)
-  const fetched = await withDeadline(clock, transferTimeout(layout.length), 'fetching the model', signal, inner =>
-    fetchState({ ...components, candidates: () => [peer] }, parameters, inner),
+  const parameters = scratchOf(components, layout.length)
+  const fetched = await filling(
+    parameters,
+    settledDeadline(clock, transferTimeout(layout.length), 'fetching the model', signal, inner =>
+      fetchState({ ...components, candidates: () => [peer] }, parameters, inner),
+    ),
   )
-  if (model === undefined || hashOfModel(parameters) === model) return { ...fetched, parameters }
+  if (model === undefined || (await hashLong(parameters, clock)) === model) return { ...fetched, parameters }
+  release(parameters)
   throw new MurmurError({ code: 'STATE_UNAVAILABLE', message: `Peer ${peer} sent another model than its report names` })
 }

@@ -1,7 +1,7 @@
 import type { PrivacyOptions } from '../../compute/privacy/privacy-settings.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { latestCheckpoint, listCheckpoints, writeCheckpoint } from '../checkpoint/checkpoint.ts'
-import type { CheckpointState } from '../checkpoint/checkpoint-file.ts'
+import { latestPaged, listCheckpoints, writeCheckpoint } from '../checkpoint/checkpoint.ts'
+import type { PagedCheckpoint } from '../checkpoint/checkpoint-file.ts'
 import {
   changesOf,
   inheritSite,
@@ -57,7 +57,7 @@ export async function beginRound(
   for (const each of new Set([paths.root, last.directory])) locks.adopt(await openRunDirectory(each), it => it.close())
   const source = runPaths(last.directory)
   const run = runId(last.specification)
-  const { state } = (await latestCheckpoint(source.checkpoints, { runId: run }))!
+  const { state } = (await latestPaged(source.checkpoints, { runId: run }))!
   // Other sites may still be training: correcting a line must not leave them behind.
   if (asked.round === undefined && change === 'edited' && same === last && !isFinished(state, same.specification))
     return undefined
@@ -100,7 +100,7 @@ export async function recordData(
 ): Promise<string | undefined> {
   const run = runId(specification)
   const before = await readDataRecord(paths.root, run)
-  const found = before && dataChange(before, files) && (await latestCheckpoint(paths.checkpoints, { runId: run }))
+  const found = before && dataChange(before, files) && (await latestPaged(paths.checkpoints, { runId: run }))
   const isOver = found && isFinished(found.state, specification)
   // Data that nothing has trained on is still new at the next start.
   if (!isOver)
@@ -112,7 +112,7 @@ export async function recordData(
   return `This site's data has changed, but ${effect}. For a full round, the founder adds --round ${(specification.round ?? 1) + 1} to its command, and the other sites join with the new invitation`
 }
 
-function isFinished(state: CheckpointState, { steps, tokens = Infinity }: RunSpecification): boolean {
+function isFinished(state: PagedCheckpoint, { steps, tokens = Infinity }: RunSpecification): boolean {
   const { progress } = state
   if (progress?.result || progress?.done === 1) return true
   return state.step >= (progress?.steps ?? steps ?? Infinity) || swarmTokens(state) >= tokens

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import * as z from 'zod'
 import { type NamedSite, type Telemetry, warn } from '../../core/telemetry.ts'
 import { parseJson } from '../../network/messages.ts'
-import type { CheckpointState } from '../checkpoint/checkpoint-file.ts'
+import type { PagedCheckpoint } from '../checkpoint/checkpoint-file.ts'
 import type { RunPaths } from '../checkpoint/run-directory.ts'
 import type { SavedProgress } from '../progress/saved-progress.ts'
 import { namesText } from '../records/result-text.ts'
@@ -19,7 +19,7 @@ async function readEarlierSites(paths: RunPaths): Promise<NamedSite[]> {
 }
 
 /** Tells the next run which other sites the model has learned from, in any round. */
-export async function inheritSites(from: RunPaths, { progress }: CheckpointState, to: RunPaths): Promise<void> {
+export async function inheritSites(from: RunPaths, { progress }: PagedCheckpoint, to: RunPaths): Promise<void> {
   const all = [...(await readEarlierSites(from)), ...(progress?.sites ?? [])]
   const sites = new Map(all.map(({ peer, name }) => [peer, { peer, name: name || peer.slice(-6) }]))
   if (sites.size > 0) await writeFile(fileOf(to), `${JSON.stringify({ sites: [...sites.values()] }, null, 2)}\n`)

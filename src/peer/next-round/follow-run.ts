@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { readdir } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import type { PrivacyOptions } from '../../compute/privacy/privacy-settings.ts'
-import { latestCheckpoint, writeCheckpoint } from '../checkpoint/checkpoint.ts'
+import { latestPaged, writeCheckpoint } from '../checkpoint/checkpoint.ts'
 import { type Continuation, changesOf, requireContinuable, stateFor } from '../checkpoint/place-run.ts'
 import { openPrivacy } from '../checkpoint/privacy-file.ts'
 import { type RunPaths, readRunSpecification, runPaths } from '../checkpoint/run-directory.ts'
@@ -28,7 +28,7 @@ export async function followRun(
   const before = await readRunSpecification(paths)
   if (!before || !lineageOf(next).includes(runId(before))) return undefined
   const run = runId(before)
-  const { state } = (await latestCheckpoint(paths.checkpoints, { runId: run })) ?? {}
+  const { state } = (await latestPaged(paths.checkpoints, { runId: run })) ?? {}
   if (!state) return undefined
   const changes = changesOf(before, next)
   requireContinuable({ directory: paths.root, specification: before }, changes)

@@ -7,7 +7,16 @@ import type { RunSpecification } from '../specification/schema.ts'
 import { storedYaml } from '../specification/stored-yaml.ts'
 
 /** The results of a run. Identity, run key and audit log belong to the site, and stay where they are. */
-const MOVED = ['checkpoints', 'parts', 'refused-mean', 'own-model', 'events.jsonl', 'report.json', 'baseline.json']
+const MOVED = [
+  'checkpoints',
+  'parts',
+  'outer',
+  'refused-mean',
+  'own-model',
+  'events.jsonl',
+  'report.json',
+  'baseline.json',
+]
 
 /** What both the earlier run and the next one need. */
 const COPIED =

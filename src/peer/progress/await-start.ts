@@ -1,3 +1,4 @@
+import { SLOWEST_LINK } from '../../core/slowest-link.ts'
 import { warn } from '../../core/telemetry.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
@@ -20,7 +21,7 @@ interface StartInit {
 
 /** Peers that begin together have the same steps before them, and none is done before another has begun. */
 export async function awaitQuorum(
-  { clock, telemetry }: SwarmMemberComponents,
+  { clock, telemetry, trainer, baseBytesSent }: SwarmMemberComponents,
   member: SwarmMember,
   init: StartInit & { isOver(): boolean; waiting: CurrentWait },
   signal: AbortSignal,
@@ -30,7 +31,9 @@ export async function awaitQuorum(
   const come = () => member.membership.peers().filter(({ state }) => state !== 'joining' && state !== 'serving')
   const missing = () => (init.isOver() ? 0 : quorum - 1 - come().length)
   const usualMs = specification.base || specification.model.kind === 'external' ? LONG_QUORUM_MS : QUORUM_MS
-  const end = clock.now() + (waitTimeout === undefined ? usualMs : waitTimeout * 1000)
+  let end = clock.now() + (waitTimeout === undefined ? usualMs : waitTimeout * 1000)
+  // A joiner's transfer fails by itself when it stalls. This bounds a peer that only claims to be joining.
+  const latest = end + (4 * trainer.layout.length) / SLOWEST_LINK
   if (missing() > 0) telemetry.record({ type: 'state', state: 'connecting', detail: `waiting for ${quorum} peers` })
   for (const began = clock.now(); missing() > 0 && clock.now() < end; ) {
     init.waiting.set({
@@ -40,7 +43,11 @@ export async function awaitQuorum(
       waitedMs: clock.now() - began,
       limitMs: end - began,
     })
-    await clock.sleep(specification.heartbeat.interval * 500, signal)
+    const [ms, before] = [specification.heartbeat.interval * 500, baseBytesSent?.() ?? 0]
+    await clock.sleep(ms, signal)
+    const sent = baseBytesSent?.() ?? 0
+    const isComing = sent > before || member.membership.peers().some(({ state }) => state === 'joining')
+    if (isComing && waitTimeout === undefined) end = Math.min(latest + sent / SLOWEST_LINK, clock.now() + usualMs)
   }
   init.waiting.set(undefined)
   if (missing() > 0) warn(telemetry, 'quorum-missed', new Error(`${missing()} of ${quorum} peers have not joined`))

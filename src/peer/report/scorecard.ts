@@ -1,9 +1,8 @@
 import type * as z from 'zod'
 import type { Evaluation, PeerTrainer } from '../../compute/trainer/trainer.ts'
-import type { Clock } from '../../core/clock.ts'
 import { rawBytes } from '../../core/raw-bytes.ts'
 import type { RunReport, Score, SiteScores } from '../../core/run-report.ts'
-import { sha256Of, startSha256 } from '../../core/sha256.ts'
+import { sha256Of } from '../../core/sha256.ts'
 import { warn } from '../../core/telemetry.ts'
 import { type FinishInit, lingerMs } from '../ending/finish.ts'
 import type { RunProgress } from '../progress/run-progress.ts'
@@ -60,18 +59,6 @@ export interface ScorecardInit extends SwarmMemberInit, Pick<FinishInit, 'linger
 }
 
 export const hashOfModel = (parameters: Float32Array): string => sha256Of(rawBytes(parameters))
-
-const HASHED_AT_ONCE = 2 ** 20
-
-/** The same without holding up heartbeats: a large model takes seconds. */
-export async function hashInTurns(parameters: Float32Array, clock: Pick<Clock, 'turn'>): Promise<string> {
-  const hash = startSha256()
-  for (let at = 0; at < parameters.length; at += HASHED_AT_ONCE) {
-    if (at > 0) await clock.turn()
-    hash.update(rawBytes(parameters.subarray(at, at + HASHED_AT_ONCE)))
-  }
-  return hash.hex()
-}
 
 /** One site's row of the report: how the starting and the final model do on its own validation data. */
 export class Scorecard {

@@ -5,8 +5,9 @@ import { isExpert, withoutExperts } from '../../core/expert-layout.ts'
 import { sharedFloats } from '../../core/parameters.ts'
 import { partOf } from '../../core/part-layout.ts'
 import type { Telemetry } from '../../core/telemetry.ts'
-import { latestCheckpoint } from '../checkpoint/checkpoint.ts'
+import { latestCheckpoint, latestPaged } from '../checkpoint/checkpoint.ts'
 import type { CheckpointState } from '../checkpoint/checkpoint-file.ts'
+import { adoptModel, inMemory } from '../checkpoint/model-state.ts'
 import type { RunDirectory } from '../checkpoint/run-directory.ts'
 import type { SwarmMemberInit } from '../swarm-member.ts'
 import type { FirstWeights } from './first-weights.ts'
@@ -24,14 +25,18 @@ export async function resume(
   // A peer may host other experts than before, or another stage.
   const mayDiffer = shards.some(({ name }) => isExpert(name) || partOf(name) !== undefined)
   const expected = { runId: run, ...(!mayDiffer && { tensors }) }
-  const found = await latestCheckpoint(directory.paths.checkpoints, expected)
+  const found = await (trainer.paged ? latestPaged : latestCheckpoint)(directory.paths.checkpoints, expected)
   if (!found) return undefined
   for (const { message } of found.problems) {
     telemetry.record({ type: 'warning', reason: 'checkpoint-damaged', message })
   }
   // The snapshot of a running swarm has no optimizer state.
   const isWhole = !mayDiffer && Object.keys(found.state.optimizer).length > 0
-  await trainer.restore(isWhole ? found.state : await fittedState(found.state, trainer))
+  if (trainer.paged) await adoptModel(trainer, alignStored(trainer.layout, found.state.parameters), found.state.step)
+  else {
+    const state = { ...found.state, parameters: await inMemory(found.state.parameters) }
+    await trainer.restore(isWhole ? state : await fittedState(state, trainer))
+  }
   const { step, tokens, othersTokens, hosts, progress } = found.state
   const detail = `resuming from step ${step} (${found.path})`
   telemetry.record({ type: 'state', state: 'starting', detail, resumed: { step, tokens } })
@@ -51,7 +56,6 @@ export async function fittedState(
   const isOtherPart = partIn(state.hosts) !== partIn(trainer.layout.shards.map(({ name }) => name))
   if (isOtherPart || !tensors.some(({ name }) => known.has(name))) return { ...initial, step: state.step }
   copyTensors({ tensors: state.tensors, values: state.parameters }, { tensors, values: parameters })
-  alignStored(tensors, parameters)
   for (const [name, vector] of Object.entries(optimizer)) {
     const before = state.optimizer[name]
     if (before) copyTensors(before, vector)

@@ -3,8 +3,8 @@ import { createArena } from '../../../../src/core/arena.ts'
 import { layoutParameters } from '../../../../src/core/layout.ts'
 import { random } from '../../../../src/core/random.ts'
 import { aimAtSwarm, encodeSums, MOMENT_SHARE } from '../../../../src/exchange/sparse/moment-sums.ts'
-import { discount } from '../../../../src/exchange/sparse/own-change.ts'
 import { cutParts, lengthOf } from '../../../../src/exchange/sparse/parts.ts'
+import { discount, narrow, widen } from '../../../../src/exchange/sparse/unsent.ts'
 import {
   addExactly,
   decodeUpdate,
@@ -101,7 +101,10 @@ test('a row that only another site trains gets the mean moment, but no more than
 test('what another site has done is taken off the unsent change, but never beyond zero', async t => {
   const { chunks } = await updateOf(cutParts(tensorsOf([5]))[0]!, Float32Array.of(2, 2, 2, -2, -2), 1)
   const unsent = Float32Array.of(5, 1, -3, -3, 0)
-  discount(unsent, chunks[0]!)
+  const halves = new Uint16Array(5)
+  narrow(unsent, halves)
+  discount(halves, chunks[0]!)
+  widen(halves, unsent)
   t.deepEqual([...unsent], [3, 0, -3, -1, 0])
 })
 

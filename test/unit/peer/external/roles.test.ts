@@ -49,12 +49,12 @@ test('statistics add nothing to the norm, and reach trainer and files unchanged'
   t.deepEqual(back, values)
   t.is(rootMeanSquare(vector), rootMeanSquare(vector.slice().fill(0, 1024)))
   t.deepEqual(
-    storedValues(layout.tensors, vector).flatMap(part => [...part]),
+    (await Array.fromAsync(storedValues(layout.tensors, vector))).flatMap(part => [...part]),
     [...values],
   )
   const loaded = new Float32Array(layout.length)
-  loaded.set(values)
-  alignStored(layout.tensors, loaded)
+  await alignStored(layout, values).read(0, loaded.fill(9).subarray(0, 700))
+  await alignStored(layout, values).read(700, loaded.subarray(700))
   t.deepEqual(loaded, vector)
 })
 

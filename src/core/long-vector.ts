@@ -1,0 +1,85 @@
+import type { Clock } from './clock.ts'
+import { rawBytes } from './raw-bytes.ts'
+import { startSha256 } from './sha256.ts'
+import { copyVector } from './vector.ts'
+
+// Vectors as long as a model. A large one stays in a file or another process, and passes through memory a page at a time.
+
+/** Values of a page: 4 MiB. */
+const PAGE = 2 ** 20
+
+/** Values up to which a copy of a model is simply held in memory. */
+export const MOST_IN_MEMORY = 2 ** 22
+
+export interface PagedSource {
+  readonly length: number
+  read(offset: number, into: Float32Array): Promise<void>
+  /** Frees its storage. Idempotent. */
+  release?(): void
+}
+
+export interface PagedVector extends PagedSource {
+  write(offset: number, values: Float32Array): Promise<void>
+}
+
+export type LongSource = Float32Array | PagedSource
+export type LongVector = Float32Array | PagedVector
+
+interface Range {
+  offset: number
+  length: number
+}
+
+export async function readRange(from: LongSource, offset: number, into: Float32Array): Promise<void> {
+  if (from instanceof Float32Array) copyVector(into, from.subarray(offset, offset + into.length))
+  else await from.read(offset, into)
+}
+
+export async function writeRange(into: LongVector, offset: number, values: Float32Array): Promise<void> {
+  if (into instanceof Float32Array) copyVector(into.subarray(offset), values)
+  else await into.write(offset, values)
+}
+
+/** A page is valid until the next one is asked for, and must not be changed. */
+export async function* pagesOf(
+  vector: LongSource,
+  { offset, length }: Range = { offset: 0, length: vector.length },
+): AsyncGenerator<[offset: number, values: Float32Array]> {
+  const buffer = new Float32Array(vector instanceof Float32Array ? 0 : Math.min(PAGE, length))
+  for (let at = offset; at < offset + length; at += PAGE) {
+    const count = Math.min(PAGE, offset + length - at)
+    if (vector instanceof Float32Array) yield [at, vector.subarray(at, at + count)]
+    else {
+      await vector.read(at, buffer.subarray(0, count))
+      yield [at, buffer.subarray(0, count)]
+    }
+  }
+}
+
+export async function copyLong(into: LongVector, from: LongSource): Promise<void> {
+  for await (const [offset, page] of pagesOf(from)) await writeRange(into, offset, page)
+}
+
+/** SHA-256, without holding up heartbeats: a large model takes seconds. */
+export async function hashLong(vector: LongSource, clock: Pick<Clock, 'turn'>, range?: Range): Promise<string> {
+  const hash = startSha256()
+  for await (const [, page] of pagesOf(vector, range)) {
+    hash.update(rawBytes(page))
+    if (page.length === PAGE) await clock.turn()
+  }
+  return hash.hex()
+}
+
+export function release(vector: LongSource | undefined): void {
+  if (!(vector instanceof Float32Array)) vector?.release?.()
+}
+
+/** Releases the vector if the task that fills it fails. */
+export async function filling<T>(vector: LongVector, task: Promise<T>): Promise<T> {
+  try {
+    return await task
+  } catch (error) {
+    release(vector)
+    throw error
+  }
+}

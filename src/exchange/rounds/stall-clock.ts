@@ -1,0 +1,66 @@
+import type { Clock } from '../../core/clock.ts'
+import { SLOWEST_LINK } from '../../core/slowest-link.ts'
+
+const LONGEST_PERIOD_MS = 8000
+
+/** Periods for which a sign of progress counts. */
+const VALID_PERIODS = 2
+
+/** What a member receives for each value in a dense round. */
+const BYTES_A_VALUE = 8
+
+/**
+ * The time in which a round makes no progress. It stands still while values arrive here or at another member: in a ring, most members
+ * see nothing while one slow link works. A round gains at most what the slowest link would need, whatever members claim.
+ */
+export class StallClock {
+  readonly #clock: Clock
+  readonly #period: number
+  readonly #allowance: number
+  #sample = { at: 0, bytes: 0 }
+  #movingUntil = 0
+  #stoodStill = 0
+  #left = 0
+
+  constructor(clock: Clock, { timeout, longest }: { timeout: number; longest: number }) {
+    this.#clock = clock
+    this.#period = Math.min(LONGEST_PERIOD_MS, timeout / 8)
+    this.#allowance = (BYTES_A_VALUE * longest) / SLOWEST_LINK
+  }
+
+  /** @param bytes received in all rounds */
+  beginRound(bytes: number): void {
+    this.#left = this.#allowance
+    this.#sample = { at: this.#clock.now(), bytes }
+  }
+
+  /** True once a period, if enough has arrived in it. */
+  hasMoved(bytes: number): boolean {
+    const [last, at] = [this.#sample, this.#clock.now()]
+    if (at - last.at < this.#period) return false
+    this.#sample = { at, bytes }
+    const isEnough = bytes - last.bytes > (SLOWEST_LINK / 2) * this.#period
+    if (isEnough) this.onProgress()
+    return isEnough
+  }
+
+  onProgress(): void {
+    this.#movingUntil = this.#clock.now() + VALID_PERIODS * this.#period
+  }
+
+  /** @returns how many of these milliseconds were without progress */
+  pass(ms: number): number {
+    const moving = this.#clock.now() < this.#movingUntil ? Math.min(ms, this.#left) : 0
+    this.#left -= moving
+    this.#stoodStill += moving
+    return ms - moving
+  }
+
+  async sleep(ms: number, signal?: AbortSignal): Promise<void> {
+    for (let left = ms; left > 0; ) {
+      const before = this.#stoodStill
+      await this.#clock.sleep(Math.max(left, this.#period), signal)
+      left = this.#stoodStill - before
+    }
+  }
+}

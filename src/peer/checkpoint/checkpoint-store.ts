@@ -1,0 +1,42 @@
+import type { TrainerState } from '../../compute/trainer/trainer.ts'
+import type { SavedOuterState } from '../../exchange/averager.ts'
+import type { SavedProgress } from '../progress/saved-progress.ts'
+import type { TokenCounts } from '../progress/swarm-tokens.ts'
+import { inMemory, type ModelState } from './model-state.ts'
+
+export type AsideFolder = 'refused-mean' | 'own-model'
+
+interface PeerProgress {
+  tokens: number
+  othersTokens: TokenCounts
+  hosts: readonly string[]
+  progress?: SavedProgress | undefined
+}
+
+/** Where a peer's progress survives it. */
+export interface CheckpointStore<State = TrainerState> {
+  /** Durable once resolved. @throws MurmurError `STORAGE_FAILED` */
+  write(state: State & PeerProgress): Promise<{ path: string; bytes: number; sha256?: string }>
+  /** Stores a model that the peer does not end with, where no restart takes it. @default it is dropped */
+  writeAside?(state: State, folder: AsideFolder): Promise<{ path: string }>
+  /** Whether both also take parameters that are read page by page. @default false */
+  readonly isPaged?: boolean
+  /** For the state of an outer optimizer, which belongs to the checkpoint of `step`. @default it is not kept */
+  readonly outer?: {
+    write(state: SavedOuterState, step: number): Promise<void>
+    read(): Promise<(SavedOuterState & { step: number }) | undefined>
+  }
+}
+
+/** A program's own store may expect whole arrays. */
+export function pagedStore(store: CheckpointStore): CheckpointStore<ModelState> {
+  if (store.isPaged) return store
+  const whole = async <S extends ModelState>(state: S): Promise<S & TrainerState> => ({
+    ...state,
+    parameters: await inMemory(state.parameters),
+  })
+  return {
+    write: async state => await store.write(await whole(state)),
+    writeAside: store.writeAside && (async (state, folder) => await store.writeAside!(await whole(state), folder)),
+  }
+}

@@ -1,0 +1,71 @@
+import { join } from 'node:path'
+import type { PeerTrainer } from '../../compute/trainer/trainer.ts'
+import { type Telemetry, warn } from '../../core/telemetry.ts'
+import { canonicalSpecification, runId } from '../specification/run-id.ts'
+import type { RunSpecification } from '../specification/schema.ts'
+import { latestCheckpoint, writeCheckpoint } from './checkpoint.ts'
+import type { CheckpointStore } from './checkpoint-store.ts'
+import { bareState, type ModelState } from './model-state.ts'
+import type { RunDirectory } from './run-directory.ts'
+
+interface StoreInit {
+  directory: RunDirectory
+  specification: RunSpecification
+  experts?: { router: Uint8Array } | undefined
+}
+
+/** A peer's checkpoints in its run directory. */
+export function checkpointStore(
+  trainer: PeerTrainer,
+  { directory, specification, experts }: StoreInit,
+  telemetry: Telemetry,
+): CheckpointStore<ModelState> {
+  const { keep } = specification.checkpoint
+  const constant = {
+    tensors: trainer.layout.tensors,
+    runId: runId(specification),
+    specification: canonicalSpecification(specification),
+    router: experts?.router,
+  }
+  const outerFolder = join(directory.paths.root, 'outer')
+  return {
+    isPaged: true,
+    outer: {
+      async write({ phi, velocity, age }, step) {
+        if (age === 0) return
+        const tensors = [{ name: 'outer', shape: [phi.length] }]
+        const state = {
+          tensors,
+          parameters: phi,
+          optimizer: { velocity: { tensors, values: velocity } },
+          optimizerAge: age,
+        }
+        await writeCheckpoint(outerFolder, { ...constant, ...bareState(step), ...state, tokens: 0 }, { keep: 1 })
+      },
+      async read() {
+        const found = await latestCheckpoint(outerFolder, { runId: constant.runId }).catch((error: unknown) =>
+          warn(telemetry, 'checkpoint-damaged', error),
+        )
+        if (!found) return undefined
+        const {
+          parameters: phi,
+          optimizer: { velocity },
+          optimizerAge: age,
+          step,
+        } = found.state
+        return velocity && { phi, velocity: velocity.values, age, step }
+      },
+    },
+    writeAside: (state, folder) =>
+      writeCheckpoint(join(directory.paths.root, folder), { ...constant, ...state, tokens: 0 }, { keep: 1 }),
+    async write(state) {
+      const { problems, ...written } = await writeCheckpoint(
+        directory.paths.checkpoints,
+        { ...constant, ...state },
+        { keep },
+      )
+      for (const { message } of problems) telemetry.record({ type: 'warning', reason: 'checkpoint-kept', message })
+      return written
+    },
+  }
+}

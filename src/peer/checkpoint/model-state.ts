@@ -1,0 +1,93 @@
+import type { PeerTrainer, TrainerState } from '../../compute/trainer/trainer.ts'
+import type { Clock } from '../../core/clock.ts'
+import {
+  copyLong,
+  filling,
+  hashLong,
+  type LongSource,
+  type LongVector,
+  MOST_IN_MEMORY,
+  release,
+} from '../../core/long-vector.ts'
+import type { ModelVersion } from '../../core/model-version.ts'
+import { scratchOf, sharedFloats } from '../../core/parameters.ts'
+import { random } from '../../core/random.ts'
+import type { SharedModel } from '../../exchange/averager.ts'
+
+// Saving and restoring any trainer. The model of a user's own loop goes page by page; whoever gets a copy releases it.
+
+export interface ModelState<V extends LongSource = LongSource> extends Omit<TrainerState, 'parameters'> {
+  parameters: V
+}
+
+/** Of a model without optimizer and data. */
+export const bareState = (step: number): Omit<TrainerState, 'parameters'> => ({
+  step,
+  optimizer: {},
+  optimizerAge: 0,
+  batches: random(step).save(),
+})
+
+/** A built-in trainer's is valid until its next `save`. */
+export async function saveModel(trainer: PeerTrainer): Promise<ModelState<LongVector>> {
+  if (!trainer.paged) return await trainer.save()
+  return { ...bareState(trainer.paged.step), parameters: await copyOf(trainer, liveModel(trainer)) }
+}
+
+export async function restoreModel(trainer: PeerTrainer, state: ModelState): Promise<void> {
+  if (trainer.paged) await adoptModel(trainer, state.parameters, state.step)
+  else await trainer.restore({ ...state, parameters: await inMemory(state.parameters) })
+}
+
+/** See `PeerTrainer.adopt`. */
+export async function adoptModel(trainer: PeerTrainer, parameters: LongSource, step: number): Promise<void> {
+  if (!trainer.paged) return await trainer.adopt(await inMemory(parameters), step)
+  await copyLong(trainer.paged, parameters)
+  trainer.paged.step = step
+}
+
+export async function copyOf(trainer: PeerTrainer, from: LongSource): Promise<LongVector> {
+  const copy = scratchOf(trainer, from.length)
+  await filling(copy, copyLong(copy, from))
+  return copy
+}
+
+/** For reading at once: the trainer's state, with the model that the sites share if there is one. */
+export async function stateToKeep(
+  trainer: PeerTrainer,
+  shared: SharedModel | undefined,
+): Promise<ModelState & { version?: ModelVersion }> {
+  const { paged } = trainer
+  if (!shared || shared.isBehindTrainer)
+    return paged && paged.length > MOST_IN_MEMORY
+      ? { ...bareState(paged.step), parameters: liveModel(trainer) }
+      : await saveModel(trainer)
+  if (shared.final) return { ...(paged ? bareState(paged.step) : await trainer.save()), ...shared.final }
+  const state = paged
+    ? { ...bareState(paged.step), parameters: scratchOf(trainer, paged.length) }
+    : await trainer.save()
+  // A lone trainer may have made a step meanwhile.
+  if (shared.isBehindTrainer) return state
+  return { ...state, version: await filling(state.parameters, shared.copy(state.parameters)) }
+}
+
+/** The hash by which results and reports name the model. */
+export async function hashToKeep(
+  { trainer, clock }: { trainer: PeerTrainer; clock: Clock },
+  shared: SharedModel | undefined,
+): Promise<string> {
+  const { parameters } = await stateToKeep(trainer, shared)
+  return await hashLong(parameters, clock).finally(() => release(parameters))
+}
+
+const liveModel = (trainer: PeerTrainer): LongSource => ({
+  length: trainer.layout.length,
+  read: async (offset, into) => void (await trainer.snapshot(offset, into as Float32Array<SharedArrayBuffer>)),
+})
+
+export async function inMemory(vector: LongSource): Promise<Float32Array> {
+  if (vector instanceof Float32Array) return vector
+  const values = sharedFloats(vector.length)
+  await copyLong(values, vector)
+  return values
+}

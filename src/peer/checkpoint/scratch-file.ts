@@ -1,0 +1,71 @@
+import { randomUUID } from 'node:crypto'
+import { statfsSync } from 'node:fs'
+import { type FileHandle, open, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { freeMemory } from '../../core/free-memory.ts'
+import { type LongVector, MOST_IN_MEMORY, type PagedVector } from '../../core/long-vector.ts'
+import { sharedFloats } from '../../core/parameters.ts'
+import { rawBytes } from '../../core/raw-bytes.ts'
+import { storageError } from '../../core/storage.ts'
+import { readAll } from '../../pretrained/huggingface/safetensors-file.ts'
+import { writeAll } from './checkpoint-file.ts'
+
+/** Infinity where the file system does not say. */
+export function freeDisk(folder: string): number {
+  try {
+    const { bavail, bsize, blocks } = statfsSync(folder)
+    return blocks > 0 ? bavail * bsize : Infinity
+  } catch {
+    return Infinity
+  }
+}
+
+/** Zeros for a temporary copy of a model. They go into the run directory, because /tmp is often memory. */
+export function scratchVector(folder: string, length: number): LongVector {
+  // A full disk must not cost the final mean while memory is free.
+  const staysInMemory = length <= MOST_IN_MEMORY || (freeDisk(folder) < 8 * length && freeMemory() > 8 * length)
+  return staysInMemory ? sharedFloats(length) : new ScratchFile(folder, length)
+}
+
+const close = (file: Promise<FileHandle>): void => void file.then(handle => handle.close()).catch(() => {})
+
+/** For a vector that an error kept from being released. */
+const abandoned = new FinalizationRegistry(close)
+
+/** The file has no name once it is open, so not even a killed process leaves it behind. */
+class ScratchFile implements PagedVector {
+  readonly length: number
+  readonly #folder: string
+  readonly #file: Promise<FileHandle>
+
+  constructor(folder: string, length: number) {
+    this.length = length
+    this.#folder = folder
+    const path = join(folder, `scratch-${randomUUID()}.tmp`)
+    this.#file = open(path, 'wx+', 0o600).then(async file => {
+      await rm(path)
+      await file.truncate(4 * length)
+      return file
+    })
+    this.#file.catch(() => {}) // reported at the first use
+    abandoned.register(this, this.#file)
+  }
+
+  read(offset: number, into: Float32Array): Promise<void> {
+    return this.#use(file => readAll(file, rawBytes(into), 4 * offset, this.#folder))
+  }
+
+  write(offset: number, values: Float32Array): Promise<void> {
+    return this.#use(file => writeAll(file, rawBytes(values), 4 * offset))
+  }
+
+  release(): void {
+    close(this.#file)
+  }
+
+  async #use(task: (file: FileHandle) => Promise<void>): Promise<void> {
+    await this.#file.then(task).catch((error: unknown) => {
+      throw storageError('keep a temporary copy of the model in', this.#folder, error)
+    })
+  }
+}
