@@ -1,5 +1,7 @@
 import { messageOf } from '../../core/errors.ts'
+import { release } from '../../core/long-vector.ts'
 import { warn } from '../../core/telemetry.ts'
+import { adoptModel } from '../checkpoint/model-state.ts'
 import { ENDS_ALONE, type Ending, type FinishSettings, lingerMs } from '../ending/finish.ts'
 import { fetchParameters } from '../keeping/result-protocol.ts'
 import type { Site } from '../progress/roster.ts'
@@ -30,13 +32,19 @@ export async function finishLeftOut(
   const byModel = Map.groupBy(others(), ({ report }) => report?.result?.model)
   byModel.delete(undefined)
   const [model, holders = []] = [...byModel].sort(([, a], [, b]) => b.length - a.length)[0] ?? []
-  const source = { ...components, layout: trainer.layout, run: runId(init.specification) }
+  const source = {
+    ...components,
+    scratch: trainer.scratch?.bind(trainer),
+    layout: trainer.layout,
+    run: runId(init.specification),
+  }
   let failure = 'no other site has finished'
   for (const { peer } of holders) {
     try {
       const { parameters } = await fetchParameters(source, { peer, model }, signal)
-      await trainer.adopt(parameters, member.progress.step)
+      await adoptModel(trainer, parameters, member.progress.step)
       await member.shared?.reset(undefined, parameters)
+      release(parameters)
     } catch (error) {
       signal.throwIfAborted()
       failure = messageOf(error)

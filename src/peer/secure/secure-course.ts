@@ -6,6 +6,7 @@ import type { CommonMean } from '../../exchange/secure/common-mean.ts'
 import type { Meeting, SecureAverager, Stance } from '../../exchange/secure/secure-averager.ts'
 import { LEAST_MEMBERS } from '../../exchange/secure/secure-member.ts'
 import type { PeerId } from '../../network/transport.ts'
+import { restoreModel, stateToKeep } from '../checkpoint/model-state.ts'
 import { ENDS_ALONE, type Ending, type FinishSettings } from '../ending/finish.ts'
 import type { RunProgress } from '../progress/run-progress.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
@@ -70,7 +71,7 @@ export class SecureCourse implements Barriers {
     signal.throwIfAborted()
     await member.averaging.stop()
     if (!mean.values) return { ...ENDS_ALONE, expectsMean }
-    await trainer.restore({ ...(await trainer.save()), parameters: mean.values })
+    await restoreModel(trainer, { ...(await stateToKeep(trainer, undefined)), parameters: mean.values })
     const members = this.#holders ?? []
     const isMean = members.length > 1
     if (isMean) await init.evaluate()
