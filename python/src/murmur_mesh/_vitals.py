@@ -22,6 +22,8 @@ EVERY = 64
 WARM = 0.1
 # A site with more steps may spread the same warm-up over more of them.
 WARM_UP_SLACK = 4
+# At a site with one class, the variance between classes shows as a mean: up to this many times that within the class.
+BETWEEN_CLASSES = 10
 
 Reading = dict[str, str | float]
 
@@ -146,9 +148,9 @@ def _variance(name: str, norm: _BatchNorm, before: list[Tensor], after: list[Ten
         return []
     mean, variance = (before[i] + (after[i] - before[i]) / share for i in range(2))
     rounding = torch.finfo(norm.get_buffer("running_var").dtype).eps * float(before[1].mean()) / share
-    # What varies between classes is a part of the mean at a site that has one class.
-    ceiling = float((variance + mean.square()).mean()) + rounding
-    return _reading("statistic", name, max(0, float(variance.mean()) - rounding), ceiling)
+    within = max(0, float(variance.mean()))
+    between = min(float(mean.square().mean()), BETWEEN_CLASSES * within)
+    return _reading("statistic", name, max(0, within - rounding), within + between + rounding)
 
 
 def _reading(measure: str, of: str, value: float, ceiling: float = 0) -> list[Reading]:

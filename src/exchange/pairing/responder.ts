@@ -1,3 +1,4 @@
+import { remember } from '../../core/remember.ts'
 import type { Channel, PeerId } from '../../network/transport.ts'
 import type { StalenessPolicy } from '../aggregation/staleness.ts'
 import type { AveragerComponents } from '../averager.ts'
@@ -16,6 +17,8 @@ import type { MeteredChannel } from '../metered-channel.ts'
 import { type Committed, MOST_REST_MS, type PairOffer, receiveMessage, sendMessage } from './protocol.ts'
 import type { Correction, Swap } from './swap.ts'
 import type { View } from './view.ts'
+
+const MOST_REFUSED = 64
 
 export interface ResponderInit extends IncomingExchangesInit {
   /** The run's: all peers have the same. */
@@ -55,8 +58,8 @@ export class Responder {
   #prepared: Prepared | undefined
   /** Of the latest exchange answered. */
   #partner: PeerId | undefined
-  /** Id of the latest exchange refused for its values. Its commit may have crossed the refusal, and comes again. */
-  #tooFar: string | undefined
+  /** Exchanges refused for their values, by id. A commit may have crossed the refusal, and comes again. */
+  readonly #refused = new Map<string, Refusal>()
 
   constructor(components: ResponderComponents, init: ResponderInit) {
     this.#components = components
@@ -110,8 +113,8 @@ export class Responder {
   ): Promise<void> {
     const { peer } = channel
     this.#partner = peer
-    const correction = await this.#swap(channel, view, part, signal)
-    if (correction.weight === 0) this.#tooFar = id
+    const correction = await this.#swap(channel, id, view, part, signal)
+    if (correction.weight === 0) remember(this.#refused, id, 'too-far', MOST_REFUSED)
     if (correction.weight === 0) return await refuse(channel, 'too-far', signal)
     this.#prepared = { peer, id, view, correction }
     report.distance = correction.distance
@@ -131,11 +134,18 @@ export class Responder {
     report.weight = answer.weight
   }
 
-  async #swap(channel: MeteredChannel, view: View, part: PartnersPart, signal: AbortSignal): Promise<Correction> {
+  async #swap(
+    channel: MeteredChannel,
+    id: string,
+    view: View,
+    part: PartnersPart,
+    signal: AbortSignal,
+  ): Promise<Correction> {
     try {
       return await this.#components.swap.run(channel, view, signal, part.begins)
     } catch (error) {
       const reason = failureOf(error)
+      if (reason === 'not-finite' || reason === 'invalid') remember(this.#refused, id, reason, MOST_REFUSED)
       if (reason === 'not-finite') return await refuse(channel, reason, signal)
       throw error
     }
@@ -183,7 +193,8 @@ export class Responder {
   }
 
   #unknown(peer: PeerId, id: string): CommitAnswer {
-    if (id === this.#tooFar) return { type: 'refused', reason: 'too-far' }
+    const reason = this.#refused.get(id)
+    if (reason) return { type: 'refused', reason }
     this.#components.telemetry.record({
       type: 'warning',
       reason: 'commit-unknown',

@@ -4,52 +4,73 @@ import { type Difference, MEASURES, type Reading } from './vitals.ts'
 /** 0.03 / 0.003 is just below 10. */
 const ROUNDING = 1 - 1e-6
 
+/** Gradients may differ this many times more unless the losses differ too: one class alone gave 22 times the gradient of ten. */
+const CLASSES = 5
+
+type Readings = readonly Reading[]
+
+interface Comparison extends Pick<Difference, 'measure' | 'of'> {
+  size: number
+  /** That have this reading, this one included. */
+  sites: number
+  /** The sizes at those that are beyond the tolerance. */
+  lower: number[]
+  higher: number[]
+}
+
 /**
  * The one rule: a site is left out if one of its readings is `tolerance` times above, or below, those of more than half of all sites.
  * Against exactly half nobody can tell who is right, and the higher side only says so.
  */
-export function findDifference(
-  own: readonly Reading[],
-  others: readonly (readonly Reading[])[],
-  tolerance: number,
-): Difference | undefined {
-  const found = own
-    .toSorted((a, b) => MEASURES.indexOf(a.measure) - MEASURES.indexOf(b.measure))
-    .flatMap(reading => {
-      const { sites, lower, higher } = compare(reading, others, tolerance)
-      const apart = 2 * higher.length > sites ? higher : lower
-      if (2 * apart.length < sites) return []
-      const ratio = sizeOf(reading) / Math.max(1e-30, median(apart.map(sizeOf)))
-      return { measure: reading.measure, of: reading.of, ratio, isLeftOut: 2 * apart.length > sites }
-    })
+export function findDifference(own: Readings, others: readonly Readings[], tolerance: number): Difference | undefined {
+  const found = compare(own, others, tolerance).flatMap(({ measure, of, size, sites, lower, higher }) => {
+    const apart = 2 * higher.length > sites ? higher : lower
+    if (2 * apart.length < sites) return []
+    return { measure, of, ratio: size / Math.max(1e-30, median(apart)), isLeftOut: 2 * apart.length > sites }
+  })
   return found.find(({ isLeftOut }) => isLeftOut) ?? found[0]
 }
 
 /** Whether the rule could still leave this site out, once `unheard` more sites have made a step. */
 export function mayBeLeftOut(
-  own: readonly Reading[],
-  others: readonly (readonly Reading[])[],
+  own: Readings,
+  others: readonly Readings[],
   { tolerance, unheard }: { tolerance: number; unheard: number },
 ): boolean {
-  return own.some(reading => {
-    const { sites, lower, higher } = compare(reading, others, tolerance)
-    return 2 * Math.max(lower.length, higher.length) + unheard > sites
-  })
+  return compare(own, others, tolerance).some(
+    ({ sites, lower, higher }) => 2 * Math.max(lower.length, higher.length) + unheard > sites,
+  )
 }
 
-function compare(
-  own: Reading,
-  others: readonly (readonly Reading[])[],
-  tolerance: number,
-): { sites: number; lower: Reading[]; higher: Reading[] } {
-  const same = others.flatMap(site => site.find(({ measure, of }) => measure === own.measure && of === own.of) ?? [])
-  const exceeds = (a: Reading, b: Reading): boolean => a.value > ROUNDING * tolerance * b.ceiling
-  return {
-    sites: 1 + same.length,
-    lower: same.filter(other => exceeds(own, other)),
-    higher: same.filter(other => exceeds(other, own)),
-  }
+function compare(own: Readings, others: readonly Readings[], tolerance: number): Comparison[] {
+  return MEASURES.flatMap(measure =>
+    own
+      .filter(reading => reading.measure === measure)
+      .map(reading => {
+        const { of } = reading
+        const sizes = (sites: readonly Readings[]): number[] =>
+          sites.flatMap(site => find(site, measure, of) ?? []).map(sizeOf)
+        return {
+          measure,
+          of,
+          size: sizeOf(reading),
+          sites: 1 + sizes(others).length,
+          lower: sizes(others.filter(other => exceeds(own, other, reading, tolerance))),
+          higher: sizes(others.filter(other => exceeds(other, own, reading, tolerance))),
+        }
+      }),
+  )
 }
+
+function exceeds(a: Readings, b: Readings, { measure, of }: Reading, tolerance: number): boolean {
+  const ratio = (...key: [Reading['measure'], string?]): number =>
+    (find(a, ...key)?.value ?? 0) / (find(b, ...key)?.ceiling ?? Infinity)
+  const isGradient = measure === 'gradient' || (measure === 'update' && ratio('gradient') > tolerance / CLASSES)
+  return ratio(measure, of) > ROUNDING * tolerance * (isGradient && ratio('loss') < tolerance ? CLASSES : 1)
+}
+
+const find = (readings: Readings, measure: Reading['measure'], of = ''): Reading | undefined =>
+  readings.find(reading => reading.measure === measure && reading.of === of)
 
 const sizeOf = ({ value, ceiling }: Reading): number => value || ceiling
 

@@ -54,7 +54,10 @@ export class SiteComparison {
     const { optimizer, model } = init.specification
     // PEFT loops may join its run.
     if (!components.trainer.readings && model.kind === 'adapter' && optimizer.kind === 'adamw')
-      this.#own.add({ measure: 'rate', of: 'Adam', value: optimizer.learningRate, ceiling: optimizer.learningRate }, 1)
+      this.#own.add(
+        [{ measure: 'rate', of: 'Adam', value: optimizer.learningRate, ceiling: optimizer.learningRate }],
+        1,
+      )
   }
 
   /** What may leave this site. */
@@ -84,9 +87,9 @@ export class SiteComparison {
     const isDoubted = this.#doubtedAt !== undefined
     if (!isOpening && !isDoubted && trainer.readings.length === 0) return
     this.#withholdsLoss = withholdsLoss
+    const readings = trainer.readings.filter(({ measure }) => !isSecure || measure === 'rate')
     // A fast site keeps its first readings until slow ones have theirs.
-    for (const reading of isOpening || !this.#isHeld() ? trainer.readings : [])
-      if (!isSecure || reading.measure === 'rate') this.#own.add(reading, loss)
+    if (isOpening || !this.#isHeld()) this.#own.add(readings, loss)
     if (isOpening) this.#steps++
     this.#judge()
     reports.publish()

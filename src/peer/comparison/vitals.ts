@@ -1,7 +1,7 @@
 import * as z from 'zod'
 
 /** Causes come before their effects, and a message names the first that differs. */
-export const MEASURES = ['rate', 'statistic', 'gradient', 'update'] as const
+export const MEASURES = ['rate', 'gradient', 'statistic', 'update'] as const
 
 const MOST_READINGS = 16
 
@@ -20,7 +20,9 @@ const subject = z.object({
 })
 
 /** `ceiling` is the most that the same setup could have shown on other data. */
-export const readingsSchema = z.array(subject.extend({ value: size, ceiling: size })).max(MOST_READINGS)
+export const readingsSchema = z
+  .array(subject.extend({ measure: z.enum([...MEASURES, 'loss']), value: size, ceiling: size }))
+  .max(MOST_READINGS)
 
 const difference = subject.extend({ ratio: size, isLeftOut: z.boolean() })
 
@@ -41,7 +43,7 @@ export type Vitals = z.output<typeof vitalsSchema>
 export const isLeftOut = (site: { report?: { vitals?: Vitals | undefined } }): boolean =>
   site.report?.vitals?.difference?.isLeftOut === true
 
-export const followsLoss = ({ measure }: Reading): boolean => measure === 'gradient' || measure === 'update'
+export const followsLoss = ({ measure }: Reading): boolean => measure !== 'rate' && measure !== 'statistic'
 
 /** Sums up a session's readings: each value is the lower of its first steps' peak and the latest, each ceiling the highest so far. */
 export class OwnReadings {
@@ -51,11 +53,17 @@ export class OwnReadings {
     return Array.from(this.#known.values(), ({ reading }) => reading)
   }
 
-  add(reading: Reading, loss: number): void {
+  add(readings: readonly Reading[], loss: number): void {
+    for (const reading of readings) this.#add(reading, loss)
+    if (readings.some(followsLoss))
+      this.#add({ measure: 'loss', of: '', value: Math.abs(loss), ceiling: Math.abs(loss) }, loss)
+  }
+
+  #add(reading: Reading, loss: number): void {
     // A model that fits a site's data has small gradients there, in proportion to the loss. New data would look like a mistake beside it.
     const fit = followsLoss(reading) ? Math.min(1, Math.abs(loss)) : 1
     const key = `${reading.measure} ${reading.of}`
-    if (!(fit > 0) || (!this.#known.has(key) && this.#known.size >= MOST_READINGS)) return
+    if (!Number.isFinite(reading.ceiling / fit) || (!this.#known.has(key) && this.#known.size >= MOST_READINGS)) return
     const known = this.#known.get(key) ?? { reading, opening: 0, count: 0 }
     const isOpening = known.count++ < OPENING_STEPS
     if (isOpening) known.opening = Math.max(known.opening, reading.value)
