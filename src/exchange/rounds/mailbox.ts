@@ -87,7 +87,7 @@ export class Mailbox {
       this.#incoming.set(channel.peer, channel)
       try {
         const stopped = AbortSignal.any([signal, this.#stopping.signal])
-        for (;;) await this.#take(channel, stopped)
+        for (;;) await this.#take(channel, stopped, signal)
       } finally {
         if (this.#incoming.get(channel.peer) === channel) this.#incoming.delete(channel.peer)
       }
@@ -161,10 +161,14 @@ export class Mailbox {
     ).catch(() => {}) // an unreachable peer is gone, or learns it from its own messages
   }
 
-  /** Takes one message: hands it to the request that waits for it, or discards it. */
-  async #take(channel: Channel, signal: AbortSignal): Promise<void> {
+  /**
+   * Takes one message: hands it to the request that waits for it, or discards it.
+   * @param closed fires later than `signal`. A reset on stopping could overtake the last answer, and fail the sender's round
+   */
+  async #take(channel: Channel, signal: AbortSignal, closed: AbortSignal): Promise<void> {
     const { bytesReceived, bytesSent } = channel
-    const header = await receiveHeader(channel, signal)
+    const header = await receiveHeader(channel, closed)
+    signal.throwIfAborted()
     this.#requireOurs(channel.peer, header)
     this.#latest.set(channel.peer, header.round)
     for (const { from, subject, settled } of this.#requests.values()) {
@@ -187,7 +191,7 @@ export class Mailbox {
       request?.settled.reject(error)
       throw error
     }
-    if (request) await sendAnswer(channel, {}, signal)
+    if (request) await sendAnswer(channel, {}, closed)
     const [sent, received] = [channel.bytesSent - bytesSent, channel.bytesReceived - bytesReceived]
     this.#init.onBytes(channel.peer, { sent, received })
   }

@@ -176,11 +176,15 @@ export class Rounds {
   }
 
   async #attempts(task: (group: PeerGroup) => Promise<void>, signal: AbortSignal): Promise<ExchangeOutcome> {
+    let broken = 0
     for (let waits = new Waits(); ; waits = new Waits(waits)) {
       const others = this.#others()
       if (others.length === 0) return 'no-partner'
       const failure = await this.#attempt(task, others, waits, signal)
       if (!failure) return 'ok'
+      // Attempts that break at once never last until their own roll call.
+      if (isErrorCode(failure, 'CHANNEL_BROKEN') && ++broken % (LATE_MS / MEMBERSHIP_POLL_MS) === 0)
+        this.#rollCall.ask(others, this.#stopping.signal)
       // A round that is out of reach may be one that a peer invented, and what it sent is here already: without a pause, nothing else would run.
       const isInReach = failure instanceof LaterRound && failure.round <= this.#next
       if (!isInReach) await this.#components.clock.sleep(MEMBERSHIP_POLL_MS, signal)

@@ -72,7 +72,8 @@ export class SecureCourse implements Barriers {
     await member.averaging.stop()
     if (!mean.values) return { ...ENDS_ALONE, expectsMean }
     await restoreModel(trainer, { ...(await stateToKeep(trainer, undefined)), parameters: mean.values })
-    const members = this.#holders ?? []
+    // Also those that left the last round before this site was through. Their results show whether they hold the same.
+    const members = expectsMean ? [...new Set([...(this.#holders ?? []), ...member.circles[0]!.finished()])] : []
     const isMean = members.length > 1
     if (isMean) await init.evaluate()
     return { ...ENDS_ALONE, expectsMean, members, isMean }
