@@ -20,7 +20,11 @@ export interface Override {
  */
 export function overridden(value: unknown, overrides: readonly Override[]): unknown {
   if (!isMapping(value) || overrides.length === 0) return value
-  const given = overrides.map(override => withoutShorthands(nested(override.key.split('.'), parsedValue(override))))
+  // A later choice of the algorithm replaces its mapping, which must not turn masking off in silence.
+  const isSecure = ({ key, value }: Override): number => Number(key === 'averaging.secure' && value !== 'false')
+  const given = overrides
+    .toSorted((a, b) => isSecure(a) - isSecure(b))
+    .map(override => withoutShorthands(nested(override.key.split('.'), parsedValue(override))))
   // A file that names no kind has the default one: naming the same again must not replace the mapping.
   return [withoutShorthands(value), ...given].reduce<unknown>(mergedRun, variantsOf(defaults()))
 }

@@ -2,12 +2,14 @@ import test from 'ava'
 import { reportPage } from '../../../src/cli/report/report-page.ts'
 import { reportText } from '../../../src/cli/report/report-text.ts'
 import type { ReportedSite, Score } from '../../../src/core/run-report.ts'
+import { verdictOf } from '../../../src/peer/ending/verdict.ts'
 import { decodeLayout } from '../../../src/peer/keeping/kept-layout.ts'
 import { EarlyStopping } from '../../../src/peer/progress/early-stopping.ts'
 import { siteReport } from '../../../src/peer/progress/site-report.ts'
 import { parseEvent } from '../../../src/peer/records/read-events.ts'
 import { reportTable } from '../../../src/peer/records/report-table.ts'
 import { mergeReports, reportEvent } from '../../../src/peer/report/build-report.ts'
+import { KnownRows } from '../../../src/peer/report/known-rows.ts'
 import { hashOfModel, type JudgeAnswers, Scorecard } from '../../../src/peer/report/scorecard.ts'
 import { Validation } from '../../../src/peer/report/validation.ts'
 import { parseSpecification } from '../../../src/peer/specification/parse.ts'
@@ -172,4 +174,56 @@ test('a keeper accepts only a layout whose ranges add up', t => {
   t.deepEqual(decoded({}), layout)
   for (const change of [{ length: 2 ** 30 }, { shards: [] }, { tensors: [{ ...tensor, shape: [7] }] }])
     t.is(decoded(change), undefined)
+})
+
+test('no curve that passes the schema breaks the page', t => {
+  const extremes = [-1e30, -5e-324, 0, 5e-324, 1e-9, 1, 1e30]
+  for (const first of extremes)
+    for (const last of extremes) {
+      const page = reportPage(
+        report({
+          ...site('a', null, null),
+          curve: [
+            [0, first],
+            [2 ** 53 - 1, last],
+          ],
+        }),
+        undefined,
+      )
+      t.notRegex(page, /NaN|Infinity/)
+    }
+})
+
+test('a keeper drops a row that only one site vouches for, whoever reports first', t => {
+  const of = (...names: string[]) => report(...names.map(name => site(name, null, null)))
+  const offers = [
+    ['x', of('x', 'z', 'gone')],
+    ['z', of('x', 'z', 'gone', 'invented')],
+  ] as const
+  for (const [first, second] of [offers, offers.toReversed()]) {
+    const rows = new KnownRows()
+    const { sites } = rows.merge(rows.merge(undefined, first![1], first![0]), second![1], second![0])
+    t.deepEqual(
+      sites.map(({ id, share }) => [id, share]),
+      [
+        ['gone', 1 / 3],
+        ['x', 1 / 3],
+        ['z', 1 / 3],
+      ],
+    )
+  }
+})
+
+test('a site that was cut off does not put the others on the list', t => {
+  const absent = (...peers: string[]) => peers.map(peer => ({ peer, reason: 'absent' as const }))
+  t.deepEqual(
+    verdictOf(
+      new Map([
+        ['x', absent('z')],
+        ['y', absent('z')],
+        ['z', absent('x', 'y')],
+      ]),
+    ),
+    [{ peer: 'z', reason: 'apart' }],
+  )
 })

@@ -1,0 +1,93 @@
+import { globSync, readFileSync } from 'node:fs'
+import test from 'ava'
+import type { Trainer } from '../../src/compute/trainer/trainer.ts'
+import { rawBytes } from '../../src/core/raw-bytes.ts'
+import type { VirtualTime } from '../../src/core/virtual-time.ts'
+import { deriveTransport } from '../../src/network/derived-transport.ts'
+import { memoryNetwork } from '../../src/network/memory.ts'
+import type { Channel, Transport } from '../../src/network/transport.ts'
+import { inMemory } from '../../src/peer/checkpoint/model-state.ts'
+import { askWitnesses } from '../../src/peer/joining/witnesses.ts'
+import { fetchParameters } from '../../src/peer/keeping/result-protocol.ts'
+import { confined } from '../../src/peer/secure/boundary.ts'
+import { parseSpecification } from '../../src/peer/specification/parse.ts'
+import { ordered } from '../support/orders.ts'
+import { trainSites } from '../support/virtual-sites.ts'
+
+const never = new AbortController().signal
+
+test('of all protocols in the source, a secure run answers and opens only those without own parameters', async t => {
+  const sources = globSync('src/**/*.ts').map(path => readFileSync(path, 'utf8'))
+  const names = new Set(
+    sources.flatMap(text => [...text.matchAll(/['`]\/murmuration\/([a-z-]+)\//g)].map(([, name]) => name!)),
+  )
+  const served: string[] = []
+  const plain = deriveTransport(memoryNetwork().transport('a'), {
+    handle: async protocol => void served.push(protocol.split('/')[2]!),
+  })
+  const transport = confined(plain, parseSpecification('averaging: {secure: true}'))
+  for (const name of names) {
+    const protocol = `/murmuration/${name}/1.0.0`
+    await transport.handle(protocol, async () => {})
+    if (!served.includes(name)) await t.throwsAsync(transport.open('b', protocol, never), { message: /secure run/ })
+  }
+  t.is(served.sort().join(' '), 'model partitions probe resources run secure site state witness')
+})
+
+test('a site that stands still with steps of its own shows only the last mean, on any stream', async t => {
+  const sent: Buffer[] = []
+  const own: Float32Array[] = []
+  let [run, layout] = ['', undefined as Trainer['layout'] | undefined]
+  const tapped = (channel: Channel): Channel => {
+    const [send, sendBulk] = [channel.send.bind(channel), channel.sendBulk.bind(channel)]
+    const kept = (bytes: Uint8Array): Uint8Array => Uint8Array.from(sent[sent.push(Buffer.from(bytes)) - 1]!)
+    channel.send = (message, signal) => send(kept(message), signal)
+    channel.sendBulk = async (source, signal) => await sendBulk(await Array.fromAsync(source, kept), signal)
+    return channel
+  }
+  const stopped = (time: VirtualTime, transport: Transport): Transport => ordered(40).ports!(time).transport!(transport)
+  const watched = (time: VirtualTime) => ({
+    trainer(trainer: Trainer) {
+      layout = trainer.layout
+      const train = trainer.run.bind(trainer)
+      trainer.run = async (...turn) => {
+        await train(...turn)
+        own.push((await trainer.save()).parameters.slice())
+      }
+      return trainer
+    },
+    transport: (transport: Transport) =>
+      deriveTransport(stopped(time, transport), {
+        open: async (...stream) => tapped(await transport.open(...stream)),
+        handle: (protocol, handler) =>
+          transport.handle(protocol, (channel, signal) => handler(tapped(channel), signal)),
+        publish(topic, data) {
+          run = topic.split('/')[1]!
+          sent.push(Buffer.from(data))
+          return transport.publish(topic, data)
+        },
+      }),
+  })
+  let shown: Promise<{ values: Float32Array; distance: number | undefined }> | undefined
+  const curious = (clock: VirtualTime) => ({
+    transport(transport: Transport) {
+      shown = clock.sleep(30_000).then(async () => {
+        const link = { transport, clock, run, layout: layout! }
+        const values = await inMemory((await fetchParameters(link, { peer: 'a' }, never)).parameters)
+        const peers = [{ peer: 'a', shards: layout!.shards.map(({ name }) => name) }]
+        return { values, distance: (await askWitnesses({ ...link, peers }, values, '', never))[0]?.distance }
+      })
+      return stopped(clock, transport)
+    },
+  })
+  const sites = { a: { ports: watched }, b: { ports: curious }, c: ordered(40), d: { step: 1, dies: 14 } }
+  const ended = await trainSites(sites, { averaging: { secure: true, every: 5 } })
+  const { values, distance } = await shown!
+  t.true(values.every((value, i) => value === ended.parameters('c')[i]))
+  t.is(distance, 0)
+  const traffic = Buffer.concat(sent)
+  const reveals = (parameters: Float32Array): boolean => traffic.includes(Buffer.from(rawBytes(parameters.slice(-8))))
+  t.true(reveals(values), 'the tap sees plain values')
+  t.true(own.length >= 3)
+  t.false(own.some(reveals))
+})
