@@ -126,8 +126,9 @@ export class OwnChange {
 
   /** Adds what has arrived to the trainer, which keeps all of its own change. */
   async follow(part: Part, buffer: Vector): Promise<void> {
-    copyVector(buffer, this.#c.sum.of(part))
-    this.#c.parameters.round?.(part.offset, buffer)
+    await inTurns(this.#c.clock, cutRange({ start: 0, end: part.length }, CHUNK), range =>
+      copyVector(buffer.subarray(range.start), this.#shared(part, range)),
+    )
     await this.rebase(part, buffer)
   }
 

@@ -59,6 +59,8 @@ export class SparseAverager implements Averager, SharedModel {
   #hasMoved = false
   /** The same, unless a joiner may just have got the shared model as it is. */
   #isOutdated = true
+  /** Whether it has trained beside a site. A large model's first update takes long, and a missed heartbeat must not fork it meanwhile. */
+  #hasPartnered = false
   #resetting: Promise<void> | undefined
   /** The sites that refuse this one's updates, if most do. */
   #refusing: PeerId[] = []
@@ -85,11 +87,11 @@ export class SparseAverager implements Averager, SharedModel {
   }
 
   get isBehindTrainer(): boolean {
-    return this.#isOutdated || (this.#hasMoved && !this.#hasUpdates)
+    return this.#isOutdated || (this.#hasMoved && !this.#isShared)
   }
 
-  get #hasUpdates(): boolean {
-    return !this.#isOutdated && updatesIn(this.#c.sum.version) > 0
+  get #isShared(): boolean {
+    return !this.#isOutdated && (this.#hasPartnered || updatesIn(this.#c.sum.version) > 0)
   }
 
   async start(): Promise<void> {
@@ -114,12 +116,13 @@ export class SparseAverager implements Averager, SharedModel {
     const { sites, joining, clock } = this.#c
     if (!this.#running || this.#resetting) return
     this.#publisher.step = step
-    if (sites().length === 0 && !joining?.() && !this.#hasUpdates) {
+    if (sites().length === 0 && !joining?.() && !this.#isShared) {
       this.#hasMoved = true
       this.#isOutdated ||= clock.now() > this.#lentAt + MS.joiner
     } else if (this.#isOutdated)
       this.#renew().catch(() => {}) // the trainer says why
     else {
+      this.#hasPartnered ||= sites().length > 0
       this.#feeds.follow(sites())
       this.#publisher.onStep(step)
     }
@@ -133,7 +136,7 @@ export class SparseAverager implements Averager, SharedModel {
   }
 
   async flush(signal: AbortSignal): Promise<void> {
-    if (!this.#running || this.#isOutdated || this.#resetting || (this.#c.sites().length === 0 && !this.#hasUpdates))
+    if (!this.#running || this.#isOutdated || this.#resetting || (this.#c.sites().length === 0 && !this.#isShared))
       return
     this.#publisher.flush()
     const { step } = this.#publisher
@@ -158,7 +161,7 @@ export class SparseAverager implements Averager, SharedModel {
       this.#resetting = undefined
     })
     this.#publisher.forget()
-    this.#hasMoved = this.#isOutdated = false
+    this.#hasMoved = this.#isOutdated = this.#hasPartnered = false
   }
 
   copy(into: LongVector): Promise<ModelVersion> {

@@ -13,7 +13,7 @@ import type { ParameterLayout } from '../../core/layout.ts'
 import type { LongVector } from '../../core/long-vector.ts'
 import type { MomentShares, Moments, Stamp } from '../../core/parameters.ts'
 import { Semaphore } from '../../core/semaphore.ts'
-import { allFinite } from '../../core/vector.ts'
+import { allFinite, sumOfSquares } from '../../core/vector.ts'
 import { bareState } from '../checkpoint/model-state.ts'
 import type { Reading } from '../comparison/vitals.ts'
 import type { ExternalStep, ExternalTrainer } from './external-trainer.ts'
@@ -142,7 +142,7 @@ export class ExternalHost implements PeerTrainer {
       await this.#turns.run(() =>
         this.#spans.read(offset, into[moment], (own, part) => this.#trainer.readMoment!(moment, own, part)),
       )
-    return into.second.some(value => value > 0) && allFinite(into.second)
+    return sumOfSquares(into.second) > 0 && allFinite(into.second)
   }
 
   async mixMoments(offset: number, partner: Moments, shares: MomentShares): Promise<void> {

@@ -208,3 +208,18 @@ test('a site that garbles feeds, holdings, fills and repairs neither stalls nor 
     )
   }
 })
+
+test('a partner that seems lost before the first update does not fork the model', t => {
+  let isLost = false
+  const factory: SwarmInit['factory'] = components =>
+    sparse({ every: 2 })({
+      ...components,
+      isHeld: () => true,
+      partners: shard => (isLost ? [] : components.partners(shard)),
+    })
+  return inSwarm({ peers: 2, factory }, async swarm => {
+    const { base } = await swarm.version(0)
+    for (isLost of [false, true, false]) await swarm.train(1)
+    t.is((await swarm.version(0)).base, base)
+  })
+})
