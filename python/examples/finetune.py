@@ -71,6 +71,8 @@ def main() -> None:
         remove_columns=data.column_names,
     )
 
+    # A T4 or V100 only emulates bfloat16, slowly.
+    has_bfloat16 = torch.cuda.is_available() and torch.cuda.is_bf16_supported(including_emulation=False)
     trainer = SFTTrainer(
         model=args.base,
         train_dataset=data,
@@ -87,7 +89,8 @@ def main() -> None:
             per_device_train_batch_size=run["batch"],
             learning_rate=run["optimizer"]["learningRate"],
             warmup_steps=run["schedule"]["warmup"],
-            bf16=torch.cuda.is_available() and torch.cuda.is_bf16_supported(),
+            bf16=has_bfloat16,
+            fp16=torch.cuda.is_available() and not has_bfloat16,
             gradient_checkpointing=torch.cuda.is_available(),
             save_strategy="no",
             report_to="none",

@@ -1,11 +1,19 @@
 """The worker of `--backend pytorch`. test/reference/pytorch-backend.test.ts tests it behind murmur."""
 
+import os
+import subprocess
+import sys
+import warnings
+from pathlib import Path
+from unittest.mock import Mock
+
 import pytest
 import torch
 
 from murmur_mesh._worker import Refusal
+from murmur_mesh._worker.__main__ import Worker
 from murmur_mesh._worker.architecture import linear_layers, skeleton
-from murmur_mesh._worker.device import CPU, Device, Plan, Sizes, make_plan
+from murmur_mesh._worker.device import CPU, Device, Plan, Sizes, find_device, gpu_problem, is_out_of_memory, make_plan
 from murmur_mesh._worker.loading import with_weights
 from murmur_mesh._worker.model import AdaptedModel
 from murmur_mesh._worker.verify import verify
@@ -105,6 +113,86 @@ def test_the_plan_for_llama_8b_follows_from_the_memory(gigabytes, expected):
     sizes = Sizes(8_030_000_000, 6_980_000_000, 2_621_440, 32, 128_256)
     plan = make_plan(Device("cuda", "a GPU", True, None), sizes, gigabytes * 1e9, 4, 1024, None)
     assert (plan.weights, plan.checkpointing, plan.rows) == expected
+
+
+def test_a_base_takes_4_bits_if_one_example_would_not_fit_beside_it():
+    qwen, card = Sizes(4_022_000_000, 3_633_000_000, 36 * 57_344, 36, 151_936), Device("cuda", "a GPU", True, None)
+    plan = make_plan(card, qwen, 11.5e9, 4, 2048, None)
+    assert (plan.weights, plan.lacking_bytes) == ("nf4", 0)
+    assert make_plan(card, qwen, 11.5e9, 4, 2048, None, trained=100).weights == "bfloat16"
+    assert make_plan(card, qwen, 6e9, 4, 2048, None).summary().endswith("may exceed the memory by 1.5 GB")
+
+
+@pytest.mark.parametrize("weights", [None, "bfloat16"])
+def test_a_t4_holds_llama_3b_in_float16(weights):
+    llama = Sizes(3_213_000_000, 2_819_000_000, 28 * 54_272, 28, 128_256)
+    assert make_plan(Device("cuda", "a T4", False, None), llama, 15.6e9, 4, 512, weights).weights == "float16"
+
+
+@pytest.fixture
+def machine(monkeypatch):
+    """Stands in for torch, with a working V100."""
+    fake = Mock(__version__="2.16.0", version=Mock(hip=None, cuda="13.2"))
+    fake.backends.mps.is_available.return_value = False
+    fake.cuda.get_device_properties().is_integrated = False
+    fake.cuda.mem_get_info.return_value = 5, 16
+    fake.cuda.get_device_capability.return_value = 7, 0
+    fake.cuda.get_arch_list.return_value = ["sm_75"]
+    monkeypatch.setattr("murmur_mesh._worker.device.torch", fake)
+    monkeypatch.delenv("CUDA_VISIBLE_DEVICES", raising=False)
+    gpu_problem.cache_clear()
+    yield fake
+    gpu_problem.cache_clear()
+
+
+def probe():
+    return Worker().respond({"task": "probe"}, b"")[0]
+
+
+def test_an_old_driver_is_named(machine):
+    said = "CUDA initialization: The NVIDIA driver on your system is too old (found version 12040)"
+    machine.cuda.is_available = lambda: warnings.warn(f"{said}. Please update your GPU driver", stacklevel=1)
+    assert probe()["problem"]["cause"] == f"torch 2.16.0 cannot use the GPU: {said}"
+
+
+def test_a_card_without_kernels_is_not_used(machine):
+    machine.ones.side_effect = RuntimeError("CUDA error: no kernel image is available for execution on the device")
+    assert not probe()["accelerated"]
+    assert "install a torch for sm_70" in probe()["problem"]["remedy"]
+
+
+@pytest.mark.parametrize("has_gpu", [False, True])
+def test_a_cpu_build_is_a_problem_only_beside_a_gpu(machine, monkeypatch, has_gpu):
+    machine.cuda.is_available.return_value = machine.backends.cuda.is_built.return_value = False
+    monkeypatch.setattr("murmur_mesh._worker.device.has_nvidia_gpu", lambda: has_gpu)
+    assert bool(probe()["problem"]) == has_gpu
+
+
+def test_unified_memory_is_the_hosts_and_a_mac_does_not_swap(machine):
+    assert find_device().free_bytes == 5
+    machine.cuda.get_device_properties().is_integrated = True
+    assert find_device().free_bytes is None
+    machine.cuda.is_available.return_value, machine.backends.mps.is_available.return_value = False, True
+    assert find_device().kind == "mps"
+    machine.mps.set_per_process_memory_fraction.assert_called_once_with(1.0)
+
+
+def test_an_error_at_the_copy_to_the_host_keeps_its_cause():
+    worker, values = Worker(), Mock()
+    values.float().cpu.side_effect = RuntimeError("CUDA error: an illegal memory access\nFor debugging consider")
+    worker.model = Mock(evaluate=lambda: {"values": values})
+    assert "illegal memory access" in worker.respond({"task": "evaluate"}, b"")[0]["error"]["message"]
+
+
+def test_cublas_runs_out_of_memory_in_its_own_words():
+    assert is_out_of_memory(RuntimeError("CUDA error: CUBLAS_STATUS_ALLOC_FAILED when calling `cublasCreate(handle)`"))
+
+
+def test_on_the_emulated_device():
+    # The first two as in the worker. Without the third, bitsandbytes would compile its fallbacks.
+    env = os.environ | {"USE_HUB_KERNELS": "0", "HF_DEACTIVATE_ASYNC_LOAD": "1", "TORCHDYNAMO_DISABLE": "1"}
+    tests = Path(__file__).with_name("worker_on_device.py")
+    subprocess.run([sys.executable, "-m", "pytest", "-q", "--tb=short", tests], env=env, check=True, timeout=1800)
 
 
 def test_a_config_names_no_code():

@@ -48,7 +48,7 @@ export function addComputeOptions(command: Command): Command {
     .addOption(
       new Option(
         '--precision <kind>',
-        'Precision; mixed computes products and convolutions in float16 (webgpu, cuda) or bfloat16 (pytorch, where GPUs default to it)',
+        'Precision; mixed computes products and convolutions in float16 (webgpu, cuda) or 16 bits (pytorch, where GPUs default to it)',
       )
         .choices(precisions)
         .default('float32'),

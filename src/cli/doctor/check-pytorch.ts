@@ -5,7 +5,14 @@ import type { CommandContext } from '../command.ts'
 import type { Finding } from './finding.ts'
 
 export async function pytorchFinding(signal: AbortSignal): Promise<Finding> {
-  const { installed, works, accelerated, found } = await probePytorch(signal)
+  const { installed, works, accelerated, found, problem } = await probePytorch(signal)
+  if (problem)
+    return {
+      name: 'pytorch',
+      status: 'problem',
+      found: `${problem.cause}; it computes on ${found}`,
+      remedy: problem.remedy,
+    }
   if (works)
     return {
       name: 'pytorch',

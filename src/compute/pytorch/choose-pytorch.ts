@@ -12,16 +12,30 @@ const GPU_DEVICES = ['/dev/nvidiactl', '/dev/nvmap', '/dev/kfd', '/dev/dxg']
 /** Importing torch from a network drive can take minutes. */
 const PROBE_MS = 300_000
 
-export async function probePytorch(signal?: AbortSignal): Promise<Omit<BackendProbe, 'name'>> {
+/** Why torch cannot use this machine's GPU. */
+export interface GpuProblem {
+  cause: string
+  remedy: string
+}
+
+export const gpuWarning = ({ cause, remedy }: GpuProblem): string => `${cause}. To use the GPU, ${remedy}`
+
+export async function probePytorch(
+  signal?: AbortSignal,
+): Promise<Omit<BackendProbe, 'name'> & { problem?: GpuProblem | null }> {
   let installed = false
   try {
     await using worker = await PythonWorker.start(signal)
     installed = true
-    const { device, accelerated } = await withDeadline(systemClock, PROBE_MS, 'looking for a GPU', signal, () =>
-      worker.request<{ device: string; accelerated: boolean }>('probe'),
+    const { device, accelerated, problem } = await withDeadline(
+      systemClock,
+      PROBE_MS,
+      'looking for a GPU',
+      signal,
+      () => worker.request<{ device: string; accelerated: boolean; problem?: GpuProblem | null }>('probe'),
     )
     const versions = Object.entries(worker.versions).map(entry => entry.join(' '))
-    return { installed, works: true, accelerated, found: `${device}; ${versions.join(', ')}` }
+    return { installed, works: true, accelerated, problem, found: `${device}; ${versions.join(', ')}` }
   } catch (error) {
     signal?.throwIfAborted()
     return { installed, works: false, accelerated: false, found: messageOf(error) }
@@ -42,14 +56,17 @@ export interface PytorchChoice {
 export async function choosePytorch(
   backend: BackendChoice | undefined,
   model: { isBuiltIn: boolean; suits: boolean },
-  signal?: AbortSignal,
+  { signal, onWarning }: { signal?: AbortSignal; onWarning?(message: string): void } = {},
 ): Promise<PytorchChoice | undefined> {
   if (backend === 'pytorch') return { isRequired: true }
   if (backend !== 'auto' && backend !== undefined) return undefined
   if (!model.isBuiltIn) return { isRequired: true, why: 'Only PyTorch knows this architecture.' }
   if (isWheel) return { isRequired: true }
-  const hasGpu = backend === 'auto' && model.suits && mayHaveGpu() && (await probePytorch(signal)).accelerated
-  return hasGpu ? { isRequired: false, why: 'torch has found a GPU.' } : undefined
+  if (backend !== 'auto' || !model.suits || !mayHaveGpu()) return undefined
+  const { installed, works, accelerated, found, problem } = await probePytorch(signal)
+  if (problem) onWarning?.(gpuWarning(problem))
+  else if (installed && !works) onWarning?.(`${found}; a built-in backend is used instead`)
+  return accelerated ? { isRequired: false, why: 'torch has found a GPU.' } : undefined
 }
 
 /** Spares most machines without one the seconds that importing torch takes. */

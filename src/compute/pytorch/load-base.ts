@@ -1,6 +1,7 @@
 import { MurmurError } from '../../core/errors.ts'
 import { obtainableMemory } from '../../core/free-memory.ts'
 import type { TransformersModel } from '../models/frozen-model.ts'
+import { type GpuProblem, gpuWarning } from './choose-pytorch.ts'
 import { PythonWorker } from './python-worker.ts'
 
 interface LoadBaseInit {
@@ -14,6 +15,11 @@ interface LoadBaseInit {
   /** For training: most examples in a micro-batch, and the tokens of the longest. */
   rows?: number
   tokens?: number
+  /** Most tokens of an example that the loss counts. @default all */
+  trained?: number | undefined
+  /** Whether a GPU without bfloat16 may compute in float16. @default true */
+  float16?: boolean
+  onWarning?: ((message: string) => void) | undefined
   signal?: AbortSignal | undefined
 }
 
@@ -25,10 +31,12 @@ export interface LoadedBase {
   weights: string
 }
 
+type LoadReply = Omit<LoadedBase, 'worker'> & { problem?: GpuProblem | null }
+
 /** Starts a worker with a model. @throws MurmurError `BACKEND_UNAVAILABLE`, `CHECKPOINT_INVALID`, `MODEL_MISMATCH` */
 export async function loadBase(
   model: TransformersModel | undefined,
-  { memory: limit, signal, ...init }: LoadBaseInit,
+  { memory: limit, signal, trained, float16, onWarning, ...init }: LoadBaseInit,
 ): Promise<LoadedBase> {
   if (!model) {
     const message = 'transformers has no architecture for this model, which may be pruned: pass --backend cpu'
@@ -37,10 +45,10 @@ export async function loadBase(
   const worker = await PythonWorker.start(signal)
   try {
     const memory = { limit, free: obtainableMemory(), used: process.memoryUsage.rss() }
-    return {
-      ...(await worker.request<Omit<LoadedBase, 'worker'>>('load', { ...model, ...init, memory }, { signal })),
-      worker,
-    }
+    const fields = { ...model, ...init, memory, ...(worker.revision >= 2 && { trained, float16 }) }
+    const { summary, weights, problem } = await worker.request<LoadReply>('load', fields, { signal })
+    if (problem) onWarning?.(gpuWarning(problem))
+    return { worker, summary, weights }
   } catch (error) {
     await worker.close()
     throw error

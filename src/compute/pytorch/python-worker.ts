@@ -1,10 +1,13 @@
 import type { ChildProcessWithoutNullStreams } from 'node:child_process'
+import type { FileHandle } from 'node:fs/promises'
 import { systemClock } from '../../core/clock.ts'
+import { copyBytes } from '../../core/copy-bytes.ts'
 import { withDeadline } from '../../core/deadline.ts'
 import { type ErrorCode, MurmurError, messageOf } from '../../core/errors.ts'
 import { addChildTime } from '../../core/processor-time.ts'
 import { rawBytes } from '../../core/raw-bytes.ts'
 import { Semaphore } from '../../core/semaphore.ts'
+import { type MemoryAddress, openShared, readShared, writeShared } from './shared-memory.ts'
 
 export const INSTALL_PYTORCH =
   "run `pip install './python[finetune]'` in a clone of murmur, or set MURMUR_PYTHON to a Python that has it"
@@ -16,27 +19,42 @@ const PROTOCOL = 1
 const DEADLINE_MS = 3 * 3_600_000
 const HELLO_MS = 60_000
 
+/** A C++ stack trace follows its cause. */
+const LOG_LENGTH = 16_000
+
 /** Unlike `-m`, it imports nothing from the current folder, which may be a downloaded model's. */
 const PROGRAM =
   'import sys; sys.path[:] = filter(None, sys.path); from murmur_mesh._worker.__main__ import main; main()'
 
 export type Reply<Fields> = Fields & { values: Float32Array }
 
+interface Hello {
+  protocol: number
+  revision?: number
+  versions: Record<string, string>
+  memory?: MemoryAddress | null
+}
+
 interface RequestInit {
   /** The adapter's parameters. @default they stay as they are */
   values?: Float32Array | undefined
+  /** Takes the reply's first values, even after an abort. The reply then holds the rest. */
+  into?: Float32Array | undefined
   signal?: AbortSignal | undefined
 }
 
 /** A Python process that computes with transformers and PEFT, one request at a time. */
 export class PythonWorker implements AsyncDisposable {
   versions: Readonly<Record<string, string>> = {}
+  /** Counts additions to the protocol, which the Python package of an earlier release lacks. */
+  revision = 1
   isOpen = true
   readonly #child: ChildProcessWithoutNullStreams
   readonly #chunks: AsyncIterator<Uint8Array>
   /** Resolves with the cause. */
   readonly #ended: Promise<string>
   readonly #turn = new Semaphore(1)
+  #shared: FileHandle | undefined
   #unread: Uint8Array = new Uint8Array(0)
 
   private constructor(python: string) {
@@ -44,7 +62,7 @@ export class PythonWorker implements AsyncDisposable {
     const child = process.getBuiltinModule('node:child_process').spawn(python, ['-c', PROGRAM], { windowsHide: true })
     let log = ''
     child.stderr.setEncoding('utf8').on('data', (text: string) => {
-      log = (log + text).slice(-1000)
+      log = (log + text).slice(-LOG_LENGTH)
     })
     child.stdin.on('error', () => {}) // reading the reply reports it
     this.#child = child
@@ -52,7 +70,7 @@ export class PythonWorker implements AsyncDisposable {
     this.#ended = new Promise<string>(resolve => {
       child.on('error', error => resolve(error.message))
       child.on('close', (code, signal) => {
-        const cause = signal ?? (log.trim().split('\n').at(-1) || `exit code ${code}`)
+        const cause = causeOfEnd(log, code, signal)
         resolve(signal === 'SIGKILL' ? 'it was killed, perhaps for lack of memory: try a lower --memory' : cause)
       })
     }).finally(() => {
@@ -67,10 +85,16 @@ export class PythonWorker implements AsyncDisposable {
     for (const python of MURMUR_PYTHON ? [MURMUR_PYTHON] : ['python3', 'python']) {
       const worker = new PythonWorker(python)
       try {
-        const { protocol, versions } = await withDeadline(systemClock, HELLO_MS, 'starting', signal, () =>
-          worker.request<{ protocol: number; versions: Record<string, string> }>('hello'),
-        )
-        if (protocol === PROTOCOL) return Object.assign(worker, { versions })
+        const {
+          protocol,
+          revision = 1,
+          versions,
+          memory,
+        } = await withDeadline(systemClock, HELLO_MS, 'starting', signal, () => worker.request<Hello>('hello'))
+        if (protocol === PROTOCOL) {
+          if (memory) worker.#shared = await openShared(memory)
+          return Object.assign(worker, { versions, revision })
+        }
         failures.push(`${python}: its murmur-mesh is of another release`)
       } catch (error) {
         failures.push(`${python}: ${worker.isOpen ? messageOf(error) : await worker.#ended}`)
@@ -86,9 +110,9 @@ export class PythonWorker implements AsyncDisposable {
   async request<Fields>(
     task: string,
     fields: object = {},
-    { values = new Float32Array(0), signal }: RequestInit = {},
+    { values = new Float32Array(0), into = new Float32Array(0), signal }: RequestInit = {},
   ): Promise<Reply<Fields>> {
-    const exchange = (): Promise<Reply<Fields>> => this.#exchange({ task, ...fields }, values)
+    const exchange = (): Promise<Reply<Fields>> => this.#exchange({ task, ...fields }, values, into)
     return await withDeadline(systemClock, DEADLINE_MS, 'waiting for PyTorch', signal, inner =>
       this.#turn.run(exchange, inner),
     )
@@ -99,35 +123,48 @@ export class PythonWorker implements AsyncDisposable {
     this.#child.kill('SIGKILL')
     for (const stream of this.#child.stdio) stream?.destroy()
     await this.#ended
+    await this.#turn.run(async () => {
+      await this.#shared?.close()
+      this.#shared = undefined
+    })
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close()
   }
 
-  async #exchange<Fields>(request: object, values: Float32Array): Promise<Reply<Fields>> {
-    const json = new TextEncoder().encode(JSON.stringify(request))
-    const lengths = new Uint8Array(Uint32Array.of(json.length, values.byteLength).buffer)
-    for (const bytes of [lengths, json, rawBytes(values)]) this.#child.stdin.write(bytes)
-    const [jsonBytes, valueBytes] = new Uint32Array(await this.#read(lengths.length))
-    const reply: Fields & { cpuMs?: number; error?: { code: ErrorCode; message: string } } = JSON.parse(
-      new TextDecoder().decode(await this.#read(jsonBytes!)),
-    )
+  async #exchange<Fields>(request: object, values: Float32Array, into: Float32Array): Promise<Reply<Fields>> {
+    const memory = this.#shared
+    if (memory) await writeShared(memory, rawBytes(values))
+    const piped = memory ? new Uint8Array(0) : rawBytes(values)
+    const sharing = memory && { shared: values.byteLength, shareReply: into.length > 0 }
+    const json = new TextEncoder().encode(JSON.stringify({ ...request, ...sharing }))
+    const lengths = rawBytes(Uint32Array.of(json.length, piped.length))
+    for (const bytes of [lengths, json, piped]) this.#child.stdin.write(bytes)
+    const [jsonBytes, valueBytes] = await this.#read(new Uint32Array(2))
+    const reply: Fields & { cpuMs?: number; shared?: number; error?: { code: ErrorCode; message: string } } =
+      JSON.parse(new TextDecoder().decode(await this.#read(new Uint8Array(jsonBytes!))))
     addChildTime(reply.cpuMs ?? 0)
     if (reply.error) throw new MurmurError({ ...reply.error, details: { backend: 'pytorch' } })
-    return { ...reply, values: new Float32Array(await this.#read(valueBytes!)) }
+    const rest = new Float32Array((reply.shared ?? valueBytes!) / 4 - into.length)
+    if (memory && reply.shared) {
+      await readShared(memory, rawBytes(into), 0)
+      await readShared(memory, rawBytes(rest), into.byteLength)
+    } else for (const part of [into, rest]) await this.#read(part)
+    return { ...reply, values: rest }
   }
 
-  async #read(length: number): Promise<ArrayBuffer> {
-    const bytes = new Uint8Array(length)
+  async #read<View extends ArrayBufferView>(into: View): Promise<View> {
+    const bytes = rawBytes(into)
+    const { length } = bytes
     for (let at = 0; at < length; ) {
       if (this.#unread.length === 0) this.#unread = await this.#nextChunk()
       const piece = this.#unread.subarray(0, length - at)
-      bytes.set(piece, at)
+      copyBytes(bytes, at, piece)
       at += piece.length
       this.#unread = this.#unread.subarray(piece.length)
     }
-    return bytes.buffer
+    return into
   }
 
   async #nextChunk(): Promise<Uint8Array> {
@@ -138,6 +175,14 @@ export class PythonWorker implements AsyncDisposable {
       message: `The PyTorch process has ended: ${await this.#ended}`,
     })
   }
+}
+
+/** The last exception of Python or C++. CUDA follows its errors with lines of advice. */
+function causeOfEnd(log: string, code: number | null, signal: string | null): string {
+  const lines = log.trim().split(/\s*\n\s*/)
+  const error = lines.findLast(line => /^([\w.]*(Error|Exception)|what\(\)):/.test(line))?.slice(0, 400)
+  if (signal) return error ? `${signal} after ${error}` : signal
+  return error ?? (lines.at(-1)!.slice(-400) || `exit code ${code}`)
 }
 
 /** One request to a process of its own. */

@@ -1,5 +1,3 @@
-import { copyBytes } from '../../core/copy-bytes.ts'
-import { rawBytes } from '../../core/raw-bytes.ts'
 import type { Example } from '../data/examples/encode-conversation.ts'
 import { examplesIn } from '../data/examples/example-batch.ts'
 import type { Batch, TrainingGraph, TrainingMemory } from '../engine/engine.ts'
@@ -11,8 +9,8 @@ interface PytorchGraphInit {
   threads: number
   /** See `CompileGraphInit`. */
   clip: number | undefined
-  /** Called when the worker has had to save memory. */
-  onNotice(message: string): void
+  /** Called when the worker has had to change its plan, with the summary of the new one. */
+  onNotice(message: string, summary: string | undefined): void
 }
 
 /** A training graph over a worker that has loaded a base. It takes whole batches, and closes the worker. */
@@ -21,12 +19,18 @@ export function pytorchGraph(
   memory: TrainingMemory,
   { context, threads, clip, onNotice }: PytorchGraphInit,
 ): TrainingGraph {
-  const run = async (task: string, fields: object, signal?: AbortSignal): Promise<Float32Array> => {
-    const { values, notice } = await worker.request<{ notice?: string }>(task, fields, {
+  const run = async (
+    task: string,
+    fields: object,
+    signal?: AbortSignal,
+    into?: Float32Array,
+  ): Promise<Float32Array> => {
+    const { values, notice, summary } = await worker.request<{ notice?: string; summary?: string }>(task, fields, {
       values: memory.parameters,
+      into,
       signal,
     })
-    if (notice) onNotice(notice)
+    if (notice) onNotice(notice, summary)
     return values
   }
   return {
@@ -34,9 +38,8 @@ export function pytorchGraph(
     threads,
     activationBytes: undefined,
     async lossAndGradients(batch, { signal } = {}) {
-      const values = await run('gradients', { examples: examplesOf(batch, context), clip }, signal)
-      copyBytes(rawBytes(memory.gradients), 0, rawBytes(values.subarray(0, -1)))
-      return values.at(-1)!
+      const [loss] = await run('gradients', { examples: examplesOf(batch, context), clip }, signal, memory.gradients)
+      return loss!
     },
     async evaluate(batch) {
       const [loss, accuracy] = await run('evaluate', { examples: examplesOf(batch, context) })

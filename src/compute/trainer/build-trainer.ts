@@ -50,7 +50,7 @@ export async function buildTrainer(config: TrainerConfig, init: BuildTrainerInit
   if (!config.division) requireDivisible(config.batch, config.own.compute.microBatches ?? 1)
   else requirePlainCompute(config.division, config.own.compute)
   const { signal, onTokenising, model } = init
-  const pytorch = await pytorchFor(config, signal)
+  const pytorch = await pytorchFor(config, init)
   const run = await openRun(config, { signal, onProgress: onTokenising, model })
   try {
     return await buildOn(run, config, init, pytorch)

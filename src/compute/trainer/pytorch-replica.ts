@@ -1,5 +1,8 @@
+import { abortable } from '../../core/abortable.ts'
 import { conflictsOf, requireCombinable } from '../../core/combinations/conflicts.ts'
 import { threadShare } from '../../core/machine-share.ts'
+import { exampleBatch } from '../data/examples/example-batch.ts'
+import type { Batch } from '../engine/engine.ts'
 import type { FallbackInit } from '../engine/fallback.ts'
 import { zeroBatch } from '../engine/zero-batch.ts'
 import type { AdapterSettings } from '../models/adapter.ts'
@@ -10,15 +13,18 @@ import { privateGraph } from '../privacy/private-graph.ts'
 import { choosePytorch, type PytorchChoice } from '../pytorch/choose-pytorch.ts'
 import { loadBase } from '../pytorch/load-base.ts'
 import { pytorchGraph } from '../pytorch/pytorch-graph.ts'
+import type { ExamplePacking } from '../replica/example-graph.ts'
 import { HostReplica } from '../replica/host-replica.ts'
 import type { OpenReplicaInit } from '../replica/open-replica.ts'
 import type { Replica } from '../replica/replica.ts'
 import type { TrainerConfig } from './trainer-config.ts'
 
+type PytorchInit = FallbackInit & { signal?: AbortSignal; evaluatesOnly?: boolean }
+
 /** Whether PyTorch computes a run. @throws MurmurError `USAGE` if it must and cannot, or if another backend is asked for in vain */
 export async function pytorchFor(
   { model, division, distillation, own }: TrainerConfig,
-  signal?: AbortSignal,
+  { signal, onNotice }: PytorchInit,
 ): Promise<PytorchChoice | undefined> {
   const base = own.models?.base
   if (model.kind !== 'adapter' || !base || base.memory) return undefined
@@ -31,7 +37,7 @@ export async function pytorchFor(
   const choice = await choosePytorch(
     own.compute.backend,
     { isBuiltIn: !base.outline, suits: conflictsOf(used).length === 0 },
-    signal,
+    { signal, onWarning: warnerOf(onNotice) },
   )
   if (choice) requireCombinable(used)
   else if (base.outline) throw needsPytorch()
@@ -46,11 +52,12 @@ export async function pytorchFor(
 export async function pytorchReplica(
   config: TrainerConfig,
   { model, layout, parameters, arena, packing, protection, ...init }: OpenReplicaInit,
-  { why, signal, onNotice }: Pick<PytorchChoice, 'why'> & FallbackInit & { signal?: AbortSignal },
+  { why, signal, onNotice, evaluatesOnly }: Pick<PytorchChoice, 'why'> & PytorchInit,
 ): Promise<{ replica: Replica; summary: string }> {
   const { rank, alpha, context, frozenA } = config.model as AdapterSettings
   const threads = init.threads ?? (await threadShare())
-  const { worker, summary } = await loadBase((config.own.models!.base as StoredBase).transformers, {
+  const onWarning = warnerOf(onNotice)
+  let { worker, summary } = await loadBase((config.own.models!.base as StoredBase).transformers, {
     lora: {
       rank,
       alpha,
@@ -62,6 +69,10 @@ export async function pytorchReplica(
     weights: init.precision === 'mixed' ? 'bfloat16' : undefined,
     rows: init.batchSize / init.microBatches,
     tokens: packing?.lengths.longest ?? context,
+    trained: packing?.lengths.mostTrained,
+    // One record's overflow would change how all others are computed, which clipping does not bound.
+    float16: !protection,
+    onWarning,
     signal,
   })
   const memory = { layout, parameters, gradients: arena.floats(layout.length) }
@@ -69,16 +80,18 @@ export async function pytorchReplica(
     context,
     threads,
     clip: protection?.plan.clip,
-    onNotice: message =>
-      onNotice?.({ reason: 'BACKEND_UNAVAILABLE', kernels: [], from: 'pytorch', to: 'pytorch', message }),
+    onNotice(message, changed) {
+      summary = changed ?? summary
+      onWarning(message)
+    },
   })
-  // A device may load a model and yet lack its kernels. Now another backend can still take over.
-  await graph
-    .lossAndGradients(packing?.sample ?? zeroBatch(model.inputs(1)), { signal })
-    .catch(async (error: unknown) => {
-      await graph.release()
-      throw error
-    })
+  // A device may load a model and yet lack its kernels, or memory for a long example. Now another backend can still take over.
+  const batch = packing ? largestExample(packing) : zeroBatch(model.inputs(1))
+  const rehearsal: Promise<unknown> = evaluatesOnly ? graph.evaluate(batch) : graph.lossAndGradients(batch)
+  await (signal ? abortable(rehearsal, signal) : rehearsal).catch(async (error: unknown) => {
+    await graph.release()
+    throw error
+  })
   const replica = new HostReplica(
     {
       graph: protection ? privateGraph(graph, memory, protection) : graph,
@@ -89,4 +102,14 @@ export async function pytorchReplica(
     { microBatches: 1, gradientClip: init.gradientClip },
   )
   return { replica, summary: why ? `${why} ${summary}` : summary }
+}
+
+/** No example needs more memory. A batch of them can be split when it comes. */
+function largestExample({ sample, lengths: { longest, mostTrained } }: ExamplePacking): Batch {
+  const tokens = Array.from({ length: longest + 1 }, (_, i) => sample.tokens![i % sample.tokens!.length]!)
+  return exampleBatch([{ tokens, trained: tokens.map((_, i) => i > longest - mostTrained) }])
+}
+
+function warnerOf(onNotice: FallbackInit['onNotice']): (message: string) => void {
+  return message => onNotice?.({ reason: 'BACKEND_UNAVAILABLE', kernels: [], from: 'pytorch', to: 'pytorch', message })
 }

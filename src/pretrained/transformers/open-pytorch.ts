@@ -27,7 +27,7 @@ export async function openPytorch(model: StreamedModel, init: OpenPytorchInit): 
     weights === 'int8' && '--weights int8',
     isSplit(base.path) && 'a split GGUF file',
   ].filter(Boolean)
-  const choice = await choosePytorch(backend, { isBuiltIn: !base.outlined, suits: !unsupported }, signal)
+  const choice = await choosePytorch(backend, { isBuiltIn: !base.outlined, suits: !unsupported }, init)
   if (!choice) return undefined
   if (unsupported)
     throw new MurmurError({ code: 'USAGE', message: `The PyTorch backend does not support ${unsupported}` })
@@ -39,6 +39,7 @@ export async function openPytorch(model: StreamedModel, init: OpenPytorchInit): 
       threads,
       weights: weights as Exclude<typeof weights, 'int8'>,
       signal,
+      onWarning: init.onWarning,
     })
     init.onProgress?.({ task: loaded.summary })
     return new PytorchGenerator(loaded, lora, { context, sequences, symbols: tokenizer.vocabulary })

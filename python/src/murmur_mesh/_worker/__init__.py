@@ -14,3 +14,7 @@ class Refusal(Exception):
     def __init__(self, code: str, message: str) -> None:
         super().__init__(message)
         self.code = code
+
+
+class Float16Overflow(Exception):
+    """The base's own values exceed float16, which no loss scale mends. Gemma's do."""

@@ -1,4 +1,7 @@
-"""Answers requests on stdin until it closes. A frame is two lengths, JSON, and float32 values."""
+"""Answers requests on stdin until it closes. A frame is two lengths, JSON, and float32 values.
+
+A frame with `shared` has that many bytes of values in shared memory instead. `shareReply` asks for such a reply.
+"""
 
 import json
 import os
@@ -6,12 +9,16 @@ import signal
 import struct
 import sys
 import time
+from contextlib import suppress
 from importlib.metadata import PackageNotFoundError, version
 from typing import Any
 
-from . import Json, Refusal
+from . import Float16Overflow, Json, Refusal
+from .shared_memory import SharedMemory
 
 PROTOCOL = 1
+REVISION = 2
+"""Counts additions to the protocol. 2: `load` takes `trained` and `float16`."""
 LENGTHS = struct.Struct("<II")
 
 
@@ -28,15 +35,38 @@ def versions() -> dict[str, str]:
 class Worker:
     """Imports late: torch and transformers take seconds, and not every request needs them."""
 
-    def answer(self, task: str, values: bytearray, **request: Any) -> Json:
+    def __init__(self) -> None:
+        self.shared = SharedMemory()
+
+    def respond(self, request: Json, piped: bytearray) -> tuple[Json, memoryview]:
+        """The reply, and its values for the pipe."""
+        try:
+            size, shares_reply = request.pop("shared", 0), request.pop("shareReply", False)
+            reply = self.answer(values=self.shared.view(size) if size else memoryview(piped), **request)
+            # A kernel's error surfaces only at these copies.
+            if (values := reply.pop("values", None)) is not None:
+                if not shares_reply:
+                    return reply, memoryview(values.float().cpu().numpy())
+                reply["shared"] = self.shared.write(values)
+        except Refusal as error:
+            reply = {"error": {"code": error.code, "message": str(error)}}
+        except Exception as error:
+            message = f"PyTorch failed with {type(error).__name__}: {' '.join(str(error).split())[:400]}"
+            reply = {"error": {"code": "BACKEND_UNAVAILABLE", "message": message}}
+        return reply, memoryview(b"")
+
+    def answer(self, task: str, values: memoryview, **request: Any) -> Json:
+        if task in ("probe", "verify", "load"):
+            from .device import find_device, gpu_problem
+
+            problem = gpu_problem()  # before another library asks torch, which warns only once
         match task:
             case "hello":
-                return {"protocol": PROTOCOL, "versions": versions()}
+                additions = {"revision": REVISION, "memory": self.shared.address}
+                return {"protocol": PROTOCOL, "versions": versions(), **additions}
             case "probe":
-                from .device import find_device
-
                 device = find_device()
-                return {"device": device.name, "accelerated": device.kind != "cpu"}
+                return {"device": device.name, "accelerated": device.kind != "cpu", "problem": problem}
             case "outline":
                 from .architecture import outline
 
@@ -48,12 +78,25 @@ class Worker:
             case "load":
                 from .loading import load
 
-                self.model = load(**request)
-                return {"summary": self.model.plan.summary(), "weights": self.model.plan.weights}
+                self.model, self._loaded = load(**request), request
+                return {"summary": self.model.plan.summary(), "weights": self.model.plan.weights, "problem": problem}
         if values:
             self.model.set_adapter(values)
-        result: Json = getattr(self.model, task)(**request)
-        return result
+        with suppress(Float16Overflow):
+            return dict(getattr(self.model, task)(**request))
+        self._leave_float16()
+        reply, summary = getattr(self.model, task)(**request), self.model.plan.summary()
+        notice = f"This model overflows float16, so it was loaded again. {summary}"
+        return {**reply, "summary": summary, "notice": notice}
+
+    def _leave_float16(self) -> None:
+        from .loading import load
+
+        adapter, device = self.model.parameters.cpu(), self.model.plan.device
+        del self.model
+        device.release_memory()
+        self.model = load(**self._loaded | {"float16": False})
+        self.model.parameters.copy_(adapter)
 
 
 def main() -> None:
@@ -64,20 +107,18 @@ def main() -> None:
     # Slurm and systemd signal every process, but murmur still needs this one to finish its step.
     for number in (signal.SIGINT, signal.SIGTERM):
         signal.signal(number, signal.SIG_IGN)
-    requests, replies = sys.stdin.buffer, os.fdopen(os.dup(1), "wb")
+    requests, replies = os.fdopen(0, "rb"), os.fdopen(os.dup(1), "wb")
     os.dup2(2, 1)  # libraries print
     worker = Worker()
     reported = 0.0
+    values = bytearray()
     while lengths := requests.read(LENGTHS.size):
-        text, values = map(requests.read, LENGTHS.unpack(lengths))
-        try:
-            reply = worker.answer(values=bytearray(values), **json.loads(text))
-        except Refusal as error:
-            reply = {"error": {"code": error.code, "message": str(error)}}
-        except Exception as error:
-            message = f"PyTorch failed with {type(error).__name__}: {' '.join(str(error).split())[:400]}"
-            reply = {"error": {"code": "BACKEND_UNAVAILABLE", "message": message}}
-        result = memoryview(reply.pop("values").float().cpu().numpy() if "values" in reply else b"")
+        text_bytes, value_bytes = LENGTHS.unpack(lengths)
+        request = json.loads(requests.read(text_bytes))
+        if len(values) != value_bytes:  # fresh pages cost more than the copy
+            values = bytearray(value_bytes)
+        requests.readinto(values)
+        reply, result = worker.respond(request, values)
         spent = time.process_time() - reported
         reported += spent
         text = json.dumps({**reply, "cpuMs": 1000 * spent}).encode()

@@ -1,8 +1,15 @@
 """The device that computes, and how a model fits into its memory."""
 
+import ctypes
+import gc
+import os
+import warnings
 from dataclasses import dataclass
+from functools import cache
 
 import torch
+
+from . import Json
 
 
 @dataclass(frozen=True)
@@ -11,26 +18,83 @@ class Device:
     name: str
     has_bfloat16: bool
     free_bytes: int | None
-    """None for the CPU, whose memory murmur knows, container limits included."""
+    """None where it is the host's memory, which murmur knows, file cache and container limits included."""
+
+    def release_memory(self) -> None:
+        gc.collect()
+        if self.kind != "cpu":
+            getattr(torch, self.kind).empty_cache()
 
 
 CPU = Device("cpu", "the CPU", False, None)
 
 
+BUILDS = "from https://pytorch.org/get-started/locally/"
+
+
+@cache
+def gpu_problem() -> Json | None:
+    """The `cause` and `remedy` if this machine has a GPU that torch cannot use."""
+    if os.getenv("CUDA_VISIBLE_DEVICES") in ("", "-1"):
+        return None
+    build = f"torch {torch.__version__}"
+    with warnings.catch_warnings(record=True) as warned:
+        warnings.simplefilter("always")
+        is_available = torch.cuda.is_available()
+    if is_available:
+        if has_kernels():
+            return None
+        kind = "sm_{}{}".format(*torch.cuda.get_device_capability()) if torch.version.cuda else "this GPU"
+        known = " ".join(torch.cuda.get_arch_list())
+        cause = f"{build} has no kernels for {torch.cuda.get_device_name()}, only for {known}"
+        return {"cause": cause, "remedy": f"install a torch for {kind} {BUILDS}; cards before sm_75 need CUDA 12"}
+    if warned:
+        said = " ".join(str(warned[0].message).split()).split(" Please ")[0].split(" (Triggered ")[0].rstrip(".")
+        remedy = f"update the driver, or install a torch for at most the CUDA version that nvidia-smi shows, {BUILDS}"
+        return {"cause": f"{build} cannot use the GPU: {said[:300]}", "remedy": remedy}
+    if not torch.backends.cuda.is_built() and has_nvidia_gpu():
+        cause = f"{build} is built without CUDA, though NVIDIA's driver has a GPU"
+        return {"cause": cause, "remedy": f"install a torch for CUDA {BUILDS}"}
+    return None
+
+
+def has_nvidia_gpu() -> bool:
+    try:
+        return not ctypes.CDLL("nvcuda.dll" if os.name == "nt" else "libcuda.so.1").cuInit(0)
+    except OSError:
+        return False
+
+
+def has_kernels() -> bool:
+    try:
+        torch.ones(1, device="cuda").item()
+    except RuntimeError as error:
+        if "no kernel image" in str(error) or "invalid device function" in str(error):
+            return False
+        raise
+    return True
+
+
 def find_device() -> Device:
-    if torch.cuda.is_available():  # ROCm too
+    if not gpu_problem() and torch.cuda.is_available():  # ROCm too
         library = f"ROCm {torch.version.hip}" if torch.version.hip else f"CUDA {torch.version.cuda}"
         has_bfloat16 = torch.cuda.is_bf16_supported(including_emulation=False)
-        return Device("cuda", f"{torch.cuda.get_device_name()} ({library})", has_bfloat16, torch.cuda.mem_get_info()[0])
+        # With unified memory, CUDA counts the file cache as used. AMD's APUs have a share of their own.
+        is_unified = not torch.version.hip and torch.cuda.get_device_properties(0).is_integrated
+        free = None if is_unified else torch.cuda.mem_get_info()[0]
+        return Device("cuda", f"{torch.cuda.get_device_name()} ({library})", has_bfloat16, free)
     if torch.backends.mps.is_available():
+        if "PYTORCH_MPS_HIGH_WATERMARK_RATIO" not in os.environ:
+            torch.mps.set_per_process_memory_fraction(1.0)  # by default it swaps up to 1.7 before it raises an error
         has_bfloat16 = torch.backends.mps.is_macos_or_newer(14, 0)
         return Device("mps", "Apple's GPU", has_bfloat16, torch.mps.recommended_max_memory())
     return CPU
 
 
 def is_out_of_memory(error: Exception) -> bool:
-    """Only CUDA has a class for it."""
-    phrases = ("out of memory", "can't allocate memory", "not enough memory", "Invalid buffer size")
+    """Only CUDA's own allocator has a class for it. cuBLAS, cuDNN and their kin report a status."""
+    statuses = ("_ALLOC_FAILED", "_ALLOCATION_FAILED")
+    phrases = ("out of memory", "can't allocate memory", "not enough memory", "Invalid buffer size", *statuses)
     return isinstance(error, torch.OutOfMemoryError | MemoryError) or any(each in str(error) for each in phrases)
 
 
@@ -53,6 +117,8 @@ class Plan:
     checkpointing: bool = False
     rows: int = 0
     """Examples in a micro-batch; 0 for generation."""
+    lacking_bytes: float = 0
+    """By the estimate, if even the leanest plan does not fit."""
 
     @property
     def weights(self) -> str:
@@ -65,25 +131,47 @@ class Plan:
     def summary(self) -> str:
         parts = [f"PyTorch computes on {self.device.name}", f"with the base in {self.weights}"]
         parts += [f"micro-batches of {self.rows}"] if self.rows else []
-        return ", ".join(parts + (["gradient checkpointing"] if self.checkpointing else []))
+        parts += ["loss scaling"] if self.rows and self.dtype == torch.float16 else []
+        parts += ["gradient checkpointing"] if self.checkpointing else []
+        lack = f"; the longest example may exceed the memory by {self.lacking_bytes / 1e9:.2g} GB"
+        return ", ".join(parts) + (lack if self.lacking_bytes else "")
 
 
 WEIGHTS_SHARE = 0.75
 """Of the memory. A larger base leaves too little for activations."""
 
 
-def make_plan(device: Device, sizes: Sizes, memory: float, rows: int, tokens: int, weights: str | None) -> Plan:
-    """The most exact and then the fastest plan that fits. `tokens` is the length of the longest example."""
-    is_half = weights == "bfloat16" or (device.has_bfloat16 and weights != "float32")
-    plan = Plan(device, torch.bfloat16 if is_half else torch.float32, rows=rows)
-    plan.four_bit = weights == "int4" or (weights != "float32" and plan.weight_bytes(sizes) > WEIGHTS_SHARE * memory)
+def make_plan(
+    device: Device,
+    sizes: Sizes,
+    memory: float,
+    rows: int,
+    tokens: int,
+    weights: str | None,
+    trained: int | None = None,
+    float16: bool = True,
+) -> Plan:
+    """The most exact and then the fastest plan that fits. An example has at most `tokens`, and logits for `trained`."""
+    plan = Plan(device, dtype_for(device, weights, float16), rows=rows)
 
-    def fits() -> bool:
-        units = sizes.units * (min(1, 2 / sizes.blocks) if plan.checkpointing else 1)
+    def needed(rows: int, checkpointing: bool) -> float:
+        units = sizes.units * (min(1, 2 / sizes.blocks) if checkpointing else 1)
         # LoRA keeps its inputs in float32, and the loss three copies of the logits.
-        return plan.weight_bytes(sizes) + 4 * plan.rows * tokens * (units + 3 * sizes.vocabulary) <= memory
+        return plan.weight_bytes(sizes) + 4 * rows * (tokens * units + 3 * (trained or tokens) * sizes.vocabulary)
 
-    plan.checkpointing = rows > 0 and not fits()
-    while plan.rows > 1 and not fits():
+    is_tight = plan.weight_bytes(sizes) > WEIGHTS_SHARE * memory or needed(min(rows, 1), True) > memory
+    plan.four_bit = weights == "int4" or (weights != "float32" and is_tight)
+    plan.checkpointing = rows > 0 and needed(rows, False) > memory
+    while plan.rows > 1 and needed(plan.rows, plan.checkpointing) > memory:
         plan.rows //= 2
+    plan.lacking_bytes = max(0, needed(1, True) - memory) if rows else 0
     return plan
+
+
+def dtype_for(device: Device, weights: str | None, float16: bool) -> torch.dtype:
+    """A GPU never emulates bfloat16, which is slower than float32."""
+    if weights == "float32":
+        return torch.float32
+    if device.has_bfloat16 or (device.kind == "cpu" and weights == "bfloat16"):
+        return torch.bfloat16
+    return torch.float16 if float16 and device.kind != "cpu" else torch.float32

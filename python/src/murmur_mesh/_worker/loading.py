@@ -74,6 +74,8 @@ def load(
     rows: int = 0,
     tokens: int = 0,
     weights: str | None = None,
+    trained: int | None = None,
+    float16: bool = True,
 ) -> AdaptedModel:
     torch.set_num_threads(threads)
     empty = skeleton(config)
@@ -88,7 +90,8 @@ def load(
     device = find_device()
     free = memory["free"] if device.free_bytes is None else device.free_bytes
     used = memory["used"] + PROCESS_BYTES if device.free_bytes is None else 0
-    plan = make_plan(device, sizes, min(free, memory.get("limit", np.inf) - used), rows, tokens, weights)
+    usable = min(free, memory.get("limit", np.inf) - used)
+    plan = make_plan(device, sizes, usable, rows, tokens, weights, trained, float16)
     if plan.weight_bytes(sizes) > free:
         needed = f"The base needs {plan.weight_bytes(sizes) / 1e9:.1f} GB in {plan.weights}"
         raise Refusal("BACKEND_UNAVAILABLE", f"{needed}, and {device.name} has {free / 1e9:.1f} GB free")

@@ -1,6 +1,5 @@
 """A base with LoRA, whose parameters and gradients are flat vectors in murmur's order."""
 
-import gc
 from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Any
@@ -11,9 +10,10 @@ from torch.nn.functional import cross_entropy
 from torch.nn.utils.rnn import pad_sequence
 from torch.utils.checkpoint import checkpoint
 
-from . import Json, Refusal
+from . import Float16Overflow, Json, Refusal
 from .architecture import linear_layers
 from .device import Plan, is_out_of_memory
+from .loss_scale import LossScale
 
 
 class AdaptedModel:
@@ -23,6 +23,8 @@ class AdaptedModel:
         self.base, self.plan = base, plan
         self._device = plan.device.kind
         self._caches: dict[tuple[int, ...], Any] = {}
+        self.loss_scale = LossScale() if plan.dtype == torch.float16 else None
+        self.parameters = torch.zeros(0)
         # transformers' own checkpointing needs training mode, whose dropout would change the loss.
         for name in {layer["block"] for layer in linear_layers(base)}:
             block = base.get_submodule(name)
@@ -59,20 +61,23 @@ class AdaptedModel:
             return checkpoint(partial(forward, **kwargs), *args, use_reentrant=False)
         return forward(*args, **kwargs)
 
-    def set_adapter(self, values: bytearray) -> None:
+    def set_adapter(self, values: memoryview) -> None:
         self.parameters.copy_(torch.frombuffer(values, dtype=torch.float32))
         self._caches.clear()
 
     def gradients(self, examples: list[Json], clip: float | None = None) -> Json:
         """The gradient of the mean loss of trained tokens, then that loss. `clip` sums clipped ones, for DP-SGD."""
 
-        def mean(some: list[Json]) -> torch.Tensor:
+        def scaled(some: list[Json], scale: float) -> torch.Tensor:
             self._result.zero_()
             for part in self._micro_batches(some):
                 loss = cross_entropy(*self._predict(part), reduction="sum") / trained_tokens(some)
-                loss.backward()
+                (scale * loss).backward()
                 self._result[-1] += loss.detach()
             return self._result
+
+        def mean(some: list[Json]) -> torch.Tensor:
+            return self.loss_scale.step(partial(scaled, some)) if self.loss_scale else scaled(some, 1)
 
         def clipped(limit: float) -> torch.Tensor:
             total = torch.zeros_like(self._result)
@@ -108,8 +113,7 @@ class AdaptedModel:
         """Keeps the KV caches of the latest `sequences`. Each is only extended, as recurrent layers cannot go back."""
         cache = self._caches.pop(tuple(tokens[:-1]), {})
         inputs = torch.tensor([tokens[-1:] if cache else tokens], device=self._device)
-        wanted = torch.zeros_like(inputs, dtype=torch.bool)
-        wanted[0, -1] = True
+        wanted = torch.full((1,), inputs.shape[1] - 1, device=self._device)
         logits, output = self._forward(inputs, wanted, use_cache=True, **cache)
         # transformers is moving to the first of these names.
         key = next((key for key in ("cache", "past_key_values", "cache_params") if key in output), None)
@@ -125,18 +129,27 @@ class AdaptedModel:
     def _predict(self, examples: list[Json]) -> tuple[torch.Tensor, torch.Tensor]:
         """Logits and targets of the trained tokens. Padding comes last, where a causal model needs no mask for it."""
         tokens, trained = (
-            pad_sequence([torch.tensor(example[key]) for example in examples], batch_first=True).to(self._device)
+            pad_sequence([torch.tensor(example[key]) for example in examples], batch_first=True)
             for key in ("tokens", "trained")
         )
-        wanted = trained[:, 1:]
-        return self._forward(tokens[:, :-1].contiguous(), wanted, use_cache=False)[0], tokens[:, 1:][wanted]
+        # Chosen on the host and sent in one piece: each mask and each copy would wait for the device.
+        mask = trained[:, 1:]
+        parts = [tokens[:, :-1].flatten(), mask.flatten().nonzero()[:, 0], tokens[:, 1:][mask]]
+        inputs, wanted, targets = torch.cat(parts).to(self._device).split([len(part) for part in parts])
+        return self._forward(inputs.view(mask.shape), wanted, use_cache=False)[0], targets
 
     def _forward(self, inputs: torch.Tensor, wanted: torch.Tensor, **options: Any) -> tuple[torch.Tensor, Any]:
+        def pick(values: torch.Tensor) -> torch.Tensor:
+            return values.flatten(0, 1).index_select(0, wanted)
+
         # The head runs only where its logits count. A hook keeps what the model does with them, such as soft-capping.
-        with self.base.get_output_embeddings().register_forward_pre_hook(lambda _, args: args[0][wanted][None]):
+        with self.base.get_output_embeddings().register_forward_pre_hook(lambda _, args: pick(args[0])[None]):
             output = self.base(input_ids=inputs, return_dict=True, **options)
-        logits = output.logits
-        return (logits[wanted] if logits.shape[:2] == wanted.shape else logits[0]).float(), output
+        logits = (pick(output.logits) if output.logits.shape[:2] == inputs.shape else output.logits[0]).float()
+        # In training, the loss scale looks once for the whole batch.
+        if self.loss_scale and not torch.is_grad_enabled() and not logits.sum().isfinite():
+            raise Float16Overflow
+        return logits, output
 
     def _within_memory(self, compute: Callable[[], torch.Tensor]) -> Json:
         notice: Json = {}
@@ -147,9 +160,7 @@ class AdaptedModel:
                 if not is_out_of_memory(error):
                     raise
             # Only here has the traceback let go of the failed pass.
-            gc.collect()
-            if self._device != "cpu":
-                getattr(torch, self._device).empty_cache()
+            self.plan.device.release_memory()
             if self.plan.rows > 1:
                 self.plan.rows //= 2
             elif not self.plan.checkpointing:
@@ -158,7 +169,8 @@ class AdaptedModel:
                 remedy = "choose a smaller base" if self.plan.four_bit else "pass a low --memory for a base in 4 bits"
                 message = f"One example does not fit on {self.plan.device.name}: lower adapter.context, or {remedy}"
                 raise Refusal("BACKEND_UNAVAILABLE", message)
-            notice = {"notice": f"Memory ran out, so the batch was repeated. {self.plan.summary()}"}
+            summary = self.plan.summary()
+            notice = {"summary": summary, "notice": f"Memory ran out, so the batch was repeated. {summary}"}
 
 
 def trained_tokens(examples: list[Json]) -> int:

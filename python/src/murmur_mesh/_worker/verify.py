@@ -8,11 +8,11 @@ import torch
 
 from . import Json
 from .architecture import linear_layers, skeleton
-from .device import Plan, find_device
+from .device import Plan, dtype_for, find_device
 from .loading import with_weights
 from .model import AdaptedModel
 
-TOLERANCES = {"float32": 0.01, "bfloat16": 0.1, "nf4": 0.6}
+TOLERANCES = {"float32": 0.01, "float16": 0.02, "bfloat16": 0.1, "nf4": 0.6}
 """Relative, of the gradient. Rounding to 4 bits changes each weight by about a tenth."""
 
 ROWS = 4
@@ -57,8 +57,8 @@ def verify() -> Json:
         return {"works": error <= TOLERANCES[plan.weights], "found": f"{found}; {rate}"}
 
     plans = [Plan(device, torch.float32, rows=ROWS)]
-    if device.has_bfloat16:
-        plans.append(Plan(device, torch.bfloat16, rows=ROWS))
+    if device.kind != "cpu":
+        plans.append(Plan(device, dtype_for(device, None, float16=True), rows=ROWS))
     if find_spec("bitsandbytes"):
         plans.append(Plan(device, plans[-1].dtype, four_bit=True, checkpointing=True, rows=ROWS))
     trials = {}
@@ -66,5 +66,5 @@ def verify() -> Json:
         try:
             trials[plan.weights] = trial(plan)
         except Exception as error:
-            trials[plan.weights] = {"works": False, "found": " ".join(str(error).split())[:300]}
+            trials[plan.weights] = {"works": False, "found": " ".join(str(error).split())[:300] or repr(error)}
     return {"trials": trials}

@@ -1,6 +1,7 @@
 import { appendFileSync, chmodSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { ExecutionContext } from 'ava'
+import { pytorchFinding } from '../../../../src/cli/doctor/check-pytorch.ts'
 import { hashFile } from '../../../../src/core/hash-file.ts'
 import { processorTime } from '../../../../src/core/processor-time.ts'
 import { folderToGguf } from '../../../../src/pretrained/gguf/folder-to-gguf.ts'
@@ -27,7 +28,8 @@ function scriptPython(replies: object): void {
     process.stdin.on('data', bytes => {
       const task = /"task":"(\\w+)"/.exec(bytes)?.[1]
       if (!task) return
-      if (!replies[task]) return process.stderr.write('Traceback\\nthe driver failed\\n', () => process.exit(1))
+      require('fs').appendFileSync(__filename + '.log', bytes)
+      if (!replies[task]) return process.stderr.write('Traceback\\nRuntimeError: the driver failed\\nFor debugging, pray\\n', () => process.exit(1))
       const json = Buffer.from(JSON.stringify(replies[task]))
       process.stdout.write(Buffer.concat([Buffer.from(Uint32Array.of(json.length, 0).buffer), json]))
     })`
@@ -98,4 +100,31 @@ test("the processor time that Python reports to the trainer's thread counts for 
   })
   await t.throwsAsync(train('--base', await tinyModelFolder(t), '--backend', 'pytorch'), { message: /enough/ })
   t.is(Math.floor(processorTime().process / day), 1)
+})
+
+test('a GPU that torch cannot use is named by doctor and at the start', async t => {
+  const problem = { cause: 'The driver is too old', remedy: 'update it' }
+  const [base, warning] = [await tinyModelFolder(t), /The driver is too old. To use the GPU, update it/]
+  scriptPython({ probe: { device: 'the CPU', accelerated: false, problem }, load: { problem } })
+  t.like(await pytorchFinding(signal), { status: 'problem', remedy: 'update it' })
+  t.regex((await train('--base', base)).stderr, warning)
+  t.regex((await murmurInProcess('generate', base, '--tokens', '1').ended).stderr, warning)
+})
+
+test('the rehearsal has the length of the longest example, and a worker of revision 1 gets no newer fields', async t => {
+  const long = fileWith('b.jsonl', `${readFileSync(data)}\n${jsonl([{ prompt: 'cat 1234567', completion: 'purr' }])}`)
+  for (const revision of [undefined, 2]) {
+    scriptPython({ hello: { protocol: 1, revision }, load: {} })
+    const args = ['--base', await tinyModelFolder(t), '--data', long, '--backend', 'pytorch', '-d', folderWith({})]
+    await t.throwsAsync(murmurInProcess('train', ...args).ended, { message: /the driver failed/ })
+    const asked = readFileSync(`${process.env.MURMUR_PYTHON}.log`, 'latin1')
+    const [longest, ...examples] = Array.from(asked.matchAll(/"tokens":(\d+|\[.*?\])/g), ([, json]) =>
+      JSON.parse(json!),
+    )
+    t.deepEqual(
+      examples.map(tokens => tokens.length),
+      [longest + 1],
+    )
+    t.is(asked.includes('"float16":true'), revision === 2)
+  }
 })

@@ -1,0 +1,120 @@
+"""The worker on the emulated device. test_worker.py runs these tests in a process of their own."""
+
+from math import prod
+from pathlib import Path
+
+import emulated_device as emu
+import pytest
+import torch
+
+from murmur_mesh._worker.__main__ import Worker
+from murmur_mesh._worker.architecture import linear_layers, skeleton
+from murmur_mesh._worker.device import CPU, Device
+
+NEW, OLD = Device("emu", "a new GPU", True, 10**9), Device("emu", "a T4", False, 10**9)
+CONFIG = {"model_type": "llama", "num_hidden_layers": 2, "hidden_size": 64, "intermediate_size": 64, "vocab_size": 64}
+CONFIG |= {"num_attention_heads": 2, "num_key_value_heads": 1}
+EXAMPLES = [{"tokens": list(range(n)), "trained": [i > 9 for i in range(n)]} for n in (60, 50, 40, 30)]
+emu.rules.like_mps = True
+
+
+class Loaded:
+    """Sends requests as murmur does. `factors` multiply the tensors whose names contain their keys."""
+
+    def __init__(self, device, factors=None, **options):
+        torch.manual_seed(0)
+        empty, tensors = skeleton(CONFIG), {}
+        for name, tensor in type(empty)(empty.config).state_dict().items():
+            factor = prod(value for key, value in (factors or {}).items() if key in name)
+            Path(name).write_bytes((factor * tensor).numpy().tobytes())
+            tensors[name] = {"path": name, "offset": 0, "format": "F32", "shape": tensor.shape, "order": {"kind": ""}}
+        layers = linear_layers(empty)
+        self.device, self.worker = device, Worker()
+        self.adapter = bytearray((0.02 * torch.randn(4 * sum(sum(layer["shape"]) for layer in layers))).numpy())
+        lora = {"rank": 4, "alpha": 4, "layers": [layer["name"] for layer in layers]}
+        limits = {"threads": 1, "memory": {"free": 1e10, "used": 0}, "rows": 4, "tokens": 60}
+        self.ask("load", config=CONFIG, tensors=tensors, lora=lora, **limits | options)
+
+    def ask(self, task, values=b"", **fields):
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setattr("murmur_mesh._worker.loading.find_device", lambda: self.device)
+            self.reply, result = self.worker.respond({"task": task, **fields}, values)
+        assert "error" not in self.reply
+        result = self.worker.shared.view(self.reply["shared"]) if "shared" in self.reply else result
+        return torch.frombuffer(bytearray(result), dtype=torch.float32) if result else None
+
+    def gradient(self, examples=EXAMPLES, **fields):
+        shares = self.worker.shared.address is not None
+        return self.ask("gradients", self.adapter, examples=examples, shareReply=shares, **fields)[:-1]
+
+    def answers(self):
+        return [
+            self.gradient(),
+            self.gradient(EXAMPLES[:1], clip=0.01),
+            self.ask("evaluate", examples=EXAMPLES),
+            self.ask("review", tokens=[1, 2, 3, 4], first=2, symbols=64)[1::3],
+            self.ask("next_logits", tokens=[1, 2], sequences=1),
+            self.ask("next_logits", tokens=[1, 2, 3], sequences=1),
+        ]
+
+
+def error(found, expected):
+    return float((found - expected).norm() / expected.norm())
+
+
+@pytest.mark.parametrize(
+    ("device", "options", "weights", "limit"),
+    [
+        (OLD, {"float16": False}, "float32", 1e-4),
+        (OLD, {}, "float16", 0.005),
+        (NEW, {}, "bfloat16", 0.05),
+        (OLD, {"memory": {"free": 0, "used": 0, "limit": 4e5}}, "nf4", 0.4),
+    ],
+)
+def test_every_request_agrees_with_the_cpu(device, options, weights, limit):
+    model = Loaded(device, **options)
+    assert all(each < limit for each in map(error, model.answers(), Loaded(CPU).answers()))
+    assert model.worker.model.plan.weights == weights
+
+
+@pytest.mark.parametrize(("device", "waits"), [(NEW, 4), (OLD, 5)])
+def test_a_step_copies_adapter_and_gradient_once(device, waits):
+    """Waits: adapter, batch, transformers' look for packed sequences, gradient, and float16's overflow check."""
+    model = Loaded(device)
+    emu.rules.waits.clear()
+    emu.rules.copied.clear()
+    model.gradient()
+    assert emu.rules.waits.total() == waits
+    assert emu.rules.copied == {"cpu": len(model.adapter) + 4, "emu": len(model.adapter) + 8 * (4 * 59 + 2 * 140)}
+
+
+def test_loss_scaling_keeps_small_gradients_and_repeats_a_step_that_overflows(monkeypatch):
+    faint = {"model.norm": 1e-4}
+    model, expected = Loaded(OLD, faint), Loaded(CPU, faint).gradient()
+    scale = model.worker.model.loss_scale
+    assert error(model.gradient(), expected) < 0.01
+    scale.scale = 2.0**24
+    assert error(model.gradient(), expected) < 0.01
+    assert scale.scale == 2.0**23
+    monkeypatch.setattr("murmur_mesh._worker.loss_scale.PATIENCE", 1)
+    scale.scale = 1
+    assert error(model.gradient(), expected) > 0.1
+    assert scale.scale == 2
+
+
+@pytest.mark.parametrize("task", ["gradients", "evaluate"])
+def test_a_base_that_overflows_float16_goes_on_in_float32(task):
+    loud = {"up_proj": 1e4, "down_proj": 1e4}
+    model = Loaded(OLD, loud)
+    found, expected = (each.ask(task, each.adapter, examples=EXAMPLES) for each in (model, Loaded(CPU, loud)))
+    assert error(found, expected) < 1e-5
+    assert "overflows float16" in model.reply["notice"]
+    assert "in float32" in model.reply["summary"]
+
+
+def test_a_step_is_repeated_on_a_full_device(monkeypatch):
+    model = Loaded(NEW, weights="float32")
+    NEW.release_memory()
+    monkeypatch.setattr(emu.rules, "capacity", emu.rules.allocated + 1_000_000)
+    assert error(model.gradient(), Loaded(CPU).gradient()) < 1e-4
+    assert "Memory ran out" in model.reply["notice"]
