@@ -57,7 +57,7 @@ arms:
       averaging: { algorithm: diloco, every: 10, compressor: top-k, fraction: 0.02, codec: int8, outerMomentum: 0.5 }
 conditions:
   R:
-    "1": { links: { kind: uniform, latency: 10, up: 9.48, down: 9.48 } }
-    "10": { links: { kind: uniform, latency: 10, up: 0.948, down: 0.948 } }
-    "50": { links: { kind: uniform, latency: 10, up: 0.19, down: 0.19 } }
-    "200": { links: { kind: uniform, latency: 10, up: 0.0474, down: 0.0474 } }
+    "1": { links: { kind: relative, stepsToSendInt8Model: 1 } }
+    "10": { links: { kind: relative, stepsToSendInt8Model: 10 } }
+    "50": { links: { kind: relative, stepsToSendInt8Model: 50 } }
+    "200": { links: { kind: relative, stepsToSendInt8Model: 200 } }

@@ -28,13 +28,15 @@ def run(**changes):
 
 
 def test_an_unchanged_script_runs_with_the_settings_of_its_arm():
-    result = run()
+    result = run(measure="accuracy", links={"kind": "relative", "stepsToSendInt8Model": 5, "stepMs": 30})
     assert result.returncode == 0, result.stderr
     (cell,) = json.loads(Path("my results/cells.json").read_text())
     last = cell["samples"][-1]
     assert (last["steps"], last["tokens"]) == (40, 2 * 40 * 32)
     assert last["lossMean"] == last["lossOfWorstPeer"] < 0.7  # each site has half of the classes
     assert last["bytes"] > 2 * 8 * 4 * 6918  # two sites, eight rounds of float32
+    assert last["time"] > 8 * 4 * 5 * 0.03  # which the links alone need, however fast this machine is
+    assert cell["samples"][0]["metrics"]["accuracy"] < 0.7 < last["metrics"]["accuracy"]
     (site,) = Path("my results").glob("runs/*/site-1")
     assert events(site, "step")[0]["learningRate"] == 0.004
     assert "Loss against steps" in Path("my results/report.html").read_text()
@@ -44,6 +46,7 @@ def test_an_unchanged_script_runs_with_the_settings_of_its_arm():
     ("changes", "message"),
     [
         ({"command": "echo no such module >&2; exit 3"}, "site-0 ended with exit code 3: no such module"),
+        ({"links": {"kind": "relative", "stepsToSendInt8Model": 5}}, "links.stepMs"),
         ({"command": "true"}, "without calling murmur_mesh.start"),
         ({"command": "sleep 1000", "timeLimit": 0.1}, "time limit"),
         ({"run": {"steps": 5, "batch": 3}}, "got batch: your own loop decides"),

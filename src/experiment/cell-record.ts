@@ -29,6 +29,8 @@ const sampleSchema = z.object({
   lossOfWorstPeer: real,
   /** The lowest of any peer, if the model measures it. */
   accuracyOfWorstPeer: real.optional(),
+  /** What the evaluation names beside the loss, of the same models as `lossMean`. */
+  metrics: z.record(name, real).optional(),
   /** Xi = (1/n) sum ||x_i - xbar||^2 over the live peers. */
   consensusDistance: real,
   /** Xi / ||xbar||^2. */
@@ -66,6 +68,15 @@ const summarySchema = z.object({
 /** A label of what a cell ran under: `churn: "10%"`, `peers: 64`, `data: dirichlet(0.1)`. */
 const conditionSchema = z.union([z.string(), z.number()])
 
+const tuningSchema = z.object({
+  /** `loss` or a metric. */
+  by: name,
+  /** An index of `candidates`. */
+  chosen: count,
+  /** What each changes, by dotted keys, and its final value on the tuning seed. */
+  candidates: z.array(z.object({ changes: z.record(z.string(), z.unknown()), value: real })),
+})
+
 /** One finished cell of an experiment: one arm under one seed and one set of conditions. */
 export const cellRecordSchema = z
   .object({
@@ -83,6 +94,8 @@ export const cellRecordSchema = z
     /** In the order in which they were taken; the last one has the final values. Empty only if the cell failed. */
     samples: z.array(sampleSchema),
     summary: summarySchema,
+    /** How its settings were chosen. Only in reports: a cell's own file outlasts a change of the other candidates. */
+    tuning: tuningSchema.optional(),
     versions: z.object({
       /** Of this program's source; undefined outside a clone. */
       commit: z.string().optional(),
@@ -96,6 +109,7 @@ export const cellRecordSchema = z
 export type CellRecord = z.infer<typeof cellRecordSchema>
 export type CellSample = z.infer<typeof sampleSchema>
 export type CellSummary = z.infer<typeof summarySchema>
+export type Tuning = z.infer<typeof tuningSchema>
 export type Conditions = CellRecord['conditions']
 /** A cost: tokens, virtual seconds or bytes. */
 export type Currency = keyof typeof cost

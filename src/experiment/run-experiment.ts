@@ -2,10 +2,12 @@ import { join } from 'node:path'
 import { MurmurError } from '../core/errors.ts'
 import { tryLock } from '../core/file-lock.ts'
 import { makeDirectory, storageError } from '../core/storage.ts'
-import type { CellRecord } from './cell-record.ts'
+import type { CellRecord, Tuning } from './cell-record.ts'
 import { type Cell, RecordedCells, type RecordedCellsInit, recordsFolder } from './recorded-cells.ts'
 import { writeReport } from './report/write-report.ts'
+import { finalScore, LOSS, measuredScore, metricsIn } from './score.ts'
 import type { Experiment, Settings, Treatment } from './specification/experiment.ts'
+import { chooseCandidate } from './tuning.ts'
 
 export interface RunExperimentInit extends RecordedCellsInit {
   /** Names the records' time in the report. @default 'virtual time' */
@@ -57,6 +59,14 @@ function fail(path: string, error: unknown): never {
   throw storageError('create the folder', path, error)
 }
 
+/** The settings with which a treatment runs. */
+interface Choice {
+  settings: Settings
+  tuning?: Tuning
+  /** On the tuning seed. */
+  loss?: number
+}
+
 class ExperimentRun {
   readonly #experiment: Experiment
   readonly #init: RunExperimentInit
@@ -76,9 +86,10 @@ class ExperimentRun {
     )
     const cells: FinishedCell[] = []
     try {
-      await this.#cells.compute(all, 'running', (record, { settings, directory }) =>
-        cells.push({ record, settings, directory }),
-      )
+      await this.#cells.compute(all, 'running', (record, { settings, directory }) => {
+        const { tuning } = chosen.find(choice => choice.settings === settings)!
+        cells.push({ record: { ...this.#measurable(record), ...(tuning && { tuning }) }, settings, directory })
+      })
     } catch (error) {
       if (cells.length > 0) await this.#report(cells).catch(() => {}) // the first error is the cause
       throw error
@@ -86,9 +97,10 @@ class ExperimentRun {
     return {
       cells,
       records: await this.#recordsOf(cells),
-      chosen: chosen.flatMap(({ treatment: { arm, conditions, candidates }, candidate, loss }) =>
-        candidates.length > 1 ? [{ arm, conditions, candidate, loss }] : [],
-      ),
+      chosen: treatments.flatMap(({ arm, conditions }, i) => {
+        const { tuning, loss } = chosen[i]!
+        return tuning ? [{ arm, conditions, candidate: tuning.chosen, loss: loss! }] : []
+      }),
       report: await this.#report(cells),
     }
   }
@@ -97,8 +109,8 @@ class ExperimentRun {
     await this.#cells.close()
   }
 
-  /** For every treatment the candidate with the lowest final loss on the tuning seed. All candidates have the same budget. */
-  async #tune(): Promise<{ treatment: Treatment; settings: Settings; candidate: number; loss: number }[]> {
+  /** For every treatment the candidate with the best final score on the tuning seed. All candidates have the same budget. */
+  async #tune(): Promise<Choice[]> {
     const { treatments, tuning } = this.#experiment
     const seed = tuning?.seed ?? 0
     const contests = treatments.filter(({ candidates }) => candidates.length > 1)
@@ -108,15 +120,31 @@ class ExperimentRun {
       ),
     )
     // By settings: each candidate of each treatment has its own object.
-    const losses = new Map<Settings, number>()
-    const onRecord = (record: CellRecord, { settings }: Cell) => losses.set(settings, finalLoss(record))
+    const records = new Map<Settings, CellRecord>()
+    const onRecord = (record: CellRecord, { settings }: Cell) => records.set(settings, this.#measurable(record))
     if (rivals.length > 0) await this.#cells.compute(rivals, 'tuning', onRecord)
-    return treatments.map(treatment => {
-      const { candidates } = treatment
-      const scores = candidates.map(settings => losses.get(settings) ?? 0)
-      const candidate = lowest(scores)
-      return { treatment, settings: candidates[candidate]!, candidate, loss: scores[candidate]! }
-    })
+    return treatments.map(treatment =>
+      this.#choose(
+        treatment,
+        treatment.candidates.flatMap(each => records.get(each) ?? []),
+      ),
+    )
+  }
+
+  #choose({ candidates, changes }: Treatment, records: readonly CellRecord[]): Choice {
+    if (candidates.length === 1) return { settings: candidates[0]! }
+    const tuning = chooseCandidate(changes, records, measuredScore(this.#experiment))
+    return { settings: candidates[tuning.chosen]!, tuning, loss: finalScore(records[tuning.chosen]!, LOSS) }
+  }
+
+  /** Only a finished cell shows which metrics exist. @throws MurmurError `USAGE` if it lacks the measured one */
+  #measurable(record: CellRecord): CellRecord {
+    const { name } = measuredScore(this.#experiment)
+    const known = [LOSS, ...metricsIn([record], {})].map(score => score.name)
+    if (record.status === 'failed' || known.includes(name)) return record
+    const stale = `If an earlier release or script wrote its record, delete ${recordsFolder(this.#init.directory)}`
+    const message = `The measure needs "${name}", but ${record.arm} reported only ${known.join(', ')}. ${stale}`
+    throw new MurmurError({ code: 'USAGE', message })
   }
 
   async #report(cells: readonly FinishedCell[]): Promise<string> {
@@ -131,35 +159,26 @@ class ExperimentRun {
     const { others = [], seeds } = this.#experiment
     const records = cells.map(({ record }) => record)
     for (const treatment of others) {
-      const settings = await this.#chosenBefore(treatment)
+      const { settings, tuning } = (await this.#chosenBefore(treatment)) ?? {}
       for (const seed of settings ? seeds : []) {
         const record = await this.#cells.recorded(await this.#cells.cell(treatment, settings!, seed))
-        if (record) records.push(record)
+        if (record) records.push({ ...record, ...(tuning && { tuning }) })
       }
     }
     return records
   }
 
   /** The candidate that an earlier run chose; undefined if it did not finish tuning. */
-  async #chosenBefore(treatment: Treatment): Promise<Settings | undefined> {
+  async #chosenBefore(treatment: Treatment): Promise<Choice | undefined> {
     const { candidates } = treatment
-    if (candidates.length === 1) return candidates[0]
+    if (candidates.length === 1) return this.#choose(treatment, [])
     const seed = this.#experiment.tuning?.seed ?? 0
-    const losses: number[] = []
+    const records: CellRecord[] = []
     for (const [i, settings] of candidates.entries()) {
       const record = await this.#cells.recorded(await this.#cells.cell(treatment, settings, seed, i + 1))
       if (!record) return undefined
-      losses.push(finalLoss(record))
+      records.push(record)
     }
-    return candidates[lowest(losses)]
+    return this.#choose(treatment, records)
   }
-}
-
-function finalLoss({ status, samples }: CellRecord): number {
-  return status === 'failed' ? Infinity : (samples.at(-1)?.lossMean ?? Infinity)
-}
-
-/** The index of the first lowest value. */
-function lowest(values: readonly number[]): number {
-  return values.reduce((best, value, i) => (value < values[best]! ? i : best), 0)
 }

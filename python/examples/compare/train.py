@@ -27,9 +27,14 @@ def loss_on(inputs: Tensor, labels: Tensor) -> Tensor:
     return nn.functional.cross_entropy(model(inputs), labels)
 
 
+def evaluate() -> dict[str, Tensor]:
+    inputs, labels = validation
+    return {"loss": loss_on(inputs, labels), "accuracy": (model(inputs).argmax(1) == labels).float().mean()}
+
+
 validation = examples(torch.arange(CLASSES), 1000)
 torch.manual_seed(1000 * SEED + SITE)
-with murmur_mesh.start(model, optimizer, evaluate=lambda: loss_on(*validation), total_steps=STEPS) as swarm:
+with murmur_mesh.start(model, optimizer, evaluate=evaluate, total_steps=STEPS) as swarm:
     for _ in range(STEPS):
         loss = loss_on(*examples(torch.arange(SITE % CLASSES, CLASSES, SITES), BATCH))
         loss.backward()

@@ -106,7 +106,11 @@ async function experiment(context: CommandContext, options: ExperimentOptions, n
     if (signal.aborted && latest) output.line(resumeHint(latest))
   })
   const { question } = plan
-  const { answer, caption, titles, rows } = renderSummary({ specification: { ...plan, timeLabel }, records })
+  const { answer, caption, titles, rows, choices, warnings } = renderSummary({
+    specification: { ...plan, timeLabel },
+    records,
+  })
+  for (const warning of warnings) output.warn(warning)
   const result = { experiment: plan.name, question, answer, directory, report, chosen, records: records.map(summaryOf) }
   output.result(result, () =>
     [
@@ -116,6 +120,7 @@ async function experiment(context: CommandContext, options: ExperimentOptions, n
       `${caption}:`,
       ...tableWithin(output.columns ?? Infinity, titles, rows),
       '',
+      ...choices,
       `Report: ${report}`,
     ].join('\n'),
   )

@@ -9,8 +9,10 @@ import type { CellRunInit, CellRunner } from '../../experiment/cells/cell-runner
 import type { CellOutcome } from '../../experiment/cells/outcome.ts'
 import { type CellInit, requirePossible } from '../../experiment/cells/run-cell.ts'
 import { programOutcome } from '../../experiment/real/program-outcome.ts'
+import { eventsOf } from '../../experiment/real/swarm-history.ts'
 import type { Experiment, Settings } from '../../experiment/specification/experiment.ts'
-import { createLinks } from '../../network/simulation/links.ts'
+import { absoluteLinks } from '../../experiment/specification/relative-links.ts'
+import { createLinks, type Links } from '../../network/simulation/links.ts'
 import { runningPeer, runPaths } from '../../peer/checkpoint/run-directory.ts'
 import { externalSpecification } from '../../peer/external/external-specification.ts'
 import { parseEvent } from '../../peer/records/read-events.ts'
@@ -67,7 +69,13 @@ async function runCell(clock: Clock, settings: Settings, cell: CellInit, init: C
       throw storageError('prepare the run in', directory, error)
     })
   const names = Array.from({ length: settings.peers }, (_, i) => `site-${i}`)
-  using links = new SlowLinks(createLinks(settings.links, names, random(cell.seed)), port =>
+  // Relative links need the model's size, which the first site tells before any other connects.
+  let parameters = 1
+  const modelled = (): Links => createLinks(absoluteLinks(settings, parameters), names, random(cell.seed))
+  const onSize = (size: number): void => {
+    parameters = size
+  }
+  using links = new SlowLinks({ ...modelled(), bandwidth: site => modelled().bandwidth(site) }, port =>
     readFile(join(callers, String(port)), 'utf8'),
   )
   const ports = new Set<number>()
@@ -80,7 +88,7 @@ async function runCell(clock: Clock, settings: Settings, cell: CellInit, init: C
       return { name, directory: join(directory, name), ...addresses, waitFor: names.length, callers }
     }),
   )
-  const failure = await runSites(clock, places, { settings, cell }, init)
+  const failure = await runSites(clock, places, { settings, cell, onSize }, init)
   await rm(callers, { recursive: true, force: true })
   const { signal } = init
   signal.throwIfAborted()
@@ -95,7 +103,7 @@ async function runCell(clock: Clock, settings: Settings, cell: CellInit, init: C
 async function runSites(
   clock: Clock,
   places: readonly SitePlace[],
-  { settings, cell }: { settings: Settings; cell: CellInit },
+  { settings, cell, onSize }: { settings: Settings; cell: CellInit; onSize(parameters: number): void },
   { signal, onProgress }: CellRunInit,
 ): Promise<string | undefined> {
   const failed = new AbortController()
@@ -122,7 +130,11 @@ async function runSites(
   for (let step = 0; ended < sites.length; await clock.sleep(POLL_MS)) {
     if (clock.now() > deadline) failed.abort(`The time limit of ${cell.timeLimit} s has passed`)
     const invitation = sites.length < places.length && (await runningPeer(runPaths(first.directory)))
-    if (invitation && !over.aborted) sites.push(...others.map(place => start(place, invitation)))
+    const size = invitation && (await modelSize(first))
+    if (invitation && size && !over.aborted) {
+      onSize(size)
+      sites.push(...others.map(place => start(place, invitation)))
+    }
     step = (await latestStep(first)) || step
     onProgress(Math.min(1, step / settings.run.steps!))
   }
@@ -147,6 +159,12 @@ function environmentOf(settings: Settings, { seed, samples }: CellInit): NodeJS.
 function armSettings({ program, run }: Settings, samples: number): Record<string, unknown> {
   const { steps: _, ...stated } = program!.settings
   return { averaging: {}, evaluation: { every: Math.ceil(run.steps! / samples) }, ...stated }
+}
+
+/** Undefined until the site has logged it. */
+async function modelSize({ directory }: SitePlace): Promise<number | undefined> {
+  for await (const event of eventsOf(runPaths(directory).events)) if (event.type === 'trainer') return event.parameters
+  return undefined
 }
 
 /** 0 if the end of the site's log has no step; undefined without a log. */

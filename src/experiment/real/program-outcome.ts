@@ -1,6 +1,7 @@
 import { MurmurError } from '../../core/errors.ts'
 import type { CellSample } from '../cell-record.ts'
 import { type CellOutcome, judgeTarget } from '../cells/outcome.ts'
+import { type Point, valueAt } from '../statistics/series.ts'
 import { eventsOf, readSwarmHistory } from './swarm-history.ts'
 
 export interface ProgramOutcomeInit {
@@ -16,7 +17,9 @@ export interface ProgramOutcomeInit {
 interface SiteHistory {
   /** `tokens` is the site's total so far. Times in milliseconds since the first site began to train. */
   steps: { ms: number; tokens: number }[]
-  losses: { ms: number; loss: number }[]
+  /** Against the same times. */
+  losses: Point[]
+  metrics: Map<string, Point[]>
   hasDiverged: boolean
 }
 
@@ -38,13 +41,13 @@ export async function programOutcome(init: ProgramOutcomeInit): Promise<CellOutc
     throw new MurmurError({ code: 'USAGE', message })
   }
   const { steps } = history
-  const end = Math.max(steps.at(-1) ?? 0, ...evaluating.map(({ losses }) => losses.at(-1)!.ms))
+  const end = Math.max(steps.at(-1) ?? 0, ...evaluating.map(({ losses }) => losses.at(-1)!.x))
   const times = Array.from(
     { length: init.samples },
     (_, i) => steps[Math.floor((i * steps.length) / init.samples) - 1] ?? 0,
   )
   const samples = (evaluating.length > 0 ? [...new Set([...times, end])] : []).map((ms): CellSample => {
-    const losses = evaluating.map(site => lossAt(site, ms))
+    const losses = evaluating.map(site => nearest(site.losses, ms))
     const made = steps.findLastIndex(at => at <= ms) + 1
     const tokens = sum(sites.map(site => site.steps.findLast(step => step.ms <= ms)?.tokens ?? 0))
     return {
@@ -55,6 +58,7 @@ export async function programOutcome(init: ProgramOutcomeInit): Promise<CellOutc
       lossMean: sum(losses) / losses.length,
       lossOfPeersMean: sum(losses) / losses.length,
       lossOfWorstPeer: Math.max(...losses),
+      ...metricsAt(evaluating, ms),
       consensusDistance: Number.NaN,
       relativeConsensusDistance: Number.NaN,
     }
@@ -73,22 +77,38 @@ export async function programOutcome(init: ProgramOutcomeInit): Promise<CellOutc
 }
 
 async function readSite(log: string, began: number, signal: AbortSignal): Promise<SiteHistory> {
-  const site: SiteHistory = { steps: [], losses: [], hasDiverged: false }
+  const site: SiteHistory = { steps: [], losses: [], metrics: new Map(), hasDiverged: false }
   for await (const event of eventsOf(log, signal)) {
     const ms = Math.max(0, event.time - began)
     if (event.type === 'step') site.steps.push({ ms, tokens: event.tokens })
-    if (event.type === 'evaluation') site.losses.push({ ms, loss: event.loss })
+    if (event.type === 'evaluation') {
+      site.losses.push({ x: ms, y: event.loss })
+      for (const [name, y] of Object.entries(event.metrics ?? {})) {
+        if (!site.metrics.has(name)) site.metrics.set(name, [])
+        site.metrics.get(name)!.push({ x: ms, y })
+      }
+    }
     if (event.type === 'warning' && event.reason === 'evaluation-failed') site.hasDiverged = true
   }
   return site
 }
 
 /** Sites evaluate at different times. */
-function lossAt({ losses }: SiteHistory, ms: number): number {
-  const index = losses.findLastIndex(each => each.ms <= ms)
-  const [before, after] = [losses[index], losses[index + 1]]
-  if (!before || !after) return (before ?? after)!.loss
-  return before.loss + ((after.loss - before.loss) * (ms - before.ms)) / (after.ms - before.ms)
+function nearest(series: readonly Point[], ms: number): number {
+  return valueAt(series, Math.min(Math.max(ms, series[0]!.x), series.at(-1)!.x)) ?? Number.NaN
+}
+
+/** Each is the mean over the sites that report it. */
+function metricsAt(sites: readonly SiteHistory[], ms: number): Pick<CellSample, 'metrics'> {
+  const byName = Map.groupBy(
+    sites.flatMap(site => [...site.metrics]),
+    ([name]) => name,
+  )
+  const means = Array.from(byName, ([name, all]) => [
+    name,
+    sum(all.map(([, series]) => nearest(series, ms))) / all.length,
+  ])
+  return means.length > 0 ? { metrics: Object.fromEntries(means) } : {}
 }
 
 const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0)

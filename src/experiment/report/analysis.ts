@@ -1,4 +1,5 @@
 import type { CellRecord, Conditions } from '../cell-record.ts'
+import { metricsIn, type Score } from '../score.ts'
 import { type ArmResult, summarizeArm } from './arm-result.ts'
 import { type Comparison, compareArms } from './comparison.ts'
 import { groupByConditions } from './condition-groups.ts'
@@ -21,6 +22,13 @@ export interface GroupResult {
   readonly conditions: Conditions
   readonly arms: readonly ArmResult[]
   readonly comparisons: readonly Comparison[]
+  /** The same ones in every group. */
+  readonly metrics: readonly MetricResult[]
+}
+
+export interface MetricResult extends Score {
+  /** With differences of this metric in place of the loss. */
+  readonly comparisons: readonly Comparison[]
 }
 
 /**
@@ -32,9 +40,15 @@ export function analyse(specification: ReportSpecification, records: readonly Ce
   if (margin !== undefined && !(margin > 0)) throw new RangeError(`Expected \`margin\` to be > 0, got ${margin}`)
   const names = [...new Set([...specification.arms, ...records.map(record => record.arm).toSorted()])]
   const { common, varying, groups } = groupByConditions(records, specification.conditions)
+  const scores = metricsIn(records, specification)
   const results = groups.map(({ label, conditions, records: own }): GroupResult => {
     const arms = names.map((name, index) => summarizeArm({ name, index, seeds: specification.seeds }, own))
-    return { label, conditions, arms, comparisons: compareArms(specification, arms) }
+    // The margin is one of the loss.
+    const metrics = scores.map(score => ({
+      ...score,
+      comparisons: compareArms({ ...specification, margin: undefined }, arms, score),
+    }))
+    return { label, conditions, arms, metrics, comparisons: compareArms(specification, arms) }
   })
   const inOrder = groups.flatMap(group =>
     group.records.toSorted((a, b) => names.indexOf(a.arm) - names.indexOf(b.arm) || a.seed - b.seed),

@@ -38,11 +38,12 @@ function comparison(specification: ReportSpecification, group: GroupResult): str
   const [only, second] = able
   if (!only) return `no arm ${measure.did} in every run`
   if (!second) return `only ${only.name} ${measure.did} in every run`
-  return `${ranking(specification, measure, able)}${notCompared(excluded, measure)}`
+  return `${ranking(specification, measure, able)}${caveats(excluded, measure)}`
 }
 
-function notCompared(arms: readonly ArmResult[], { did }: Measure): string {
-  return arms.length > 0 ? `; not compared, because not every run ${did}: ${names(arms)}` : ''
+function caveats(arms: readonly ArmResult[], { did, remark }: Measure): string {
+  const excluded = arms.length > 0 ? `; not compared, because not every run ${did}: ${names(arms)}` : ''
+  return remark ? `${excluded}; ${remark}` : excluded
 }
 
 const hasRun = ({ complete, failed }: ArmResult): boolean => complete.size + failed.length > 0
@@ -69,9 +70,17 @@ function ranking(specification: ReportSpecification, measure: Measure, arms: rea
   const rivals = lead.interval ? inOrder.filter(arm => arm !== best && !isBelow(minus(best, arm))) : []
   if (rivals.length === 0) return `${best.name} has ${measure.best}${measure.lead(lead, other.name)}`
   if (arms.length === 2) return undecided(specification, measure, best === reference ? next : best, reference)
-  if (rivals.length === arms.length - 1) return `no difference in ${measure.noun} could be shown between ${names(arms)}`
+  // The table compares with the baseline, and can show differences there although the best arm is too noisy for any.
+  const differ = (a: ArmResult, b: ArmResult): boolean => isBelow(minus(a, b)) || isBelow(minus(b, a))
+  const clear = arms.filter(arm => arm !== best && best !== reference && differ(arm, reference))
+  const sizes = clear.map(arm => `${arm.name} (${measure.change(minus(arm, reference)!)})`)
+  const listed = clear.length > MOST_NAMES ? names(clear) : sizes.join(' and ')
+  const also = clear.length > 0 ? `; ${listed} ${clear.length > 1 ? 'differ' : 'differs'} from ${reference.name}` : ''
+  if (!arms.some(a => arms.some(b => differ(a, b))))
+    return `no difference in ${measure.noun} could be shown between ${names(arms)}`
+  if (rivals.length === arms.length - 1) return `no arm could be shown to have ${measure.best}${also}`
   const against = rivals.includes(other) ? '' : measure.lead(lead, other.name)
-  return `${best.name} has ${measure.best}${against}, but no difference to ${names(rivals)} could be shown`
+  return `${best.name} has ${measure.best}${against}, but no difference to ${names(rivals)} could be shown${against ? '' : also}`
 }
 
 function undecided(
@@ -81,7 +90,7 @@ function undecided(
   other: ArmResult,
 ): string {
   const paired = pairedDifference(values(arm), values(other), seeds)
-  const small = margin !== undefined && noun.startsWith('loss') && other.name === baseline
+  const small = margin !== undefined && noun.startsWith('loss at ') && other.name === baseline
   const within = small && verdict(paired, margin) === 'non-inferior' ? `, less than the margin of ${margin}` : ''
   return `no difference in ${noun} could be shown between ${arm.name} and ${other.name}: ${change(paired.estimate!)}${within}`
 }
@@ -103,7 +112,7 @@ function acrossConditions(specification: ReportSpecification, groups: readonly G
     const { estimate } = pairedDifference(measure.values(arm), measure.values(earlier), specification.seeds)
     return estimate ? [{ estimate, text: `${arm.name} (${measure.change(estimate)})` }] : []
   })
-  const without = notCompared(excluded, measure)
+  const without = caveats(excluded, measure)
   if (changes.length === 0) return `no seed has results with both ${before.label} and ${after.label}${without}`
   const shown = changes.filter(({ estimate }) => !estimate.interval || isBelow(estimate) || isAbove(estimate))
   const unclear = changes.filter(change => !shown.includes(change))

@@ -6,8 +6,9 @@ import {
   type StalenessQuantiles,
   stalenessQuantiles,
 } from '../../peer/records/staleness-counts.ts'
-import type { CellRecord, CellSample, CellSummary, Currency } from '../cell-record.ts'
+import type { CellRecord, CellSample, CellSummary, Currency, Tuning } from '../cell-record.ts'
 import { NOTHING } from '../figure/format.ts'
+import { finalScore, type Score } from '../score.ts'
 import { type Estimate, estimate, median } from '../statistics/estimate.ts'
 import type { Censored } from '../statistics/ratio.ts'
 
@@ -20,6 +21,7 @@ export interface ArmResult {
   /** Cells that spent their whole budget, by seed. Final values and costs are means over these. */
   readonly complete: ReadonlyMap<number, CellRecord>
   readonly failed: readonly CellRecord[]
+  readonly tuning: Tuning | undefined
   /** Of the averaged model at the end, in nats per token. */
   readonly loss: Estimate | undefined
   readonly lossOfPeersMean: Estimate | undefined
@@ -65,6 +67,7 @@ export function summarizeArm({ name, index, seeds }: ArmInit, records: readonly 
     runs: countRuns(own, seeds),
     complete: new Map(cells.map(cell => [cell.seed, cell])),
     failed: own.filter(record => record.status === 'failed'),
+    tuning: own[0]?.tuning,
     loss: final(sample => sample.lossMean),
     lossOfPeersMean: final(sample => sample.lossOfPeersMean),
     lossOfWorstPeer: final(sample => sample.lossOfWorstPeer),
@@ -79,6 +82,10 @@ export function summarizeArm({ name, index, seeds }: ArmInit, records: readonly 
     exchanges: sumExchanges(cells.map(cell => cell.summary.exchanges)),
     toTarget: { tokens: toTarget(own, 'tokens'), time: toTarget(own, 'time'), bytes: toTarget(own, 'bytes') },
   }
+}
+
+export function finalEstimate({ complete }: ArmResult, score: Score): Estimate | undefined {
+  return finiteEstimate(Array.from(complete.values(), cell => finalScore(cell, score)))
 }
 
 function finiteEstimate(values: readonly number[]): Estimate | undefined {

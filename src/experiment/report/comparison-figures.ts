@@ -11,12 +11,13 @@ import {
   formatTimes,
   NOTHING,
 } from '../figure/format.ts'
+import { LOSS } from '../score.ts'
 import type { Estimate } from '../statistics/estimate.ts'
 import type { Ratio } from '../statistics/ratio.ts'
-import type { GroupResult } from './analysis.ts'
+import type { GroupResult, MetricResult } from './analysis.ts'
 import { describeAbsence } from './arm-result.ts'
-import type { Comparison, LossDifference, RatioName } from './comparison.ts'
-import type { ReportSpecification } from './report-specification.ts'
+import { type Comparison, endedEarlier, type LossDifference, type RatioName } from './comparison.ts'
+import { lossUnit, type ReportSpecification } from './report-specification.ts'
 
 const amounts: Readonly<Record<Currency, (value: number) => string>> = {
   tokens: value => `${formatCount(value)} tokens`,
@@ -24,18 +25,23 @@ const amounts: Readonly<Record<Currency, (value: number) => string>> = {
   bytes: formatBytes,
 }
 
-/** Differences of loss to the baseline at equal cost. Undefined if nothing was compared. */
+/** Differences of the loss, or of a metric, to the baseline at equal cost. Undefined if nothing was compared. */
 export function differenceFigure(
-  { comparisons }: GroupResult,
-  { baseline, margin }: ReportSpecification,
+  group: GroupResult,
+  specification: ReportSpecification,
   currency: Currency,
+  metric?: MetricResult,
 ): ForestPlot | undefined {
+  const { name, better, comparisons } = metric ?? { ...LOSS, comparisons: group.comparisons }
+  const margin = metric ? undefined : specification.margin
+  const ended = endedEarlier(group.arms, currency)
+  const reach = ended ? `; ${ended}` : ', the largest amount that all arms of a seed reached'
   const used = comparisons.filter(({ differences }) => differences[currency].estimate)
   if (used.length === 0) return undefined
   const levels = used.map(({ differences }) => differences[currency].level!)
   return {
-    title: `At equal ${currency}: loss minus that of ${baseline}`,
-    label: 'difference (nats per token); left is better',
+    title: `At equal ${currency}: ${name} minus that of ${specification.baseline}`,
+    label: `difference${metric ? '' : lossUnit(specification, ' (*)')}; ${better === 'lower' ? 'left' : 'right'} is better`,
     kind: margin === undefined ? 'linear' : { symlog: margin },
     format: value => (value === 0 ? '0' : formatDifferenceTick(value)),
     rules: [
@@ -44,7 +50,7 @@ export function differenceFigure(
     ],
     rows: comparisons.map(({ arm, differences }) => differenceRow(arm, differences[currency])),
     notes: [
-      `Compared at ${amounts[currency](Math.max(...levels))}, the largest amount that all arms of a seed reached. ${PAIRED}`,
+      `Compared at ${amounts[currency](Math.max(...levels))}${reach}. ${PAIRED}`,
       ...(margin === undefined ? [] : ['The axis is logarithmic beyond the margin.']),
     ],
   }

@@ -1,4 +1,5 @@
 import type { CellRecord, CellSample, Currency } from '../cell-record.ts'
+import { LOSS, type Score, scoreIn } from '../score.ts'
 import { median } from '../statistics/estimate.ts'
 import { type PairedDifference, pairedDifference, type Verdict, verdict } from '../statistics/paired.ts'
 import { type Censored, pairedRatio, type Ratio } from '../statistics/ratio.ts'
@@ -27,7 +28,11 @@ export type RatioName = 'timeToTarget' | 'tokensToTarget' | 'bytesToTarget' | 't
 export const currencies = ['tokens', 'time', 'bytes'] as const satisfies readonly Currency[]
 
 /** Compares every other arm with the baseline; empty without a baseline. */
-export function compareArms(specification: ReportSpecification, arms: readonly ArmResult[]): Comparison[] {
+export function compareArms(
+  specification: ReportSpecification,
+  arms: readonly ArmResult[],
+  score: Score = LOSS,
+): Comparison[] {
   const baseline = arms.find(arm => arm.name === specification.baseline)
   if (!baseline) return []
   const levels = byCurrency(currency => reachBySeed(arms, specification.seeds, currency))
@@ -35,7 +40,9 @@ export function compareArms(specification: ReportSpecification, arms: readonly A
     .filter(arm => arm !== baseline)
     .map(arm => ({
       arm,
-      differences: byCurrency(currency => difference(specification, arm, baseline, levels[currency], currency)),
+      differences: byCurrency(currency =>
+        difference(specification, arm, baseline, levels[currency], cell => seriesOf(cell, score, currency)),
+      ),
       ratios: {
         timeToTarget: pairedRatio(baseline.toTarget.time, arm.toTarget.time),
         tokensToTarget: pairedRatio(baseline.toTarget.tokens, arm.toTarget.tokens),
@@ -46,15 +53,31 @@ export function compareArms(specification: ReportSpecification, arms: readonly A
     }))
 }
 
-/** Losses by seed, each at the amount that all arms of its seed reached. */
-export function lossesAt(
+/** Scores by seed, each at the amount that all arms of its seed reached. */
+export function scoresAt(
   arms: readonly ArmResult[],
   seeds: readonly number[],
+  score: Score,
   currency: Currency,
 ): (arm: ArmResult) => Map<number, number> {
   const levels = reachBySeed(arms, seeds, currency)
-  return arm => readAt(arm, levels, cell => lossSeries(cell, currency))
+  return arm => readAt(arm, levels, cell => seriesOf(cell, score, currency))
 }
+
+/** Names the arms that had ended before the time at which all are compared; empty if none had. */
+export function endedEarlier(arms: readonly ArmResult[], currency: Currency): string {
+  if (currency !== 'time') return ''
+  const levels = reachBySeed(arms, [], currency)
+  const ended = arms.filter(arm =>
+    [...arm.complete].some(([seed, cell]) => cell.samples.at(-1)!.time < levels.get(seed)!),
+  )
+  return ended.length > 0
+    ? `final values stand for ${ended.map(arm => arm.name).join(', ')}, which had ended earlier`
+    : ''
+}
+
+/** Such as pooled training. It may be done before the others have really begun, so it does not limit equal time. */
+const isAlone = (cell: CellRecord): boolean => cell.samples.at(-1)!.bytes === 0
 
 function byCurrency<T>(make: (currency: Currency) => T): Record<Currency, T> {
   return { tokens: make('tokens'), time: make('time'), bytes: make('bytes') }
@@ -64,11 +87,9 @@ function byCurrency<T>(make: (currency: Currency) => T): Record<Currency, T> {
 function reachBySeed(arms: readonly ArmResult[], seeds: readonly number[], currency: Currency): Map<number, number> {
   const levels = new Map<number, number>()
   for (const seed of new Set([...seeds, ...arms.flatMap(arm => [...arm.complete.keys()])])) {
-    const series = arms.flatMap(arm => {
-      const cell = arm.complete.get(seed)
-      return cell && cell.samples.at(-1)![currency] > 0 ? [lossSeries(cell, currency)] : []
-    })
-    const level = commonReach(series)
+    const cells = arms.flatMap(arm => arm.complete.get(seed) ?? []).filter(cell => cell.samples.at(-1)![currency] > 0)
+    const limiting = currency === 'time' && !cells.every(isAlone) ? cells.filter(cell => !isAlone(cell)) : cells
+    const level = commonReach(limiting.map(cell => pointsOf(cell, LOSS, currency)))
     if (level !== undefined) levels.set(seed, level)
   }
   return levels
@@ -79,11 +100,10 @@ function difference(
   arm: ArmResult,
   baseline: ArmResult,
   levels: ReadonlyMap<number, number>,
-  currency: Currency,
+  series: (cell: CellRecord) => readonly Point[],
 ): LossDifference {
-  const loss = (cell: CellRecord) => lossSeries(cell, currency)
-  const values = readAt(arm, levels, loss)
-  const paired = pairedDifference(values, readAt(baseline, levels, loss), seeds)
+  const values = readAt(arm, levels, series)
+  const paired = pairedDifference(values, readAt(baseline, levels, series), seeds)
   const used = [...values.keys()].map(seed => levels.get(seed)!)
   return {
     ...paired,
@@ -119,6 +139,12 @@ function readAt(
   return values
 }
 
-function lossSeries(cell: CellRecord, currency: Currency): Point[] {
-  return cell.samples.map(sample => ({ x: sample[currency], y: sample.lossMean }))
+function pointsOf(cell: CellRecord, score: Score, currency: Currency): Point[] {
+  return cell.samples.map(sample => ({ x: sample[currency], y: scoreIn(sample, score) }))
+}
+
+/** A model stays as it is when its run has ended. */
+function seriesOf(cell: CellRecord, score: Score, currency: Currency): Point[] {
+  const points = pointsOf(cell, score, currency)
+  return currency === 'time' ? [...points, { x: Infinity, y: points.at(-1)!.y }] : points
 }

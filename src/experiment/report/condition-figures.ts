@@ -10,10 +10,10 @@ import type { ChartAxis, Line, LineChart } from '../figure/line-chart.ts'
 import type { Domain } from '../figure/scale.ts'
 import type { Interval } from '../statistics/estimate.ts'
 import type { Analysis, GroupResult } from './analysis.ts'
-import { type ArmResult, censoredMedian } from './arm-result.ts'
+import { type ArmResult, censoredMedian, finalEstimate } from './arm-result.ts'
 import { CONSENSUS, consensusOf, meanRounds, mixesAlone } from './consensus.ts'
 import { ROUNDING } from './curve-figures.ts'
-import { VIRTUAL } from './report-specification.ts'
+import { lossUnit, VIRTUAL } from './report-specification.ts'
 
 /** A condition whose values are numbers and fit on an axis: 64, "10%", "5x". */
 interface Scaled {
@@ -38,15 +38,11 @@ export function conditionFigures(analysis: Analysis): [id: string, chart: LineCh
   const { baseline, timeLabel = VIRTUAL } = analysis.specification
   const longest = Math.max(...scaled.groups.flatMap(([, { arms }]) => arms.map(arm => timeToTarget(arm)?.y ?? 0)))
   const [length, unit] = durationUnit(longest)
+  const nats = lossUnit(analysis.specification, ' (*)')
   const charts: [string, LineChart | undefined][] = [
     [
       'loss',
-      chart(
-        scaled,
-        'Loss at the end',
-        arm => arm.loss && { y: arm.loss.mean },
-        nats('validation loss (nats per token)'),
-      ),
+      chart(scaled, 'Loss at the end', arm => arm.loss && { y: arm.loss.mean }, linear(`validation loss${nats}`)),
     ],
     [
       'difference',
@@ -54,7 +50,7 @@ export function conditionFigures(analysis: Analysis): [id: string, chart: LineCh
         scaled,
         `Loss minus that of ${baseline} at equal tokens`,
         differenceAtEqualTokens,
-        nats('difference (nats per token)'),
+        linear(`difference${nats}`),
       ),
     ],
     [
@@ -76,10 +72,17 @@ export function conditionFigures(analysis: Analysis): [id: string, chart: LineCh
       }),
     ],
   ]
+  for (const metric of analysis.groups[0]!.metrics) {
+    const read = (arm: ArmResult): Reading | undefined => {
+      const found = finalEstimate(arm, metric)
+      return found && { y: found.mean }
+    }
+    charts.push([`metric-${metric.name}`, chart(scaled, `Final ${metric.name}`, read, linear(metric.name))])
+  }
   return charts.flatMap(([id, drawn]) => (drawn ? [[id, drawn] as [string, LineChart]] : []))
 }
 
-function nats(label: string): Omit<ChartAxis, 'domain'> {
+function linear(label: string): Omit<ChartAxis, 'domain'> {
   return { label, kind: 'linear', format: formatTick, formatValue: formatLoss }
 }
 

@@ -1,7 +1,9 @@
 import type { CellRecord } from '../cell-record.ts'
+import { metricsIn, type Score, scoreIn } from '../score.ts'
 import type { Estimate } from '../statistics/estimate.ts'
-import type { Analysis } from './analysis.ts'
-import { type ArmResult, censoredMedian } from './arm-result.ts'
+import { describeCandidate } from '../tuning.ts'
+import type { Analysis, MetricResult } from './analysis.ts'
+import { type ArmResult, censoredMedian, finalEstimate } from './arm-result.ts'
 import { currencies } from './comparison.ts'
 import { consensusOf, meanRounds, mixesAlone } from './consensus.ts'
 
@@ -10,9 +12,23 @@ type Value = string | number | undefined
 /** One row for each sample of each cell. A cell without samples has a row with empty columns. */
 export function recordsCsv({ records }: Analysis): string {
   const conditions = [...new Set(records.flatMap(record => Object.keys(record.conditions)))].sort()
-  const titles = ['experiment', 'arm', 'seed', ...conditions, 'status', 'reason', 'sample', ...sampleKeys]
-  return csv([titles, ...records.flatMap(record => rowsOf(record, conditions))])
+  const metrics = metricsIn(records, {})
+  const titles = [
+    'experiment',
+    'arm',
+    'seed',
+    ...conditions,
+    'status',
+    'reason',
+    'sample',
+    ...sampleKeys,
+    ...metrics.map(titleOf),
+  ]
+  return csv([titles, ...records.flatMap(record => rowsOf(record, conditions, metrics))])
 }
+
+/** A metric may be named like another column. */
+const titleOf = ({ name }: Score): string => `metrics.${name}`
 
 const sampleKeys = [
   'tokens',
@@ -27,11 +43,16 @@ const sampleKeys = [
   'smallestPairCosine',
 ] as const satisfies readonly (keyof CellRecord['samples'][number])[]
 
-function rowsOf(record: CellRecord, conditions: readonly string[]): Value[][] {
+function rowsOf(record: CellRecord, conditions: readonly string[], metrics: readonly Score[]): Value[][] {
   const { experiment, arm, seed, status, reason, samples } = record
   const cell = [experiment, arm, seed, ...conditions.map(name => record.conditions[name]), status, reason]
-  if (samples.length === 0) return [[...cell, undefined, ...sampleKeys.map(() => undefined)]]
-  return samples.map((sample, i) => [...cell, i, ...sampleKeys.map(key => sample[key])])
+  if (samples.length === 0) return [[...cell, undefined, ...[...sampleKeys, ...metrics].map(() => undefined)]]
+  return samples.map((sample, i) => [
+    ...cell,
+    i,
+    ...sampleKeys.map(key => sample[key]),
+    ...metrics.map(metric => scoreIn(sample, metric)),
+  ])
 }
 
 /** Every arm under every set of conditions: means, intervals, comparisons. */
@@ -92,11 +113,21 @@ export function summaryCsv({ groups, varying }: Analysis): string {
             }
           }),
         ),
+        ...merged(group.metrics.map(metric => metricColumns(arm, metric))),
+        ...(arm.tuning && { tuningChose: describeCandidate(arm.tuning) }),
       }
     })
   })
   const titles = [...new Set(rows.flatMap(row => Object.keys(row)))]
   return csv([titles, ...rows.map(row => titles.map(title => row[title]))])
+}
+
+function metricColumns(arm: ArmResult, metric: MetricResult): Record<string, Value> {
+  const differences = metric.comparisons.find(other => other.arm === arm)?.differences
+  return merged([
+    estimated(titleOf(metric), finalEstimate(arm, metric)),
+    ...currencies.map(cost => estimated(`${titleOf(metric)}.difference_${cost}`, differences?.[cost].estimate)),
+  ])
 }
 
 function consensusColumns(arm: ArmResult): Record<string, Value> {

@@ -10,6 +10,7 @@ import {
 } from '../figure/format.ts'
 import type { ChartAxis, Line, LineChart } from '../figure/line-chart.ts'
 import type { Domain } from '../figure/scale.ts'
+import { type Score, scoreIn } from '../score.ts'
 import type { GroupResult } from './analysis.ts'
 import type { ArmResult } from './arm-result.ts'
 import { curveOf, meanCurve } from './mean-curve.ts'
@@ -90,6 +91,31 @@ export function lossFigure(group: GroupResult, over: Horizontal, target: number 
   }
 }
 
+/** A named metric against a cost. Undefined if there is nothing to draw. */
+export function metricFigure(group: GroupResult, over: Horizontal, metric: Score): LineChart | undefined {
+  const { lines, absent } = linesOf(group, over, sample => scoreIn(sample, metric))
+  const x = horizontal(lines, over)
+  if (!x) return undefined
+  const [low, high] = rangeOf(lines)
+  const room = (high - low) * 0.04
+  return {
+    title: `Validation ${metric.name} against ${over.title}`,
+    x,
+    y: {
+      label: metric.name,
+      kind: 'linear',
+      domain: [low - room, high + room],
+      format: formatTick,
+      formatValue: formatLoss,
+    },
+    lines,
+    notes: notes(
+      lines,
+      absenceNotes(absent, cell => cell.samples.every(sample => over.pick(sample) === 0)),
+    ),
+  }
+}
+
 /** Ξ / ‖x̄‖² up to which peers differ only by the rounding of float32. Drawn, such values would flatten the other lines. */
 export const ROUNDING = 1e-13
 
@@ -100,17 +126,13 @@ export function consensusFigure(group: GroupResult): LineChart | undefined {
   const { lines, absent } = linesOf(group, overTokens, sample => (distance(sample) > 0 ? distance(sample) : Number.NaN))
   const x = horizontal(lines, overTokens)
   if (!x) return undefined
-  const values = lines.flatMap(line => [
-    ...line.points.flatMap(point => [point.low, point.high]),
-    ...(line.broken ?? []).flatMap(run => run.map(point => point.y)),
-  ])
   return {
     title: 'Consensus distance',
     x,
     y: {
       label: 'Ξ = mean of ‖xᵢ − x̄‖² over peers (logarithmic)',
       kind: 'log',
-      domain: [Math.min(...values), Math.max(...values)],
+      domain: rangeOf(lines),
       format: formatScientific,
     },
     lines,
@@ -119,6 +141,14 @@ export function consensusFigure(group: GroupResult): LineChart | undefined {
       absenceNotes(absent, cell => cell.samples.every(sample => distance(sample) === 0), 'Zero up to rounding'),
     ),
   }
+}
+
+function rangeOf(lines: readonly Line[]): Domain {
+  const values = lines.flatMap(line => [
+    ...line.points.flatMap(point => [point.low, point.high]),
+    ...(line.broken ?? []).flatMap(run => run.map(point => point.y)),
+  ])
+  return [Math.min(...values), Math.max(...values)]
 }
 
 /** `absent`: arms that ran but have no value that the axes can show. */

@@ -2,13 +2,22 @@ import type { Drawing } from '../figure/drawing.ts'
 import { type ForestPlot, forestPlot } from '../figure/forest-plot.ts'
 import { type LineChart, lineChart } from '../figure/line-chart.ts'
 import { type RowChart, rowChart } from '../figure/row-chart.ts'
+import { measuredScore } from '../score.ts'
 import type { Analysis, GroupResult } from './analysis.ts'
 import { currencies, type RatioName } from './comparison.ts'
 import { differenceFigure, ratioFigure, type ratioTitles } from './comparison-figures.ts'
 import { conditionFigures } from './condition-figures.ts'
 import { mixesAlone } from './consensus.ts'
 import { mixingFigure } from './consensus-figures.ts'
-import { consensusFigure, lossFigure, overBytes, overSteps, overTime, overTokens } from './curve-figures.ts'
+import {
+  consensusFigure,
+  lossFigure,
+  metricFigure,
+  overBytes,
+  overSteps,
+  overTime,
+  overTokens,
+} from './curve-figures.ts'
 import { idleFigure, stalenessFigure } from './exchange-figures.ts'
 import { type ReportSpecification, VIRTUAL } from './report-specification.ts'
 
@@ -42,11 +51,21 @@ export function groupFigures(group: GroupResult, specification: ReportSpecificat
       chart && command ? { ...chart, y: { ...chart.y, label: 'validation loss, mean over sites' } } : chart,
     )
   }
+  const costs = { tokens: overTokens, time: overTime(timeLabel), bytes: overBytes }
+  const measured = measuredScore(specification)
+  const metrics = group.metrics.flatMap(metric => [
+    ...currencies.flatMap(cost => lines(`metric-${metric.name}-${cost}`, metricFigure(group, costs[cost], metric))),
+    ...forests(
+      (metric.name === measured.name ? currencies : []).map(cost => [
+        `metric-${metric.name}-equal-${cost}`,
+        differenceFigure(group, specification, cost, metric),
+      ]),
+    ),
+  ])
   return [
     ...(command ? losses('loss-steps', overSteps) : []),
-    ...losses('loss-tokens', overTokens),
-    ...losses('loss-time', overTime(timeLabel)),
-    ...losses('loss-bytes', overBytes),
+    ...currencies.flatMap(cost => losses(`loss-${cost}`, costs[cost])),
+    ...metrics,
     ...lines('consensus-distance', consensusFigure(group)),
     ...forests(currencies.map(currency => [`equal-${currency}`, differenceFigure(group, specification, currency)])),
     ...forests(

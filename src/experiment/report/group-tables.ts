@@ -1,3 +1,4 @@
+import type { Currency } from '../cell-record.ts'
 import {
   formatBytes,
   formatCount,
@@ -8,24 +9,25 @@ import {
   formatScientific,
   NOTHING,
 } from '../figure/format.ts'
+import { LOSS, measuredScore, type Score } from '../score.ts'
 import type { Estimate } from '../statistics/estimate.ts'
 import type { Censored } from '../statistics/ratio.ts'
 import type { Analysis, GroupResult } from './analysis.ts'
-import { type ArmResult, censoredMedian } from './arm-result.ts'
+import { type ArmResult, censoredMedian, finalEstimate } from './arm-result.ts'
+import { currencies } from './comparison.ts'
 import { describeDifference, describeRatio, describeVerdict } from './comparison-figures.ts'
 import { mixesAlone } from './consensus.ts'
 import { consensusColumns } from './consensus-tables.ts'
-import { type ReportSpecification, VIRTUAL } from './report-specification.ts'
+import { lossUnit, type ReportSpecification, VIRTUAL } from './report-specification.ts'
 import type { Column, Table } from './table.ts'
 
-const LOSS_CAPTION = 'Final loss in nats per token, and difference to the baseline at equal tokens'
+const lossCaption = (specification: ReportSpecification): string =>
+  `Final loss${lossUnit(specification, ' in *')}, and difference to the baseline at equal tokens`
 const ROUNDS_CAPTION = 'Rounds to consensus: means over seeds'
 
 /** Tables of losses, costs and exchanges; for a group without training, one table of rounds. */
-export function groupTables(
-  group: GroupResult,
-  { baseline, target, margin, timeLabel = VIRTUAL }: ReportSpecification,
-): Table[] {
+export function groupTables(group: GroupResult, specification: ReportSpecification): Table[] {
+  const { baseline, target, margin, timeLabel = VIRTUAL } = specification
   const table = (caption: string, columns: readonly Column[]): Table => ({
     caption,
     titles: ['arm', ...columns.map(column => column.title)],
@@ -39,14 +41,24 @@ export function groupTables(
   }
   const judged = margin === undefined ? [] : [verdictColumn(baseline)]
   return [
-    table(LOSS_CAPTION, [
+    table(lossCaption(specification), [
       { title: 'runs', cell: describeRuns },
-      { title: 'averaged model', cell: describeLoss },
+      { title: 'averaged model', cell: arm => describeFinal(arm, LOSS) },
       { title: 'mean peer', cell: arm => mean(arm.lossOfPeersMean, formatLoss) },
       { title: 'worst peer', cell: arm => mean(arm.lossOfWorstPeer, formatLoss) },
-      differenceColumn(baseline),
+      differenceColumn([group], baseline),
       ...judged,
+      ...(measuredScore(specification).name === LOSS.name ? measureColumns([group], specification) : []),
     ]),
+    ...group.metrics.map(metric =>
+      table(`Final ${metric.name}, and difference to ${baseline}`, [
+        { title: metric.name, cell: arm => describeFinal(arm, metric) },
+        ...currencies.map(cost => ({
+          title: `at equal ${cost}`,
+          cell: differenceCell([group], baseline, metric, cost),
+        })),
+      ]),
+    ),
     ...(target === undefined
       ? []
       : [
@@ -82,21 +94,33 @@ export function summaryRows({ groups, specification }: Analysis): {
   rows: string[][]
 } {
   const { baseline, target, margin } = specification
+  const metrics = (groups[0]?.metrics ?? []).map(
+    (metric): Column => ({ title: metric.name, cell: arm => mean(finalEstimate(arm, metric), formatLoss) }),
+  )
+  const measured = metrics.filter(({ title }) => title === measuredScore(specification).name)
+  // A narrow terminal drops the last columns, so those of the answer come first.
+  const leading = [...measured, ...measureColumns(groups, specification)]
   const trained: Column[] = [
+    ...leading,
     { title: 'loss', cell: arm => mean(arm.loss, formatLoss) },
-    differenceColumn(baseline),
+    differenceColumn(groups, baseline),
     ...(margin === undefined ? [] : [verdictColumn(baseline)]),
     ...(target === undefined
       ? []
       : [{ title: 'time to target', cell: (arm: ArmResult) => spent(arm, 'time', formatDuration) }]),
     { title: 'bytes/token', cell: arm => mean(arm.bytesPerToken, formatBytes) },
     { title: 'idle', cell: arm => mean(arm.idleShare, formatPercent) },
+    ...metrics.filter(column => !measured.includes(column)),
   ]
+  const caption =
+    leading.length > 0
+      ? `Final values, and differences to ${baseline} (of the loss at equal tokens, unless named)`
+      : lossCaption(specification)
   const untrained = groups.length > 0 && groups.every(mixesAlone)
   const columns: Column[] = [{ title: 'runs', cell: describeRuns }, ...(untrained ? consensusColumns : trained)]
   const labelled = groups.length > 1
   return {
-    caption: untrained ? ROUNDS_CAPTION : LOSS_CAPTION,
+    caption: untrained ? ROUNDS_CAPTION : caption,
     titles: [...(labelled ? ['conditions'] : []), 'arm', ...columns.map(column => column.title)],
     rows: groups.flatMap(group =>
       group.arms.map(arm => {
@@ -107,11 +131,34 @@ export function summaryRows({ groups, specification }: Analysis): {
   }
 }
 
-function differenceColumn(baseline: string): Column {
-  return {
-    title: `minus ${baseline}`,
-    cell: (arm, comparison) =>
-      comparison ? describeDifference(comparison.differences.tokens) : arm.name === baseline ? 'baseline' : NOTHING,
+function differenceColumn(groups: readonly GroupResult[], baseline: string): Column {
+  return { title: `minus ${baseline}`, cell: differenceCell(groups, baseline, LOSS, 'tokens') }
+}
+
+/** The differences on which the answer rests, unless `differenceColumn` has them. */
+function measureColumns(groups: readonly GroupResult[], specification: ReportSpecification): Column[] {
+  const { currency, ...score } = measuredScore(specification)
+  if (score.name === LOSS.name && currency === 'tokens') return []
+  return [
+    {
+      title: `Δ ${score.name} at equal ${currency}`,
+      cell: differenceCell(groups, specification.baseline, score, currency),
+    },
+  ]
+}
+
+function differenceCell(
+  groups: readonly GroupResult[],
+  baseline: string,
+  { name }: Score,
+  currency: Currency,
+): Column['cell'] {
+  const results =
+    name === LOSS.name ? groups : groups.flatMap(({ metrics }) => metrics.filter(each => each.name === name))
+  const comparisons = results.flatMap(result => result.comparisons)
+  return arm => {
+    const found = comparisons.find(other => other.arm === arm)
+    return found ? describeDifference(found.differences[currency]) : arm.name === baseline ? 'baseline' : NOTHING
   }
 }
 
@@ -163,8 +210,11 @@ function mean(estimate: Estimate | undefined, format: (value: number) => string)
   return estimate ? format(estimate.mean) : NOTHING
 }
 
-function describeLoss({ loss, complete }: ArmResult): string {
-  if (!loss) return complete.size > 0 ? 'not finite' : NOTHING
-  const some = loss.count < complete.size ? `(${loss.count} of ${complete.size} finite)` : ''
-  return [formatLoss(loss.mean), formatInterval(loss.interval, formatLoss), some].filter(part => part !== '').join(' ')
+function describeFinal(arm: ArmResult, score: Score): string {
+  const [found, { size }] = [finalEstimate(arm, score), arm.complete]
+  if (!found) return size > 0 && score === LOSS ? 'not finite' : NOTHING
+  const some = found.count < size ? `(${found.count} of ${size} finite)` : ''
+  return [formatLoss(found.mean), formatInterval(found.interval, formatLoss), some]
+    .filter(part => part !== '')
+    .join(' ')
 }

@@ -1,11 +1,11 @@
-import type { Currency } from '../cell-record.ts'
+import { LOSS, measuredScore } from '../score.ts'
 import type { Estimate } from '../statistics/estimate.ts'
 import type { BySeed } from '../statistics/paired.ts'
 import type { Censored } from '../statistics/ratio.ts'
 import type { ArmResult } from './arm-result.ts'
-import { lossesAt } from './comparison.ts'
+import { endedEarlier, scoresAt } from './comparison.ts'
 import { consensusOf } from './consensus.ts'
-import type { MeasureName, ReportSpecification } from './report-specification.ts'
+import { lossUnit, type ReportSpecification } from './report-specification.ts'
 
 /** What an experiment's answer compares. Lower is better. */
 export interface Measure {
@@ -15,9 +15,11 @@ export interface Measure {
   readonly best: string
   /** What a run with a value did: "reached the target loss" */
   readonly did: string
+  /** What a reader must know about the comparison. */
+  readonly remark?: string
   /**
-   * The arm's values by seed, whose differences are compared: nats, or logarithms where arms differ by factors. A run without a
-   * value, such as one that missed the target, has no entry.
+   * The arm's values by seed, whose differences are compared: scores, negated if higher is better, or logarithms where arms
+   * differ by factors. A run without a value, such as one that missed the target, has no entry.
    */
   values(arm: ArmResult): BySeed
   /** How far another arm is behind the best: ": 0.74 nats [0.70, 0.78] below all-reduce" */
@@ -35,15 +37,9 @@ const REACHED_TARGET = 'reached the target loss'
 export function measureOf(
   arms: readonly ArmResult[],
   specification: ReportSpecification,
-  name: MeasureName = specification.target === undefined ? 'loss at equal tokens' : 'time to target',
+  name: string = specification.target === undefined ? 'loss at equal tokens' : 'time to target',
 ): Measure {
   switch (name) {
-    case 'loss at equal tokens':
-      return loss(arms, specification, 'tokens')
-    case 'loss at equal time':
-      return loss(arms, specification, 'time')
-    case 'loss at equal bytes':
-      return loss(arms, specification, 'bytes')
     case 'time to target':
       return factor('time to the target loss', 'the shortest', 'takes * as long', REACHED_TARGET, arm =>
         reached(arm.toTarget.time),
@@ -60,18 +56,28 @@ export function measureOf(
       return factor('consensus distance', 'the smallest', 'has * that distance', 'finished', ({ complete }) =>
         [...complete].map(([seed, { samples }]) => [seed, samples.at(-1)!.relativeConsensusDistance]),
       )
+    default:
+      return atEqualCost(arms, { ...specification, measure: name })
   }
 }
 
-function loss(arms: readonly ArmResult[], { seeds }: ReportSpecification, currency: Currency): Measure {
-  const noun = `loss at equal ${currency}`
+function atEqualCost(arms: readonly ArmResult[], specification: ReportSpecification): Measure {
+  const { currency, ...score } = measuredScore(specification)
+  const noun = `${score.name} at equal ${currency}`
+  const unit = score.name === LOSS.name ? lossUnit(specification, '*', 'nats') : ''
+  const rises = score.better === 'higher'
+  const read = scoresAt(arms, specification.seeds, score, currency)
   return {
     noun,
-    best: `the lowest ${noun}`,
+    best: `the ${rises ? 'highest' : 'lowest'} ${noun}`,
     did: 'finished',
-    values: lossesAt(arms, seeds, currency),
-    lead: (size, other) => `: ${describe(negated(size), 'nats')} below ${other}`,
-    change: size => `${size.mean > 0 ? '+' : ''}${describe(size, 'nats')}`,
+    remark: endedEarlier(arms, currency),
+    values: arm => new Map(Array.from(read(arm), ([seed, value]) => [seed, rises ? -value : value])),
+    lead: (size, other) => `: ${describe(negated(size), unit)} ${rises ? 'above' : 'below'} ${other}`,
+    change(size) {
+      const signed = rises ? negated(size) : size
+      return `${signed.mean > 0 ? '+' : ''}${describe(signed, unit)}`
+    },
   }
 }
 
@@ -120,5 +126,5 @@ function describe({ mean, interval }: Estimate, unit: string): string {
       .toFixed(decimals)
       .replace(/^-(?=.*[1-9])/, '−')
       .replace('-', '')
-  return `${written(mean)} ${unit}${interval ? ` [${written(low)}, ${written(high)}]` : ''}`
+  return `${written(mean)}${unit && ` ${unit}`}${interval ? ` [${written(low)}, ${written(high)}]` : ''}`
 }

@@ -12,7 +12,9 @@ import { consensusAcross } from './consensus-tables.ts'
 import type { Figure } from './figures.ts'
 import { groupTables } from './group-tables.ts'
 import { pageScript, pageStyle } from './page-style.ts'
+import { lossUnit } from './report-specification.ts'
 import type { Table } from './table.ts'
+import { tuningNotes, tuningTables } from './tuning-notes.ts'
 
 /** A figure and the path of its file. */
 export type PageFigure = Figure & { readonly path: string }
@@ -48,7 +50,7 @@ export function page(analysis: Analysis, { across, groups }: PageFigures): strin
     `<h1>${escapeText(specification.question)}</h1>`,
     `<p class="answer">${escapeText(answer(analysis))}</p>`,
     specification.description ? `<p>${escapeText(specification.description)}</p>` : '',
-    findings(specification.findings ?? []),
+    findings([...(specification.findings ?? []), ...tuningNotes(analysis).warnings]),
     facts(analysis),
     groups.length === 0 ? '<p>No cell has finished yet.</p>' : '',
     acrossSection(across, analysis),
@@ -76,6 +78,7 @@ function facts({ specification, records, common, groups }: Analysis): string {
     total(each => each.censored) > 0 ? `${total(each => each.censored)} missed the target loss (kept as censored)` : '',
     total(each => each.failed) > 0 ? `${total(each => each.failed)} failed` : '',
   ]
+  const unit = lossUnit(specification, ' *')
   const commits = [...new Set(records.map(({ versions }) => versions.commit ?? 'unknown'))].sort()
   const versions = [...new Set(records.map(record => record.versions.murmur))].sort()
   const wall = records.reduce((sum, record) => sum + record.summary.wallSeconds, 0)
@@ -87,8 +90,8 @@ function facts({ specification, records, common, groups }: Analysis): string {
       ['Baseline', baseline],
       ['Seeds', seeds.join(', ')],
       ['Conditions', describeConditions(common)],
-      ['Target loss', target === undefined ? '' : `${target} nats per token`],
-      ['Margin', margin === undefined ? '' : describeMargin(margin, records)],
+      ['Target loss', target === undefined ? '' : `${target}${unit}`],
+      ['Margin', margin === undefined ? '' : describeMargin(margin, unit, records)],
       ['Commit', commits.join(', ')],
       ['Version', versions.map(version => `murmur ${version}`).join(', ')],
       ['Computed in', records.length > 0 ? `${formatDuration(wall)}, summed over cells` : ''],
@@ -99,10 +102,10 @@ function facts({ specification, records, common, groups }: Analysis): string {
 }
 
 /** Says whether the margin was declared before the runs, as the records have it. */
-function describeMargin(margin: number, records: readonly CellRecord[]): string {
+function describeMargin(margin: number, unit: string, records: readonly CellRecord[]): string {
   const declared = [...new Set(records.map(record => record.margin))]
   const others = declared.filter(other => other !== undefined && other !== margin)
-  const text = `${margin} nats per token`
+  const text = `${margin}${unit}`
   if (others.length > 0) return `${text}, changed after the runs, from ${others.join(' and ')}`
   // Records without a margin are older than it, or than this field.
   return declared.length === 1 && declared[0] === margin ? `${text}, declared before the runs` : text
@@ -125,6 +128,7 @@ function section(result: GroupResult, figures: readonly PageFigure[], { specific
     {},
     `<h2>${escapeText(result.label || 'Results')}</h2>\n`,
     ...groupTables(result, specification).map(renderTable),
+    ...tuningTables(result).map(renderTable),
     failures(result),
     figureGrid(figures),
   )
@@ -188,7 +192,7 @@ function method({ specification, groups }: Analysis): string {
   const mixing = groups.length > 0 && groups.every(mixesAlone)
   return `<h2>How to read this</h2>
 ${mixing ? howMixingReads : howTrainingReads(specification.command ? SITES_MODELS : 'averaged model on the validation split')}
-${margin === undefined ? '' : `<p>Non-inferior: the whole interval of the difference lies below the margin of ${margin} nats, and no seed is missing. Inferior: the whole interval lies above the margin. Inconclusive: neither.</p>`}
+${margin === undefined ? '' : `<p>Non-inferior: the whole interval of the difference lies below the margin of ${margin}${lossUnit(specification, ' *', 'nats')}, and no seed is missing. Inferior: the whole interval lies above the margin. Inconclusive: neither.</p>`}
 <p>Data: <a href="records.csv">records.csv</a> (every evaluation), <a href="summary.csv">summary.csv</a> (every arm),
 <a href="cells.json">cells.json</a> (everything), <a href="specification.yaml">specification.yaml</a>.</p>
 <details><summary>Specification</summary><pre>${escapeText(specification.text)}</pre></details>`

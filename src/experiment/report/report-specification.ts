@@ -1,28 +1,22 @@
+import type { Measured } from '../score.ts'
+
 /** The default name of the time axis. */
 export const VIRTUAL = 'virtual time'
 
-/** What the first sentence of a report compares. */
-export const measures = [
-  'loss at equal tokens',
-  'loss at equal time',
-  'loss at equal bytes',
-  'time to target',
-  'bytes to target',
-  'consensus distance',
-  'rounds to consensus',
-] as const
-
-export type MeasureName = (typeof measures)[number]
+/** A script's loss has whatever unit its `evaluate` gives it. @param form with `*` for the unit */
+export function lossUnit({ command }: ReportSpecification, form: string, unit = 'nats per token'): string {
+  return command ? '' : form.replace('*', unit)
+}
 
 /** The part of an experiment's specification that its report needs. */
-export interface ReportSpecification {
+export interface ReportSpecification extends Measured {
   readonly name: string
   /** In one sentence. The report begins with its answer. */
   readonly question: string
   /** What is compared, and how. */
   readonly description?: string
   /** @default time to target with a target, else loss at equal tokens */
-  readonly measure?: MeasureName
+  readonly measure?: string
   /** A condition with two of its labels: compares each arm under the second with itself under the first. @default compares the arms */
   readonly across?: Readonly<Record<string, readonly [from: string, to: string]>>
   /** Condition -> label: their order is that of the report. */

@@ -11,6 +11,7 @@ import { acrossFigures, type Figure, groupFigures } from './figures.ts'
 import { summaryRows } from './group-tables.ts'
 import { type PageFigure, page } from './page.ts'
 import type { ReportSpecification } from './report-specification.ts'
+import { tuningNotes } from './tuning-notes.ts'
 
 export interface ReportInit {
   specification: ReportSpecification
@@ -74,9 +75,12 @@ export function renderReport({ specification, records }: ReportInit): ReportFile
 }
 
 function placed(prefix: string, figures: readonly Figure[]): PageFigure[] {
-  return figures.map(figure => ({
+  // A metric may be named "../f1", or differ from another only in case.
+  const slugs = figures.map(({ id }) => slug(id))
+  const names = slugs.map((name, i) => (slugs.indexOf(name) < i ? `${name}_${i}` : name))
+  return figures.map((figure, i) => ({
     ...figure,
-    path: `${FIGURES}/${[prefix, figure.id].filter(part => part !== '').join('-')}.svg`,
+    path: `${FIGURES}/${[prefix, names[i]].filter(part => part !== '').join('-')}.svg`,
   }))
 }
 
@@ -93,9 +97,11 @@ function cellsJson({ records }: Analysis): string {
 }
 
 /** The answer and the results in a few columns, for a terminal. */
-export function renderSummary(init: ReportInit): { answer: string } & ReturnType<typeof summaryRows> {
+export function renderSummary(
+  init: ReportInit,
+): { answer: string } & ReturnType<typeof summaryRows> & ReturnType<typeof tuningNotes> {
   const analysis = analyse(init.specification, init.records)
-  return { answer: answer(analysis), ...summaryRows(analysis) }
+  return { answer: answer(analysis), ...summaryRows(analysis), ...tuningNotes(analysis) }
 }
 
 /** "churn 10%, data dirichlet(0.1)" as part of a file's name. */

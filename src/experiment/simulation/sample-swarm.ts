@@ -44,9 +44,11 @@ export async function sampleSwarm(
     if (Number.isFinite(loss)) losses.push(loss)
     if (metrics.accuracy !== undefined) accuracies.push(metrics.accuracy)
   }
+  // What an expert without a live host knew is lost: the mean of the others takes its place.
+  const { loss: lossMean, metrics } = await pool.evaluate(expert => groups.get(expert)?.mean ?? everywhere)
   return {
-    // What an expert without a live host knew is lost: the mean of the others takes its place.
-    lossMean: (await pool.evaluate(expert => groups.get(expert)?.mean ?? everywhere)).loss,
+    lossMean,
+    ...(Object.keys(metrics).length > 0 && { metrics }),
     lossOfPeersMean: losses.reduce((sum, loss) => sum + loss, 0) / losses.length,
     lossOfWorstPeer: Math.max(...losses),
     ...(accuracies.length > 0 && { accuracyOfWorstPeer: Math.min(...accuracies) }),

@@ -21,6 +21,7 @@ import type { CellRecord, CellSample } from '../cell-record.ts'
 import { CellTotals } from '../cells/cell-totals.ts'
 import { type CellOutcome, judgeTarget } from '../cells/outcome.ts'
 import { type FaultsInit, faultSchedule } from '../faults/fault-schedule.ts'
+import { absoluteLinks, type RelativeLinks } from '../specification/relative-links.ts'
 import { usesDrawnDigits, writeDrawnDigits } from './drawn-digits.ts'
 import { openPool } from './open-pool.ts'
 import { type PeerSample, sampleSwarm } from './sample-swarm.ts'
@@ -37,7 +38,7 @@ export interface Scenario {
    */
   run: RunSpecification
   compute: ComputeTimeInit
-  links: LinksInit
+  links: LinksInit | RelativeLinks
   /** @default no failures */
   churn?: ChurnInit
   /** The faults of `murmur chaos`. @default none */
@@ -145,7 +146,8 @@ class Simulation {
       { length: scenario.peers },
       (_, i) => scenario.names?.[i] ?? `peer-${String(i).padStart(4, '0')}`,
     )
-    const links = new DisturbedLinks(this.#time, createLinks(scenario.links, ids, this.#random.fork('links')))
+    const linksInit = absoluteLinks(scenario, pool.layout.length)
+    const links = new DisturbedLinks(this.#time, createLinks(linksInit, ids, this.#random.fork('links')))
     this.#links = links
     this.#network = simulatedNetwork({ time: this.#time, random: this.#random.fork('network'), links })
     const times = computeTime(scenario.compute, this.#random.fork('compute'), ids)

@@ -7,7 +7,7 @@ import { computeTimeSchema } from '../../network/simulation/compute-time.ts'
 import { linksSchema } from '../../network/simulation/links.ts'
 import { attackSchema } from '../attacks/attacks.ts'
 import { faultsSchema } from '../faults/fault-schedule.ts'
-import { measures } from '../report/report-specification.ts'
+import { relativeLinksSchema } from './relative-links.ts'
 
 /** Most bytes of an experiment's file. */
 export const MAXIMUM_BYTES = 256 * 1024
@@ -59,7 +59,7 @@ const settings = {
    */
   run: z.record(z.string(), z.unknown()),
   compute: z.discriminatedUnion('kind', [...computeTimeSchema.options, trace]),
-  links: z.discriminatedUnion('kind', [...linksSchema.options, trace]),
+  links: z.discriminatedUnion('kind', [...linksSchema.options, relativeLinksSchema, trace]),
   churn: churnSchema,
   /** The faults of `murmur chaos`, drawn from the cell's seed. */
   faults: faultsSchema,
@@ -121,7 +121,9 @@ export const experimentSchema = z.strictObject({
   /** A shell command that trains one site, in place of a built-in model. It runs in the folder of the experiment's file. */
   command: prose(4000).optional(),
   /** What the answer compares. By default time to target if there is a target, else loss at equal tokens. */
-  measure: z.enum(measures).optional(),
+  measure: prose(100).optional(),
+  /** Of the metric that `measure` names. By default higher, unless it is named like an error. */
+  better: z.enum(['higher', 'lower']).optional(),
   /** A condition with two of its labels. The answer then compares each arm under the second with itself under the first. */
   across: z.record(name, z.tuple([name, name])).optional(),
   /** The arm with which the others are compared. */

@@ -10,15 +10,23 @@ import type { linksSchema } from '../../network/simulation/links.ts'
 import { type Override, overridden, overrideError } from '../../peer/specification/overrides.ts'
 import { checkSpecification, type RunSpecification } from '../../peer/specification/schema.ts'
 import { yamlSource } from '../../peer/specification/yaml-source.ts'
+import { LOSS, measuredScore, OTHER_MEASURES } from '../score.ts'
 import { type Recording, readRecording, recordingOf } from '../trace/recording.ts'
-import { type ExperimentDefinition, experimentSchema, MAXIMUM_BYTES, settingsSchema } from './experiment-schema.ts'
+import {
+  type Changes,
+  type ExperimentDefinition,
+  experimentSchema,
+  MAXIMUM_BYTES,
+  settingsSchema,
+} from './experiment-schema.ts'
 import { candidatesOf, combinations, type Layer, placeOf, topLevel } from './layers.ts'
+import type { RelativeLinks } from './relative-links.ts'
 
 /** A cell's settings, with all defaults and with the contents of recorded runs. */
 export interface Settings extends Omit<z.output<typeof settingsSchema>, 'run' | 'compute' | 'links'> {
   run: RunSpecification
   compute: z.output<typeof computeTimeSchema>
-  links: z.output<typeof linksSchema>
+  links: z.output<typeof linksSchema> | RelativeLinks
   program?: Program
 }
 
@@ -39,6 +47,8 @@ export interface Treatment {
   conditions: Readonly<Record<string, string>>
   /** One for each candidate of the arm; a single one without tuning. */
   candidates: readonly Settings[]
+  /** Of each candidate, as written. */
+  changes: readonly Changes[]
 }
 
 export interface Experiment extends Omit<ExperimentDefinition, 'seeds' | 'arms' | 'conditions'> {
@@ -108,6 +118,7 @@ export function parseExperiment(
       combinations(definition.conditions).map(({ labels, layers }) => ({
         arm: arm.name,
         conditions: labels,
+        changes: candidatesOf(definition, index).map(({ changes }) => changes),
         candidates: candidatesOf(definition, index).map(candidate => {
           const { name: _, candidates: __, ...own } = arm
           const all: Layer[] = [
@@ -171,6 +182,10 @@ function checkSettings(
   const unused = program && ['compute', 'churn', 'faults', 'attack', 'privacy', 'mixing'].find(key => given[key])
   if (unused)
     return { problems: [wrongValue([unused], given[unused], 'left out with a `command`, which runs real processes')] }
+  if (program && links.kind === 'relative' && links.stepMs === undefined)
+    return {
+      problems: [wrongValue(['links', 'stepMs'], undefined, 'the milliseconds that a step of the `command` takes')],
+    }
   const run = checkSpecification(stated)
   if ('specification' in run) {
     const replayed = {
@@ -213,7 +228,19 @@ function contradiction(definition: ExperimentDefinition): Problem | undefined {
     return wrongValue(['arms', odd, 'candidates'], counts[odd], expected)
   }
   if (counts[0]! > 1 && !tuning) return wrongValue(['tuning'], undefined, 'a mapping, because the arms have candidates')
-  return definition.stopAtTarget ? needOfWholeRuns(definition) : undefined
+  return unknownMeasure(definition) ?? (definition.stopAtTarget ? needOfWholeRuns(definition) : undefined)
+}
+
+/** A metric may have any name, so only what looks like a mistyped measure is refused before a cell has run. */
+function unknownMeasure({ measure, better }: ExperimentDefinition): Problem | undefined {
+  const { name } = measuredScore({ measure })
+  if (/ to |equal\b|consensus|^loss at|[\n\t]/.test(name)) {
+    const score = '"loss" or a metric, alone or with "at equal tokens", "at equal time" or "at equal bytes"'
+    return wrongValue(['measure'], measure, `${score}; or one of ${OTHER_MEASURES.join(', ')}`)
+  }
+  return better && name === LOSS.name
+    ? wrongValue(['better'], better, 'left out unless `measure` names a metric')
+    : undefined
 }
 
 /** What an experiment asks for that cells cannot tell if they stop at the target. */

@@ -67,6 +67,18 @@ test('tunes with an equal budget, runs every cell, and reports', async t => {
   ])
   t.is((await readdir(join(directory, 'cells'))).length, 8)
   t.regex(await readFile(report, 'utf8'), /Does averaging help\?/)
+  t.regex(await readFile(report, 'utf8'), /Tuning of none and gossip: run.optimizer.learningRate=0.01 is the largest/)
+  t.regex(await readFile(join(directory, 'summary.csv'), 'utf8'), /,run.optimizer.learningRate=0.01\n$/)
+  t.like(JSON.parse(await readFile(join(directory, 'cells.json'), 'utf8')).at(-1), {
+    tuning: { by: 'loss', chosen: 1 },
+  })
+  await t.throwsAsync(run(directory, { experiment: `${EXPERIMENT}measure: f1` }), {
+    code: 'USAGE',
+    message: /needs "f1"/,
+  })
+  await t.throwsAsync(run(directory, { experiment: `${EXPERIMENT}measure: time to goal` }), {
+    code: 'SPECIFICATION_INVALID',
+  })
 })
 
 /** Without training, so that a cell takes milliseconds. */
@@ -190,4 +202,15 @@ test('cells that stop at the target have the samples of whole ones up to it, and
   t.deepEqual([stopped.status, stopped.summary.target], ['finished', whole.summary.target])
   const missed = await cell('target: 0.01\nstopAtTarget: true')
   t.deepEqual([missed.status, missed.samples], ['censored', whole.samples])
+})
+
+test('relative links take the stated steps for a byte a parameter', async t => {
+  const arm = '{ name: none, peers: 2, run: { averaging: { algorithm: all-reduce, codec: float32 } } }'
+  const experiment = `${EXPERIMENT.split('tuning:')[0]!.replace('seeds: 2', 'seeds: 1')}arms: [${arm}]
+compute: { base: 200, spread: 0, stragglers: { probability: 0 } }
+links: { kind: relative, stepsToSendInt8Model: 2, latency: 0 }`
+  const { samples } = (await run(await mkdtemp(join(folder, 'relative-')), { experiment })).records[0]!
+  // Each of ten steps computes, and then sends four bytes a parameter.
+  const ratio = (samples[3]!.time - samples[1]!.time) / (10 * 0.2 * (1 + 4 * 2))
+  t.true(ratio > 0.95 && ratio < 1.15, `${ratio}`)
 })

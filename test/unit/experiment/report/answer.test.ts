@@ -1,8 +1,7 @@
 import test from 'ava'
 import type { CellRecord } from '../../../../src/experiment/cell-record.ts'
-import { analyse } from '../../../../src/experiment/report/analysis.ts'
-import { answer } from '../../../../src/experiment/report/answer.ts'
 import type { ReportSpecification } from '../../../../src/experiment/report/report-specification.ts'
+import { type ReportInit, renderReport, renderSummary } from '../../../../src/experiment/report/write-report.ts'
 
 interface Run {
   /** Final losses, one for each seed. */
@@ -11,10 +10,12 @@ interface Run {
   failed?: boolean
   /** Tokens, seconds and bytes at the end. @default 10 */
   spent?: number
+  /** @default it sends no bytes */
+  sends?: boolean
 }
 
 /** Made-up runs that all spend the same; arms differ in the losses at their end. */
-function say(arms: Record<string, Run | readonly Run[]>, changes: Partial<ReportSpecification> = {}): string {
+function reportOf(arms: Record<string, Run | readonly Run[]>, changes: Partial<ReportSpecification> = {}): ReportInit {
   const seeds = Array.from(
     {
       length: Math.max(
@@ -30,20 +31,24 @@ function say(arms: Record<string, Run | readonly Run[]>, changes: Partial<Report
   )
   const [baseline] = Object.keys(arms)
   const specification = { name: 'x', question: 'x?', text: '', arms: Object.keys(arms), baseline: baseline!, seeds }
-  return answer(analyse({ ...specification, ...changes }, records))
+  return { specification: { ...specification, ...changes }, records }
 }
+
+const say = (...runs: Parameters<typeof reportOf>): string => renderSummary(reportOf(...runs)).answer
 
 function cell(
   arm: string,
   seed: number,
   loss: number,
-  { conditions = {}, failed = false, spent = 10 }: Run,
+  { conditions = {}, failed = false, spent = 10, sends = false }: Run,
 ): CellRecord {
-  const rest = { bytes: 0, consensusDistance: 1, relativeConsensusDistance: loss / 1000 }
+  const rest = { consensusDistance: 1, relativeConsensusDistance: loss / 1000 }
   const sample = (spent: number, lossMean: number) => ({
     ...rest,
     tokens: spent,
     time: spent,
+    bytes: sends ? spent : 0,
+    metrics: { accuracy: 1 - lossMean / 8, val_rmse: lossMean, '../Accuracy': 0 },
     lossMean,
     lossOfPeersMean: lossMean,
     lossOfWorstPeer: lossMean,
@@ -157,5 +162,53 @@ test('between conditions, an arm with failed runs is named and not compared', t 
   t.is(
     say(arms, { across: { churn: ['no', 'yes'] } }),
     'With churn yes instead of no, the loss at equal tokens changes for gossip (−0.49 nats [−0.52, −0.46]); not compared, because not every run finished: sync (3 seeds).',
+  )
+})
+
+test('a noisy best arm does not hide a difference that the table shows', t => {
+  t.is(
+    say({ sync: clear, gossip: slow, pooled: { losses: [1, 2.6, 2] } }),
+    'No arm could be shown to have the lowest loss at equal tokens; gossip (+0.49 nats [0.46, 0.52]) differs from sync (3 seeds).',
+  )
+})
+
+test('a metric can be the measure, in its own direction', t => {
+  const arms = { sync: slow, gossip: clear }
+  t.is(
+    say(arms, { measure: 'accuracy' }),
+    'Gossip has the highest accuracy at equal tokens: 0.062 [0.058, 0.065] above sync (3 seeds).',
+  )
+  t.regex(say(arms, { measure: 'val_rmse at equal time' }), /^Gossip has the lowest val_rmse at equal time/)
+  t.regex(say(arms, { measure: 'accuracy', better: 'lower' }), /^Sync has the lowest accuracy/)
+  const { rows } = renderSummary(reportOf(arms, { measure: 'accuracy' }))
+  t.deepEqual(rows[1]!.slice(2, 4), ['0.7492', '+0.0617 [+0.0581, +0.0653]'])
+})
+
+test("a script's metrics reach tables, figures and CSV, and its loss has no unit", t => {
+  const files = renderReport(reportOf({ sync: { losses: [4] }, gossip: { losses: [2] } }, { command: 'x', margin: 1 }))
+  const lastOf = (file: string, title: string): string | undefined => {
+    const rows = files
+      .get(file)!
+      .trim()
+      .split('\n')
+      .map(line => line.split(','))
+    return rows.at(-1)![rows[0]!.indexOf(title)]
+  }
+  t.is(lastOf('records.csv', 'metrics.accuracy'), '0.75')
+  t.is(lastOf('summary.csv', 'metrics.accuracy.difference_time'), '0.25')
+  t.regex(files.get('report.html')!, /<td>0.7500<\/td><td>\+0.2500/)
+  t.notRegex(files.get('report.html')!, /nats/)
+  t.is([...files.keys()].filter(path => /^figures\/metric-[^/]*-time.svg$/.test(path)).length, 3)
+})
+
+test('a pooled arm that ends early does not shorten equal time', t => {
+  const arms = {
+    sync: { ...slow, sends: true },
+    gossip: { ...clear, sends: true },
+    pooled: { losses: [3, 3, 3], spent: 1 },
+  }
+  t.is(
+    say(arms, { measure: 'loss at equal time' }),
+    'Gossip has the lowest loss at equal time: 0.49 nats [0.46, 0.52] below sync; final values stand for pooled, which had ended earlier (3 seeds).',
   )
 })
