@@ -79,7 +79,7 @@ test('a site that crashes goes on where the others wait, not at its checkpoint',
 
 test('a site that stays away is awaited once, and then named as missing', async t => {
   const run = await trainSites({ a: {}, b: {}, c: { dies: 15 } })
-  endAlike(t, run, { within: 1, sites: ['a', 'b'] })
+  endAlike(t, run, { within: 0.25, sites: ['a', 'b'] })
   t.true(run.seconds > LINGER && run.seconds < LINGER + 2 * equal.seconds)
   t.deepEqual(run.result('a').missing, [{ peer: 'c', name: 'c', reason: 'absent' }])
   t.regex(run.result('a').remedy!, /--wait-for 3/)
@@ -132,7 +132,15 @@ test('synchronous sites wait for one that restarts', async t => {
     { a: {}, b: {}, c: { dies: 28, restarts: 100 } },
     { averaging: { algorithm: 'local-sgd', every: 5 } },
   )
-  endAlike(t, run, { within: 1 })
+  endAlike(t, run, { within: 0.22 })
+  for (const id of 'ab') {
+    const times = run.all(id, 'step').map(({ at }) => at)
+    t.false(
+      times.some(at => at > 40 && at < 100),
+      'it makes no step meanwhile',
+    )
+    t.true(times.filter(at => at > 100).length >= 40, 'and the rest with the other site')
+  }
 })
 
 test('weighed by examples, a boundless claim leaves the others in the model', async t => {
