@@ -12,6 +12,7 @@ export const FORMAT_VERSIONS = {
   cell: 1,
   checkpoint: 2,
   conversion: 1,
+  'earlier-sites': 1,
   events: 1,
   family: 1,
   invitations: 1,

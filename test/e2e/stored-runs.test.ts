@@ -47,7 +47,7 @@ function background(t: ExecutionContext, ...args: string[]): RunningCommand {
   return command
 }
 
-for (const release of ['46fdce2', '54f69a79', 'd400c9fe']) {
+for (const release of ['46fdce2', '54f69a79', 'd400c9fe', 'd663b0e6']) {
   test.serial(`a run of ${release} is inspected, generates, evaluates, exports and serves`, async t => {
     await enter(t, release)
     const expected = await text('expected.txt')
@@ -150,3 +150,36 @@ for (const [run, loss] of Object.entries({ lora: 1.24394, prompt: 5.54113 })) {
       t.true(Math.abs(Number((await objects('evaluate', run, ...data, ...CPU))[0]?.validationLoss) - expected) < 1e-3)
   })
 }
+
+/** Later releases may add fields, and processors round differently. */
+function covers(found: unknown, stored: unknown): boolean {
+  if (typeof stored === 'number') return typeof found === 'number' && Math.abs(found - stored) < 1e-4
+  if (typeof stored !== 'object' || stored === null) return found === stored
+  const keys = Object.getOwnPropertyNames(stored) // with an array's length
+  return keys.every(key => covers(Object(found)[key], Reflect.get(stored, key)))
+}
+
+test.serial(
+  'the sites and the keeper of d663b0e6 report and evaluate as they did, and begin a third round',
+  async t => {
+    await enter(t, 'd663b0e6')
+    const gives = async (name: string, ...args: string[]): Promise<void> => {
+      const found = (await objects(...args)).at(-1)
+      t.true(covers(found, JSON.parse(await text(`${name}.${args[0]}.json`))), `${args}: ${JSON.stringify(found)}`)
+    }
+    for (const [run, round] of Object.entries({
+      'site-a': 'round-2',
+      keeper: 'round-2',
+      'site-b/rounds/1': 'round-1',
+    })) {
+      await gives(round, 'report', run)
+      await gives(round, 'evaluate', run, '--data', 'a2.jsonl', '--weights', 'float32', ...CPU)
+    }
+    await gives('site-b', 'evaluate', 'site-b', ...CPU)
+    const generated = await murmur('generate', 'keeper', ...GREEDY, '--prompt', 'Which shelf', '--tokens', '12')
+    t.is(generated, await text('keeper.expected.txt'))
+    await murmur('train', 'sites.yaml', '--data', 'a2.jsonl', '-d', 'site-a', '--round', '3', ...CPU)
+    await gives('round-3', 'report', 'site-a')
+    await gives('round-2', 'report', 'site-a/rounds/2')
+  },
+)

@@ -1,8 +1,8 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import * as z from 'zod'
+import { parseStored } from '../../core/stored-formats.ts'
 import { type NamedSite, type Telemetry, warn } from '../../core/telemetry.ts'
-import { parseJson } from '../../network/messages.ts'
 import type { PagedCheckpoint } from '../checkpoint/checkpoint-file.ts'
 import type { RunPaths } from '../checkpoint/run-directory.ts'
 import type { SavedProgress } from '../progress/saved-progress.ts'
@@ -12,9 +12,9 @@ const contents = z.object({ sites: z.array(z.object({ peer: z.string(), name: z.
 
 const fileOf = ({ root }: RunPaths): string => join(root, 'earlier-sites.json')
 
-/** Only a warning depends on it, so a missing or damaged file is no error. */
-async function readEarlierSites(paths: RunPaths): Promise<NamedSite[]> {
-  const stored = await readFile(fileOf(paths)).then(parseJson, () => undefined)
+/** Only a warning depends on it, so a missing or damaged file is no error. @throws MurmurError `FORMAT_TOO_NEW` */
+export async function readEarlierSites(paths: RunPaths): Promise<NamedSite[]> {
+  const stored = parseStored('earlier-sites', fileOf(paths), await readFile(fileOf(paths), 'utf8').catch(() => ''))
   return contents.safeParse(stored).data?.sites ?? []
 }
 

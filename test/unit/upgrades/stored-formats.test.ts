@@ -21,6 +21,7 @@ import { allowsCopies } from '../../../src/peer/model-files/allowed-copies.ts'
 import { convertedFolder } from '../../../src/peer/model-files/converted-folder.ts'
 import { ModelCache } from '../../../src/peer/model-files/model-cache.ts'
 import { keepSources, readSources } from '../../../src/peer/model-files/model-sources.ts'
+import { readEarlierSites } from '../../../src/peer/next-round/earlier-sites.ts'
 import { readDataRecord } from '../../../src/peer/own-data/data-record.ts'
 import { readEvents } from '../../../src/peer/records/read-events.ts'
 import { readReport } from '../../../src/peer/report/report-files.ts'
@@ -77,6 +78,11 @@ const cases: Record<StoredFormat, Case> = {
       await copyFile(join(STORED, '54f69a79/base.gguf'), join(root, `${BASE}.gguf`))
       return await convertedFolder(root, cacheWith(path), { signal })
     },
+  },
+  'earlier-sites': {
+    fixture: 'd663b0e6/site-a/earlier-sites.json',
+    newer: json,
+    read: async (_, paths) => (await readEarlierSites(paths)).length,
   },
   events: {
     fixture: '46fdce2/run/events.jsonl',

@@ -1,0 +1,20 @@
+import re
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+from support import HANG_SECONDS
+
+STORED = Path(__file__).parents[2] / "test/fixtures/stored/d663b0e6"
+
+
+def numbers(text):
+    return [float(number) for number in re.findall(r"[\d.]+", text)]
+
+
+def test_a_site_of_d663b0e6_resumes_with_its_optimizer_and_local_tensors():
+    shutil.copytree(STORED / "torch", "torch")
+    printed = subprocess.check_output([sys.executable, STORED / "loop.py"], text=True, timeout=HANG_SECONDS)
+    assert numbers(printed) == pytest.approx(numbers((STORED / "torch.expected.txt").read_text()), abs=2e-3)
