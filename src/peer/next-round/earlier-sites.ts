@@ -22,6 +22,7 @@ export async function readEarlierSites(paths: RunPaths): Promise<NamedSite[]> {
 export async function inheritSites(from: RunPaths, { progress }: PagedCheckpoint, to: RunPaths): Promise<void> {
   const all = [...(await readEarlierSites(from)), ...(progress?.sites ?? [])]
   const sites = new Map(all.map(({ peer, name }) => [peer, { peer, name: name || peer.slice(-6) }]))
+  for (const { peer, gone } of progress?.sites ?? []) if (gone) sites.delete(peer)
   if (sites.size > 0) await writeFile(fileOf(to), `${JSON.stringify({ sites: [...sites.values()] }, null, 2)}\n`)
 }
 
