@@ -58,7 +58,7 @@ jobs:
         run: |
           npm install --global "$GITHUB_WORKSPACE"/murmur-mesh-*.tgz
           murmur demo --peers 2 --steps 10 --no-comparison
-      - uses: actions/upload-artifact@v5
+      - uses: actions/upload-artifact@v6
         with:
           name: tarball
           path: murmur-mesh-*.tgz
@@ -82,7 +82,7 @@ jobs:
         run: |
           python -m pip install wheels/*.whl
           murmur doctor
-      - uses: actions/upload-artifact@v5
+      - uses: actions/upload-artifact@v6
         with:
           name: wheel-${{ matrix.os }}
           path: wheels/*.whl
