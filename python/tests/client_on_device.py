@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 import torch
 from emulated_device import rules
-from support import LOCAL, PATIENT, events, together
+from support import LOCAL, PATIENT, together
 from torch import nn
 
 import murmur_mesh
@@ -87,7 +87,12 @@ def test_two_sites_end_with_one_model(monkeypatch, device, algorithm):
     rules.waits.clear()
     rules.copied.clear()
     together(train, [(a, first), (b, second)])
-    print(rules.waits, rules.copied, a.exchanges, b.exchanges, len(events(a.directory, "exchange")))
+    # Steps, exchanges and the ending each copy the model a few times, and each copy takes all of its tensors.
+    occasions = 2 * STEPS + a.exchanges + b.exchanges
+    size = sum(value.nbytes for value in first[0].parameters())
+    assert min(a.exchanges, b.exchanges) > 0
+    assert rules.waits.total() < 6 * occasions
+    assert rules.copied["cpu"] < 3 * size * occasions
     assert a.result.shared_with == ["b"]
     for one, other in zip(first[0].parameters(), second[0].parameters(), strict=True):
         assert torch.equal(one.cpu().bfloat16(), other.cpu())

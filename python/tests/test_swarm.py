@@ -24,7 +24,7 @@ from support import (
 )
 
 import murmur_mesh
-from murmur_mesh import MurmurError, MurmurWarning, _peer
+from murmur_mesh import MurmurError, MurmurWarning, _parameters, _peer
 
 EAGER = {"averaging.every": 2}
 
@@ -122,6 +122,41 @@ def test_a_founder_that_has_invited_nobody_yet_may_update():
     with murmur_mesh.start(model, optimizer, wait_for=2, wait_timeout="30s", quiet=True, **LOCAL) as swarm:
         train_step(model, optimizer)
     assert "quorum-missed" not in [event["reason"] for event in events(swarm.directory, "warning")]
+
+
+@pytest.mark.parametrize("dtype", [torch.bfloat16, torch.float16])
+def test_a_large_16_bit_model_does_not_publish_its_rounding(monkeypatch, dtype):
+    monkeypatch.setattr(_parameters, "RESIDUAL_VALUES", 0)
+    moving, idle = (torch.nn.LayerNorm(2000, dtype=each) for each in (torch.float32, dtype))
+    with mesh([moving, idle], {"averaging.algorithm": "sparse"}, total_steps=40) as swarms:
+
+        def train(index):
+            for _ in range(40):
+                if index == 0:
+                    shift(moving, 1e-4)
+                swarms[index].step(1.0)
+
+        together(train, [0, 1])
+    assert moving.weight.mean() > 1.0002
+    assert {event["distance"] for event in events(swarms[1].directory, "exchange")} == {0}
+    assert torch.equal(idle.weight, moving.weight.to(dtype))
+
+
+@pytest.mark.parametrize("algorithm", ["pairwise", "sparse"])
+def test_one_site_leaves_and_the_organizer_ends_the_others_loops(algorithm):
+    models = [network() for _ in range(3)]
+    with mesh(models, {"averaging.algorithm": algorithm}, total_steps=10**6) as swarms:
+
+        def train(index):
+            with swarms[index] as swarm:
+                until(lambda: shift(models[index], 1e-4) or (index == 2 and swarm.exchanges > 0), swarm)
+                swarm.leave()
+                assert murmur("stop", swarms[0].directory).returncode == 0
+
+        together(train, [0, 1, 2])
+    assert spread(*models[:2]) == 0
+    assert list(swarms[0].result.missing.values()) == ["left"]
+    assert swarms[2].result is None
 
 
 def test_another_model_is_refused_with_the_first_tensor_that_differs():

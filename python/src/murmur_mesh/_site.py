@@ -44,8 +44,9 @@ class Site:
         }
         shared, dense = self.share(({key: None if key in dense else value for key, value in state.items()}, dense))
         for key, (shape, dtype) in dense.items():
-            shared[key] = state[key].to(device) if self.is_leader else torch.empty(shape, dtype=dtype, device=device)
-            self.share_tensor(shared[key])
+            tensor = state[key].to(device) if self.is_leader else torch.empty(shape, dtype=dtype, device=device)
+            self.share_tensor(tensor)
+            shared[key] = tensor
         return shared
 
     def own_file(self, name: str) -> str:

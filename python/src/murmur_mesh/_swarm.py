@@ -103,6 +103,7 @@ class Swarm:
         self._site = Site(entries[0].get().device)
         directory = self._site.share(Path(options.get("directory") or _new_directory()).expanduser().absolute())
         self._origin = os.getpid(), threading.get_ident(), "invitation" in run
+        self._trained = {id(entry.get()) for entry in entries if entry.role == "trained"}
         self._replace_earlier(directory)
         self._parameters = Parameters(vector_entries(entries), directory)
         self._state = SiteState(entries, self._site)
@@ -210,7 +211,8 @@ class Swarm:
     def report(self) -> dict[str, Any] | None:
         """Each site's scores before and after, as `murmur report --json` without curves. None until the end."""
         report = self._known.get("report")
-        return report and {key: report[key] for key in ("model", "stoppedAt", "sites", "omitted")}
+        keys = "model", "stoppedAt", "stoppedBy", "sites", "omitted"
+        return report and {key: report[key] for key in keys if key in report}
 
     def step(self, loss: SupportsFloat, tokens: SupportsInt = 0) -> None:
         """Reports a batch of `tokens` tokens or images, and adds what partners have sent to the model.
@@ -275,7 +277,7 @@ class Swarm:
     def _replace_earlier(self, directory: Path) -> None:
         """A notebook's cell that is run again finds the swarm of its first run still open."""
         for earlier, place in list(_open.items()):
-            if earlier._origin == self._origin and (place == directory or earlier._model is self._model):
+            if earlier._origin == self._origin and (place == directory or earlier._trained == self._trained):
                 earlier._stop()
                 warn(f"An earlier swarm with this model or directory was still open, and has been stopped: {place}")
 
