@@ -47,12 +47,14 @@ def load(model: nn.Module, path: str | os.PathLike[str]) -> None:
 
 
 def _mapped(file: Path) -> dict[str, Tensor]:
-    """A checkpoint's tensors, which are all float32."""
+    """A checkpoint's tensors, which are all float32, without the state of the peer's optimizers."""
     content = np.memmap(file, np.uint8, "c")
     start = 8 + int(content[:8].view("<u8")[0])
     header = json.loads(content[8:start].tobytes())
+    vectors = json.loads(header.pop("__metadata__", {}).get("optimizer", "[]"))
+    state = tuple(f"optimizer.{vector}." for vector in vectors)
     return {
         name: torch.from_numpy(content[start:][slice(*each["data_offsets"])].view("<f4")).view(each["shape"])
         for name, each in header.items()
-        if name != "__metadata__"
+        if not name.startswith(state)
     }
