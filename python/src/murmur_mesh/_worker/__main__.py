@@ -95,7 +95,8 @@ class Worker:
         adapter, device = self.model.parameters.cpu(), self.model.plan.device
         del self.model
         device.release_memory()
-        self.model = load(**self._loaded | {"float16": False})
+        self._loaded["float16"] = False
+        self.model = load(**self._loaded)
         self.model.parameters.copy_(adapter)
 
 

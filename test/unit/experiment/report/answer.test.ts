@@ -48,7 +48,7 @@ function cell(
     tokens: spent,
     time: spent,
     bytes: sends ? spent : 0,
-    metrics: { accuracy: 1 - lossMean / 8, val_rmse: lossMean, '../Accuracy': 0 },
+    metrics: { accuracy: 1 - lossMean / 8, val_rmse: lossMean, Accuracy: 0, '../f1': 0 },
     lossMean,
     lossOfPeersMean: lossMean,
     lossOfWorstPeer: lossMean,
@@ -198,7 +198,7 @@ test("a script's metrics reach tables, figures and CSV, and its loss has no unit
   t.is(lastOf('summary.csv', 'metrics.accuracy.difference_time'), '0.25')
   t.regex(files.get('report.html')!, /<td>0.7500<\/td><td>\+0.2500/)
   t.notRegex(files.get('report.html')!, /nats/)
-  t.is([...files.keys()].filter(path => /^figures\/metric-[^/]*-time.svg$/.test(path)).length, 3)
+  t.is([...files.keys()].filter(path => /^figures\/metric-[^/]*-time(_\d+)?.svg$/.test(path)).length, 4)
 })
 
 test('a pooled arm that ends early does not shorten equal time', t => {
