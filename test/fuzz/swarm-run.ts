@@ -240,7 +240,9 @@ class SwarmRun {
     // A peer whose joining lasts as long as the run takes over the last step, and takes none itself.
     const last = events.findLast(event => event.type === 'checkpoint')?.step ?? 0
     const { steps = 0 } = this.#scene.specification
-    if (last < steps) throw new Error(`${id} ended at step ${last} of ${steps}`)
+    // A liar can put one honest peer out of the rounds, and in a secure run that one must not train on alone.
+    const wasPutOut = events.some(event => event.type === 'warning' && event.reason === 'secure-group-ended')
+    if (last < steps && !(wasPutOut && this.#init.attack)) throw new Error(`${id} ended at step ${last} of ${steps}`)
     if (!allFinite(parameters!)) throw new Error(`The parameters of ${id} are not finite`)
     for (const event of events) {
       const { error } = recordedSchema.safeParse(JSON.parse(JSON.stringify({ ...event, time: 0, by: id })))

@@ -33,6 +33,9 @@ export class SecureCourse implements Barriers {
   /** Once no further sum can come: the sites that hold the last one. */
   #holders: readonly PeerId[] | undefined
   #isFinished = false
+  /** The members of its last round, and since when it has not trained or got a new mean. */
+  #met: readonly PeerId[] = []
+  #idleSince = 0
   #unmixed = 0
   #warnedAt: number | undefined
 
@@ -86,7 +89,8 @@ export class SecureCourse implements Barriers {
 
   async #attend(signal: AbortSignal): Promise<void> {
     const { clock, member, mean } = this.#c
-    let wait = { since: clock.now(), generation: mean.generation }
+    let { generation } = mean
+    this.#idleSince = clock.now()
     while (!signal.aborted && !this.#holders && !member.isLeftOut) {
       const present = member.membership.hosts(member.hosts[0]!)
       const isEnding =
@@ -96,15 +100,17 @@ export class SecureCourse implements Barriers {
           ? await this.#averager.meet(() => this.#stance(), signal)
           : undefined
       const positions = meeting?.positions ?? []
+      if (positions.length > 0) this.#met = positions.map(({ peer }) => peer)
       const training = positions.filter(({ isFinished }) => !isFinished).length
       if (training >= LEAST_MEMBERS && meeting!.steps > 0 && !this.#stance().isFinished) return
       const isOver = training < Math.min(LEAST_MEMBERS, positions.length) && !positions.some(each => each.awaitsSite)
       if (isOver && meeting!.isSettled) return await this.#end(meeting)
-      if (mean.generation !== wait.generation) {
-        wait = { since: clock.now(), generation: mean.generation }
+      if (mean.generation !== generation) {
+        generation = mean.generation
+        this.#idleSince = clock.now()
         continue
       }
-      const waitedMs = clock.now() - wait.since
+      const waitedMs = clock.now() - this.#idleSince
       const sites = positions.length || present.length + 1
       if (waitedMs >= this.#patienceMs && !signal.aborted) {
         if (isEnding) return await this.#end(meeting)
@@ -116,13 +122,20 @@ export class SecureCourse implements Barriers {
   }
 
   #stance(): Stance {
-    const { member, progress } = this.#c
-    const { plan, pacer } = progress
+    const { member, progress, clock } = this.#c
+    const { plan, pacer, roster } = progress
+    // A dispute keeps a site out of the rounds for some minutes, and it should still get the last mean.
+    const isOneOut = member.membership
+      .hosts(member.hosts[0]!)
+      .some(peer => !this.#met.includes(peer) && !roster.get(peer)?.report?.result)
+    const unfinished = roster.sites.filter(site => !site.hasFinished && !site.gone)
+    const hasMissedEnd =
+      unfinished.length + 1 < LEAST_MEMBERS && roster.sites.some(site => site.hasFinished && !roster.isPresent(site))
     return {
       remaining: plan.steps === undefined ? -1 : Math.max(-1, plan.steps - member.progress.step),
       share: plan.share,
-      isFinished: this.#isFinished || plan.cut.aborted,
-      awaitsSite: pacer.expected().length > 0,
+      isFinished: this.#isFinished || plan.cut.aborted || hasMissedEnd,
+      awaitsSite: pacer.expected().length > 0 || (isOneOut && clock.now() - this.#idleSince < pacer.awayMs),
     }
   }
 
