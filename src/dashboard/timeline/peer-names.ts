@@ -24,7 +24,12 @@ export class PeerNames {
   learn(observation: Observation): void {
     if (observation.type === 'peer') this.#call(observation.by, observation.name)
     else if (observation.type === 'status') this.#call(observation.peer, observation.name)
-    else if (observation.type === 'heartbeat') this.#call(observation.by, observation.status.name)
+    else if (observation.type === 'heartbeat') {
+      this.#call(observation.by, observation.status.name)
+      // An observer has never heard an absent site, whose namesake would else lose its suffix.
+      for (const { peer, name } of observation.status.wait?.sites ?? [])
+        this.suggest(peer, name.replace(distinctName('', peer), ''))
+    }
   }
 
   /** What to call a peer that has no name of its own. */
