@@ -129,6 +129,8 @@ export interface AveragerComponents {
   joining?(): boolean
   /** Whether this site must keep its values to itself for now. Pairs and `sparse` obey. @default never */
   isHeld?(): boolean
+  /** Whether this site has found its setup to be like the others', so that large updates are due to its data. @default false */
+  isAlike?(): boolean
   /** The run's id: partners of another run are refused. */
   run: string
   /** Live peers, this one not among them, that host the shard. */

@@ -71,9 +71,10 @@ export class OwnChange {
     const { period } = influence
     const factor = influence.factor(density, steps)
     const size = selected.norm / Math.sqrt(period)
-    const allowed = Math.min(1, this.#limit() / (size || 1))
+    const isAlike = this.#c.isAlike?.() ?? false
+    const allowed = Math.min(1, this.#limit(isAlike) / (size || 1))
     // The further beyond the limit, the likelier a mistake, which would do harm even at the limit.
-    const gain = factor * allowed ** 2
+    const gain = factor * allowed ** (isAlike ? 1 : 2)
     const level = (magnitude: number): number => Math.fround(onGrid(gain * magnitude))
     const chunks = selected.chunks.map(chunk => {
       const [low, high] = [level(chunk.low), level(chunk.high)]
@@ -82,7 +83,7 @@ export class OwnChange {
     const filled = chunks.filter(({ count }) => count > 0)
     await inTurns(clock, filled, chunk => subtract(unsent, chunk, 1 / gain))
     this.#watchSilence(filled.length > 0)
-    if (allowed > 0) this.#watchClipping(allowed)
+    if (allowed > 0 && !isAlike) this.#watchClipping(allowed)
     const statistics = Float32Array.from(part.statistics.flatMap(({ start, end }) => [...own.subarray(start, end)]))
     return { part, weight: contribution?.weight() ?? 0, size, scale: factor * Math.sqrt(period), chunks, statistics }
   }
@@ -170,10 +171,13 @@ export class OwnChange {
   }
 
   /** The first updates only announce their size, so that a site with a wrong learning rate is clipped from the start. */
-  #limit(): number {
+  #limit(isAlike: boolean): number {
     const { bound, sum, transport, parts, sites } = this.#c
     bound.meet([transport.id, ...sites()])
-    return bound.limitFor(transport.id) ?? (sites().length > 1 && sum.count(sum.own.id) < parts.length ? 0 : Infinity)
+    return (
+      bound.limitFor(transport.id, isAlike) ??
+      (sites().length > 1 && sum.count(sum.own.id) < parts.length ? 0 : Infinity)
+    )
   }
 
   #watchClipping(allowed: number): void {

@@ -54,10 +54,15 @@ export class UpdateBound {
     for (const site of sites) remember(this.#accounts, site, this.#accounts.get(site) ?? newAccount(), MOST_SITES)
   }
 
-  /** The largest size that a site may publish; undefined until another has published. */
-  limitFor(author: PeerId): number | undefined {
-    const recent = this.#others(author).flatMap(({ sizes }) => (sizes.size > 0 ? Math.max(...sizes.values()) : []))
-    return recent.length > 0 ? this.#allowed * median(recent) : undefined
+  /**
+   * The largest size that a site may publish; undefined until another has published.
+   * @param byPeaks instead of by recent sizes, which are small at sites that have converged
+   */
+  limitFor(author: PeerId, byPeaks = false): number | undefined {
+    const usual = this.#others(author)
+      .filter(({ sizes }) => sizes.size > 0)
+      .map(({ sizes, peak }) => (byPeaks ? peak : Math.max(...sizes.values())))
+    return usual.length > 0 ? this.#allowed * median(usual) : undefined
   }
 
   /** It may be old, so the largest sizes so far count. */

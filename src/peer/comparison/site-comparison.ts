@@ -150,6 +150,7 @@ export class SiteComparison {
     const readings = others.map(other => other.readings)
     const unheard = others.filter(({ steps }) => steps === 0).length
     const found = findDifference(own, readings, tolerance)
+    member.averaging.isAlike = own.length > 0 && others.length > 0 && !found && !this.#difference
     // One batch may be unusual, so a finding waits for several of each site.
     const isEarly = this.#steps < OPENING_STEPS || others.some(({ steps }) => steps < OPENING_STEPS)
     const isDoubted = isEarly && (found !== undefined || mayBeLeftOut(own, readings, { tolerance, unheard }))

@@ -55,6 +55,7 @@ export class HostedAveraging {
   acceptance = 1
   /** See `AveragerComponents`. Set by a site that compares its training with the others'. */
   isHeld = (): boolean => false
+  isAlike = false
   /** For warnings. Set by a site that keeps a roster. */
   nameOf = (peer: PeerId): string => peer
   #count = 0
@@ -99,6 +100,7 @@ export class HostedAveraging {
       shards,
       tensors: this.#c.trainer.layout.tensors,
       joining: () => membership.peers().some(({ state }) => state === 'joining'),
+      isAlike: () => this.isAlike,
       isHeld: () => this.isHeld(),
       run,
       partners: shard => membership.hosts(shard),
