@@ -68,7 +68,8 @@ class Vitals:
         if self._before:
             after = [value - foreign for value, foreign in zip(self._sample(), self._foreign, strict=True)]
             count = len(self._weights)
-            if self._rate.share >= WARM:
+            # Before its first step, a script may still load or cast the model.
+            if self._step > 1 and self._rate.share >= WARM:
                 changes = [_size(b - a) for a, b in zip(self._before[:count], after, strict=False)]
                 readings += _reading("update", "", _joint_size(changes) / self._rate.share)
             readings += _reading("gradient", "", _joint_size(self._gradients))

@@ -159,6 +159,21 @@ test('a delta is applied for its own initiator only, and only while it is prepar
   await pair.stop()
 })
 
+test('a commit that crossed the refusal of implausible values is refused without a warning', async t => {
+  const pair = await averagingSwarm({ peers: 3, groups: [LENGTH], factory: gossip() })
+  const [a, b] = pair.peers
+  const message = offer()
+  const channel = await a!.transport.open(b!.id, AVERAGE_PROTOCOL, signal)
+  await say(channel, message)
+  await hear(channel)
+  await swap(channel, raw(1e6))
+  await hear(channel).catch(() => {})
+  const again = await a!.transport.open(b!.id, AVERAGE_PROTOCOL, signal)
+  await say(again, { type: 'commit', id: message.id, weight: 1 })
+  t.deepEqual(await hear(again), { type: 'refused', reason: 'invalid' })
+  await pair.stop()
+})
+
 test('partners wait for their turn; further ones are refused as busy', async t => {
   const pair = await averagingSwarm({ peers: 7, groups: [LENGTH], factory: gossip() })
   const responder = pair.peers[0]!
