@@ -14,9 +14,10 @@ export class Frames {
   readonly #chunks: AsyncIterator<Uint8Array>
   #rest: Uint8Array = new Uint8Array()
 
-  constructor(socket: Duplex) {
+  /** @param chunks what arrives; each is used up before the next is asked for */
+  constructor(socket: Duplex, chunks: AsyncIterator<Uint8Array> = socket[Symbol.asyncIterator]()) {
     this.#socket = socket
-    this.#chunks = socket[Symbol.asyncIterator]()
+    this.#chunks = chunks
     socket.on('error', () => {}) // the reader reports it
   }
 

@@ -1,5 +1,3 @@
-import { fstatSync } from 'node:fs'
-import { Socket } from 'node:net'
 import * as z from 'zod'
 import { abortable } from '../../core/abortable.ts'
 import { MurmurError } from '../../core/errors.ts'
@@ -18,6 +16,7 @@ import { type PeerOptions, peerInit } from '../peer-options.ts'
 import { showPeer } from '../peer-session.ts'
 import { inExperiment } from './experiment-site.ts'
 import { Frames, parseMessage } from './frames.ts'
+import { inheritedSocket } from './inherited-socket.ts'
 import { BRIDGE_VERSION, type Hello, helloSchema } from './protocol.ts'
 import { RemoteTrainer } from './remote-trainer.ts'
 
@@ -27,8 +26,8 @@ const STATUS_MS = 500
 /** Runs a peer for the program at the other end of standard input, until that finishes, stops or dies. */
 export async function runBridge(context: CommandContext, flags: PeerOptions & DashboardOption): Promise<void> {
   const { interrupt, signal } = context
-  const socket = inheritedSocket()
-  const frames = new Frames(socket)
+  const { socket, chunks } = inheritedSocket()
+  const frames = new Frames(socket, chunks)
   const { hello, options } = inExperiment({ hello: await abortable(receiveHello(frames), signal), options: flags })
   const status = statusSink(frames)
   using _watch = setInterval(() => {
@@ -66,14 +65,6 @@ export async function runBridge(context: CommandContext, flags: PeerOptions & Da
     options,
   )
   external.lost.throwIfAborted()
-}
-
-/** One end of a socket pair: it has no address, so no other process can connect to it. */
-function inheritedSocket(): Socket {
-  if (fstatSync(0).isSocket()) return new Socket({ fd: 0, readable: true, writable: true })
-  const message =
-    'Expected a socket as standard input: the Python package murmur_mesh starts this command (docs/pytorch.md)'
-  throw new MurmurError({ code: 'USAGE', message })
 }
 
 /** The version is checked first: another one may have other fields. */
