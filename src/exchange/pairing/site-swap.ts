@@ -22,6 +22,9 @@ const CHUNK_BYTES = 64 * 1024
 /** Moments go with one in so many exchanges of a shard: more often gained nothing (docs/decisions/unequal-sites.md). */
 const MOMENTS_EVERY = 4
 
+/** Reads in a row after which the optimizer probably has no moments, as plain SGD. Each costs twice the read of a shard. */
+const EMPTY_READS = 8
+
 /** Partners whose moments set the bound for another's. */
 const REMEMBERED = 8
 
@@ -37,6 +40,7 @@ export class SiteSwap {
   readonly #site: Contribution
   readonly #shards: ReadonlyMap<string, ShardMoments>
   #buffers: (Moments & Record<'sent' | 'received', Uint8Array<ArrayBuffer>>) | undefined
+  #emptyReads = 0
   #own: Header = { moments: 'none' }
   #partner: Header = { moments: 'none' }
 
@@ -54,9 +58,10 @@ export class SiteSwap {
     const shard = this.#shards.get(name)!
     this.#own = { weight: this.#site.weight(), moments: 'none' }
     if (this.#site.moments === 'none' || draw !== undefined || !parameters.readMoments) return
-    if (shard.own && ++shard.exchanges % MOMENTS_EVERY !== 0) return
+    if ((shard.own || this.#emptyReads > EMPTY_READS) && ++shard.exchanges % MOMENTS_EVERY !== 0) return
     const { moments, sent } = this.#room(shard.length)
-    if (!(await parameters.readMoments(shard.offset, moments))) return
+    this.#emptyReads = (await parameters.readMoments(shard.offset, moments)) ? 0 : this.#emptyReads + 1
+    if (this.#emptyReads > 0) return
     encodeMoments(moments, sent)
     shard.own = sizeOfMoments(sent, shard.length)
     this.#own.moments = this.#site.moments

@@ -8,6 +8,9 @@ import type { WaitTimes } from './wait-times.ts'
 /** Share of the run after which a paced site waits for an exchange, if it has had none. */
 const UNMIXED = 0.05
 
+/** Exchanging so many values takes a minute, so even a short run makes some steps between two waits. */
+const LARGE = { values: 2 ** 25, steps: 10 }
+
 interface MixingComponents {
   clock: Clock
   member: SwarmMember
@@ -41,7 +44,8 @@ export class Mixing {
     const { counters, hosts } = member.averaging.averager
     const exchanges = (): number => counters.ok + counters.served
     if (exchanges() - this.#mixed.exchanges < hosts.length) {
-      if (plan.done - this.#mixed.done < UNMIXED) return
+      const isLarge = member.shards.reduce((sum, { length }) => sum + length, 0) > LARGE.values
+      if (plan.done - this.#mixed.done < Math.max(UNMIXED, isLarge ? LARGE.steps / plan.stepsPerRun : 0)) return
       await this.#waitFor(this.exchangeAll(), signal)
     }
     this.#mixed = { done: plan.done, exchanges: exchanges() }

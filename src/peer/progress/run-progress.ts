@@ -421,6 +421,7 @@ export class RunProgress implements Course {
     this.#log.onWait(site, isNetwork ? 0 : ms)
     // Steps begin exchanges, so a waiting site begins its own: after 8, 16, 32 ... seconds, as there is less and less to mix.
     const doublings = (waited: number): number => Math.floor(Math.log2(Math.max(1, waited / 4000)))
-    if (this.#phase !== 'finished' && doublings(waitedMs) !== doublings(waitedMs - ms)) void this.#mixing.exchangeAll()
+    if (this.#phase !== 'finished' && !isNetwork && doublings(waitedMs) !== doublings(waitedMs - ms))
+      void this.#mixing.exchangeAll()
   }
 }
