@@ -111,8 +111,12 @@ export default {
     ),
     arrow(
       'launcher-by-the-cli',
-      { path: '^src/(?!cli/|peer/(launch|answering-peer|connection/open-transport)\\.ts$|web/peer/|index\\.ts$)' },
-      { path: '^src/peer/(launch|answering-peer|observe|connection/open-transport|connection/member-transport)\\.ts$' },
+      {
+        path: '^src/(?!cli/|peer/(launch|answering-peer|connection/open-transport|steering/give-order)\\.ts$|web/peer/|index\\.ts$)',
+      },
+      {
+        path: '^src/peer/(launch|answering-peer|observe|connection/open-transport|connection/member-transport|steering/give-order)\\.ts$',
+      },
       'For the same reason.',
     ),
     arrow(

@@ -18,15 +18,19 @@ export async function stopRun({ output, signal }: CommandContext, directory: str
 }
 
 /** @param text a site's name or id, or an invitation or its serial */
-export async function revoke({ output, signal }: CommandContext, directory: string, text: string): Promise<void> {
+export async function revoke(
+  directory: string,
+  text: string,
+  signal: AbortSignal,
+): Promise<{ revoked: string; told: Told; lines: string[] }> {
   await ownRun(runPaths(directory))
   const isName = !isInvitation(text) && !PEER_ID.test(text)
   const named = isName ? await siteNamed(directory, text) : undefined
   const who = named ?? parseRevocable(text)
   const told = await orderRevocation(directory, who, signal)
-  output.result({ revoked: who, told }, () => (named ? `Removed ${text} (${who})` : `Revoked ${who}`))
-  output.line(toldText(told))
-  if (PEER_ID.test(who)) output.line('Whoever has an invitation for anyone can still join as a new site.')
+  const lines = [named ? `Removed ${text} (${who})` : `Revoked ${who}`, toldText(told)]
+  if (PEER_ID.test(who)) lines.push('Whoever has an invitation for anyone can still join as a new site.')
+  return { revoked: who, told, lines }
 }
 
 export async function leave(

@@ -1,7 +1,7 @@
 import type { Clock } from './clock.ts'
+import { copyBytes } from './copy-bytes.ts'
 import { rawBytes } from './raw-bytes.ts'
 import { startSha256 } from './sha256.ts'
-import { copyVector } from './vector.ts'
 
 // Vectors as long as a model. A large one stays in a file or another process, and passes through memory a page at a time.
 
@@ -31,12 +31,13 @@ interface Range {
 }
 
 export async function readRange(from: LongSource, offset: number, into: Float32Array): Promise<void> {
-  if (from instanceof Float32Array) copyVector(into, from.subarray(offset, offset + into.length))
+  if (from instanceof Float32Array) copyBytes(rawBytes(into), 0, rawBytes(from.subarray(offset, offset + into.length)))
   else await from.read(offset, into)
 }
 
 export async function writeRange(into: LongVector, offset: number, values: Float32Array): Promise<void> {
-  if (into instanceof Float32Array) copyVector(into.subarray(offset), values)
+  if (into instanceof Float32Array)
+    copyBytes(rawBytes(into.subarray(offset, offset + values.length)), 0, rawBytes(values))
   else await into.write(offset, values)
 }
 

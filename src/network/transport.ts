@@ -56,7 +56,7 @@ export interface Transport {
 }
 
 /** What the holder of the run's key has signed, as far as it has reached this peer. */
-export interface RunOrders {
+interface RunOrders {
   hasEnded(): boolean
   isRemoved(peer: PeerId): boolean
   /** Calls back with each new order. Returns a function that stops it. */

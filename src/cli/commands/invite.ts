@@ -56,7 +56,10 @@ export function addInvite(program: Command, run: Runner): void {
 
 async function invite(context: CommandContext, options: InviteOptions, path: string | undefined): Promise<void> {
   const place = path ?? options.directory ?? DEFAULT_DIRECTORY
-  if (options.revoke !== undefined) return await (await import('../steer.ts')).revoke(context, place, options.revoke)
+  if (options.revoke !== undefined) {
+    const { lines, ...result } = await (await import('../steer.ts')).revoke(place, options.revoke, context.signal)
+    return context.output.result(result, () => lines.join('\n'))
+  }
   const addresses = options.address && (await checked(options.address))
   const isPlanned = existsSync(place) ? !statSync(place).isDirectory() : addresses !== undefined
   const hasSettings = overridesOf(options).length > 0 || options.data !== undefined

@@ -40,7 +40,8 @@ async function stop(context: CommandContext, _: object, directory: string): Prom
 }
 
 async function remove(context: CommandContext, { directory }: { directory: string }, site: string): Promise<void> {
-  await (await import('../steer.ts')).revoke(context, directory, site)
+  const { lines, ...result } = await (await import('../steer.ts')).revoke(directory, site, context.signal)
+  context.output.result(result, () => lines.join('\n'))
 }
 
 async function leave(

@@ -14,7 +14,9 @@ interface PeerProgress {
 }
 
 /** Where a peer's progress survives it. */
-export interface CheckpointStore<State = TrainerState> {
+export interface CheckpointStore extends StoreOf<TrainerState> {}
+
+export interface StoreOf<State> {
   /** Durable once resolved. @throws MurmurError `STORAGE_FAILED` */
   write(state: State & PeerProgress): Promise<{ path: string; bytes: number; sha256?: string }>
   /** Stores a model that the peer does not end with, where no restart takes it. @default it is dropped */
@@ -29,7 +31,7 @@ export interface CheckpointStore<State = TrainerState> {
 }
 
 /** A program's own store may expect whole arrays. */
-export function pagedStore(store: CheckpointStore): CheckpointStore<ModelState> {
+export function pagedStore(store: CheckpointStore): StoreOf<ModelState> {
   if (store.isPaged) return store
   const whole = async <S extends ModelState>(state: S): Promise<S & TrainerState> => ({
     ...state,

@@ -4,7 +4,7 @@ import { type Telemetry, warn } from '../../core/telemetry.ts'
 import { canonicalSpecification, runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { latestCheckpoint, writeCheckpoint } from './checkpoint.ts'
-import type { CheckpointStore } from './checkpoint-store.ts'
+import type { StoreOf } from './checkpoint-store.ts'
 import { bareState, type ModelState } from './model-state.ts'
 import type { RunDirectory } from './run-directory.ts'
 
@@ -19,7 +19,7 @@ export function checkpointStore(
   trainer: PeerTrainer,
   { directory, specification, experts }: StoreInit,
   telemetry: Telemetry,
-): CheckpointStore<ModelState> {
+): StoreOf<ModelState> {
   const { keep } = specification.checkpoint
   const constant = {
     tensors: trainer.layout.tensors,
