@@ -1,12 +1,25 @@
 import * as z from 'zod'
 import { MurmurError } from '../../core/errors.ts'
 import { median } from '../../core/median.ts'
+import { keyDocumentation } from '../../core/settings/setting.ts'
 import type { PeerId } from '../../network/transport.ts'
 import { wireFormat } from '../compression/wire-format.ts'
 import type { PeerGroup } from '../rounds/peer-group.ts'
-import { LEAST_MEMBERS } from './secure-member.ts'
 
 // A secure round opens with every member's position, which says nothing about its parameters. All derive the same plan from these.
+
+/** In a smaller group, whoever knows the sum knows too much about the others. */
+export const LEAST_MEMBERS = 4
+
+/** The default of `every`, which a short run of sites with their own data shortens. */
+export const USUAL_PERIOD = 20
+
+/** The setting `secure` of algorithms whose peers meet in groups. */
+export const secure = () =>
+  z.boolean().default(false).register(keyDocumentation, {
+    description: 'Secure aggregation: a group of at least 4 peers learns only the sum of its parameters.',
+    source: 'Bonawitz et al. 2017, doi:10.1145/3133956.3133982',
+  })
 
 const count = z.int().min(0)
 const flag = z.number().transform(Boolean)

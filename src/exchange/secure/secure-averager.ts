@@ -13,9 +13,17 @@ import type { PeerGroup } from '../rounds/peer-group.ts'
 import { Rounds } from '../rounds/rounds.ts'
 import type { Grouping } from '../topology/mixing.ts'
 import { CommonMean } from './common-mean.ts'
-import { contributors, largeEnough, type Position, stepsOfTurn, swapPositions, weightOf } from './round-plan.ts'
+import {
+  contributors,
+  LEAST_MEMBERS,
+  largeEnough,
+  type Position,
+  stepsOfTurn,
+  swapPositions,
+  USUAL_PERIOD,
+  weightOf,
+} from './round-plan.ts'
 import { secureMean } from './secure-mean.ts'
-import { LEAST_MEMBERS } from './secure-member.ts'
 import { decodeRoots, encodeRoots, Summands } from './summands.ts'
 
 /** Its own, so that a secure run can refuse the protocol of unmasked rounds. */
@@ -23,9 +31,6 @@ const SECURE_PROTOCOL = '/murmuration/secure/1.0.0'
 
 /** Values that any message may have: the secret shares of a large group outweigh a tiny model. */
 const SHARES = 8192
-
-/** The default of `every`, which a short run of sites with their own data shortens. */
-export const USUAL_PERIOD = 20
 
 interface SecureInit {
   /** Most local steps between two rounds. */

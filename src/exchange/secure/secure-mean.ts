@@ -1,22 +1,13 @@
 import { concatBytes } from '@noble/hashes/utils.js'
-import * as z from 'zod'
 import type { Clock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { keyDocumentation } from '../../core/settings/setting.ts'
 import { float32 } from '../compression/float32.ts'
 import type { WireFormat } from '../compression/wire-format.ts'
 import type { PeerGroup } from '../rounds/peer-group.ts'
 import { bits } from './bits.ts'
 import { SHARE_BYTES } from './secret-sharing.ts'
 import { DEAL_BYTES, SecureMember, thresholdOf, unmask } from './secure-member.ts'
-
-/** The setting `secure` of algorithms whose peers meet in groups. */
-export const secure = () =>
-  z.boolean().default(false).register(keyDocumentation, {
-    description: 'Secure aggregation: a group of at least 4 peers learns only the sum of its parameters.',
-    source: 'Bonawitz et al. 2017, doi:10.1145/3133956.3133982',
-  })
 
 /**
  * Milliseconds that a member may be late, less than until it counts as lost, which would end the round; and values a millisecond that its

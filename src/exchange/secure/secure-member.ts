@@ -1,10 +1,8 @@
 import { bytesToHex, concatBytes, randomBytes } from '@noble/hashes/utils.js'
 import { MurmurError } from '../../core/errors.ts'
 import { addMask, commonSeed, PUBLIC_KEY_BYTES, publicKeyOf } from './masks.ts'
+import { LEAST_MEMBERS } from './round-plan.ts'
 import { recoverSecret, SECRET_BYTES, SHARE_BYTES, shareSecret } from './secret-sharing.ts'
-
-/** In a smaller group, whoever knows the sum knows too much about the others. */
-export const LEAST_MEMBERS = 4
 
 /**
  * Members that must be left for a sum, and shares that reveal a secret. So many that a coordinator who tells members different things
