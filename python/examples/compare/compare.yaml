@@ -1,7 +1,7 @@
 name: compare
 question: What does gossip do to my model?
 command: python train.py
-baseline: local SGD
+baseline: all-reduce
 seeds: 3
 samples: 10
 peers: 2
@@ -10,6 +10,8 @@ links: { kind: uniform, latency: 25, up: 100, down: 100 }
 environment: { LEARNING_RATE: 0.001 }
 arms:
   - name: gossip
+  - name: all-reduce
+    run: { averaging: { algorithm: all-reduce } }
   - name: local SGD
     run: { averaging: { algorithm: local-sgd, every: 20 } }
   - name: DiLoCo

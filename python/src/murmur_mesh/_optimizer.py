@@ -2,6 +2,7 @@
 
 import math
 from collections.abc import Callable, Sequence
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -21,6 +22,7 @@ PROBED_TENSORS = 8
 PROBED_VALUES = 256
 
 Optimizers = Optimizer | Sequence[Optimizer]
+Arguments = tuple[tuple[Any, ...], dict[str, Any]]
 
 
 class WatchedOptimizer:
@@ -37,6 +39,9 @@ class WatchedOptimizer:
         """Parameters whose state is not the same at all ranks."""
         self.before_step: Callable[[], None] | None = None
         """Called once, before the next update of the model."""
+        self.average: Callable[[set[nn.Parameter], float], None] | None = None
+        """Called when these parameters' gradients are complete, with the loss scale that they still have."""
+        self._is_in_zero = False
         updated = {value for each in layers for value in _updated(each[-1]) | _partitioned(each)}
         strangers = updated - self._own
         if strangers == updated:
@@ -48,7 +53,7 @@ class WatchedOptimizer:
         self._probe: list[torch.Tensor] | None = None
         self._saved: list[dict[str, Any]] = []
         self._has_stepped = self._was_seen = False
-        self._hooks = [register_optimizer_step_pre_hook(self._adopt), register_optimizer_step_post_hook(self._on_step)]
+        self._hooks = [register_optimizer_step_pre_hook(self._before), register_optimizer_step_post_hook(self._on_step)]
 
     @property
     def learning_rate(self) -> float:
@@ -77,7 +82,7 @@ class WatchedOptimizer:
         self._probe = None if self._was_seen else self._take_probe()
 
     def close(self) -> None:
-        self.before_step = None
+        self.before_step = self.average = None
         for hook in self._hooks:
             hook.remove()
 
@@ -115,22 +120,59 @@ class WatchedOptimizer:
         flat = (local(value).flatten() for value in self._probed)
         return [value[:: max(1, len(value) // PROBED_VALUES)].nan_to_num() for value in flat]
 
-    @torch.compiler.disable  # type: ignore[untyped-decorator]
-    def _adopt(self, stepping: Optimizer, *_: object) -> None:
-        layers = _layers(stepping)
+    def _adopt(self, layers: list[Optimizer]) -> bool:
+        """Whether this is one of the model's optimizers."""
         if (optimizer := layers[-1]) not in self.optimizers:
             if not (updated := _updated(optimizer) | _partitioned(layers)) & self._own:
-                return
+                return False
             self.partitioned |= _partitioned(layers)
             self.optimizers = [*(each for each in self.optimizers if not _updated(each) <= updated), optimizer]
             _load(optimizer, self._saved)
+        return True
+
+    @torch.compiler.disable  # type: ignore[untyped-decorator]
+    def _before(self, stepping: Optimizer, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Arguments | None:
+        layers = _layers(stepping)
+        if not self._adopt(layers):
+            return None
         if hook := self.before_step:
             self.before_step = None
             hook()
+        # Wrappers may still unscale gradients or add noise. But inside ZeRO, a rank sees only some parameters.
+        is_zero = is_a(stepping, ZERO)
+        is_due = is_zero or (stepping is layers[-1] and not self._is_in_zero)
+        self._is_in_zero |= is_zero
+        if not (is_due and (average := self.average)) or _overflows(stepping):
+            return None
+        scale = getattr(stepping, "grad_scale", None)
+        complete = partial(average, _updated(stepping), 1.0 if scale is None else float(scale))
+        if callable(closure := kwargs.get("closure")):
+            return args, {**kwargs, "closure": _followed_by(closure, complete)}
+        if len(args) > 1 and callable(args[1]):
+            return (args[0], _followed_by(args[1], complete), *args[2:]), kwargs
+        complete()
+        return None
 
     @torch.compiler.disable  # type: ignore[untyped-decorator]
     def _on_step(self, stepping: Optimizer, *_: object) -> None:
-        self._has_stepped |= stepping in self.optimizers
+        self._is_in_zero &= not is_a(stepping, ZERO)
+        self._has_stepped |= stepping in self.optimizers and not (self.average and _overflows(stepping))
+
+
+def _overflows(optimizer: Optimizer) -> bool:
+    """GradScaler calls a fused optimizer even so, and leaves it to skip the step."""
+    return bool(getattr(optimizer, "found_inf", False))
+
+
+def _followed_by(closure: Callable[[], object], then: Callable[[], None]) -> Callable[[], object]:
+    """Lightning makes its backward pass inside the step."""
+
+    def both() -> object:
+        loss = closure()
+        then()
+        return loss
+
+    return both
 
 
 def _layers(optimizer: object) -> list[Optimizer]:

@@ -1,4 +1,4 @@
-"""Answers the peer's requests for ranges of parameters and moments, wherever in the site they are."""
+"""Answers the peer's requests for ranges of parameters, moments and gradients, wherever in the site they are."""
 
 import threading
 from contextlib import suppress
@@ -11,12 +11,13 @@ import torch.distributed as dist
 from numpy.typing import NDArray
 
 from ._errors import MurmurError, warn
+from ._gradients import Gradients
 from ._moments import Moments
 from ._parameters import Parameters
 from ._sharding import own_rank
 from ._transfer import Floats
 
-KINDS = ("read", "add", "write", "read-moment", "mix-moment")
+KINDS = ("read", "add", "write", "read-moment", "mix-moment", "read-gradient", "write-gradient")
 CODES = (*KINDS, "leaving", "closed")
 # A site without partners asks for nothing between two checkpoints.
 IDLE = timedelta(days=365)
@@ -39,8 +40,8 @@ class Requests:
     job's own group would have to, and would hang once a rank has failed.
     """
 
-    def __init__(self, parameters: Parameters, moments: Moments) -> None:
-        self.parameters, self._moments = parameters, moments
+    def __init__(self, parameters: Parameters, moments: Moments, gradients: Gradients) -> None:
+        self.parameters, self._moments, self._gradients = parameters, moments, gradients
         self._group: Any = None
         self._thread: threading.Thread | None = None
         self._leaving = threading.Event()
@@ -97,6 +98,10 @@ class Requests:
                 return self.parameters.read(request.offset, request.length)
             case "read-moment":
                 return self._moments.read(request.moment, request.offset, request.length)
+            case "read-gradient":
+                return self._gradients.read(request.offset, request.length)
+            case "write-gradient":
+                self._gradients.write(request.offset, values)
             case "add":
                 self.parameters.add(request.offset, values)
             case "write":

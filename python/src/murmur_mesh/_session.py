@@ -32,6 +32,7 @@ class Session:
         self._retry_seconds = FIRST_RETRY_SECONDS
         self._retry_at = 0.0
         self._awaited: int | None = None  # a reported step at a barrier
+        self._offered = 0  # counts gradients
 
     def has_joined(self) -> bool:
         assert self.peer
@@ -48,6 +49,20 @@ class Session:
     def may_update(self) -> bool:
         """The same inside the optimizer's step, where the loop cannot evaluate for a peer that waits for that."""
         return self.may_begin() or bool(self.peer and self.peer.evaluations)
+
+    def offer_gradient(self) -> bool:
+        """Whether a peer is there to average it."""
+        self._supervise()
+        if self.peer is None or self.peer.until is None:
+            return False
+        self._offered += 1
+        self.peer.send({"type": "gradient", "id": self._offered})
+        return True
+
+    def has_averaged(self) -> bool:
+        """Also true when the peer has ended, which the next step deals with."""
+        assert self.peer
+        return self.peer.latest.get("averaged", {}).get("id") == self._offered or self.peer.has_ended()
 
     def report(self, tokens: int, measurements: Mapping[str, object]) -> None:
         self._supervise()

@@ -17,6 +17,7 @@ from typing_extensions import Self, Unpack
 
 from ._errors import MurmurError, RunEnded, warn
 from ._evaluation import Evaluation, checked, reply_of
+from ._gradients import Gradients
 from ._model import announcement, meanings, model_entries, unwrap, vector_entries
 from ._moments import Key, Moments
 from ._optimizer import Optimizers, WatchedOptimizer
@@ -117,7 +118,8 @@ class Swarm:
         self._moments = Moments(self._parameters, lambda: watched.optimizers if watched else [], directory)
         if watched and watched.partitioned and not self._sharded:
             self._moments.ranks = watched.owners([piece.entry.get() for piece in self._parameters.pieces])
-        self._requests = Requests(self._parameters, self._moments)
+        self._gradients = Gradients(self._parameters, self._site)
+        self._requests = Requests(self._parameters, self._moments, self._gradients)
         self._shares_loss = options.pop("share_loss", not (self._optimizer and self._optimizer.is_private))
         self._evaluate = options.pop("evaluate", None)
         if self._evaluate and not self._shares_loss:
@@ -134,7 +136,7 @@ class Swarm:
         self._session: Session | None = None
         self._known: dict[str, dict[str, Any]] = {}
         self._accumulated = _Batches()
-        self._has_started = self._has_trained = self._is_closed = False
+        self._has_started = self._has_trained = self._is_closed = self._has_averaged = False
         self.steps = 0
         """Optimizer steps so far. A resumed peer begins at its own count; for a late one, see `skip_steps`."""
         step, quiet = options.pop("step", None), options.pop("quiet", False)
@@ -149,7 +151,7 @@ class Swarm:
             if self._site.is_leader:
                 trainer |= {"evaluates": self._evaluate is not None, "rounded": self._parameters.rounded()}
                 trainer |= {**declared, "fixed": self._state.describe(), "plan": plan, "moments": True}
-                trainer["evaluatesFirst"] = True
+                trainer |= {"evaluatesFirst": True, "gradients": watched is not None}
                 if step or (has_own_state and not is_new):
                     trainer["progress"] = {"step": step, "tokens": 0}
                 flags = {"linger": LINGER_SECONDS, **options, "directory": directory}
@@ -169,6 +171,8 @@ class Swarm:
             raise
         atexit.register(self._stop)
         _open[self] = directory
+        if watched and self._known["ready"].get("gradients"):
+            watched.average = self._average
         if watched and self._site.share(bool(options.get("wait_for"))):
             watched.before_step = self._hold
         self._has_started = True
@@ -224,6 +228,9 @@ class Swarm:
         self._accumulated.add(float(loss.detach() if isinstance(loss, torch.Tensor) else loss), int(tokens))
         if self._optimizer and not self._optimizer.take_step():
             return
+        if self._optimizer and self._optimizer.average and not self._has_averaged:
+            warn("all-reduce cannot average this step, which did not call optimizer.step(), as in a CUDA graph")
+        self._has_averaged = False
         step_seconds = time.perf_counter() - self._returned_at
         if not self._has_trained:
             self._wait(Session.may_begin)
@@ -291,6 +298,21 @@ class Swarm:
             if session:
                 session.wait_for_news()
         self._returned_at += time.perf_counter() - began
+
+    def _average(self, updated: set[nn.Parameter], scale: float) -> None:
+        """Under `all-reduce`, inside the optimizer's step. If the round fails, the site keeps its own gradient."""
+        self._has_averaged = True
+        session, began = self._session, time.perf_counter()
+        if not self._has_trained and self._site.share(self._has_invited):
+            self._wait(Session.may_begin)
+        self._gradients.stage(updated, scale)
+        self._site.sum(0)  # the peer may read only when all ranks have staged theirs
+        if session and session.offer_gradient():
+            while not session.has_averaged():
+                session.wait_for_news()
+        self._site.sum(0)
+        self._returned_at += time.perf_counter() - began
+        self._gradients.commit(scale)
 
     def _reshard(self) -> None:
         """After a forward pass alone, FSDP keeps gathered copies, which hide the shards and miss their changes."""

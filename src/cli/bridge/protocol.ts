@@ -27,6 +27,7 @@ const trainerSchema = tensorListSchema.extend({
     .optional(),
   rounded: z.record(z.string(), z.enum(['bfloat16', 'float16'])).optional(),
   moments: z.boolean().optional(),
+  gradients: z.boolean().optional(),
   evaluates: z.boolean().default(false),
   evaluatesFirst: z.boolean().optional(),
   progress: z.object({ step: count, tokens: count }).optional(),
@@ -59,6 +60,7 @@ export const clientMessageSchema = z.discriminatedUnion('type', [
     count: count.optional(),
     metrics: z.record(z.string(), z.number()).optional(),
   }),
+  z.object({ type: z.literal('gradient'), id: count }),
   z.object({ type: z.literal('finish') }),
   z.object({ type: z.literal('stop') }),
   z.object({ type: z.literal('leave') }),
@@ -74,6 +76,8 @@ export type PeerRequest =
   | { type: 'write'; offset: number }
   | { type: 'read-moment'; moment: keyof Moments; offset: number; length: number }
   | { type: 'mix-moment'; moment: keyof Moments; offset: number; share: number }
+  | { type: 'read-gradient'; offset: number; length: number }
+  | { type: 'write-gradient'; offset: number }
   | { type: 'evaluate' }
 
 export type PeerMessage =
@@ -81,7 +85,8 @@ export type PeerMessage =
   | { type: 'specification'; specification: RunSpecification }
   | { type: 'listening'; run: string; directory: string; invitation: string | null }
   | { type: 'fixed'; data: Record<string, string> }
-  | { type: 'ready'; step: number }
+  | { type: 'ready'; step: number; gradients?: true }
+  | { type: 'averaged'; id: number }
   | { type: 'run'; until: number | null }
   | { type: 'status'; peers: number; exchanges: number; checkpoints: number; done?: number; order?: 'end' | 'leave' }
   | ({ type: 'result' } & RunResult)

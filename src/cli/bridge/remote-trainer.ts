@@ -1,11 +1,13 @@
 import { abortable } from '../../core/abortable.ts'
 import type { Moments } from '../../core/parameters.ts'
 import type { ExternalEvaluation, ExternalStep, ExternalTrainer } from '../../peer/external/external-trainer.ts'
+import { elements } from '../../pretrained/huggingface/safetensors.ts'
 import type { Frames } from './frames.ts'
 import { type AnnouncedTrainer, clientMessageSchema, MAX_VALUES, type PeerRequest } from './protocol.ts'
 
-interface Running {
-  until: number
+type Steps = Parameters<ExternalTrainer['run']>[0]
+
+interface Running extends Steps {
   onStep(step: ExternalStep): void
   end(): void
 }
@@ -24,6 +26,7 @@ export class RemoteTrainer implements ExternalTrainer {
   readonly evaluatesFirst: ExternalTrainer['evaluatesFirst']
   readonly plan: ExternalTrainer['plan']
   readonly rounded: AnnouncedTrainer['rounded']
+  readonly gradients: ExternalTrainer['gradients']
   readonly readMoment: ExternalTrainer['readMoment']
   /** Called when the program withdraws its site for good. */
   onLeave: (() => Promise<void>) | undefined
@@ -33,6 +36,7 @@ export class RemoteTrainer implements ExternalTrainer {
   #nextId = 0
   #running: Running | undefined
   #isFinished = false
+  #gradient: Float32Array | undefined
 
   /** @param onStop the program asks the peer to leave without the final mean */
   constructor(frames: Frames, announced: AnnouncedTrainer, onStop: () => void) {
@@ -48,6 +52,7 @@ export class RemoteTrainer implements ExternalTrainer {
     this.evaluatesFirst = announced.evaluatesFirst
     this.plan = announced.plan
     this.rounded = announced.rounded
+    this.gradients = announced.gradients
     if (announced.moments) this.readMoment = (...read) => this.#readMoment(...read)
     if (announced.evaluates) this.evaluate = (signal = this.lost) => abortable(this.#ask({ type: 'evaluate' }), signal)
     this.#listen(onStop).catch((error: unknown) => this.#lost.abort(error))
@@ -85,11 +90,11 @@ export class RemoteTrainer implements ExternalTrainer {
     this.#frames.send({ type: 'fixed', data })
   }
 
-  onReady(step: number): void {
-    this.#frames.send({ type: 'ready', step })
+  onReady(step: number, run?: { averagesGradients: boolean }): void {
+    this.#frames.send({ type: 'ready', step, ...(run?.averagesGradients && { gradients: true }) })
   }
 
-  async run({ until }: { until: number }, onStep: Running['onStep'], signal: AbortSignal): Promise<void> {
+  async run(steps: Steps, onStep: Running['onStep'], signal: AbortSignal): Promise<void> {
     if (this.#isFinished || signal.aborted) return
     const { promise, resolve } = Promise.withResolvers<void>()
     const end = (): void => {
@@ -98,9 +103,23 @@ export class RemoteTrainer implements ExternalTrainer {
       resolve()
     }
     signal.addEventListener('abort', end)
-    this.#running = { until, onStep, end }
-    this.#frames.send({ type: 'run', until: until === Infinity ? null : until })
+    this.#running = { ...steps, onStep, end }
+    this.#frames.send({ type: 'run', until: steps.until === Infinity ? null : steps.until })
     await abortable(promise, this.lost)
+  }
+
+  /** The loop waits for the answer, so it also gets one when training is over. */
+  async #average(id: number): Promise<void> {
+    const average = this.#running?.averageGradient
+    if (average) {
+      this.#gradient ??= new Float32Array(this.tensors.reduce((sum, { shape }) => sum + elements(shape), 0))
+      for (const [offset, into] of chunks(0, this.#gradient))
+        await this.#ask({ type: 'read-gradient', offset, length: into.length }, { into })
+      await average(this.#gradient)
+      for (const [offset, sent] of chunks(0, this.#gradient))
+        await this.#ask({ type: 'write-gradient', offset }, { sent })
+    }
+    this.#frames.send({ type: 'averaged', id })
   }
 
   #ask(
@@ -126,6 +145,9 @@ export class RemoteTrainer implements ExternalTrainer {
         case 'step':
           this.#running?.onStep(message)
           if (this.#running && message.step >= this.#running.until) this.#running.end()
+          break
+        case 'gradient':
+          this.#average(message.id).catch((error: unknown) => this.#lost.abort(error))
           break
         case 'finish':
           this.#isFinished = true

@@ -39,14 +39,6 @@ export const RULES: readonly Rule[] = [
     message: () => 'left out, as PyTorch or another external trainer computes the whole model',
   },
   {
-    any: ['external'],
-    with: ['gradientAveraging'],
-    reason: 'An external trainer does not hand out gradients.',
-    key: () => 'averaging.algorithm',
-    message: () =>
-      'one that averages parameters, such as local-sgd with `every: 1`: an external trainer does not hand out gradients',
-  },
-  {
     any: ['cpuShare'],
     with: ['stages', 'slices'],
     reason: 'A stage or slice computes on demand, so throttling it would stall its callers.',

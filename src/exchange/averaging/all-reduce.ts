@@ -4,9 +4,10 @@ import { codec } from '../compression/codecs.ts'
 import { compressor, deltaFormat, fraction } from '../compression/compressor.ts'
 import { allGather } from '../rounds/all-gather.ts'
 import { groupMean } from '../rounds/group-mean.ts'
+import type { GroupMean, PeerGroup } from '../rounds/peer-group.ts'
 import { algorithm } from './algorithm.ts'
 import { every } from './due-shards.ts'
-import { barrierTimeout, synchronousAverager } from './synchronous.ts'
+import { barrierTimeout, OUT_OF_STEP, synchronousAverager } from './synchronous.ts'
 
 const options = settings(
   {
@@ -37,6 +38,28 @@ export const allReduce = algorithm(options, init => {
     synchronousAverager(components, init, allocate => {
       const parameters = groupMean(allocate, 'float32', rule)
       const gradients = formatOf ? allGather(allocate, formatOf) : groupMean(allocate, codec, rule)
-      return { mix: parameters.mean, reduce: gradients.mean, commitGradient: gradients.commit }
+      return {
+        mix: marked(parameters, PARAMETERS, GRADIENT),
+        reduce: marked(gradients, GRADIENT, PARAMETERS),
+        commitGradient: gradients.commit,
+      }
     })
 })
+
+/** Notes that say what a member brings to a round. Earlier releases send 0 with both. */
+const GRADIENT = 1
+const PARAMETERS = 2
+
+/** Both kinds of round have the same messages, so only the note keeps one member's gradient out of another's parameters. */
+function marked({ mean }: GroupMean, own: number, other: number) {
+  return async (group: PeerGroup, values: Float32Array): Promise<typeof OUT_OF_STEP | undefined> => {
+    let isMixed = false
+    const receive: PeerGroup['receive'] = async (...message) => {
+      const notes = await group.receive(...message)
+      isMixed ||= notes[0] === other
+      return notes
+    }
+    await mean({ ...group, receive }, values, own)
+    return isMixed ? OUT_OF_STEP : undefined
+  }
+}

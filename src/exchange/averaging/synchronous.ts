@@ -31,6 +31,12 @@ interface SynchronousInit {
   timeout: number
 }
 
+/** Returned by `mix` and `reduce` when some members brought parameters to the round and others a gradient. The result is dropped. */
+export const OUT_OF_STEP = Symbol('out of step')
+
+/** Members at a barrier give way after one round, so more would only serve one that lies. */
+const GRADIENT_ATTEMPTS = 3
+
 /** What a synchronous algorithm makes of the parameters at a barrier. */
 export interface Mixing {
   /** Takes note of the parameters with which training begins. */
@@ -75,6 +81,10 @@ class SynchronousAverager implements Averager {
   readonly #values: Float32Array<SharedArrayBuffer>
   /** One round at a time: they share this peer's buffers. */
   readonly #turns = new Semaphore(1)
+  /** A peer that joined late or restarted counts other steps. The first to reach a barrier try again after each step, until all meet. */
+  #isPostponed = false
+  /** The step from which barriers are counted. */
+  #origin = 0
 
   constructor(
     components: AveragerComponents,
@@ -92,8 +102,10 @@ class SynchronousAverager implements Averager {
       { timeout: timeout * 1000, longest: this.#hosted.length, counters: this.counters },
     )
     this.barriers = {
-      after: step => (Math.floor(step / every) + 1) * every,
-      synchronize: async (_, signal) => {
+      after: step =>
+        this.#isPostponed ? step + 1 : this.#origin + (Math.floor((step - this.#origin) / every) + 1) * every,
+      synchronize: async (step, signal) => {
+        if (this.#isPostponed) this.#origin = step
         await this.#turns.run(() => this.#average(signal))
       },
     }
@@ -128,32 +140,33 @@ class SynchronousAverager implements Averager {
 
   async #average(signal: AbortSignal): Promise<ExchangeOutcome> {
     await this.#hosted.snapshot(this.#own)
+    this.#isPostponed = false
     const outcome = await this.#rounds.runRound(async group => {
       copyVector(this.#values, this.#own)
-      await this.#mixing.mix(group, this.#values)
-      return subtract(this.#values, this.#own)
+      this.#isPostponed = (await this.#mixing.mix(group, this.#values)) === OUT_OF_STEP
+      return this.#isPostponed ? 0 : subtract(this.#values, this.#own)
     }, signal)
-    if (outcome !== 'ok') return outcome
+    if (outcome !== 'ok' || this.#isPostponed) return outcome
     await this.#hosted.add(this.#values)
     this.#mixing.commit?.()
     return outcome
   }
 
-  async #reduce(
-    reduce: NonNullable<Mixing['reduce']>,
-    gradient: Float32Array,
-    signal: AbortSignal,
-  ): Promise<ExchangeOutcome> {
-    const outcome = await this.#rounds.runRound(async group => {
-      this.#hosted.read(gradient, this.#values)
-      await reduce(group, this.#values)
-      requireFinite(this.#values)
-      return 0
-    }, signal)
-    if (outcome !== 'ok') return outcome
-    this.#hosted.write(this.#values, gradient)
-    this.#mixing.commitGradient?.()
-    return outcome
+  async #reduce(reduce: NonNullable<Mixing['reduce']>, gradient: Float32Array, signal: AbortSignal): Promise<void> {
+    for (let attempt = 0; attempt < GRADIENT_ATTEMPTS; attempt++) {
+      let isOutOfStep = false
+      const outcome = await this.#rounds.runRound(async group => {
+        this.#hosted.read(gradient, this.#values)
+        isOutOfStep = (await reduce(group, this.#values)) === OUT_OF_STEP
+        requireFinite(this.#values)
+        return 0
+      }, signal)
+      if (outcome !== 'ok') return
+      if (isOutOfStep) continue
+      this.#hosted.write(this.#values, gradient)
+      this.#mixing.commitGradient?.()
+      return
+    }
   }
 }
 

@@ -11,7 +11,7 @@ import type { Clock } from '../../core/clock.ts'
 import { MurmurError } from '../../core/errors.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
 import type { LongVector } from '../../core/long-vector.ts'
-import type { MomentShares, Moments, Stamp } from '../../core/parameters.ts'
+import type { GradientReducer, MomentShares, Moments, Stamp } from '../../core/parameters.ts'
 import { Semaphore } from '../../core/semaphore.ts'
 import { allFinite, sumOfSquares } from '../../core/vector.ts'
 import { bareState } from '../checkpoint/model-state.ts'
@@ -33,6 +33,8 @@ interface HostComponents {
   trainer: ExternalTrainer
   clock: Clock
   need: MemoryNeed
+  /** Whether the run does. @default false */
+  averagesGradients?: boolean
   scratch(length: number): LongVector
 }
 
@@ -51,6 +53,8 @@ export class ExternalHost implements PeerTrainer {
   readonly #clock: Clock
   readonly #spans: SpanMap
   readonly #arena = createArena()
+  /** In the run's order. */
+  readonly #gradient: Float32Array<SharedArrayBuffer> | undefined
   readonly #turns = new Semaphore(1)
   readonly #finished = new AbortController()
   readonly #diverged = new AbortController()
@@ -58,7 +62,7 @@ export class ExternalHost implements PeerTrainer {
   #previousEnd: number | undefined
 
   constructor(
-    { trainer, clock, scratch, need }: HostComponents,
+    { trainer, clock, scratch, need, averagesGradients }: HostComponents,
     { layout, spans }: { layout: ParameterLayout; spans: readonly Span[] },
   ) {
     this.layout = layout
@@ -68,6 +72,7 @@ export class ExternalHost implements PeerTrainer {
     this.#spans = new SpanMap(spans)
     this.scratch = scratch
     this.#need = need
+    this.#gradient = averagesGradients ? this.allocate(layout.length) : undefined
     this.paged = {
       length: layout.length,
       step: trainer.progress?.step ?? 0,
@@ -103,13 +108,19 @@ export class ExternalHost implements PeerTrainer {
 
   onJoined(): void {
     this.#need.announce()
-    this.#trainer.onReady?.(this.paged.step)
+    this.#trainer.onReady?.(this.paged.step, { averagesGradients: this.#gradient !== undefined })
   }
 
-  async run(until: number, onStep: (report: StepReport) => void, signal: AbortSignal): Promise<void> {
+  async run(
+    until: number,
+    onStep: (report: StepReport) => void,
+    signal: AbortSignal,
+    reduce?: GradientReducer,
+  ): Promise<void> {
     const over = AbortSignal.any([signal, this.#diverged.signal])
     this.#previousEnd ??= this.#clock.now()
-    await this.#trainer.run({ from: this.paged.step, until }, step => onStep(this.#count(step)), over)
+    const averaging = reduce && { averageGradient: (own: Float32Array) => this.#average(own, reduce, over) }
+    await this.#trainer.run({ from: this.paged.step, until, ...averaging }, step => onStep(this.#count(step)), over)
     this.#diverged.signal.throwIfAborted()
     if (this.paged.step < until && !over.aborted) this.#finished.abort('the loop has finished')
   }
@@ -124,7 +135,8 @@ export class ExternalHost implements PeerTrainer {
     const step = this.paged.step
     await this.#turns.run(async () => {
       await this.#spans.read(offset, into, (own, part) => this.#trainer.read(own, part))
-      this.#requireFinite(offset, into)
+      this.#noteDivergence(offset, into)
+      this.#diverged.signal.throwIfAborted()
     }, signal)
     return { step }
   }
@@ -169,6 +181,15 @@ export class ExternalHost implements PeerTrainer {
     this.paged.step = step
   }
 
+  async #average(own: Float32Array, reduce: GradientReducer, signal: AbortSignal): Promise<void> {
+    const gradient = this.#gradient!
+    await this.#spans.read(0, gradient, (at, part) => part.set(own.subarray(at, at + part.length)))
+    this.#noteDivergence(0, gradient, 'The gradient of ')
+    if (signal.aborted) return
+    await reduce(gradient, this.paged.step, signal)
+    await this.#spans.write(0, gradient, (at, part) => own.set(part, at))
+  }
+
   #count(report: ExternalStep): StepReport {
     const now = this.#clock.now()
     const { step, loss, tokens = 0, learningRate = Number.NaN, gradientNorm = Number.NaN } = report
@@ -181,13 +202,11 @@ export class ExternalHost implements PeerTrainer {
   }
 
   /** A diverged peer leaves the swarm, as a built-in one does. */
-  #requireFinite(offset: number, values: Float32Array): void {
-    if (!allFinite(values)) {
-      const at = offset + values.findIndex(value => !Number.isFinite(value))
-      const tensor = this.layout.tensors.findLast(slot => slot.offset <= at)!.name
-      const message = `${tensor} holds NaN or infinity at step ${this.paged.step}, so this peer leaves the swarm`
-      this.#diverged.abort(new MurmurError({ code: 'VALUES_INVALID', message, details: { tensor } }))
-    }
-    this.#diverged.signal.throwIfAborted()
+  #noteDivergence(offset: number, values: Float32Array, of = ''): void {
+    if (allFinite(values)) return
+    const at = offset + values.findIndex(value => !Number.isFinite(value))
+    const tensor = this.layout.tensors.findLast(slot => slot.offset <= at)!.name
+    const message = `${of}${tensor} holds NaN or infinity at step ${this.paged.step}, so this peer leaves the swarm`
+    this.#diverged.abort(new MurmurError({ code: 'VALUES_INVALID', message, details: { tensor } }))
   }
 }

@@ -49,6 +49,17 @@ export type ExternalStep = Pick<StepReport, 'step' | 'loss'> &
     readings?: readonly Reading[] | undefined
   }
 
+interface ExternalSteps {
+  from: number
+  /** May be Infinity. */
+  until: number
+  /**
+   * Given under `all-reduce`. Await it before each update: it replaces the gradient, laid out like the tensors, by the mean of all sites'.
+   * If the round fails, the gradient is unchanged.
+   */
+  averageGradient?: ((gradient: Float32Array) => Promise<void>) | undefined
+}
+
 /**
  * A training loop of the user's own, as `external` of `startPeer` or `joinPeer`. Offsets count float32 values in its tensors, laid end to
  * end in their order. `read`, `add` and `write` are called one at a time, also during a step or a pause. Partners wait for them, so a
@@ -65,6 +76,8 @@ export interface ExternalTrainer extends ExternalModel {
   readonly plan?: ExternalPlan | undefined
   /** The types of trained tensors that drop what 16 bits cannot hold, by name. @default `read` returns exactly what was written */
   readonly rounded?: Readonly<Record<string, 'bfloat16' | 'float16'>> | undefined
+  /** Whether `run` calls `averageGradient`, which `all-reduce` needs. @default false */
+  readonly gradients?: boolean | undefined
   /** Copies a bias-corrected moment of the optimizer, with zeros where it has none. Needs `mixMoment`. */
   readMoment?: ((moment: keyof Moments, offset: number, into: Float32Array) => void | Promise<void>) | undefined
   /** Moves that moment `share` of the way to these values. */
@@ -75,10 +88,9 @@ export interface ExternalTrainer extends ExternalModel {
   add(offset: number, delta: Float32Array, scale: number): void | Promise<void>
   write(offset: number, values: Float32Array): void | Promise<void>
   /**
-   * Makes the steps after `from` up to `until`, which may be Infinity, and reports each. Resolves early when the signal fires, or when
-   * the loop has finished.
+   * Makes the steps after `from` up to `until`, and reports each. Resolves early when the signal fires, or when the loop has finished.
    */
-  run(steps: { from: number; until: number }, onStep: (step: ExternalStep) => void, signal: AbortSignal): Promise<void>
+  run(steps: ExternalSteps, onStep: (step: ExternalStep) => void, signal: AbortSignal): Promise<void>
   /** The validation loss, alone or with metrics for the report. With it, the peer refuses a final mean or a catch-up that is worse than its own parameters. */
   evaluate?: ((signal?: AbortSignal) => number | ExternalEvaluation | Promise<number | ExternalEvaluation>) | undefined
   /** Whether `evaluate` may measure the starting model before `onReady`. @default false */
@@ -86,7 +98,7 @@ export interface ExternalTrainer extends ExternalModel {
   /** Called before `onReady` with the `data` of the run's fixed tensors, by name. */
   onFixed?(data: Record<string, string>): void
   /** Called once the parameters are those to train from: the swarm's, a checkpoint's, or still its own. */
-  onReady?(step: number): void
+  onReady?(step: number, run?: { averagesGradients: boolean }): void
 }
 
 export interface ExternalEvaluation {

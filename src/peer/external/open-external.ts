@@ -2,6 +2,7 @@ import { readFile, writeFile } from 'node:fs/promises'
 import { basename } from 'node:path'
 import type { PeerTrainer } from '../../compute/trainer/trainer.ts'
 import { systemClock } from '../../core/clock.ts'
+import { traitsOf } from '../../core/combinations/algorithms.ts'
 import { requireCombinable } from '../../core/combinations/conflicts.ts'
 import { isErrorCode, MurmurError } from '../../core/errors.ts'
 import { obtainableMemory } from '../../core/free-memory.ts'
@@ -57,6 +58,12 @@ export async function openExternal(
 ): Promise<PeerTrainer> {
   const { specification, transport } = place
   requireExternalRun(specification)
+  const averagesGradients = traitsOf(specification.averaging).gradients === true
+  if (averagesGradients && !trainer.gradients) {
+    const message =
+      'This run uses all-reduce, and this trainer does not hand out gradients: in PyTorch, pass the optimizer to `start` or `join`'
+    throw new MurmurError({ code: 'SPECIFICATION_INVALID', message, details: { key: 'averaging.algorithm' } })
+  }
   const list = await keepList(trainer, place, telemetry, signal)
   const own = specification.model.kind === 'adapter' ? withAdapterNames(trainer) : trainer
   const layout = layoutOfList(list, specification)
@@ -75,7 +82,7 @@ export async function openExternal(
     free: { memory: obtainableMemory(), disk: freeDisk(root) },
   })
   const host = new ExternalHost(
-    { trainer, clock: systemClock, need, scratch: length => scratchVector(root, length) },
+    { trainer, clock: systemClock, need, averagesGradients, scratch: length => scratchVector(root, length) },
     { layout, spans },
   )
   const { backend, threads, tokensPerStep } = host.description

@@ -45,3 +45,22 @@ test('a gradient stays as it is where the round fails', async t => {
   t.deepEqual(swarm.peers[0]!.averager.counters.failed, { 'timed-out': 1 })
   await swarm.stop()
 })
+
+test("a late peer's gradient never meets the others' parameters, and all then share their barriers", async t => {
+  const swarm = await averagingSwarm({ peers: 3, groups: [100], factory: allReduce({ every: 10, timeout: 20 }) })
+  const train = async (peer: number) => {
+    const { averager } = swarm.peers[peer]!
+    const first = peer === 2 ? 4 : 7
+    const means: number[] = []
+    for (let step = first; step < first + 8; step++) {
+      const gradient = sharedFloats(100).fill(1000 * peer)
+      await averager.reduceGradient!(gradient, step, never)
+      means.push(Math.round(gradient[0]!))
+      if (averager.barriers!.after(step) === step + 1) await averager.barriers!.synchronize(step + 1, never)
+    }
+    return { means, untilBarrier: averager.barriers!.after(first + 8) - (first + 8) }
+  }
+  for (const result of await Promise.all([0, 1, 2].map(train)))
+    t.deepEqual(result, { means: Array(8).fill(1000), untilBarrier: 8 })
+  await swarm.stop()
+})
