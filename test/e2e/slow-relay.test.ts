@@ -26,8 +26,9 @@ withHosts('a peer joins and exchanges through a relay at 2 Mb/s, and nobody coun
       via: hosts.on(host),
     })
 
-  const founder = peerOn('a', 'start', yaml, '--bootstrap', bootstrap!, '--wait-for', '2')
+  const founder = peerOn('a', 'start', yaml, '--bootstrap', bootstrap!)
   const { peer, invitations } = await founder.listening()
+  await founder.event('step') // a joiner fetches only what differs from its own initial weights
   const joiner = peerOn('b', 'join', invitations[0]!, '--data', text)
   const { detail } = await joiner.event('state', ({ state, fraction = 0 }) => state === 'fetching' && fraction > 0.5)
   t.regex(detail!, /^[\d.]+ MB of 1\d[\d.]* MB, [\d.]+ kB\/s, .+ left$/)

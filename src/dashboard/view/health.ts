@@ -27,7 +27,8 @@ export function healthOf(states: readonly PeerState[], alerts: readonly Alert[],
   }
   const [worst] = alerts
   const [wait] = live.flatMap(each => (each.wait && each.wait.reason !== 'behind' ? each.wait : []))
-  if (wait && worst?.level !== 'critical')
+  // A wait for nobody in particular, as for the quorum, is no fault, and must not hide one.
+  if (wait && (wait.sites.length > 0 ? worst?.level !== 'critical' : !worst))
     return verdict(wait.sites.length > 0 ? 'warning' : 'waiting', `Waiting for ${wait.text}`)
   const paces = live.flatMap(({ sites }) => (sites?.slowest ? { ...sites, ...sites.slowest } : []))
   const away = paces.find(({ isAway }) => isAway)

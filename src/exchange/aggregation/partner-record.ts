@@ -1,8 +1,12 @@
 import { lowerMedian, median } from '../../core/median.ts'
+import { remember } from '../../core/remember.ts'
 import type { PeerId } from '../../network/transport.ts'
 
 /** Exchanges that are remembered, with all partners together. */
 const REMEMBERED = 64
+
+/** Meetings after which a partner counts in full, where others have had as many. */
+const ACQUAINTED = 4
 
 /** A partner may come this many times as often as others do before it counts less. */
 const OFTEN = 4
@@ -21,6 +25,9 @@ const ENOUGH = 8
 
 /** Where the usual partner clearly points uphill, the peers' data differs, and an honest one may cause this many times the usual harm. */
 const HETEROGENEOUS = 3
+
+/** Partners whose number of meetings is remembered. */
+const MAX_ACQUAINTANCES = 1024
 
 interface Meeting {
   partner: PeerId
@@ -43,10 +50,13 @@ interface Meeting {
  */
 export class PartnerRecord {
   #meetings: Meeting[] = []
+  /** Meetings ever: a partner that crowds the others out of the latest ones must not make strangers of them. */
+  readonly #met = new Map<PeerId, number>()
   /** The latest meetings with two different partners: one that comes all the time cannot make this peer forget that there are others. */
   #latest: readonly Meeting[] = []
 
   note(meeting: Meeting): void {
+    remember(this.#met, meeting.partner, (this.#met.get(meeting.partner) ?? 0) + 1, MAX_ACQUAINTANCES)
     this.#meetings.push(meeting)
     if (this.#meetings.length > REMEMBERED) this.#meetings.shift()
     this.#latest = [meeting, ...this.#latest.filter(({ partner }) => partner !== meeting.partner)].slice(0, 2)
@@ -58,19 +68,20 @@ export class PartnerRecord {
     if (meeting) meeting.initiated = true
   }
 
-  /** A refused partner sets no norm for the others. */
+  /** A refused partner sets no norm for the others, and is a stranger if it comes back. */
   refuse(partner: PeerId): void {
+    this.#met.delete(partner)
     this.#meetings = this.#meetings.filter(met => met.partner !== partner)
     this.#latest = this.#latest.filter(met => met.partner !== partner)
   }
 
   /** How much this partner counts, in (0, 1]. @param step local steps finished */
   standing(partner: PeerId, step: number): number {
-    return this.#moderation(partner, step) * this.#benevolence(partner)
+    return this.#acquaintance(partner, step) * this.#benevolence(partner)
   }
 
-  /** Less for one that comes all the time, unless it is the only one. */
-  #moderation(partner: PeerId, step: number): number {
+  /** Less for one that is new here, and for one that comes all the time, unless it is the only one. */
+  #acquaintance(partner: PeerId, step: number): number {
     const counts = new Map<PeerId, number>()
     for (const { partner: met } of this.#meetings) counts.set(met, (counts.get(met) ?? 0) + 1)
     const own = counts.get(partner) ?? 0
@@ -78,9 +89,10 @@ export class PartnerRecord {
     const isOnly = this.#latest.every(met => met.partner === partner || step - met.step > ALONE)
     if (isOnly) return 1
     const usual = median([...counts.values()])
+    const known = (1 + (this.#met.get(partner) ?? 0)) / Math.min(ACQUAINTED, usual)
     // Others can lower what is usual by staying away, but not how often this peer itself chooses the partner.
     const chosen = this.#meetings.filter(met => met.partner === partner && met.initiated).length
-    return Math.min(1, (OFTEN * Math.max(1, usual, chosen)) / own)
+    return Math.min(1, known, (OFTEN * Math.max(1, usual, chosen)) / own)
   }
 
   #benevolence(partner: PeerId): number {

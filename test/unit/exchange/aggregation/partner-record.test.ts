@@ -26,6 +26,18 @@ test('a partner whose corrections harm loses its weight, and gains it again when
   t.true(meanStanding(records, 'liar') > 0.9)
 })
 
+test('at first all count alike; later, one that is new counts little until it is known', t => {
+  const record = new PartnerRecord()
+  t.is(record.standing('new', 0), 1)
+  meet(record, 5, 0)
+  const seen = Array.from({ length: 4 }, () => {
+    const standing = record.standing('new', 0)
+    record.note({ partner: 'new', step: 0, harm: undefined })
+    return standing
+  })
+  t.deepEqual(seen, [0.25, 0.5, 0.75, 1])
+})
+
 test('who comes all the time has no more influence than a few others together', t => {
   const record = new PartnerRecord()
   meet(record, 1, 0)
@@ -70,7 +82,7 @@ test('steady harm within the tolerance, as from an honest site with other data, 
   t.deepEqual([standing(0.2, 0), standing(0.2, 0.5), standing(1, 0.5)], [0.05, 1, 0.05])
 })
 
-test('a partner that floods a peer with its own values makes no suspects of honest partners', t => {
+test('a partner that floods a peer with its own values makes honest partners neither strangers nor suspects', t => {
   for (const honest of [['a'], ['a', 'b']]) {
     const record = new PartnerRecord()
     for (let step = 0; step < 10; step++) {
