@@ -54,7 +54,7 @@ def with_trainer(model, *invitation, stops_early=False, **options):
         with pytest.warns(murmur_mesh.MurmurWarning, match="load_best_model_at_end"):
             trainer.train()
     finally:
-        callback._abandon()  # as the end of the process does
+        callback._resources.__exit__(KeyboardInterrupt, KeyboardInterrupt(), None)  # as the end of the process does
     return load_file(f"out/checkpoint-{trainer.state.global_step}/model.safetensors")
 
 
