@@ -117,7 +117,7 @@ def run_site(site: int, address: str, folder: Path) -> None:
 
 async def run_swarm(folder: str) -> None:
     megabits = 8e-6 * PARAMETERS / (options.ratio * options.step_seconds)
-    with slow_network(SITES, megabits, round_trip_ms=50) as hosts:
+    with slow_network([megabits] * SITES, round_trip_ms=50) as hosts:
         commands = [
             [*host.prefix, sys.executable, *sys.argv, "--site", str(site), host.address, folder]
             for site, host in enumerate(hosts)

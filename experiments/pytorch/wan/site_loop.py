@@ -1,167 +1,213 @@
-"""One site of compare.py: the same model, data and loop under each system. Reports as JSON lines on stdout."""
+"""One site of compare.py: the same model, data and loop under each system."""
 
-import argparse
-import itertools
-import json
-import math
 import os
-import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from datetime import timedelta
+from itertools import islice
 from pathlib import Path
+from typing import Any
 
 import torch
-from torch import Tensor, nn
+import torch.distributed as dist
+from tasks import SITES, Digits, Text
+from torch import nn
 
-CONTEXT, WIDTH, LAYERS, HEADS = 64, 128, 4, 4
-WARMUP_STEPS = 20
-VALIDATION_WINDOWS = 64
-WINDOWS_BETWEEN_EVALUATIONS = 320
-TEXT = Path(__file__).parents[3] / "texts/moby-dick"
-
-Joined = tuple[nn.Module, Callable[[float], object]]
-"""The module to call, and what follows the backward pass, given the loss."""
+STEP_SECONDS, WARM_UP_STEPS, SCORE_EVERY = 0.2, 20, 40
+PATIENCE = timedelta(minutes=15)
+os.environ |= {"FLWR_TELEMETRY_ENABLED": "0", "FLWR_DISABLE_UPDATE_CHECK": "1", "GLOO_SOCKET_IFNAME": "eth0"}
 
 
-class Gpt(nn.Module):
-    """Maps windows of bytes to the next-byte loss. 0.87 M parameters."""
+@dataclass
+class Site:
+    """Rank `SITES` is the server, for the systems that have one."""
 
-    def __init__(self) -> None:
-        super().__init__()
-        self.tokens = nn.Embedding(256, WIDTH)
-        self.positions = nn.Parameter(torch.zeros(CONTEXT, WIDTH))
-        self.blocks = nn.ModuleList(
-            nn.TransformerEncoderLayer(WIDTH, HEADS, 4 * WIDTH, 0.0, "gelu", batch_first=True, norm_first=True)
-            for _ in range(LAYERS)
-        )
-        self.head = nn.Sequential(nn.LayerNorm(WIDTH), nn.Linear(WIDTH, 256))
-        self.mask = nn.Transformer.generate_square_subsequent_mask(CONTEXT)
-        for embedding in (self.tokens.weight, self.positions):
-            nn.init.normal_(embedding, std=0.1)
+    model: Digits | Text
+    rank: int
+    addresses: list[str]
+    folder: Path
+    rate: float
+    steps: int
+    split: str
+    is_padded: bool
+    barrier: Any
+    report: Callable[[dict[str, float]], None]
+    began: float = 0
+    sent_before: int = 0
 
-    def forward(self, windows: Tensor) -> Tensor:
-        hidden = self.tokens(windows[:, :-1]) + self.positions
-        for block in self.blocks:
-            hidden = block(hidden, self.mask, is_causal=True)
-        return nn.functional.cross_entropy(self.head(hidden).flatten(0, 1), windows[:, 1:].flatten())
+    def adamw(self) -> torch.optim.Optimizer:
+        return torch.optim.AdamW(self.model.parameters(), self.rate, fused=True)
+
+    def begin(self) -> None:
+        self.barrier.wait()
+        self.began, self.sent_before = time.monotonic(), sent_bytes()
+
+    def train(
+        self,
+        module: nn.Module,
+        optimizer: torch.optim.Optimizer,
+        sites: list[int] | None = None,
+        *,
+        scores: bool = True,
+    ) -> Iterator[float]:
+        """A sleep pads the forward pass to a GPU's time. The backward pass and a system's hooks come on top."""
+        for step in range(self.steps):
+            began = time.monotonic()
+            if scores and self.rank == 0 and step % SCORE_EVERY == 0:
+                self.score(step)
+            optimizer.param_groups[0]["lr"] = self.rate * min((step + 1) / WARM_UP_STEPS, 1 - step / self.steps)
+            loss = module(sites or [self.rank])
+            if self.is_padded:
+                time.sleep(max(0, began + STEP_SECONDS - time.monotonic()))
+            loss.backward()
+            optimizer.step()
+            optimizer.zero_grad()
+            yield loss.item()
+
+    def score(self, step: int) -> None:
+        seconds, sent = time.monotonic() - self.began, sent_bytes() - self.sent_before
+        with torch.no_grad():
+            self.report({"step": step, "seconds": seconds, "MB": sent / 1e6, "score": self.model.score(self.split)})
+
+    def finish(self) -> None:
+        if self.rank == 0:
+            self.score(self.steps)
 
 
-def join_nobody(model: nn.Module, optimizer: torch.optim.Optimizer, args: argparse.Namespace) -> Joined:
-    return model, lambda _: optimizer.step()
+def alone(site: Site, *, pooled: bool = False) -> None:
+    site.begin()
+    for _ in site.train(site.model, site.adamw(), list(range(SITES)) if pooled else None):
+        pass
+    site.finish()
 
 
-def join_murmur(model: nn.Module, optimizer: torch.optim.Optimizer, args: argparse.Namespace) -> Joined:
-    """Default settings."""
+def murmur(site: Site, *, algorithm: str) -> None:
     import murmur_mesh
 
-    options: murmur_mesh.Options = {
-        "directory": f"{args.logs}/peer-{args.rank}",
-        "listen": f"/ip4/{args.address}/tcp/4001",
-        "wait_for": args.sites,
-    }
-    if args.rank == 0:
-        swarm = murmur_mesh.start(model, optimizer, **options)
-        report(contact=swarm.invitation)
-    else:
-        swarm = murmur_mesh.join(model, optimizer, input(), **options)
-
-    def step(loss: float) -> None:
-        optimizer.step()
-        swarm.step(loss=loss, tokens=args.batch * CONTEXT)
-
-    return model, step
+    optimizer, invitation = site.adamw(), site.folder / "invitation"
+    options: murmur_mesh.Options = {"wait_for": SITES, "wait_timeout": "10m", "total_steps": site.steps, "mdns": False}
+    options |= {"directory": site.folder / f"peer-{site.rank}", "listen": f"/ip4/{site.addresses[site.rank]}/tcp/4001"}
+    if site.rank == 0:
+        swarm = murmur_mesh.start(site.model, optimizer, settings={"averaging.algorithm": algorithm}, **options)
+        invitation.write_text(swarm.invitation)
+    site.barrier.wait()
+    if site.rank > 0:
+        swarm = murmur_mesh.join(site.model, optimizer, invitation.read_text(), **options)
+    with swarm:
+        site.begin()
+        for loss in site.train(site.model, optimizer):
+            swarm.step(loss)
+    site.finish()
 
 
-def join_ddp(model: nn.Module, optimizer: torch.optim.Optimizer, args: argparse.Namespace) -> Joined:
-    """Float16 gradients, in buckets small enough to travel during the backward pass."""
-    from torch.distributed.algorithms.ddp_comm_hooks.default_hooks import fp16_compress_hook
+def power_sgd(site: Site, *, rank: int) -> None:
+    """Compression begins as early as the hook allows. One bucket, as gloo mixes up the hook's calls for several."""
+    from torch.distributed.algorithms.ddp_comm_hooks import powerSGD_hook
 
-    os.environ["GLOO_SOCKET_IFNAME"] = "eth0"
-    store = f"file://{args.logs}/rendezvous"
-    torch.distributed.init_process_group("gloo", init_method=store, rank=args.rank, world_size=args.sites)
-    parallel = nn.parallel.DistributedDataParallel(model, bucket_cap_mb=args.bucket_mb)
-    parallel.register_comm_hook(None, fp16_compress_hook)
-    return parallel, lambda _: optimizer.step()
+    store = (site.folder / "store").as_uri()
+    dist.init_process_group("gloo", store, PATIENCE, rank=site.rank, world_size=SITES)
+    module = nn.parallel.DistributedDataParallel(site.model, init_sync=False, bucket_cap_mb=25)
+    state = powerSGD_hook.PowerSGDState(None, matrix_approximation_rank=rank, start_powerSGD_iter=2)
+    module.register_comm_hook(state, powerSGD_hook.powerSGD_hook)
+    site.begin()
+    for _ in site.train(module, site.adamw()):
+        pass
+    site.finish()
 
 
-def join_hivemind(model: nn.Module, optimizer: torch.optim.Optimizer, args: argparse.Namespace) -> Joined:
-    """Local updates as in hivemind's quickstart, with delayed averaging in float16."""
-    if not hasattr(torch.jit, "script"):  # gone from newer PyTorch, but hivemind 1.1.12 calls it on import
-        torch.jit.script = lambda function, *_, **__: function
-    os.environ["HIVEMIND_MEMORY_SHARING_STRATEGY"] = "file_descriptor"  # its default needs torch_shm_manager
-    import hivemind
+def streaming_diloco(site: Site, *, every: int, delay: int) -> None:
+    """torchft, with four fragments and the outer optimizer of arXiv:2501.18512. Its quantization needs a GPU."""
+    from torchft import Manager, ProcessGroupGloo
+    from torchft._torchft import LighthouseServer
+    from torchft.local_sgd import DiLoCo
 
-    known = [input()] if args.rank else []
-    dht = hivemind.DHT(initial_peers=known, host_maddrs=[f"/ip4/{args.address}/tcp/4001"], start=True)
-    shared = hivemind.Optimizer(
-        dht=dht,
-        run_id="compare",
-        optimizer=optimizer,
-        batch_size_per_step=args.batch,
-        target_batch_size=args.batch * args.sites * args.round_steps,
-        use_local_updates=True,
-        delay_state_averaging=True,
-        state_averaging_compression=hivemind.compression.Float16Compression(),
-        # The defaults, 15 s and 60 s, are meant for runs of hours. A full group starts without waiting.
-        matchmaking_time=args.matchmaking,
-        averaging_timeout=10,
-        averager_opts={"request_timeout": args.matchmaking / 2, "target_group_size": args.sites},
-        tracker_opts={"default_refresh_period": 1, "max_refresh_period": 1},
-        verbose=True,
+    own, lighthouse = site.addresses[site.rank], f"{site.addresses[SITES]}:29510"
+    if site.rank == SITES:
+        _server = LighthouseServer(bind=lighthouse, min_replicas=SITES, heartbeat_timeout_ms=60_000)
+        time.sleep(2 * PATIENCE.total_seconds())
+    store = dist.TCPStore(own, 0, is_master=True, wait_for_workers=False)
+    manager = Manager(
+        ProcessGroupGloo(PATIENCE),
+        None,
+        None,
+        min_replica_size=SITES,
+        use_async_quorum=False,
+        timeout=PATIENCE,
+        quorum_timeout=PATIENCE,
+        rank=0,
+        world_size=1,
+        store_addr=own,
+        store_port=store.port,
+        lighthouse_addr=f"http://{lighthouse}",
+        replica_id=f"site-{site.rank}",
+        hostname=own,
+        heartbeat_interval=timedelta(seconds=1),
+        init_sync=False,
     )
-    if args.rank == 0:
-        report(contact=str(dht.get_visible_maddrs()[0]))
-    return model, lambda _: shared.step()
+    optimizer, fragments = site.adamw(), list(site.model.parts)
+    outer = [torch.optim.SGD(each.parameters(), 0.4, momentum=0.9, nesterov=True) for each in fragments]
+    with DiLoCo(
+        manager, fragments, optimizer, outer, every, pin_memory=False, use_bucketization=True, fragment_sync_delay=delay
+    ):
+        site.begin()
+        for _ in site.train(site.model, optimizer):
+            pass
+    site.finish()
 
 
-SYSTEMS = {"murmur": join_murmur, "ddp": join_ddp, "hivemind": join_hivemind, "alone": join_nobody}
+def fedavg(site: Site, *, rounds: int) -> None:
+    """Flower, with plain SGD, equal local steps and an unweighted mean. The first download is not timed."""
+    import flwr
 
+    address, weights = f"{site.addresses[SITES]}:8080", list(site.model.parameters())
+    losses = site.train(site.model, torch.optim.SGD(weights), scores=False)
 
-def load_windows(args: argparse.Namespace) -> tuple[Tensor, Tensor]:
-    """This site's chapters, and validation windows spread over every tenth chapter, which no site has."""
+    def arrays() -> list[Any]:
+        return [each.detach().numpy().copy() for each in weights]
 
-    def windows(paths: list[Path]) -> Tensor:
-        text = bytearray().join(path.read_bytes() for path in paths)
-        return torch.frombuffer(text, dtype=torch.uint8).long().unfold(0, CONTEXT + 1, 1)
+    def load(values: list[Any]) -> None:
+        for each, value in zip(weights, values, strict=True):
+            each.data.copy_(torch.tensor(value))
 
-    chapters = sorted(TEXT.glob("*.txt"))
-    held_out = windows(chapters[::10])
-    del chapters[::10]
-    return windows(chapters[args.rank :: args.sites]), held_out[:: math.ceil(len(held_out) / VALIDATION_WINDOWS)]
+    class Client(flwr.client.NumPyClient):
+        def fit(self, parameters: list[Any], config: dict[str, int]) -> tuple[list[Any], int, dict[str, Any]]:
+            load(parameters)
+            first, last = (site.steps * each // rounds for each in (config["round"] - 1, config["round"]))
+            if first == 0:
+                site.begin()
+            if site.rank == 0 and (first == 0 or first % SCORE_EVERY < last - first):
+                site.score(first)
+            list(islice(losses, last - first))
+            return arrays(), 1, {}
+
+        def evaluate(self, parameters: list[Any], _: object) -> tuple[float, int, dict[str, Any]]:
+            load(parameters)
+            site.finish()
+            return 0.0, 1, {}
+
+    class Strategy(flwr.server.strategy.FedAvg):
+        """Sites get the model outside training only once, at the end."""
+
+        def configure_evaluate(self, server_round: int, parameters: object, client_manager: object) -> Any:
+            is_last = server_round == rounds
+            return super().configure_evaluate(server_round, parameters, client_manager) if is_last else []
+
+    listening = site.folder / "listening"
+    if site.rank == SITES:
+        strategy = Strategy(
+            min_fit_clients=SITES,
+            min_available_clients=SITES,
+            initial_parameters=flwr.common.ndarrays_to_parameters(arrays()),
+            on_fit_config_fn=lambda number: {"round": number},
+            evaluate_fn=lambda *_: listening.touch(),
+        )
+        flwr.server.start_server(server_address=address, config=flwr.server.ServerConfig(rounds), strategy=strategy)
+    else:
+        while not listening.exists():
+            time.sleep(0.1)
+        flwr.client.start_client(server_address=address, client=Client().to_client(), insecure=True)
 
 
 def sent_bytes() -> int:
-    return int(Path("/sys/class/net/eth0/statistics/tx_bytes").read_text())
-
-
-def report(**fields: object) -> None:
-    print(json.dumps(fields), flush=True)
-
-
-def main(args: argparse.Namespace) -> None:
-    torch.set_num_threads(1)
-    torch.manual_seed(args.seed)
-    model = Gpt()
-    training, validation = load_windows(args)
-    order = torch.Generator().manual_seed(1000 * args.seed + args.rank)
-    optimizer = torch.optim.AdamW(model.parameters(), betas=(0.9, 0.95))
-    module, finish_step = SYSTEMS[args.system](model, optimizer, args)
-
-    report(ready=True)
-    input()
-    began, sent_before = time.perf_counter(), sent_bytes()
-    for step in itertools.count():
-        if step % (WINDOWS_BETWEEN_EVALUATIONS // args.batch) == 0:
-            seconds, megabytes = time.perf_counter() - began, (sent_bytes() - sent_before) / 1e6
-            with torch.no_grad():
-                report(steps=step, seconds=seconds, megabytes=megabytes, loss=model(validation).item())
-        optimizer.param_groups[0]["lr"] = args.learning_rate * min(1, (step + 1) / WARMUP_STEPS)
-        loss = module(training[torch.randint(len(training), (args.batch,), generator=order)])
-        loss.backward()
-        nn.utils.clip_grad_norm_(model.parameters(), 1)
-        finish_step(loss.item())
-        optimizer.zero_grad()
-
-
-if __name__ == "__main__":
-    main(argparse.Namespace(**json.loads(sys.argv[1])))
+    return next(int(line.split()[9]) for line in Path("/proc/net/dev").read_text().splitlines() if "eth0" in line)
