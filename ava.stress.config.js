@@ -1,12 +1,13 @@
 import config, { SELF_CONTAINED } from './ava.config.js'
 
-/** `npm run test:stress`: seeded attacks, faults and fuzzing, and training on a software GPU. Each file computes for minutes. */
+/** `npm run test:stress`: seeded attacks, faults and fuzzing, long simulations, and training on a software GPU. Each file computes for minutes. */
 export default {
   ...config,
   environmentVariables: { ...config.environmentVariables, ...SELF_CONTAINED },
   files: [
     'test/fuzz/*.test.ts',
     'test/simulation/{attacks,hostile-member,lost-host,silent-peers,split-swarm,virtual-faults}.test.ts',
+    'test/simulation/{captured-site,pace,topology-mixing,virtual-mixture}.test.ts',
     'test/e2e/blockwise-webgpu.test.ts',
     'test/compliance/replica-webgpu.test.ts',
   ],

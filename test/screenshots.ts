@@ -9,7 +9,7 @@ import { type SyntheticSwarmInit, syntheticSwarm } from './support/synthetic-swa
  * Pictures of the dashboard, to look at after a change of the page:
  *
  *     npx node test/screenshots.ts <folder> [<part of a name>]   a made-up swarm in every state, at every size
- *     npx node test/screenshots.ts docs/images <address>         a running dashboard, as the README shows it
+ *     npx node test/screenshots.ts docs/images <address>         a running dashboard, as the manual shows it
  */
 
 const SIZES = { phone: [360, 740], laptop: [1280, 800], desktop: [1920, 1080] } as const

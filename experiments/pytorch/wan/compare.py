@@ -40,8 +40,8 @@ async def train(arm: Arm, rate: float, seed: int, limit: float, data: Path, fold
     torch.manual_seed(seed)
     model = TASKS[arm.task](data)
     is_real = seed > 0 or not arm.is_synchronous
-    if not is_real:
-        os.nice(19)  # leaves the cores to the runs that are timed
+    if not is_real and not arm.is_murmur:
+        os.nice(19)  # leaves the cores to timed runs; a starved murmur peer would count as lost
     link = arm.link if is_real else "fast"
     slow = 8e-6 * sum(each.numel() for each in model.parameters()) / (R * STEP_SECONDS)
     megabits = ([slow if link == "slow" else FAST_MEGABITS] * SITES + [FAST_MEGABITS])[: arm.hosts]

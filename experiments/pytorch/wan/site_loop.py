@@ -117,7 +117,10 @@ def power_sgd(site: Site, *, rank: int) -> None:
 
 
 def streaming_diloco(site: Site, *, every: int, delay: int) -> None:
-    """torchft, with four fragments and the outer optimizer of arXiv:2501.18512. Its quantization needs a GPU."""
+    """torchft, with four fragments. Its quantization needs a GPU.
+
+    In runs this short, an outer rate of 1 with momentum 0.5 beats the usual 0.4 and 0.7 with 0.9 on validation data.
+    """
     from torchft import Manager, ProcessGroupGloo
     from torchft._torchft import LighthouseServer
     from torchft.local_sgd import DiLoCo
@@ -146,7 +149,7 @@ def streaming_diloco(site: Site, *, every: int, delay: int) -> None:
         init_sync=False,
     )
     optimizer, fragments = site.adamw(), list(site.model.parts)
-    outer = [torch.optim.SGD(each.parameters(), 0.4, momentum=0.9, nesterov=True) for each in fragments]
+    outer = [torch.optim.SGD(each.parameters(), 1.0, momentum=0.5, nesterov=True) for each in fragments]
     with DiLoCo(
         manager, fragments, optimizer, outer, every, pin_memory=False, use_bucketization=True, fragment_sync_delay=delay
     ):

@@ -11,7 +11,7 @@ Curve = list[dict[str, float]]
 LINKS = {"slow": "R = 50", "fast": "1 Gb/s", "none": "none"}
 PANELS = {
     "digits": ("Disjoint data: MNIST digits", "Test accuracy", (0.3, 1.0)),
-    "text": ("Shared corpus: Moby-Dick", "Test loss, nats per byte", (1.9, 3.0)),
+    "text": ("Shared corpus: Moby-Dick", "Test loss, nats per byte", (1.8, 3.0)),
 }
 
 
@@ -47,7 +47,7 @@ def table(results: dict[Arm, Result]) -> str:
             [
                 *(arm.task, LINKS[arm.link], arm.name, f"{results[arm].rate:.2g}"),
                 spread([curve[-1]["score"] for curve in curves], 3),
-                *(f"{mean(curve[-1][key] for curve in curves):.0f}" for key in ("step", "seconds", "MB")),
+                *(f"{mean(curve[-1][key] for curve in curves):,.0f}" for key in ("step", "seconds", "MB")),
                 spread([time_ratio(arm.task, *pair) for pair in zip(curves, own, strict=True)], 1),
             ]
         )
@@ -60,7 +60,8 @@ def draw(results: dict[Arm, Result], path: Path) -> None:
     from matplotlib.figure import Figure
 
     rcParams.update({"svg.fonttype": "none", "axes.spines.top": False, "axes.spines.right": False})
-    figure = Figure(figsize=(10, 3.8), layout="constrained")
+    figure = Figure(figsize=(10, 4), layout="constrained")
+    figure.suptitle("Three sites on slow links (R = 50), three seeds", fontweight="bold")
     for axes, (task, (title, label, limits)) in zip(figure.subplots(1, len(PANELS)), PANELS.items(), strict=True):
         axes.set(title=title, xlabel="Seconds", ylabel=label, ylim=limits)
         shown = [arm for arm in results if arm.task == task and arm.link != "fast"]
@@ -77,5 +78,5 @@ def draw(results: dict[Arm, Result], path: Path) -> None:
                     markevery=[-1],
                     label=None if seed else arm.name,
                 )
-        axes.legend(frameon=False)
+        axes.legend(loc="lower right", frameon=False)
     figure.savefig(path, metadata={"Date": None})
