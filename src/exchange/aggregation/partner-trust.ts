@@ -33,6 +33,9 @@ const TRIALS = { every: 64, saved: 8 }
 /** Local steps until a partner that was tried in vain is tried again, and how many are remembered. */
 const FAILED = { steps: 256, partners: 256 }
 
+/** A partner is far only by the widest of so many radii: the radius shrinks when exchanges come close together, or this peer has finished. */
+const RECENT_RADII = 8
+
 /**
  * A trainer that cannot run trials has only the distance to go by. Honest peers that began at zero can be unrelated or even opposite,
  * which is 1.4 or 2 times their size apart.
@@ -56,6 +59,8 @@ type Verdict = 'fits' | 'harms' | 'unproven' | 'untried'
 interface ShardTrust {
   radius: ClippingRadius
   record: PartnerRecord
+  /** The latest `RECENT_RADII`. */
+  radii: number[]
   rollback?: RollbackWatch
 }
 
@@ -99,17 +104,18 @@ export class PartnerTrust {
 
   /** The weight of a correction, in [0, 1]. @param imbalance the larger of the two sites' weights over the smaller */
   async weigh(partner: PeerId, subject: Subject, { half, distance, own, step }: Offered, imbalance = 1) {
-    const { radius: near, record, rollback } = this.#of(subject.shard)
+    const { radius: near, record, radii, rollback } = this.#of(subject.shard)
     if (rollback?.isRollingBack(partner, own.values, half)) return 0
     const usual = near.for(partner, own)
     // The lighter of two sites makes that many more steps between exchanges, so it is further from the other than either expects.
     const slack = this.#hasEqualSteps ? 1 : imbalance
     const radius = Math.max(usual, Math.min(slack * usual, FAR.sizes * own.size))
+    if (radii.push(radius) > RECENT_RADII) radii.shift()
     near.met(partner, distance)
     const standing = record.standing(partner, step)
     if (distance <= radius) return standing
     const clipped = (standing * radius) / distance
-    if (distance <= Math.min(FAR.radii * radius, FAR.sizes * own.size)) return clipped
+    if (distance <= Math.min(FAR.radii * Math.max(...radii), FAR.sizes * own.size)) return clipped
     const accepted = distance > own.size ? ACCEPTED.unrelated : ACCEPTED.related
     switch (await this.#judge(partner, subject, { half, distance, step, accepted, size: own.size })) {
       case 'fits':
@@ -185,6 +191,7 @@ export class PartnerTrust {
     const known = this.#shards.get(shard) ?? {
       radius: new ClippingRadius(this.#site?.isCoordinated),
       record: new PartnerRecord(),
+      radii: [],
     }
     this.#shards.set(shard, known)
     return known
