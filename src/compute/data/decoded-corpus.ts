@@ -1,7 +1,7 @@
 import { Corpus } from './corpus.ts'
 import { type DataFile, type ReadSettings, readRecords, readText } from './files/data-file.ts'
 import { conversationOf, textOf } from './files/record-content.ts'
-import type { Split } from './files/split-files.ts'
+import type { Split } from './files/split-names.ts'
 import { findTextFiles } from './text-input.ts'
 
 /** Characters that are decoded, of all files together. */

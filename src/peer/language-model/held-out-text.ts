@@ -1,7 +1,7 @@
 import { decodedCorpus } from '../../compute/data/decoded-corpus.ts'
 import type { Example } from '../../compute/data/examples/encode-conversation.ts'
 import { examplesIn } from '../../compute/data/examples/example-batch.ts'
-import type { Split } from '../../compute/data/files/split-files.ts'
+import type { Split } from '../../compute/data/files/split-names.ts'
 import { shippedText } from '../../compute/data/shipped-text.ts'
 import { formatOfModel } from '../../compute/data/text-format.ts'
 import { asExample } from '../../compute/decoder/sequence-loss.ts'

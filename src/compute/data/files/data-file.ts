@@ -11,8 +11,8 @@ import type { RawRecord } from './raw-record.ts'
 import { readsBefore } from './reader-version.ts'
 import { requireWithinLimits } from './record-limits.ts'
 import { columnsRead, expectedFields, type Fields, type RecordSchema, schemaOf } from './record-schema.ts'
-import { type RowMarks, splitColumn, splitOfRecord } from './row-marks.ts'
-import type { Part } from './split-files.ts'
+import { type RowMarks, requireKnownMarks, splitColumn, splitColumns, splitOfRecord } from './row-marks.ts'
+import type { Part } from './split-names.ts'
 
 // The one way into a data file: decompress, decode, parse records.
 
@@ -125,7 +125,13 @@ export async function* readRawRecords(
   const recognises = (names: readonly string[]): boolean => schemaOf(names, settings) !== undefined
   const isEarlier = readsBefore(3, settings)
   if (format === 'json')
-    return yield* jsonRecords(readText(file, onRead), path, recognises, isEarlier ? JSON.parse : parseAsWritten)
+    return yield* jsonRecords(
+      readText(file, onRead),
+      path,
+      recognises,
+      isEarlier ? JSON.parse : parseAsWritten,
+      !settings.reader,
+    )
   const { csvRecords, parquetRecords, xlsxRecords } = await import('./node-readers.ts')
   if (format === 'csv') {
     const head = new TextDecoder(encoding).decode(await headOf(file))
@@ -134,7 +140,7 @@ export async function* readRawRecords(
   const source = new Corpus([file])
   const select = (names: readonly string[]): string[] => {
     const schema = schemaOf(names, settings)
-    return schema ? columnsRead(schema).concat(schema.rating ?? [], splitColumn(names, schema) ?? []) : []
+    return schema ? columnsRead(schema).concat(schema.rating ?? [], splitColumns(names, schema)) : []
   }
   try {
     const records =
@@ -165,8 +171,9 @@ export async function* readRecords(
       throw invalidData(record.place, `expected ${last.schema.name} as in the records before, found ${schema.name}`)
     }
     last = { names, schema }
-    if (file.split && splitOfRecord(record, schema) !== file.split) continue
-    const read = [...columnsRead(schema), file.splits && splitColumn(fieldNames(record), schema)]
+    if (file.split && splitOfRecord(record, schema, file) !== file.split) continue
+    if (!settings.reader) requireKnownMarks(record, schema, file)
+    const read = [...columnsRead(schema), file.splits && splitColumn(record, schema, file)]
     const unread = fieldNames(record)
       .filter(name => !read.includes(name))
       .concat(record.unread ?? [])

@@ -8,10 +8,12 @@ import {
   RECORD_TOO_LONG,
   type Recognises,
 } from './raw-record.ts'
+import { splitOfName } from './split-names.ts'
 
 /**
  * The objects of JSON Lines, of a JSON array, or of a wrapper such as `{"data": [...]}`. Files are often named for the wrong one of these,
  * so the content decides.
+ * @param hasSplits whether a wrapper may have a list for each split, as in `{"train": [...], "test": [...]}`
  * @throws MurmurError `DATA_INVALID` with the line at which the broken record starts
  */
 export async function* jsonRecords(
@@ -19,12 +21,13 @@ export async function* jsonRecords(
   path: string,
   recognises: Recognises,
   parse: (json: string) => unknown = JSON.parse,
+  hasSplits = true,
 ): AsyncGenerator<RawRecord> {
   const splitter = new ObjectSplitter(path, parse)
   let mayWrap = !/\.jsonl\b/i.test(path)
   for await (const piece of text) {
     for (const record of splitter.push(piece)) {
-      if (mayWrap) yield* unwrapped(record, recognises)
+      if (mayWrap) yield* unwrapped(record, recognises, hasSplits)
       else yield record
       mayWrap = false
     }
@@ -32,14 +35,20 @@ export async function* jsonRecords(
   splitter.end()
 }
 
-function unwrapped(record: RawRecord, recognises: Recognises): RawRecord[] {
+function unwrapped(record: RawRecord, recognises: Recognises, hasSplits: boolean): RawRecord[] {
   const { value, place } = record
   if (!isMapping(value) || recognises(Object.keys(value))) return [record]
-  const lists = Object.values(value).filter((list): list is unknown[] => Array.isArray(list) && isMapping(list[0]))
-  const unread = Object.keys(value).filter(key => value[key] !== lists[0])
-  return lists.length === 1
-    ? lists[0]!.map((inner, i) => ({ value: inner, place: { path: place.path, row: i + 1 }, unread }))
-    : [record]
+  const isList = (key: string): boolean => Array.isArray(value[key]) && isMapping(value[key][0])
+  const lists = Object.keys(value).filter(isList)
+  const isSplit = hasSplits && lists.length > 0 && lists.every(key => splitOfName(key))
+  if (!isSplit && lists.length !== 1) return [record]
+  const unread = Object.keys(value).filter(key => !isList(key))
+  return lists
+    .flatMap(key => {
+      const split = lists.length > 1 && { split: splitOfName(key) }
+      return (value[key] as unknown[]).map(inner => ({ value: inner, ...split }))
+    })
+    .map((inner, i) => ({ ...inner, place: { path: place.path, row: i + 1 }, unread }))
 }
 
 /** Finds where top-level objects end, so that `JSON.parse` sees one at a time and errors have a line. */

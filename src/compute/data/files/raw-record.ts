@@ -1,5 +1,5 @@
 import type { Place } from './invalid-data.ts'
-import type { Part } from './split-files.ts'
+import type { Part } from './split-names.ts'
 
 /** A JSON value, or a row of a table by its column names. */
 export interface RawRecord {
@@ -7,7 +7,7 @@ export interface RawRecord {
   place: Place
   /** What its file has beside it, and is not in `value`. */
   unread?: readonly string[]
-  /** The split that its sheet's name gives. */
+  /** The split that the name of its sheet or JSON list gives. */
   split?: Part | undefined
   /** Why its user may not mean it as it is read: the sheet hides it, or a stray quote has joined several rows. */
   doubt?: 'hidden' | 'joined' | undefined

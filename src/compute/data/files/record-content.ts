@@ -29,7 +29,7 @@ const TRAINING_KEYS = ['train', 'training', 'loss']
 interface Reading {
   /** As `data.reader: 2` asks. */
   isEarlier: boolean
-  /** Every list is one of messages, even an empty one, as `data.reader: 3` asks. */
+  /** Every list is one of messages or content parts, even an empty one, as `data.reader: 3` asks. */
   hasOnlyMessages?: boolean
   onUnread?(name: string): void
 }
@@ -164,7 +164,7 @@ function bodyOf(
   message: Values,
   role: string,
   number: number,
-  { place, isEarlier }: Reading & { place: Place },
+  { place, isEarlier, hasOnlyMessages }: Reading & { place: Place },
 ): Omit<TemplateMessage, 'role'> {
   const given = message.content ?? message.value
   // ShareGPT gives calls a role of their own.
@@ -172,12 +172,22 @@ function bodyOf(
   const calls = callsOf(isCall ? given : (message.function_call ?? message.tool_calls), number, place, isEarlier)
   if (calls.length === 0 && !('content' in message || 'value' in message))
     throw invalidData(place, `message ${number} has no "content"`)
+  const isJson = !hasOnlyMessages && ROLES.get(role.trim().toLowerCase()) === 'assistant' && isExtracted(given)
   return {
-    content: isCall ? '' : contentOf(given, place),
+    content: isCall ? '' : isJson ? valueText(given) : contentOf(given, place),
     ...(calls.length > 0 && { tool_calls: calls }),
     ...(typeof message.tool_call_id === 'string' && { tool_call_id: message.tool_call_id }),
   }
 }
+
+/** The types of content parts in the formats of OpenAI, Anthropic and transformers. */
+const PART_TYPE = /(^|_)(text|image|audio|video|file|document|refusal|thinking|reasoning|tool|function)([-_]|$)/
+
+/** Such as the entities `[{"text": "Oslo", "label": "LOC"}]`. A content part has a known type, or a single value. */
+const isExtracted = (list: unknown): boolean =>
+  Array.isArray(list) &&
+  list.every(item => isMapping(item) && !(typeof item.type === 'string' && PART_TYPE.test(item.type))) &&
+  list.some(item => Object.values(item).filter(value => (value ?? null) !== null).length > 1)
 
 function contentOf(content: unknown, place: Place): string {
   const isPart =

@@ -2,6 +2,7 @@ import * as z from 'zod'
 import { keyDocumentation } from '../../../core/settings/setting.ts'
 import { withoutEscapes } from './invalid-data.ts'
 import { readsBefore } from './reader-version.ts'
+import { mayBeSplitColumn } from './split-names.ts'
 
 const name = () => z.string().min(1).max(200)
 const column = (description: string) => name().optional().register(keyDocumentation, { description })
@@ -82,14 +83,23 @@ const PAIRS: readonly KnownSchema[] = [
   },
   { name: 'input and output', columns: { prompt: 'input', completion: 'output' } },
 ]
-const LABELLED: readonly KnownSchema[] = [
-  { name: 'text and label', columns: { prompt: 'text', completion: 'label_text' } },
-  { name: 'text and label', columns: { prompt: 'text', completion: 'label' } },
-]
+const LABELS = ['label_text', 'label']
+/** Beside further columns, such as a title or an address, these are the metadata of a document. */
+const LONE_LABELS = ['labels', 'category', 'class', 'intent', 'sentiment', 'target']
 
-function knownSchemas({ reader, trainLabels }: SchemaSettings): KnownSchema[] {
+function labelledSchemas(names: readonly string[]): KnownSchema[] {
+  const content = names.filter(
+    name => !/^(|id|idx|index|unnamed: 0|__index_level_0__)$/.test(normalised(name)) && !mayBeSplitColumn(name),
+  )
+  return LABELS.concat(content.length === 2 ? LONE_LABELS : []).map(completion => ({
+    name: 'text and label',
+    columns: { prompt: 'text', completion },
+  }))
+}
+
+function knownSchemas(names: readonly string[], { reader, trainLabels }: SchemaSettings): KnownSchema[] {
   if (reader) return [...KNOWN, TEXT]
-  return [PREFERENCES, ...KNOWN, ...(trainLabels ? [...PAIRS, ...LABELLED, TEXT] : [TEXT, ...PAIRS])]
+  return [PREFERENCES, ...KNOWN, ...(trainLabels ? [...PAIRS, ...labelledSchemas(names), TEXT] : [TEXT, ...PAIRS])]
 }
 
 /**
@@ -115,7 +125,7 @@ export function schemaOf(names: readonly string[], settings: SchemaSettings): Re
   const isNamed = fields !== undefined && fits(fields)
   const found: KnownSchema | undefined = isNamed
     ? { name: 'data.fields', columns: { ...fields, prompt } }
-    : knownSchemas(settings).find(({ columns }) => (!fields || !columns.text === !fields.text) && fits(columns))
+    : knownSchemas(names, settings).find(({ columns }) => (!fields || !columns.text === !fields.text) && fits(columns))
   if (!found || found.columns.text) return found && { name: found.name, columns: present(found.columns) }
   const columns = present({
     ...found.columns,
@@ -126,13 +136,15 @@ export function schemaOf(names: readonly string[], settings: SchemaSettings): Re
   const unused = (wanted: readonly string[]): string[] =>
     wanted.flatMap(find).filter(name => !Object.values(columns).includes(name))
   const context = unused(isNamed ? more : found.name === 'Alpaca' && !isEarlier ? ['context'] : [])
-  const [rating] = isEarlier ? [] : unused(ratingColumns(columns)).filter(name => !context.includes(name))
+  const [rating] = isEarlier ? [] : unused(ratingColumns(columns, settings)).filter(name => !context.includes(name))
   return { name: found.name, columns: { ...columns, ...(context.length > 0 && { context }) }, rating }
 }
 
 /** Beside an explanation or a category, `label` may state a fact about the prompt instead. */
-const ratingColumns = ({ completion = 'completion' }: Roles): string[] =>
-  /^(completion|response|output|answer)$/.test(normalised(completion)) ? ['label', 'kto_tag'] : []
+const ratingColumns = ({ completion = 'completion' }: Roles, { reader }: SchemaSettings): string[] =>
+  /^(completion|response|output|answer)$/.test(normalised(completion))
+    ? ['label', 'kto_tag', ...(reader ? [] : ['rating'])]
+    : []
 
 const normalised = (name: string): string => name.trim().toLowerCase().normalize()
 

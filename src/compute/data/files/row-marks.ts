@@ -1,12 +1,15 @@
 import { withNumbers } from '../written-numbers.ts'
+import { invalidData } from './invalid-data.ts'
 import type { RawRecord } from './raw-record.ts'
 import { columnsRead, type RecordSchema } from './record-schema.ts'
-import { type Part, splitOfName } from './split-files.ts'
+import { isHeldOut, isSplitColumn, mayBeSplitColumn, type Part, splitOfName } from './split-names.ts'
 
 /** How a file sets rows aside. One row cannot tell: a `label` of 0 is a bad rating only where no other row has a 2. */
 export interface RowMarks {
   /** Rows in each split, if a column or the sheets name any. */
   splits?: Partial<Record<Part, number>>
+  /** The column that names them. */
+  splitBy?: string | undefined
   /** Its rating column has only values for good and bad. */
   isRated?: boolean
 }
@@ -29,33 +32,78 @@ export const isBadRating = (value: unknown): boolean => /^(false|0|-1|no|bad)$/.
 
 const isGoodRating = (value: unknown): boolean => /^(true|1|yes|good|)$/.test(wordOf(value))
 
-export const splitColumn = (names: readonly string[], schema: RecordSchema): string | undefined =>
-  names.find(name => /^(data(set)?[-_ ]?)?split$/i.test(name.trim()) && !columnsRead(schema).includes(name))
+/** Those that may name a record's split, the likeliest first. */
+export const splitColumns = (names: readonly string[], schema: RecordSchema): string[] =>
+  names
+    .filter(name => mayBeSplitColumn(name) && !columnsRead(schema).includes(name))
+    .toSorted((a, b) => Number(isSplitColumn(b)) - Number(isSplitColumn(a)))
 
-export function splitOfRecord({ value, split }: RawRecord, schema: RecordSchema): Part {
-  const column = splitColumn(Object.keys(value ?? {}), schema)
-  if (column === undefined || (split ?? 'train') !== 'train') return split ?? 'other'
-  const word = wordOf((value as Values)[column])
-  return splitOfName(word) ?? (/^h[eo]ld[-_ ]?out$/.test(word) ? 'test' : 'other')
+const cellOf = ({ value }: RawRecord, column: string): unknown => (value as Values | null)?.[column]
+
+/** `other` for an empty cell; undefined if the cell shows that its column holds something else. */
+function splitOfCell(record: RawRecord, column: string): Part | undefined {
+  const cell = cellOf(record, column)
+  const isWhole = !isSplitColumn(column)
+  const split = typeof cell === 'string' ? splitOfName(cell.normalize('NFKC').trim(), { isWhole }) : undefined
+  return split ?? (isWhole && wordOf(cell) !== '' ? undefined : 'other')
 }
 
-export const namesSplit = ({ value, split }: RawRecord, schema: RecordSchema): boolean =>
-  split !== undefined || splitColumn(Object.keys(value ?? {}), schema) !== undefined
+const columnsOf = ({ value }: RawRecord, schema: RecordSchema): string[] =>
+  splitColumns(Object.keys(value ?? {}), schema)
 
-/** @param schema of the first record */
-export async function findRowMarks(records: AsyncIterable<RawRecord>, schema: RecordSchema): Promise<RowMarks> {
-  const splits: RowMarks['splits'] = {}
+/** A column named `split` has priority, also on a later sheet. */
+export const splitColumn = (record: RawRecord, schema: RecordSchema, { splitBy }: RowMarks): string | undefined =>
+  columnsOf(record, schema).find(name => isSplitColumn(name) || name === splitBy)
+
+export function splitOfRecord(record: RawRecord, schema: RecordSchema, marks: RowMarks): Part {
+  const { split } = record
+  const column = splitColumn(record, schema, marks)
+  return (column === undefined || (split ?? 'train') !== 'train' ? split : splitOfCell(record, column)) ?? 'other'
+}
+
+export const namesSplit = (record: RawRecord, schema: RecordSchema): boolean =>
+  record.split !== undefined || columnsOf(record, schema).some(column => splitOfCell(record, column))
+
+/** @param schema of the `first` record */
+export async function findRowMarks(
+  records: AsyncIterable<RawRecord>,
+  first: RawRecord,
+  schema: RecordSchema,
+): Promise<RowMarks> {
+  // Only the last row settles which column holds the splits, so the rows are counted for each, and for none.
+  let candidates = [...columnsOf(first, schema), undefined].map((splitBy): RowMarks => ({ splitBy, splits: {} }))
+  const holdsOut = new Set<RowMarks>()
   const others = new Set<string>()
   for await (const record of records) {
-    const split = splitOfRecord(record, schema)
-    splits[split] = (splits[split] ?? 0) + 1
-    const rating = schema.rating && (record.value as Values | null)?.[schema.rating]
+    candidates = candidates.filter(({ splitBy }) => splitBy === undefined || splitOfCell(record, splitBy))
+    for (const marks of candidates) {
+      const split = splitOfRecord(record, schema, marks)
+      marks.splits![split] = (marks.splits![split] ?? 0) + 1
+      if (marks.splitBy && isHeldOut(splitOfCell(record, marks.splitBy))) holdsOut.add(marks)
+    }
+    const rating = schema.rating && cellOf(record, schema.rating)
     if (others.size < 3 && !isGoodRating(rating)) others.add(wordOf(rating))
   }
   // -1, 0 and 1 are three classes.
   const isRated = others.values().every(isBadRating) && !(others.has('0') && others.has('-1'))
+  const chosen = candidates.find(marks => holdsOut.has(marks)) ?? candidates.at(-1)!
   return {
-    ...(Object.keys(splits).some(split => split !== 'other') && { splits }),
+    ...(Object.keys(chosen.splits!).some(split => split !== 'other') && chosen),
     ...(schema.rating !== undefined && { isRated }),
   }
+}
+
+/**
+ * Only a file whose first record has a split or a rating is searched for them, because that reads all of it at every start.
+ * @throws MurmurError `DATA_INVALID` for a record that is set aside in any other file
+ */
+export function requireKnownMarks(record: RawRecord, schema: RecordSchema, marks: RowMarks): void {
+  const rating = schema.rating && marks.isRated === undefined ? wordOf(cellOf(record, schema.rating)) : ''
+  const isSplit = !marks.splits && isHeldOut(splitOfRecord(record, schema, marks))
+  // `false` is bad whatever the other rows hold.
+  const key = isSplit ? splitColumn(record, schema, marks) : rating !== 'false' && isBadRating(rating) && schema.rating
+  if (!key) return
+  const name = JSON.stringify(key)
+  const remedy = record.place.sheet ? 'add that column to the first sheet' : `add ${name}: null there`
+  throw invalidData(record.place, `${name} sets this record aside, but the first record lacks it: ${remedy}`)
 }

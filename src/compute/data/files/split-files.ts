@@ -1,32 +1,8 @@
 import type { CorpusDocument, SkippedFile } from '../corpus-document.ts'
 import { listSome } from './invalid-data.ts'
-
-export type Split = 'train' | 'validation' | 'test'
-
-/** `other` is what has no known name, such as `unsupervised`. */
-export type Part = Split | 'other'
+import { isHeldOut, isTrainingSplit, type Part, type Split, splitOfName, withoutSplit } from './split-names.ts'
 
 type Candidate = CorpusDocument & { format: string }
-
-/** The words by which `datasets` recognises splits. */
-const WORDS: readonly (readonly [Split, string])[] = [
-  ['train', 'train|training'],
-  ['validation', 'validation|valid|val|dev'],
-  ['test', 'test|testing|eval|evaluation'],
-]
-const patterns = (around: (words: string) => string): (readonly [Split, RegExp])[] =>
-  WORDS.map(([split, words]) => [split, new RegExp(around(`(${words})([-_ ]?(set|data))?`), 'i')])
-const WHOLE_NAME = patterns(words => `^${words}([-_ \\d]|of)*(\\.|$)`)
-const PART_OF_NAME = patterns(words => `(^|[-._ \\d])${words}([-._ \\d]|$)`)
-
-/** @param name of a file with its folders, or of a sheet */
-export function splitOfName(name: string, forms = [WHOLE_NAME, PART_OF_NAME]): Split | undefined {
-  const parts = name.split('/').toReversed()
-  return forms.flatMap(form => parts.flatMap(part => form.filter(([, pattern]) => pattern.test(part))))[0]?.[0]
-}
-
-/** Unlike `training_requests`, such a name cannot be a topic. */
-export const isTrainingSplit = (name: string): boolean => splitOfName(name, [WHOLE_NAME]) === 'train'
 
 export interface SplitFiles<File> {
   files: File[]
@@ -46,7 +22,7 @@ export function splitFiles<File extends Candidate>(
   needsValidation: boolean,
   isEarlier: boolean,
 ): SplitFiles<File> {
-  const splits = splitsOf(all)
+  const splits = splitsOf(all, isEarlier)
   if (!isEarlier) for (const file of besideTraining(all)) splits.set(file, 'other')
   const found = (split: Split): File[] => all.filter(file => !file.isNamed && splits.get(file) === split)
   const order: Split[] = purpose === 'test' ? ['test', 'validation'] : [purpose]
@@ -54,7 +30,9 @@ export function splitFiles<File extends Candidate>(
   const files = all.filter(file => file.isNamed || wanted === undefined || splits.get(file) === wanted)
   const validation = needsValidation && wanted ? found('validation') : []
   const used = new Set([...files, ...validation])
-  const misused = purpose === 'train' ? files.filter(file => splits.get(file) !== 'train') : []
+  const mayBeHeldOut = (file: File): boolean =>
+    splits.get(file) !== 'train' || (!file.isNamed && file.format !== 'text' && isHeldOut(splitOfName(file.name)))
+  const misused = purpose === 'train' ? files.filter(mayBeHeldOut) : []
   const listed = (some: readonly File[]): string => listSome(some.map(({ path }) => path))
   return {
     files,
@@ -79,7 +57,7 @@ const isData = ({ format, name }: Candidate): boolean => format !== 'text' || /\
 function besideTraining(files: readonly Candidate[]): Candidate[] {
   const found = files.filter(file => !file.isNamed && isData(file))
   return [...Map.groupBy(found, ({ path, name }) => path.slice(0, -name.length)).values()].flatMap(group => {
-    const hasHeldOut = group.some(({ name }) => (splitOfName(name) ?? 'train') !== 'train')
+    const hasHeldOut = group.some(({ name }) => isHeldOut(splitOfName(name)))
     const hasTraining = group.some(({ name, format }) =>
       format === 'text'
         ? hasHeldOut && isTrainingSplit(name)
@@ -89,12 +67,14 @@ function besideTraining(files: readonly Candidate[]): Candidate[] {
   })
 }
 
-/** blood_test.csv is a split only beside a training split, and the tests in a corpus of source code never are. */
-function splitsOf(files: readonly Candidate[]): Map<Candidate, Part> {
-  const hasTrain = files.some(file => isData(file) && splitOfName(file.name) === 'train')
+/** blood_test.csv is a split only beside a training split or blood.csv, and the tests in a corpus of source code never are. */
+function splitsOf(files: readonly Candidate[], isEarlier: boolean): Map<Candidate, Part> {
+  const hasTrain = files.some(file => isData(file) && splitOfName(file.name, { isEarlier }) === 'train')
+  const plain = files.filter(({ name, format }) => !isEarlier && format !== 'text' && !splitOfName(name))
+  const stems = new Set(plain.map(({ name }) => withoutSplit(name)))
   const splitOf = (file: Candidate): Split | undefined => {
-    if (hasTrain) return isData(file) ? splitOfName(file.name) : undefined
-    return file.format === 'text' ? undefined : splitOfName(file.name, [WHOLE_NAME])
+    if (hasTrain ? !isData(file) : file.format === 'text') return undefined
+    return splitOfName(file.name, { isEarlier, isWhole: !hasTrain && !stems.has(withoutSplit(file.name)) })
   }
   return new Map(files.map(file => [file, splitOf(file) ?? 'train']))
 }

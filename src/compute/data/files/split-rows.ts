@@ -1,6 +1,7 @@
 import type { DataFile } from './data-file.ts'
 import { listSome, plural } from './invalid-data.ts'
-import type { Part, Split, SplitFiles } from './split-files.ts'
+import type { SplitFiles } from './split-files.ts'
+import type { Part, Split } from './split-names.ts'
 
 /** The splits that serve each purpose, best first. */
 const SERVING: Readonly<Record<Split, readonly Part[]>> = {

@@ -122,7 +122,7 @@ async function rowMarks(
   // Not imported, because browser peers bundle this too.
   const changed = file.file?.lastModified ?? process.getBuiltinModule('node:fs').statSync(file.path).ctimeMs
   const key = JSON.stringify([file.path, file.bytes, changed, schema])
-  const marks = knownMarks.get(key) ?? (await findRowMarks(readRawRecords(file, settings), schema))
+  const marks = knownMarks.get(key) ?? (await findRowMarks(readRawRecords(file, settings), first, schema))
   if (knownMarks.size < MOST_KNOWN) knownMarks.set(key, marks)
   return marks
 }

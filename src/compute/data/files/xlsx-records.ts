@@ -1,7 +1,7 @@
 import type { Corpus } from '../corpus.ts'
 import { MAX_HEADER_LINE, requireDistinct } from './csv-records.ts'
 import type { RawRecord, Recognises } from './raw-record.ts'
-import { isTrainingSplit, splitOfName } from './split-files.ts'
+import { isTrainingSplit, splitOfName } from './split-names.ts'
 import type { Sheet } from './xlsx-sheets.ts'
 
 interface Table {
@@ -22,7 +22,9 @@ export async function* xlsxRecords(
   const { xlsxSheets } = await import('./xlsx-sheets.ts')
   const sheets = (await xlsxSheets(source, path, isEarlier)).filter(({ rows }) => rows.size > 0)
   const known = tablesIn(sheets, recognises)
-  const training = known.filter(({ sheet }) => !isEarlier || (splitOfName(sheet.name) ?? 'train') === 'train')
+  const training = known.filter(
+    ({ sheet }) => !isEarlier || (splitOfName(sheet.name, { isEarlier }) ?? 'train') === 'train',
+  )
   // Without known names, the likeliest header lets the caller say which columns there are.
   const likely = [...tablesIn(sheets, names => names.length > 1), ...tablesIn(sheets, () => true)].slice(0, 1)
   const tables = [training, known].find(({ length }) => length > 0) ?? likely

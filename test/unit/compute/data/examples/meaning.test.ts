@@ -5,7 +5,7 @@ import { ZipArchive } from '@borgar/zip'
 import test from 'ava'
 import { ExampleSet } from '../../../../../src/compute/data/examples/example-set.ts'
 import { readExamples } from '../../../../../src/compute/data/examples/read-examples.ts'
-import type { Split } from '../../../../../src/compute/data/files/split-files.ts'
+import type { Split } from '../../../../../src/compute/data/files/split-names.ts'
 import { requireFields } from '../../../../../src/compute/data/files/survey-files.ts'
 import { openText, type TextConfig, textData } from '../../../../../src/compute/data/text-data.ts'
 import { findTextFiles } from '../../../../../src/compute/data/text-input.ts'
@@ -224,6 +224,25 @@ test('common pairs of columns train their answers', async t => {
   await t.throwsAsync(read('dataset-clone', { reader: 3 }), { message: /found the fields question, answer/ })
 })
 
+test('a class under another name is the answer, unless it is part of the metadata of a document', async t => {
+  for (const text of ['text,category\na,b', 'Text,Labels\na,b', 'id,text,intent,split\n1,a,b,train'])
+    t.deepEqual((await read(table(text), { trainLabels: true })).texts, ['a«b»'])
+  const paths = [table('text,category,url\na,b,c')]
+  t.is((await findTextFiles({ paths, directory }, { trainLabels: true })).content, 'documents')
+})
+
+test('extracted entities in a message are not taken for its content parts', async t => {
+  const answer = async (content: string, reader?: number) => {
+    const messages = `[{"role": "user", "content": "a"}, {"role": "assistant", "content": ${content}}]`
+    return (await read(fileWith('a.jsonl', `{"messages": ${messages}}`), { reader })).answers[0]
+  }
+  for (const list of ['[{"text": "Oslo", "label": "LOC"}]', '[{"text": "Oslo", "type": "city"}]'])
+    t.deepEqual([await answer(list), await answer(list, 3)], [list, 'Oslo'])
+  for (const parts of ['[{"type": "output_text", "text": "b", "annotations": []}]', '[{"text": "b", "image": null}]'])
+    t.is(await answer(parts), 'b')
+  await t.throwsAsync(answer('[{"type": "tool_use", "name": "f"}]'), { message: /only text among the content parts/ })
+})
+
 test('objects and lists are trained as JSON, and a single message as a message', async t => {
   const values = [
     '{"price": 4.50, "to": "é"}',
@@ -277,6 +296,72 @@ test('beside a training split, files of other names are left out', async t => {
   t.is(await trained('all.jsonl train.jsonl test.jsonl', 3), 'all.jsonl train.jsonl')
   for (const topics of ['bus.txt train.txt', 'billing.jsonl training_requests.jsonl'])
     t.is(await trained(topics), topics)
+})
+
+const pairs = (...more: object[]) => more.map((each, i) => ({ prompt: 'a', completion: `${i}`, ...each }))
+
+test('split names are recognised as people spell them, in folders and sheets', async t => {
+  const folder = (...names: string[]) =>
+    folderWith(Object.fromEntries(names.map(name => [`${name}.jsonl`, jsonl(pairs({ completion: name }))])))
+  for (const [train, held] of [
+    ['tickets', 'Hold-out'],
+    ['tickets', 'tickets_test'],
+    ['Tickets', 'Tickets (test)'],
+    ['qaTrain', 'qaTest'],
+    ['TrainingExamples', 'TestExamples'],
+  ] as const) {
+    t.deepEqual((await read(folder(train, held))).answers, [train])
+    t.deepEqual(await counts(folder(train, held), {}, 3), [2, 0], held)
+
+    const zip = new ZipArchive(new Uint8Array(readFileSync(join(directory, 'three-sheets.xlsx'))).buffer)
+    const names = (await zip.readText('xl/workbook.xml'))!
+    await zip.write('xl/workbook.xml', names.replace(/"train"/i, `"${train}"`).replace(/"test"/i, `"${held}"`))
+    const book = fileWith('a.xlsx', new Uint8Array(zip.toArrayBuffer()))
+    t.deepEqual([...(await counts(book)), ...(await counts(book, { purpose: 'test' }))], [30, 6, 9, 0], held)
+  }
+  t.like(await read(folder('DevOps', 'LATEST', 'Ops')), { answers: ['DevOps', 'LATEST', 'Ops'], warnings: '' })
+  const unsure = await read(folder('blood_test', 'x-ray'))
+  t.deepEqual(unsure.answers, ['blood_test', 'x-ray'])
+  t.regex(unsure.warnings, /^Used for training, though named as test.*blood_test\.jsonl$/)
+})
+
+test('a column such as set or subset splits a file only if it holds nothing but split names', async t => {
+  const rows = (name: string, ...values: string[]) =>
+    table(`prompt,completion,${name}\n${values.map((value, i) => `a,${i},${value}`).join('\n')}`)
+  for (const name of ['set', 'Subset', 'partition', 'split_name'])
+    t.deepEqual(await counts(rows(name, 'train', 'Training', 'validate', 'Test set')), [2, 1], name)
+  t.deepEqual(await counts(rows('set', 'train', 'test'), {}, 3), [2, 0])
+  for (const topics of [
+    ['train', 'test', 'bus'],
+    ['human_eval', 'train'],
+    ['training', ''],
+  ])
+    t.regex((await read(rows('subset', ...topics))).warnings, /^Not read: subset[^\n]*$/)
+  t.deepEqual((await read(rows('subset,set', 'math,test', 'code,train'))).answers, ['1'])
+})
+
+test('a JSON object may hold a list for each split', async t => {
+  const path = fileWith('a.json', JSON.stringify({ test: pairs({}), train: pairs({}, {}, {}), dev: pairs({}, {}) }))
+  t.deepEqual([...(await counts(path)), ...(await counts(path, { purpose: 'test' }))], [3, 2, 1, 0])
+  await t.throwsAsync(counts(path, {}, 3), { message: /found the fields test, train, dev/ })
+})
+
+test('a split or bad rating that the first record lacks is refused, not trained on', async t => {
+  const file = (mark: object) => fileWith('a.jsonl', jsonl(pairs({}, mark)))
+  await t.throwsAsync(read(file({ split: 'test' })), { code: 'DATA_INVALID', message: /line 2: .*"split": null/ })
+  await t.throwsAsync(read(file({ label: 0 })), { code: 'DATA_INVALID', message: /line 2: .*"label": null/ })
+  for (const [key, value] of Object.entries({ split: 'test', label: 0 })) {
+    const mended = fileWith('a.jsonl', jsonl(pairs({ [key]: null }, { [key]: value }, {})))
+    t.deepEqual((await read(mended)).answers, ['0', '2'])
+    t.deepEqual((await read(file({ [key]: value }), { reader: 3 })).answers, ['0', '1'])
+  }
+  t.deepEqual((await read(file({ label: false }))).answers, ['0'])
+  t.deepEqual((await read(file({ split: 'train', label: 1 }))).answers, ['0', '1'])
+})
+
+test('a rating column of good and bad counts as a label does', async t => {
+  const path = table('prompt,completion,Rating\na,0,good\na,1,bad')
+  t.deepEqual([(await read(path)).answers, (await read(path, { reader: 3 })).answers], [['0'], ['0', '1']])
 })
 
 test('a label of 0 marks a bad answer, unless it is one of several classes', async t => {

@@ -1,0 +1,57 @@
+export type Split = 'train' | 'validation' | 'test'
+
+/** `other` is what has no known name, such as `unsupervised`. */
+export type Part = Split | 'other'
+
+/** The words by which `datasets` recognises splits. */
+const WORDS: readonly (readonly [Split, string])[] = [
+  ['train', 'train|training'],
+  ['validation', 'validation|valid|val|dev'],
+  ['test', 'test|testing|eval|evaluation'],
+]
+const patterns = (around: (words: string) => string): (readonly [Split, RegExp])[] =>
+  WORDS.map(([split, words]) => [split, new RegExp(around(`(${words})([-_ ]?(set|data))?`), 'i')])
+const WHOLE_NAME = patterns(words => `^${words}([-_ \\d]|of)*(\\.|$)`)
+const PART_OF_NAME = patterns(words => `(^|[-._ \\d])${words}([-._ \\d]|$)`)
+
+/** Not `dev` or `eval`: DevOps and HumanEval are topics. */
+const IN_CAMEL_CASE =
+  /(?<=[a-z])(?=Train|Test|Valid|H[eo]ld)|(?<=[Tt](?:rain|est)(?:ing)?|[Vv]alidation|ld[Oo]ut)(?=[A-Z])/g
+
+/** Respells `qaTest`, `Tickets (test)` and `Holdout` in those words. */
+const respelled = (name: string): string =>
+  name
+    .replaceAll(IN_CAMEL_CASE, ' ')
+    .replaceAll(/[()[\]]/g, ' ')
+    .replaceAll(/h[eo]ld[-_ ]?out/gi, 'test')
+    .replaceAll(/validate/gi, 'validation')
+
+interface Matching {
+  /** Only a name that cannot be a topic, unlike `training_requests`. */
+  isWhole?: boolean
+  /** Only the spellings that `data.reader: 3` knows. */
+  isEarlier?: boolean
+}
+
+/** @param name of a file with its folders, of a sheet, or in a cell */
+export function splitOfName(name: string, { isWhole, isEarlier }: Matching = {}): Split | undefined {
+  const parts = (isEarlier ? name : respelled(name)).split('/').toReversed()
+  const forms = isWhole ? [WHOLE_NAME] : [WHOLE_NAME, PART_OF_NAME]
+  return forms.flatMap(form => parts.flatMap(part => form.filter(([, pattern]) => pattern.test(part))))[0]?.[0]
+}
+
+export const isHeldOut = (part: Part | undefined): boolean => part === 'validation' || part === 'test'
+
+export const isTrainingSplit = (name: string): boolean => splitOfName(name, { isWhole: true }) === 'train'
+
+/** The same for `tickets.csv` and `tickets_test.csv`. */
+export const withoutSplit = (name: string): string =>
+  PART_OF_NAME.reduce((rest, [, pattern]) => rest.replace(pattern, ''), respelled(name).replaceAll('/', '/ '))
+    .replaceAll(/[-._ ]/g, '')
+    .toLowerCase()
+
+export const isSplitColumn = (name: string): boolean => /^(data(set)?[-_ ]?)?split([-_ ]?name)?$/i.test(name.trim())
+
+/** The others hold topics or sources just as often, so their values decide. */
+export const mayBeSplitColumn = (name: string): boolean =>
+  isSplitColumn(name) || /^((data|sub)[-_ ]?set|set|partition|fold|usage)$/i.test(name.trim())
