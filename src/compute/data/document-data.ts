@@ -17,6 +17,7 @@ import { expertBatches, sortBatches } from './routing/expert-batches.ts'
 import { Router } from './routing/router.ts'
 import { shippedText } from './shipped-text.ts'
 import { evenTextBatches, type TextPart, textBatches, textExamples } from './text-batches.ts'
+import { textBytes } from './text-format.ts'
 import type { TextFiles, TextInput } from './text-input.ts'
 import { joinedTokens, type TokenSequence } from './token-sequence.ts'
 
@@ -79,7 +80,7 @@ export async function documentData(
       documents: sizes.length,
       bytes,
       tokens: tokens.length,
-      bytesPerToken: tokenizer.byteLength(targets) / targets.length,
+      bytesPerToken: textBytes(tokenizer, targets, [...input.format.begins, ...input.format.ends]) / targets.length,
       trainTokens: lengthOf(own),
       validationTokens: given?.tokens ?? lengthOf(split.validation),
       fingerprint: fingerprint([tokenizer.id, ...found.files.map(file => `${file.name}\0${file.bytes}`)]),

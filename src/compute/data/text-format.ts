@@ -25,3 +25,9 @@ export function formatOfTokenizer(tokenizer: Tokenizer): TextFormat {
   const ends = tokenizer.id === 'gpt2' ? [tokenizer.vocabulary - 1] : endTokens(tokenizer.json().added_tokens ?? [], [])
   return { begins: [], ends }
 }
+
+/** For bits per byte. A begin or end token counts as one byte, like a line break, because each tokenizer spells it differently. */
+export function textBytes(tokenizer: Tokenizer, tokens: readonly number[], markers: readonly number[]): number {
+  const text = tokens.filter(token => !markers.includes(token))
+  return tokenizer.byteLength(text) + tokens.length - text.length
+}

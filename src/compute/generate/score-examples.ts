@@ -1,5 +1,6 @@
 import { type Answer, answersOf, answerText } from '../data/examples/answers.ts'
 import type { ExampleSet } from '../data/examples/example-set.ts'
+import { textBytes } from '../data/text-format.ts'
 import { type AnsweringModel, generateAnswer } from './generated-answers.ts'
 
 export interface ExampleScore {
@@ -36,7 +37,7 @@ export async function scoreExamples(
       const best = reviewed.map(each => each.best)
       sums.loss -= reviewed.reduce((sum, { logProbability }) => sum + logProbability, 0)
       sums.tokens += answer.length
-      sums.bytes += model.tokenizer.byteLength(answer)
+      sums.bytes += textBytes(model.tokenizer, answer, model.ends)
       sums.right += answer.filter((token, i) => token === best[i]).length
       isExact &&= await reproduces(model, { prompt, answer, best }, signal)
     }

@@ -6,6 +6,7 @@ import { readsBefore } from '../files/reader-version.ts'
 import { columnsRead } from '../files/record-schema.ts'
 import type { Examples, OpenData, OpenDataInit } from '../open-data.ts'
 import { batchOrder, describePartition, fingerprint, splitInit } from '../peer-partition.ts'
+import { textBytes } from '../text-format.ts'
 import type { TextFiles, TextInput } from '../text-input.ts'
 import { hasLongAnswers } from './answers.ts'
 import { exampleBatch, trainedTokens } from './example-batch.ts'
@@ -133,7 +134,7 @@ function viewOf(
       documents: set.sizes.length,
       bytes: set.notes.bytes,
       tokens,
-      bytesPerToken: tokenizer.byteLength(targets) / targets.length,
+      bytesPerToken: textBytes(tokenizer, targets, format.ends) / targets.length,
       trainTokens,
       validationTokens: held.reduce((sum, index) => sum + heldSet.sizes[index]!, 0),
       fingerprint: fingerprint([tokenizer.id, ...files.map(({ name, bytes }) => `${name}\0${bytes}`)]),

@@ -5,7 +5,7 @@ import { scoreExamples } from '../../../../src/compute/generate/score-examples.t
 import type { TokenGenerator } from '../../../../src/compute/generate/token-generator.ts'
 
 /** The score on the answer "yes" of a model that says this; a dot ends an answer. */
-async function scoreOf(said: string) {
+async function scoreOf(said: string, tokenizer = byteTokenizer) {
   const tokens = [...Buffer.from(said)]
   const generator = {
     context: 100,
@@ -18,13 +18,18 @@ async function scoreOf(said: string) {
     sizes: [5],
     at: () => ({ tokens: [...Buffer.from('?yes.')], trained: [false, true, true, true, true] }),
   }
-  return await scoreExamples({ generator, tokenizer: byteTokenizer, ends: [46] }, set, new AbortController().signal)
+  return await scoreExamples({ generator, tokenizer, ends: [46] }, set, new AbortController().signal)
 }
 
 test('an answer is exact if its text is, but for white space around it', async t => {
   for (const said of ['yes.', ' yes.', 'yes\n.']) t.is((await scoreOf(said)).metrics.exactMatch, 1, said)
   for (const said of ['no.', 'ye.', 'yes sir.', 'Yes.', '.']) t.is((await scoreOf(said)).metrics.exactMatch, 0, said)
   t.like(await scoreOf('Yes.'), { loss: 1.5, tokens: 4, metrics: { accuracy: 0.75 } })
+})
+
+test('bits per byte do not depend on how the end token is spelled', async t => {
+  const byteLength = (tokens: Iterable<number>) => String.fromCharCode(...tokens).replace('.', '<|endoftext|>').length
+  t.is((await scoreOf('yes.', { ...byteTokenizer, byteLength })).bytesPerToken, 1)
 })
 
 test('an answer ends if the model stops within twice the reference and 32 tokens', async t => {
