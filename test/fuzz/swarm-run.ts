@@ -217,7 +217,10 @@ class SwarmRun {
   }
 
   async #reached(step: number): Promise<void> {
-    const reached = () => this.#members[0]!.events.some(event => event.type === 'step' && event.step >= step)
+    // The first peer may never take that step: a liar can put it out of the rounds, and a majority can make it skip ahead.
+    const reached = () =>
+      this.#members[0]!.events.some(event => event.type === 'step' && event.step >= step) ||
+      this.#members.some(({ events }) => events.some(event => event.type === 'state' && event.state === 'lingering'))
     await this.#soon(
       (async () => {
         while (!reached()) await this.#time.sleep(50)

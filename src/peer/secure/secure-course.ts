@@ -128,7 +128,10 @@ export class SecureCourse implements Barriers {
     const isOneOut = member.membership
       .hosts(member.hosts[0]!)
       .some(peer => !this.#met.includes(peer) && !roster.get(peer)?.report?.result)
-    const unfinished = roster.sites.filter(site => !site.hasFinished && !site.gone)
+    // The roster also remembers sites that crashed long ago, and peers that only ever sent a heartbeat.
+    const unfinished = roster.sites.filter(
+      site => !site.hasFinished && !site.gone && (roster.isPresent(site) || clock.now() - site.seenAt < pacer.awayMs),
+    )
     const hasMissedEnd =
       unfinished.length + 1 < LEAST_MEMBERS && roster.sites.some(site => site.hasFinished && !roster.isPresent(site))
     return {
