@@ -1,5 +1,6 @@
 import { type DataFile, type ReadSettings, readRecords, readText } from './files/data-file.ts'
 import type { Place } from './files/invalid-data.ts'
+import { rulesOf } from './files/reader-version.ts'
 import { textOf } from './files/record-content.ts'
 import { type TemplateMarks, templateMarks } from './template-marks.ts'
 import { textChunks } from './text-chunks.ts'
@@ -41,7 +42,15 @@ export function documentSource(
   }
   return {
     files,
-    id: JSON.stringify(['documents', tokenizer.id, begins, ends[0], settings.fields, settings.format, settings.reader]),
+    id: JSON.stringify([
+      'documents',
+      tokenizer.id,
+      begins,
+      ends[0],
+      settings.fields,
+      settings.format,
+      rulesOf(settings),
+    ]),
     vocabulary: tokenizer.vocabulary,
     async write(file, sink) {
       if (file.format === 'text') return await writeDocument(readText(file, sink.onRead), { path: file.path }, sink)

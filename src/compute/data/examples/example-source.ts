@@ -3,7 +3,7 @@ import { runWithin } from '../../../core/run-within.ts'
 import { HARMONY } from '../end-tokens.ts'
 import type { DataFile } from '../files/data-file.ts'
 import { invalidData } from '../files/invalid-data.ts'
-import { readsBefore } from '../files/reader-version.ts'
+import { readsBefore, rulesOf } from '../files/reader-version.ts'
 import { type Turn, withSystem } from '../files/record-content.ts'
 import { templateMarks } from '../template-marks.ts'
 import type { TextFormat } from '../text-format.ts'
@@ -38,7 +38,15 @@ export async function exampleSource(
   const encode = await encoderOf(input, context)
   return {
     files,
-    id: JSON.stringify(['examples', tokenizer.id, format, settings.fields, settings.system, context, settings.reader]),
+    id: JSON.stringify([
+      'examples',
+      tokenizer.id,
+      format,
+      settings.fields,
+      settings.system,
+      context,
+      rulesOf(settings),
+    ]),
     vocabulary: 2 * tokenizer.vocabulary,
     async write(file, sink) {
       for await (const group of inGroups(readExamples(file, settings, sink.onRead)))
