@@ -2,6 +2,7 @@ import ava, { type ExecutionContext } from 'ava'
 import { random } from '../../src/core/random.ts'
 import { SPARSE_PROTOCOL } from '../../src/exchange/sparse/protocol.ts'
 import { deriveTransport } from '../../src/network/derived-transport.ts'
+import { deriveChannel } from '../support/derive-channel.ts'
 import { faultyTransport } from '../support/faulty-transport.ts'
 import { trainSites, type VirtualSite } from '../support/virtual-sites.ts'
 
@@ -67,6 +68,28 @@ test('a site that crashes gets the missing updates, and not the model', async t 
 
 test('so does one that sleeps under a deadline', async t => {
   endAlike(t, await train({ ...THREE, c: { sleeps: [15, 40] } }, { steps: undefined, time: 100 }))
+})
+
+test('a site whose missing updates only trickle in fetches the model instead', async t => {
+  const ports: VirtualSite['ports'] = time => ({
+    transport: inner =>
+      deriveTransport(inner, {
+        async open(peer, protocol, ...rest) {
+          const channel = await inner.open(peer, protocol, ...rest)
+          if (protocol !== SPARSE_PROTOCOL || time.now() < 60_000 || time.now() > 65_000) return channel
+          return deriveChannel(channel, {
+            async *receiveBulk(length, signal) {
+              await time.sleep(1000, signal)
+              yield* channel.receiveBulk(length, signal)
+            },
+          })
+        },
+      }),
+  })
+  const run = await train({ ...THREE, c: { dies: 15, restarts: 60, ports } }, { steps: undefined, time: 140 })
+  t.true(run.all('c', 'step').find(({ at }) => at > 60)!.at < 90)
+  t.true(run.all('c', 'state').some(({ state }) => state === 'fetching'))
+  endAlike(t, run, { fetched: 'c' })
 })
 
 test('two halves that trained apart add up their updates', async t => {

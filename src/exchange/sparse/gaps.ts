@@ -14,6 +14,9 @@ const ANSWER_MS = 10_000
 /** Milliseconds after which a site turns to the next partner, so that one that trickles cannot hold it. */
 const FILL_MS = 60_000
 
+/** A returning site replays updates for this long, plus the time that the whole model would take at 1 Mb/s. */
+const REPLAY = { ms: 20_000, bytesPerMs: 125 }
+
 export type Survey = Map<PeerId, Holdings>
 
 /** Anti-entropy: finds out what other sites hold, and fetches the updates that did not come from their authors. */
@@ -52,24 +55,31 @@ export class Gaps {
     }).catch(() => signal.throwIfAborted())
   }
 
-  /** Fetches each log once, from all sites at a time, and gives up on those that are silent. The authors' feeds bring the rest. */
-  async fillFromAll(survey: Survey, signal: AbortSignal): Promise<void> {
+  /**
+   * Fetches each log once, from all sites at a time, and gives up on those that are silent. The authors' feeds bring the rest.
+   * @returns the sites that send so slowly that fetching the model is faster
+   */
+  async fillFromAll(survey: Survey, signal: AbortSignal): Promise<PeerId[]> {
     const { clock, sum } = this.#c
     const claimed = new Set<string>()
+    const sending = new Set(survey.keys())
+    const end = clock.now() + REPLAY.ms + sum.values.byteLength / REPLAY.bytesPerMs
     const fetchFrom = async (site: PeerId, holdings: Holdings, inner: AbortSignal): Promise<void> => {
       for (const log of this.offered(holdings)) {
         if (claimed.has(log)) continue
         claimed.add(log)
         await this.fill(site, [log], inner)
       }
+      sending.delete(site)
     }
-    const untilSilent: Clock['sleep'] = async (ms, inner) => {
-      for (let before = -1; updatesIn(sum.version) > before; await clock.sleep(ms, inner))
+    const untilSilentOrLate: Clock['sleep'] = async (ms, inner) => {
+      for (let before = -1; updatesIn(sum.version) > before && clock.now() < end; await clock.sleep(ms, inner))
         before = updatesIn(sum.version)
     }
-    await withDeadline({ sleep: untilSilent }, ANSWER_MS / 2, 'the missed updates', signal, inner =>
+    await withDeadline({ sleep: untilSilentOrLate }, ANSWER_MS / 2, 'the missed updates', signal, inner =>
       Promise.all([...survey].map(([site, holdings]) => fetchFrom(site, holdings, inner))),
     ).catch(() => signal.throwIfAborted())
+    return clock.now() < end ? [] : [...sending]
   }
 
   async answerFill(channel: Channel, { log, from }: Request<'fill'>, signal: AbortSignal): Promise<void> {

@@ -187,9 +187,13 @@ export class SparseAverager implements Averager, SharedModel {
     const survey = await this.#gaps.survey(sites(), signal)
     const leaders = branchesOf(new Map(survey).set(transport.id, this.#holdings()))[0]!
     if (!leaders.includes(transport.id)) return leaders
-    await this.#gaps.fillFromAll(survey, signal)
+    const slow = await this.#gaps.fillFromAll(survey, signal)
     await this.#publisher.followAll()
-    return []
+    if (slow.length === 0) return []
+    const held = updatesIn(this.#c.sum.version)
+    return leaders
+      .filter(site => site !== transport.id && updatesIn(survey.get(site)!) > held)
+      .toSorted((a, b) => Number(slow.includes(a)) - Number(slow.includes(b)))
   }
 
   async agree(sites: () => readonly PeerId[], waitMs: number, signal: AbortSignal): ReturnType<SharedModel['agree']> {
