@@ -1,4 +1,5 @@
 import type { Clock } from '../core/clock.ts'
+import type { Delivery } from '../core/delivery.ts'
 import { addOutcome, type ExchangeCounts, noExchanges } from '../core/exchange-counts.ts'
 import type { Shard, TensorSlot } from '../core/layout.ts'
 import type { LongSource, LongVector } from '../core/long-vector.ts'
@@ -66,6 +67,8 @@ export interface SharedModel {
   readonly isBehindTrainer: boolean
   /** Whether this site cannot follow the others by updates, and needs to `catchUp`. */
   readonly isForked: boolean
+  /** Cheap to read. Undefined until this site has published, and final after `flush`. */
+  readonly delivery?: Delivery | undefined
   /**
    * Starts again from parameters that the trainer has been given.
    * @param version @default they are a new start
