@@ -94,7 +94,9 @@ class Moments:
                     tensor, bias = found[place.key]
                     flat = tensor.flatten().to(torch.promote_types(tensor.dtype, torch.float32))
                     flat[place.start : place.stop].lerp_(values.to(flat).mul_(bias), shares[place])
-                    tensor.copy_(flat.view(tensor.shape))
+                    # A view is up to date, and copying it fails if a dimension of size 1 has another stride.
+                    if flat.data_ptr() != tensor.data_ptr():
+                        tensor.copy_(flat.view(tensor.shape))
             self._stash.clear()
             for batch in batches((_Place(key, 0, self._parameters.pieces[key[0]].length) for key in wanted), _length):
                 # Moments travel in a byte each, so 16 bits lose nothing.
