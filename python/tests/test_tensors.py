@@ -1,4 +1,5 @@
 import tracemalloc
+from pathlib import Path
 
 import numpy as np
 import pytest
@@ -8,7 +9,7 @@ from torch import nn
 
 import murmur_mesh
 from murmur_mesh import MurmurError, _parameters
-from murmur_mesh._model import model_entries, unwrap, vector_entries
+from murmur_mesh._model import model_entries, total_parameters, unwrap, vector_entries
 from murmur_mesh._roles import Roles
 
 
@@ -142,3 +143,27 @@ def test_a_model_that_cannot_be_averaged_is_refused(model, message):
 def test_the_optimizer_of_another_model_is_refused():
     with pytest.raises(MurmurError, match="updates none of the model's parameters"):
         murmur_mesh.start(network(), torch.optim.SGD(network().parameters()), **LOCAL)
+
+
+def test_frozen_and_quantised_weights_count_as_parameters():
+    plain, tied, nibbles, buffered, wrapper = (nn.Linear(16, 8, bias=False).requires_grad_(False) for _ in range(5))
+    tied.weight = plain.weight
+    nibbles.weight = nn.Parameter(torch.zeros(64, 1, dtype=torch.uint8), requires_grad=False)
+    del buffered.weight, wrapper.weight
+    buffered.register_buffer("qweight", torch.zeros(2, 8, dtype=torch.int32))
+    wrapper.base_layer = nibbles
+    assert total_parameters(nn.ModuleList([plain, tied, wrapper, buffered, nn.Linear(2, 1)])) == 3 * 128 + 3
+
+
+def test_a_large_frozen_base_makes_new_runs_sparse():
+    model = nn.Sequential(nn.Embedding(10_000, 1000).requires_grad_(False), nn.Linear(1000, 1))
+
+    def run(directory, settings):
+        with murmur_mesh.start(model, directory=directory, settings=settings, **LOCAL) as swarm:
+            swarm.step(1.0, 1)
+        return (Path(swarm.directory) / "run.yaml").read_text()
+
+    new = run("new", {})
+    assert "algorithm: sparse" in new
+    assert run("new", {}) == new
+    assert run("stored", {"averaging.algorithm": "pairwise"}) == run("stored", {})

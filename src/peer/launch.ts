@@ -275,7 +275,8 @@ type OwnRun = Pick<
 /** The run of this user's own specification, in its directory. */
 async function openOwnRun(
   given: RunSpecification,
-  init: FounderInit & Pick<LaunchInit, 'weights' | 'tokenizerFolder' | 'privacy' | 'hosts'> & { mayLackData?: boolean },
+  init: FounderInit &
+    Pick<LaunchInit, 'weights' | 'tokenizerFolder' | 'privacy' | 'hosts' | 'external'> & { mayLackData?: boolean },
   resources: AsyncDisposableStack,
   signal: AbortSignal,
 ): Promise<OwnRun> {
@@ -297,7 +298,12 @@ async function openOwnRun(
   })
   // A model that cannot be counted cannot be trained either, and the trainer says better why.
   const size = async (): Promise<number> =>
-    init.hosts ? 0 : await countParameters(local, { ...files, folder: here }).catch(() => 0)
+    init.hosts
+      ? 0
+      : Math.max(
+          init.external?.totalParameters ?? 0,
+          await countParameters(local, { ...files, folder: here }).catch(() => 0),
+        )
   const asked = await sharedSpecification(await withDefaultAveraging(local, history.runs, size), files, history)
   const round = { data: files.data, fingerprint, hasOtherPaths: !history.sameData, privacy: init.privacy }
   const placed = (await beginRound(init.directory, asked, round)) ?? (await placeRun(init.directory, asked))

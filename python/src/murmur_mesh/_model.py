@@ -73,6 +73,7 @@ def announcement(model: nn.Module, entries: list[Entry], site: Site) -> dict[str
     constants = {WRAPPERS.sub("", name): values for name, values in _constants(model, site).items()}
     return {
         "backend": f"pytorch {entries[0].get().device.type}",
+        "totalParameters": total_parameters(model),
         "tensors": [
             {"name": entry.name, "shape": list(entry.get().shape), "role": entry.role}
             for entry in vector_entries(entries)
@@ -80,6 +81,17 @@ def announcement(model: nn.Module, entries: list[Entry], site: Site) -> dict[str
         "constants": {name: values for name, values in constants.items() if name not in with_role},
         **({"base": base} if base and isinstance(base, str) else {}),
     }
+
+
+def total_parameters(model: nn.Module) -> int:
+    """Frozen ones included. A quantised layer counts as it would unpacked."""
+    total = _count_parameters(model)
+    for module in model.modules():
+        is_innermost = _matrix_size(module) and not any(map(_matrix_size, module.children()))
+        if is_innermost and not any(value.requires_grad and value.dim() > 1 for value in module.parameters()):
+            # bitsandbytes packs two weights into a value, and GPTQ and AWQ keep theirs in buffers.
+            total += max(0, _matrix_size(module) - _count_parameters(module, least_dimensions=2))
+    return total
 
 
 def meanings(
@@ -105,6 +117,16 @@ def sample_of(value: Tensor, count: int = SAMPLE) -> list[float]:
 def is_finite(value: Tensor) -> bool:
     """Needs no temporary tensor of its size."""
     return value.numel() == 0 or bool(torch.stack(value.aminmax()).isfinite().all())
+
+
+def _count_parameters(module: nn.Module, least_dimensions: int = 0) -> int:
+    values = (value for value in module.parameters() if not nn.parameter.is_lazy(value))
+    return sum(value.numel() for value in values if value.dim() >= least_dimensions)
+
+
+def _matrix_size(module: nn.Module) -> int:
+    rows, columns = (vars(module).get(f"{end}_features", vars(module).get(f"{end}features")) for end in ("out", "in"))
+    return rows * columns if isinstance(rows, int) and isinstance(columns, int) else 0
 
 
 def _config_labels(model: nn.Module, entries: list[Entry]) -> list[str]:

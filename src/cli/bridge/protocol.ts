@@ -22,6 +22,7 @@ const real = z
 const trainerSchema = tensorListSchema.extend({
   backend: z.string().max(64).optional(),
   base: z.string().optional(),
+  totalParameters: count.optional(),
   plan: z
     .object({ steps: count.min(1).optional(), examples: count.min(1).optional(), skips: z.boolean().optional() })
     .optional(),

@@ -21,6 +21,7 @@ export class RemoteTrainer implements ExternalTrainer {
   readonly features: ExternalTrainer['features']
   readonly backend: ExternalTrainer['backend']
   readonly base: ExternalTrainer['base']
+  readonly totalParameters: ExternalTrainer['totalParameters']
   readonly progress: ExternalTrainer['progress']
   readonly evaluate: ExternalTrainer['evaluate']
   readonly evaluatesFirst: ExternalTrainer['evaluatesFirst']
@@ -48,6 +49,7 @@ export class RemoteTrainer implements ExternalTrainer {
     this.features = announced.features
     this.backend = announced.backend
     this.base = announced.base
+    this.totalParameters = announced.totalParameters
     this.progress = announced.progress
     this.evaluatesFirst = announced.evaluatesFirst
     this.plan = announced.plan

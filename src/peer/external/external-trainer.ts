@@ -70,6 +70,8 @@ export interface ExternalTrainer extends ExternalModel {
   readonly backend?: string | undefined
   /** Name of the pretrained model under a LoRA adapter. */
   readonly base?: string | undefined
+  /** Of the whole model, frozen ones included. A new run chooses its averaging by it. @default those in `tensors` */
+  readonly totalParameters?: number | undefined
   /** Given if the loop has trained already: its parameters are then newer than the peer's checkpoint. */
   readonly progress?: { step: number; tokens: number } | undefined
   /** Given with `steps`, the loop keeps pace with the other sites (docs/sites.md). */

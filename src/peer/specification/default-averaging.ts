@@ -6,7 +6,10 @@ import { type Override, overridden } from './overrides.ts'
 import { runFeatures } from './run-features.ts'
 import type { RunSpecification } from './schema.ts'
 
-/** Trained parameters above which a new run averages sparsely. Below, `pairwise` learns more, as its exchanges fit an ordinary link. */
+/**
+ * Trained parameters above which a new run averages sparsely. Below, `pairwise` learns more, as its exchanges fit an ordinary link.
+ * In a user's own loop frozen ones count too: an adapter on a pretrained base learns much less under `pairwise`.
+ */
 const SPARSE_ABOVE = 10_000_000
 
 /** The `averaging` sections that hold nothing but defaults. Copies of a specification share that object until they change it. */
