@@ -1,7 +1,9 @@
+import os
 import re
 import shutil
 import subprocess
 import sys
+from base64 import b64encode
 from pathlib import Path
 
 import pytest
@@ -18,3 +20,12 @@ def test_a_site_of_d663b0e6_resumes_with_its_optimizer_and_local_tensors():
     shutil.copytree(STORED / "torch", "torch")
     printed = subprocess.check_output([sys.executable, STORED / "loop.py"], text=True, timeout=HANG_SECONDS)
     assert numbers(printed) == pytest.approx(numbers((STORED / "torch.expected.txt").read_text()), abs=2e-3)
+
+
+def test_sparse_and_secure_sites_of_a14b76ab_resume_and_end_with_one_model():
+    shutil.copytree(STORED.with_name("a14b76ab"), ".", dirs_exist_ok=True)
+    key = {"MURMUR_RUN_KEY": b64encode(32 * b"0").decode()}
+    printed = subprocess.check_output(
+        [sys.executable, "loop.py"], text=True, env=os.environ | key, timeout=3 * HANG_SECONDS
+    )
+    assert printed == Path("torch.expected.txt").read_text()

@@ -183,3 +183,18 @@ test.serial(
     await gives('round-2', 'report', 'site-a/rounds/2')
   },
 )
+
+test.serial('the sparse sites of a14b76ab resume, and end with one model', async t => {
+  await enter(t, 'a14b76ab')
+  const evaluated = (await objects('evaluate', 'sparse-a', ...CPU)).at(-1)
+  t.true(covers(evaluated, JSON.parse(await text('sparse.evaluate.json'))))
+  t.true(covers((await objects('report', 'ordered')).at(-1), JSON.parse(await text('ordered.report.json'))))
+  // Without their keys the sites have new identities, and wait this long for their former selves.
+  const flags = [...PEER, '--linger', '15', '--wait-for', '2']
+  const a = background(t, 'start', 'sparse.yaml', '-d', 'sparse-a', ...flags)
+  const b = background(t, 'join', await a.printed(INVITATION), '-d', 'sparse-b', ...flags)
+  const [first, second] = (await Promise.all([a.ended, b.ended])).map(({ stdout, stderr }) => stderr + stdout)
+  t.regex(first!, /from step 91.*300 of 300/s)
+  t.regex(second!, /from step 88.*300 of 300/s)
+  t.true(second!.includes(/^model [0-9a-f]+, shared with/m.exec(first!)![0]))
+})
