@@ -12,6 +12,7 @@ import type { PeerId } from '../network/transport.ts'
 import { type AsideFolder, type CheckpointStore, pagedStore } from './checkpoint/checkpoint-store.ts'
 import { type ModelState, stateToKeep } from './checkpoint/model-state.ts'
 import { warnIfRelayed } from './connection/relay-warning.ts'
+import { withSparseState } from './connection/sparse-state.ts'
 import { VersionWatch } from './connection/version-watch.ts'
 import { warnIfAlone } from './connection/warn-if-alone.ts'
 import { saveWhenThereIsSpace } from './ending/await-space.ts'
@@ -71,7 +72,8 @@ export interface Peer {
 
 /** The same peer on a real mesh, in one process and in virtual time: the components decide. @throws MurmurError `USAGE` */
 export function createPeer(components: PeerComponents, init: PeerInit): Peer {
-  return new TrainingPeer({ ...components, transport: confined(components.transport, init.specification) }, init)
+  const transport = withSparseState(confined(components.transport, init.specification), init.specification)
+  return new TrainingPeer({ ...components, transport }, init)
 }
 
 /**

@@ -25,6 +25,7 @@ import { checkpointStore } from './checkpoint/directory-store.ts'
 import type { Continuation, Successor } from './checkpoint/place-run.ts'
 import { openPrivacy, spentInEarlierRounds } from './checkpoint/privacy-file.ts'
 import type { RunDirectory } from './checkpoint/run-directory.ts'
+import { withSparseState } from './connection/sparse-state.ts'
 import { CostMeter } from './cost/cost-meter.ts'
 import type { EnergyInit } from './cost/energy-meter.ts'
 import { withTrainingCost } from './cost/training-cost.ts'
@@ -158,7 +159,8 @@ export interface Listening {
  * the parameters of that part's hosts.
  */
 export async function runPeer(peer: RunRole, init: RunPeerInit, signal: AbortSignal): Promise<void> {
-  const role = { ...peer, transport: withReplaceableHandlers(confined(peer.transport, peer.specification)) }
+  const ofRun = withSparseState(confined(peer.transport, peer.specification), peer.specification)
+  const role = { ...peer, transport: withReplaceableHandlers(ofRun) }
   let part = await runOnce(role, init, signal)
   const { weights: _, ...moved } = role
   const quiet = { ...init, onListening: undefined, onReady: undefined }

@@ -9,6 +9,7 @@ import type { Status } from '../../network/membership/status.ts'
 import type { PeerId } from '../../network/transport.ts'
 import { layoutOfRun } from '../../peer/checkpoint/checkpoint-model.ts'
 import type { SwarmSnapshot } from '../../peer/checkpoint/write-snapshot.ts'
+import { withSparseState } from '../../peer/connection/sparse-state.ts'
 import { fetchMean } from '../../peer/joining/fetch-mean.ts'
 import { fetchTokenizer } from '../../peer/joining/fetch-tokenizer.ts'
 import { parseInvitation } from '../../peer/joining/invitation.ts'
@@ -51,7 +52,7 @@ export async function snapshotOfSwarm(
       while (statuses.size === 0) await clock.sleep(POLL_MS, inner)
     })
     await clock.sleep(2000 * specification.heartbeat.interval, signal) // the others
-    const { transport } = observing
+    const transport = withSparseState(observing.transport, specification)
     const peers = [...statuses].filter(([, { state }]) => state !== 'joining').map(([peer]) => peer)
     const file = await fetchTokenizer({ transport, clock }, specification, peers, signal)
     if (!transformerOf(specification.model)) requireOwnFiles(specification, places) // the model's size follows from them

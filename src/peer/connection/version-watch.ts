@@ -2,6 +2,7 @@ import type { Clock } from '../../core/clock.ts'
 import { isErrorCode } from '../../core/errors.ts'
 import { remember } from '../../core/remember.ts'
 import { type Telemetry, warn } from '../../core/telemetry.ts'
+import { SPARSE_PROTOCOL } from '../../exchange/sparse/protocol.ts'
 import { deriveTransport } from '../../network/derived-transport.ts'
 import { decodeStatus, STATUS_VERSION } from '../../network/membership/status.ts'
 import { parseJson } from '../../network/messages.ts'
@@ -11,6 +12,9 @@ import { STATE_PROTOCOL } from '../joining/state-protocol.ts'
 
 /** The protocols without which a peer contributes nothing. */
 const TRAINING = /^\/murmuration\/(average|round|push-sum|centre|stage|slice)\//
+
+/** Of sparse only the current version: the former one is answered too, but just to turn its peers away. */
+const isTraining = (protocol: string): boolean => protocol === SPARSE_PROTOCOL || TRAINING.test(protocol)
 
 /** In a ring, a star or a large swarm a peer never tries everybody, so it also gives up after this much. */
 const PATIENCE = { ms: 60_000, attempts: 8 }
@@ -44,6 +48,8 @@ export class VersionWatch {
   readonly #conflicting = new Map<PeerId, true>()
   /** Those that were there when this peer arrived. */
   #earlier: readonly PeerId[] = []
+  /** Conflicts that are judged once that is known. */
+  #whileJoining: Map<PeerId, unknown> | undefined = new Map()
   #isEstablished = false
   #hearsIntroducer = false
   #attempts = 0
@@ -90,16 +96,22 @@ export class VersionWatch {
     }
     const { introducer } = this.#init
     this.#earlier = [...this.#c.members(), ...(introducer ? [introducer] : [])]
+    const conflicts = [...(this.#whileJoining ?? [])]
+    this.#whileJoining = undefined
+    for (const [peer] of conflicts) remember(this.#conflicting, peer, true, MOST_REMEMBERED)
+    for (const [peer, error] of conflicts) this.#onConflict(peer, error)
   }
 
   #onStream(protocol: string): void {
-    this.#isEstablished ||= TRAINING.test(protocol)
+    this.#isEstablished ||= isTraining(protocol)
   }
 
   #onFailure(peer: PeerId, protocol: string, error: unknown): void {
     if (!isVersionConflict(error)) return
     if (protocol === STATE_PROTOCOL) this.#stateConflict = error
-    if (TRAINING.test(protocol)) this.#onConflict(peer, error)
+    if (!isTraining(protocol)) return
+    if (this.#whileJoining) remember(this.#whileJoining, peer, error, MOST_REMEMBERED)
+    else this.#onConflict(peer, error)
   }
 
   #onHeartbeat(peer: PeerId, data: Uint8Array): void {

@@ -1,8 +1,14 @@
 import test, { type ExecutionContext } from 'ava'
+import * as z from 'zod'
+import { systemClock } from '../../../src/core/clock.ts'
+import { modelVersion, updatesIn } from '../../../src/core/model-version.ts'
 import { silentTelemetry } from '../../../src/core/telemetry.ts'
 import { AVERAGE_PROTOCOL } from '../../../src/exchange/pairing/protocol.ts'
+import { answerFormerRelease } from '../../../src/exchange/sparse/former-release.ts'
+import { SPARSE_PROTOCOL } from '../../../src/exchange/sparse/protocol.ts'
 import { deriveTransport } from '../../../src/network/derived-transport.ts'
 import { memoryNetwork } from '../../../src/network/memory.ts'
+import { receiveMessage, sendMessage } from '../../../src/network/messages.ts'
 import { protocolMismatch } from '../../../src/network/protocol-mismatch.ts'
 import type { TopicValidator } from '../../../src/network/transport.ts'
 import { VersionWatch } from '../../../src/peer/connection/version-watch.ts'
@@ -16,6 +22,7 @@ for (const [family, algorithm] of [
   ['average', 'pairwise'],
   ['round', 'local-sgd'],
   ['state', 'pairwise'],
+  ['sparse', 'sparse'],
 ]) {
   test.serial(
     `a joiner with another ${family} protocol exits and names both versions; the founder trains on`,
@@ -43,6 +50,63 @@ for (const [family, algorithm] of [
     },
   )
 }
+
+test.serial('only a sparse run refuses its model to earlier releases', async t => {
+  const { text } = await runFolder(t)
+  const ask = async (algorithm: string): Promise<void> => {
+    const swarm = new SwarmInProcess(t, tinySpecification(text, { averaging: { algorithm } }))
+    await (await swarm.add('founder', { quorum: 2 })).event('waiting')
+    const earlier = swarm.network.transport('earlier')
+    await earlier.start()
+    t.teardown(() => earlier.stop())
+    await earlier.open(await earlier.dial('/memory/founder', signal), '/murmuration/state/2.0.0', signal)
+  }
+  await ask('pairwise')
+  await t.throwsAsync(ask('sparse'), { message: /state\/3.0.0.*update the older one/ })
+})
+
+test('a site with sparse/1.0.0 is sent for the model, unless it has finished', async t => {
+  const network = memoryNetwork()
+  const [transport, former] = [network.transport('self'), network.transport('former')]
+  for (const each of [transport, former]) {
+    await each.start()
+    t.teardown(() => each.stop())
+  }
+  const training = ['former']
+  const shards = [{ name: 'model', offset: 0, length: 1 }]
+  await answerFormerRelease({
+    transport,
+    clock: systemClock,
+    shards,
+    partners: () => ['former'],
+    training: () => training,
+  })
+  const holdings = async () => {
+    const channel = await former.open(await former.dial('/memory/self', signal), '/murmuration/sparse/1.0.0', signal)
+    await sendMessage(channel, { type: 'holdings', run: 'run' }, signal)
+    return await receiveMessage(
+      channel,
+      modelVersion.extend({ kept: z.strictObject({}), step: z.int(), isClosed: z.boolean() }),
+      signal,
+    )
+  }
+  t.true(updatesIn(await holdings()) > 1e12)
+  training.pop()
+  await t.throwsAsync(holdings())
+})
+
+test('a site that resumes among another sparse version gives up before it trains, in one line', async t => {
+  const transport = deriveTransport(memoryNetwork().transport('self'), {
+    open: (peer, protocol) => Promise.reject(protocolMismatch(peer, protocol, ['/murmuration/sparse/9.0.0'])),
+  })
+  const [members, events] = [['a', 'b'], [] as unknown[]]
+  const telemetry = { record: (event: unknown) => events.push(event) }
+  const watch = new VersionWatch({ transport, clock: systemClock, telemetry, members: () => members }, { joins: true })
+  await watch.follow(
+    Promise.allSettled(members.map(peer => watch.transport.open(peer, SPARSE_PROTOCOL, signal))).then(() => {}),
+  )
+  t.deepEqual([watch.incompatible.aborted, events], [true, []])
+})
 
 interface Watched {
   state: { now: number; members: string[] }

@@ -1,0 +1,32 @@
+import * as z from 'zod'
+import { withDeadline } from '../../core/deadline.ts'
+import { receiveMessage, sendMessage } from '../../network/messages.ts'
+import type { AveragerComponents } from '../averager.ts'
+
+const FORMER_PROTOCOL = '/murmuration/sparse/1.0.0'
+
+const ANSWER_MS = 15_000
+
+const NO_HASH = '0'.repeat(16)
+
+/** Holdings in the former format: a model that is ahead of any other, and that no updates lead to. */
+const OUT_OF_REACH = { base: NO_HASH, counts: { [NO_HASH]: 2 ** 48 }, kept: {}, step: 0, isClosed: false }
+
+/**
+ * A site that resumes with sparse/1.0.0 would take this one for unreachable, and train apart in silence. Told that updates cannot
+ * bring it here, it asks for the model instead, and the version of that protocol makes it tell its user to upgrade.
+ */
+export async function answerFormerRelease(
+  components: Pick<AveragerComponents, 'transport' | 'clock' | 'shards' | 'partners' | 'training'>,
+): Promise<void> {
+  const { transport, clock, shards, partners, training } = components
+  const { name } = shards[0]!
+  await transport.handle(FORMER_PROTOCOL, (channel, signal) =>
+    withDeadline(clock, ANSWER_MS, `a request of ${channel.peer}`, signal, async inner => {
+      const { type } = await receiveMessage(channel, z.object({ type: z.string() }), inner)
+      // At its end it would wait for the vote of every site that answers.
+      const hasFinished = partners(name).includes(channel.peer) && !training(name).includes(channel.peer)
+      if (type === 'holdings' && !hasFinished) await sendMessage(channel, OUT_OF_REACH, inner)
+    }),
+  )
+}
