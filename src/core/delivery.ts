@@ -14,3 +14,12 @@ export interface Delivery {
   /** With `link`: the peer id of the site whose link it is, which may be this site. */
   limitedBy?: string | undefined
 }
+
+/** What a site tells the others about it. */
+export interface SiteDelivery extends Delivery {
+  /** Whether `delivered` is too little for this point of the run. */
+  isLow: boolean
+}
+
+/** Milliseconds for which a site tells the same. */
+export const DELIVERY_RENEWAL_MS = 10_000

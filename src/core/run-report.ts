@@ -1,3 +1,5 @@
+import type { SiteDelivery } from './delivery.ts'
+
 export type MissingReason =
   | 'absent'
   | 'late'
@@ -50,6 +52,8 @@ export interface ReportedSite extends SiteScores {
   otherModel: boolean
   /** Why the model may lack its data. */
   missing: MissingReason | null
+  /** Only under `sparse`. */
+  delivery?: SiteDelivery | undefined
 }
 
 /** What each site gained from a run: docs/report.md. */

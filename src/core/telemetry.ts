@@ -1,3 +1,4 @@
+import type { SiteDelivery } from './delivery.ts'
 import { messageOf } from './errors.ts'
 import type { MissingReason, RunReport } from './run-report.ts'
 import type { Wait } from './wait.ts'
@@ -30,6 +31,7 @@ export type TelemetryEvent =
   | TransferEvent
   | WaitingEvent
   | OrderEvent
+  | DeliveryEvent
 
 /** Another member has read this peer's parameters. */
 export interface TransferEvent {
@@ -39,6 +41,13 @@ export interface TransferEvent {
   address: string
   content: 'parameters' | 'samples' | 'expert'
   bytes: number
+}
+
+/** Under `sparse`: recorded about every ten seconds and at the end, for this site and for those that report to it. */
+export interface DeliveryEvent {
+  type: 'delivery'
+  peer: string
+  delivery: SiteDelivery
 }
 
 interface WaitingEvent {

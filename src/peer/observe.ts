@@ -8,7 +8,7 @@ import { type FindRunInit, findRun } from './joining/find-run.ts'
 import { type Invitation, introducersOf } from './joining/invitation.ts'
 import { runId } from './specification/run-id.ts'
 import type { RunSpecification } from './specification/schema.ts'
-import { type ObservedStatus, withWaits } from './steering/observed-waits.ts'
+import { type ObservedStatus, withReports } from './steering/observed-reports.ts'
 
 export interface ObserveInit extends Pick<FindRunInit, 'waitTimeout'> {
   /** Where libp2p's own metrics go. */
@@ -48,7 +48,8 @@ export async function observeRun(invitation: Invitation, init: ObserveInit, sign
   const { specification } = await findRun(transport, invitation, signal, { waitTimeout: init.waitTimeout })
   const run = runId(specification)
   init.onRun({ run, specification })
-  const onStatus = withWaits({ transport, clock: systemClock, run }, init.onStatus, signal)
+  const isSparse = specification.averaging.algorithm === 'sparse'
+  const onStatus = withReports({ transport, clock: systemClock, run, isSparse }, init.onStatus, signal)
   const observer = new StatusObserver({ transport, clock: systemClock }, { run, onStatus })
   resources.defer(() => observer.stop())
   await observer.start(signal)

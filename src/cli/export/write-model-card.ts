@@ -65,6 +65,7 @@ function evaluation(report: RunReport, siteNames: boolean): string[] {
     name: 'total',
     examples: sum(measured.map(({ examples }) => examples)) || null,
     share: null,
+    delivery: undefined,
     skipped: sum(measured.map(({ skipped = 0 }) => skipped)) || undefined,
     before: pooled(measured.map(({ before }) => before!)),
     after: pooled(measured.map(({ after }) => after!)),

@@ -1,6 +1,7 @@
 import { isExpert } from '../../core/expert-layout.ts'
 import { partOf } from '../../core/part-layout.ts'
 import type { PeerState, SwarmState } from '../../dashboard/api/state.ts'
+import { shareText } from '../../peer/records/delivery-text.ts'
 import { formatBytes, formatCount, formatLoss, formatMoment, formatRough } from '../format.ts'
 import type { Style } from '../paint.ts'
 import { pad, type Span, span } from './line.ts'
@@ -63,6 +64,7 @@ function tableColumns({ peers, time, totals }: SwarmState): Column[] {
     ...(shardsFirst ? [shards] : []),
     { title: 'step', width: -Math.max(6, 2 * of.length - 1), cell: ({ step }) => `${step}${of}` },
     { title: 'loss', width: -7, cell: ({ loss }) => known(loss, formatLoss) },
+    ...deliveryColumns(peers),
     { title: 'tokens/s', width: -8, cell: ({ tokensPerSecond }) => known(tokensPerSecond, formatCount) },
     { title: 'exchanges', width: -11, cell: ({ exchanges: { ok, tried } }) => (tried > 0 ? `${ok}/${tried}` : '-') },
     { title: 'valid.', width: -7, style: 'good', cell: ({ validationLoss }) => known(validationLoss, formatLoss) },
@@ -82,6 +84,16 @@ function tableColumns({ peers, time, totals }: SwarmState): Column[] {
     { title: 'backend', width: 12, style: 'faint', cell: ({ backend }) => backend ?? '-' },
     ...(shardsFirst ? [] : [shards]),
     { title: 'detail', width: 60, style: 'faint', cell: ({ detail, lastWarning }) => detail ?? lastWarning ?? '' },
+  ]
+}
+
+function deliveryColumns(peers: readonly PeerState[]): Column[] {
+  if (!peers.some(({ delivery }) => delivery)) return []
+  const limit = ({ delivery }: PeerState): string => delivery?.limitText ?? '-'
+  return [
+    { title: 'delivered', width: -9, cell: ({ delivery }) => (delivery ? shareText(delivery.delivered) : '-') },
+    { title: 'density', width: -7, cell: ({ delivery }) => (delivery ? shareText(delivery.density) : '-') },
+    { title: 'limited by', width: Math.min(32, Math.max(10, ...peers.map(peer => limit(peer).length))), cell: limit },
   ]
 }
 

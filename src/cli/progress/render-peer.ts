@@ -1,6 +1,7 @@
 import type { ExchangeCounts } from '../../core/exchange-counts.ts'
 import type { StepEvent } from '../../core/telemetry.ts'
 import type { SwarmState } from '../../dashboard/api/state.ts'
+import { shareText } from '../../peer/records/delivery-text.ts'
 import { lengthFor, millisecondsLeft, type RunLength, shareDone } from '../../peer/records/run-length.ts'
 import { stalenessQuantiles } from '../../peer/records/staleness-counts.ts'
 import { type PeerSummary, recentTokensPerSecond, trainingShare } from '../../peer/records/summary.ts'
@@ -37,6 +38,7 @@ export function renderPeer(
     copyLine(state, columns),
     partLine(state, columns),
     trafficLine(state, columns),
+    deliveryLine(state, swarm, columns),
     warningLine(state, columns),
     state.memoryPlan ? [label('memory'), span(state.memoryPlan)] : undefined,
   ]
@@ -181,6 +183,21 @@ function trafficLine(state: PeerSummary, columns: number): Span[] | undefined {
   return fitFields(
     [label('traffic')],
     [[span(`${formatBytes(bytesSent)} sent`)], [span(`${formatBytes(bytesReceived)} received`)]],
+    columns,
+  )
+}
+
+function deliveryLine({ peer }: PeerSummary, { peers }: SwarmState, columns: number): Span[] | undefined {
+  const delivery = peers.find(({ id }) => id === peer)?.delivery
+  if (!delivery) return undefined
+  const { delivered, density, limitText, isLow } = delivery
+  return fitFields(
+    [label('updates')],
+    [
+      [span(`${shareText(delivered)} delivered`, isLow ? 'bad' : undefined)],
+      [span(`density ${shareText(density)}`)],
+      limitText ? [span(`limited by ${limitText}`)] : undefined,
+    ],
     columns,
   )
 }

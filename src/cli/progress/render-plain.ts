@@ -1,5 +1,6 @@
 import type { FinalMeanEvent, Recorded } from '../../core/telemetry.ts'
 import { awaitedText } from '../../core/wait.ts'
+import { shareText } from '../../peer/records/delivery-text.ts'
 import { lengthFor, millisecondsLeft, type RunLength } from '../../peer/records/run-length.ts'
 import { stalenessQuantiles } from '../../peer/records/staleness-counts.ts'
 import { type PeerSummary, recentTokensPerSecond } from '../../peer/records/summary.ts'
@@ -28,6 +29,7 @@ export function renderPlain(state: PeerSummary, run: RunLength): string {
     copies && copiesText(copies),
     calls && callsText(calls),
     bytesSent > 0 && `sent ${formatBytes(bytesSent)}`,
+    state.delivery && `${shareText(state.delivery.delivered)} delivered`,
     ...waitedTexts(state),
     waitingText(state),
     left !== undefined && left > 0 && `${formatDuration(left)} left`,
@@ -73,6 +75,7 @@ export function renderMoment(event: Recorded, nameOf: (peer: string) => string, 
       return event.order === 'end' ? 'the organizer has ended the run' : 'leaving the run for good'
     case 'waiting':
       return event.wait?.reason === 'secure-group' ? printable(`waiting for ${awaitedText(event.wait)}`) : undefined
+    case 'delivery':
     case 'progress':
     case 'report':
     case 'result':

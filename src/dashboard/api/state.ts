@@ -1,5 +1,5 @@
 import type { ExchangeCounts } from '../../core/exchange-counts.ts'
-import type { Cost, StateEvent } from '../../core/telemetry.ts'
+import type { Cost, DeliveryEvent, StateEvent } from '../../core/telemetry.ts'
 import type { Alert } from './alert.ts'
 import type { Health } from './health.ts'
 
@@ -44,6 +44,8 @@ export interface PeerState {
   /** What to do, if it mostly waits for the network. */
   linkRemedy?: string
   sites?: SitesState
+  /** Only under `sparse`. `limitText` is for people, such as "lab-b's link"; null without a limit. */
+  delivery?: DeliveryEvent['delivery'] & { limitText: string | null }
   /** Present while it stands still for other sites. */
   wait?: WaitState
   id: string

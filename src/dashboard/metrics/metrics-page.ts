@@ -144,6 +144,29 @@ function peerMetrics(registers: Registry[], shown: readonly PeerState[]): void {
     'Memory in use on its machine or in its container, 0 to 1',
     peer => peer.memory?.used ?? null,
   )
+  gauge(
+    'murmur_peer_update_density_ratio',
+    'Share of the values in a sparse update, 0 to 1',
+    peer => peer.delivery?.density ?? null,
+  )
+  gauge(
+    'murmur_peer_update_period_steps',
+    'Local steps between two sparse updates of a value',
+    peer => peer.delivery?.period ?? null,
+  )
+  gauge(
+    'murmur_peer_change_delivered_ratio',
+    'Share of its change that has reached the shared model, 0 to 1',
+    peer => peer.delivery?.delivered ?? null,
+  )
+  gauge('murmur_peer_processor_limited', '1 while its processor limits its sparse updates', ({ delivery }) =>
+    delivery ? Number(delivery.limit === 'processor') : null,
+  )
+  gauge(
+    'murmur_peer_link_limited_sites',
+    "Sites whose sparse updates this peer's link limits, itself included",
+    ({ id, delivery }) => shown.filter(site => site.delivery?.limitedBy === id).length || (delivery ? 0 : null),
+  )
   counter('murmur_peer_tokens_total', 'Tokens trained on', ({ tokens }) => tokens)
   counter('murmur_peer_bytes_sent_total', 'Bytes sent in exchanges', ({ bytesSent }) => bytesSent)
   counter('murmur_peer_warnings_total', 'Warnings it recorded', ({ warnings }) => warnings)

@@ -4,7 +4,7 @@ import type { EdgeState, PeerState } from '../api/state.ts'
 import { cpuPerToken, energyPerToken } from './cost-words.ts'
 import { outcomeWords } from './curves/outcome-words.ts'
 import { apart, partOf } from './graph/marks.ts'
-import { type Moment, stateWords } from './lists/columns.ts'
+import { densityWords, type Moment, stateWords } from './lists/columns.ts'
 
 /** Rows of a name and a text. */
 export type Facts = readonly (readonly [name: string, text: string])[]
@@ -24,6 +24,10 @@ export function peerFacts(peer: PeerState, at: Moment): Facts {
     ['Consensus distance', quantity(peer.consensusDistance)],
     ['Exchanges', exchanges.tried === 0 ? NONE : `${whole(exchanges.ok)} of ${whole(exchanges.tried)}`],
     ['Steps between exchanges', quantity(peer.exchangePeriod)],
+    ['Change delivered', percent(peer.delivery?.delivered)],
+    ['Density of updates', densityWords(peer.delivery?.density ?? null)],
+    ['Steps between updates', quantity(peer.delivery?.period)],
+    ['Updates limited by', peer.delivery?.limitText ?? NONE],
     ['Steps between copies of an expert', quantity(peer.copyAge)],
     ['Time training', percent(peer.trainingShare)],
     ['Time waiting for sites', percent(peer.waitingShares?.sites)],

@@ -1,3 +1,4 @@
+import type { SiteDelivery } from '../../core/delivery.ts'
 import type { Recorded } from '../../core/telemetry.ts'
 import type { Wait } from '../../core/wait.ts'
 import type { Status } from '../../network/membership/status.ts'
@@ -11,6 +12,6 @@ export interface Heartbeat {
   /** When it was received, milliseconds since the Unix epoch. */
   time: number
   by: string
-  /** An observer adds whom the peer waits for. */
-  status: Status & { wait?: Wait | undefined }
+  /** An observer adds whom the peer waits for, and now and then what it delivers. */
+  status: Status & { wait?: Wait | undefined; delivery?: SiteDelivery | undefined }
 }

@@ -1,3 +1,4 @@
+import type { SiteDelivery } from '../../core/delivery.ts'
 import { addOutcome, type ExchangeCounts, noExchanges } from '../../core/exchange-counts.ts'
 import { lossWindow } from '../../core/loss-window.ts'
 import {
@@ -69,6 +70,8 @@ export interface PeerRecord {
   readonly trainer: TrainerEvent | undefined
   readonly memory: MemoryEvent | undefined
   readonly heartbeat: Published | undefined
+  /** What it last told another peer, or an observer. */
+  readonly told?: { readonly time: number; readonly delivery: SiteDelivery }
   /** Undefined if its own events are known, and before its first heartbeat. */
   readonly reported: ReportedTotals | undefined
   /** Of the exchanges that other peers initiated with it, as they report them. */
@@ -132,7 +135,10 @@ export function addObservation(record: PeerRecord, observation: Observation): Pe
   const common = { ...record, firstTime, observations: record.observations + 1 }
   if (observation.type === 'heartbeat') {
     const { time, status } = observation
-    const updated: PeerRecord = { ...common, heartbeat: { time, status, direct: true } }
+    const updated: PeerRecord = {
+      ...addDelivery(common, time, status.delivery),
+      heartbeat: { time, status, direct: true },
+    }
     if (record.summary) return updated
     const reported = record.reported ?? { ...emptyTotals, tokensBefore: observation.status.tokens }
     const calls = reportedCalls(observation).reduce(addReportedCalls, reported)
@@ -210,6 +216,12 @@ export function addStatus(record: PeerRecord, event: Recorded<StatusEvent>): Pee
   const seen = addSighting(record, { type: 'membership', peer: record.id, change, live: 0, time, by })
   if (known && (known.direct || known.time >= time)) return seen
   return { ...seen, heartbeat: { time, status, direct: false } }
+}
+
+/** The record after somebody heard what this peer delivers. The latest counts, in whatever order they are read. Pure. */
+export function addDelivery(record: PeerRecord, time: number, delivery: SiteDelivery | undefined): PeerRecord {
+  const isNews = delivery && time >= (record.told?.time ?? time)
+  return { ...record, firstTime: Math.min(record.firstTime, time), ...(isNews && { told: { time, delivery } }) }
 }
 
 /**

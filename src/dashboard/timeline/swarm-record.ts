@@ -3,6 +3,7 @@ import { addAnswer, addCalls, addExchange, type EdgeRecord, edgeId } from './edg
 import type { Observation } from './observation.ts'
 import {
   addAnswered,
+  addDelivery,
   addObservation,
   addPartnerReport,
   addSighting,
@@ -78,6 +79,9 @@ export function observe(
   }
   if (observation.type === 'status' && observation.peer !== by) {
     change(observation.peer, record => addStatus(record, observation))
+  }
+  if (observation.type === 'delivery' && observation.peer !== by) {
+    change(observation.peer, record => addDelivery(record, time, observation.delivery))
   }
   const changeEdge = (partner: string, after: (edge: EdgeRecord | undefined) => EdgeRecord) => {
     const id = edgeId(by, partner)

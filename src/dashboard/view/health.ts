@@ -23,7 +23,8 @@ export function healthOf(states: readonly PeerState[], alerts: readonly Alert[],
   const loss = lostContribution(states)
   if (live.length === 0 && left.length > 0) {
     const end = ended(states, left, alerts, run)
-    return loss ? { ...end, level: 'warning', sentence: `${end.sentence}. ${loss}` } : end
+    const fault = loss ?? undelivered(states.filter(deliversLittle))
+    return fault ? { ...end, level: 'warning', sentence: `${end.sentence}. ${fault}` } : end
   }
   const [worst] = alerts
   const [wait] = live.flatMap(each => (each.wait && each.wait.reason !== 'behind' ? each.wait : []))
@@ -35,16 +36,14 @@ export function healthOf(states: readonly PeerState[], alerts: readonly Alert[],
   if (live.length > 0 && worst?.level !== 'critical' && (loss || away))
     return verdict('warning', loss ?? `Waiting for ${away!.name}, which is away`)
   // Before other alerts: slow and stale exchanges are its symptoms.
-  const limited = live.filter(({ linkRemedy }) => linkRemedy)
-  if (limited[0] && worst?.level !== 'critical')
-    return verdict(
-      'warning',
-      `The network limits ${limited.length > 1 ? peers(limited.length) : limited[0].name}. ${limited[0].linkRemedy}`,
-    )
+  const limit = undelivered(live.filter(deliversLittle)) ?? networkLimit(live)
+  if (limit && worst?.level !== 'critical') return verdict('warning', limit)
   if (worst) return { ...reason(states, alerts, worst), level: live.length === 0 ? 'critical' : worst.level }
   const paused = live.filter(({ state }) => state === 'paused').length
   if (paused > 0 && paused === live.length) return verdict('waiting', `Paused: ${peers(paused)}`)
   if (live.some(({ step, state }) => step > 0 || state === 'training' || state === 'serving')) {
+    const lag = undelivered(live)
+    if (lag) return verdict('healthy', `Healthy so far. ${lag}`)
     if (paused > 0) return verdict('healthy', `Healthy; ${peers(paused)} paused`)
     const pace = paces.find(({ mostlyWaits }) => mostlyWaits) ?? paces[0]
     const advice = pace?.mostlyWaits ? '. Faster sites mostly wait; with --time they would not' : ''
@@ -53,6 +52,24 @@ export function healthOf(states: readonly PeerState[], alerts: readonly Alert[],
     return verdict('healthy', alone ? 'Healthy; alone: all other peers left' : 'Healthy')
   }
   return verdict('waiting', `Starting: ${peers(live.length)}`)
+}
+
+function networkLimit(states: readonly PeerState[]): string | undefined {
+  const [first, ...others] = states.filter(({ linkRemedy }) => linkRemedy)
+  return first && `The network limits ${others.length > 0 ? peers(1 + others.length) : first.name}. ${first.linkRemedy}`
+}
+
+const deliversLittle = ({ delivery }: PeerState): boolean => delivery?.isLow ?? false
+
+/** Names the worst of the sites that have delivered less than half of their change. */
+function undelivered(states: readonly PeerState[]): string | undefined {
+  const [worst, ...others] = states
+    .flatMap(({ name, delivery }) => (delivery && delivery.delivered < 0.5 ? { name, ...delivery } : []))
+    .sort((a, b) => a.delivered - b.delivered)
+  if (!worst) return undefined
+  const limit = worst.limitText ? `, limited by ${worst.limitText}` : ''
+  const more = others.length > 0 ? `; ${others.length} more below half` : ''
+  return `Only ${Math.round(100 * worst.delivered)}% of ${worst.name}'s change delivered${limit}${more}`
 }
 
 function lostContribution(states: readonly PeerState[]): string | undefined {

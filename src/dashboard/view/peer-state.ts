@@ -3,6 +3,7 @@ import { isLinkLimited, linkRemedy } from '../../core/link-limit.ts'
 import { median } from '../../core/median.ts'
 import { awaitedText } from '../../core/wait.ts'
 import { costOf } from '../../peer/records/cost-totals.ts'
+import { limitText } from '../../peer/records/delivery-text.ts'
 import { noStaleness, type StalenessCounts } from '../../peer/records/staleness-counts.ts'
 import { recentTokensPerSecond, trainingShare, waitingShares } from '../../peer/records/summary.ts'
 import type { PeerDetail } from '../api/peer-detail.ts'
@@ -60,6 +61,7 @@ export function peerState(swarm: Swarm, record: PeerRecord, at: number, context:
     memory: memoryState(record),
     cost: summary?.cost ? costOf(summary.cost) : null,
     ...sitesState(record),
+    ...deliveryState(record, context),
     ...(presence === 'live' && waitState(record)),
     ...waitingState(record, context),
     warnings: summary?.warnings.total ?? 0,
@@ -75,6 +77,11 @@ function waitingState(
   if (!shares || shares.sites + shares.network === 0) return {}
   const { networkMs = 0, wallMs } = summary.pace
   return { waitingShares: shares, ...(isLinkLimited(networkMs, wallMs) && { linkRemedy: linkRemedy(algorithm) }) }
+}
+
+function deliveryState({ summary, told }: PeerRecord, context: ViewContext): Pick<PeerState, 'delivery'> {
+  const delivery = summary?.delivery ?? told?.delivery
+  return delivery ? { delivery: { ...delivery, limitText: limitText(delivery, peer => context.nameOf(peer)) } } : {}
 }
 
 function waitState({ summary, heartbeat }: PeerRecord): Pick<PeerState, 'wait'> {

@@ -52,6 +52,7 @@ export async function conclude(
     missing: own,
   }
   await askOthers(components, init, signal)
+  progress.deliveries.conclude()
   // A finished run that is started again has met nobody, and its model is what it was.
   const earlier = progress.result?.model === model ? progress.result : undefined
   const isWhole = !member.part && !member.experts && !member.mixture

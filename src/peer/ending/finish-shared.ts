@@ -25,6 +25,7 @@ export async function finishShared(
     member.membership.update({ state: 'lingering' })
   }
   await shared.flush(signal)
+  init.progress.deliveries.onFlushed()
   // The others hold this site's work, so only a long wait is worth a checkpoint.
   const over = new AbortController()
   const saving = clock.sleep(UNSAVED_MS, over.signal).then(

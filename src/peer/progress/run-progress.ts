@@ -13,6 +13,7 @@ import type { RunSpecification } from '../specification/schema.ts'
 import { type Pace, trainsTogether } from '../specification/sites.ts'
 import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../swarm-member.ts'
 import { CurrentWait } from './current-wait.ts'
+import { Deliveries } from './deliveries.ts'
 import { EarlyStopping } from './early-stopping.ts'
 import { Mixing } from './mixing.ts'
 import { PACE_POLICIES, type PacePolicy } from './pace-policies.ts'
@@ -80,6 +81,7 @@ export class RunProgress implements Course {
   readonly reports: SiteReports
   readonly pacer: Pacer
   readonly comparison: SiteComparison
+  readonly deliveries: Deliveries
   /** Of this session, or of the checkpoint. */
   result: RunResult | undefined
   /** Set for the others to read, when this site has its final model. */
@@ -102,6 +104,7 @@ export class RunProgress implements Course {
   readonly #mixing: Mixing
   readonly #log: ProgressLog
   readonly #weights: WeightWarnings
+  readonly #training = new AbortController()
   #phase: 'joining' | 'training' | 'finished' = 'joining'
   /** After its last step, or when it last took the swarm's parameters. */
   #fresh = { done: 0, position: 0 }
@@ -147,6 +150,14 @@ export class RunProgress implements Course {
     averaging.nameOf = peer => roster.named(peer).name
     this.#log = new ProgressLog({ ...components, plan, roster })
     this.#weights = new WeightWarnings({ ...components, plan, roster }, run)
+    this.deliveries = new Deliveries({
+      ...components,
+      self: components.transport.id,
+      roster,
+      measure: () => member.shared?.delivery,
+      publish: () => this.reports.publish(),
+      ask: peer => void this.reports.swap(peer, this.#training.signal),
+    })
     this.pacer = new Pacer(
       {
         ...components,
@@ -246,6 +257,7 @@ export class RunProgress implements Course {
   onStep(report: StepReport): void {
     const { plan } = this
     plan.onStep(report)
+    this.deliveries.onStep()
     const { done, position } = plan
     if (this.pace.sites !== 'replaceable') this.roster.onStep(this.#fresh.position, position)
     // A step in which the machine slept leaves the parameters stale, though the clock has kept up.
@@ -299,6 +311,7 @@ export class RunProgress implements Course {
   /** After its last step, and again when the wait for the others is over. */
   onFinished(): void {
     this.#phase = 'finished'
+    this.#training.abort('finished')
     this.comparison.onFinished()
     this.#publish()
     if (this.pace.mode !== 'free') this.#log.note({ now: true })
@@ -372,6 +385,7 @@ export class RunProgress implements Course {
       stoppedAt,
       isOrdered: this.isOrdered,
       wait: this.waiting.value,
+      delivery: this.deliveries.own,
       ...this.roster.absences(),
       result,
     }
@@ -383,6 +397,7 @@ export class RunProgress implements Course {
     roster.onReport(peer, report)
     this.comparison.onReport(peer)
     this.#weights.checkPlans()
+    this.deliveries.onReport(peer)
     if (report.departures) this.onDepartures?.(peer, report.departures)
     this.#considerStopping()
     if (this.pace.mode === 'free' || this.#phase === 'finished') return

@@ -1,6 +1,13 @@
 import * as z from 'zod'
 import { vitalsSchema } from '../comparison/vitals.ts'
-import { measured, missingReason, modelHash, scoresSchema, waitSchema } from '../records/report-schema.ts'
+import {
+  deliverySchema,
+  measured,
+  missingReason,
+  modelHash,
+  scoresSchema,
+  waitSchema,
+} from '../records/report-schema.ts'
 
 export const SITE_PROTOCOL = '/murmuration/site/1.0.0'
 
@@ -45,6 +52,7 @@ export const siteReport = z.object({
   /** Whether the organizer ended the run at `stoppedAt`. */
   isOrdered: z.boolean().optional(),
   wait: waitSchema.optional().catch(undefined),
+  delivery: deliverySchema.optional().catch(undefined),
   /** Absent sites that it no longer waits for, and sites that have left for good. */
   dropped: z.array(peerId).max(MOST_LISTED).optional(),
   departures: z.array(departure).max(MOST_LISTED).optional(),

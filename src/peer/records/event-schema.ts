@@ -1,7 +1,7 @@
 import * as z from 'zod'
 import { PEER_NAME } from '../../core/peer-name.ts'
 import type { ExchangeFailure, Recorded, TelemetryEvent } from '../../core/telemetry.ts'
-import { missingReason, reportSchema, waitSchema } from './report-schema.ts'
+import { deliverySchema, missingReason, reportSchema, waitSchema } from './report-schema.ts'
 
 /** JSON has no NaN and no infinity and writes null for both: a diverged loss stays readable as NaN. */
 const real = z.union([z.number(), z.null().transform(() => Number.NaN)])
@@ -194,6 +194,7 @@ export const recordedSchema = z.discriminatedUnion('type', [
     bytes: count,
   }),
   z.object({ ...stamp, type: z.literal('waiting'), wait: waitSchema.optional() }),
+  z.object({ ...stamp, type: z.literal('delivery'), peer: text, delivery: deliverySchema }),
   z.object({ ...stamp, type: z.literal('order'), order: z.enum(['end', 'leave']) }),
   z.object({ ...stamp, type: z.literal('warning'), reason: text, message: text }),
   z.object({

@@ -1,4 +1,5 @@
 import * as z from 'zod'
+import type { SiteDelivery } from '../../core/delivery.ts'
 import type { RunReport } from '../../core/run-report.ts'
 import { MOST_AWAITED, type Wait } from '../../core/wait.ts'
 
@@ -41,6 +42,15 @@ export const waitSchema = z.object({
   limitMs: duration.optional(),
 }) satisfies z.ZodType<Wait>
 
+export const deliverySchema = z.object({
+  density: share,
+  period: z.number().min(0).max(1e12),
+  delivered: share,
+  limit: z.enum(['none', 'processor', 'link']),
+  limitedBy: label.optional(),
+  isLow: z.boolean(),
+}) satisfies z.ZodType<SiteDelivery>
+
 export const scoreSchema = z.object({
   loss: measured,
   exactMatch: share.nullable(),
@@ -67,6 +77,7 @@ const site = z.object({
   ...scoresSchema.shape,
   otherModel: z.boolean(),
   missing: missingReason.nullable(),
+  delivery: deliverySchema.optional(),
 })
 
 export const reportSchema = z.object({

@@ -1,4 +1,5 @@
 import { isExactMatchTelling, type ReportedSite, type RunReport, type Score } from '../../core/run-report.ts'
+import { limitText, shareText, undeliveredText } from './delivery-text.ts'
 import { MOST_METRICS } from './report-schema.ts'
 import { namesText, REASONS } from './result-text.ts'
 
@@ -58,6 +59,8 @@ export function reportTable(report: RunReport & { omitted?: number }): ReportTab
   const { sites } = report
   const metrics = new Set(sites.flatMap(({ after }) => Object.keys(after?.metrics ?? {})))
   const [exactTitle, exact] = change('exact match', exactText)
+  const nameOf = (peer: string): string => sites.find(({ id }) => id === peer)?.name ?? peer.slice(-6)
+  const undelivered = undeliveredText(sites, nameOf)
   const all: Column[] = [
     ['site', ({ name }) => name],
     ['examples', ({ examples }) => examples?.toString() ?? null],
@@ -67,12 +70,15 @@ export function reportTable(report: RunReport & { omitted?: number }): ReportTab
     change('loss', ({ loss }) => decimal(loss)),
     [exactTitle, site => (showsExact(site) ? exact(site) : null)],
     ...[...metrics].slice(0, MOST_METRICS).map(metricColumn),
+    ['delivered', ({ delivery }) => (delivery ? shareText(delivery.delivered) : null)],
+    ['density', ({ delivery }) => (delivery ? shareText(delivery.density) : null)],
+    ['limited by', ({ delivery }) => (delivery ? limitText(delivery, nameOf) : null)],
   ]
   const columns = all.filter(([, cell]) => sites.some(site => cell(site) !== null))
   return {
     titles: columns.map(([title]) => title),
     rows: sites.map(site => columns.map(([, cell]) => cell(site) ?? '-')),
-    notes: notesOf(report),
+    notes: [...(undelivered ? [undelivered] : []), ...notesOf(report)],
   }
 }
 

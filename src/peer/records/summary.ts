@@ -1,3 +1,4 @@
+import type { SiteDelivery } from '../../core/delivery.ts'
 import {
   ALL_PEERS,
   type CallsEvent,
@@ -58,6 +59,8 @@ export interface PeerSummary extends ExchangeTotals {
   readonly finalMean: FinalMeanEvent | undefined
   /** Only where sites train together, or until a deadline. */
   readonly progress?: ProgressEvent | undefined
+  /** Only under `sparse`. */
+  readonly delivery?: SiteDelivery | undefined
   /** As last told, while it lasts. */
   readonly waiting?: (Wait & { time: number }) | undefined
   /** Undefined until the run is over. */
@@ -209,6 +212,8 @@ function changes(state: PeerSummary, event: Recorded): Partial<PeerSummary> {
       return { finalMean: event }
     case 'waiting':
       return { waiting: event.wait && { ...event.wait, time: event.time } }
+    case 'delivery':
+      return event.peer === event.by ? { delivery: event.delivery } : {}
     case 'progress':
       return { progress: event }
     case 'result': {

@@ -15,7 +15,7 @@ export const shareableReport = (report: RunReport): RunReport => ({ ...report, s
 
 /** @param earlier supplies the sites that are no longer there, if it is about the same model */
 export function buildReport(
-  { roster, plan, stoppedAt, isOrdered }: RunProgress,
+  { roster, plan, stoppedAt, isOrdered, deliveries }: RunProgress,
   result: RunResult,
   own: SiteScores & Pick<ReportedSite, 'id' | 'name'>,
   earlier: RunReport | undefined,
@@ -27,9 +27,11 @@ export function buildReport(
       id: peer,
       name: roster.named(peer).name,
       examples: report?.plan.examples ?? null,
+      ...(report?.delivery && { delivery: report.delivery }),
       ...(report?.result?.scores ?? { ...UNKNOWN, steps: report?.progress?.step ?? status?.step ?? null }),
     }))
-  const sites = [{ ...own, examples: plan.examples ?? null }, ...others].map(site => ({
+  const delivered = deliveries.own && { delivery: deliveries.own }
+  const sites = [{ ...own, examples: plan.examples ?? null, ...delivered }, ...others].map(site => ({
     ...site,
     share: null,
     otherModel: result.notSharedWith.some(({ peer }) => peer === site.id),
@@ -52,7 +54,8 @@ export function mergeReports(earlier: RunReport | undefined, later: RunReport, a
     const isNews = row ? site.id === author || (site.after && !row.after) : rows.size < MOST_SITES
     // A site that returns after the end may have made steps that the model never got.
     const steps = row?.steps ?? (known && site.missing ? 0 : site.steps)
-    if (isNews) rows.set(site.id, { ...site, name: row?.name ?? site.name, steps })
+    const delivery = site.delivery ?? row?.delivery
+    if (isNews) rows.set(site.id, { ...site, name: row?.name ?? site.name, steps, ...(delivery && { delivery }) })
   }
   const total = rows.values().reduce((sum, { steps }) => sum + (steps ?? 0), 0)
   const sites = Array.from(rows.values(), site => ({

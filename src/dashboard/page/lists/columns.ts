@@ -16,7 +16,7 @@ const numeric = (
   label: string,
   value: (peer: PeerState) => number | null,
   format: (value: number | null) => string,
-  more: Pick<Column, 'title' | 'room'> = {},
+  more: Pick<Column, 'title' | 'room' | 'optional'> = {},
 ): Column => ({ key, label, sortBy: value, text: peer => format(value(peer)), ...more })
 
 /** The columns of the table of peers. The card of a selected peer has the rest. */
@@ -26,6 +26,24 @@ export const columns: readonly Column[] = [
   numeric('loss', 'Loss', peer => peer.loss, loss, { title: 'Training loss, nats per token' }),
   numeric('speed', 'Tokens/s', peer => peer.tokensPerSecond, whole, { title: 'Tokens per second' }),
   numeric('step', 'Step', peer => peer.step, whole, { room: 'medium' }),
+  numeric('delivered', 'Delivered', peer => peer.delivery?.delivered ?? null, percent, {
+    title: 'Share of its change that has reached the shared model',
+    optional: true,
+  }),
+  numeric('density', 'Density', peer => peer.delivery?.density ?? null, densityWords, {
+    title: 'Share of the values in an update',
+    room: 'medium',
+    optional: true,
+  }),
+  {
+    key: 'limit',
+    label: 'Limited by',
+    words: true,
+    room: 'medium',
+    optional: true,
+    sortBy: peer => peer.delivery?.limitText ?? null,
+    text: peer => peer.delivery?.limitText ?? NONE,
+  },
   {
     key: 'exchanges',
     label: 'Exchanges',
@@ -59,6 +77,11 @@ export const columns: readonly Column[] = [
   }),
   numeric('sent', 'Sent', peer => peer.bytesSent, bytes, { room: 'full' }),
 ]
+
+/** `percent` stops at 0.1%. */
+export function densityWords(density: number | null): string {
+  return density === null ? NONE : `${quantity(100 * density)}%`
+}
 
 /** "training", "compiling 40%", "lost 1 min 5 s ago", "finished", "left" */
 export function stateWords(peer: PeerState, { now, finalStep }: Moment): string {

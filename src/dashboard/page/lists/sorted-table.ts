@@ -64,6 +64,11 @@ export function sortedTable<T, Context = void>(
       setAttributes(head, { 'aria-sort': sorted })
     }
     fill(rows)
+    columns.forEach((column, c) => {
+      if (!column.optional) return
+      const hidden = shown.every(row => column.sortBy(row) === null)
+      for (const row of table.rows) setAttributes(row.cells[c]!, { hidden })
+    })
     pager.hidden = pages === 1
     back.disabled = page === 0
     on.disabled = page === pages - 1

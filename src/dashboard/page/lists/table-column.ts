@@ -8,6 +8,8 @@ export interface TableColumn<T, Context = void> {
   readonly words?: boolean
   /** How wide the table must be to show it: see the style. Without, it is always shown. */
   readonly room?: 'medium' | 'wide' | 'full'
+  /** Hidden while no row has a value. */
+  readonly optional?: boolean
   sortBy(row: T): number | string | null
   text(row: T, context: Context): string
 }
