@@ -44,11 +44,31 @@ function sendWindowFor(muxer: Muxer): SendWindow {
   return window
 }
 
+/** Private in yamux's streams. */
+interface ReceiveWindow {
+  recvWindow: number
+  recvWindowCapacity: number
+  sendWindowUpdate(): void
+}
+
+/** An eighth of the smallest window, so a sender never runs out for want of an update. */
+const UPDATE_BYTES = 32 * 1024
+
+/** yamux answers every frame with a window update, which doubles the packets of small messages. An update of 0 opens a stream. */
+function batchWindowUpdates(stream: ReceiveWindow): void {
+  const send = stream.sendWindowUpdate.bind(stream)
+  stream.sendWindowUpdate = () => {
+    const consumed = stream.recvWindow - stream.recvWindowCapacity
+    if (consumed <= 0 || consumed >= UPDATE_BYTES) send()
+  }
+}
+
 /** libp2p offers no way from a stream to its muxer, so streams are registered as they are made. */
 function withWindow(muxer: Muxer): Muxer {
   const window = sendWindowFor(muxer)
   const register = <S extends Stream>(stream: S): S => {
     windows.set(stream, window)
+    batchWindowUpdates(stream as unknown as ReceiveWindow)
     return stream
   }
   const [create, accept] = [muxer.onCreateStream.bind(muxer), muxer.onRemoteStream.bind(muxer)]

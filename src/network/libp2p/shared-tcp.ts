@@ -15,6 +15,9 @@ const HTTP_REQUEST = Buffer.from('GHO')
 /** How long a new connection may send nothing. */
 const SILENT_MS = 10_000
 
+/** Below a socket's high-water mark, so that holding writes back never causes back-pressure. */
+const COALESCED_BYTES = 12 * 1024
+
 type Tcp = ReturnType<typeof tcp>
 
 /**
@@ -46,9 +49,25 @@ export function sharedTcp(others: OtherProtocols, pending: Places): Tcp {
     const connector = transport as unknown as Connector
     const connect = connector._connect.bind(connector)
     connector._connect = async (address, options) =>
-      hasProxy(address) ? resettable(await dialSocket(address, options.signal)) : await connect(address, options)
+      coalescing(
+        hasProxy(address) ? resettable(await dialSocket(address, options.signal)) : await connect(address, options),
+      )
     return transport
   }
+}
+
+/** libp2p writes the length and the content of each frame separately, and each would be a packet with its headers and its ACK. */
+function coalescing(socket: Socket): Socket {
+  const write = socket.write.bind(socket) as (...call: unknown[]) => boolean
+  socket.write = (chunk: Uint8Array | string, ...rest: unknown[]) => {
+    if (socket.writableLength + chunk.length > COALESCED_BYTES) socket.uncork()
+    else if (socket.writableCorked === 0) {
+      socket.cork()
+      process.nextTick(() => socket.uncork())
+    }
+    return write(chunk, ...rest)
+  }
+  return socket
 }
 
 /** libp2p aborts with a TCP reset, which throws on the TLS connection to an https:// proxy. */
@@ -68,8 +87,9 @@ function sorting(
     const opened = pending.add(socket.remoteAddress ?? '', () => socket.destroy())
     try {
       const accept = await otherProtocol(socket, others)
-      if (accept) await handOver(socket, accept, opened)
-      else await upgrader.upgradeInbound(connection, options)
+      if (accept) return await handOver(socket, accept, opened)
+      coalescing(socket)
+      await upgrader.upgradeInbound(connection, options)
     } finally {
       opened()
     }
