@@ -9,6 +9,7 @@ import type { AdmissionGate } from '../admission.ts'
 import { MAX_PUBLISH_BYTES } from '../transport.ts'
 import { byDialOrder, isWebRtc } from './addresses.ts'
 import { type CarriersInit, carriers } from './carriers.ts'
+import { skipDirectRecipients } from './gossip-recipients.ts'
 import { pacedYamux } from './muxer.ts'
 import { MAX_INBOUND, MAX_PENDING } from './open-connections.ts'
 
@@ -103,6 +104,8 @@ export async function createNode(init: NodeInit): Promise<MurmurNode> {
         ...GOSSIP_LIMITS,
         allowPublishToZeroTopicPeers: true,
         runOnLimitedConnection: true,
+        // For a heartbeat, a packet to each of six peers costs more than the duplicates that it comes in time to prevent.
+        idontwantMinDataSize: 16 * 1024,
         scoreParams: {
           // Many peers behind one address are a laboratory or a household, not an attack.
           IPColocationFactorWeight: 0,
@@ -133,6 +136,7 @@ function ownTopics(init: Partial<GossipsubOpts>): (components: GossipSubComponen
         outboundTransform: (_, data) => data,
       },
     })(components)
+    skipDirectRecipients(pubsub, components.peerId.toString())
     return pubsub
   }
 }

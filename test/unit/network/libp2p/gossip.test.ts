@@ -65,3 +65,96 @@ test('who is no member gets no messages, and gets them as soon as it is one', as
   })
   t.is(heard[1]![0], 'for both')
 })
+
+const STATUS = 'murmuration/run/status'
+
+type SendRpc = (peer: string, rpc: { messages: unknown[] }) => boolean
+
+/** An author, a relay and a neighbour of both, and an observer that is connected to the relay only. */
+async function triangle(t: ExecutionContext, topic: string) {
+  const [author, relay, near, far] = [await start(t), await start(t), await start(t), await start(t)]
+  const heard = { near: hear(near, topic), far: hear(far, topic) }
+  for (const node of [author, relay]) hear(node, topic)
+  for (const node of [author, near, far]) await node.dial(relay.getMultiaddrs())
+  await near.dial(author.getMultiaddrs())
+  const mesh = (node: MurmurNode): number => node.services.pubsub.getMeshPeers(topic).length
+  await until(async () => mesh(relay) === 3 && mesh(author) === 2)
+  return { author, relay, near, far, heard }
+}
+
+/** The peers to which a node forwards its next message unasked. */
+function forwardedBy({ services: { pubsub } }: MurmurNode): Promise<Set<string>> {
+  const select = Reflect.get(pubsub, 'selectPeersToForward').bind(pubsub) as (...call: unknown[]) => Set<string>
+  return new Promise(resolve =>
+    Reflect.set(pubsub, 'selectPeersToForward', (...call: unknown[]) => {
+      resolve(select(...call))
+      return select(...call)
+    }),
+  )
+}
+
+/** What the node sends to the other is lost, as on a connection that has died unnoticed. */
+function loseAll({ services: { pubsub } }: MurmurNode, other: MurmurNode): void {
+  const send = Reflect.get(pubsub, 'sendRpc').bind(pubsub) as SendRpc
+  Reflect.set(pubsub, 'sendRpc', ((peer, rpc) => other.peerId.equals(peer) || send(peer, rpc)) satisfies SendRpc)
+}
+
+const idsOf = (...nodes: MurmurNode[]): string[] => nodes.map(({ peerId }) => peerId.toString()).sort()
+
+async function nextForwards(author: MurmurNode, relay: MurmurNode, topic: string): Promise<string[]> {
+  const [peers] = await Promise.all([forwardedBy(relay), say(author, topic, 'hello')])
+  return [...peers].sort()
+}
+
+test('a heartbeat is relayed only to those that its author does not reach', async t => {
+  const { author, relay, near, far, heard } = await triangle(t, STATUS)
+  t.deepEqual(await nextForwards(author, relay, STATUS), idsOf(far))
+  await until(async () => heard.near.length > 0 && heard.far.length > 0)
+  await author.hangUp(near.peerId)
+  await until(async () => !(await knows(author, near, STATUS)()))
+  t.deepEqual(await nextForwards(author, relay, STATUS), idsOf(near, far))
+})
+
+test('other messages, and the heartbeats of a released peer, are relayed to all', async t => {
+  for (const topic of ['murmuration/run/disputes', STATUS]) {
+    const { author, relay, near, far } = await triangle(t, topic)
+    if (topic === STATUS) Reflect.deleteProperty(author.services.pubsub, 'selectPeersToPublish')
+    loseAll(author, near)
+    t.deepEqual(await nextForwards(author, relay, topic), idsOf(near, far))
+  }
+})
+
+test('heartbeats get around a connection that has died unnoticed', async t => {
+  const { author, relay, near, far, heard } = await triangle(t, STATUS)
+  await far.stop()
+  loseAll(author, near)
+  // Leaves the relay one neighbour to draw.
+  ;(Reflect.get(relay.services.pubsub, 'streamsOutbound') as Map<string, unknown>).delete(author.peerId.toString())
+  ;(Reflect.get(relay.services.pubsub, 'mesh') as Map<string, Set<string>>).set(STATUS, new Set(idsOf(near)))
+  await say(author, STATUS, 'hello')
+  await until(async () => heard.near.length > 0)
+  t.deepEqual(heard.near, ['hello'])
+})
+
+test('a small message is one write to the socket, and gets no window update', async t => {
+  const [near, far] = [await start(t), await start(t)]
+  await far.handle('/echo', stream => stream.addEventListener('message', ({ data }) => void stream.send(data)))
+  const stream = await near.dialProtocol(far.getMultiaddrs(), '/echo')
+  const writes = [near, far].map(node => {
+    const { socket } = Reflect.get(node.getConnections()[0]!, 'maConn')
+    const [write, counted] = [socket._writeGeneric.bind(socket), { calls: 0, socket }]
+    socket._writeGeneric = (...call: unknown[]) => ++counted.calls && write(...call)
+    return counted
+  })
+  const totals = (): number[] => writes.flatMap(({ calls, socket }) => [calls, socket.bytesWritten])
+  const rounds: string[] = []
+  // More than a window in all.
+  for (let i = 0; i < 300; i++) {
+    const before = totals()
+    stream.send(new Uint8Array(1000))
+    await new Promise(resolve => stream.addEventListener('message', resolve, { once: true }))
+    rounds.push(String(totals().map((total, k) => total - before[k]!)))
+  }
+  // The median, since libp2p sends messages of its own. yamux adds 12 bytes and Noise 18.
+  t.is(rounds.sort()[150], '1,1030,1,1030')
+})
