@@ -1,13 +1,22 @@
-import { MAX_INTERVAL_MS, type Status } from './status.ts'
+import { MAX_INTERVAL_MS, type ReportedExchange, type Status } from './status.ts'
 
-/** Up to this many other peers the interval stays as it is. */
-const SMALL_SWARM = 8
-
-/** A peer relays about six copies of each status of a kilobyte, so this holds its share near 10 kB/s in a swarm of any size. */
-const MS_PER_PEER = 750
+/**
+ * Milliseconds by the number of other peers. A status of a kilobyte goes to each, and a swarm too large for all to be connected relays
+ * about six copies. This holds a peer's share below about 10 kB/s at any size.
+ */
+const forSize = (others: number): number => Math.min(MAX_INTERVAL_MS, Math.max(500 * (others - 4), 750 * (others - 8)))
 
 /** Intervals for which a swarm keeps its largest size. */
 const REMEMBERED = 5
+
+/** Heartbeats take this share of a slow link, but lengthen their interval for it by this factor at most: it delays failure detection. */
+const LINK = { share: 0.04, stretch: 4 }
+
+/** The link is judged by so many exchanges. Faster ones than this, in the mean, measure latency and not bandwidth. */
+const MEASURED = { exchanges: 32, leastMs: 50 }
+
+/** Bytes on the wire: of a status with its credential, signature and packet headers, and of each exchange in it. */
+const BYTES = { status: 860, exchange: 240 }
 
 /**
  * The time between a peer's heartbeats. It shrinks only after a while: an overloaded swarm loses members, and more heartbeats would
@@ -15,15 +24,38 @@ const REMEMBERED = 5
  */
 export class GrowingInterval {
   readonly #leastMs: number
+  readonly #recent: { bytes: number; ms: number; began: number }[] = []
+  /** Bytes a millisecond for heartbeats to all peers. */
+  #budget = Infinity
   #longest = { ms: 0, until: 0 }
 
   constructor(leastMs: number) {
     this.#leastMs = leastMs
   }
 
+  /** Exchanges may overlap or pause, so the link has at least their joint rate and their mean rate. The best one may be a mere burst. */
+  onExchange(now: number, { bytesSent, ms }: Pick<ReportedExchange, 'bytesSent' | 'ms'>): void {
+    const recent = this.#recent
+    if (!(ms > 0 && bytesSent > 0)) return
+    if (recent.push({ bytes: bytesSent, ms, began: now - ms }) > MEASURED.exchanges) recent.shift()
+    const sum = (key: 'bytes' | 'ms'): number => recent.reduce((total, each) => total + each[key], 0)
+    const together = sum('bytes') / (now - Math.min(...recent.map(({ began }) => began)))
+    const rate = Math.max(together, sum('bytes') / sum('ms'))
+    this.#budget = sum('ms') / recent.length < MEASURED.leastMs ? Infinity : LINK.share * rate
+  }
+
+  /** How many exchanges a status may report; at least one. With all of them it would grow with the interval, and save nothing. */
+  exchangesFor(others: number): number {
+    const { ms } = this.#longest
+    if (ms > LINK.stretch * this.#leastMs) return 1
+    return Math.max(1, Math.floor(((this.#budget * ms) / others - BYTES.status) / BYTES.exchange))
+  }
+
   /** In milliseconds. @param others peers known now; 0 restores the short interval at once */
   at(now: number, others: number): number {
-    const ms = Math.max(this.#leastMs, Math.min(MAX_INTERVAL_MS, MS_PER_PEER * (others - SMALL_SWARM)))
+    const affordable = Math.round((others * (BYTES.status + BYTES.exchange)) / this.#budget)
+    const forLink = Math.min(affordable, Math.min(others, LINK.stretch) * this.#leastMs)
+    const ms = Math.max(this.#leastMs, forLink, forSize(others))
     if (others === 0 || ms >= this.#longest.ms || now >= this.#longest.until)
       this.#longest = { ms, until: now + REMEMBERED * ms }
     return this.#longest.ms

@@ -37,7 +37,7 @@ export interface MembershipInit {
   run: string
   /** Milliseconds between statuses, give or take a tenth. Must be >= 10. @default 2000 */
   heartbeatMs?: number
-  /** Lets the interval, and the timeout with it, grow with the swarm. @default false */
+  /** Lets the interval, and the timeout with it, grow with the swarm and on a slow link. @default false */
   grows?: boolean
   /**
    * Milliseconds of silence after which a peer counts as lost; one and a half heartbeats if its connection broke.
@@ -172,6 +172,7 @@ export class Membership {
   /** Reports an exchange that this peer initiated, in its next status. Keeps only the newest. */
   reportExchange(exchange: Omit<ReportedExchange, 'ago'>): void {
     this.#own.reportExchange(exchange)
+    if (exchange.outcome === 'ok') this.#grows?.onExchange(this.#clock.now(), exchange)
   }
 
   /** Reports calls of the next stage, in its next status. Keeps only the newest. */
@@ -307,8 +308,10 @@ export class Membership {
     this.#nextBeat = this.#clock.now() + ms * (0.9 + 0.2 * this.#random.next())
     const status = this.#own.next({ startedAt: this.#startedAt, addresses: this.#transport.addresses() })
     if (this.#grows) status.intervalMs = Math.round(this.#intervalMs)
-    // Otherwise a status would grow with the interval, and save nothing.
-    if (this.#intervalMs > 4 * this.#heartbeatMs) status.exchanges &&= status.exchanges.slice(-1)
+    const most = this.#grows?.exchangesFor(this.#view.size) ?? Infinity
+    // A sample, since the newest would always be those with the slowest partner.
+    if (status.exchanges && status.exchanges.length > most)
+      status.exchanges = this.#random.shuffle(status.exchanges).slice(0, most)
     try {
       await this.#transport.publish(this.#topic, encodeStatus(status))
     } catch (error) {

@@ -324,3 +324,29 @@ test('a swarm that loses most members keeps its interval for a while, since it m
   t.is(first.get('p1')!.intervalMs, HEARTBEAT)
   t.is(first.peers().length, 4)
 })
+
+/** The interval and the number of exchanges in the statuses of a peer that sends so many bytes to each other one, every 800 ms. */
+async function underLoad(sites: number, ...loads: { bytesSent: number; ms: number }[]): Promise<unknown[]> {
+  const swarm = new Swarm()
+  for (let i = 0; i < sites; i++) await swarm.peer(`p${i}`, i > 0 ? ['p0'] : [], { grows: true })
+  const exchange = { id: 'x', shard: 'all', outcome: 'ok', bytesReceived: 1, staleness: 0, distance: 0 }
+  for (const load of loads.flatMap(each => Array<typeof each>(60).fill(each))) {
+    for (let i = 1; i < sites; i++)
+      swarm.memberships.get('p0')!.reportExchange({ ...exchange, ...load, partner: `p${i}` })
+    await swarm.clock.advance(800)
+  }
+  const { intervalMs, exchanges } = swarm.memberships.get('p1')!.get('p0')!
+  return [Math.round(intervalMs! / 100) / 10, exchanges?.length, losses(swarm)]
+}
+
+test('heartbeats take a small share of a slow link, within a bound, and return to their rate on a fast one', async t => {
+  const [slow, starved, fast] = [
+    { bytesSent: 8000, ms: 800 },
+    { bytesSent: 500, ms: 800 },
+    { bytesSent: 1e6, ms: 800 },
+  ]
+  t.deepEqual(await underLoad(4, slow), [2.8, 1, 0]) // 3 statuses of 1.1 kB are 4% of 30 kB/s for 2.8 s
+  t.deepEqual(await underLoad(10, starved), [4, 1, 0])
+  t.deepEqual(await underLoad(10, starved, fast), [2.5, 8, 0])
+  t.is((await underLoad(4, { bytesSent: 100, ms: 5 }))[0], 1)
+})
