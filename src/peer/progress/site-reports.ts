@@ -1,3 +1,4 @@
+import * as z from 'zod'
 import type { Clock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
 import { News } from '../../core/news.ts'
@@ -9,6 +10,13 @@ import { reportRequest, SITE_PROTOCOL, type SiteReport, siteReport } from './sit
 
 /** Milliseconds: least and most between two reports on a stream, for an answer, and until a broken stream is opened again. */
 const MS = { least: 10, most: 5000, answer: 15_000, retry: 500 }
+
+/** A follower that asks for `deltas` gets only the names of the fields that are the `same` as in the stream's last report. */
+const deltaRequest = reportRequest.extend({ deltas: z.boolean().optional() })
+const delta = siteReport.extend({ same: z.array(z.string()).optional() })
+
+/** Fields that every message holds, so that it is a valid report by itself. */
+const ALWAYS_SENT = ['version', 'plan', 'progress']
 
 interface SiteReportsComponents {
   transport: Transport
@@ -85,9 +93,12 @@ export class SiteReports {
     let hasAnswered = false
     const stream = this.#soon(signal, inner => transport.open(peer, SITE_PROTOCOL, inner))
     await request(stream, async channel => {
-      await this.#soon(signal, inner => sendMessage(channel, { run, follow, report: own() }, inner))
-      for (;;) {
-        onReport(peer, await this.#soon(signal, inner => receiveMessage(channel, siteReport, inner)))
+      await this.#soon(signal, inner => sendMessage(channel, { run, follow, deltas: true, report: own() }, inner))
+      for (let last: [string, unknown][] = []; ; ) {
+        const { same, ...changed } = await this.#soon(signal, inner => receiveMessage(channel, delta, inner))
+        const report = { ...Object.fromEntries(last.filter(([field]) => same?.includes(field))), ...changed }
+        last = Object.entries(report)
+        onReport(peer, report)
         hasAnswered = true
         if (!follow) return
         await clock.sleep(MS.least / 2, signal) // a flood only fills the sender's buffers
@@ -100,10 +111,11 @@ export class SiteReports {
     const { clock, run, own, onReport } = this.#c
     const { peer } = channel
     if (!this.#quota.admits(peer)) return
-    const asked = await this.#soon(signal, inner => receiveMessage(channel, reportRequest, inner))
+    const asked = await this.#soon(signal, inner => receiveMessage(channel, deltaRequest, inner))
     if (asked.run !== run) return
     onReport(peer, asked.report)
-    const send = (): Promise<void> => this.#soon(signal, inner => sendMessage(channel, own(), inner))
+    const encode = asked.deltas ? deltaEncoder() : (report: SiteReport) => report
+    const send = (): Promise<void> => this.#soon(signal, inner => sendMessage(channel, encode(own()), inner))
     if (!asked.follow) return await send()
     this.#followers.set(peer, channel)
     try {
@@ -120,5 +132,17 @@ export class SiteReports {
 
   #soon<T>(signal: AbortSignal, task: (signal: AbortSignal) => Promise<T>): Promise<T> {
     return withDeadline(this.#c.clock, MS.answer, 'a site report', signal, task)
+  }
+}
+
+/** For the reports of one stream, in order. */
+function deltaEncoder(): (report: SiteReport) => object {
+  let last = new Map<string, string>()
+  return report => {
+    const fields = Object.entries(report).filter(([, value]) => value !== undefined)
+    const texts = new Map(fields.map(([field, value]) => [field, JSON.stringify(value)]))
+    const same = [...texts.keys()].filter(field => !ALWAYS_SENT.includes(field) && texts.get(field) === last.get(field))
+    last = texts
+    return same.length > 0 ? { ...Object.fromEntries(fields.filter(([field]) => !same.includes(field))), same } : report
   }
 }
