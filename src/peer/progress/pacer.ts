@@ -9,6 +9,12 @@ import type { SitePlan } from './site-plan.ts'
 /** How far a site may be ahead of another: a share of the run that shrinks towards its end, and at most some steps. */
 const LEAD = { first: 0.02, last: 0.005, steps: 32 }
 
+/**
+ * Reports take time, so with a lead of less than some steps equal sites wait for each other. A short run allows only as many as
+ * `LEAD.first`, or one if that is at most this share: a site that ends further ahead is missing from the model.
+ */
+const LEAST_LEAD = { steps: 3, share: 0.05 }
+
 /** Over a whole run, a site waits for another at most this many times its patience, plus this many times its own computing. */
 const IN_ALL = { patiences: 3, computing: 100 }
 
@@ -135,7 +141,9 @@ export class Pacer {
     const { plan } = this.#c
     const coarsest = Math.min(plan.stepsPerRun, report?.plan.steps ?? Infinity)
     const lead = Math.min(LEAD.first + done * (LEAD.last - LEAD.first), LEAD.steps / coarsest)
-    return plan.stepAt(done + lead) + 1
+    const step = 1 / Math.max(plan.stepsPerRun, report?.plan.steps ?? 0)
+    const least = Math.min(LEAST_LEAD.steps * step, Math.max(LEAD.first, step), LEAST_LEAD.share)
+    return plan.stepAt(done + Math.max(lead, least)) + 1
   }
 
   async #await(awaited: () => Site[], progress: () => number, signal: AbortSignal): Promise<void> {
