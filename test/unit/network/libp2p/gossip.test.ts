@@ -77,7 +77,7 @@ async function triangle(t: ExecutionContext, topic: string) {
   for (const node of [author, relay]) hear(node, topic)
   for (const node of [author, near, far]) await node.dial(relay.getMultiaddrs())
   await near.dial(author.getMultiaddrs())
-  const mesh = (node: MurmurNode): number => node.services.pubsub.getMeshPeers(topic).length
+  const mesh = (node: MurmurNode): number => Reflect.get(node.services.pubsub, 'mesh').get(topic).size
   await until(async () => mesh(relay) === 3 && mesh(author) === 2)
   return { author, relay, near, far, heard }
 }
@@ -106,7 +106,7 @@ async function nextForwards(author: MurmurNode, relay: MurmurNode, topic: string
   return [...peers].sort()
 }
 
-test('a heartbeat is relayed only to those that its author does not reach', async t => {
+test.serial('a heartbeat is relayed only to those that its author does not reach', async t => {
   const { author, relay, near, far, heard } = await triangle(t, STATUS)
   t.deepEqual(await nextForwards(author, relay, STATUS), idsOf(far))
   await until(async () => heard.near.length > 0 && heard.far.length > 0)
@@ -115,7 +115,7 @@ test('a heartbeat is relayed only to those that its author does not reach', asyn
   t.deepEqual(await nextForwards(author, relay, STATUS), idsOf(near, far))
 })
 
-test('other messages, and the heartbeats of a released peer, are relayed to all', async t => {
+test.serial('other messages, and the heartbeats of a released peer, are relayed to all', async t => {
   for (const topic of ['murmuration/run/disputes', STATUS]) {
     const { author, relay, near, far } = await triangle(t, topic)
     if (topic === STATUS) Reflect.deleteProperty(author.services.pubsub, 'selectPeersToPublish')
@@ -124,7 +124,7 @@ test('other messages, and the heartbeats of a released peer, are relayed to all'
   }
 })
 
-test('heartbeats get around a connection that has died unnoticed', async t => {
+test.serial('heartbeats get around a connection that has died unnoticed', async t => {
   const { author, relay, near, far, heard } = await triangle(t, STATUS)
   await far.stop()
   loseAll(author, near)
@@ -136,7 +136,7 @@ test('heartbeats get around a connection that has died unnoticed', async t => {
   t.deepEqual(heard.near, ['hello'])
 })
 
-test('a small message is one write to the socket, and gets no window update', async t => {
+test.serial('a small message is one write to the socket, and gets no window update', async t => {
   const [near, far] = [await start(t), await start(t)]
   await far.handle('/echo', stream => stream.addEventListener('message', ({ data }) => void stream.send(data)))
   const stream = await near.dialProtocol(far.getMultiaddrs(), '/echo')
