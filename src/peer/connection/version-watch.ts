@@ -100,6 +100,7 @@ export class VersionWatch {
     this.#whileJoining = undefined
     for (const [peer] of conflicts) remember(this.#conflicting, peer, true, MOST_REMEMBERED)
     for (const [peer, error] of conflicts) this.#onConflict(peer, error)
+    this.incompatible.throwIfAborted()
   }
 
   #onStream(protocol: string): void {

@@ -102,10 +102,11 @@ test('a site that resumes among another sparse version gives up before it trains
   const [members, events] = [['a', 'b'], [] as unknown[]]
   const telemetry = { record: (event: unknown) => events.push(event) }
   const watch = new VersionWatch({ transport, clock: systemClock, telemetry, members: () => members }, { joins: true })
-  await watch.follow(
+  const joining = watch.follow(
     Promise.allSettled(members.map(peer => watch.transport.open(peer, SPARSE_PROTOCOL, signal))).then(() => {}),
   )
-  t.deepEqual([watch.incompatible.aborted, events], [true, []])
+  await t.throwsAsync(joining, { code: 'PROTOCOL_MISMATCH' })
+  t.deepEqual(events, [])
 })
 
 interface Watched {
