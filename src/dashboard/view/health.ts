@@ -42,7 +42,7 @@ export function healthOf(states: readonly PeerState[], alerts: readonly Alert[],
   const paused = live.filter(({ state }) => state === 'paused').length
   if (paused > 0 && paused === live.length) return verdict('waiting', `Paused: ${peers(paused)}`)
   if (live.some(({ step, state }) => step > 0 || state === 'training' || state === 'serving')) {
-    const lag = undelivered(live)
+    const lag = undelivered(states.filter(peer => peer.presence === 'live' || deliversLittle(peer)))
     if (lag) return verdict('healthy', `Healthy so far. ${lag}`)
     if (paused > 0) return verdict('healthy', `Healthy; ${peers(paused)} paused`)
     const pace = paces.find(({ mostlyWaits }) => mostlyWaits) ?? paces[0]

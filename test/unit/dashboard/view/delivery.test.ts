@@ -50,6 +50,7 @@ test('a run that delivers less than half is never just healthy', t => {
   t.is(verdict(of('b', { isLow: false })), `healthy: Healthy so far. ${text}`)
   t.is(verdict(of('b'), of('b', { delivered: 0.5, isLow: false })), 'healthy: Healthy')
   const left = { type: 'membership', change: 'left', peer: 'b', live: 1 } as const
+  t.is(verdict(of('b'), left), `healthy: Healthy so far. ${text}`)
   t.is(verdict(of('b'), left, { type: 'state', state: 'stopped' }), `warning: Finished: 2 peers. ${text}`)
 })
 
