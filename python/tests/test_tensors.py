@@ -159,7 +159,7 @@ def test_a_large_frozen_base_makes_new_runs_sparse():
     model = nn.Sequential(nn.Embedding(10_000, 1000).requires_grad_(False), nn.Linear(1000, 1))
 
     def run(directory, settings):
-        with murmur_mesh.start(model, directory=directory, settings=settings, **LOCAL) as swarm:
+        with murmur_mesh.start(model, None, directory=directory, settings=settings, **LOCAL) as swarm:
             swarm.step(1.0, 1)
         return (Path(swarm.directory) / "run.yaml").read_text()
 

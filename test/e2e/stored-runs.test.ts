@@ -190,7 +190,7 @@ test.serial('the sparse sites of a14b76ab resume, and end with one model', async
   t.true(covers(evaluated, JSON.parse(await text('sparse.evaluate.json'))))
   t.true(covers((await objects('report', 'ordered')).at(-1), JSON.parse(await text('ordered.report.json'))))
   // Without their keys the sites have new identities, and wait this long for their former selves.
-  const flags = [...PEER, '--linger', '15', '--wait-for', '2']
+  const flags = [...PEER, '--linger', '15']
   const a = background(t, 'start', 'sparse.yaml', '-d', 'sparse-a', ...flags)
   const b = background(t, 'join', await a.printed(INVITATION), '-d', 'sparse-b', ...flags)
   const [first, second] = (await Promise.all([a.ended, b.ended])).map(({ stdout, stderr }) => stderr + stdout)
