@@ -33,7 +33,7 @@ function boasting(trainer: Trainer, { moments, examples }: Attack): Trainer {
 /** Changes the reports that its followers get. */
 function misreporting(transport: Transport, change: NonNullable<Attack['report']>): Transport {
   const changed = (bytes: Uint8Array): Uint8Array =>
-    Buffer.from(JSON.stringify(change(siteReport.parse(parseJson(bytes)))))
+    Buffer.from(JSON.stringify(change(siteReport.loose().parse(parseJson(bytes)))))
   return deriveTransport(transport, {
     handle: (protocol, handler) =>
       transport.handle(protocol, (channel, signal) => {
