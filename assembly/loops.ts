@@ -798,3 +798,70 @@ export function splitMagnitudes(values: usize, count: i32, middle: f32, codes: u
   const front = <f64>f32x4.extract_lane(sums, 0) + <f64>f32x4.extract_lane(sums, 1)
   return front + <f64>f32x4.extract_lane(sums, 2) + <f64>f32x4.extract_lane(sums, 3)
 }
+
+/** See src/exchange/sparse/directions.ts. `pair` and `products` have a value for each column, then one for each row. */
+export function multiplyBothSides(matrix: usize, rows: i32, columns: i32, pair: usize, products: usize): void {
+  const width = <usize>columns * 4
+  for (let row = width; rows > 0; rows--) {
+    const left = load<f32>(pair + row)
+    const lefts = f32x4.splat(left)
+    let sums = f32x4.splat(0)
+    let at: usize = 0
+    for (; at + 16 <= width; at += 16) {
+      const four = v128.load(matrix + at)
+      sums = f32x4.add(sums, f32x4.mul(four, v128.load(pair + at)))
+      v128.store(products + at, f32x4.add(v128.load(products + at), f32x4.mul(lefts, four)))
+    }
+    let sum = f32x4.extract_lane(sums, 0)
+    for (; at < width; at += 4) {
+      const value = load<f32>(matrix + at)
+      sum += value * load<f32>(pair + at)
+      store<f32>(products + at, load<f32>(products + at) + left * value)
+    }
+    sum = sum + f32x4.extract_lane(sums, 1) + f32x4.extract_lane(sums, 2) + f32x4.extract_lane(sums, 3)
+    store<f32>(products + row, sum)
+    matrix += width
+    row += 4
+  }
+}
+
+/** See src/exchange/sparse/directions.ts. */
+export function addOuterProducts(matrix: usize, rows: i32, columns: i32, a: usize, b: usize): void {
+  const width = <usize>columns * 4
+  for (let row = width; rows > 0; rows--) {
+    const ofA = load<f32>(a + row)
+    const ofB = load<f32>(b + row)
+    const allOfA = f32x4.splat(ofA)
+    const allOfB = f32x4.splat(ofB)
+    let at: usize = 0
+    for (; at + 16 <= width; at += 16) {
+      const both = f32x4.add(f32x4.mul(allOfA, v128.load(b + at)), f32x4.mul(allOfB, v128.load(a + at)))
+      v128.store(matrix + at, f32x4.add(v128.load(matrix + at), both))
+    }
+    for (; at < width; at += 4)
+      store<f32>(matrix + at, load<f32>(matrix + at) + (ofA * load<f32>(b + at) + ofB * load<f32>(a + at)))
+    matrix += width
+    row += 4
+  }
+}
+
+/** See src/exchange/sparse/unsent.ts. */
+export function accumulateUnsent(unsent: usize, change: usize, count: i32, kept: f32, faint: f32): void {
+  const faints = f32x4.splat(faint)
+  const shares = f32x4.splat(kept)
+  for (; count >= 4; count -= 4) {
+    const owed = v128.load(unsent)
+    const added = v128.load(change)
+    const areFading = f32x4.gt(f32x4.abs(added), faints)
+    v128.store(unsent, f32x4.add(v128.bitselect(f32x4.mul(shares, owed), owed, areFading), added))
+    unsent += 16
+    change += 16
+  }
+  for (; count > 0; count--) {
+    const owed = load<f32>(unsent)
+    const added = load<f32>(change)
+    store<f32>(unsent, (abs<f32>(added) > faint ? kept * owed : owed) + added)
+    unsent += 4
+    change += 4
+  }
+}

@@ -67,7 +67,7 @@ export interface SharedModel {
   readonly isBehindTrainer: boolean
   /** Whether this site cannot follow the others by updates, and needs to `catchUp`. */
   readonly isForked: boolean
-  /** Cheap to read. Undefined until this site has published, and final after `flush`. */
+  /** Cheap to read. Undefined in this site's first steps, and final after `flush`. */
   readonly delivery?: Delivery | undefined
   /**
    * Starts again from parameters that the trainer has been given.
@@ -85,8 +85,11 @@ export interface SharedModel {
   catchUp(step: number, signal: AbortSignal): Promise<PeerId[]>
   /** If publishing lags training by more than these steps: resolves when it has caught up. */
   overdue(steps: number, signal: AbortSignal): Promise<void> | undefined
-  /** Publishes the latest changes, and waits until the others have them. */
-  flush(signal: AbortSignal): Promise<void>
+  /**
+   * After the last step: publishes the latest changes and then what is still unsent, and waits until the others have them.
+   * @param mostMs for what is still unsent
+   */
+  flush(signal: AbortSignal, mostMs?: number): Promise<void>
   /**
    * Stops averaging, and arrives at one model with these sites.
    * @returns those that took part, this one included

@@ -8,6 +8,7 @@ import type { Encoding } from '../../src/exchange/compression/codec.ts'
 import { type CodecId, codecs } from '../../src/exchange/compression/codecs.ts'
 import { randomK } from '../../src/exchange/compression/random-k.ts'
 import { topK } from '../../src/exchange/compression/top-k.ts'
+import { directionsLength } from '../../src/exchange/sparse/directions.ts'
 import { sumsLength } from '../../src/exchange/sparse/moment-sums.ts'
 import { cutParts } from '../../src/exchange/sparse/parts.ts'
 import { addExactly, decodeUpdate, encodeUpdate } from '../../src/exchange/sparse/update.ts'
@@ -87,7 +88,14 @@ async function updateDecoder(): Promise<Decoder> {
   return {
     name: 'sparse update',
     weight: 100,
-    originals: [update, { ...update, sums: new Uint8Array(sumsLength(update.part)) }].map(encodeUpdate),
+    originals: [
+      update,
+      {
+        ...update,
+        directions: new Int8Array(directionsLength(update.part)),
+        sums: new Uint8Array(sumsLength(update.part)),
+      },
+    ].map(encodeUpdate),
     async read(bytes) {
       const room = new Float32Array(2 * VALUES)
       for (const chunk of (await decodeUpdate(bytes, parts, clock)).chunks) addExactly(room, chunk)

@@ -1,5 +1,6 @@
 import { systemClock } from '../../src/core/clock.ts'
 import { random } from '../../src/core/random.ts'
+import { sketchesLength } from '../../src/exchange/sparse/change-sample.ts'
 import { lengthOf, type Part } from '../../src/exchange/sparse/parts.ts'
 import { Selector } from '../../src/exchange/sparse/selection.ts'
 import type { Update } from '../../src/exchange/sparse/update.ts'
@@ -28,6 +29,11 @@ export async function updateOf(
     weight: 0,
     size: norm,
     scale: 1,
+    change: norm,
+    affordable: 1,
+    steps: 1,
+    sketches: new Uint8Array(sketchesLength(part)),
+    directions: new Int8Array(),
     chunks,
     statistics: new Float32Array(lengthOf(part.statistics)),
     sums: new Uint8Array(),

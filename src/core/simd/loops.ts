@@ -70,6 +70,9 @@ export interface Loops {
   topK(values: number, count: number, k: number, into: number, counts: number): void
   selectAbove(values: number, count: number, threshold: number, places: number, picked: number): number
   splitMagnitudes(values: number, count: number, middle: number, codes: number): number
+  multiplyBothSides(matrix: number, rows: number, columns: number, pair: number, products: number): void
+  addOuterProducts(matrix: number, rows: number, columns: number, a: number, b: number): void
+  accumulateUnsent(unsent: number, change: number, count: number, kept: number, faint: number): void
   expandHalves(bytes: number, into: number, count: number, isBrain: boolean): void
   expandBytes(bytes: number, into: number, count: number): void
   expandNibbles(bytes: number, into: number, count: number, fifth: boolean, minimum: boolean): void

@@ -13,14 +13,16 @@ const options = settings(
       .union([z.literal('auto'), count(1_000_000)])
       .default('auto')
       .register(keyDocumentation, {
-        description: 'Time in which a site publishes every part of the model once. `auto`: 10, or less in a short run.',
+        description:
+          'Time in which a site publishes every part of the model once. `auto`: 1 to 10, as link and processor allow.',
         unit: 'local steps',
       }),
     outerLearningRate: z
       .union([z.literal('auto'), z.number().min(0.01).max(100)])
       .default('auto')
       .register(keyDocumentation, {
-        description: "Factor on the sites' mean change. `auto` follows the number of sites and the density.",
+        description:
+          "Factor on the sites' mean change. `auto` follows the number of sites and their agreement, and damps leading directions.",
       }),
   },
 )

@@ -1,3 +1,4 @@
+import { lowerMedian } from '../../core/median.ts'
 import { receiveMessage } from '../../network/messages.ts'
 import type { Channel, PeerId } from '../../network/transport.ts'
 import { ExchangeRefused, failureOf } from '../failure.ts'
@@ -12,6 +13,15 @@ const RETRY_MS = { first: 250, most: 8000 }
 
 /** Updates that a receiver may lag, beyond which they say nothing about its link. */
 const MOST_MEASURED = 1024
+
+/** A path with this many times the usual delay is slow at its far end. */
+const SLOWER = 2
+
+/** Updates that may be unconfirmed before anything is known about a path. Each confirmation allows one more, as in TCP's slow start. */
+const FIRST_WINDOW = 3
+
+/** To more sites than this, a slow link sends one after the other: a burst would overflow its queue, and TCP takes seconds to recover. */
+const AT_ONCE = 4
 
 interface Feed {
   over: AbortController
@@ -29,6 +39,7 @@ export class Feeds {
   readonly #sum: SharedSum
   readonly #traffic: Traffic
   readonly #feeds = new Map<PeerId, Feed>()
+  #latest = { at: 0, spreadMs: 0 }
 
   constructor(components: SparseComponents, sum: SharedSum, traffic: Traffic) {
     this.#c = components
@@ -38,7 +49,33 @@ export class Feeds {
 
   /** Whether all sites that can be reached hold all of this site's updates. */
   get isDrained(): boolean {
-    return this.#feeds.values().every(({ confirmed, failures }) => failures > 0 || confirmed >= this.#published)
+    return this.backlog === 0
+  }
+
+  /** The most updates that such a site lacks. */
+  get backlog(): number {
+    return Math.max(0, ...this.#feeds.values().map(feed => (feed.failures > 0 ? 0 : this.#published - feed.confirmed)))
+  }
+
+  /** The share of this site's updates that some other site has confirmed. */
+  get confirmedShare(): number {
+    const confirmed = Math.max(...this.#feeds.values().map(feed => feed.confirmed))
+    return confirmed >= 0 && this.#published - confirmed > FIRST_WINDOW ? confirmed / this.#published : 1
+  }
+
+  /** Of the usual path. */
+  get roundTripMs(): number {
+    return lowerMedian([...this.#feeds.values()].flatMap(({ meter }) => meter?.roundTripMs ?? []))
+  }
+
+  /** The site whose link sets the budget. If all paths are alike, that is this one. */
+  get bottleneck(): PeerId {
+    const paths = [...this.#feeds].flatMap(([site, { meter }]) =>
+      meter ? { site, ms: Math.max(1, meter.delayMs - this.#turnOf(site)) } : [],
+    )
+    const [slowest] = paths.toSorted((a, b) => b.ms - a.ms)
+    const usual = lowerMedian(paths.map(({ ms }) => ms)) + this.#latest.spreadMs / SLOWER
+    return slowest && slowest.ms > SLOWER * usual ? slowest.site : this.#c.transport.id
   }
 
   /** The sites that find its next update too large. */
@@ -52,12 +89,19 @@ export class Feeds {
     return budgets.length > 0 ? Math.min(...budgets) : undefined
   }
 
+  /** Whether all paths are known to have much room. */
+  hasRoom(intervalMs: number): boolean {
+    return this.#feeds.values().every(({ meter }) => meter?.isMeasured && !meter.isBusy(intervalMs))
+  }
+
   /** Whether updates queue up on most paths. One site that hangs must not stop those to the others. */
   isCongested(intervalMs: number): boolean {
     const now = this.#c.clock.now()
-    return (
-      2 * [...this.#feeds.values()].filter(({ meter }) => meter?.isCongested(intervalMs, now)).length > this.#feeds.size
-    )
+    const isQueued = ({ meter, confirmed, failures }: Feed): boolean =>
+      meter?.isMeasured
+        ? meter.isCongested(intervalMs, now)
+        : failures === 0 && this.#published - confirmed >= FIRST_WINDOW
+    return 2 * [...this.#feeds.values()].filter(isQueued).length > this.#feeds.size
   }
 
   /** From now on sends to these sites. */
@@ -74,9 +118,19 @@ export class Feeds {
     }
   }
 
-  onPublished({ number, body }: SignedUpdate): void {
+  /** @param spreadMs over which it may leave for the sites */
+  onPublished({ number, body }: SignedUpdate, spreadMs: number): void {
+    this.#latest = { at: this.#c.clock.now(), spreadMs: this.#feeds.size > AT_ONCE ? spreadMs : 0 }
     for (const { meter, confirmed } of this.#feeds.values())
       if (number - confirmed < MOST_MEASURED) meter?.sent(number, body.length, this.#c.clock.now())
+  }
+
+  /** Milliseconds after publishing. Each site begins with the one after it, so that no receiver gets a burst either. */
+  #turnOf(site: PeerId): number {
+    const { id } = this.#c.transport
+    const ring = [id, ...this.#feeds.keys()].sort()
+    const place = (ring.indexOf(site) - ring.indexOf(id) - 1 + ring.length) % ring.length
+    return (this.#latest.spreadMs * place) / Math.max(1, this.#feeds.size)
   }
 
   get #published(): number {
@@ -142,10 +196,12 @@ export class Feeds {
     const path = transport.pathTo?.(channel.peer)
     let confirming = Promise.resolve()
     let hasFailed = false
+    let window = FIRST_WINDOW
     const confirm = async (number: number): Promise<void> => {
       const [answer] = await whileMoving(this.#c, channel, signal, inner => receiveBytes(channel, 1, inner))
       if (answer !== TAKEN) throw new ExchangeRefused('too-far')
       Object.assign(feed, { confirmed: number + 1, failures: 0, hasRefused: false })
+      window = Math.min(MOST_MEASURED, window + 1)
       tally.count({ log: own, number }, feed.meter?.confirmed(number, clock.now()))
       news.announce()
     }
@@ -156,12 +212,16 @@ export class Feeds {
     try {
       for (let [next, sentAt] = [feed.confirmed, clock.now()]; !hasFailed && !signal.aborted; ) {
         if (clock.now() - sentAt > SILENCE_MS / 2 || transport.pathTo?.(channel.peer) !== path) break
-        if (next >= Math.min(this.#published, feed.confirmed + MOST_MEASURED)) {
+        if (next >= Math.min(this.#published, feed.confirmed + window)) {
           await news.next(SILENCE_MS / 4, signal)
           continue
         }
         const update = store.get(own.id, next++)
         if (!update) throw new ExchangeRefused('too-stale')
+        // It may be older than the meter.
+        if (!feed.meter?.isMeasured) feed.meter?.sent(update.number, update.body.length, clock.now())
+        const early = Math.floor(this.#latest.at + this.#turnOf(channel.peer) - clock.now())
+        if (early > 0 && next === this.#published) await clock.sleep(early, signal)
         await whileMoving(this.#c, channel, signal, inner => sendUpdate(channel, update, inner))
         sentAt = clock.now()
         const { number } = update

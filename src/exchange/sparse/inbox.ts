@@ -5,10 +5,11 @@ import type { Channel, PeerId } from '../../network/transport.ts'
 import { ExchangeRefused, failureOf } from '../failure.ts'
 import type { Influence } from './influence.ts'
 import { type Request, receiveUpdate, sendBytes, signedBytes, TAKEN, whileMoving } from './protocol.ts'
+import type { Schedule } from './schedule.ts'
 import type { SharedSum, SparseComponents } from './shared-sum.ts'
 import type { Traffic } from './traffic.ts'
 import { decodeUpdate } from './update.ts'
-import type { UpdateBound } from './update-bound.ts'
+import { growthOver, type UpdateBound } from './update-bound.ts'
 import { type Log, logOf, type SignedUpdate } from './update-store.ts'
 
 /** Milliseconds for which an update that seems too large waits: the sizes that its author went by may still be under way. */
@@ -21,6 +22,7 @@ export interface SparseState {
   sum: SharedSum
   bound: UpdateBound
   influence: Influence
+  schedule: Schedule
   traffic: Traffic
 }
 
@@ -76,7 +78,7 @@ export class Inbox {
   }
 
   async #take(signed: SignedUpdate, sender: PeerId, signal: AbortSignal): Promise<void> {
-    const { sum, bound, influence, transport, clock, run, parts, sites } = this.#c
+    const { sum, bound, influence, schedule, transport, clock, run, parts, sites } = this.#c
     const { version } = sum
     const { id, author } = signed.log
     if (signed.number < sum.count(id)) return
@@ -88,7 +90,7 @@ export class Inbox {
         message: `Peer ${sender} sent an update that its author did not sign`,
       })
     const update = await decodeUpdate(signed.body, parts, clock)
-    update.scale = Math.min(update.scale, influence.largestScale)
+    update.scale = Math.min(update.scale, influence.largestFactor * growthOver(schedule.longestPeriod))
     const init = { isRelayed: sender !== author, isFirst: signed.number === 0, modelNorm: sum.norm }
     for (const end = clock.now() + DOUBT_MS; ; await sum.news.next(DOUBT_MS, signal)) {
       signal.throwIfAborted()
@@ -101,7 +103,6 @@ export class Inbox {
       if (!isAdmitted && clock.now() >= end) throw new ExchangeRefused('too-far')
     }
     bound.note(author, update, init.isFirst)
-    influence.note(author, update.weight)
     sum.add(signed, update)
     this.#onUpdate()
   }

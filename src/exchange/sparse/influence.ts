@@ -1,71 +1,101 @@
-import { lowerMedian } from '../../core/median.ts'
-import { remember } from '../../core/remember.ts'
-import type { PeerId } from '../../network/transport.ts'
-import type { SparseComponents } from './shared-sum.ts'
-import { DENSITY } from './update.ts'
-
-/** Local steps in which a site publishes every part once, unless the run is short. */
-export const USUAL_PERIOD = 10
-
-/** A short run publishes more often, but only while a step's parts have at most this many values. */
-const VALUES_PER_STEP = 2 ** 22
+import { lowerMedian, median } from '../../core/median.ts'
+import { USUAL_PERIOD } from './schedule.ts'
+import type { SharedSum, SparseComponents } from './shared-sum.ts'
 
 /** Another site's weight counts within this factor of the median. */
 const WEIGHT_RANGE = 16
 
-const MOST_SITES = 256
-
-export interface InfluenceSettings {
-  every: number | 'auto'
-  outerLearningRate: number | 'auto'
+/** Chosen on the tuning recipes: docs/decisions/sparse-updates.md. */
+const RULE = {
+  /** What each further site adds to the outer learning rate, and its limit. */
+  perSite: 1.5,
+  most: 16,
+  /** It is divided by (1 + cosine × other sites, up to `agreeing`) to the power of `caution`. */
+  agreeing: 2,
+  caution: 2.5,
+  /** It exceeds `safe`, which grows in a shorter period, only as far as the usual period then changes a matrix by this share of its norm. */
+  safe: 4,
+  trusted: 0.4,
+  /** Where less is delivered, sites that agree get up to this rate in all directions: the few entries must stand in for the rest. */
+  starved: { delivered: 0.75, rate: 2 },
+  /** Cosines at which sites begin to agree, and agree fully. */
+  agreed: { from: 0.03, fully: 1 / 3 },
 }
 
-/** How often a site publishes its change, and how much that counts in the shared model. */
+interface Measured {
+  /** Between two sites' changes, on average. */
+  cosine: number
+  /** A usual period's change over the matrix's norm. */
+  relative: number
+  /** Share of this site's change; 1 unless a starved link holds it back. */
+  delivered: number
+}
+
+export interface OuterRate {
+  rate: number
+  /** The same along the leading directions. */
+  leading: number
+  /** Multiple of the others' updates that is taken off the unsent change: see `discount`. */
+  discount: number
+}
+
+/** How much a site's change counts in the shared model. */
 export class Influence {
-  readonly #c: SparseComponents
-  readonly #settings: InfluenceSettings
-  readonly #weights = new Map<PeerId, number>()
+  readonly #c: SparseComponents & { sum: SharedSum }
+  readonly #rate: number | 'auto'
 
-  constructor(components: SparseComponents, settings: InfluenceSettings) {
+  constructor(components: SparseComponents & { sum: SharedSum }, outerLearningRate: number | 'auto') {
     this.#c = components
-    this.#settings = settings
+    this.#rate = outerLearningRate
   }
 
-  /** Local steps between two updates of a part. */
-  get period(): number {
-    const { contribution, parts } = this.#c
-    if (this.#settings.every !== 'auto') return this.#settings.every
-    const least = Math.ceil((parts.length * parts[0]!.length) / VALUES_PER_STEP)
-    return Math.min(USUAL_PERIOD, Math.max(least, contribution?.period() ?? Infinity))
+  get isAutomatic(): boolean {
+    return this.#rate === 'auto'
   }
 
-  /** This site's share of all weights, times the outer learning rate. @param steps that the change took */
-  factor(density: number, steps: number): number {
-    const own = this.#c.contribution?.weight()
-    const weights = [own ?? 1, ...this.#c.sites().map(site => (own ? this.#weights.get(site) || own : 1))]
-    const most = WEIGHT_RANGE * lowerMedian(weights)
-    const total = weights.reduce((sum, weight) => sum + Math.min(most, weight), 0)
-    return (this.#outerRate(density, steps) * Math.min(most, weights[0]!)) / total
+  /** This site's share of all weights, times a rate that the user has set. */
+  get factor(): number {
+    return this.#shares()[0]! * (this.#rate === 'auto' ? 1 : this.#rate)
   }
 
-  /** Of an honest site's `Update.scale`, which is its factor times the root of its period. */
-  get largestScale(): number {
-    const { every } = this.#settings
+  /** Of an honest site's `factor`. */
+  get largestFactor(): number {
     const share = this.#c.contribution?.hasEqualSteps === false ? 1 : 1 / 2
-    return Math.max(1, share * this.#outerRate(DENSITY.least, 0)) * Math.sqrt(every === 'auto' ? USUAL_PERIOD : every)
+    return this.#rate === 'auto' ? 1 : Math.max(1, share * this.#rate)
   }
 
-  note(site: PeerId, weight: number): void {
-    remember(this.#weights, site, weight, MOST_SITES)
+  /**
+   * The automatic outer learning rate of a matrix: unrelated changes add up, and equal ones are averaged.
+   * @param steps that this site's change took
+   */
+  rates(steps: number): (matrix: Measured) => OuterRate {
+    if (!this.isAutomatic) return () => ({ rate: 1, leading: 1, discount: 1 })
+    const { sites, sum } = this.#c
+    const others = 1 / this.#shares().reduce((all, share) => all + share ** 2, 0) - 1
+    // In a longer period, sites get near to their own optima in more directions than are damped.
+    const period = Math.max(1, median([steps, ...sites().flatMap(site => sum.claimsOf(site)?.steps ?? [])]))
+    const haste = USUAL_PERIOD / period
+    const excessOf = (rate: number): number => Math.max(0, rate - 1) * Math.min(1, haste)
+    const most = Math.min(RULE.most, 1 + RULE.perSite * others)
+    return ({ cosine, relative, delivered }) => {
+      const agreement = cosine < RULE.agreed.from ? 0 : Math.min(1, cosine / RULE.agreed.fully)
+      const starved = Math.min(RULE.starved.rate, 1 + others, RULE.starved.delivered / delivered)
+      const leading = 1 + agreement * excessOf(starved)
+      const overlap = 1 + Math.min(RULE.agreeing, others) * Math.max(0, cosine)
+      const trusted = Math.max(RULE.safe * Math.cbrt(Math.max(1, haste)), RULE.trusted / relative)
+      const rate = Math.max(leading, 1 + excessOf(Math.min(trusted, most / overlap ** RULE.caution)))
+      return { rate, leading, discount: agreement * (rate - 1) }
+    }
   }
 
-  /** The sparser the updates, the fewer sites move the same value at once, and the further each may: docs/decisions/sparse-updates.md. */
-  #outerRate(density: number, steps: number): number {
-    const { outerLearningRate } = this.#settings
-    if (outerLearningRate !== 'auto') return outerLearningRate
-    const sites = 1 + this.#c.sites().length
-    const rate = Math.min(sites, Math.min(2, Math.sqrt(sites)) * Math.min(2, Math.cbrt(DENSITY.most / density)))
-    // In a longer period, sites get nearer to their own optima, which a high rate would overshoot.
-    return 1 + (rate - 1) * Math.min(1, USUAL_PERIOD / Math.max(1, steps))
+  /** This site's first. */
+  #shares(): number[] {
+    const { contribution, sites, sum } = this.#c
+    const own = contribution?.weight()
+    const claimed = [own ?? 1, ...sites().map(site => (own ? sum.claimsOf(site)?.weight || own : 1))]
+    const most = WEIGHT_RANGE * lowerMedian(claimed)
+    const weights = claimed.map(weight => Math.min(most, weight))
+    const total = weights.reduce((all, weight) => all + weight, 0)
+    return weights.map(weight => weight / total)
   }
 }

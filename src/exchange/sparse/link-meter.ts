@@ -7,6 +7,8 @@ const LEAST_DELAY_MS = 100
 /** Weight of the earlier measurements at each new one. */
 const MEMORY = 0.8
 
+const BUSY = 1 / 10
+
 /** An update that takes this many times as long as it should is stuck in a queue. */
 const CONGESTED = 4
 
@@ -25,7 +27,21 @@ export class LinkMeter {
     this.#roundTripMs = roundTripMs
   }
 
+  get isMeasured(): boolean {
+    return this.#mean.weight > 0
+  }
+
+  get roundTripMs(): number {
+    return this.#roundTripMs
+  }
+
+  /** How long updates take beyond a round trip. */
+  get delayMs(): number {
+    return Math.max(0, this.#mean.ms - this.#roundTripMs)
+  }
+
   sent(number: number, own: number, now: number): void {
+    if (this.#flying.has(number)) return
     const bytes = this.#flying.values().reduce((sum, update) => sum + update.own, own)
     this.#flying.set(number, { at: now, own, bytes })
   }
@@ -46,11 +62,16 @@ export class LinkMeter {
 
   /** Bytes for each of so many updates in `intervalMs`; undefined before the first measurement. */
   budget(intervalMs: number, updates = 1): number | undefined {
-    if (this.#mean.weight === 0) return undefined
+    if (!this.isMeasured) return undefined
     const { bytes, ms } = this.#mean
     const perInterval = bytes * Math.min(1, intervalMs / ms)
     // A shaper lets a short burst through at any speed, so the link may be slower than it seems.
     return perInterval * Math.min(2, this.#goalMs(intervalMs) / ms / updates)
+  }
+
+  /** Whether updates take a good share of their time. If not, the budget is low only because little was sent. */
+  isBusy(intervalMs: number): boolean {
+    return this.delayMs > BUSY * (this.#goalMs(intervalMs) - this.#roundTripMs)
   }
 
   isCongested(intervalMs: number, now: number): boolean {

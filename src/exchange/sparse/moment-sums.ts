@@ -1,5 +1,5 @@
 import type { Clock } from '../../core/clock.ts'
-import { type Block, inTurns, type Part } from './parts.ts'
+import { type Block, edgesOf, inTurns, type Part, rowsOf } from './parts.ts'
 
 // Adam scales a faint gradient, such as that against a class which a site lacks, up to a full step. So sites share their second moments,
 // as the means of each block's rows and columns (Shazeer and Stern 2018, arXiv:1804.04235), in a byte each.
@@ -8,12 +8,12 @@ const CODES = { perOctave: 3, ofOne: 200 }
 const MEANS = Float32Array.from({ length: 256 }, (_, code) => code && 2 ** ((code - CODES.ofOne) / CODES.perOctave))
 
 /** How far an optimizer moves towards the result of `aimAtSwarm`. It has made a step since it was read, which must still count. */
-export const MOMENT_SHARE = 1 / 2
+export const MOMENT_SHARE = 7 / 8
 
-const rowsOf = ({ start, end, columns }: Block): number => Math.ceil((end - start) / columns)
+/** A site's own detail is scaled up by at most this: where its gradients are faint, it says little. */
+const MOST_SCALED = 4
 
-export const sumsLength = ({ blocks }: Part): number =>
-  blocks.reduce((sum, block) => sum + rowsOf(block) + block.columns, 0)
+export const sumsLength = ({ blocks }: Part): number => blocks.reduce((sum, block) => sum + edgesOf(block), 0)
 
 /** @param second the part's second moments */
 export async function encodeSums(part: Part, second: Float32Array, clock: Pick<Clock, 'turn'>): Promise<Uint8Array> {
@@ -25,7 +25,7 @@ export async function encodeSums(part: Part, second: Float32Array, clock: Pick<C
   return new Uint8Array(codes.buffer)
 }
 
-/** Turns a site's second moments into the target for `MOMENT_SHARE`: its own detail, with the swarm's row and column means. */
+/** Turns a site's second moments into the target for `MOMENT_SHARE`: the swarm's row and column means, with half of its own detail. */
 export async function aimAtSwarm(
   part: Part,
   second: Float32Array,
@@ -34,7 +34,7 @@ export async function aimAtSwarm(
 ): Promise<void> {
   let at = 0
   await inTurns(clock, part.blocks, block => {
-    const length = rowsOf(block) + block.columns
+    const length = edgesOf(block)
     const sites = [sums.own, ...sums.others].map(codes =>
       new Float64Array(codes.subarray(at, at + length)).map(code => MEANS[code]!),
     )
@@ -43,8 +43,13 @@ export async function aimAtSwarm(
     // Huge moments would stop all training, and any slack in this bound would compound.
     const bound = Math.max(totals[0]!, totals.toSorted((a, b) => b - a)[1] ?? 0)
     const shares = totals.map(total => Math.min(1, bound / (total || 1)) / sites.length)
-    const swarm = sites[0]!.map((_, i) => sites.reduce((sum, means, site) => sum + shares[site]! * means[i]!, 0))
-    replaceMeans(block, second, sites[0]!, swarm)
+    const exact = meansOf(block, second)
+    const swarm = sites[0]!.map((coded, i) => {
+      // Moments change by less than a code between two updates, and rounding would hold them still.
+      const unrounded = coded > 0 ? exact[i]! / coded : 1
+      return unrounded * sites.reduce((sum, means, site) => sum + shares[site]! * means[i]!, 0)
+    })
+    replaceMeans(block, second, exact, swarm)
   })
 }
 
@@ -71,15 +76,12 @@ function replaceMeans(
   swarm: Float64Array,
 ): void {
   const [ownMean, swarmMean] = [sumOf(own) / own.length || 1, sumOf(swarm) / swarm.length || 1]
-  const gain = 1 / MOMENT_SHARE
+  const ratios = swarm.map((mean, i) => mean / (own[i] || 1))
   for (let row = columns, at = start; at < end; row++) {
-    const ownRow = own[row]! / ownMean
+    const rowRatio = (ratios[row]! * ownMean) / swarmMean
     const swarmRow = swarm[row]! / swarmMean
-    for (let column = 0; column < columns && at < end; column++, at++) {
-      const wanted = swarmRow * swarm[column]!
-      const target = values[at]! + gain * (wanted - ownRow * own[column]!)
-      values[at] = Math.max(target, wanted / 4)
-    }
+    for (let column = 0; column < columns && at < end; column++, at++)
+      values[at] = (values[at]! * Math.min(MOST_SCALED, rowRatio * ratios[column]!) + swarmRow * swarm[column]!) / 2
   }
 }
 

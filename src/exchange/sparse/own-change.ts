@@ -1,23 +1,53 @@
+import { lowerMedian } from '../../core/median.ts'
 import { Semaphore } from '../../core/semaphore.ts'
 import { warn } from '../../core/telemetry.ts'
-import { addScaled, blend, copyVector, roughSumOfSquares, triad } from '../../core/vector.ts'
+import { addScaled, copyVector, roughSumOfSquares, triad } from '../../core/vector.ts'
+import type { PeerId } from '../../network/transport.ts'
+import { Directions, directionsLength } from './directions.ts'
 import type { SparseState } from './inbox.ts'
-import { USUAL_PERIOD } from './influence.ts'
+import { meanOver, OuterStep } from './outer-step.ts'
 import { CHUNK, cutRange, inTurns, type Part, type Range } from './parts.ts'
 import { signedBytes } from './protocol.ts'
+import { USUAL_PERIOD } from './schedule.ts'
 import { Selector } from './selection.ts'
 import type { SparseComponents } from './shared-sum.ts'
-import { discount, narrow, widen } from './unsent.ts'
+import { accumulate, discount, narrow, widen } from './unsent.ts'
 import { type CodedChunk, encodeUpdate, entriesOf, GRID, onGrid, type Update } from './update.ts'
+import { growthOver } from './update-bound.ts'
 import type { SignedUpdate } from './update-store.ts'
 
 /** What is left of the unsent change after `USUAL_PERIOD` steps (SparseLoCo, arXiv:2508.15706). */
 const DECAY = 0.95
 
+/** Share of a block's root mean square change below which a value's change is faint. */
+const FAINT = 0.1
+
+/** A final flush leaves about this share of a part's whole change unsent, by its norm. */
+const REMAINDER = 0.05
+
+/** A site's change is like the others' up to this multiple. */
+const USUAL_CHANGE = 2
+
+/** Of a block's change. Products of a larger one could overflow float32. */
+const MOST_SQUARES = 1e30
+
 /** Passes over the model with updates that are too small or too large, before the user is told. */
 const ODD_PASSES = 5
 
 type Vector = Float32Array<SharedArrayBuffer>
+
+interface Account {
+  /** Error feedback. */
+  unsent: Uint16Array
+  outer: OuterStep
+  /** Of the latest update during training. */
+  steps: number
+  change: number
+  statistics: Float32Array
+  phase: 'training' | 'flushing' | 'flushed'
+}
+
+type Extracted = Omit<Update, 'sums'>
 
 /** The arithmetic of `sparse`: what a site publishes of its own change, and how it follows the shared model. */
 export class OwnChange {
@@ -25,9 +55,10 @@ export class OwnChange {
   readonly #selector: Selector
   readonly #change: Vector
   readonly #rounded: Vector
-  /** Error feedback, by part. A site that trains alone needs none. */
-  readonly #unsent = new Map<Part, Uint16Array>()
-  /** The same of one part at a time, in float32. */
+  readonly #directions: Directions
+  /** A site that trains alone needs none. */
+  readonly #accounts = new Map<Part, Account>()
+  /** The unsent change of one part at a time, in float32. */
   #widened: Vector | undefined
   readonly #widening = new Semaphore(1)
   readonly #numbering = new Semaphore(1)
@@ -41,51 +72,87 @@ export class OwnChange {
       { ...components, allocate },
       Math.max(...components.parts.map(({ length }) => length)),
     )
-    this.#change = allocate(CHUNK)
+    const blocks = components.parts.flatMap(part => part.blocks)
+    this.#change = allocate(blocks.reduce((most, { start, end }) => Math.max(most, end - start), 1))
+    this.#directions = new Directions(components.parts, allocate)
     this.#rounded = allocate(CHUNK)
   }
 
+  /** See `Delivery.delivered`. */
+  get delivered(): number | undefined {
+    const tensors = [...this.#accounts.values()].flatMap(({ outer }) => outer.tensors)
+    return meanOver(tensors, 'delivered')
+  }
+
   forget(): void {
-    for (const unsent of this.#unsent.values()) unsent.fill(0)
+    for (const [part, account] of this.#accounts) {
+      account.unsent.fill(0)
+      account.outer = this.#newOuterStep(part)
+    }
   }
 
   /**
    * Adds the site's change of a part to what is unsent, and takes the largest entries out of that.
    * @param own the trainer's values
-   * @param steps since the part's last update
+   * @param init `steps`: since the part's last update; `proposes`: whether the update carries directions
    */
-  extract(part: Part, own: Vector, density: number, steps: number): Promise<Omit<Update, 'sums'>> {
-    return this.#widening.run(async () => {
-      const update = await this.#extract(part, own, density, steps)
-      await inTurns(this.#c.clock, part.chunks, ({ start, end }) =>
-        narrow(this.#widened!.subarray(start, end), this.#unsent.get(part)!.subarray(start, end)),
-      )
-      return update
+  extract(part: Part, own: Vector, init: { density: number; steps: number; proposes: boolean }): Promise<Extracted> {
+    const { influence, sum, transport, sites } = this.#c
+    const { density, steps, proposes } = init
+    return this.#withUnsent(part, async (unsent, account) => {
+      const statistics = Float32Array.from(part.statistics.flatMap(({ start, end }) => [...own.subarray(start, end)]))
+      Object.assign(account, { steps, statistics, phase: 'training' })
+      account.outer.prepare(own, sum.notesOf(part, [transport.id, ...sites()]), steps, this.#c.schedule.isStarved)
+      const directions = new Int8Array(proposes ? directionsLength(part) : 0)
+      const norm = await this.#accumulate(part, own, proposes ? directions : undefined)
+      account.change = norm / growthOver(steps)
+      account.outer.onUnsent(unsent, 0)
+      const selected = await this.#selector.select(part, unsent, density)
+      const { factor } = influence
+      const isAlike = this.#c.isAlike?.() ?? false
+      const allowed = this.#allowed(selected, isAlike)
+      // A slow link makes few entries large, and what the bound cuts off them only has to wait.
+      const isBacklog = allowed > 0 && allowed < 1 && this.#isUsual(part, account.change)
+      const isSuspect = !(isAlike || isBacklog)
+      // The further beyond the limit, the likelier a mistake, which would do harm even at the limit.
+      const gain = factor * allowed ** (isSuspect ? 2 : 1)
+      const update = this.#update(part, selected, gain, factor)
+      this.#watchSilence(await this.#subtract(update, unsent, isBacklog ? factor : gain))
+      account.outer.onUnsent(unsent, 1)
+      if (allowed > 0) this.#watchClipping(isSuspect ? allowed : 1)
+      if (isSuspect && allowed > 0 && allowed < 1 / 2) account.phase = 'flushed'
+      return { ...update, directions }
     })
   }
 
-  async #extract(part: Part, own: Vector, density: number, steps: number): Promise<Omit<Update, 'sums'>> {
-    const { clock, influence, contribution } = this.#c
-    const unsent = await this.#accumulate(part, own)
-    const selected = await this.#selector.select(part, unsent, density)
-    const { period } = influence
-    const factor = influence.factor(density, steps)
-    const size = selected.norm / Math.sqrt(period)
-    const isAlike = this.#c.isAlike?.() ?? false
-    const allowed = Math.min(1, this.#limit(isAlike) / (size || 1))
-    // The further beyond the limit, the likelier a mistake, which would do harm even at the limit.
-    const gain = factor * allowed ** (isAlike ? 1 : 2)
-    const level = (magnitude: number): number => Math.fround(onGrid(gain * magnitude))
-    const chunks = selected.chunks.map(chunk => {
-      const [low, high] = [level(chunk.low), level(chunk.high)]
-      return { ...chunk, low, high, count: low + high > 0 ? chunk.count : 0 }
+  /** Whether `extractRest` has something worth sending. */
+  hasRest(part: Part): boolean {
+    const account = this.#accounts.get(part)
+    return (
+      account !== undefined &&
+      account.phase !== 'flushed' &&
+      (meanOver(account.outer.tensors, 'remainder') ?? 0) > REMAINDER
+    )
+  }
+
+  /** More of the unsent change, after the last step. */
+  extractRest(part: Part, density: number): Promise<Extracted> {
+    const { influence, clock } = this.#c
+    return this.#withUnsent(part, async (unsent, account) => {
+      if (account.phase === 'training') {
+        await inTurns(clock, part.blocks, block =>
+          account.outer.shorten(block, unsent.subarray(block.start, block.end)),
+        )
+        account.outer.onUnsent(unsent, 0)
+      }
+      const selected = await this.#selector.select(part, unsent, density)
+      const { factor } = influence
+      // It holds many periods, so it may well be clipped. What that leaves stays unsent.
+      const update = this.#update(part, selected, factor * this.#allowed(selected, true), factor)
+      account.phase = (await this.#subtract(update, unsent, factor)) ? 'flushing' : 'flushed'
+      account.outer.onUnsent(unsent, 1)
+      return update
     })
-    const filled = chunks.filter(({ count }) => count > 0)
-    await inTurns(clock, filled, chunk => subtract(unsent, chunk, 1 / gain))
-    this.#watchSilence(filled.length > 0)
-    if (allowed > 0 && !isAlike) this.#watchClipping(allowed)
-    const statistics = Float32Array.from(part.statistics.flatMap(({ start, end }) => [...own.subarray(start, end)]))
-    return { part, weight: contribution?.weight() ?? 0, size, scale: factor * Math.sqrt(period), chunks, statistics }
   }
 
   /** Signs an update and adds it to the shared model. */
@@ -109,17 +176,20 @@ export class OwnChange {
   async rebase(part: Part, values: Vector): Promise<number> {
     const { sum, clock, parameters, transport } = this.#c
     const others = (await sum.fold(part)).filter(({ author }) => author !== transport.id)
-    const unsent = this.#unsent.get(part)
+    const account = this.#accounts.get(part)
     await inTurns(clock, cutRange({ start: 0, end: part.length }, CHUNK), range =>
       addScaled(values.subarray(range.start, range.end), this.#shared(part, range), -1),
     )
     const [{ step }] = await Promise.all([
       parameters.apply(part.offset, values, -1),
-      unsent &&
+      account?.phase === 'training' &&
         inTurns(
           clock,
           others.flatMap(({ chunks }) => chunks),
-          chunk => discount(unsent, chunk),
+          chunk => {
+            const scale = account.outer.discountAt(chunk)
+            if (scale > 0) discount(account.unsent, chunk, scale)
+          },
         ),
     ])
     return step
@@ -146,38 +216,99 @@ export class OwnChange {
     return rounded
   }
 
-  async #accumulate(part: Part, own: Vector): Promise<Vector> {
-    const { clock, parameters, influence, traffic } = this.#c
-    const stored = this.#unsent.get(part) ?? new Uint16Array(part.length)
-    this.#unsent.set(part, stored)
-    this.#widened ??= parameters.allocate(Math.max(...this.#c.parts.map(({ length }) => length)))
-    // Padding and statistics are in no chunk, but the selector samples them.
-    const unsent = this.#widened.subarray(0, part.length)
-    for (const [i, { end }] of [{ end: 0 }, ...part.blocks].entries()) unsent.fill(0, end, part.blocks[i]?.start)
-    const decay = DECAY ** Math.min(1, influence.period / USUAL_PERIOD)
+  #withUnsent(part: Part, task: (unsent: Vector, account: Account) => Promise<Extracted>): Promise<Extracted> {
+    const { clock, parameters, parts, random } = this.#c
+    return this.#widening.run(async () => {
+      const account = this.#accounts.get(part) ?? newAccount(part, this.#newOuterStep(part))
+      this.#accounts.set(part, account)
+      this.#widened ??= parameters.allocate(Math.max(...parts.map(({ length }) => length)))
+      const unsent = this.#widened.subarray(0, part.length)
+      const ranges = cutRange({ start: 0, end: part.length }, CHUNK)
+      await inTurns(clock, ranges, ({ start, end }) =>
+        widen(account.unsent.subarray(start, end), unsent.subarray(start, end)),
+      )
+      account.outer.onUnsent(unsent, 1) // what was discounted, other sites have delivered
+      const update = await task(unsent, account)
+      await inTurns(clock, ranges, ({ start, end }) =>
+        narrow(unsent.subarray(start, end), account.unsent.subarray(start, end), random.next()),
+      )
+      return update
+    })
+  }
+
+  /** @returns the norm of the change as the trainer made it */
+  async #accumulate(part: Part, own: Vector, proposed: Int8Array | undefined): Promise<number> {
+    const { clock, traffic } = this.#c
+    const { outer, steps } = this.#accounts.get(part)!
+    const decay = DECAY ** (Math.min(1, steps / USUAL_PERIOD) * this.#relativeDensity(part))
     let squares = 0
-    await inTurns(clock, part.chunks, ({ start, end }) => {
-      widen(stored.subarray(start, end), unsent.subarray(start, end))
-      const change = this.#change.subarray(0, end - start)
-      triad(change, own.subarray(start, end), this.#shared(part, { start, end }), -1)
+    await inTurns(clock, part.blocks, block => {
+      const change = this.#change.subarray(0, block.end - block.start)
+      for (const { start, end } of cutRange(block, CHUNK)) {
+        const into = change.subarray(start - block.start, end - block.start)
+        triad(into, own.subarray(start, end), this.#shared(part, { start, end }), -1)
+      }
       const added = roughSumOfSquares(change)
       // The trainer reports its own divergence, and the others must not get it.
-      if (!Number.isFinite(added)) return
-      blend(unsent.subarray(start, end), decay, change, 1)
+      if (!(added < MOST_SQUARES)) return
+      outer.lengthen(block, change, proposed)
+      const faint = FAINT * Math.sqrt(roughSumOfSquares(change) / change.length)
+      accumulate(this.#widened!.subarray(block.start, block.end), change, decay, faint)
       squares += added
     })
     traffic.latest.distance = Math.sqrt(squares / part.length)
-    return unsent
+    return Math.sqrt(squares)
   }
 
-  /** The first updates only announce their size, so that a site with a wrong learning rate is clipped from the start. */
-  #limit(isAlike: boolean): number {
-    const { bound, sum, transport, parts, sites } = this.#c
+  /** At most 1. On a slower link than the others', a change waits for longer, and must not lose more by that. */
+  #relativeDensity(part: Part): number {
+    const { sum, sites, transport } = this.#c
+    const entries = (of: readonly PeerId[]): number => lowerMedian(sum.notesOf(part, of).map(notes => notes.entries))
+    return Math.min(1, (1 + entries([transport.id])) / (1 + entries(sites())))
+  }
+
+  #isUsual(part: Part, change: number): boolean {
+    const { sum, sites } = this.#c
+    return change <= USUAL_CHANGE * lowerMedian(sum.notesOf(part, sites()).map(notes => notes.change))
+  }
+
+  #newOuterStep(part: Part): OuterStep {
+    return new OuterStep({ directions: this.#directions, influence: this.#c.influence }, part)
+  }
+
+  /** @param gain on the selected values @param factor the same without clipping */
+  #update(part: Part, selected: { chunks: CodedChunk[]; norm: number }, gain: number, factor: number): Extracted {
+    const { schedule, contribution } = this.#c
+    const { steps, change, statistics, outer } = this.#accounts.get(part)!
+    const level = (magnitude: number): number => Math.fround(onGrid(gain * magnitude))
+    const chunks = selected.chunks.map(chunk => {
+      const [low, high] = [level(chunk.low), level(chunk.high)]
+      return { ...chunk, low, high, count: low + high > 0 ? chunk.count : 0 }
+    })
+    const growth = growthOver(schedule.period)
+    const claims = { weight: contribution?.weight() ?? 0, affordable: schedule.affordable, steps }
+    const notes = { statistics, change, sketches: outer.sketches, directions: new Int8Array() }
+    return { part, chunks, size: selected.norm / growth, scale: factor * growth, ...claims, ...notes }
+  }
+
+  /** @returns whether the update has entries */
+  async #subtract({ chunks }: Extracted, unsent: Vector, gain: number): Promise<boolean> {
+    const filled = chunks.filter(({ count }) => count > 0)
+    await inTurns(this.#c.clock, filled, chunk => subtract(unsent, chunk, 1 / gain))
+    return filled.length > 0
+  }
+
+  /**
+   * The share of these values that is within the bound. The first updates only announce their size, so that a site with a wrong learning
+   * rate is clipped from the start.
+   */
+  #allowed({ norm }: { norm: number }, byPeaks: boolean): number {
+    const { bound, sum, transport, parts, sites, schedule } = this.#c
     bound.meet([transport.id, ...sites()])
-    return (
-      bound.limitFor(transport.id, isAlike) ??
+    const limit =
+      bound.limitFor(transport.id, byPeaks) ??
       (sites().length > 1 && sum.count(sum.own.id) < parts.length ? 0 : Infinity)
-    )
+    return Math.min(1, (limit * growthOver(schedule.period)) / (norm || 1))
   }
 
   #watchClipping(allowed: number): void {
@@ -198,6 +329,15 @@ export class OwnChange {
     warn(telemetry, 'updates-too-small', message)
   }
 }
+
+const newAccount = (part: Part, outer: OuterStep): Account => ({
+  unsent: new Uint16Array(part.length),
+  outer,
+  steps: 0,
+  change: 0,
+  statistics: new Float32Array(),
+  phase: 'training',
+})
 
 function subtract(unsent: Float32Array, chunk: CodedChunk, scale: number): void {
   const [places, changes] = entriesOf(chunk)

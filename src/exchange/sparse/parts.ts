@@ -7,7 +7,7 @@ export const CHUNK = 16_384
 export const TURN = 2 ** 19
 
 /** A model has this many parts, unless they would be shorter or longer than this. */
-const PARTS = { usual: 10, shortest: 4096, longest: 2 ** 24 }
+const PARTS = { usual: 10, shortest: 2 ** 17, longest: 2 ** 24 }
 
 export interface Range {
   start: number
@@ -17,6 +17,8 @@ export interface Range {
 /** Rows of one tensor. The last may be incomplete. */
 export interface Block extends Range {
   columns: number
+  /** Its place in `Part.tensors`. */
+  tensor: number
 }
 
 /** The stretch of the parameter vector that one update changes. Its ranges count from `offset`, and never span two tensors. */
@@ -28,13 +30,17 @@ export interface Part {
   blocks: Block[]
   /** The same values, cut more finely. */
   chunks: Range[]
+  /** The same values, by tensor. */
+  tensors: Range[]
+  /** Places in `tensors` of all but short vectors, such as biases. */
+  matrices: number[]
   statistics: Range[]
 }
 
 type Tensor = Pick<TensorSlot, 'offset' | 'length' | 'shape' | 'statistic' | 'padding'>
 
 export const partLength = (total: number): number =>
-  Math.max(PARTS.shortest, total / Math.max(PARTS.usual, Math.ceil(total / PARTS.longest)))
+  total / Math.max(Math.min(PARTS.usual, Math.floor(total / PARTS.shortest)), Math.ceil(total / PARTS.longest))
 
 /** Parts of about equal length, without gaps. All sites must cut alike, so this belongs to the protocol. */
 export function cutParts(tensors: readonly Tensor[]): Part[] {
@@ -43,15 +49,25 @@ export function cutParts(tensors: readonly Tensor[]): Part[] {
   const parts: Part[] = []
   for (const tensor of tensors) {
     const columns = columnsOf(tensor)
+    const isMatrix = tensor.shape.filter(axis => axis > 1).length > 1 || tensor.length > CHUNK
     const end = tensor.offset + tensor.length
     for (let at = tensor.offset; at < end; ) {
       if (at >= parts.length * size)
-        parts.push({ index: parts.length, offset: at, length: 0, blocks: [], chunks: [], statistics: [] })
+        parts.push({
+          index: parts.length,
+          offset: at,
+          length: 0,
+          blocks: [],
+          chunks: [],
+          tensors: [],
+          matrices: [],
+          statistics: [],
+        })
       const part = parts.at(-1)!
       const rows = Math.max(1, Math.ceil(Math.min(TURN, parts.length * size - at) / columns))
       const range = { start: at - part.offset, end: Math.min(end, at + rows * columns) - part.offset }
       if (tensor.statistic) part.statistics.push(range)
-      else part.blocks.push({ ...range, columns })
+      else addBlock(part, { ...range, columns }, at === tensor.offset || at === part.offset, isMatrix)
       at = part.offset + range.end
     }
   }
@@ -60,6 +76,18 @@ export function cutParts(tensors: readonly Tensor[]): Part[] {
     length: (parts[part.index + 1]?.offset ?? total) - part.offset,
     chunks: part.blocks.flatMap(block => cutRange(block, CHUNK)),
   }))
+}
+
+function addBlock(
+  { blocks, tensors, matrices }: Part,
+  block: Omit<Block, 'tensor'>,
+  isFirst: boolean,
+  isMatrix: boolean,
+): void {
+  if (isFirst && isMatrix) matrices.push(tensors.length)
+  if (isFirst) tensors.push({ start: block.start, end: block.end })
+  else tensors.at(-1)!.end = block.end
+  blocks.push({ ...block, tensor: tensors.length - 1 })
 }
 
 export function cutRange({ start, end }: Range, size: number): Range[] {
@@ -71,6 +99,11 @@ export function cutRange({ start, end }: Range, size: number): Range[] {
 
 export const lengthOf = (ranges: readonly Range[]): number =>
   ranges.reduce((sum, { start, end }) => sum + end - start, 0)
+
+export const rowsOf = ({ start, end, columns }: Block): number => Math.ceil((end - start) / columns)
+
+/** Its columns and rows together. */
+export const edgesOf = (block: Block): number => block.columns + rowsOf(block)
 
 /** Visits ranges in order, and lets the thread serve the network in between. */
 export async function inTurns<R extends Range>(
@@ -89,6 +122,6 @@ export async function inTurns<R extends Range>(
 }
 
 function columnsOf({ shape, length }: Tensor): number {
-  const row = shape.length > 1 ? length / shape[0]! : length
+  const row = length / (shape.find(axis => axis > 1) ?? 1)
   return row > 1 && row <= 4 * CHUNK ? row : Math.min(length, 1024)
 }

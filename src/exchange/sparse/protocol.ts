@@ -1,6 +1,7 @@
 import * as z from 'zod'
 import { withDeadline } from '../../core/deadline.ts'
 import { MurmurError } from '../../core/errors.ts'
+import { freeBytes } from '../../core/free-bytes.ts'
 import { countsByLog, modelVersion, shortHash } from '../../core/model-version.ts'
 import { progressClock } from '../../core/progress-clock.ts'
 import { sha256Of } from '../../core/sha256.ts'
@@ -19,7 +20,7 @@ import type { SignedUpdate } from './update-store.ts'
  *     fill      ->  range, [updates]
  *     repair, [digests of pieces]  ->  [a byte a piece: whether it differs], [those pieces]
  */
-export const SPARSE_PROTOCOL = '/murmuration/sparse/1.0.0'
+export const SPARSE_PROTOCOL = '/murmuration/sparse/2.0.0'
 
 /** Milliseconds without progress after which a stream is given up. */
 export const SILENCE_MS = 30_000
@@ -99,7 +100,7 @@ export function sendUpdate(channel: Channel, { body, signature }: SignedUpdate, 
   new DataView(frame.buffer).setUint32(0, body.length, true)
   frame.set([signature.length, ...signature], PREFIX_BYTES - 1)
   frame.set(body, PREFIX_BYTES + signature.length)
-  return sendBytes(channel, frame, signal)
+  return sendBytes(channel, frame, signal).then(() => freeBytes(frame))
 }
 
 /** @throws MurmurError `MESSAGE_INVALID` */

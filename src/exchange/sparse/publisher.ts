@@ -1,37 +1,25 @@
 import { isErrorCode } from '../../core/errors.ts'
 import { warn } from '../../core/telemetry.ts'
 import type { PeerId } from '../../network/transport.ts'
+import { directionsLength } from './directions.ts'
 import type { Feeds } from './feeds.ts'
 import type { SparseState } from './inbox.ts'
 import { aimAtSwarm, encodeSums, MOMENT_SHARE, sumsLength } from './moment-sums.ts'
 import { OwnChange } from './own-change.ts'
 import type { Part } from './parts.ts'
 import type { SparseComponents } from './shared-sum.ts'
-import { densityFor } from './update.ts'
 
 /** Each part under way needs a buffer: at least so many, and more while they hold few values. */
 const BUFFERS = { least: 3, values: 2 ** 23 }
 
-/** Bytes of an update: for each value until a link is measured, and at least, or its header would be most of it. */
-const BYTES = { first: 0.02, least: 128 }
-
-/** While a site fetches the model, updates shrink by this factor, so that they are still stored when it needs them. */
-const WHILE_JOINING = 4
-
-/** Of a site's updates while all others are gone: slowly, since they may come back and fetch them. */
-const GROWTH_ALONE = 1.005
-
 /** Steps for which a rebase waits for the other sites' updates of the same part. */
 const DELAY = 2
 
-/** Moment sums take at most this share of the bytes. A long part has them only with one in so many updates, as they double its cost. */
-const SUMS = { share: 1 / 6, long: 2 ** 19, every: 4 }
+/** Moment sums and directions take this share of the bytes, or at first this multiple. A long part has them seldom, as they double its cost. */
+const NOTES = { share: 1 / 4, first: 4, steps: 4, long: 2 ** 19, longSteps: 40 }
 
 /** Pending updates of a part, for each site, beyond which they are not left until its turn. */
 const BACKLOG = 2
-
-/** Steps with updates over which their rate is measured. */
-const RECENT = 8
 
 type Vector = Float32Array<SharedArrayBuffer>
 
@@ -53,19 +41,20 @@ export class Publisher {
   readonly #late = new Map<Part, PeerId[]>()
   readonly #free: Buffers[] = []
   readonly #longest: number
-  readonly #history: { updates: number; sumsAt: number; step: number }[]
-  readonly #recent: { at: number; parts: number }[] = []
+  /** `saved`: bytes of updates since the last with notes. */
+  readonly #history: { step: number; notesAt: number; saved: number }[]
   /** Fires when no rebase should wait. */
   #hurry = new AbortController()
-  #bytes: number
+  /** During the final flush: the part whose turn it is. */
+  #flushed: number | undefined
+  #isExtracting = false
   #hasWarned = false
 
   constructor(components: SparseComponents & SparseState & { feeds: Feeds }) {
     this.#c = components
     this.#change = new OwnChange(components)
     this.#longest = Math.max(...components.parts.map(({ length }) => length))
-    this.#history = components.parts.map(() => ({ updates: 0, sumsAt: 0, step: 0 }))
-    this.#bytes = BYTES.first * this.#longest
+    this.#history = components.parts.map(() => ({ step: 0, notesAt: 0, saved: 0 }))
   }
 
   /** Steps for which the next part has waited for the link, or for a buffer. */
@@ -77,16 +66,15 @@ export class Publisher {
     return this.#due.size + this.#busy.size === 0
   }
 
-  /** Sites with equal steps take the same part at the same step. */
+  get delivered(): number | undefined {
+    return this.#change.delivered
+  }
+
   onStep(step: number): void {
-    const { parts, influence, sum, clock } = this.#c
-    const position = (at: number): number => Math.floor((at * parts.length) / influence.period)
+    const { schedule, sum } = this.#c
     this.step = step
     if (this.#hurry.signal.aborted) this.#hurry = new AbortController()
-    for (let at = position(step - 1); at < position(step); at++) this.#makeDue(parts[at % parts.length]!)
-    // Not the rate of actual updates: a congested link would then ask for ever larger and rarer ones.
-    const due = position(step) - position(step - 1)
-    if (due > 0 && this.#recent.push({ at: clock.now(), parts: due }) > RECENT) this.#recent.shift()
+    for (const part of schedule.onStep(step)) this.#makeDue(part)
     sum.news.announce()
     this.advance()
   }
@@ -98,15 +86,36 @@ export class Publisher {
     this.advance()
   }
 
+  /** After `flush`: sends more of what is unsent, if the links have room. @returns false once too little is left */
+  flushRest(): boolean {
+    const { parts, feeds, schedule, isHeld } = this.#c
+    this.#flushed ??= 0
+    const inTurn = [...parts.slice(this.#flushed), ...parts.slice(0, this.#flushed)]
+    const part = inTurn.find(each => this.#change.hasRest(each))
+    if (!part || isHeld?.()) return false
+    // Only a fast link has room for one update while the next is made.
+    if (this.#isExtracting || !this.#hasRoom(part) || feeds.backlog > (schedule.spreadMs > 0 ? 0 : 1)) return true
+    this.#flushed = part.index + 1
+    this.#isExtracting = true
+    this.#begin(part, async () => {
+      const update = await this.#change.extractRest(part, schedule.flushDensity(part))
+      await this.#change.publish({ ...update, sums: new Uint8Array() }, signed =>
+        feeds.onPublished(signed, schedule.spreadMs),
+      )
+      this.#isExtracting = false
+    })
+    return true
+  }
+
   /** Begins what is due and has room. */
   advance(): void {
-    const { parts, sum, feeds, sites } = this.#c
+    const { parts, sum, feeds, sites, schedule } = this.#c
     for (const part of this.#due.keys()) {
-      if (!this.#hasRoom(part) || this.#c.isHeld?.() || feeds.isCongested(this.#rhythm().ms)) break
+      if (!this.#hasRoom(part) || this.#c.isHeld?.() || feeds.isCongested(schedule.intervalMs)) break
       this.#due.delete(part)
       this.#begin(part, buffers => this.#publishAndRebase(part, buffers))
     }
-    const backlog = BACKLOG * (1 + sites().length)
+    const backlog = this.#flushed === undefined ? BACKLOG * (1 + sites().length) : 0
     for (const part of parts) {
       const isComplete = this.#late.has(part) && this.#unheard(part, this.#late.get(part)!).length === 0
       if ((isComplete || sum.pending[part.index]!.length > backlog) && this.#hasRoom(part)) this.#follow(part)
@@ -132,6 +141,7 @@ export class Publisher {
 
   /** The trainer has other parameters now. */
   forget(): void {
+    this.#flushed = undefined
     this.#change.forget()
   }
 
@@ -145,7 +155,11 @@ export class Publisher {
   }
 
   #follow(part: Part): void {
-    this.#begin(part, ({ values }) => this.#change.follow(part, values.subarray(0, part.length)))
+    this.#begin(part, async ({ values }) => {
+      // After its last step, the trainer gets the whole model at once.
+      if (this.#flushed === undefined) await this.#change.follow(part, values.subarray(0, part.length))
+      else await this.#c.sum.fold(part)
+    })
   }
 
   #begin(part: Part, task: (buffers: Buffers) => Promise<void>): void {
@@ -168,24 +182,23 @@ export class Publisher {
   }
 
   async #publishAndRebase(part: Part, buffers: Buffers): Promise<void> {
-    const { parameters, clock, feeds, traffic } = this.#c
+    const { parameters, clock, feeds, traffic, schedule, influence } = this.#c
     const values = buffers.values.subarray(0, part.length)
-    const bytes = this.#nextBytes()
+    const bytes = schedule.nextBytes()
+    const hasNotes = this.#areNotesDue(part, bytes)
     const [{ step }, second] = await Promise.all([
       parameters.snapshot(part.offset, values),
-      this.#readMoments(part, buffers, bytes),
+      hasNotes ? this.#readMoments(part, buffers) : undefined,
     ])
     const history = this.#history[part.index]!
-    const steps = step - (history.step || step)
+    const steps = history.step > 0 ? Math.max(1, step - history.step) : Math.max(1, Math.min(step, schedule.period))
     history.step = step
     const sums = second ? await encodeSums(part, second, clock) : new Uint8Array()
-    const update = await this.#change.extract(
-      part,
-      values,
-      densityFor(part, Math.max(bytes / 2, bytes - sums.length)),
-      steps,
-    )
-    await this.#change.publish({ ...update, sums }, signed => feeds.onPublished(signed))
+    const proposes = hasNotes && influence.isAutomatic
+    const left = bytes - sums.length - (proposes ? directionsLength(part) : 0)
+    const density = schedule.density(part, Math.max(bytes / 2, left))
+    const update = await this.#change.extract(part, values, { density, steps, proposes })
+    await this.#change.publish({ ...update, sums }, signed => feeds.onPublished(signed, schedule.spreadMs))
     await this.#awaitOthers(part, step)
     const [rebased] = await Promise.all([
       this.#change.rebase(part, values),
@@ -196,10 +209,10 @@ export class Publisher {
 
   /** A site that is ahead goes on without the others' updates, and adds them once they are all there. */
   async #awaitOthers(part: Part, step: number): Promise<void> {
-    const { sum, clock, influence, training, shards } = this.#c
+    const { sum, clock, schedule, training, shards } = this.#c
     const { signal } = this.#hurry
-    const last = step + Math.min(DELAY, influence.period - 1)
-    const end = clock.now() + (DELAY + 1) * this.#rhythm().ms
+    const last = step + Math.max(1, Math.min(DELAY, schedule.period - 1))
+    const end = clock.now() + (DELAY + 1) * schedule.intervalMs
     const late = (): PeerId[] => this.#unheard(part, training(shards[0]!.name))
     while (!signal.aborted && this.step < last && clock.now() < end && late().length > 0)
       await sum.news.next(Math.ceil(end - clock.now()), signal)
@@ -210,33 +223,20 @@ export class Publisher {
     return sites.filter(site => !this.#c.sum.pending[part.index]!.some(({ author }) => author === site))
   }
 
-  #nextBytes(): number {
-    const { feeds, sites, joining } = this.#c
-    const { ms, parts } = this.#rhythm()
-    const wanted = feeds.budget(ms, parts) ?? this.#bytes * (sites().length > 0 ? 1 : GROWTH_ALONE)
-    // The measurement follows what is sent, so it must not count while less is sent on purpose.
-    if (joining?.()) return Math.max(BYTES.least, Math.min(wanted, this.#bytes / WHILE_JOINING))
-    this.#bytes = Math.min(this.#longest, Math.max(BYTES.least, wanted))
-    return this.#bytes
-  }
-
-  /** Milliseconds from one step with updates to the next, and its parts. The longest gap may have been a pause. */
-  #rhythm(): { ms: number; parts: number } {
-    const past = this.#recent.slice(0, -1)
-    if (past.length === 0) return { ms: 1000, parts: 1 }
-    const gaps = past.map(({ at }, i) => this.#recent[i + 1]!.at - at).sort((a, b) => b - a)
-    return { ms: Math.max(1, mean(gaps.slice(gaps.length > 2 ? 1 : 0))), parts: mean(past.map(({ parts }) => parts)) }
-  }
-
-  async #readMoments(part: Part, buffers: Buffers, bytes: number): Promise<Vector | undefined> {
-    const { parameters, contribution } = this.#c
+  /** Moments and directions change fastest in the first steps. */
+  #areNotesDue(part: Part, bytes: number): boolean {
     const history = this.#history[part.index]!
-    const since = ++history.updates - history.sumsAt
-    const cost = sumsLength(part) / bytes
-    const every = history.sumsAt === 0 ? cost : Math.max(cost / SUMS.share, part.length > SUMS.long ? SUMS.every : 1)
-    if (since < every || this.#hurry.signal.aborted) return undefined
+    history.saved += bytes
+    const cost = (sumsLength(part) + directionsLength(part)) / (history.notesAt === 0 ? NOTES.first : NOTES.share)
+    const gap = Math.min(history.notesAt, part.length > NOTES.long ? NOTES.longSteps : NOTES.steps)
+    if (history.saved < cost || Math.abs(this.step - history.notesAt) < gap || this.#hurry.signal.aborted) return false
+    Object.assign(history, { notesAt: this.step, saved: 0 })
+    return true
+  }
+
+  async #readMoments(part: Part, buffers: Buffers): Promise<Vector | undefined> {
+    const { parameters, contribution } = this.#c
     if ((contribution?.moments ?? 'none') === 'none' || !parameters.readMoments) return undefined
-    history.sumsAt = history.updates
     buffers.moments ??= parameters.allocate(this.#longest)
     const second = buffers.moments.subarray(0, part.length)
     return (await parameters.readMoments(part.offset, { first: second.subarray(0, 0), second })) ? second : undefined
@@ -254,5 +254,3 @@ export class Publisher {
     )
   }
 }
-
-const mean = (values: readonly number[]): number => values.reduce((sum, value) => sum + value, 0) / values.length

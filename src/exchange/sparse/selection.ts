@@ -8,10 +8,16 @@ import { CHUNK, inTurns, type Part } from './parts.ts'
 import { type CodedChunk, countHigh, GRID } from './update.ts'
 
 /** The threshold comes from a sample that has about `hits` values above it. */
-const SAMPLE = { hits: 512, most: 2 ** 17 }
+const SAMPLE = { hits: 256, most: 2 ** 17 }
 
 /** A sample errs, and many values may be equal: so much more than was asked for is taken at most. */
 const OVERRUN = 1.15
+
+/** A tensor's share of the entries grows with this power of its length, so that heads and biases are denser. */
+const QUOTA_POWER = 3 / 4
+
+/** Its multiples spread evenly over [0, 1), and cost less than random numbers. */
+const GOLDEN = (Math.sqrt(5) - 1) / 2
 
 interface SelectorComponents {
   allocate(length: number): Float32Array
@@ -19,7 +25,10 @@ interface SelectorComponents {
   random: Random
 }
 
-/** Picks the largest values of a part, wherever they are, and codes each as a sign and one of its chunk's two magnitudes. */
+/**
+ * Picks the largest values of each tensor, and codes each as a sign and one of its chunk's two magnitudes. With one threshold for all,
+ * a tensor with a low learning rate would never be sent.
+ */
 export class Selector {
   readonly #c: SelectorComponents
   /** Never in use across a turn of the event loop. */
@@ -37,10 +46,17 @@ export class Selector {
 
   /** @param density share of the values to pick @returns `norm`: of the picked values */
   async select(part: Part, values: Float32Array, density: number): Promise<{ chunks: CodedChunk[]; norm: number }> {
-    const threshold = Math.max(GRID / 2, this.#threshold(values, density))
+    const tensors = new Map(part.tensors.map(({ start, end }) => [start, end - start]))
+    const claims = tensors.values().reduce((sum, length) => sum + length ** QUOTA_POWER, 0)
     const chunks: CodedChunk[] = []
-    let [left, squares] = [Math.ceil(OVERRUN * density * part.length), 0]
+    let [threshold, left, squares] = [0, 0, 0]
     await inTurns(this.#c.clock, part.chunks, ({ start, end }) => {
+      const length = tensors.get(start)
+      if (length) {
+        const quota = Math.min(length, (density * part.length * length ** QUOTA_POWER) / claims)
+        threshold = Math.max(GRID / 2, this.#threshold(values.subarray(start, start + length), quota / length))
+        left = Math.ceil(OVERRUN * quota)
+      }
       const count = Math.min(left, selectAbove(values.subarray(start, end), threshold, this.#places, this.#values))
       left -= count
       const picked = this.#values.subarray(0, 4 * Math.ceil(count / 4)).fill(0, count)
@@ -56,8 +72,8 @@ export class Selector {
     const stride = values.length / size
     const sample = this.#values.subarray(0, size)
     // Equal strides could hit the same column of every row.
-    for (let i = 0; i < size; i++)
-      sample[i] = values[Math.floor(i * stride) + this.#c.random.integer(Math.floor(stride))]!
+    for (let i = 0, phase = this.#c.random.next(); i < size; i++, phase += GOLDEN)
+      sample[i] = values[Math.floor(i * stride) + Math.floor((phase - Math.floor(phase)) * Math.floor(stride))]!
     const largest = this.#places.subarray(0, Math.ceil(density * size))
     topK(sample, largest)
     return largest.reduce((least, at) => Math.min(least, Math.abs(sample[at]!)), Infinity)

@@ -26,7 +26,10 @@ export interface SparseComponents extends AveragerComponents {
 }
 
 /** What a site's latest updates of a part said beside their changes. */
-type Notes = Pick<Update, 'statistics' | 'sums'>
+export type Notes = Pick<Update, 'statistics' | 'change' | 'sketches' | 'directions' | 'sums'> & { entries: number }
+
+/** What a site's latest update said about the site. */
+type Claims = Pick<Update, 'weight' | 'affordable' | 'steps'>
 
 /** The shared model as this site knows it: the start plus all updates that it holds. They stay sparse until their part is folded. */
 export class SharedSum {
@@ -44,6 +47,7 @@ export class SharedSum {
   norm = 0
   readonly #c: SparseComponents
   readonly #notes: Map<PeerId, Notes>[]
+  readonly #claims = new Map<PeerId, Claims>()
   readonly #turns = new Semaphore(1)
 
   constructor(components: SparseComponents) {
@@ -94,8 +98,16 @@ export class SharedSum {
     this.pending[update.part.index]!.push({ ...update, author })
     const notes = this.#notes[update.part.index]!
     const sums = (update.sums.length === 0 && notes.get(author)?.sums) || update.sums.slice()
-    remember(notes, author, { statistics: update.statistics, sums }, MOST_SITES)
+    const directions = (update.directions.length === 0 && notes.get(author)?.directions) || update.directions
+    const { statistics, change, sketches, weight, affordable, steps } = update
+    const entries = update.chunks.reduce((all, { count }) => all + count, 0)
+    remember(notes, author, { entries, statistics, change, sketches, directions, sums }, MOST_SITES)
+    remember(this.#claims, author, { weight, affordable, steps }, MOST_SITES)
     this.news.announce()
+  }
+
+  claimsOf(site: PeerId): Claims | undefined {
+    return this.#claims.get(site)
   }
 
   /** Of those of these sites that have sent some, in an order that is the same everywhere. */

@@ -1,3 +1,4 @@
+import type { Delivery } from '../../core/delivery.ts'
 import { MurmurError } from '../../core/errors.ts'
 import type { LongSource, LongVector } from '../../core/long-vector.ts'
 import { type ModelVersion, updatesIn } from '../../core/model-version.ts'
@@ -7,12 +8,14 @@ import type { Averager, AveragerComponents, AveragingCounters, ExchangeOutcome, 
 import { ExchangeRefused } from '../failure.ts'
 import { Agreement } from './agreement.ts'
 import { Feeds } from './feeds.ts'
+import { answerFormerRelease } from './former-release.ts'
 import { branchesOf, Gaps } from './gaps.ts'
 import { Inbox, type SparseState } from './inbox.ts'
-import { Influence, type InfluenceSettings } from './influence.ts'
+import { Influence } from './influence.ts'
 import { cutParts, partLength } from './parts.ts'
 import { type Holdings, requestSchema, SILENCE_MS, SPARSE_PROTOCOL, whileMoving } from './protocol.ts'
 import { Publisher } from './publisher.ts'
+import { Schedule } from './schedule.ts'
 import { SharedSum, type SparseComponents, storedBytes } from './shared-sum.ts'
 import { Traffic } from './traffic.ts'
 import { UpdateBound } from './update-bound.ts'
@@ -29,6 +32,12 @@ const MS = {
   /** Between two looks at who is still there, during a wait. */
   look: 250,
 }
+
+/** The final flush may take this share of the time of training, within these milliseconds. */
+const FLUSH = { share: 0.1, leastMs: 20_000, mostMs: 120_000 }
+
+/** In fewer steps than this, little is delivered on any link. */
+const DELIVERY_STEPS = 30
 
 /** Periods by which publishing may fall behind before a paced site waits for it. */
 const MOST_LAG = 2
@@ -64,21 +73,27 @@ export class SparseAverager implements Averager, SharedModel {
   #resetting: Promise<void> | undefined
   /** The sites that refuse this one's updates, if most do. */
   #refusing: PeerId[] = []
+  #steps = 0
+  #firstStepAt: number | undefined
+  /** At the last step: the final flush says nothing about training. */
+  #lastSchedule: Schedule['state'] | undefined
   #lentAt = -Infinity
   #forks = { count: 0, nextAt: 0 }
 
   /** @throws MurmurError `USAGE` unless the peer hosts the whole model */
-  constructor(given: AveragerComponents, settings: InfluenceSettings) {
+  constructor(given: AveragerComponents, settings: Record<'every' | 'outerLearningRate', number | 'auto'>) {
     const { shards, tensors = shards.map(shard => ({ ...shard, shape: [shard.length] })) } = given
     const components = { ...given, parts: cutParts(tensors), sites: () => given.partners(shards[0]!.name) }
     const sum = new SharedSum(components)
     if (shards.reduce((total, { length }) => total + length, 0) !== sum.values.length)
       throw new MurmurError({ code: 'USAGE', message: 'sparse averaging needs every peer to host the whole model' })
     const [traffic, bound] = [new Traffic(components), new UpdateBound(components.parts.length)]
-    this.#c = { ...components, sum, traffic, bound, influence: new Influence(components, settings) }
+    this.#feeds = new Feeds(components, sum, traffic)
+    const influence = new Influence({ ...components, sum }, settings.outerLearningRate)
+    const schedule = new Schedule({ ...components, sum, feeds: this.#feeds }, settings.every)
+    this.#c = { ...components, sum, traffic, bound, influence, schedule }
     this.hosts = shards.map(({ name }) => name)
     this.counters = traffic.counters
-    this.#feeds = new Feeds(components, sum, traffic)
     this.#publisher = new Publisher({ ...this.#c, feeds: this.#feeds })
     this.#inbox = new Inbox(this.#c, () => this.#publisher.advance())
     this.#gaps = new Gaps({ ...this.#c, inbox: this.#inbox })
@@ -88,6 +103,12 @@ export class SparseAverager implements Averager, SharedModel {
 
   get isBehindTrainer(): boolean {
     return this.#isOutdated || (this.#hasMoved && !this.#isShared)
+  }
+
+  get delivery(): Delivery | undefined {
+    const { delivered } = this.#publisher
+    if (delivered === undefined || (this.#steps < DELIVERY_STEPS && !this.#lastSchedule)) return undefined
+    return { ...(this.#lastSchedule ?? this.#c.schedule.state), delivered: delivered * this.#feeds.confirmedShare }
   }
 
   get #isShared(): boolean {
@@ -101,6 +122,7 @@ export class SparseAverager implements Averager, SharedModel {
     if (this.#isServing) return
     this.#isServing = true
     await this.#c.transport.handle(SPARSE_PROTOCOL, (channel, signal) => this.#answer(channel, signal))
+    await answerFormerRelease(this.#c)
   }
 
   /** It still answers questions about the model, which other sites need until they have ended too. */
@@ -116,6 +138,7 @@ export class SparseAverager implements Averager, SharedModel {
     const { sites, joining, clock } = this.#c
     if (!this.#running || this.#resetting) return
     this.#publisher.step = step
+    this.#firstStepAt ??= clock.now()
     if (sites().length === 0 && !joining?.() && !this.#isShared) {
       this.#hasMoved = true
       this.#isOutdated ||= clock.now() > this.#lentAt + MS.joiner
@@ -124,6 +147,7 @@ export class SparseAverager implements Averager, SharedModel {
     else {
       this.#hasPartnered ||= sites().length > 0
       this.#feeds.follow(sites())
+      this.#steps++
       this.#publisher.onStep(step)
     }
   }
@@ -131,11 +155,26 @@ export class SparseAverager implements Averager, SharedModel {
   /** All parts, whatever the shard. */
   async exchange(): Promise<ExchangeOutcome> {
     if (!this.#running) return 'cancelled'
-    await this.flush(this.#running.signal)
+    await this.#publishAll(this.#running.signal)
     return this.#c.sites().length === 0 ? 'no-partner' : this.#feeds.isDrained ? 'ok' : 'timed-out'
   }
 
-  async flush(signal: AbortSignal): Promise<void> {
+  async flush(signal: AbortSignal, mostMs = Infinity): Promise<void> {
+    const { clock, schedule } = this.#c
+    const began = clock.now()
+    const ms = Math.min(
+      mostMs,
+      FLUSH.mostMs,
+      Math.max(FLUSH.leastMs, FLUSH.share * (began - (this.#firstStepAt ?? began))),
+    )
+    this.#lastSchedule = schedule.state
+    await this.#publishAll(signal)
+    if (!this.#running || this.#resetting || !this.#isShared || !this.#feeds.isDrained) return
+    await this.#await(() => !this.#publisher.flushRest(), ms, signal)
+    await this.#publishAll(signal)
+  }
+
+  async #publishAll(signal: AbortSignal): Promise<void> {
     if (!this.#running || this.#isOutdated || this.#resetting || (this.#c.sites().length === 0 && !this.#isShared))
       return
     this.#publisher.flush()
@@ -149,7 +188,7 @@ export class SparseAverager implements Averager, SharedModel {
   }
 
   overdue(steps: number, signal: AbortSignal): Promise<void> | undefined {
-    if (this.#publisher.lag <= Math.max(steps, MOST_LAG * this.#c.influence.period)) return undefined
+    if (this.#publisher.lag <= Math.max(steps, MOST_LAG * this.#c.schedule.period)) return undefined
     return this.#await(() => this.#publisher.lag === 0, SILENCE_MS, signal)
   }
 

@@ -5,6 +5,9 @@ import { exchangeEvent } from '../exchange-event.ts'
 import type { SparseComponents } from './shared-sum.ts'
 import type { SignedUpdate } from './update-store.ts'
 
+/** Of an exchange, where a pass has fewer. */
+const LEAST_UPDATES = 10
+
 /** Counts the updates on one stream. */
 export interface StreamTally {
   /** An update has arrived, after so many milliseconds. */
@@ -42,8 +45,8 @@ export class Traffic {
     return {
       end,
       count: ({ log, number }, ms = 0) => {
-        last = { id: `${log.id.slice(0, 6)}-${number}-${receiver.slice(-6)}`, ms: Math.round(ms) }
-        if (number % this.#c.parts.length === 0) end('ok')
+        last = { id: `${log.id.slice(0, 6)}-${number}-${receiver.slice(-6)}`, ms: Math.round(ms) + (last?.ms ?? 0) }
+        if (number % Math.max(LEAST_UPDATES, this.#c.parts.length) === 0) end('ok')
       },
     }
   }

@@ -1,6 +1,7 @@
+import { simdFor } from '../../core/arena.ts'
 import { type CodedChunk, entriesOf } from './update.ts'
 
-// What a site has not published yet, in bfloat16: the upper half of a float32. It decays by more than rounding loses.
+// What a site has not published yet, in bfloat16: the upper half of a float32.
 
 const HALF = 0x8000
 
@@ -11,20 +12,36 @@ export function widen(unsent: Uint16Array, into: Float32Array): void {
   for (let i = 0; i < bits.length; i++) bits[i] = unsent[i]! << 16
 }
 
-export function narrow(values: Float32Array, unsent: Uint16Array): void {
+/** @param dither in [0, 1); a random one keeps changes that are below the resolution, on average */
+export function narrow(values: Float32Array, unsent: Uint16Array, dither = 1 / 2): void {
   const bits = bitsOf(values)
-  for (let i = 0; i < bits.length; i++) unsent[i] = (bits[i]! + HALF) >> 16
+  const added = (2 * HALF * dither) | 0
+  for (let i = 0; i < bits.length; i++) unsent[i] = (bits[i]! + added) >> 16
+}
+
+/**
+ * Adds a change. What was unsent is partly out of date, and shrinks to `kept`, except where the change is at most `faint`: weight decay
+ * alone, or a rare token, would otherwise never add up to enough to be sent.
+ */
+export function accumulate(unsent: Float32Array, change: Float32Array, kept: number, faint: number): void {
+  const simd = simdFor(unsent.length, unsent, change)
+  if (simd) simd.loops.accumulateUnsent(unsent.byteOffset, change.byteOffset, unsent.length, kept, faint)
+  else
+    for (let i = 0; i < unsent.length; i++) {
+      const share = Math.abs(change[i]!) > Math.fround(faint) ? Math.fround(kept) : 1
+      unsent[i] = Math.fround(share * unsent[i]!) + change[i]!
+    }
 }
 
 /**
  * Where another site has moved a value the way that this one still means to, that much is done. Sites that agree would otherwise overshoot
  * one after the other: docs/decisions/sparse-updates.md.
  */
-export function discount(unsent: Uint16Array, chunk: CodedChunk): void {
+export function discount(unsent: Uint16Array, chunk: CodedChunk, scale = 1): void {
   const [places, changes] = entriesOf(chunk)
   const [halves, bits] = [unsent.subarray(chunk.start), bitsOf(changes)]
   for (let i = 0; i < places.length; i++) {
-    const change = changes[i]!
+    const change = scale * changes[i]!
     bits[i] = halves[places[i]!]! << 16
     const owed = changes[i]!
     // Clamps `owed - change` between 0 and `owed`. Branches would be mispredicted half of the time.

@@ -23,6 +23,12 @@ const MOST_SESSIONS = 128
 
 const MOST_SITES = 256
 
+/** Steps for which momentum keeps a change nearly straight. Beyond, it grows like a random walk. */
+const STRAIGHT = 10
+
+/** About how a change's norm depends on its steps. An update's `scale` is this times its factor. */
+export const growthOver = (steps: number): number => Math.sqrt(steps) * Math.min(1, steps / STRAIGHT) ** (1 / 4)
+
 interface Account {
   /** As claimed in its latest update of each part. */
   sizes: Map<number, number>

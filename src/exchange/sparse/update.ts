@@ -3,6 +3,8 @@ import { MurmurError } from '../../core/errors.ts'
 import { rawBytes } from '../../core/raw-bytes.ts'
 import { allFinite } from '../../core/vector.ts'
 import { decodePlaces, placesLength } from '../compression/elias-fano.ts'
+import { sketchesLength } from './change-sample.ts'
+import { directionsLength } from './directions.ts'
 import { sumsLength } from './moment-sums.ts'
 import { inTurns, lengthOf, type Part, type Range } from './parts.ts'
 
@@ -14,16 +16,13 @@ export const GRID = 2 ** -21
 /** With literals, because V8 would load the constant and divide for each value. */
 export const onGrid = (value: number): number => Math.floor(value * 2 ** 21 + 0.5) * 2 ** -21
 
-/** Share of a part's values that an update changes. Error feedback leaves little to gain beyond the most. */
-export const DENSITY = { least: 1 / 4096, most: 1 / 8 }
-
-/** Of an update. Every site spends processor time on each, so on a fast link more would only make updates rarer. */
-const MOST_ENTRIES = 2 ** 19
+/** Share of a part's values that an update changes. Denser ones learn no more during training, and overshoot sooner. */
+export const DENSITY = { least: 1 / 4096, most: 1 / 8, flush: 1 / 4 }
 
 /** Of any number in an update but statistics. No run is long enough to add these up to infinity. */
 const LARGEST = 1e18
 
-const HEADER_BYTES = 14
+const HEADER_BYTES = 21
 const CHUNK_HEADER_BYTES = 10
 
 export interface CodedChunk extends Range {
@@ -40,37 +39,58 @@ export interface Update {
   part: Part
   /** The author's `Contribution.weight`; 0 if unknown. */
   weight: number
+  /** The author's `Schedule.affordable`, and the steps that this change took; up to 255. */
+  affordable: number
+  steps: number
   /** See `UpdateBound`. */
   size: number
   scale: number
+  /** Like `size`, but of the author's whole change in these steps, which does not depend on its link. */
+  change: number
   chunks: readonly CodedChunk[]
   /** The author's own values, and no change. */
   statistics: Float32Array
+  /** `ChangeSample.sketch` of each matrix. */
+  sketches: Uint8Array
+  /** See directions.ts. Empty in most updates. */
+  directions: Int8Array
   /** See moment-sums.ts. Empty in most updates. */
   sums: Uint8Array
 }
 
+/** About the length of an update without its optional fields. */
+export const bytesFor = (part: Part, density: number): number =>
+  HEADER_BYTES +
+  sketchesLength(part) +
+  CHUNK_HEADER_BYTES * part.chunks.length +
+  (part.length * density * (4 - Math.log2(density))) / 8
+
 /** The density at which an update takes about so many bytes. */
-export function densityFor(part: Part, bytes: number): number {
-  const bits = (8 * (bytes - CHUNK_HEADER_BYTES * part.chunks.length)) / part.length
-  let density = Math.min(DENSITY.most, MOST_ENTRIES / part.length)
-  while (density > DENSITY.least && density * (4 - Math.log2(density)) > bits) density *= 0.95
+export function densityFor(part: Part, bytes: number, most: number = DENSITY.most): number {
+  let density = most
+  while (density > DENSITY.least && bytesFor(part, density) > bytes) density *= 0.95
   return density
 }
 
 /** No honest update of the part is longer. */
 export const mostBytes = (part: Part): number =>
   HEADER_BYTES +
+  sketchesLength(part) +
   2 * CHUNK_HEADER_BYTES * part.chunks.length +
-  part.length / 4 +
+  part.length / 2 +
+  directionsLength(part) +
   4 * lengthOf(part.statistics) +
   sumsLength(part)
 
-export function encodeUpdate({ part, weight, size, scale, chunks, statistics, sums }: Update): Uint8Array {
+export function encodeUpdate(update: Update): Uint8Array {
+  const { part, weight, affordable, steps, size, scale, change, chunks, statistics, sketches, directions, sums } =
+    update
   const counts = Uint16Array.of(part.index, ...chunks.map(({ count }) => count))
   const filled = chunks.filter(({ count }) => count > 0)
-  const numbers = Float32Array.of(weight, size, scale, ...filled.flatMap(({ low, high }) => [low, high]))
-  const pieces = [counts, numbers, statistics, ...filled.flatMap(({ places, codes }) => [places, codes]), sums]
+  const numbers = Float32Array.of(weight, size, scale, change, ...filled.flatMap(({ low, high }) => [low, high]))
+  const small = Uint8Array.of(affordable, Math.min(255, steps), Number(directions.length > 0))
+  const entries = filled.flatMap(({ places, codes }) => [places, codes])
+  const pieces = [counts, numbers, statistics, ...entries, small, sketches, directions, sums]
   const body = new Uint8Array(pieces.reduce((sum, { byteLength }) => sum + byteLength, 0))
   let at = 0
   for (const piece of pieces) {
@@ -97,21 +117,25 @@ export async function decodeUpdate(
   if (!part) throw invalid('names no part of the model')
   const counts = new Uint16Array(aligned(2 * part.chunks.length))
   const filled = part.chunks.flatMap((range, i) => (counts[i] ? { ...range, count: counts[i] } : []))
-  const numbers = new Float32Array(aligned(12 + 8 * filled.length))
+  const numbers = new Float32Array(aligned(16 + 8 * filled.length))
   const statistics = new Float32Array(aligned(4 * lengthOf(part.statistics)))
   if (!numbers.every(value => value >= 0 && value <= LARGEST) || !allFinite(statistics))
     throw invalid('has a number out of range')
   const chunks = filled.map((chunk, i) => ({
     ...chunk,
-    low: onGrid(numbers[3 + 2 * i]!),
-    high: onGrid(numbers[4 + 2 * i]!),
+    low: onGrid(numbers[4 + 2 * i]!),
+    high: onGrid(numbers[5 + 2 * i]!),
     places: take(placesLength(chunk.count, chunk.end - chunk.start)),
     codes: take(Math.ceil(chunk.count / 4)),
   }))
+  const [affordable = 0, steps = 0, hasDirections] = take(3)
+  const sketches = new Uint8Array(aligned(sketchesLength(part)))
+  const directions = new Int8Array(aligned(hasDirections ? directionsLength(part) : 0))
   const sums = body.subarray(at)
   if (sums.length > 0 && sums.length !== sumsLength(part)) throw invalid('has the wrong length')
   await inTurns(clock, chunks, placesOf)
-  return { part, weight: numbers[0]!, size: numbers[1]!, scale: numbers[2]!, chunks, statistics, sums }
+  const [weight = 0, size = 0, scale = 0, change = 0] = numbers
+  return { part, weight, affordable, steps, size, scale, change, chunks, statistics, sketches, directions, sums }
 }
 
 /** Euclidean. */

@@ -24,7 +24,8 @@ export async function finishShared(
     telemetry.record({ type: 'state', state: 'lingering' })
     member.membership.update({ state: 'lingering' })
   }
-  await shared.flush(signal)
+  // Sites that are through sooner must not give this one up.
+  await shared.flush(signal, Math.max(lingerMs(init), 1000 * init.specification.heartbeat.timeout) / 2)
   init.progress.deliveries.onFlushed()
   // The others hold this site's work, so only a long wait is worth a checkpoint.
   const over = new AbortController()

@@ -32,7 +32,10 @@ for (const [family, algorithm] of [
       const founder = await swarm.add('founder')
       await founder.event('step')
       const plain = swarm.network.transport('joiner')
-      const newer = (protocol: string): string => protocol.replace(new RegExp(`/${family}/[0-9.]+`), `/${family}/9.0.0`)
+      // Its answer to sparse/1.0.0 keeps that name.
+      const version = family === 'sparse' ? '2.0.0' : '[0-9.]+'
+      const newer = (protocol: string): string =>
+        protocol.replace(new RegExp(`/${family}/${version}`), `/${family}/9.0.0`)
       swarm.network.transport = () =>
         deriveTransport(plain, {
           open: (peer, protocol, until) => plain.open(peer, newer(protocol), until),

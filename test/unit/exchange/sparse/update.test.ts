@@ -2,7 +2,7 @@ import test from 'ava'
 import { createArena } from '../../../../src/core/arena.ts'
 import { layoutParameters } from '../../../../src/core/layout.ts'
 import { random } from '../../../../src/core/random.ts'
-import { aimAtSwarm, encodeSums, MOMENT_SHARE } from '../../../../src/exchange/sparse/moment-sums.ts'
+import { aimAtSwarm, encodeSums } from '../../../../src/exchange/sparse/moment-sums.ts'
 import { cutParts, lengthOf } from '../../../../src/exchange/sparse/parts.ts'
 import { discount, narrow, widen } from '../../../../src/exchange/sparse/unsent.ts'
 import {
@@ -18,7 +18,7 @@ import { clock, noise, updateOf } from '../../../support/sparse-updates.ts'
 
 const tensorsOf = (...shapes: number[][]) =>
   layoutParameters(shapes.map((shape, i) => ({ name: `${i}`, part: 'all', shape }))).tensors
-const parts = cutParts(tensorsOf([7], [1001, 499]))
+const parts = cutParts(tensorsOf([7], [101, 499]))
 const part = parts[0]!
 
 test('parts cover every value once, and no chunk spans two tensors', t => {
@@ -32,15 +32,21 @@ test('parts cover every value once, and no chunk spans two tensors', t => {
   }
 })
 
-test('an update has the largest values with their signs, in the bytes that were allowed', async t => {
+test('an update has each tensor’s largest values with their signs, in the bytes that were allowed', async t => {
   const values = noise(part.length, 'a')
   for (const bytes of [300, 3000]) {
     const body = encodeUpdate(await updateOf(part, values, densityFor(part, bytes)))
     t.true(body.length > 0.8 * bytes && body.length < 1.15 * bytes, `${body.length}`)
     const sent = new Float32Array(part.length)
     for (const chunk of (await decodeUpdate(body, parts, clock)).chunks) addExactly(sent, chunk)
-    const least = Math.min(...values.filter((_, i) => sent[i] !== 0).map(Math.abs))
-    t.true(values.every((value, i) => (sent[i] === 0 ? Math.abs(value) < least : Math.abs(sent[i]! / value - 1) < 0.5)))
+    for (const { start, end } of part.tensors) {
+      const [own, taken] = [values.subarray(start, end), sent.subarray(start, end)]
+      const least = Math.min(...own.filter((_, i) => taken[i] !== 0).map(Math.abs))
+      t.true(least < Infinity)
+      t.true(
+        own.every((value, i) => (taken[i] === 0 ? Math.abs(value) < least : Math.abs(taken[i]! / value - 1) < 0.5)),
+      )
+    }
   }
 })
 
@@ -85,7 +91,7 @@ test('the store drops the oldest updates beyond its limit', t => {
   )
 })
 
-test('a row that only another site trains gets the mean moment, but no more than honest sites have', async t => {
+test('a row that only another site trains gets half of the mean moment at once, but no more than honest sites have', async t => {
   const [small] = cutParts(tensorsOf([2, 2]))
   for (const theirs of [4, 4 * 2 ** 12]) {
     const own = Float32Array.of(4, 4, 0, 0)
@@ -94,8 +100,16 @@ test('a row that only another site trains gets the mean moment, but no more than
       others: [await encodeSums(small!, Float32Array.of(0, 0, theirs, theirs), clock)],
     }
     await aimAtSwarm(small!, own, sums, clock)
-    t.is(MOMENT_SHARE * own[2]!, 2)
+    t.deepEqual([...own], [2, 2, 1, 1])
   }
+})
+
+test('sharing moments that are equal everywhere changes nothing, also between two codes', async t => {
+  const [small] = cutParts(tensorsOf([2, 2]))
+  const own = Float32Array.of(1.1, 1.1, 1.1, 1.1)
+  const sums = await encodeSums(small!, own, clock)
+  await aimAtSwarm(small!, own, { own: sums, others: [sums] }, clock)
+  t.true(own.every(value => Math.abs(value - 1.1) < 1e-6))
 })
 
 test('what another site has done is taken off the unsent change, but never beyond zero', async t => {

@@ -1,0 +1,103 @@
+import { dotProduct, sumOfSquares } from '../../core/vector.ts'
+import type { Part, Range } from './parts.ts'
+
+export const SKETCH_BYTES = 32
+
+const BITS = 8 * SKETCH_BYTES
+const SAMPLED = 4 * BITS
+
+/** In [0, 1), by the finalizer of MurmurHash3. All sites must sample alike, so this belongs to the protocol. */
+function scramble(index: number): number {
+  let hash = Math.imul(index ^ (index >>> 16), 0x85ebca6b)
+  hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35)
+  return ((hash ^ (hash >>> 16)) >>> 0) / 2 ** 32
+}
+
+const PROJECTION = Float32Array.from({ length: SAMPLED }, (_, i) => scramble(SAMPLED + i) - 1 / 2)
+
+export const sketchesLength = ({ matrices }: Part): number => SKETCH_BYTES * matrices.length
+
+/** Follows a thousand values of a tensor, to tell how alike the sites' changes are, and how much of this one's was delivered. */
+export class ChangeSample {
+  /** Ascending, within the part. */
+  readonly #places: Uint32Array
+  readonly #latest = new Float32Array(SAMPLED)
+  readonly #changed = new Float32Array(SAMPLED)
+  readonly #owed = new Float32Array(SAMPLED)
+  readonly #sent = new Float32Array(SAMPLED)
+
+  constructor({ start, end }: Range) {
+    this.#places = Uint32Array.from(this.#latest, (_, i) => start + ((i + scramble(i)) * (end - start)) / SAMPLED)
+  }
+
+  /** The projection of all that was sent on the whole change, as a share of that. Undefined while nothing has changed. */
+  get delivered(): number | undefined {
+    const squares = sumOfSquares(this.#changed)
+    return squares > 0 ? Math.min(1, Math.max(0, dotProduct(this.#sent, this.#changed) / squares)) : undefined
+  }
+
+  /** The norm of the unsent change over that of the whole change. */
+  get remainder(): number {
+    return Math.sqrt(sumOfSquares(this.#owed) / (sumOfSquares(this.#changed) || 1))
+  }
+
+  /** Signs of random projections of what `onCompared` got (SimHash; Charikar 2002). */
+  get sketch(): Uint8Array {
+    const sketch = new Uint8Array(SKETCH_BYTES)
+    for (let bit = 0; bit < BITS; bit++) {
+      let sum = 0
+      for (let i = bit; i < SAMPLED; i += BITS) sum += PROJECTION[i]! * this.#latest[i]!
+      sketch[bit >> 3]! |= Number(sum > 0) << (bit & 7)
+    }
+    return sketch
+  }
+
+  /** The norm of what `onCompared` got, over that of the same values in this vector of the part; at most 1. */
+  relativeTo(values: Float32Array): number {
+    const squares = this.#places.reduce((sum, place) => sum + values[place]! ** 2, Number.MIN_VALUE)
+    return Math.min(1, Math.sqrt(sumOfSquares(this.#latest) / squares))
+  }
+
+  /** @param change of the values from `start` on */
+  onCompared(start: number, change: Float32Array): void {
+    this.#gather(start, change, this.#latest, 0)
+  }
+
+  /** @param change of the values from `start` on, as it is added to what is unsent */
+  onChange(start: number, change: Float32Array): void {
+    this.#gather(start, change, this.#changed, 1)
+  }
+
+  /** @param credit share of what has left the part's unsent change since the last call that counts as delivered */
+  onUnsent(unsent: Float32Array, credit: number): void {
+    for (let i = 0; i < SAMPLED; i++) {
+      const owed = unsent[this.#places[i]!]!
+      this.#sent[i]! += credit * (this.#owed[i]! - owed)
+      this.#owed[i] = owed
+    }
+  }
+
+  #gather(start: number, values: Float32Array, into: Float32Array, keep: number): void {
+    for (let i = 0; i < SAMPLED; i++) {
+      const at = this.#places[i]! - start
+      if (at >= 0 && at < values.length) into[i] = keep * into[i]! + values[at]!
+    }
+  }
+}
+
+/** The mean cosine between two of these changes. Undefined unless two of them are more than zeros. */
+export function meanCosine(sketches: readonly Uint8Array[]): number | undefined {
+  const moving = sketches.filter(sketch => sketch.some(Boolean))
+  const { length } = moving
+  if (length < 2) return undefined
+  let [differing, set] = [0, 0]
+  for (let bit = 0; bit < BITS; bit++) {
+    let ones = 0
+    for (const sketch of moving) ones += (sketch[bit >> 3]! >> (bit & 7)) & 1
+    differing += ones * (length - ones)
+    set += ones / (BITS * length)
+  }
+  // Less than half where most values rest, as in an embedding.
+  const byChance = BITS * length * (length - 1) * set * (1 - set)
+  return differing === 0 ? 1 : Math.cos((Math.PI / 2) * (differing / byChance))
+}

@@ -1,0 +1,141 @@
+import { simdFor } from '../../core/arena.ts'
+import { addScaled, blend, dotProduct, sumOfSquares } from '../../core/vector.ts'
+import { type Block, edgesOf, type Part } from './parts.ts'
+
+// Along a matrix's leading singular vectors the loss is steep: a site gets to its own optimum within a few steps, and an outer learning
+// rate above 1 overshoots. All sites must damp the same vectors, or their pulls no longer cancel at the common optimum. So they run one
+// power iteration together: docs/decisions/sparse-updates.md.
+
+/** Power iterations on a site's own change, until it has heard from others. */
+const FIRST_ITERATIONS = 2
+
+const LARGEST_CODE = 127
+
+const matrixBlocks = ({ blocks, matrices }: Part): Block[] => blocks.filter(({ tensor }) => matrices.includes(tensor))
+
+export const directionsLength = (part: Part): number =>
+  matrixBlocks(part).reduce((sum, block) => sum + edgesOf(block), 0)
+
+/** Separates the leading directions of one block after the other. A *pair* is a right singular vector, followed by a left one. */
+export class Directions {
+  readonly #pair: Float32Array
+  readonly #products: Float32Array
+  readonly #next: Float32Array
+  /** Where a block's pair is in `Update.directions`. */
+  readonly #offsets = new Map<Block, number>()
+
+  constructor(parts: readonly Part[], allocate: (length: number) => Float32Array) {
+    let longest = 1
+    for (const part of parts) {
+      let at = 0
+      for (const block of matrixBlocks(part)) {
+        this.#offsets.set(block, at)
+        at += edgesOf(block)
+        longest = Math.max(longest, edgesOf(block))
+      }
+    }
+    this.#pair = allocate(longest)
+    this.#products = allocate(longest)
+    this.#next = allocate(longest)
+  }
+
+  /**
+   * Takes the leading directions out of a block's values, on both sides: frameworks differ in which has the inputs.
+   * @param heard each site's latest `Update.directions` of the part, this one's included
+   * @param proposed receives this site's next ones
+   * @returns a function that adds a multiple of them back, valid until the next call; undefined for a vector
+   */
+  takeOut(
+    block: Block,
+    values: Float32Array,
+    heard: readonly Int8Array[],
+    proposed?: Int8Array,
+  ): ((scale: number) => void) | undefined {
+    const at = this.#offsets.get(block)
+    if (at === undefined) return undefined
+    const { columns } = block
+    const change = values.subarray(0, values.length - (values.length % columns))
+    const length = edgesOf(block)
+    const [pair, products] = [this.#pair.subarray(0, length), this.#products.subarray(0, length)]
+    const sides = (both: Float32Array): Float32Array[] => [both.subarray(0, columns), both.subarray(columns, length)]
+    const iterate = (from: Float32Array, into: Float32Array): void => {
+      multiplyBothSides(change, columns, from, into.subarray(0, length))
+      sides(into).forEach(normalize)
+    }
+    pair.fill(0)
+    for (const codes of heard) {
+      products.set(codes.subarray(at, at + length))
+      for (const [side, vector] of sides(products).entries()) addAligned(sides(pair)[side]!, vector)
+    }
+    if (!sides(pair).every(normalize)) {
+      for (let i = 0; i < length; i++) pair[i] = Math.sin(i * i + 1)
+      for (let i = 0; i < FIRST_ITERATIONS; i++) {
+        iterate(pair, products)
+        iterate(products, pair)
+      }
+    }
+    multiplyBothSides(change, columns, pair, products)
+    if (proposed) {
+      iterate(products, this.#next)
+      for (const [side, vector] of sides(this.#next).entries()) encode(vector, proposed.subarray(at + side * columns))
+    }
+    // What lies along both vectors must not count twice.
+    const [right, alongLeft] = [sides(pair)[0]!, sides(products)[0]!]
+    addScaled(alongLeft, right, -dotProduct(alongLeft, right))
+    const flip = (scale: number): void => {
+      blend(products, -scale, products, 0)
+      addOuterProducts(change, columns, pair, products)
+    }
+    flip(1)
+    return flip
+  }
+}
+
+/** @returns false for zeros, which stay */
+function normalize(vector: Float32Array): boolean {
+  const scale = 1 / Math.sqrt(sumOfSquares(vector))
+  const isUsable = scale > 0 && Number.isFinite(Math.fround(scale))
+  if (isUsable) blend(vector, scale, vector, 0)
+  else vector.fill(0)
+  return isUsable
+}
+
+/** Each site has one vote, and a singular vector has no sign. */
+function addAligned(sum: Float32Array, vector: Float32Array): void {
+  if (normalize(vector)) addScaled(sum, vector, dotProduct(sum, vector) < 0 ? -1 : 1)
+}
+
+function encode(vector: Float32Array, codes: Int8Array): void {
+  const scale = LARGEST_CODE / vector.reduce((most, value) => Math.max(most, Math.abs(value)), Number.EPSILON)
+  for (let i = 0; i < vector.length; i++) codes[i] = Math.round(scale * vector[i]!)
+}
+
+/** For a pair (v, u): products = (Mᵀu, Mv), in one pass over M. */
+function multiplyBothSides(matrix: Float32Array, columns: number, pair: Float32Array, products: Float32Array): void {
+  const rows = matrix.length / columns
+  const simd = simdFor(0, matrix, pair, products)
+  products.fill(0)
+  if (simd) {
+    simd.loops.multiplyBothSides(matrix.byteOffset, rows, columns, pair.byteOffset, products.byteOffset)
+    return
+  }
+  const [lanes, whole] = [new Float32Array(4), columns - (columns % 4)]
+  for (let row = columns, at = 0; at < matrix.length; row++) {
+    lanes.fill(0)
+    for (let column = 0; column < columns; column++, at++) {
+      lanes[column < whole ? column & 3 : 0]! += Math.fround(matrix[at]! * pair[column]!)
+      products[column]! += Math.fround(pair[row]! * matrix[at]!)
+    }
+    products[row] = lanes.reduce((sum, lane) => Math.fround(sum + lane))
+  }
+}
+
+/** For pairs (v, u) and (y, x): M += uyᵀ + xvᵀ. */
+function addOuterProducts(matrix: Float32Array, columns: number, a: Float32Array, b: Float32Array): void {
+  const simd = simdFor(0, matrix, a, b)
+  if (simd) simd.loops.addOuterProducts(matrix.byteOffset, matrix.length / columns, columns, a.byteOffset, b.byteOffset)
+  else
+    for (let row = columns, at = 0; at < matrix.length; row++)
+      for (let column = 0; column < columns; column++, at++)
+        matrix[at]! += Math.fround(Math.fround(a[row]! * b[column]!) + Math.fround(b[row]! * a[column]!))
+}

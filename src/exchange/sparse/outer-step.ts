@@ -1,0 +1,115 @@
+import { blend } from '../../core/vector.ts'
+import { ChangeSample, meanCosine, SKETCH_BYTES } from './change-sample.ts'
+import type { Directions } from './directions.ts'
+import type { Influence, OuterRate } from './influence.ts'
+import type { Block, Part, Range } from './parts.ts'
+import { USUAL_PERIOD } from './schedule.ts'
+import type { Notes } from './shared-sum.ts'
+
+/** What is left after `USUAL_PERIOD` steps: of the earlier cosines' weight, and of the largest relative change. */
+const MEMORY = { cosine: 0.5, relative: 0.99 }
+
+interface TensorState extends OuterRate {
+  span: Range
+  sample: ChangeSample
+  /** A moving average. */
+  cosine: { sum: number; weight: number }
+  /** The largest change of a usual period, over the tensor's norm. */
+  relative: number
+}
+
+/**
+ * Turns a site's change of one part into the step that it asks of the shared model. Each matrix has its own outer learning rate, which
+ * falls to 1 as the sites agree. Its leading directions, and vectors, get the plain mean, or little more.
+ */
+export class OuterStep {
+  readonly tensors: readonly TensorState[]
+  readonly #c: { directions: Directions; influence: Influence }
+  readonly #matrices: readonly TensorState[]
+  #steps = 1
+  #heard: Int8Array[] = []
+
+  constructor(components: { directions: Directions; influence: Influence }, part: Part) {
+    this.#c = components
+    this.tensors = part.tensors.map(span => ({
+      span,
+      sample: new ChangeSample(span),
+      cosine: { sum: 0, weight: 0 },
+      relative: 0,
+      ...components.influence.rates(1)({ cosine: 1, relative: 1, delivered: 1 }),
+    }))
+    this.#matrices = part.matrices.map(index => this.tensors[index]!)
+  }
+
+  get sketches(): Uint8Array {
+    return Uint8Array.from(this.#matrices.flatMap(({ sample }) => [...sample.sketch]))
+  }
+
+  /** Before each update. @param notes of all sites, this one included @param steps that this site's change took */
+  prepare(own: Float32Array, notes: readonly Notes[], steps: number, isStarved: boolean): void {
+    const memory = MEMORY.cosine ** (steps / USUAL_PERIOD)
+    const rateAt = this.#c.influence.rates(steps)
+    this.#heard = notes.map(({ directions }) => directions).filter(({ length }) => length > 0)
+    for (const [i, matrix] of this.#matrices.entries()) {
+      const cosine = meanCosine(
+        notes.map(({ sketches }) => sketches.subarray(i * SKETCH_BYTES, (i + 1) * SKETCH_BYTES)),
+      )
+      const { sum, weight } = matrix.cosine
+      if (cosine !== undefined) matrix.cosine = { sum: memory * sum + cosine, weight: memory * weight + 1 }
+      const latest = (matrix.sample.relativeTo(own) * USUAL_PERIOD) / this.#steps
+      matrix.relative = Math.max(latest || 0, matrix.relative * MEMORY.relative ** (steps / USUAL_PERIOD))
+      // Until it has a change of its own, a site cannot tell how large that is.
+      if (matrix.cosine.weight === 0 || matrix.relative === 0) continue
+      const delivered = (isStarved && matrix.sample.delivered) || 1
+      Object.assign(
+        matrix,
+        rateAt({ cosine: matrix.cosine.sum / matrix.cosine.weight, relative: matrix.relative, delivered }),
+      )
+    }
+    this.#steps = steps
+  }
+
+  /** `OuterRate.discount` of the tensor that has these values. */
+  discountAt({ start }: Range): number {
+    return this.tensors.find(({ span }) => start < span.end)!.discount
+  }
+
+  /** @param proposed receives this site's next `Update.directions` */
+  lengthen(block: Block, change: Float32Array, proposed?: Int8Array): void {
+    const { directions, influence } = this.#c
+    const { sample, rate, leading } = this.tensors[block.tensor]!
+    const putBack = influence.isAutomatic && directions.takeOut(block, change, this.#heard, proposed)
+    if (putBack) {
+      sample.onCompared(block.start, change)
+      blend(change, rate, change, 0)
+      putBack(leading)
+    }
+    sample.onChange(block.start, change)
+  }
+
+  /**
+   * For the final flush, after which no step corrects an overshoot: brings what is unsent down to the rate of the leading
+   * directions. Those shrink further, since training has made up for what was missing there.
+   */
+  shorten(block: Block, unsent: Float32Array): void {
+    const { rate, leading } = this.tensors[block.tensor]!
+    if (rate === leading) return
+    blend(unsent, leading / rate, unsent, 0)
+    this.#c.directions.takeOut(block, unsent, this.#heard)?.(leading / rate)
+  }
+
+  /** See `ChangeSample.onUnsent`. */
+  onUnsent(unsent: Float32Array, credit: number): void {
+    for (const { sample } of this.tensors) sample.onUnsent(unsent, credit)
+  }
+}
+
+/** Weighted by the tensors' lengths; undefined if none has changed. */
+export function meanOver(tensors: readonly TensorState[], measure: 'delivered' | 'remainder'): number | undefined {
+  let [sum, length] = [0, 0]
+  for (const { span, sample } of tensors.filter(each => each.sample.delivered !== undefined)) {
+    sum += (span.end - span.start) * sample[measure]!
+    length += span.end - span.start
+  }
+  return length > 0 ? sum / length : undefined
+}

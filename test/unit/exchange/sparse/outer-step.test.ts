@@ -1,0 +1,83 @@
+import test from 'ava'
+import { createArena } from '../../../../src/core/arena.ts'
+import { layoutParameters } from '../../../../src/core/layout.ts'
+import { dotProduct, sumOfSquares } from '../../../../src/core/vector.ts'
+import { ChangeSample, meanCosine } from '../../../../src/exchange/sparse/change-sample.ts'
+import { Directions, directionsLength } from '../../../../src/exchange/sparse/directions.ts'
+import { cutParts } from '../../../../src/exchange/sparse/parts.ts'
+import { accumulate } from '../../../../src/exchange/sparse/unsent.ts'
+import { noise } from '../../../support/sparse-updates.ts'
+
+const [ROWS, COLUMNS] = [61, 83]
+const part = cutParts(layoutParameters([{ name: 'w', part: 'all', shape: [ROWS, COLUMNS] }]).tensors)[0]!
+const plainly = (length: number): Float32Array => new Float32Array(length)
+
+function outerProduct(seed: string) {
+  const [left, right] = [noise(ROWS, `left ${seed}`, 1), noise(COLUMNS, `right ${seed}`, 1)]
+  return plainly(part.length).map((_, i) => left[Math.floor(i / COLUMNS)]! * right[i % COLUMNS]!)
+}
+
+const plus = (a: Float32Array, b: Float32Array, scale = 1) => a.map((value, i) => value + scale * b[i]!)
+const shareOf = (direction: Float32Array, values: Float32Array) =>
+  dotProduct(direction, values) / sumOfSquares(direction)
+
+function separate(change: Float32Array, heard: Int8Array[] = [], allocate = plainly) {
+  const [values, proposed] = [allocate(part.length), new Int8Array(directionsLength(part))]
+  values.set(change)
+  const putBack = new Directions([part], allocate).takeOut(part.blocks[0]!, values, heard, proposed)!
+  const rest = Float32Array.from(values)
+  putBack(1)
+  return { rest, whole: Float32Array.from(values), proposed }
+}
+
+test('the leading direction is taken out, and can be put back', t => {
+  const [leading, detail] = [outerProduct('a'), noise(part.length, 'detail', 0.3)]
+  const { rest, whole } = separate(plus(leading, detail))
+  t.true(Math.abs(shareOf(leading, rest)) < 0.01)
+  t.true(shareOf(detail, rest) > 0.95)
+  t.true(sumOfSquares(plus(whole, plus(leading, detail), -1)) < 1e-8)
+})
+
+test('a site damps the direction that the sites share, whatever its sign, and not its own', t => {
+  const [common, own] = [outerProduct('common'), outerProduct('own')]
+  const { proposed } = separate(common)
+  const { rest } = separate(plus(common, own, 3), [proposed, proposed.map(code => -code)])
+  t.true(Math.abs(shareOf(common, rest)) < 0.01)
+  t.true(shareOf(own, rest) > 2.7)
+})
+
+test('a change of zeros stays finite', t => {
+  t.is(sumOfSquares(separate(plainly(part.length)).whole), 0)
+})
+
+test('SIMD and plain loops separate and accumulate to the same bits', t => {
+  const arena = createArena()
+  const [simd, plain] = [(length: number) => arena.floats(length), plainly].map(allocate => {
+    const [unsent, change] = [allocate(part.length), allocate(part.length)]
+    unsent.set(noise(part.length, 'unsent'))
+    change.set(noise(part.length, 'change'))
+    accumulate(unsent, change, 0.95, 0.003)
+    return separate(unsent, [], allocate)
+  })
+  t.deepEqual(simd, plain)
+})
+
+test('what is unsent fades, except under a faint pull such as weight decay', t => {
+  const unsent = Float32Array.of(8, 8, 8)
+  accumulate(unsent, Float32Array.of(1, 0.125, 0), 0.5, 0.25)
+  t.deepEqual([...unsent], [5, 8.125, 8])
+})
+
+test('sketches tell the cosine between changes', t => {
+  for (const cosine of [0, 0.5, 1]) {
+    const sketches = [...'abcdef'].map(site => {
+      const sample = new ChangeSample({ start: 0, end: part.length })
+      sample.onCompared(
+        0,
+        plus(noise(part.length, 'common', cosine ** 0.5), noise(part.length, site, (1 - cosine) ** 0.5)),
+      )
+      return sample.sketch
+    })
+    t.true(Math.abs(meanCosine(sketches)! - cosine) < 0.1, `${cosine}`)
+  }
+})
