@@ -20,6 +20,8 @@ export interface Medium {
   reach(from: PeerId, to: PeerId): LocalTransport | undefined
   /** Whether `from` knows the address of `to` without having learned it. */
   introduces(from: PeerId, to: PeerId): boolean
+  /** Whether `from` could make a new connection to `to`. @default wherever `reach` leads */
+  connects?(from: PeerId, to: PeerId): boolean
   /** Resolves when an empty message would have arrived, whether or not the peer runs. */
   delay(from: PeerId, to: PeerId, signal: AbortSignal): Promise<void>
   /** The same for everything that a first connection takes. */
@@ -201,7 +203,7 @@ export class LocalTransport implements Transport {
     this.#throwIfOver(signal)
     if (this.#isConnectedTo(peer)) return // by the other side, meanwhile
     const remote = this.#medium.reach(this.id, peer)
-    if (!remote) throw unreachable(target, 'no answer')
+    if (!remote || this.#medium.connects?.(this.id, peer) === false) throw unreachable(target, 'no answer')
     // Either side may still believe in a connection to an earlier life of the other.
     this.disconnect(peer, 'was replaced')
     remote.disconnect(this.id, 'was replaced')

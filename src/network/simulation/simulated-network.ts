@@ -38,6 +38,8 @@ export interface SimulatedNetwork {
   /** Breaks the connection between two peers; they cannot reach each other until `mend`, which also connects them again. */
   cut(a: PeerId, b: PeerId): void
   mend(a: PeerId, b: PeerId): void
+  /** From now on, and in its later lives, the peer accepts no connections: it has only those that it makes. */
+  firewall(id: PeerId): void
   /** Peers of different groups cannot reach each other until `heal`; those in no group reach all. */
   partition(groups: readonly (readonly PeerId[])[]): void
   heal(): void
@@ -97,6 +99,7 @@ class Network implements SimulatedNetwork, Medium {
   readonly #running: PeerId[] = []
   readonly #streams = new Map<PeerId, Random>()
   readonly #cuts = new Set<string>()
+  readonly #firewalled = new Set<PeerId>()
   #groups = new Map<PeerId, number>()
   /** Pairs that were connected when they were parted. */
   readonly #parted = new Map<string, readonly [PeerId, PeerId]>()
@@ -133,6 +136,10 @@ class Network implements SimulatedNetwork, Medium {
     this.#rejoin()
   }
 
+  firewall(id: PeerId): void {
+    this.#firewalled.add(id)
+  }
+
   partition(groups: readonly (readonly PeerId[])[]): void {
     this.#groups = new Map(groups.flatMap((group, i) => group.map(peer => [peer, i] as const)))
     for (const peer of this.#groups.keys()) {
@@ -165,6 +172,10 @@ class Network implements SimulatedNetwork, Medium {
     return transport?.running && !this.#isParted(from, to) ? transport : undefined
   }
 
+  connects(from: PeerId, to: PeerId): boolean {
+    return !this.#firewalled.has(to) && !this.#isParted(from, to)
+  }
+
   introduces(): boolean {
     return this.#neighbours > 0
   }
@@ -175,7 +186,7 @@ class Network implements SimulatedNetwork, Medium {
 
   /** TCP's three-way handshake and noise's, a round trip each; yamux is agreed on within the latter. */
   async handshake(from: PeerId, to: PeerId, signal: AbortSignal): Promise<void> {
-    if (this.#isParted(from, to)) return await this.#time.sleep(DIAL_TIMEOUT, signal)
+    if (!this.connects(from, to)) return await this.#time.sleep(DIAL_TIMEOUT, signal)
     const answered = this.reach(from, to) !== undefined
     for (let trip = 0; trip < (answered ? 2 : 1); trip++) {
       await this.#time.sleep(this.#flight(from, to, 0) + this.#flight(to, from, 0), signal)
@@ -211,6 +222,7 @@ class Network implements SimulatedNetwork, Medium {
   started(transport: LocalTransport): void {
     this.#running.push(transport.id)
     for (let i = 0; i < this.#neighbours; i++) this.#connectToRandomPeer(transport)
+    this.#dialOut()
   }
 
   stopped(transport: LocalTransport): void {
@@ -251,12 +263,20 @@ class Network implements SimulatedNetwork, Medium {
       this.#parted.delete(name)
       this.#connect(this.#transports.get(a), b)
     }
+    this.#dialOut()
+  }
+
+  /** Peers behind firewalls keep trying the addresses that they know. */
+  #dialOut(): void {
+    if (!this.introduces()) return
+    for (const from of this.#firewalled)
+      for (const to of this.#running) if (this.connects(from, to)) this.#connect(this.#transports.get(from), to)
   }
 
   /** Connects a peer to one that it is not connected to, if there is any that it can reach: discovery is not modelled. */
   #connectToRandomPeer(transport: LocalTransport): void {
     const candidates = this.#running.filter(
-      peer => peer !== transport.id && !transport.connectionTo(peer) && !this.#isParted(transport.id, peer),
+      peer => peer !== transport.id && !transport.connectionTo(peer) && this.connects(transport.id, peer),
     )
     if (candidates.length === 0) return
     this.#connect(transport, candidates[this.#streamOf(transport.id).integer(candidates.length)]!)
