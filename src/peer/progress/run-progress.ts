@@ -102,7 +102,7 @@ export class RunProgress implements Course {
   readonly #init: SwarmMemberInit
   readonly #policy: PacePolicy
   readonly #mixing: Mixing
-  readonly #log: ProgressLog
+  readonly log: ProgressLog
   readonly #weights: WeightWarnings
   readonly #training = new AbortController()
   #phase: 'joining' | 'training' | 'finished' = 'joining'
@@ -148,7 +148,7 @@ export class RunProgress implements Course {
     })
     this.comparison = new SiteComparison({ ...components, member, roster, reports: this.reports }, init)
     averaging.nameOf = peer => roster.named(peer).name
-    this.#log = new ProgressLog({ ...components, plan, roster })
+    this.log = new ProgressLog({ ...components, plan, roster })
     this.#weights = new WeightWarnings({ ...components, plan, roster }, run)
     this.deliveries = new Deliveries({
       ...components,
@@ -242,7 +242,7 @@ export class RunProgress implements Course {
   async keepUp(signal: AbortSignal): Promise<void> {
     this.plan.begin()
     if (!this.#member.averaging.averager.barriers && this.isStale()) await this.#rejoin(signal)
-    this.#log.note()
+    this.log.note()
     this.#weights.checkSizes()
   }
 
@@ -281,7 +281,7 @@ export class RunProgress implements Course {
       )
     const since = { share: done - this.#reported.done, steps: report.step - this.#reported.step }
     if (this.#policy.isReportDue(since)) this.#publish()
-    this.#log.note()
+    this.log.note()
   }
 
   /** Called with each validation loss that other sites may know. */
@@ -297,7 +297,7 @@ export class RunProgress implements Course {
     this.plan.endNow()
     if (this.plan.isOwnLoop) this.#overrunAt ??= this.#member.progress.step + OVERRUN_STEPS
     this.#publish()
-    this.#log.note({ now: true })
+    this.log.note({ now: true })
   }
 
   endByOrder(): void {
@@ -314,7 +314,7 @@ export class RunProgress implements Course {
     this.#training.abort('finished')
     this.comparison.onFinished()
     this.#publish()
-    if (this.pace.mode !== 'free') this.#log.note({ now: true })
+    if (this.pace.mode !== 'free') this.log.note({ now: true })
   }
 
   /** Its weight in the final mean; undefined in a run without weights. */
@@ -433,7 +433,7 @@ export class RunProgress implements Course {
     // A site that waits for its link does not set the pace: the link does.
     const isNetwork = this.roster.isPresent(site) && site.report?.progress?.waitsForNetwork
     this.waits.add(isNetwork ? 'networkMs' : 'sitesMs', ms)
-    this.#log.onWait(site, isNetwork ? 0 : ms)
+    this.log.onWait(site, isNetwork ? 0 : ms)
     // Steps begin exchanges, so a waiting site begins its own: after 8, 16, 32 ... seconds, as there is less and less to mix.
     const doublings = (waited: number): number => Math.floor(Math.log2(Math.max(1, waited / 4000)))
     if (this.#phase !== 'finished' && !isNetwork && doublings(waitedMs) !== doublings(waitedMs - ms))
