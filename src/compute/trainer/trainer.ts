@@ -46,6 +46,12 @@ export interface PeerTrainer extends ParameterHost, Partial<Scheduling & Evaluat
    * Not while running.
    */
   adopt(parameters: Float32Array, step: number): Promise<void>
+  /** Called after its parameters were replaced by a model that its optimizer's state does not fit. Present if it can go on after NaN. */
+  recover?(): Promise<void>
+  /** Its optimizer's state for another site of an `all-reduce` run; undefined if it has none. Not while running. */
+  saveOptimizer?(): Promise<Uint8Array | undefined>
+  /** Not while running. @throws MurmurError `MESSAGE_INVALID` if the state does not fit */
+  loadOptimizer?(state: Uint8Array): Promise<void>
 }
 
 /** Unlike a snapshot, `read` accepts NaN, which a joiner's uninitialized memory may hold. */
