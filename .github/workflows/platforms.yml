@@ -32,7 +32,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5
         with:
-          node-version: ^24.21.0
+          node-version: ^24.20.0
           cache: npm
       - run: npm ci
       - run: npm run murmur -- doctor --verify
@@ -48,7 +48,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5
         with:
-          node-version: ^24.21.0
+          node-version: ^24.20.0
           cache: npm
       - run: npm ci
       - run: npm run check

@@ -9,7 +9,7 @@ function checkAs(version: string) {
 }
 
 test("the system's Node is accepted if it is new enough", t => {
-  for (const version of ['24.21.0', '24.100.0', '26.0.0']) t.like(checkAs(version), { status: 0, stderr: '' })
+  for (const version of ['24.20.0', '24.100.0', '26.0.0']) t.like(checkAs(version), { status: 0, stderr: '' })
 })
 
 test('an older Node is refused in one line that says where to get another', t => {
