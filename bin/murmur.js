@@ -34,6 +34,7 @@ async function keepCompiled() {
   const { isAbsolute, join } = await import('node:path')
   const chosen = [process.env.XDG_CACHE_HOME, process.env.LOCALAPPDATA].find(path => path && isAbsolute(path))
   const folder = join(chosen ?? join(homedir(), '.cache'), 'murmuration', 'compiled')
+  if (!isAbsolute(folder)) return // HOME is empty
   enableCompileCache(folder)
   process.env.NODE_COMPILE_CACHE ??= folder // for threads and child processes, which do not share it
 }
