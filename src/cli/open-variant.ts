@@ -1,6 +1,6 @@
 import prettyBytes from 'pretty-bytes'
 import { MurmurError } from '../core/errors.ts'
-import { freeMemory } from '../core/free-memory.ts'
+import { freeMemory, obtainableMemory } from '../core/free-memory.ts'
 import {
   type Family,
   familyFolder,
@@ -8,7 +8,7 @@ import {
   readFamily,
   type Variant,
 } from '../pretrained/variants/family-file.ts'
-import { fastVariant, fittingVariants, memoryFor } from '../pretrained/variants/fitting-variant.ts'
+import { fastVariant, fittingVariants, leastRoom, memoryFor } from '../pretrained/variants/fitting-variant.ts'
 import { variantPath } from '../pretrained/variants/variant-path.ts'
 import type { CommandContext } from './command.ts'
 import { formatRough } from './format.ts'
@@ -52,7 +52,10 @@ async function choose(
   { variant: name, latency, tokens: tokensOf }: VariantInit,
   measure: (variant: Variant) => Promise<number>,
 ): Promise<{ variant: Variant; reason: string }> {
-  const room = { free: freeMemory(), tokens: tokensOf(family.context) }
+  const tokens = tokensOf(family.context)
+  // Other programs are paged out only as far as the smallest variant needs it.
+  const free = Math.max(freeMemory(), Math.min(leastRoom(family, tokens), obtainableMemory()))
+  const room = { free, tokens }
   if (name !== undefined) return { variant: named(family, name), reason: 'as asked for' }
   const fitting = fittingVariants(family, room)
   const memoryOf = (variant: Variant) =>

@@ -1,6 +1,6 @@
 import prettyBytes from 'pretty-bytes'
 import { MurmurError } from './errors.ts'
-import { freeMemory } from './free-memory.ts'
+import { obtainableMemory } from './free-memory.ts'
 
 /**
  * Called before a file's parameters are read.
@@ -8,7 +8,7 @@ import { freeMemory } from './free-memory.ts'
  * @throws MurmurError `USAGE` if they need more memory than is free
  */
 export function requireFreeMemory(path: string, needed: number, remedy = ''): void {
-  const free = freeMemory()
+  const free = obtainableMemory()
   if (needed <= free) return
   throw new MurmurError({
     code: 'USAGE',

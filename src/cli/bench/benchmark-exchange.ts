@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { abortable } from '../../core/abortable.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { freeMemory } from '../../core/free-memory.ts'
+import { obtainableMemory } from '../../core/free-memory.ts'
 import { median } from '../../core/median.ts'
 import type { CodecId } from '../../exchange/compression/codecs.ts'
 import { formatBytes } from '../format.ts'
@@ -86,7 +86,7 @@ function timeGroup(peers: readonly Peer[]): Promise<number> {
 
 /** @throws MurmurError `USAGE` */
 function requireMemory(peers: number, parameters: number): void {
-  const [needed, free] = [peers * (MEMORY.process + MEMORY.parameter * parameters), freeMemory()]
+  const [needed, free] = [peers * (MEMORY.process + MEMORY.parameter * parameters), obtainableMemory()]
   if (needed <= free) return
   throw new MurmurError({
     code: 'USAGE',

@@ -17,6 +17,10 @@ export interface Room {
 export const memoryFor = ({ memory }: Variant, { tokens }: Pick<Room, 'tokens'>): number =>
   memory.model + tokens * memory.token
 
+/** The free bytes with which the smallest variant fits. */
+export const leastRoom = ({ variants }: Family, tokens: number): number =>
+  Math.ceil(Math.min(...variants.map(variant => memoryFor(variant, { tokens }))) / SHARE) + 1
+
 /** The variants that fit 80% of the free memory, the largest first. @throws MurmurError `USAGE` saying by how much the smallest is too large */
 export function fittingVariants({ variants }: Family, room: Room): Variant[] {
   const sorted = variants.toSorted((a, b) => b.parameters - a.parameters)
