@@ -97,7 +97,7 @@ export function outcomeText(outcome: DemoOutcome, directory: string, columns = 1
     `speed               ${tokensPerSecond.total > 0 ? speed : 'not measured: the run was too short'}`,
     ...(samples ? samplesText(samples, columns) : []),
     '',
-    `Next: ${commandName()} serve ${directory}/peer-1  # chat page and OpenAI-compatible API`,
+    `Next: ${commandName()} serve ${directory}/peer-1`,
     `      ${commandName()} generate ${directory}/peer-1 --prompt "${samples?.prompt ?? 'The '}" --temperature ${TEMPERATURE}`,
     `      ${commandName()} dashboard ${directory}`,
   ].join('\n')

@@ -29,13 +29,15 @@ export async function sampleTexts(
   signal: AbortSignal,
 ): Promise<DemoSamples | undefined> {
   const opened = await openCheckpoint(checkpoint, () => {})
-  const prompt = promptFor(opened.specification)
+  let prompt = promptFor(opened.specification)
   const write = async (parameters: Float32Array): Promise<string | undefined> => {
     const text = await textModel({ ...opened, state: { ...opened.state, parameters } }, { model })
     if (!text) return undefined
     const generator = await openGenerator({ settings: opened.specification.model, ...text }, { signal })
     const texts = new TextGenerator(generator, text.tokenizer)
     try {
+      while (prompt !== '' && text.tokenizer.encode(prompt).length >= generator.context) prompt = prompt.slice(0, -1)
+      if (prompt === '') return undefined
       let written = ''
       for await (const piece of texts.text({ prompt, count: TOKENS, temperature: TEMPERATURE, seed: 0 }, signal))
         written += piece

@@ -52,8 +52,8 @@ export interface PeerEnd {
 
 const LOOPBACK = '/ip4/127.0.0.1/tcp/0'
 
-/** Milliseconds for the bootstrap node to start listening, and for processes to exit before they are killed. */
-const BOOTSTRAP_MS = 20_000
+/** Milliseconds for the bootstrap node to start listening, which on a first start includes a virus scan of every module, and for processes to exit before they are killed. */
+const BOOTSTRAP_MS = 300_000
 const LEAVE_MS = 6_000
 
 /**
