@@ -23,7 +23,8 @@ if [ -z "${MURMUR_RUN_KEY:-}${MURMUR_RUN_KEY_FILE:-}" ]; then
   # The first task's key wins: a link is atomic, also on NFS, and never replaces a file.
   key=$(mktemp "$shared/.key-XXXXXX")
   head -c 32 /dev/urandom | base64 > "$key"
-  ln "$key" "$MURMUR_RUN_KEY_FILE" 2> /dev/null || true
+  ln "$key" "$MURMUR_RUN_KEY_FILE" 2> /dev/null ||
+    (umask 077; set -o noclobber; cat "$key" > "$MURMUR_RUN_KEY_FILE") 2> /dev/null || true # without hard links
   rm "$key"
 fi
 

@@ -1,70 +1,100 @@
 import { randomUUID } from 'node:crypto'
-import { link, readFile, rm, writeFile } from 'node:fs/promises'
+import { existsSync, readFileSync } from 'node:fs'
+import { open, rm, writeFile } from 'node:fs/promises'
+import { dirname, resolve } from 'node:path'
+import { systemClock } from './clock.ts'
+import { MurmurError } from './errors.ts'
+import { describeOwner, ownerState, parseOwner, thisProcess } from './lock-owner.ts'
+import { keepRenewed, RENEWAL_MS } from './lock-renewal.ts'
 import { sha256Of } from './sha256.ts'
 import { isErrno, storageError } from './storage.ts'
 
+// Where the system can tell whether a lock's owner runs, that decides. Otherwise the lock is a lease, which its owner renews.
+// The kernel's own locks would not do: NFS and Lustre may be mounted so that these hold on one host only.
+
+/** Milliseconds without a renewal after which a lease has expired. */
+const LEASE_MS = 10_000
+/** Even a lease that looks older is watched this long, because the clocks of two hosts may differ. */
+const SHORTEST_WATCH_MS = 3 * RENEWAL_MS
+const POLL_MS = 100
+
 /** A lock file that names the process which holds it. */
 export interface FileLock {
+  /** False once it has been released, or taken over. */
+  isHeld(): Promise<boolean>
   /** Idempotent. */
   release(): Promise<void>
 }
 
-/** The process that holds a lock, with its start time where the system provides it, because process ids are reused. */
-interface Owner {
-  pid: number
-  began: string
-  /** Distinguishes two locks of one process. */
-  token: string
+export interface LockInit {
+  /**
+   * Whether the holder may go on after losing the lock. Otherwise its process ends with an uncaught `STORAGE_FAILED`: an orderly stop
+   * would write over the new holder's files. @default false
+   */
+  mayBeLost?: boolean
+  signal?: AbortSignal | undefined
+}
+
+interface LockFile {
+  text: string
+  /** Its modification time. */
+  renewed: number
 }
 
 /**
- * Acquires a lock file for this process; undefined if a live process holds it. Replaces the lock of a process that has
- * ended. Works between processes of one machine.
- * @throws MurmurError `STORAGE_FAILED` when it cannot be written
+ * Acquires a lock file for this process; undefined if a live process holds it. Replaces the lock of a process that has ended, which takes
+ * up to ten seconds if that ran on another host or in another container.
+ * @throws MurmurError `STORAGE_FAILED` when it cannot be written; the signal's reason
  */
-export async function tryLock(path: string): Promise<FileLock | undefined> {
-  const began = await processBegan(process.pid)
+export async function tryLock(file: string, { mayBeLost, signal }: LockInit = {}): Promise<FileLock | undefined> {
+  const path = resolve(file)
+  const text = JSON.stringify({ ...(await thisProcess()), token: randomUUID() })
   try {
-    return await lock(path, JSON.stringify({ pid: process.pid, began, token: randomUUID() }))
+    if (!(await acquire(path, text, signal))) return undefined
   } catch (error) {
     throw storageError('write the lock', path, error)
+  }
+  const upkeep = new DisposableStack()
+  upkeep.defer(keepRenewed(path, text))
+  if (!mayBeLost) upkeep.defer(endIfLost(path, text))
+  return {
+    isHeld: () => hasText(path, text),
+    release() {
+      upkeep.dispose()
+      return release(path, text)
+    },
   }
 }
 
 /** The process that holds a lock, if one does. */
 export async function lockHolder(path: string): Promise<number | undefined> {
-  const text = await read(path)
-  return text === undefined ? undefined : ownerOf(text)?.pid
+  return parseOwner((await read(path))?.text ?? '')?.pid
 }
 
-/** Whether a live process holds a lock. Removes nothing. */
-export async function isLocked(path: string): Promise<boolean> {
-  const text = await read(path)
-  return text !== undefined && (await isAlive(ownerOf(text)))
+/** The same for a message: "process 7 on node2". */
+export async function describeHolder(path: string): Promise<string> {
+  return await describeOwner((await read(path))?.text ?? '')
 }
 
-async function lock(path: string, text: string): Promise<FileLock | undefined> {
-  // Two rounds: one may remove a stale lock, the next one acquires the lock.
-  for (let round = 0; round < 2; round++) {
-    if (await take(path, text)) return { release: () => release(path, text) }
-    if (!(await removeStale(path, text))) return undefined
-  }
-  return undefined
+/** Whether a live process holds a lock. Removes nothing, and may take as long as `tryLock`. */
+export async function isLocked(path: string, signal?: AbortSignal): Promise<boolean> {
+  const found = await read(path)
+  return found !== undefined && (await isLive(path, found, signal))
 }
 
-/** Creates the lock with `link`, which is atomic and never replaces an existing file. */
-async function take(path: string, text: string): Promise<boolean> {
-  const own = `${path}.${randomUUID()}`
+async function acquire(path: string, text: string, signal?: AbortSignal): Promise<boolean> {
+  return (await create(path, text)) || ((await removeStale(path, text, signal)) && (await create(path, text)))
+}
+
+async function create(path: string, text: string): Promise<boolean> {
   try {
-    await writeFile(own, text, { flag: 'wx' })
-    await link(own, path)
-    return true
+    await writeFile(path, text, { flag: 'wx' })
   } catch (error) {
     if (isErrno(error, 'EEXIST')) return false
+    if (isErrno(error, 'ENOSPC', 'EDQUOT')) await release(path, '')
     throw error
-  } finally {
-    await rm(own, { force: true })
   }
+  return await hasText(path, text) // this process may have been paused while the file was empty
 }
 
 /**
@@ -72,62 +102,80 @@ async function take(path: string, text: string): Promise<boolean> {
  * the new lock by which another process has replaced it since.
  * @returns false when a live process holds the lock
  */
-async function removeStale(path: string, text: string): Promise<boolean> {
+async function removeStale(path: string, text: string, signal?: AbortSignal): Promise<boolean> {
   const stale = await read(path)
   if (stale === undefined) return true
-  if (await isAlive(ownerOf(stale))) return false
-  const right = await lock(`${path}.${sha256Of(stale).slice(0, 16)}`, text)
-  if (!right) return false // another process removes it and acquires the lock
+  if (await isLive(path, stale, signal)) return false
+  const right = `${path}.${sha256Of(stale.text).slice(0, 16)}`
+  if (!(await acquire(right, text, signal))) return false // another process removes it and acquires the lock
   try {
-    if ((await read(path)) === stale) await rm(path, { force: true })
+    if (isSame(stale, await read(path))) await rm(path, { force: true })
   } finally {
-    await right.release()
+    await release(right, text)
   }
   return true
 }
 
-async function release(path: string, text: string): Promise<void> {
-  if ((await read(path)) === text) await rm(path, { force: true })
-}
-
-async function read(path: string): Promise<string | undefined> {
-  return await readFile(path, 'utf8').catch(ignoreMissing)
-}
-
-function ownerOf(text: string): Owner | undefined {
-  try {
-    const { pid, began, token } = JSON.parse(text) as Partial<Owner>
-    return Number.isSafeInteger(pid) && pid! > 0 ? { pid: pid!, began: String(began), token: String(token) } : undefined
-  } catch {
-    return undefined
+async function isLive(path: string, found: LockFile, signal?: AbortSignal): Promise<boolean> {
+  const state = await ownerState(found.text)
+  if (state === 'running' || state === 'ended') return state === 'running'
+  const age = Math.max(0, Date.now() - found.renewed)
+  // Counted by looks: if this process is paused along with the owner, that time says nothing.
+  for (let left = Math.max(SHORTEST_WATCH_MS, LEASE_MS - age); left > 0; left -= POLL_MS) {
+    await systemClock.sleep(POLL_MS, signal)
+    const latest = await read(path)
+    if (!isSame(found, latest)) return latest !== undefined
   }
+  return false
 }
 
-async function isAlive(owner: Owner | undefined): Promise<boolean> {
-  if (!owner) return false
+/** @returns a function that stops watching */
+function endIfLost(path: string, text: string): () => void {
+  let looked = Date.now()
+  let isSuspect = false
+  const timer = setInterval(() => {
+    const wasPaused = Date.now() - looked > SHORTEST_WATCH_MS
+    looked = Date.now()
+    // Only then does it block, so that nothing else is written first.
+    if ((wasPaused || isSuspect) && isTakenOver(path, text)) {
+      clearInterval(timer)
+      const message = `Another process took over ${dirname(path)} while this one was paused or cut off from it, so this one stops without saving: run only one of them`
+      throw new MurmurError({ code: 'STORAGE_FAILED', message, details: { path } })
+    }
+    read(path).then(
+      found => {
+        isSuspect = found !== undefined && found.text !== text
+      },
+      () => {}, // the next look may succeed
+    )
+  }, RENEWAL_MS).unref()
+  return () => clearInterval(timer)
+}
+
+function isTakenOver(path: string, text: string): boolean {
   try {
-    process.kill(owner.pid, 0)
+    return readFileSync(path, 'utf8') !== text
   } catch (error) {
-    // EPERM: the process exists and belongs to another user.
-    if (isErrno(error, 'ESRCH')) return false
+    return isErrno(error, 'ENOENT') && existsSync(dirname(path)) // the other process has come and gone
   }
-  return (await processBegan(owner.pid)) === owner.began
 }
 
-/** Boot id and start time of a process on Linux; empty on other systems, where the process id alone decides. */
-async function processBegan(pid: number): Promise<string> {
+async function release(path: string, text: string): Promise<void> {
+  // Windows refuses while a scanner has the file open, and Node retries only with `recursive`.
+  if (await hasText(path, text)) await rm(path, { force: true, recursive: true, maxRetries: 10 })
+}
+
+const hasText = async (path: string, text: string): Promise<boolean> => (await read(path))?.text === text
+
+const isSame = (a: LockFile, b: LockFile | undefined): boolean => a.text === b?.text && a.renewed === b.renewed
+
+/** NFS caches a file's times, but asks the server again when the file is opened. */
+async function read(path: string): Promise<LockFile | undefined> {
   try {
-    const boot = await readFile('/proc/sys/kernel/random/boot_id', 'utf8')
-    const status = await readFile(`/proc/${pid}/stat`, 'utf8')
-    // Field 22 of proc(5). The name in field 2 may contain spaces and parentheses.
-    const ticks = status.slice(status.lastIndexOf(')') + 2).split(' ')[19]
-    return `${boot.trim()}/${ticks}`
-  } catch {
-    return ''
+    await using file = await open(path)
+    return { text: await file.readFile('utf8'), renewed: (await file.stat()).mtimeMs }
+  } catch (error) {
+    if (isErrno(error, 'ENOENT', 'ESTALE')) return undefined
+    throw error
   }
-}
-
-function ignoreMissing(error: unknown): undefined {
-  if (isErrno(error, 'ENOENT')) return undefined
-  throw error
 }

@@ -1,15 +1,19 @@
 import { randomUUID } from 'node:crypto'
-import { readdir, rm } from 'node:fs/promises'
+import { readdir, readFile, rm, stat } from 'node:fs/promises'
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { cacheDirectory } from './cache-directory.ts'
-import { type FileLock, isLocked, tryLock } from './file-lock.ts'
+import { type FileLock, tryLock } from './file-lock.ts'
+import { ownerState } from './lock-owner.ts'
 import { makeDirectory } from './storage.ts'
 
 /** Peers of one user share the cores of a machine evenly. Each holds a lock file in this folder while it runs. */
 const peersDirectory = () => join(cacheDirectory(process.env), 'peers')
 
 const SUFFIX = '.lock'
+
+/** Milliseconds without a renewal after which a peer counts as ended, where the system cannot tell. */
+const FORGOTTEN_MS = 3_600_000
 
 /**
  * Counts a peer of this process until the lock is released or the process ends. Undefined without a writable folder, as in some
@@ -20,7 +24,7 @@ export async function registerPeer(directory = peersDirectory()): Promise<FileLo
     await makeDirectory(directory)
     const { ended } = await registeredPeers(directory)
     await Promise.all(ended.map(path => rm(path, { force: true })))
-    return await tryLock(join(directory, `${process.pid}-${randomUUID()}${SUFFIX}`))
+    return await tryLock(join(directory, `${process.pid}-${randomUUID()}${SUFFIX}`), { mayBeLost: true })
   } catch {
     return undefined
   }
@@ -35,6 +39,14 @@ export async function threadShare(directory = peersDirectory(), cores = availabl
 async function registeredPeers(directory: string): Promise<{ live: string[]; ended: string[] }> {
   const names = await readdir(directory).catch((): string[] => [])
   const paths = names.filter(name => name.endsWith(SUFFIX)).map(name => join(directory, name))
-  const locked = await Promise.all(paths.map(isLocked))
-  return { live: paths.filter((_, i) => locked[i]), ended: paths.filter((_, i) => !locked[i]) }
+  const states = await Promise.all(paths.map(path => stateOf(path).catch(() => undefined))) // released meanwhile
+  return { live: paths.filter((_, i) => states[i] === 'live'), ended: paths.filter((_, i) => states[i] === 'ended') }
+}
+
+/** Hosts that share a home share this folder, but not their cores. */
+async function stateOf(path: string): Promise<'live' | 'ended' | 'elsewhere'> {
+  const state = await ownerState(await readFile(path, 'utf8'))
+  if (state === 'running') return 'live'
+  if (Date.now() - (await stat(path)).mtimeMs > FORGOTTEN_MS) return 'ended'
+  return state === 'unsure' ? 'live' : state
 }

@@ -1,4 +1,4 @@
-import { stat, utimes } from 'node:fs/promises'
+import { stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import type { Clock } from './clock.ts'
 import { MurmurError } from './errors.ts'
@@ -8,11 +8,7 @@ import { makeDirectory, storageError } from './storage.ts'
 /** Milliseconds between two looks at the lock of the process that makes a file. */
 const POLL_MS = 200
 
-/**
- * Milliseconds between two signs of life of that process, and without one until it counts as stuck. The growth of the file says less: who
- * fetches a model may wait for busy peers, and then reads all of it once more.
- */
-const ALIVE_MS = 10_000
+/** Milliseconds without a renewal of that lock until its process counts as stuck. */
 const STUCK_MS = 120_000
 
 export interface MadeOnce<T> {
@@ -20,6 +16,7 @@ export interface MadeOnce<T> {
   path: string
   /** Undefined if the file is missing or damaged. To find that out may take long: nobody looks while the file is being made. */
   find(): Promise<T | undefined>
+  /** Two processes may run this at once, if one on another host was paused and lost the lock. */
   make(): Promise<T>
   /** Called again and again while another process makes it. */
   onWaiting?(process: number | undefined): void
@@ -33,35 +30,30 @@ export interface MadeOnce<T> {
 export async function madeOnce<T>(clock: Clock, file: MadeOnce<T>, signal?: AbortSignal): Promise<T> {
   for (;;) {
     signal?.throwIfAborted()
-    const found = (await file.find()) ?? (await makeAlone(clock, file))
+    const found = (await file.find()) ?? (await makeAlone(file, signal))
     if (found !== undefined) return found
     await untilFree(clock, file, signal)
   }
 }
 
 /** Undefined while another process makes the file. */
-async function makeAlone<T>(clock: Clock, { path, find, make }: MadeOnce<T>): Promise<T | undefined> {
+async function makeAlone<T>({ path, find, make }: MadeOnce<T>, signal?: AbortSignal): Promise<T | undefined> {
   const directory = dirname(path)
   await makeDirectory(directory).catch((error: unknown) => {
     throw storageError('create the cache folder, which XDG_CACHE_HOME sets,', directory, error)
   })
-  const lock = await tryLock(lockOf(path))
+  const lock = await tryLock(lockOf(path), { mayBeLost: true, signal })
   if (!lock) return undefined
-  const over = new AbortController()
-  showLife(clock, lockOf(path), over.signal).catch(() => {}) // it is over
   try {
     return (await find()) ?? (await make())
+  } catch (error) {
+    if (signal?.aborted) throw error
+    // Of two that make it, the first to finish takes a shared partial file away from the other.
+    const found = await find()
+    if (found === undefined && (await lock.isHeld())) throw error
+    return found
   } finally {
-    over.abort()
     await lock.release()
-  }
-}
-
-async function showLife(clock: Clock, lock: string, signal: AbortSignal): Promise<never> {
-  for (;;) {
-    await clock.sleep(ALIVE_MS, signal)
-    const now = new Date(clock.date())
-    await utimes(lock, now, now).catch(() => {}) // the next one may succeed
   }
 }
 
@@ -78,7 +70,7 @@ async function untilFree<T>(clock: Clock, { path, onWaiting }: MadeOnce<T>, sign
     if (silentMs >= STUCK_MS) throw stuck(path, process)
     shown = latest
     await clock.sleep(POLL_MS, signal)
-  } while (await isLocked(lock))
+  } while (await isLocked(lock, signal))
 }
 
 const lockOf = (path: string): string => `${path}.lock`

@@ -1,4 +1,4 @@
-import { type FileHandle, open, statfs, truncate } from 'node:fs/promises'
+import { constants, type FileHandle, open, statfs } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import prettyBytes from 'pretty-bytes'
 import { MurmurError } from './errors.ts'
@@ -28,7 +28,7 @@ export class PartialFile implements Received, AsyncDisposable {
   }
 
   static async open(path: string): Promise<PartialFile> {
-    const file = await open(path, 'a')
+    const file = await open(path, constants.O_WRONLY | constants.O_CREAT)
     return new PartialFile(path, file, (await file.stat()).size)
   }
 
@@ -38,14 +38,18 @@ export class PartialFile implements Received, AsyncDisposable {
 
   /** @throws MurmurError `STORAGE_FAILED` */
   async append(chunk: Uint8Array): Promise<void> {
-    await this.#file.appendFile(chunk).catch(error => {
+    try {
+      // By position, so that a second process that fetches the same file does no harm.
+      for (let at = 0; at < chunk.length; )
+        at += (await this.#file.write(chunk, at, null, this.#length + at)).bytesWritten
+    } catch (error) {
       throw storageError('write the model to', this.#path, error)
-    })
+    }
     this.#length += chunk.length
   }
 
   async clear(): Promise<void> {
-    await truncate(this.#path) // Windows cannot truncate through a handle that appends
+    await this.#file.truncate()
     this.#length = 0
   }
 

@@ -1,13 +1,28 @@
-import { rename, rm } from 'node:fs/promises'
+import { randomBytes } from 'node:crypto'
+import { readdir, rm, stat } from 'node:fs/promises'
+import { basename, dirname, join } from 'node:path'
+import { renameFile } from './rename-file.ts'
 
-/** Replaces a file atomically: writes to a temporary file and renames it. */
+/** Milliseconds without a write after which a temporary file counts as left by a killed process. */
+const ABANDONED_MS = 600_000
+
+/** Replaces a file atomically: writes to a temporary file and renames it. Of several writers, the last to finish wins. */
 export async function replaceFile(path: string, write: (temporary: string) => Promise<void>): Promise<void> {
-  const temporary = `${path}.tmp`
+  await removeAbandoned(path).catch(() => {}) // they only take up room
+  const temporary = `${path}.${randomBytes(6).toString('hex')}.tmp`
   try {
     await write(temporary)
-    await rename(temporary, path)
+    await renameFile(temporary, path)
   } catch (error) {
     await rm(temporary, { force: true }).catch(() => {}) // the first error is reported
     throw error
+  }
+}
+
+async function removeAbandoned(path: string): Promise<void> {
+  for (const name of await readdir(dirname(path))) {
+    if (/^(.*)\.[0-9a-f]{12}\.tmp$/.exec(name)?.[1] !== basename(path)) continue
+    const temporary = join(dirname(path), name)
+    if (Date.now() - (await stat(temporary)).mtimeMs > ABANDONED_MS) await rm(temporary)
   }
 }

@@ -15,6 +15,8 @@ const advice: Readonly<Record<string, string>> = {
   EIO: 'the disk reports an error: check it, or use another one',
 }
 
+const BLOCKED = 'another program keeps it open, or it may not be replaced: close that program or choose another path'
+
 /**
  * Converts the error of a failed file operation to a MurmurError `STORAGE_FAILED` with advice. Returns other errors
  * unchanged.
@@ -23,9 +25,10 @@ const advice: Readonly<Record<string, string>> = {
 export function storageError(what: string, path: string, cause: unknown): unknown {
   const { code, syscall, message } = cause as NodeJS.ErrnoException
   if (!(cause instanceof Error) || !code || !syscall) return cause
+  const remedy = isBlockedRename(cause) ? BLOCKED : (advice[code] ?? message)
   return new MurmurError({
     code: 'STORAGE_FAILED',
-    message: `Could not ${what} ${path}: ${advice[code] ?? message} (${code})`,
+    message: `Could not ${what} ${path}: ${remedy} (${code})`,
     details: { path, cause: code },
     cause,
   })
@@ -33,6 +36,11 @@ export function storageError(what: string, path: string, cause: unknown): unknow
 
 export function isErrno(error: unknown, ...codes: string[]): boolean {
   return error instanceof Error && codes.includes((error as NodeJS.ErrnoException).code ?? '')
+}
+
+/** How Windows refuses to rename an open file, or to replace one. WSL and SMB pass that on to other systems. */
+export function isBlockedRename(error: unknown): boolean {
+  return isErrno(error, 'EPERM', 'EACCES', 'EBUSY') && (error as NodeJS.ErrnoException).syscall === 'rename'
 }
 
 /**

@@ -1,9 +1,10 @@
-import { constants, copyFile, rename, stat, writeFile } from 'node:fs/promises'
+import { constants, copyFile, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { cacheDirectory } from '../../core/cache-directory.ts'
 import { type Clock, systemClock } from '../../core/clock.ts'
 import { hashFile } from '../../core/hash-file.ts'
 import { madeOnce } from '../../core/made-once.ts'
+import { renameFile } from '../../core/rename-file.ts'
 import { sha256Of } from '../../core/sha256.ts'
 import { storageError } from '../../core/storage.ts'
 import { fileChunks, withGgufFile } from '../../pretrained/gguf/gguf-file.ts'
@@ -92,7 +93,7 @@ export class ModelCache {
   /** Moves a file that was written inside the cache to its place. */
   async adopt(file: string, signal: AbortSignal): Promise<FileContent> {
     const content = { sha256: await hashFile(file, signal), bytes: (await stat(file)).size }
-    await rename(file, this.#pathOf(content.sha256))
+    await renameFile(file, this.#pathOf(content.sha256))
     return content
   }
 
@@ -109,7 +110,7 @@ export class ModelCache {
 async function writeModel(path: string, make: MakeFile['make']): Promise<string> {
   try {
     await make(`${path}.partial`)
-    await rename(`${path}.partial`, path)
+    await renameFile(`${path}.partial`, path)
     return path
   } catch (error) {
     throw storageError('write the model', path, error)

@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
-import { copyFile, readdir, rename, rm, rmdir, writeFile } from 'node:fs/promises'
+import { copyFile, readdir, rm, rmdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { renameFile } from '../../core/rename-file.ts'
 import { makeDirectory, storageError, syncDirectory } from '../../core/storage.ts'
 import { openRunDirectory, ROUNDS, type RunPaths, readRunSpecification, runPaths } from '../checkpoint/run-directory.ts'
 import type { RunSpecification } from '../specification/schema.ts'
@@ -46,7 +47,7 @@ export async function replaceRun(
       if (COPIED.test(name)) await copyFile(join(root, name), join(draft.root, EARLIER, name))
     await prepare(draft)
     await writeFile(draft.specification, storedYaml(next), { flush: true })
-    await rename(draft.root, join(root, PENDING))
+    await renameFile(draft.root, join(root, PENDING))
     await syncDirectory(root)
     const archive = await archiveEarlier(root)
     await installNext(root)
@@ -74,13 +75,13 @@ async function archiveEarlier(root: string): Promise<string> {
   const earlier = join(root, PENDING, EARLIER)
   for (const name of MOVED)
     if (existsSync(join(root, name)) && !existsSync(join(earlier, name)))
-      await rename(join(root, name), join(earlier, name))
+      await renameFile(join(root, name), join(earlier, name))
   const round = (await readRunSpecification(runPaths(earlier)))?.round ?? 1
   await makeDirectory(join(root, ROUNDS))
   // A joiner has several runs of one round if the founder changed its settings.
   let archive = join(root, ROUNDS, `${round}`)
   for (let number = 2; existsSync(archive); number++) archive = join(root, ROUNDS, `${round}-${number}`)
-  await rename(earlier, archive)
+  await renameFile(earlier, archive)
   return archive
 }
 
@@ -89,7 +90,7 @@ async function installNext(root: string): Promise<void> {
   for (const name of await readdir(pending)) {
     // Opening a run directory creates an empty one, which Windows does not replace.
     if (name === 'checkpoints' && existsSync(join(root, name))) await rmdir(join(root, name))
-    await rename(join(pending, name), join(root, name))
+    await renameFile(join(pending, name), join(root, name))
   }
   await rmdir(pending)
   await syncDirectory(root)

@@ -46,6 +46,15 @@ test('a killed peer no longer counts, and the next one removes its file', async 
   await Promise.all([own, next].map(lock => lock!.release()))
 })
 
+test('a peer on another host with the same home neither counts nor is removed', async t => {
+  const path = folder(t)
+  writeFileSync(join(path, '1.lock'), JSON.stringify({ pid: process.pid, host: 'node2' }))
+  const own = await registerPeer(path)
+  t.is(await threadShare(path, 8), 8)
+  await own!.release()
+  t.deepEqual(readdirSync(path), ['1.lock'])
+})
+
 test('without a writable folder a peer has the machine to itself', async t => {
   const file = join(folder(t), 'file')
   writeFileSync(file, '')

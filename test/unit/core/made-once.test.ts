@@ -1,12 +1,15 @@
-import { mkdtempSync } from 'node:fs'
+import { mkdtempSync, rmSync, utimesSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
-import { tryLock } from '../../../src/core/file-lock.ts'
+import { systemClock } from '../../../src/core/clock.ts'
 import { madeOnce } from '../../../src/core/made-once.ts'
+import { frozenLock } from '../../support/frozen-lock.ts'
 import { processFolder } from '../../support/tiny-text.ts'
 import { virtualClock } from '../../support/virtual-clock.ts'
 
 const folder = processFolder()
+/** Elsewhere a frozen process loses its lock, and each look waits for a renewal. */
+const onLinux = process.platform === 'linux' ? test : test.skip
 
 /** Looks for a file that another process makes, and counts how often. */
 function waiter() {
@@ -33,7 +36,7 @@ function waiter() {
   return { clock, path, find, state, wait, look }
 }
 
-test('a process may take its time as long as it lives, and when it fails the next one makes the file', async t => {
+onLinux('a process may take its time as long as it lives, and when it fails the next one makes the file', async t => {
   const { clock, path, find, state, wait, look } = waiter()
   const started = Promise.withResolvers<void>()
   const end = Promise.withResolvers<string>()
@@ -44,6 +47,8 @@ test('a process may take its time as long as it lives, and when it fails the nex
   const failing = t.throwsAsync(madeOnce(clock, { path, find, make }), { message: 'no peers' })
   await started.promise
   wait()
+  await look(500)
+  utimesSync(`${path}.lock`, 1, 1) // renewals follow the real clock
   await look(1000)
   t.like(state, { made: '', failure: undefined })
   end.reject(new Error('no peers'))
@@ -52,9 +57,20 @@ test('a process may take its time as long as it lives, and when it fails the nex
   t.is(state.made, 'made')
 })
 
-test('a process that shows no life counts as stuck, unless this one was frozen too', async t => {
+test('a process that fails after losing its lock starts over', async t => {
+  const { path, find } = waiter()
+  let attempts = 0
+  const make = async () => {
+    if (++attempts > 1) return 'made'
+    rmSync(`${path}.lock`)
+    throw new Error('the partial file is gone')
+  }
+  t.is(await madeOnce(systemClock, { path, find, make }), 'made')
+})
+
+onLinux('a process that shows no life counts as stuck, unless this one was frozen too', async t => {
   const { clock, path, state, wait, look } = waiter()
-  const holder = (await tryLock(`${path}.lock`))!
+  await frozenLock(`${path}.lock`)
   wait()
   await look(10)
   clock.standStill(600_000)
@@ -65,5 +81,4 @@ test('a process that shows no life counts as stuck, unless this one was frozen t
     code: 'TIMED_OUT',
     message: `Process ${process.pid} is making ${path} but has shown no sign of life for 120 seconds: stop it and start again`,
   })
-  await holder.release()
 })

@@ -1,5 +1,4 @@
-import { existsSync } from 'node:fs'
-import { mkdtemp, readdir, readFile, rm, symlink } from 'node:fs/promises'
+import fs, { mkdtemp, readdir, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
@@ -12,6 +11,7 @@ import {
   renderSummary,
   writeReport,
 } from '../../../../src/experiment/report/write-report.ts'
+import { failing, replaceBuiltin } from '../../../support/replace-builtin.ts'
 import {
   syntheticSpecification as specification,
   syntheticArms,
@@ -236,13 +236,15 @@ test('writes a complete report, also over an older one', async t => {
   )
 })
 
-const full = existsSync('/dev/full') ? test : test.skip
-
-full('a full disk leaves the older report as it was', async t => {
+test.serial('a full disk leaves the older report as it was', async t => {
   const directory = await folder(t)
   const before = strange['one seed']!
   await writeReport(directory, before)
-  await symlink('/dev/full', join(directory, 'report.html.tmp'))
+  const { writeFile } = fs
+  replaceBuiltin(t, fs, {
+    writeFile: (path, ...rest) =>
+      writeFile(path, ...rest).then(String(path).includes('report.html') ? failing('write', 'ENOSPC') : undefined),
+  })
   const error = await t.throwsAsync(writeReport(directory, whole), {
     instanceOf: MurmurError,
     message: /the disk is full/,

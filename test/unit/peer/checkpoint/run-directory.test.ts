@@ -128,7 +128,7 @@ test('a live process keeps its lock, a killed one loses it', async t => {
 test('a lock that is no lock, or of a process id that is used again, is taken over', async t => {
   const path = folder(t)
   await (await openRunDirectory(path)).close()
-  const locks = ['', 'nonsense', '{"pid":-1}', lockOf(await deadPid())]
+  const locks = ['nonsense', '{"pid":-1}', lockOf(await deadPid())]
   if (process.platform === 'linux') {
     locks.push(JSON.stringify({ pid: process.pid, began: 'another boot/1', token: 't' }))
   }

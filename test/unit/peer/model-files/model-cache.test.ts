@@ -3,8 +3,8 @@ import { mkdtempSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test from 'ava'
-import { tryLock } from '../../../../src/core/file-lock.ts'
 import { ModelCache } from '../../../../src/peer/model-files/model-cache.ts'
+import { frozenLock } from '../../../support/frozen-lock.ts'
 import { processFolder } from '../../../support/tiny-text.ts'
 import { virtualClock } from '../../../support/virtual-clock.ts'
 
@@ -67,11 +67,14 @@ test('what an interrupted attempt has left is there for the next one', async t =
   t.is(readFileSync(await cache.obtain(model, { make }, signal), 'utf8'), content)
 })
 
-test('who waits for a stuck process reads a damaged model once, and gives up', async t => {
+/** Elsewhere a frozen process loses its lock. */
+const onLinux = process.platform === 'linux' ? test : test.skip
+
+onLinux('who waits for a stuck process reads a damaged model once, and gives up', async t => {
   const { directory } = newCache()
   const path = join(directory, `${model.sha256}.gguf`)
   writeFileSync(path, 'a Model')
-  const holder = (await tryLock(`${path}.lock`))!
+  await frozenLock(`${path}.lock`)
   const clock = virtualClock()
   const cache = new ModelCache(directory, clock)
   let reads = 0
@@ -88,5 +91,4 @@ test('who waits for a stuck process reads a damaged model once, and gives up', a
   while (!failure) await clock.advance(1000)
   t.like(failure, { code: 'TIMED_OUT' })
   t.is(reads, 1)
-  await holder.release()
 })

@@ -1,0 +1,81 @@
+import { readFile, readlink } from 'node:fs/promises'
+import { hostname } from 'node:os'
+import { isErrno } from './storage.ts'
+
+/** The process that a lock file names. */
+export interface LockOwner {
+  pid: number
+  /** Boot id and start time on Linux, because process ids are reused; empty elsewhere. */
+  began: string
+  /** Absent, like `namespace`, in the locks of earlier releases. */
+  host?: string
+  /** Where on its host the process id is valid. */
+  namespace?: string
+}
+
+/** `unsure`: some process has its id. `elsewhere`: on another host, in another container, or from before a reboot. */
+export type OwnerState = 'running' | 'ended' | 'unsure' | 'elsewhere'
+
+export async function thisProcess(): Promise<LockOwner> {
+  return { pid: process.pid, began: await processBegan(process.pid), host: hostname(), namespace: await pidNamespace() }
+}
+
+export function parseOwner(text: string): LockOwner | undefined {
+  try {
+    const owner = JSON.parse(text) as LockOwner
+    return Number.isSafeInteger(owner.pid) && owner.pid > 0 ? owner : undefined
+  } catch {
+    return undefined
+  }
+}
+
+/** What this system knows about the owner of a lock with this content. */
+export async function ownerState(text: string): Promise<OwnerState> {
+  const owner = parseOwner(text)
+  if (!owner) return text === '' ? 'unsure' : 'ended' // an empty one may just have been created
+  if (await placeOf(owner)) return 'elsewhere'
+  try {
+    process.kill(owner.pid, 0)
+  } catch (error) {
+    // EPERM: the process exists and belongs to another user.
+    if (isErrno(error, 'ESRCH')) return 'ended'
+  }
+  const began = await processBegan(owner.pid)
+  if (began === '') return 'unsure'
+  return began === owner.began ? 'running' : 'ended'
+}
+
+/** Such as "process 7 on node2". */
+export async function describeOwner(text: string): Promise<string> {
+  const owner = parseOwner(text)
+  return owner ? `process ${owner.pid}${await placeOf(owner)}` : 'another process'
+}
+
+/** Empty if the owner's process id is valid here. */
+async function placeOf({ host, namespace }: LockOwner): Promise<string> {
+  if (host === undefined) return ''
+  if (host !== hostname()) return ` on ${host}`
+  return namespace === (await pidNamespace()) ? '' : ' in another container'
+}
+
+const bootId = async (): Promise<string> => (await readFile('/proc/sys/kernel/random/boot_id', 'utf8')).trim()
+
+async function pidNamespace(): Promise<string> {
+  try {
+    return `${await bootId()}/${await readlink('/proc/self/ns/pid')}`
+  } catch {
+    return process.platform
+  }
+}
+
+async function processBegan(pid: number): Promise<string> {
+  if (process.platform !== 'linux') return ''
+  try {
+    const status = await readFile(`/proc/${pid}/stat`, 'utf8')
+    // Fields 3 and 22 of proc(5). The name in field 2 may contain spaces and parentheses.
+    const fields = status.slice(status.lastIndexOf(')') + 2).split(' ')
+    return fields[0] === 'Z' ? 'zombie' : `${await bootId()}/${fields[19]}`
+  } catch {
+    return ''
+  }
+}
