@@ -1,4 +1,5 @@
-import { open, readdir, rm, stat, utimes } from 'node:fs/promises'
+import { existsSync } from 'node:fs'
+import { type FileHandle, open, readdir, rm, stat, utimes } from 'node:fs/promises'
 import { join } from 'node:path'
 import { placeWeights, type WeightsFile } from '../compute/decoder/file-weights.ts'
 import type { Network } from '../compute/decoder/network.ts'
@@ -6,6 +7,7 @@ import { type CodeBits, quantize } from '../compute/decoder/weight-blocks.ts'
 import { Scratch } from '../compute/weights/scratch.ts'
 import { cacheDirectory } from '../core/cache-directory.ts'
 import { systemClock } from '../core/clock.ts'
+import { fileCrc } from '../core/file-crc.ts'
 import { freeBytes } from '../core/free-bytes.ts'
 import { madeOnce } from '../core/made-once.ts'
 import { rawBytes } from '../core/raw-bytes.ts'
@@ -17,20 +19,21 @@ import type { FetchInit } from './model-progress.ts'
 import { type StreamedModel, tensorReader } from './streamed-model.ts'
 
 /** Part of every file's key. Raise it when `placeWeights`, `quantize` or the reading of a model changes. */
-const VERSION = 1
+const VERSION = 2
 
 /** Each checkpoint that is tried leaves a file, so those used longest ago make room. */
 const CACHE_BYTES = 16e9
 
 /**
- * The model's weights as the decoder reads them, from the cache. They are converted at the first use, tensor by tensor.
+ * The model's weights as the decoder reads them, from the cache. They are converted at the first use, tensor by tensor, and again
+ * if they do not match the checksum that follows them.
  * @throws MurmurError `STORAGE_FAILED`, `CHECKPOINT_INVALID`; see `madeOnce`
  */
 export async function convertedWeights(
   model: StreamedModel,
   network: Network,
   bits: CodeBits,
-  { signal, onProgress }: FetchInit,
+  { signal, onProgress, onWarning }: FetchInit,
 ): Promise<WeightsFile> {
   const folder = join(cacheDirectory(process.env), 'weights')
   const file = { folder, name: `${await keyOf(model)}.int${bits}`, layout: model.memory.layout }
@@ -38,13 +41,13 @@ export async function convertedWeights(
   const { bytes: total } = placeWeights(network, bits)
   const task = `converting ${model.name} to int${bits}, once`
   const find = async (): Promise<WeightsFile | undefined> => {
-    if ((await stat(path).catch(() => undefined))?.size !== total) return undefined
+    if (!(await isIntact(path, total, signal))) return undefined
     await utimes(path, new Date(), new Date()).catch(() => {}) // a read-only cache is still of use
     return file
   }
   const write = async (temporary: string): Promise<void> => {
     await evict(folder, CACHE_BYTES - total)
-    await using handle = await open(temporary, 'w')
+    await using handle = await open(temporary, 'w+')
     let done = 0
     for await (const [offset, bytes] of convert(model, network, bits)) {
       signal.throwIfAborted()
@@ -53,9 +56,11 @@ export async function convertedWeights(
       freeBytes(bytes)
       onProgress?.({ task, bytes: { done, total } })
     }
+    await handle.write(await checksum(handle, total, signal), 0, CHECKSUM_BYTES, total)
     await handle.sync()
   }
   const make = async (): Promise<WeightsFile> => {
+    if (existsSync(path)) onWarning?.(`The cached weights ${path} are damaged: converting them again`)
     await replaceFile(path, write).catch((error: unknown) => {
       signal.throwIfAborted()
       throw storageError('write to the cache folder, which XDG_CACHE_HOME sets,', folder, error)
@@ -63,6 +68,31 @@ export async function convertedWeights(
     return file
   }
   return await madeOnce(systemClock, { path, find, make, onWaiting: () => onProgress?.({ task }) }, signal)
+}
+
+const CHECKSUM_BYTES = 4
+/** Bytes that are checked before other tasks get a turn. */
+const SLICE = 2 ** 24
+
+async function checksum({ fd }: FileHandle, total: number, signal: AbortSignal): Promise<Buffer> {
+  let crc = 0
+  for (let at = 0; at < total; at += SLICE) {
+    crc = fileCrc(fd, at, Math.min(at + SLICE, total), crc)
+    await systemClock.turn()
+    signal.throwIfAborted()
+  }
+  return Buffer.from(Uint32Array.of(crc).buffer)
+}
+
+async function isIntact(path: string, total: number, signal: AbortSignal): Promise<boolean> {
+  try {
+    await using handle = await open(path)
+    const { buffer, bytesRead } = await handle.read(Buffer.alloc(CHECKSUM_BYTES), { position: total })
+    return bytesRead === CHECKSUM_BYTES && buffer.equals(await checksum(handle, total, signal))
+  } catch {
+    signal.throwIfAborted()
+    return false
+  }
 }
 
 async function keyOf({ base, lora = new Map() }: StreamedModel): Promise<string> {
@@ -102,7 +132,7 @@ const IN_USE_MS = 60_000
 
 /** Deletes the files used longest ago, until the others fit into `room` bytes. */
 async function evict(folder: string, room: number): Promise<void> {
-  const paths = (await readdir(folder)).filter(name => /\.int\d(\.tmp)?$/.test(name)).map(name => join(folder, name))
+  const paths = (await readdir(folder)).filter(name => /\.int\d(\..*tmp)?$/.test(name)).map(name => join(folder, name))
   const files = await Promise.all(
     paths.map(path =>
       stat(path).then(

@@ -36,7 +36,9 @@ export async function downloadDataSet(address: string, init: FetchInit): Promise
   const markOf = (commit: string): string => join(cache.snapshot(commit), '../..', `.murmur-${sha256Of(commit + path)}`)
   const known = await cache.commitOf(name.revision)
   const cached = known && existsSync(markOf(known)) && join(cache.snapshot(known), path)
-  if (settings.offline && cached) return cached
+  const warnOfDamage = (): Promise<void> =>
+    cache.warnOfDamage(known!, file => file.startsWith(path) || posix.matchesGlob(file, path), init)
+  if (settings.offline && cached) return await warnOfDamage().then(() => cached)
   if (settings.offline)
     throw missing(`${address} is not in ${settings.cache}, and HF_HUB_OFFLINE forbids downloading it`)
   const repository = new HubRepository({ ...settings, clock, onWarning }, name)
@@ -53,6 +55,7 @@ export async function downloadDataSet(address: string, init: FetchInit): Promise
   } catch (error) {
     if (!cached || signal.aborted) throw dataError(error, settings.cache)
     onWarning?.(`Could not get updates from ${settings.endpoint.host}: using the cached ${address}`)
+    await warnOfDamage()
     return cached
   }
 }

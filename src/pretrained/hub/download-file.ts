@@ -1,14 +1,13 @@
-import { createHash } from 'node:crypto'
-import { createReadStream } from 'node:fs'
-import { rename, rm } from 'node:fs/promises'
+import { rm } from 'node:fs/promises'
 import type { Clock } from '../../core/clock.ts'
 import { isErrorCode } from '../../core/errors.ts'
-import { hashFile } from '../../core/hash-file.ts'
 import { madeOnce } from '../../core/made-once.ts'
 import { PartialFile } from '../../core/partial-file.ts'
+import { renameFile } from '../../core/rename-file.ts'
 import type { FetchInit } from '../model-progress.ts'
 import { type HubCache, sizeOf } from './hub-cache.ts'
 import type { HubFile, HubRepository } from './hub-repository.ts'
+import { isIntact, matchesHash, noteIntact } from './verify-file.ts'
 
 export interface Download extends FetchInit {
   repository: HubRepository
@@ -20,33 +19,41 @@ export interface Download extends FetchInit {
 const PAUSES = [500, 2000, 5000, 10_000]
 
 /**
- * Brings a file into its snapshot, unless it is there. Of several processes one downloads and the others wait.
+ * Brings a file into its snapshot, unless it is there and intact. Of several processes one downloads and the others wait.
  * @throws MurmurError see `HubRepository` and `madeOnce`
  */
 export async function downloadFile(download: Download, file: HubFile): Promise<void> {
-  const { repository, cache, clock, signal, onProgress } = download
-  if (await cache.has(file)) return
-  if (file.hash === undefined) {
+  const { repository, cache, clock, signal, onProgress, onWarning } = download
+  const { hash } = file
+  if (await cache.has(file, signal)) return
+  if (hash === undefined) {
     for await (const _ of repository.read(file, 0, 1, signal)) break // a gated model is refused here, with its reason
     throw repository.failure(`no checksum for ${file.path}`)
   }
-  const { blob, partial, lock } = await cache.prepare(file.hash)
-  const find = async () => ((await sizeOf(blob)) === file.bytes ? blob : undefined)
+  const { blob, partial, lock } = await cache.prepare(hash)
+  const find = async () => ((await cache.has(file, signal)) ? file : undefined)
   const make = async () => {
-    await fetchVerified(download, file, partial)
-    await rename(partial, blob)
-    return blob
+    const isCached = (await sizeOf(blob)) !== undefined
+    if (!isCached || !(await isIntact(blob, hash, signal))) {
+      if (isCached)
+        onWarning?.(`The cached ${file.path} of ${repository.name.repository} is damaged: downloading it again`)
+      await fetchVerified(download, file, partial)
+      await renameFile(partial, blob)
+      await noteIntact(blob, hash)
+    }
+    await cache.add(file, blob)
+    return file
   }
   const onWaiting = () =>
     onProgress?.({ task: `waiting for another process, which downloads ${repository.name.repository}` })
-  await cache.add(file, await madeOnce(clock, { path: lock, find, make, onWaiting }, signal))
+  await madeOnce(clock, { path: lock, find, make, onWaiting }, signal)
 }
 
 /** A second attempt starts from nothing: what an earlier process left may have been the damaged part. */
 async function fetchVerified(download: Download, file: HubFile, partial: string): Promise<void> {
   for (let attempt = 0; attempt < 2; attempt++) {
     await fetchRest(download, file, partial)
-    if ((await checksum(partial, file, download.signal)) === file.hash) return
+    if (await matchesHash(partial, file.hash!, download.signal)) return
     await rm(partial)
   }
   throw download.repository.failure(`${file.path} does not match its checksum`)
@@ -72,11 +79,4 @@ async function fetchRest(download: Download, file: HubFile, partial: string): Pr
     }
   }
   await into.sync()
-}
-
-async function checksum(path: string, { hash, bytes }: HubFile, signal: AbortSignal): Promise<string> {
-  if (hash?.length === 64) return await hashFile(path, signal)
-  const gitBlob = createHash('sha1').update(`blob ${bytes}\0`)
-  for await (const chunk of createReadStream(path)) gitBlob.update(chunk)
-  return gitBlob.digest('hex')
 }

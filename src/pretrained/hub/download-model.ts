@@ -43,7 +43,7 @@ export async function downloadModel(
   const cache = new HubCache(settings.cache, name.repository)
   const cached = await cachedModel(cache, name)
   if (settings.offline) {
-    if (cached) return unchecked(cached, init)
+    if (cached) return await unchecked(cache, cached, init)
     const message = `Found no model ${formatHubName(name)} as a path or complete in ${settings.cache}, and HF_HUB_OFFLINE forbids downloading it`
     throw new MurmurError({ code: 'MODEL_MISSING', message, details: { model: name.repository } })
   }
@@ -55,7 +55,7 @@ export async function downloadModel(
   } catch (error) {
     if (!cached || signal.aborted) throw error
     init.onWarning?.(`Could not check ${settings.endpoint.host} for updates: using the cached ${formatHubName(name)}`)
-    return unchecked(cached, init)
+    return await unchecked(cache, cached, init)
   }
   return await downloadListed({ ...init, repository, cache, clock }, listing).catch((error: unknown) => {
     throw storageError("write to Hugging Face's cache, which HF_HUB_CACHE sets,", settings.cache, error)
@@ -63,13 +63,17 @@ export async function downloadModel(
 }
 
 /** Without the Hub's listing, a file that the model lacks looks the same as one that was not downloaded. */
-function unchecked(cached: DownloadedModel, { onWarning }: FetchInit): DownloadedModel {
+async function unchecked(cache: HubCache, cached: DownloadedModel, init: FetchInit): Promise<DownloadedModel> {
+  const { revision, file } = cached.pinned
+  const isUsed = (path: string): boolean =>
+    file ? splitPaths(file).includes(path) : /\.(json|jinja|safetensors)$/.test(path)
+  await cache.warnOfDamage(revision, isUsed, init)
   if (
     cached.pinned.file === undefined &&
     !peftFolderOf(cached.path) &&
     !existsSync(join(cached.path, 'tokenizer_config.json'))
   ) {
-    onWarning?.(
+    init.onWarning?.(
       `The cached ${cached.pinned.repository} has no tokenizer_config.json, so its chat template may be missing`,
     )
   }
@@ -112,7 +116,7 @@ async function downloadListed(download: Download, listing: Listing): Promise<Dow
 }
 
 async function downloadGguf(download: Download, parts: readonly HubFile[]): Promise<void> {
-  if ((await Promise.all(parts.map(part => download.cache.has(part)))).every(Boolean)) return
+  if ((await Promise.all(parts.map(part => download.cache.has(part, download.signal)))).every(Boolean)) return
   await requireSupportedGguf(download.repository, parts, download.signal)
   for (const part of parts) await downloadFile(download, part)
 }
@@ -132,7 +136,7 @@ async function downloadFolder(download: Download, { commit, files }: Listing): P
   for (const file of named(isPeft(paths) ? [PEFT_CONFIG, ...SMALL_FILES] : SMALL_FILES))
     await downloadFile(download, file)
   const weights = named(await chooseWeights(model, folder, paths))
-  if ((await Promise.all(weights.map(file => cache.has(file)))).every(Boolean)) return
+  if ((await Promise.all(weights.map(file => cache.has(file, download.signal)))).every(Boolean)) return
   // Refuses an unsupported kind of adapter, tokenizer or chat template.
   await (isPeft(paths) ? readPeftConfig(folder, model) : folderTokens(folder, config))
   for (const file of weights) await downloadFile(download, file)

@@ -1,9 +1,12 @@
 import { randomUUID } from 'node:crypto'
-import { link, readdir, readFile, realpath, rename, stat, symlink, writeFile } from 'node:fs/promises'
-import { dirname, join, relative, sep } from 'node:path'
+import { link, readdir, readFile, realpath, stat, symlink, writeFile } from 'node:fs/promises'
+import { basename, dirname, join, relative, sep } from 'node:path'
+import { renameFile } from '../../core/rename-file.ts'
 import { makeDirectory } from '../../core/storage.ts'
+import type { FetchInit } from '../model-progress.ts'
 import { isCommit, withKind } from './hub-name.ts'
 import type { HubFile } from './hub-repository.ts'
+import { isIntact } from './verify-file.ts'
 
 /** One repository in huggingface_hub's cache: `blobs/<hash>`, `snapshots/<commit>/<links to blobs>` and `refs/<revision>`. */
 export class HubCache {
@@ -40,8 +43,25 @@ export class HubCache {
     return names.filter((_, i) => sizes[i] !== undefined).map(name => name.replaceAll(sep, '/'))
   }
 
-  async has({ commit, path, bytes }: HubFile): Promise<boolean> {
-    return (await sizeOf(join(this.snapshot(commit), path))) === bytes
+  async has({ commit, path, bytes, hash }: HubFile, signal: AbortSignal): Promise<boolean> {
+    const file = join(this.snapshot(commit), path)
+    return (await sizeOf(file)) === bytes && (hash === undefined || (await isIntact(file, hash, signal)))
+  }
+
+  /** Without the Hub, a blob's name is the only checksum. A file that differs is still used, as it may have been edited on purpose. */
+  async warnOfDamage(
+    commit: string,
+    isUsed: (path: string) => boolean,
+    { signal, onWarning }: FetchInit,
+  ): Promise<void> {
+    for (const path of (await this.files(commit)).filter(isUsed)) {
+      const file = join(this.snapshot(commit), path)
+      const hash = basename(await realpath(file))
+      if (/^([0-9a-f]{40}|[0-9a-f]{64})$/.test(hash) && !(await isIntact(file, hash, signal)))
+        onWarning?.(
+          `${file} is damaged or was edited, so results may be wrong: run once with access to the Hub to restore it`,
+        )
+    }
   }
 
   /**
@@ -55,11 +75,13 @@ export class HubCache {
     return { blob, partial: `${blob}.murmur.incomplete`, lock: join(this.#locks, `${hash}.murmur`) }
   }
 
-  /** Adds a blob to a snapshot. Windows allows most users only hard links. */
+  /** Adds a blob to a snapshot. Windows allows most users only hard links, and exFAT has no links at all. */
   async add({ commit, path }: HubFile, blob: string): Promise<void> {
     const target = join(this.snapshot(commit), path)
     await this.#replace(target, temporary =>
-      symlink(relative(dirname(target), blob), temporary).catch(async () => link(await realpath(blob), temporary)),
+      symlink(relative(dirname(target), blob), temporary)
+        .catch(async () => link(await realpath(blob), temporary))
+        .catch(() => renameFile(blob, temporary)),
     )
   }
 
@@ -68,7 +90,7 @@ export class HubCache {
     const temporary = join(this.#root, `${randomUUID()}.tmp`)
     await makeDirectory(dirname(path))
     await write(temporary)
-    await rename(temporary, path)
+    await renameFile(temporary, path)
   }
 }
 

@@ -1,4 +1,4 @@
-import { X509Certificate } from 'node:crypto'
+import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { isIP } from 'node:net'
 import { dirname } from 'node:path'
@@ -43,7 +43,9 @@ async function readCertificate(path: string): Promise<Certificate | undefined> {
   const text = await readFile(path, 'utf8').catch(() => '')
   const [key, cert] = text.match(/-----BEGIN ([A-Z ]+)-----[\s\S]+?-----END \1-----\n/g) ?? []
   try {
-    return key !== undefined && new X509Certificate(cert!) ? { key, cert: cert! } : undefined
+    return key !== undefined && new X509Certificate(cert!).checkPrivateKey(createPrivateKey(key))
+      ? { key, cert: cert! }
+      : undefined
   } catch {
     return undefined
   }

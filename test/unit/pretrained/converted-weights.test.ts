@@ -1,4 +1,4 @@
-import { mkdtempSync, readdirSync, truncateSync, utimesSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readdirSync, readFileSync, truncateSync, utimesSync, writeFileSync } from 'node:fs'
 import { cp } from 'node:fs/promises'
 import { join } from 'node:path'
 import test from 'ava'
@@ -42,12 +42,16 @@ async function start(model: AnyModel): Promise<{ scores: unknown; converts: bool
   return { scores, converts: progress.length > 0, warnings }
 }
 
-test.serial('weights are converted once, and again if the copy is cut short or the model changes', async t => {
+test.serial('weights are converted once, and again if the copy is damaged or the model changes', async t => {
   const folder = await tinyModelFolder(t)
   const first = await start(await stream(folder))
   t.deepEqual(await start(await stream(folder)), { ...first, converts: false })
-  truncateSync(cached(readdirSync(cached())[0]), 100)
-  t.deepEqual(await start(await stream(folder)), { ...first, converts: true })
+  const path = cached(readdirSync(cached())[0])
+  const warnings = [`The cached weights ${path} are damaged: converting them again`]
+  for (const damaged of [readFileSync(path).subarray(0, 100), readFileSync(path).fill(0, 100, 200)]) {
+    writeFileSync(path, damaged)
+    t.deepEqual(await start(await stream(folder)), { ...first, warnings })
+  }
   await cp(await tinyModelFolder(t, { round: value => -value }), folder, { recursive: true })
   t.notDeepEqual((await start(await stream(folder))).scores, first.scores)
 })

@@ -1,4 +1,5 @@
 import { mkdirSync, readFileSync, realpathSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
+import fs from 'node:fs/promises'
 import { get, type ServerResponse } from 'node:http'
 import { homedir } from 'node:os'
 import { basename, join } from 'node:path'
@@ -10,6 +11,7 @@ import { hubSettings } from '../../../../src/pretrained/hub/hub-settings.ts'
 import type { FetchInit } from '../../../../src/pretrained/model-progress.ts'
 import { ggufFile } from '../../../support/gguf-file.ts'
 import { type Files, filesIn, listen, MockHub, REPOSITORY } from '../../../support/mock-hub.ts'
+import { failing, replaceBuiltin } from '../../../support/replace-builtin.ts'
 import { tinyGpt2, tinyLlama } from '../../../support/tiny-gguf.ts'
 import { tinyModelFolder } from '../../../support/tiny-model-folder.ts'
 
@@ -44,6 +46,23 @@ test('only the needed files are downloaded, and only once', async t => {
   t.is(hub.downloads.length, 1)
   truncateSync(join(folder, WEIGHTS), 10)
   t.true(isWhole(await download()))
+})
+
+test('a damaged file of the right size is named without the Hub, and restored with it', async t => {
+  const { files, download, isWhole } = await setUp(t)
+  const warnings: string[] = []
+  const onWarning = (message: string) => void warnings.push(message)
+  writeFileSync(join(await download(), WEIGHTS), Buffer.from(files[WEIGHTS]!).fill(0, 5000))
+  await download('', { env: { HF_HUB_OFFLINE: '1' }, onWarning })
+  t.true(isWhole(await download('', { onWarning })))
+  t.regex(warnings.join('\n'), /^.*model.safetensors is damaged or was edited.*\n.*downloading it again$/)
+})
+
+test.serial('the cache needs no links', async t => {
+  const { hub, download, isWhole } = await setUp(t)
+  replaceBuiltin(t, fs, { link: failing('link', 'EPERM'), symlink: failing('symlink', 'EPERM') })
+  t.true((await Promise.all([download(), download()])).every(isWhole))
+  t.is(hub.downloads.length, 1)
 })
 
 test('revisions and sharded weights', async t => {
