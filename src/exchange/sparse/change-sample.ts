@@ -52,10 +52,10 @@ export class ChangeSample {
     return sketch
   }
 
-  /** The norm of what `onCompared` got, over that of the same values in this vector of the part; at most 1. */
-  relativeTo(values: Float32Array): number {
+  /** Norms of the latest change and of the tensor, at the sampled places. @param values of the whole part */
+  norms(values: Float32Array): { change: number; tensor: number } {
     const squares = this.#places.reduce((sum, place) => sum + values[place]! ** 2, Number.MIN_VALUE)
-    return Math.min(1, Math.sqrt(sumOfSquares(this.#latest) / squares))
+    return { change: Math.sqrt(sumOfSquares(this.#latest)), tensor: Math.sqrt(squares) }
   }
 
   /** @param change of the values from `start` on */

@@ -13,9 +13,9 @@ const RULE = {
   /** It is divided by (1 + cosine × other sites, up to `agreeing`) to the power of `caution`. */
   agreeing: 2,
   caution: 2.5,
-  /** It exceeds `safe`, which grows in a shorter period, only as far as the usual period then changes a matrix by this share of its norm. */
-  safe: 4,
-  trusted: 0.4,
+  /** It exceeds `safe` only as far as the usual period then changes a matrix by this share of its norm. */
+  safe: 1.75,
+  trusted: 0.7,
   /** Where less is delivered, sites that agree get up to this rate in all directions: the few entries must stand in for the rest. */
   starved: { delivered: 0.75, rate: 2 },
   /** Cosines at which sites begin to agree, and agree fully. */
@@ -74,17 +74,17 @@ export class Influence {
     const others = 1 / this.#shares().reduce((all, share) => all + share ** 2, 0) - 1
     // In a longer period, sites get near to their own optima in more directions than are damped.
     const period = Math.max(1, median([steps, ...sites().flatMap(site => sum.claimsOf(site)?.steps ?? [])]))
-    const haste = USUAL_PERIOD / period
-    const excessOf = (rate: number): number => Math.max(0, rate - 1) * Math.min(1, haste)
+    const excessOf = (rate: number): number => Math.max(0, rate - 1) * Math.min(1, USUAL_PERIOD / period)
     const most = Math.min(RULE.most, 1 + RULE.perSite * others)
     return ({ cosine, relative, delivered }) => {
       const agreement = cosine < RULE.agreed.from ? 0 : Math.min(1, cosine / RULE.agreed.fully)
       const starved = Math.min(RULE.starved.rate, 1 + others, RULE.starved.delivered / delivered)
       const leading = 1 + agreement * excessOf(starved)
       const overlap = 1 + Math.min(RULE.agreeing, others) * Math.max(0, cosine)
-      const trusted = Math.max(RULE.safe * Math.cbrt(Math.max(1, haste)), RULE.trusted / relative)
+      const trusted = Math.max(RULE.safe, RULE.trusted / relative)
       const rate = Math.max(leading, 1 + excessOf(Math.min(trusted, most / overlap ** RULE.caution)))
-      return { rate, leading, discount: agreement * (rate - 1) }
+      // A matrix that changes so fast has soon outrun what is unsent, however little the sites agree.
+      return { rate, leading, discount: Math.max(trusted > RULE.safe ? 0 : 1, agreement * (rate - 1)) }
     }
   }
 

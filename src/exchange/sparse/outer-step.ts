@@ -6,16 +6,16 @@ import type { Block, Part, Range } from './parts.ts'
 import { USUAL_PERIOD } from './schedule.ts'
 import type { Notes } from './shared-sum.ts'
 
-/** What is left after `USUAL_PERIOD` steps: of the earlier cosines' weight, and of the largest relative change. */
-const MEMORY = { cosine: 0.5, relative: 0.99 }
+/** What is left after `USUAL_PERIOD` steps: of the earlier cosines' weight, and of the largest change. */
+const MEMORY = { cosine: 0.5, peak: 0.9 }
 
 interface TensorState extends OuterRate {
   span: Range
   sample: ChangeSample
   /** A moving average. */
   cosine: { sum: number; weight: number }
-  /** The largest change of a usual period, over the tensor's norm. */
-  relative: number
+  /** The largest change of a usual period. Not relative: a matrix that starts at zero, as in LoRA, would be held back for long. */
+  peak: number
 }
 
 /**
@@ -35,7 +35,7 @@ export class OuterStep {
       span,
       sample: new ChangeSample(span),
       cosine: { sum: 0, weight: 0 },
-      relative: 0,
+      peak: 0,
       ...components.influence.rates(1)({ cosine: 1, relative: 1, delivered: 1 }),
     }))
     this.#matrices = part.matrices.map(index => this.tensors[index]!)
@@ -56,15 +56,14 @@ export class OuterStep {
       )
       const { sum, weight } = matrix.cosine
       if (cosine !== undefined) matrix.cosine = { sum: memory * sum + cosine, weight: memory * weight + 1 }
-      const latest = (matrix.sample.relativeTo(own) * USUAL_PERIOD) / this.#steps
-      matrix.relative = Math.max(latest || 0, matrix.relative * MEMORY.relative ** (steps / USUAL_PERIOD))
+      const { change, tensor } = matrix.sample.norms(own)
+      const latest = (change * USUAL_PERIOD) / this.#steps
+      matrix.peak = Math.max(latest, matrix.peak * MEMORY.peak ** (steps / USUAL_PERIOD))
+      const relative = matrix.peak / tensor
       // Until it has a change of its own, a site cannot tell how large that is.
-      if (matrix.cosine.weight === 0 || matrix.relative === 0) continue
+      if (matrix.cosine.weight === 0 || !(relative > 0)) continue
       const delivered = (isStarved && matrix.sample.delivered) || 1
-      Object.assign(
-        matrix,
-        rateAt({ cosine: matrix.cosine.sum / matrix.cosine.weight, relative: matrix.relative, delivered }),
-      )
+      Object.assign(matrix, rateAt({ cosine: matrix.cosine.sum / matrix.cosine.weight, relative, delivered }))
     }
     this.#steps = steps
   }
