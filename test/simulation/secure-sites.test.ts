@@ -17,14 +17,20 @@ const CASES: Record<string, [sites: Record<string, VirtualSite>, settings?: obje
   'an order to end': [{ a: ordered(11), b: ordered(11), c: ordered(11), d: { ...ordered(11), step: 0.5 } }],
   'groups of moshpit': [
     Object.fromEntries([...'abcdefghi'].map(id => [id, {}])),
-    { steps: 12, averaging: { ...SECURE.averaging, algorithm: 'moshpit' } },
+    { averaging: { ...SECURE.averaging, algorithm: 'moshpit' } },
   ],
 }
 
+const unmasked = async (sites: Record<string, VirtualSite>, algorithm: string): Promise<number> =>
+  (await trainSites(sites, { ...SECURE, averaging: { algorithm, every: 8 } })).accuracy.a!
+const ofFour = await unmasked(FOUR, 'local-sgd')
+
 for (const [name, [sites, settings]] of Object.entries(CASES))
-  test.serial(`a secure run ends with one model and no warning: ${name}`, async t => {
+  test.serial(`a secure run learns like an unmasked one, with one model and no warning: ${name}`, async t => {
     const run = await trainSites(sites, { ...SECURE, ...settings })
-    t.log(run.accuracy.a, run.seconds)
+    const control = name.includes('moshpit') ? await unmasked(sites, 'moshpit') : ofFour
+    t.log(run.accuracy.a, control)
+    t.true(run.accuracy.a! > control - 0.05)
     t.true(run.seconds < 70)
     for (const id of Object.keys(sites)) {
       t.like(run.result(id), { model: run.result('a').model, finalMean: true, remedy: null })

@@ -6,7 +6,7 @@ import type { PeerId } from '../../network/transport.ts'
 import { wireFormat } from '../compression/wire-format.ts'
 import type { PeerGroup } from '../rounds/peer-group.ts'
 
-// A secure round opens with every member's position, which says nothing about its parameters. All derive the same plan from these.
+// A secure round opens with every member's position, which holds none of its parameters. All derive the same plan from these.
 
 /** In a smaller group, whoever knows the sum knows too much about the others. */
 export const LEAST_MEMBERS = 4
@@ -44,6 +44,8 @@ const position = z.object({
   /** Whether it expects a site that is not in the round. */
   awaitsSite: flag,
   hasMoments: flag,
+  /** Whether its change from the common mean is too large for the fine fixed point. */
+  needsRange: flag,
 })
 
 export type Position = z.output<typeof position> & { peer: PeerId }
@@ -73,7 +75,7 @@ export async function swapPositions(group: PeerGroup, own: Position): Promise<Po
   return await Promise.all(heard)
 }
 
-/** Whose parameters are added up. A site without new steps would hide nobody, since all know its parameters. */
+/** Whose changes are added up. A site without new steps would hide nobody, since all know that it adds zeros. */
 export function contributors(all: readonly Position[]): Position[] {
   const fresh = all.filter(each => each.fresh > 0)
   return fresh.length >= LEAST_MEMBERS ? fresh : []

@@ -8,7 +8,7 @@ import {
   type ExchangeOutcome,
   zeroCounters,
 } from '../averager.ts'
-import { wireFormat } from '../compression/wire-format.ts'
+import { decodeAsReceived, wireFormat } from '../compression/wire-format.ts'
 import type { PeerGroup } from '../rounds/peer-group.ts'
 import { Rounds } from '../rounds/rounds.ts'
 import type { Grouping } from '../topology/mixing.ts'
@@ -24,10 +24,10 @@ import {
   weightOf,
 } from './round-plan.ts'
 import { secureMean } from './secure-mean.ts'
-import { decodeRoots, encodeRoots, Summands } from './summands.ts'
+import { decodeRoots, encodeRoots, FINE_SCALE, type FixedPoint, overflowError, Summands } from './summands.ts'
 
 /** Its own, so that a secure run can refuse the protocol of unmasked rounds. */
-const SECURE_PROTOCOL = '/murmuration/secure/1.0.0'
+const SECURE_PROTOCOL = '/murmuration/secure/2.0.0'
 
 /** Values that any message may have: the secret shares of a large group outweigh a tiny model. */
 const SHARES = 8192
@@ -56,7 +56,7 @@ export interface Meeting {
 
 const OPEN_ENDED: Stance = { remaining: -1, share: 0, isFinished: false, awaitsSite: false }
 
-/** Rounds of secure sums over the whole model. A site sends its position, masked values and the common mean, and nothing else. */
+/** Rounds of secure sums of changes to the whole model. A site sends its position, masked values and the common mean, and nothing else. */
 export class SecureAverager implements Averager {
   readonly hosts: readonly string[]
   readonly counters = zeroCounters()
@@ -132,12 +132,12 @@ export class SecureAverager implements Averager {
       let positions: Position[] = []
       const outcome = await this.#rounds.runRound(async group => {
         const before = this.#mean.values
-        positions = await swapPositions(group, await this.#position(stance()))
+        positions = await swapPositions(group, await this.#position(stance(), group.members.length))
         await this.#mix(group, positions)
         // Heartbeats publish this distance, so it is between two means.
         return before ? distanceBetween(before, this.#mean.values!) / Math.sqrt(before.length) : 0
       }, signal)
-      if (outcome !== 'ok') positions = outcome === 'no-partner' ? [await this.#position(stance())] : []
+      if (outcome !== 'ok') positions = outcome === 'no-partner' ? [await this.#position(stance(), 1)] : []
       const own = positions.find(({ peer }) => peer === this.#c.transport.id)
       const steps = own ? stepsOfTurn(own, positions) : this.#init.every
       this.#turn = { from: this.#step, to: this.#step + steps }
@@ -147,11 +147,14 @@ export class SecureAverager implements Averager {
     })
   }
 
-  /** Leaves the second moments in the buffer `own`, if it has some to share. */
-  async #position(stance: Stance): Promise<Position> {
+  async #position(stance: Stance, members: number): Promise<Position> {
     const { transport, parameters, contribution } = this.#c
     const { every } = this.#init
-    const { own } = this.#buffers
+    const { own, values } = this.#buffers
+    const origin = this.#mean.values
+    await parameters.snapshot(0, own)
+    // With room for the rounding of a move to a newer mean.
+    const fitsFine = origin && this.#summands.encode(own, 1, { origin, scale: 2 * FINE_SCALE, members }, values)
     const sharesMoments = contribution !== undefined && contribution.moments !== 'none' && this.#fresh.moments > 0
     return {
       ...stance,
@@ -160,15 +163,27 @@ export class SecureAverager implements Averager {
       generation: this.#mean.values ? this.#mean.generation : -1,
       fresh: this.#fresh.parameters,
       period: contribution && every === USUAL_PERIOD ? Math.min(every, contribution.period()) : every,
-      hasMoments:
-        sharesMoments && Boolean(await parameters.readMoments?.(0, { first: own.subarray(0, 0), second: own })),
+      needsRange: !fitsFine,
+      hasMoments: sharesMoments && (await this.#readMoments()),
     }
+  }
+
+  /** Leaves the second moments in the buffer `received`. @returns whether there are any */
+  async #readMoments(): Promise<boolean> {
+    const second = this.#buffers.received.subarray(0, this.#buffers.own.length)
+    return Boolean(await this.#c.parameters.readMoments?.(0, { first: second.subarray(0, 0), second }))
   }
 
   /** Adds up what is fresh, and passes the newest mean to those who lack it. */
   async #mix(group: PeerGroup, all: readonly Position[]): Promise<void> {
-    const fresh = contributors(all)
     const newest = all.reduce((a, b) => (b.generation > a.generation ? b : a))
+    const differing = all.filter(each => each.fingerprint !== newest.fingerprint)
+    // They first move their changes to the newest mean, or their old parameters would undo the others' work.
+    const behind = contributors(all).filter(each => differing.includes(each) && each.generation < newest.generation)
+    await this.#passMean(group, 'newest', newest, behind)
+    const fresh = contributors(all).map(each =>
+      behind.includes(each) ? { ...each, fingerprint: newest.fingerprint } : each,
+    )
     const generation = newest.generation + Math.sign(fresh.length)
     if (generation < 0) return
     const isLast = fresh.some(({ isFinished, remaining }) => isFinished || remaining === 0)
@@ -177,22 +192,38 @@ export class SecureAverager implements Averager {
     if (mates)
       await this.#adopt(await this.#sum({ ...group, members: mates.map(({ peer }) => peer) }, mates), generation)
 
-    const source = (fresh[0] ?? newest).peer
-    const lacking = all.filter(each => (fresh[0] ? !fresh.includes(each) : each.fingerprint !== newest.fingerprint))
-    const format = wireFormat('float32')
-    if (source === group.self)
-      await group.all(lacking.map(({ peer }) => group.send(peer, 'common', this.#mean.values!, format)))
-    if (lacking.some(({ peer }) => peer === group.self)) {
-      const mean = new Float32Array(this.#buffers.own.length)
-      await group.receive(source, 'common', mean, format)
-      await this.#adopt(mean, generation)
-    }
+    const lacking = fresh[0] ? all.filter(each => each.fresh === 0) : differing
+    await this.#passMean(group, 'common', { ...(fresh[0] ?? newest), generation }, lacking)
     this.#mean.generation = generation
+  }
+
+  async #passMean(group: PeerGroup, part: string, source: Position, lacking: readonly Position[]): Promise<void> {
+    const format = wireFormat('float32')
+    if (source.peer === group.self)
+      await group.all(lacking.map(({ peer }) => group.send(peer, part, this.#mean.values!, format)))
+    if (!lacking.some(({ peer }) => peer === group.self)) return
+    const mean = new Float32Array(this.#buffers.own.length)
+    await group.receive(source.peer, part, mean, format)
+    await this.#adopt(mean, source.generation)
+  }
+
+  /** Sites that come from different groups hold different means. They measure from a rough copy of one, so the sum averages those too. */
+  async #fixedPoint(group: PeerGroup, mates: readonly Position[]): Promise<FixedPoint> {
+    const [first, members, mean] = [mates[0]!, mates.length, this.#mean.values]
+    if (mean && mates.every(each => each.fingerprint === first.fingerprint))
+      return { origin: mean, scale: mates.some(each => each.needsRange) ? 1 : FINE_SCALE, members }
+    const [origin, rough] = [new Float32Array(this.#buffers.own.length), wireFormat('int8')]
+    if (mean && first.peer === group.self) {
+      decodeAsReceived(rough, mean, origin)
+      await group.all(mates.slice(1).map(({ peer }) => group.send(peer, 'origin', mean, rough)))
+    } else if (mean) await group.receive(first.peer, 'origin', origin, rough)
+    return { origin, scale: 1, members }
   }
 
   async #sum(group: PeerGroup, mates: readonly Position[]): Promise<Float32Array> {
     const { parameters, clock } = this.#c
-    const { own, values } = this.#buffers
+    const { own, values, received } = this.#buffers
+    const fixedPoint = await this.#fixedPoint(group, mates)
     const sum = (subject: 'parameters' | 'moments', members: readonly string[]): Promise<void> => {
       const onReveal = (): void => {
         this.#fresh[subject] = 0
@@ -201,20 +232,19 @@ export class SecureAverager implements Averager {
     }
     const sharing = mates.flatMap(({ peer, hasMoments }) => (hasMoments ? peer : []))
     if (sharing.length >= LEAST_MEMBERS && sharing.includes(group.self)) {
+      own.set(received.subarray(0, own.length))
       encodeRoots(own, sharing.length, values.fill(0, own.length))
       await sum('moments', sharing)
       decodeRoots(values, sharing.length, own)
       await parameters.mixMoments?.(0, { first: own.subarray(0, 0), second: own }, { first: 0, second: 1 })
     }
     await parameters.snapshot(0, own)
-    try {
-      this.#summands.encode(own, { weight: weightOf(group.self, mates), members: mates.length }, values)
-    } catch (error) {
-      this.#overflow = error
-      throw error
+    if (!this.#summands.encode(own, weightOf(group.self, mates), fixedPoint, values)) {
+      this.#overflow = overflowError(mates.length)
+      throw this.#overflow
     }
     await sum('parameters', group.members)
-    return this.#summands.decode(values)
+    return this.#summands.decode(values, fixedPoint)
   }
 
   async #adopt(mean: Float32Array, generation: number): Promise<void> {
@@ -223,10 +253,11 @@ export class SecureAverager implements Averager {
     await parameters.snapshot(0, own)
     const change = this.#buffers.values.subarray(0, own.length)
     this.#summands.requirePlausible(mean, own, change)
+    // Steps that are in no sum yet wait for the next one, on top of the new mean.
+    const keepsChange = this.#fresh.parameters > 0
+    triad(change, mean, keepsChange ? (this.#mean.values ?? mean) : own, -1)
+    if (keepsChange) this.#summands.omitStatistics(change)
     this.#mean.set(mean, { generation, step: this.#step })
-    // Steps that are in no sum yet wait for the next one.
-    if (this.#fresh.parameters > 0) return
-    triad(change, mean, own, -1)
     await parameters.apply(0, change, 1)
   }
 }

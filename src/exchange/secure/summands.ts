@@ -3,7 +3,7 @@ import type { TensorSlot } from '../../core/layout.ts'
 import { plausibleDistance, requireFinite } from '../aggregation/plausible.ts'
 import { largestSummand, RESOLUTION } from './secure-member.ts'
 
-// A secure sum adds fixed-point numbers of a narrow range. This fits parameters and moments into it.
+// A secure sum adds fixed-point numbers of a narrow range. This fits changes and moments into it.
 
 /** A running variance may be in the millions, so a statistic travels as its quotient and remainder by this. */
 const RADIX = 8
@@ -11,7 +11,18 @@ const RADIX = 8
 /** Factor of a second moment's root, which brings the resolution to Adam's epsilon. */
 const ROOT_SCALE = 64
 
-/** What a site adds to the sum: its weighted parameters, the quotients of its statistics, and its weight. */
+/** Factor of small changes, so that a step at a rate of 1e-7 is not rounded away. */
+export const FINE_SCALE = 256
+
+/** What the members of a sum have agreed on. */
+export interface FixedPoint {
+  /** Changes are measured from these values. */
+  origin: Float32Array
+  scale: number
+  members: number
+}
+
+/** What a site adds to the sum: its weighted changes and statistics, the quotients of the latter, and its weight. */
 export class Summands {
   readonly length: number
   readonly #parameters: number
@@ -25,30 +36,33 @@ export class Summands {
     this.length = parameters + this.#statistics.length + 1
   }
 
-  /** @throws MurmurError `VALUES_INVALID` if a sum of so many members could overflow */
-  encode(own: Float32Array, { weight, members }: { weight: number; members: number }, into: Float32Array): void {
+  /** @returns false if the sum could overflow */
+  encode(own: Float32Array, weight: number, { origin, scale, members }: FixedPoint, into: Float32Array): boolean {
     const exact = Math.round(weight / RESOLUTION) * RESOLUTION
-    for (let i = 0; i < own.length; i++) into[i] = exact * own[i]!
+    for (let i = 0; i < own.length; i++) into[i] = exact * scale * (own[i]! - origin[i]!)
     for (const [i, at] of this.#statistics.entries()) {
-      const quotient = Math.round(into[at]! / RADIX)
-      into[at] = into[at]! - RADIX * quotient
+      const quotient = Math.round((exact * own[at]!) / RADIX)
+      into[at] = exact * own[at]! - RADIX * quotient
       into[this.#parameters + i] = quotient * RESOLUTION
     }
     into[this.length - 1] = exact
     const most = largestSummand(members)
-    if (into.every(value => Math.abs(value) < most)) return
-    const message = `A parameter of this site is too large for a secure sum of ${members} sites, which takes weights below ${most}: check the learning rate and the scale of the inputs`
-    throw new MurmurError({ code: 'VALUES_INVALID', message })
+    return into.every(value => Math.abs(value) < most)
   }
 
   /** The weighted mean of the parameters, from the plain mean of the summands. */
-  decode(mean: Float32Array): Float32Array {
-    const values = mean.slice(0, this.#parameters)
-    for (const [i, at] of this.#statistics.entries())
-      values[at] = values[at]! + (RADIX * mean[this.#parameters + i]!) / RESOLUTION
+  decode(mean: Float32Array, { origin, scale }: FixedPoint): Float32Array {
     const weight = mean[this.length - 1]!
-    for (let i = 0; i < values.length; i++) values[i] = values[i]! / weight
+    const values = new Float32Array(this.#parameters)
+    for (let i = 0; i < values.length; i++) values[i] = origin[i]! + mean[i]! / (scale * weight)
+    for (const [i, at] of this.#statistics.entries())
+      values[at] = (mean[at]! + (RADIX * mean[this.#parameters + i]!) / RESOLUTION) / weight
     return values
+  }
+
+  /** Added to a site's own variance, the change of another one could make it negative. */
+  omitStatistics(change: Float32Array): void {
+    for (const at of this.#statistics) change[at] = 0
   }
 
   /** Statistics have no say, since they may rightly grow a thousandfold in one round. @throws MurmurError `MESSAGE_INVALID`, `VALUES_INVALID` */
@@ -58,6 +72,11 @@ export class Summands {
     for (const at of this.#statistics) scratch[at] = own[at]!
     plausibleDistance('a round', scratch, own)
   }
+}
+
+export function overflowError(members: number): MurmurError {
+  const message = `A parameter of this site changed too much for a secure sum of ${members} sites, which takes changes below ${Math.floor(largestSummand(members))} a round: check the learning rate and the scale of the inputs`
+  return new MurmurError({ code: 'VALUES_INVALID', message })
 }
 
 /** Rounds up, since a second moment of zero would make the next step huge. */

@@ -11,7 +11,7 @@ import type { PeerId, Transport } from '../../network/transport.ts'
 import { STATE_PROTOCOL } from '../joining/state-protocol.ts'
 
 /** The protocols without which a peer contributes nothing. */
-const TRAINING = /^\/murmuration\/(average|round|push-sum|centre|stage|slice)\//
+const TRAINING = /^\/murmuration\/(average|round|secure|push-sum|centre|stage|slice)\//
 
 /** Of sparse only the current version: the former one is answered too, but just to turn its peers away. */
 const isTraining = (protocol: string): boolean => protocol === SPARSE_PROTOCOL || TRAINING.test(protocol)

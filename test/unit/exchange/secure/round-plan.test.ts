@@ -7,7 +7,7 @@ import {
   weightOf,
 } from '../../../../src/exchange/secure/round-plan.ts'
 import { RESOLUTION } from '../../../../src/exchange/secure/secure-member.ts'
-import { Summands } from '../../../../src/exchange/secure/summands.ts'
+import { FINE_SCALE, Summands } from '../../../../src/exchange/secure/summands.ts'
 import { parseSpecification } from '../../../../src/peer/specification/parse.ts'
 
 const USUAL = { fingerprint: 0, generation: 0, fresh: 1, remaining: -1, period: 20, share: 1 }
@@ -17,6 +17,7 @@ const sites = (key: keyof typeof USUAL, values: number[]): Position[] =>
     isFinished: false,
     awaitsSite: false,
     hasMoments: false,
+    needsRange: false,
     peer: `${i}`,
     [key]: value,
   }))
@@ -58,18 +59,20 @@ test('a weight is the share over the steps, within bounds', t => {
   t.deepEqual(weights(sites('share', [1, 1, 0, 1e9])), [0.1, 0.1, 0.1, 1])
 })
 
-test('a large statistic survives the fixed point, and a large weight is refused', t => {
-  const summands = new Summands(2, [
-    { name: 'variance', shape: [1], part: '', shard: '', offset: 1, length: 1, statistic: true },
+test('large weights, tiny changes and large statistics survive the fixed point; a large change does not fit', t => {
+  const summands = new Summands(3, [
+    { name: 'variance', shape: [1], part: '', shard: '', offset: 2, length: 1, statistic: true },
   ])
+  const fixedPoint = { origin: Float32Array.of(792, 0, 1), scale: FINE_SCALE, members: 50 }
+  const into = new Float32Array(summands.length)
   const encoded = (own: number[], weight: number): Float32Array => {
-    const into = new Float32Array(summands.length)
-    summands.encode(Float32Array.from(own), { weight, members: 4 }, into)
+    t.true(summands.encode(Float32Array.from(own), weight, fixedPoint, into))
     return into.map(value => Math.round(value / RESOLUTION) * RESOLUTION)
   }
-  const [a, b] = [encoded([1, 3e7], 1), encoded([4, 6], 0.5)]
-  t.deepEqual([...summands.decode(a.map((value, i) => (value + b[i]!) / 2))], [2, 2e7 + 2])
-  t.throws(() => encoded([600, 0], 1), { code: 'VALUES_INVALID' })
+  const [a, b] = [encoded([792.0625, 2 ** -25, 3e7], 1), encoded([792.25, 2 ** -23, 6], 0.5)]
+  const mean = a.map((value, i) => (value + b[i]!) / 2)
+  t.deepEqual([...summands.decode(mean, fixedPoint)], [792.125, 2 ** -24, 2e7 + 2])
+  t.false(summands.encode(Float32Array.of(793, 0, 1), 1, fixedPoint, into))
 })
 
 test('`secure` alone chooses an algorithm, and never replaces a named one', t => {
