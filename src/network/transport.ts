@@ -59,6 +59,8 @@ export interface Transport {
 interface RunOrders {
   hasEnded(): boolean
   isRemoved(peer: PeerId): boolean
+  /** The highest counter among the rollback orders that this peer holds. */
+  rollbacks?(): number
   /** Calls back with each new order. Returns a function that stops it. */
   watch(listener: () => void): () => void
 }
