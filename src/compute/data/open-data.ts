@@ -20,6 +20,8 @@ export interface OpenData {
   readonly answers?: readonly Batch[] | undefined
   /** Whether those answers are sentences rather than labels. */
   readonly hasLongAnswers?: boolean
+  /** Of examples: an answer's tokens as text. */
+  answerText?(tokens: readonly number[]): string
   /** Training records that were too long, or lacked a prompt or an answer. */
   readonly skipped?: number
   /** Fraction of all data in this peer's partition. */

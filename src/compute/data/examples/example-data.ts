@@ -8,7 +8,7 @@ import type { Examples, OpenData, OpenDataInit } from '../open-data.ts'
 import { batchOrder, describePartition, fingerprint, splitInit } from '../peer-partition.ts'
 import { textBytes } from '../text-format.ts'
 import type { TextFiles, TextInput } from '../text-input.ts'
-import { hasLongAnswers } from './answers.ts'
+import { answerText, hasLongAnswers } from './answers.ts'
 import { exampleBatch, trainedTokens } from './example-batch.ts'
 import { ExampleSet } from './example-set.ts'
 
@@ -117,6 +117,7 @@ function viewOf(
     validation,
     answers: answers.map(example => exampleBatch([example])),
     hasLongAnswers: hasLongAnswers({ tokenizer, ends: format.ends }, answers),
+    answerText: tokens => answerText({ tokenizer, ends: format.ends }, tokens),
     skipped: set.skipped,
     warnings,
     trainedHashes: () => Array.from(train, index => set.notes.hashes![index]!),

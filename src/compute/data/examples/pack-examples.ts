@@ -11,6 +11,8 @@ export interface PackShape {
 
 export interface Pack {
   shape: PackShape
+  /** In the order of their targets. */
+  examples: readonly Example[]
   /** The inputs of `packedModel`. */
   batch: Batch
   /** Tokens that the loss counts. */
@@ -85,5 +87,5 @@ function packOf(group: readonly Example[], shape: PackShape): Pack {
   }
   for (; row < size; row++) mask[row * size + row] = 0
   const weights = new Float32Array(shape.targets).fill(1 / count, 0, count)
-  return { shape, batch: { inputs, positions, mask, rows, targets, weights }, trained: count }
+  return { shape, examples: group, batch: { inputs, positions, mask, rows, targets, weights }, trained: count }
 }
