@@ -7,6 +7,7 @@ import { deriveTransport } from '../../src/network/derived-transport.ts'
 import { memoryNetwork } from '../../src/network/memory.ts'
 import type { Channel, Transport } from '../../src/network/transport.ts'
 import { inMemory } from '../../src/peer/checkpoint/model-state.ts'
+import { withSparseState } from '../../src/peer/connection/sparse-state.ts'
 import { askWitnesses } from '../../src/peer/joining/witnesses.ts'
 import { fetchParameters } from '../../src/peer/keeping/result-protocol.ts'
 import { confined } from '../../src/peer/secure/boundary.ts'
@@ -72,7 +73,12 @@ test('a site that stands still with steps of its own shows only the last mean, o
   const curious = (clock: VirtualTime) => ({
     transport(transport: Transport) {
       shown = clock.sleep(30_000).then(async () => {
-        const link = { transport, clock, run, layout: layout! }
+        const link = {
+          transport: withSparseState(transport, parseSpecification('averaging: {secure: true}')),
+          clock,
+          run,
+          layout: layout!,
+        }
         const values = await inMemory((await fetchParameters(link, { peer: 'a' }, never)).parameters)
         const peers = [{ peer: 'a', shards: layout!.shards.map(({ name }) => name) }]
         return { values, distance: (await askWitnesses({ ...link, peers }, values, '', never))[0]?.distance }
