@@ -14,7 +14,17 @@ import {
 /** What the peer itself decides of its status. */
 export type Statement = Pick<
   Status,
-  'name' | 'state' | 'shards' | 'step' | 'tokens' | 'loss' | 'staleness' | 'tokensPerSecond' | 'backend' | 'region'
+  | 'name'
+  | 'state'
+  | 'shards'
+  | 'step'
+  | 'tokens'
+  | 'loss'
+  | 'staleness'
+  | 'tokensPerSecond'
+  | 'backend'
+  | 'region'
+  | 'quorum'
 >
 
 /** What this peer says next about itself, and about what it did since it last spoke. */
@@ -38,12 +48,12 @@ export class OwnStatus {
     this.#clock = clock
   }
 
-  /** @returns whether the others should know at once: the state or the shards are new */
+  /** @returns whether the others should know at once: the state, the quorum or the shards are new */
   update(changes: Partial<Statement>): boolean {
     const before = this.#statement
     this.#statement = { ...before, ...changes }
-    const { state, shards } = this.#statement
-    return state !== before.state || !sameItems(shards, before.shards)
+    const { state, quorum, shards } = this.#statement
+    return state !== before.state || quorum !== before.quorum || !sameItems(shards, before.shards)
   }
 
   /** Keeps only the newest. */

@@ -112,6 +112,8 @@ export type Status = Omit<WireStatus, 'state'> & {
   state: WireStatus['state'] | 'paused'
   /** Milliseconds until its next heartbeat. Absent if its interval is fixed, and then it expects the same of all others. */
   intervalMs?: number
+  /** While it waits for the run to begin: the peers that its own `--wait-for` asks for, or 1. */
+  quorum?: number | undefined
 }
 
 export const MAX_INTERVAL_MS = 200_000
@@ -121,20 +123,25 @@ export function allowedSilence({ intervalMs = 0 }: Pick<Status, 'intervalMs'>, t
   return Math.max(timeoutMs, 2.5 * intervalMs)
 }
 
-/** The interval travels as a last address, which released peers skip because they cannot parse it. */
+/** These travel as last addresses, which released peers skip because they cannot parse them. */
 const INTERVAL = /^\/interval\/(\d+)$/
+const QUORUM = /^\/quorum\/(\d{1,6})$/
 
 /** Released peers reject a new state. So `paused` travels as `joining`, which they do not average with, and this suffix of the backend. */
 const PAUSED = ' (paused)'
 
-function toWire({ intervalMs, ...status }: Status): Status {
-  if (intervalMs) status.addresses = [...status.addresses.slice(0, MAX_STATUS_ADDRESSES - 1), `/interval/${intervalMs}`]
+function toWire({ intervalMs, quorum, ...status }: Status): Status {
+  const extras = [quorum ? `/quorum/${quorum}` : [], intervalMs ? `/interval/${intervalMs}` : []].flat()
+  if (extras.length > 0)
+    status.addresses = [...status.addresses.slice(0, MAX_STATUS_ADDRESSES - extras.length), ...extras]
   return status.state === 'paused' ? { ...status, state: 'joining', backend: status.backend + PAUSED } : status
 }
 
 function fromWire(wire: WireStatus): Status {
   const intervalMs = Math.min(MAX_INTERVAL_MS, Number(INTERVAL.exec(wire.addresses.at(-1) ?? '')?.[1]))
-  const status = intervalMs ? { ...wire, intervalMs, addresses: wire.addresses.slice(0, -1) } : wire
+  let status: Status = intervalMs ? { ...wire, intervalMs, addresses: wire.addresses.slice(0, -1) } : wire
+  const quorum = Number(QUORUM.exec(status.addresses.at(-1) ?? '')?.[1])
+  if (quorum) status = { ...status, quorum, addresses: status.addresses.slice(0, -1) }
   if (status.state !== 'joining' || !status.backend.endsWith(PAUSED)) return status
   return { ...status, state: 'paused', backend: status.backend.slice(0, -PAUSED.length) }
 }
