@@ -116,6 +116,9 @@ export interface Channel {
   abort(error: Error): void
 }
 
+/** Milliseconds for which a peer's own addresses may be silent before other members are asked to relay. */
+export const DIRECT_HEAD_START_MS = 600
+
 /** Largest control message, in bytes. */
 export const MAX_MESSAGE_BYTES = 64 * 1024
 

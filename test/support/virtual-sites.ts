@@ -17,6 +17,9 @@ export interface VirtualSite {
   /** Of a step. @default 0.2 */
   step?: number
   joins?: number
+  /** @default all that begin with it */
+  waitsFor?: number
+  isFirewalled?: boolean
   sleeps?: [from: number, to: number]
   dies?: number
   restarts?: number
@@ -77,7 +80,7 @@ export async function trainSites(
         expert: 0,
         part: 0,
         region: 'here',
-        quorum: joins ? 1 : Object.values(sites).filter(site => !site.joins).length,
+        quorum: sites[id]!.waitsFor ?? (joins ? 1 : Object.values(sites).filter(site => !site.joins).length),
         steps: () => () => 1000 * step + links.pausedFor(id),
         keepsCheckpoints: true,
         disguise: attack
@@ -87,6 +90,7 @@ export async function trainSites(
         onEnd: error => (error ? end.reject(error) : end.resolve()),
       },
     )
+    if (sites[id]!.isFirewalled) network.firewall(id)
     peer.clockOffset = 1000 * clockOffset
     const at = (seconds: number | undefined, task: () => void) =>
       seconds !== undefined && time.schedule(1000 * seconds, task)

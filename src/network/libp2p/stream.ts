@@ -29,8 +29,11 @@ export function libp2pByteStream(peer: PeerId, stream: Stream): ByteStream {
 
 /** A stream on this very connection, where `Transport.open` takes a peer's best. */
 export async function openChannel(connection: Connection, protocol: string, signal: AbortSignal): Promise<Channel> {
+  return channelOver(connection, await connection.newStream(protocol, { signal, runOnLimitedConnection: true }))
+}
+
+export function channelOver(connection: Connection, stream: Stream): Channel {
   const peer = String(connection.remotePeer)
-  const stream = await connection.newStream(protocol, { signal, runOnLimitedConnection: true })
   return new FramedChannel(peer, String(connection.remoteAddr), libp2pByteStream(peer, stream))
 }
 

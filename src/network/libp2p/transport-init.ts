@@ -21,7 +21,7 @@ export interface Libp2pTransportInit {
   /** Finds peers of the local network by multicast. @default false */
   mdns?: boolean
   relay?: {
-    /** Be reachable through a relay among the known peers. @default false */
+    /** Be reachable through a relay among the known peers, and relay between members. @default false */
     client?: boolean
     /** Replace relayed connections with direct ones by ICE, where the routers permit it. @default true */
     holePunching?: boolean

@@ -2,6 +2,7 @@ import { type Message, TopicValidatorResult } from '@libp2p/gossipsub'
 import type { Connection, PeerId as Libp2pPeerId, Stream } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import type { Multiaddr } from '@multiformats/multiaddr'
+import { abortable } from '../../core/abortable.ts'
 import { systemClock } from '../../core/clock.ts'
 import { asError, MurmurError } from '../../core/errors.ts'
 import { random } from '../../core/random.ts'
@@ -43,6 +44,7 @@ import { gossipDirectly, renewGossip } from './gossip-renewal.ts'
 import { DirectConnections } from './ice/direct-connections.ts'
 import { isSignedBy, loadIdentity, temporaryIdentity } from './identity.ts'
 import { Lanes } from './lanes.ts'
+import { MemberRelay } from './member-relay.ts'
 import { createNode, type MurmurNode } from './node.ts'
 import { OpenConnections } from './open-connections.ts'
 import { relayedAddresses } from './relayed-addresses.ts'
@@ -52,6 +54,9 @@ import type { Libp2pTransportInit } from './transport-init.ts'
 
 /** Streams expected to carry this many bytes get a lane: opening one takes a round trip or two more than a stream of libp2p. */
 const LANE_BYTES = 1024 * 1024
+
+/** Milliseconds between two attempts to replace a relayed connection with TCP. */
+const SEEK_DIRECT_MS = 60_000
 
 export type { Libp2pTransportInit }
 
@@ -109,6 +114,7 @@ export async function libp2pTransport(init: Libp2pTransportInit = {}): Promise<T
     return {
       startChecks: signal => watchForDuplicates(components, signal),
       discovery: new Discovery(components, { bootstrap, neighbours, intervalMs, isMember: init.isMember }),
+      relay: new MemberRelay({ ...components, admission, isMember }, init.relay?.client ?? false),
       direct: punches ? new DirectConnections(components, { isMember, bindAddress: confinedTo(listen) }) : undefined,
     }
   })
@@ -135,6 +141,7 @@ interface Libp2pComponents {
 
 interface Services {
   discovery: Discovery
+  relay: MemberRelay
   direct?: DirectConnections
   startChecks(signal: AbortSignal): Promise<void>
 }
@@ -151,8 +158,9 @@ class Libp2pTransport implements Transport {
   readonly #relays: readonly Multiaddr[]
   readonly #discovery: Discovery
   readonly #direct: DirectConnections | undefined
-  /** Relayed connections whose peers were sought without a relay. */
-  readonly #relayed = new WeakSet<Connection>()
+  readonly #relay: MemberRelay
+  /** When the peers of relayed connections were last sought without a relay. */
+  readonly #relayed = new WeakMap<Connection, number>()
   readonly #stopping = new AbortController()
   #stopped: Promise<void> | undefined
 
@@ -168,10 +176,11 @@ class Libp2pTransport implements Transport {
     this.#offences = offences
     this.#listen = listen
     this.#relays = relays
-    const { discovery, direct, startChecks } = makeServices(this)
+    const { discovery, relay, direct, startChecks } = makeServices(this)
     this.watchProblems = problems.watch
     this.#startChecks = startChecks
     this.#discovery = discovery
+    this.#relay = relay
     this.#direct = direct
   }
 
@@ -194,6 +203,7 @@ class Libp2pTransport implements Transport {
     renewGossip(this.#node, this.#stopping.signal)
     gossipDirectly(this.#node, this.#stopping.signal)
     await this.#startChecks(this.#stopping.signal)
+    await this.#relay.start(this.#stopping.signal)
     await this.#direct?.start(this.#stopping.signal)
     await this.#discovery.start(this.#stopping.signal)
   }
@@ -312,18 +322,18 @@ class Libp2pTransport implements Transport {
       // libp2p would dial anew where a relay limits the connection.
       const connected = bestConnection(this.#node.getConnections(id))
       if (connected && (!connected.direct || isWebRtc(connected.remoteAddr))) this.#seekDirect(connected)
-      return connected ?? (await this.#node.dial(id, { signal: this.#until(signal) }))
+      return connected ?? (await abortable(this.#relay.dial(id, this.#stopping.signal), signal))
     } catch (error) {
       this.#throwIfOver(signal)
-      if (error instanceof MurmurError) throw error
+      if (error instanceof MurmurError && error.code !== 'TIMED_OUT') throw error
       throw dialFailure(`peer ${peer}`, error)
     }
   }
 
-  /** Tries once for each relayed or ICE connection to reach the peer by TCP, as it may be in the same network. */
+  /** Tries now and then to reach the peer of a relayed or ICE connection by TCP: it may be in the same network, or a path may be back. */
   #seekDirect(relayed: Connection): void {
-    if (this.#relayed.has(relayed)) return
-    this.#relayed.add(relayed)
+    if (systemClock.now() - (this.#relayed.get(relayed) ?? -Infinity) < SEEK_DIRECT_MS) return
+    this.#relayed.set(relayed, systemClock.now())
     const seek = async () => {
       const { addresses } = await this.#node.peerStore.get(relayed.remotePeer)
       const known = addresses.map(({ multiaddr }) => multiaddr.toString())

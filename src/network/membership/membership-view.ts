@@ -39,6 +39,8 @@ interface Entry {
   doubted: boolean
   /** Whether it answers; undefined until it was asked. */
   answers: boolean | undefined
+  /** `receivedAt` when that last changed. */
+  answersSince?: number
 }
 
 /** Timeouts after which a peer that answers, but has been of no use, makes room for another if there is none. */
@@ -102,6 +104,13 @@ export class MembershipView {
     if (!entry || entry.answers === answers) return
     if (entry.answers === false || !answers) this.#invalidate()
     entry.answers = answers
+    entry.answersSince = entry.receivedAt
+  }
+
+  /** Milliseconds for which the peer has announced itself without answering; undefined unless it is silent. */
+  silentFor(peer: PeerId): number | undefined {
+    const entry = this.#entries.get(peer)
+    return entry?.answers === false ? entry.receivedAt - entry.answersSince! : undefined
   }
 
   /** The peer's latest status. */

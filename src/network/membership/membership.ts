@@ -73,6 +73,9 @@ export const PROBE_PROTOCOL = '/murmuration/probe/1.0.0'
 /** Members that are asked at once whether they are there, until so many have answered; from then on one at a time. */
 const PROBED = { atOnce: 8, enough: 32 }
 
+/** A member is named as unreachable after so many milliseconds. Invented ones must not fill the log. */
+const UNREACHABLE = { ms: 15_000, mostNamed: 16 }
+
 /** Statuses of one peer that are read in a heartbeat: newcomers and changes of state bring the next one forward, ten times at most. */
 const MOST_STATUSES = 20
 
@@ -103,6 +106,7 @@ export class Membership {
   readonly #changes: ChangeLog
   readonly #own: OwnStatus
   readonly #probing = new Set<PeerId>()
+  readonly #namedUnreachable = new Set<PeerId>()
   readonly #stopped = new AbortController()
   readonly #listeners = new Set<(change: MembershipChange) => void>()
   readonly #dropped: Record<string, number> = {}
@@ -269,9 +273,19 @@ export class Membership {
       .then(answers => {
         this.#probing.delete(peer)
         this.#view.answered(peer, answers)
+        this.#warnIfUnreachable(peer)
         onAnswer()
       })
       .catch(() => {}) // this peer has left
+  }
+
+  #warnIfUnreachable(peer: PeerId): void {
+    const named = this.#namedUnreachable
+    if ((this.#view.silentFor(peer) ?? 0) < UNREACHABLE.ms || this.#transport.connected().includes(peer)) return
+    if (named.has(peer) || named.size >= UNREACHABLE.mostNamed) return
+    named.add(peer)
+    const message = `${this.#view.get(peer)?.name ?? peer} is in the run, but this site cannot reach it, directly or through a member, and so does not count it. Open a TCP port at either site, run \`murmur bootstrap\` where both reach it, or check for --no-relay, --deny and older releases`
+    warn(this.#telemetry, 'unreachable', message)
   }
 
   /** Brings the next status forward. */
@@ -351,6 +365,8 @@ export class Membership {
   #onConnection(peer: PeerId, connected: boolean): void {
     if (connected) {
       this.#view.trust(peer)
+      // A way through a relay may take longer to open than a probe waits.
+      if (this.#view.silentFor(peer) !== undefined) this.#ask(peer)
       // Most new connections of a large swarm are exchanges between members, which know each other.
       if (this.#view.get(peer)) return
       this.#strangers.set(peer, EAGER_BEATS)

@@ -3,11 +3,12 @@ import { MurmurError } from '../../core/errors.ts'
 import type { Random } from '../../core/random.ts'
 import type { Wire } from '../local-stream.ts'
 import { LocalTransport, type Medium, type Published, pairName } from '../local-transport.ts'
-import type { PeerId, Transport } from '../transport.ts'
+import { DIRECT_HEAD_START_MS, type PeerId, type Transport } from '../transport.ts'
 import { Flows } from './flows.ts'
 import { LinkWire } from './link-wire.ts'
 import type { Links } from './links.ts'
 import { Mesh } from './mesh.ts'
+import { chained, hopsOf, type Route, Routes } from './routes.ts'
 import { type LinkTraffic, type PeerTraffic, TrafficLedger } from './traffic.ts'
 
 export interface SimulatedNetworkComponents {
@@ -26,6 +27,8 @@ export interface SimulatedNetworkInit {
   floodPublish?: boolean
   /** Bytes that each copy of a published message takes besides its content. @default 0 */
   envelopeBytes?: number
+  /** Peers without a direct path connect through a neighbour, as real members do. @default true */
+  relays?: boolean
 }
 
 /**
@@ -35,12 +38,12 @@ export interface SimulatedNetworkInit {
 export interface SimulatedNetwork {
   /** A new peer, or a new life of one that ended. Its address is `/simulated/<id>`. */
   transport(id: PeerId): Transport
-  /** Breaks the connection between two peers; they cannot reach each other until `mend`, which also connects them again. */
+  /** Breaks the connection between two peers; they have no direct path until `mend`, which also connects them again. */
   cut(a: PeerId, b: PeerId): void
   mend(a: PeerId, b: PeerId): void
   /** From now on, and in its later lives, the peer accepts no connections: it has only those that it makes. */
   firewall(id: PeerId): void
-  /** Peers of different groups cannot reach each other until `heal`; those in no group reach all. */
+  /** Peers of different groups have no direct path until `heal`; those in no group reach all. */
   partition(groups: readonly (readonly PeerId[])[]): void
   heal(): void
   /** Ends a peer at once, as SIGKILL would, after it sent `afterBytes` more bytes over streams. @default 0 */
@@ -64,11 +67,14 @@ export function simulatedNetwork(
       details: { neighbours },
     })
   }
-  return new Network(components, { floodPublish: false, envelopeBytes: 0, ...init, neighbours })
+  return new Network(components, { floodPublish: false, envelopeBytes: 0, relays: true, ...init, neighbours })
 }
 
 /** Milliseconds after which an attempt to connect over a cut link is given up. */
 const DIAL_TIMEOUT = 5000
+
+/** Round trips to ask a relay, and for the handshake through it. */
+const RELAYED_TRIPS = 4
 
 /** Milliseconds of a retransmission timeout at the least (RFC 6298 says 1 s; Linux uses this). */
 const LEAST_RETRANSMISSION = 200
@@ -90,7 +96,9 @@ class Network implements SimulatedNetwork, Medium {
   readonly #random: Random
   readonly #links: Links
   readonly #neighbours: number
-  readonly #gossip: Omit<Required<SimulatedNetworkInit>, 'neighbours'>
+  readonly #gossip: Omit<Required<SimulatedNetworkInit>, 'neighbours' | 'relays'>
+  readonly #relays: boolean
+  readonly #routes = new Routes()
   readonly #flows: Flows
   readonly #mesh = new Mesh()
   readonly #ledger = new TrafficLedger()
@@ -108,13 +116,14 @@ class Network implements SimulatedNetwork, Medium {
 
   constructor(
     { time, random, links }: SimulatedNetworkComponents,
-    { neighbours, ...gossip }: Required<SimulatedNetworkInit>,
+    { neighbours, relays, ...gossip }: Required<SimulatedNetworkInit>,
   ) {
     this.#time = time
     this.#random = random
     this.#links = links
     this.#neighbours = neighbours
     this.#gossip = gossip
+    this.#relays = relays
     this.#flows = new Flows(time, links)
   }
 
@@ -169,11 +178,13 @@ class Network implements SimulatedNetwork, Medium {
 
   reach(from: PeerId, to: PeerId): LocalTransport | undefined {
     const transport = this.#transports.get(to)
-    return transport?.running && !this.#isParted(from, to) ? transport : undefined
+    return transport?.running && (!this.#isParted(from, to) || this.#routes.get(from, to) || this.#findRoute(from, to))
+      ? transport
+      : undefined
   }
 
   connects(from: PeerId, to: PeerId): boolean {
-    return !this.#firewalled.has(to) && !this.#isParted(from, to)
+    return this.#isOpen(from, to) || this.#findRoute(from, to) !== undefined
   }
 
   introduces(): boolean {
@@ -181,12 +192,12 @@ class Network implements SimulatedNetwork, Medium {
   }
 
   async delay(from: PeerId, to: PeerId, signal: AbortSignal): Promise<void> {
-    await this.#time.sleep(this.#flight(from, to, 0), signal)
+    await this.#time.sleep(this.#trip(from, to), signal)
   }
 
   /** TCP's three-way handshake and noise's, a round trip each; yamux is agreed on within the latter. */
   async handshake(from: PeerId, to: PeerId, signal: AbortSignal): Promise<void> {
-    if (!this.connects(from, to)) return await this.#time.sleep(DIAL_TIMEOUT, signal)
+    if (!this.#isOpen(from, to)) return await this.#askRelay(from, to, signal)
     const answered = this.reach(from, to) !== undefined
     for (let trip = 0; trip < (answered ? 2 : 1); trip++) {
       await this.#time.sleep(this.#flight(from, to, 0) + this.#flight(to, from, 0), signal)
@@ -194,10 +205,16 @@ class Network implements SimulatedNetwork, Medium {
   }
 
   notifyClose(from: PeerId, to: PeerId, arrive: () => void): void {
-    this.#time.schedule(this.#time.now() + this.#flight(from, to, 0), arrive)
+    this.#time.schedule(this.#time.now() + this.#trip(from, to), arrive)
   }
 
   wire(from: PeerId, to: PeerId): Wire {
+    return hopsOf(this.#routes.get(from, to) ?? [from, to])
+      .map(hop => this.#directWire(...hop))
+      .reduce(chained)
+  }
+
+  #directWire(from: PeerId, to: PeerId): Wire {
     return new LinkWire(
       {
         time: this.#time,
@@ -230,17 +247,60 @@ class Network implements SimulatedNetwork, Medium {
   }
 
   connected(a: LocalTransport, b: LocalTransport): void {
-    this.#mesh.connected(a.id, b.id)
+    // A peer that is reached through a relay dials back.
+    const isDirect = this.#isOpen(a.id, b.id) || this.#isOpen(b.id, a.id)
+    this.#routes.set(a.id, b.id, isDirect ? undefined : this.#findRoute(a.id, b.id))
+    if (isDirect) this.#mesh.connected(a.id, b.id)
   }
 
   disconnected(transport: LocalTransport, peer: PeerId): void {
-    const connections = transport.connected()
+    for (const [a, b] of this.#routes.ends([transport.id, peer])) {
+      this.#loseRelayed(a, b)
+      this.#loseRelayed(b, a)
+    }
+    const connections = this.#directPeers(transport.id)
     this.#mesh.disconnected(transport.id, peer, transport.running ? connections : [])
     if (transport.running && connections.length < this.#neighbours) this.#connectToRandomPeer(transport)
   }
 
   relay(via: LocalTransport, message: Published): void {
     this.#spread(via.id, via.id, { message, reached: new Map([[via.id, HAS_IT]]) })
+  }
+
+  #isOpen(from: PeerId, to: PeerId): boolean {
+    return !this.#firewalled.has(to) && !this.#isParted(from, to)
+  }
+
+  #directPeers(id: PeerId): PeerId[] {
+    return (this.#transports.get(id)?.connected() ?? []).filter(peer => !this.#routes.get(id, peer))
+  }
+
+  /** The shortest one through a neighbour that is connected to the target. */
+  #findRoute(from: PeerId, to: PeerId): Route | undefined {
+    const isConnected = (a: PeerId, b: PeerId): boolean => this.#transports.get(a)?.connectionTo(b) !== undefined
+    return (this.#relays ? this.#directPeers(from) : [])
+      .filter(via => isConnected(via, to))
+      .map(via => [from, ...(this.#routes.get(via, to) ?? [via, to])])
+      .filter(route => hopsOf(route).every(([a, b]) => isConnected(a, b) && isConnected(b, a) && !this.#isParted(a, b)))
+      .sort((a, b) => a.length - b.length)[0]
+  }
+
+  async #askRelay(from: PeerId, to: PeerId, signal: AbortSignal): Promise<void> {
+    const route = this.#findRoute(from, to)
+    if (!route) return await this.#time.sleep(DIAL_TIMEOUT, signal)
+    if (signal !== this.#always) this.#connect(this.#transports.get(from), to) // it outlasts an impatient caller
+    await this.#time.sleep(DIRECT_HEAD_START_MS + 2 * RELAYED_TRIPS * this.#trip(from, to, route), signal)
+  }
+
+  #loseRelayed(id: PeerId, peer: PeerId): void {
+    const transport = this.#transports.get(id)
+    const connection = transport?.connectionTo(peer)
+    if (connection) this.notifyClose(peer, id, () => transport?.lose(peer, connection, 'has lost its relay'))
+  }
+
+  /** Milliseconds of an empty message. */
+  #trip(from: PeerId, to: PeerId, route = this.#routes.get(from, to)): number {
+    return route ? hopsOf(route).reduce((ms, hop) => ms + this.#flight(...hop, 0), 0) : this.#flight(from, to, 0)
   }
 
   #isParted(a: PeerId, b: PeerId): boolean {
@@ -258,6 +318,10 @@ class Network implements SimulatedNetwork, Medium {
 
   /** As real peers do: they go on dialling the peers they know. */
   #rejoin(): void {
+    for (const [a, b] of this.#routes.ends()) {
+      const [one, other] = [this.#transports.get(a)!, this.#transports.get(b)!]
+      if (one.connectionTo(b) && (this.#isOpen(a, b) || this.#isOpen(b, a))) this.connected(one, other)
+    }
     for (const [name, [a, b]] of this.#parted) {
       if (this.#isParted(a, b)) continue
       this.#parted.delete(name)
@@ -270,13 +334,13 @@ class Network implements SimulatedNetwork, Medium {
   #dialOut(): void {
     if (!this.introduces()) return
     for (const from of this.#firewalled)
-      for (const to of this.#running) if (this.connects(from, to)) this.#connect(this.#transports.get(from), to)
+      for (const to of this.#running) if (this.#isOpen(from, to)) this.#connect(this.#transports.get(from), to)
   }
 
   /** Connects a peer to one that it is not connected to, if there is any that it can reach: discovery is not modelled. */
   #connectToRandomPeer(transport: LocalTransport): void {
     const candidates = this.#running.filter(
-      peer => peer !== transport.id && !transport.connectionTo(peer) && this.connects(transport.id, peer),
+      peer => peer !== transport.id && !transport.connectionTo(peer) && this.#isOpen(transport.id, peer),
     )
     if (candidates.length === 0) return
     this.#connect(transport, candidates[this.#streamOf(transport.id).integer(candidates.length)]!)
@@ -320,7 +384,7 @@ class Network implements SimulatedNetwork, Medium {
     const { message, reached } = spreading
     const bytes = message.data.byteLength + this.#gossip.envelopeBytes
     const floods = this.#gossip.floodPublish && via === message.from
-    for (const to of floods ? this.#transports.get(via)!.connected() : this.#mesh.of(via)) {
+    for (const to of floods ? this.#directPeers(via) : this.#mesh.of(via)) {
       if (to === source || to === message.from || this.#isParted(via, to)) continue
       this.#ledger.sent('published', via, to, bytes)
       // A lost copy is not sent again: another neighbour sends one.

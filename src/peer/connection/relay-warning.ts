@@ -25,6 +25,8 @@ export async function warnIfRelayed({ clock, telemetry, transport }: Components,
   warn(
     telemetry,
     'relayed',
-    new Error(`Traffic with ${peers} goes through a relay; \`murmur doctor <invitation>\` says what to change`),
+    new Error(
+      `Traffic with ${peers} goes through a relay, whose link may slow it. An open TCP port at either end avoids that; see also \`murmur doctor <invitation>\``,
+    ),
   )
 }

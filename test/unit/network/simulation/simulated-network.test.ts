@@ -147,7 +147,7 @@ test('a peer killed in the middle of a transfer sends no more; the others notice
 })
 
 test('a partition separates only its groups; once healed, old neighbours reconnect', async t => {
-  const { time, network, peer } = await world(['a', 'b', 'c', 'd', 'e'])
+  const { time, network, peer } = await world(['a', 'b', 'c', 'd', 'e'], EVEN, { relays: false })
   const received: string[] = []
   for (const name of ['b', 'c', 'd', 'e']) {
     await peer(name).subscribe('news', (_, data) => {
@@ -184,6 +184,23 @@ test('a partition separates only its groups; once healed, old neighbours reconne
     t.true(peer('a').connected().includes('b'))
   }
   await time.run(main())
+})
+
+test('peers behind firewalls connect through an open one, at its expense and for as long as it runs', async t => {
+  const { time, network, start } = await world(['hub'])
+  for (const id of 'ab') network.firewall(id)
+  const [a, b] = [await start('a'), await start('b')]
+  const senders: string[] = []
+  await receiver(b, 1e6, from => senders.push(from))
+  await time.run(time.sleep(1000))
+  await time.run(a.open('b', PROTOCOL, signal).then(channel => channel.sendBulk([new Uint8Array(1e6)], signal)))
+  await time.run(time.sleep(1000))
+  t.deepEqual(senders, ['a'])
+  t.deepEqual(network.traffic('hub').streams, { sent: 1e6, received: 1e6 })
+  network.kill('hub')
+  await time.run(time.sleep(1000))
+  t.deepEqual([a.connected(), b.connected()], [[], []])
+  await t.throwsAsync(time.run(a.open('b', PROTOCOL, signal)), { code: 'PEER_UNREACHABLE' })
 })
 
 test('published messages reach all peers in few hops, for the bytes of about six links a peer', async t => {
