@@ -1,10 +1,11 @@
 import { randomUUID } from 'node:crypto'
 import { statSync } from 'node:fs'
-import { type FileHandle, open, readdir, rename, rm, stat, utimes } from 'node:fs/promises'
+import { type FileHandle, open, readdir, rm, stat, utimes } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { type Clock, systemClock } from '../../core/clock.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { madeOnce } from '../../core/made-once.ts'
+import { renameFile } from '../../core/rename-file.ts'
 import { startSha256 } from '../../core/sha256.ts'
 import { storageError } from '../../core/storage.ts'
 import { openTokenFile, type TokenFile, TokenFileWriter } from './token-file.ts'
@@ -84,7 +85,7 @@ class TokenCache {
     const partial = `${this.#path}.${randomUUID()}${PARTIAL}`
     try {
       await this.#write(partial)
-      await rename(partial, this.#path)
+      await renameFile(partial, this.#path)
     } catch (error) {
       await rm(partial, { force: true }).catch(() => {}) // the first error is reported
       throw storageError('write the tokenised text', this.#path, error)

@@ -1,6 +1,8 @@
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs'
 import type { FileHandle } from 'node:fs/promises'
+import { crc32 } from 'node:zlib'
 import { MurmurError } from '../../core/errors.ts'
+import { fileCrc } from '../../core/file-crc.ts'
 import { isErrno, storageError } from '../../core/storage.ts'
 import { checkTag, formatTag } from '../../core/stored-formats.ts'
 import type { TokenisedCorpus, TokenNotes } from './token-sequence.ts'
@@ -19,6 +21,8 @@ interface TokenFileDescription {
   /** Number of tokens of each document, in their order. */
   tokens: number[]
   notes?: TokenNotes | undefined
+  /** CRC-32 of the tokens; absent in the files of earlier releases. */
+  crc?: number
 }
 
 type Contents = Pick<TokenisedCorpus, 'tokens' | 'notes'>
@@ -34,7 +38,7 @@ const bytesPerToken = (vocabulary: number) => (vocabulary > 0x10000 ? 4 : 2)
 
 /**
  * Opens a file of tokens.
- * @returns undefined when the file is missing, incomplete or for another corpus, so that it must be created again
+ * @returns undefined when the file is missing, damaged or for another corpus, so that it must be created again
  * @throws MurmurError `STORAGE_FAILED`
  */
 export function openTokenFile(path: string, identity: string, vocabulary: number): TokenFile | undefined {
@@ -93,7 +97,9 @@ export class TokenFileWriter implements TokenWriter {
 
   async #flush(): Promise<void> {
     const { buffer, BYTES_PER_ELEMENT } = this.#buffer
-    await this.#file.writeFile(new Uint8Array(buffer, 0, this.#filled * BYTES_PER_ELEMENT))
+    const bytes = new Uint8Array(buffer, 0, this.#filled * BYTES_PER_ELEMENT)
+    this.#description.crc = crc32(bytes, this.#description.crc)
+    await this.#file.writeFile(bytes)
     this.#filled = 0
   }
 }
@@ -112,6 +118,7 @@ function readDescription(path: string, descriptor: number, identity: string, voc
   const found = parse(json.toString())
   checkTag('tokens', path, String(found?.format))
   if (found?.format !== FORMAT || found.identity !== identity || found.vocabulary !== vocabulary) return undefined
+  if (found.crc !== undefined && found.crc !== fileCrc(descriptor, 0, start)) return undefined
   const tokens = found.tokens ?? []
   const sum = tokens.reduce((total, count) => total + count, 0)
   return sum * bytesPerToken(vocabulary) === start

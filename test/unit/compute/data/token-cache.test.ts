@@ -176,6 +176,14 @@ test('the lock of a dead process is replaced, and its incomplete file is removed
   t.deepEqual(cached(''), [name])
 })
 
+test('tokens that were overwritten with valid ones are made again', async t => {
+  const { open, cache, cached } = place(t)
+  const tokens = tokensOf(await open(countingTokenizer()))
+  const path = join(cache, cached('.tokens')[0]!)
+  writeFileSync(path, readFileSync(path).fill(0, 0, 100))
+  t.deepEqual(tokensOf(await open(countingTokenizer())).slice(0, 50), tokens.slice(0, 50))
+})
+
 test('who waits for another process says for which', async t => {
   const { open, cache, cached } = place(t)
   const tokens = tokensOf(await open(countingTokenizer()))

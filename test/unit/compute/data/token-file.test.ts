@@ -69,8 +69,8 @@ test('the errors for an invalid token and a truncated file are one line', async 
   const path = await written(t, [Int32Array.of(1, 2, 3)], 300)
   const damaged = readFileSync(path)
   damaged.writeUInt16LE(300, 2)
-  writeFileSync(path, damaged)
   const file = openTokenFile(path, 'identity', 300)!
+  writeFileSync(path, damaged)
   t.teardown(() => file.close())
   const read = () => file.read(0, new Int32Array(3))
   t.like(t.throws(read, { instanceOf: MurmurError, message: /damaged \(token 300 at 1\)/ }), { code: 'CORPUS_MISSING' })
