@@ -1,7 +1,7 @@
 import * as z from 'zod'
 import type { Moments } from '../../core/parameters.ts'
 import type { ReportEvent, RunResult } from '../../core/telemetry.ts'
-import { readingsSchema } from '../../peer/comparison/vitals.ts'
+import { fingerprintSchema, readingsSchema } from '../../peer/comparison/vitals.ts'
 import { tensorListSchema } from '../../peer/external/tensor-list.ts'
 import type { RunSpecification } from '../../peer/specification/schema.ts'
 
@@ -24,11 +24,17 @@ const trainerSchema = tensorListSchema.extend({
   base: z.string().optional(),
   totalParameters: count.optional(),
   plan: z
-    .object({ steps: count.min(1).optional(), examples: count.min(1).optional(), skips: z.boolean().optional() })
+    .object({
+      steps: count.min(1).optional(),
+      examples: count.min(1).optional(),
+      skips: z.boolean().optional(),
+      rewinds: z.boolean().optional(),
+    })
     .optional(),
   rounded: z.record(z.string(), z.enum(['bfloat16', 'float16'])).optional(),
   moments: z.boolean().optional(),
   gradients: z.boolean().optional(),
+  recovers: z.boolean().optional(),
   evaluates: z.boolean().default(false),
   evaluatesFirst: z.boolean().optional(),
   progress: z.object({ step: count, tokens: count }).optional(),
@@ -51,6 +57,8 @@ export const clientMessageSchema = z.discriminatedUnion('type', [
     learningRate: real,
     gradientNorm: real,
     readings: readingsSchema.optional().catch(undefined),
+    conflict: z.number().optional().catch(undefined),
+    model: count.optional(),
     stepMs: z.number().min(0),
     wallMs: z.number().gt(0),
   }),
@@ -62,6 +70,9 @@ export const clientMessageSchema = z.discriminatedUnion('type', [
     metrics: z.record(z.string(), z.number()).optional(),
   }),
   z.object({ type: z.literal('gradient'), id: count }),
+  z.object({ type: z.literal('discard'), cause: z.enum(['nan', 'reload']), model: count }),
+  z.object({ type: z.literal('fingerprint'), fingerprint: fingerprintSchema }),
+  z.object({ type: z.literal('propose-stop') }),
   z.object({ type: z.literal('finish') }),
   z.object({ type: z.literal('stop') }),
   z.object({ type: z.literal('leave') }),
@@ -81,14 +92,23 @@ export type PeerRequest =
   | { type: 'write-gradient'; offset: number }
   | { type: 'evaluate' }
 
+/** What came with another model: the optimizer starts afresh, or has the moments of a site that has made these steps. */
+export interface OptimizerNews {
+  reset?: true
+  momentSteps?: number
+}
+
 export type PeerMessage =
   | (PeerRequest & { id: number })
   | { type: 'specification'; specification: RunSpecification }
   | { type: 'listening'; run: string; directory: string; invitation: string | null }
   | { type: 'fixed'; data: Record<string, string> }
-  | { type: 'ready'; step: number; gradients?: true }
+  | { type: 'ready'; step: number; gradients?: true; sparse?: true; secure?: true }
+  | ({ type: 'model'; id: number; step?: number } & OptimizerNews)
+  | { type: 'hold'; id: number }
+  | { type: 'proposed' }
   | { type: 'averaged'; id: number }
-  | { type: 'run'; until: number | null }
+  | { type: 'run'; until: number | null; model?: number }
   | { type: 'status'; peers: number; exchanges: number; checkpoints: number; done?: number; order?: 'end' | 'leave' }
   | ({ type: 'result' } & RunResult)
   | ReportEvent

@@ -1,9 +1,20 @@
 import { abortable } from '../../core/abortable.ts'
 import type { Moments } from '../../core/parameters.ts'
-import type { ExternalEvaluation, ExternalStep, ExternalTrainer } from '../../peer/external/external-trainer.ts'
+import type {
+  ExternalEvaluation,
+  ExternalStep,
+  ExternalTrainer,
+  LoopListener,
+} from '../../peer/external/external-trainer.ts'
 import { elements } from '../../pretrained/huggingface/safetensors.ts'
 import type { Frames } from './frames.ts'
-import { type AnnouncedTrainer, clientMessageSchema, MAX_VALUES, type PeerRequest } from './protocol.ts'
+import {
+  type AnnouncedTrainer,
+  clientMessageSchema,
+  MAX_VALUES,
+  type OptimizerNews,
+  type PeerRequest,
+} from './protocol.ts'
 
 type Steps = Parameters<ExternalTrainer['run']>[0]
 
@@ -29,11 +40,20 @@ export class RemoteTrainer implements ExternalTrainer {
   readonly rounded: AnnouncedTrainer['rounded']
   readonly gradients: ExternalTrainer['gradients']
   readonly readMoment: ExternalTrainer['readMoment']
+  readonly recover: ExternalTrainer['recover']
+  readonly onMoments: ExternalTrainer['onMoments']
   /** Called when the program withdraws its site for good. */
   onLeave: (() => Promise<void>) | undefined
   readonly #frames: Frames
   readonly #lost = new AbortController()
   readonly #awaited = new Map<number, { into: Float32Array | undefined; resolve(reply: ExternalEvaluation): void }>()
+  #peer: LoopListener | undefined
+  /** Counts the models that the loop was given. What it says about an earlier one is out of date. */
+  #model = 0
+  /** Present while it is being given another. */
+  #replacing: OptimizerNews | undefined
+  /** The loop's, as far as is known; undefined until it is ready. */
+  #step: number | undefined
   #nextId = 0
   #running: Running | undefined
   #isFinished = false
@@ -55,6 +75,10 @@ export class RemoteTrainer implements ExternalTrainer {
     this.plan = announced.plan
     this.rounded = announced.rounded
     this.gradients = announced.gradients
+    if (announced.recovers) {
+      this.recover = () => this.#replace({ reset: true })
+      this.onMoments = momentSteps => this.#replace({ momentSteps })
+    }
     if (announced.moments) this.readMoment = (...read) => this.#readMoment(...read)
     if (announced.evaluates) this.evaluate = (signal = this.lost) => abortable(this.#ask({ type: 'evaluate' }), signal)
     this.#listen(onStop).catch((error: unknown) => this.#lost.abort(error))
@@ -63,6 +87,10 @@ export class RemoteTrainer implements ExternalTrainer {
   /** Fires when the program has ended or broken the protocol. */
   get lost(): AbortSignal {
     return this.#lost.signal
+  }
+
+  connect(peer: LoopListener): void {
+    this.#peer = peer
   }
 
   async read(start: number, values: Float32Array): Promise<void> {
@@ -75,6 +103,7 @@ export class RemoteTrainer implements ExternalTrainer {
   }
 
   async write(start: number, values: Float32Array): Promise<void> {
+    if (!this.#running && this.#step !== undefined) this.#replace({})
     for (const [offset, sent] of chunks(start, values)) await this.#ask({ type: 'write', offset }, { sent })
   }
 
@@ -92,8 +121,32 @@ export class RemoteTrainer implements ExternalTrainer {
     this.#frames.send({ type: 'fixed', data })
   }
 
-  onReady(step: number, run?: { averagesGradients: boolean }): void {
-    this.#frames.send({ type: 'ready', step, ...(run?.averagesGradients && { gradients: true }) })
+  onReady(...[step, run]: Parameters<NonNullable<ExternalTrainer['onReady']>>): void {
+    this.#release(step)
+    this.#frames.send({
+      type: 'ready',
+      step,
+      ...(run?.averagesGradients && { gradients: true }),
+      ...(run?.isSparse && { sparse: true }),
+      ...(run?.isSecure && { secure: true }),
+    })
+  }
+
+  /** The loop must not train on half of a model. */
+  #replace(news: OptimizerNews): void {
+    if (!this.recover) return
+    if (!this.#replacing) this.#frames.send({ type: 'hold', id: ++this.#model })
+    this.#replacing = { ...this.#replacing, ...news }
+  }
+
+  /** Unless the peer has moved the step, the loop keeps its own, which may be a little ahead. */
+  #release(step: number): void {
+    const hasMoved = (this.#step ?? step) !== step
+    if (hasMoved) this.#replace({})
+    if (this.#replacing)
+      this.#frames.send({ type: 'model', id: this.#model, ...(hasMoved && { step }), ...this.#replacing })
+    this.#replacing = undefined
+    this.#step = step
   }
 
   async run(steps: Steps, onStep: Running['onStep'], signal: AbortSignal): Promise<void> {
@@ -105,8 +158,13 @@ export class RemoteTrainer implements ExternalTrainer {
       resolve()
     }
     signal.addEventListener('abort', end)
+    this.#release(steps.from)
     this.#running = { ...steps, onStep, end }
-    this.#frames.send({ type: 'run', until: steps.until === Infinity ? null : steps.until })
+    this.#frames.send({
+      type: 'run',
+      until: steps.until === Infinity ? null : steps.until,
+      ...(this.recover && { model: this.#model }),
+    })
     await abortable(promise, this.lost)
   }
 
@@ -145,8 +203,20 @@ export class RemoteTrainer implements ExternalTrainer {
           this.#awaited.delete(message.id)
           break
         case 'step':
-          this.#running?.onStep(message)
+          if (!this.#running || (message.model ?? this.#model) !== this.#model) break
+          this.#step = message.step
+          this.#running.onStep(message)
           if (this.#running && message.step >= this.#running.until) this.#running.end()
+          break
+        case 'discard':
+          if (message.model === this.#model) this.#peer?.discard(message.cause)
+          break
+        case 'fingerprint':
+          this.#peer?.note({ fingerprint: message.fingerprint })
+          break
+        case 'propose-stop':
+          this.#peer?.note({ wantsToStop: true })
+          this.#frames.send({ type: 'proposed' })
           break
         case 'gradient':
           this.#average(message.id).catch((error: unknown) => this.#lost.abort(error))

@@ -87,7 +87,8 @@ function statusSink(frames: Frames): RecordSink & { send(): void } {
       if (event.type === 'checkpoint') status.checkpoints++
       if (event.type === 'progress') done = event.done
       if (event.type === 'order') order = event.order
-      if (event.type === 'order' || (event.type === 'progress' && done === 1)) this.send()
+      if (event.type === 'order' || event.type === 'checkpoint' || (event.type === 'progress' && done === 1))
+        this.send()
       if (event.type === 'result' || event.type === 'report') frames.send(event)
     },
     send() {

@@ -42,6 +42,20 @@ export function mayBeLeftOut(
   )
 }
 
+/** Whether a step's readings are well within the tolerance of most sites', in what had set this site apart. */
+export function hasEnded(
+  { measure, of }: Difference,
+  latest: Readings,
+  others: readonly Readings[],
+  tolerance: number,
+): boolean {
+  // A rate changes its name when a warm-up ends.
+  const own = latest.find(reading => reading.measure === measure && (measure === 'rate' || reading.of === of))
+  if (!own) return false
+  const ratios = others.flatMap(site => find(site, measure, own.of) ?? []).map(other => sizeOf(own) / sizeOf(other))
+  return 2 * ratios.filter(ratio => Math.max(ratio, 1 / ratio) ** 2 < tolerance).length > ratios.length
+}
+
 function compare(own: Readings, others: readonly Readings[], tolerance: number): Comparison[] {
   return MEASURES.flatMap(measure =>
     own
@@ -77,7 +91,7 @@ const sizeOf = ({ value, ceiling }: Reading): number => value || ceiling
 const WORDS: Record<Difference['measure'], { what(of: string): string; check: string }> = {
   rate: { what: of => `learning rate${of && ` (${of})`}`, check: 'the learning rates' },
   statistic: {
-    what: of => `variance in ${of}`,
+    what: of => `${of.endsWith('_mean') ? 'squared mean' : 'variance'} in ${of}`,
     check: 'how the inputs are scaled, or keep such statistics at each site with local=',
   },
   gradient: {
@@ -94,6 +108,6 @@ export function differenceText(name: string, { measure, of, ratio, isLeftOut }: 
   const factor = ratio >= 1 ? `${rounded(ratio)} times` : `1/${rounded(1 / ratio)} of`
   const fact = `At ${name}, the ${what(of)} is ${factor} that of ${isLeftOut ? 'most sites' : 'another site'}`
   return isLeftOut
-    ? `${fact}, so its training is left out of the model. Compare ${check}; then start ${name} again. If the difference is intended, raise sites.tolerance`
+    ? `${fact}, so its training is left out of the model. Compare ${check}; it counts again once they agree. If the difference is intended, raise sites.tolerance`
     : `${fact}. Both still count, which may ruin the model. Compare ${check}`
 }

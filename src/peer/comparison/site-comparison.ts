@@ -7,11 +7,16 @@ import type { Roster, Site } from '../progress/roster.ts'
 import type { SiteReports } from '../progress/site-reports.ts'
 import { DEFAULT_TOLERANCE } from '../specification/sites.ts'
 import type { SwarmMember, SwarmMemberInit } from '../swarm-member.ts'
-import { differenceText, findDifference, mayBeLeftOut } from './difference.ts'
+import { Concerns } from './concerns.ts'
+import { differenceText, findDifference, hasEnded, mayBeLeftOut } from './difference.ts'
+import { FrozenTensors } from './frozen-tensors.ts'
+import { Outcome } from './outcome.ts'
+import { StopVote } from './stop-vote.ts'
 import {
   type Difference,
   followsLoss,
   isLeftOut,
+  type LoopNotes,
   OPENING_STEPS,
   OwnReadings,
   type Reading,
@@ -21,9 +26,23 @@ import {
 /** Milliseconds for which a site keeps its work to itself while the others' first steps are missing. */
 const DOUBT_MS = 120_000
 
+/** Steps before a site may try again whose difference is not in its rate, doubled at each try: gradients also shrink as it fits its data. */
+const RETRY_STEPS = 60
+
+/** What only a user's own loop has. A built-in trainer has the run's settings. */
+interface Loop {
+  /** Of its latest step. */
+  readonly readings: readonly Reading[]
+  readonly conflict: number | undefined
+  readonly notes: LoopNotes
+  recover(): Promise<void>
+  onNotes: (() => void) | undefined
+  /** Makes the peer replace its parameters by the common model. */
+  discard(cause: 'readmission'): void
+}
+
 interface ComparisonComponents {
-  /** Only a user's own loop has `readings`, those of its latest step. A built-in trainer has the run's settings. */
-  trainer: PeerTrainer & { readonly readings?: readonly Reading[] }
+  trainer: PeerTrainer & Partial<Loop>
   transport: Pick<Transport, 'id'>
   clock: Clock
   telemetry: Telemetry
@@ -34,13 +53,18 @@ interface ComparisonComponents {
 
 /** Finds honest mistakes: each site compares its own training with the others', and withdraws if it is the odd one. */
 export class SiteComparison {
+  readonly concerns: Concerns
+  readonly frozen: FrozenTensors
+  readonly stopVote: StopVote
+  readonly #outcome = new Outcome()
   readonly #c: ComparisonComponents
   readonly #init: SwarmMemberInit
-  readonly #own = new OwnReadings()
+  #own = new OwnReadings()
   /** The sites of which the user has been told, and whether as left out. */
   readonly #told = new WeakMap<Site, boolean>()
-  /** Those that have been sent this site's finding. */
-  readonly #informed = new WeakSet<Site>()
+  /** Those that have been sent this site's latest finding. */
+  #informed: WeakSet<Site> | undefined
+  #retry = { steps: 0, count: 0 }
   #difference: Difference | undefined
   #steps = 0
   #doubtedAt: number | undefined
@@ -51,6 +75,11 @@ export class SiteComparison {
     this.#c = components
     this.#init = init
     components.member.averaging.isHeld = () => this.#isHeld()
+    const { trainer, transport, roster } = components
+    this.concerns = new Concerns({ ...components, self: transport.id, broadcast: () => this.#broadcast() })
+    this.frozen = new FrozenTensors({ ...components, own: () => trainer.notes?.fingerprint })
+    this.stopVote = new StopVote(roster)
+    if (trainer.notes) trainer.onNotes = () => this.#onNotes()
     const { optimizer, model } = init.specification
     // PEFT loops may join its run.
     if (!components.trainer.readings && model.kind === 'adapter' && optimizer.kind === 'adamw')
@@ -63,8 +92,11 @@ export class SiteComparison {
   /** What may leave this site. */
   get vitals(): Vitals | undefined {
     const readings = this.#own.all.filter(reading => !(this.#withholdsLoss && followsLoss(reading)))
-    if (this.#c.trainer.readings) return { steps: this.#steps, readings, difference: this.#difference }
-    return readings.length > 0 ? { steps: OPENING_STEPS, readings } : undefined
+    const { trainer } = this.#c
+    const { fingerprint, wantsToStop } = trainer.notes ?? {}
+    const outcome = this.#withholdsLoss ? {} : { concerns: this.concerns.own, lossLeft: this.#outcome.lossLeft }
+    const steps = trainer.readings ? this.#steps : OPENING_STEPS
+    return { steps, readings, difference: this.#difference, fingerprint, wantsToStop, ...outcome }
   }
 
   /** What to do about the first site that differs, this one included. */
@@ -75,18 +107,25 @@ export class SiteComparison {
       ...roster.sites.map(({ peer, report }) => ({ ...roster.named(peer), difference: report?.vitals?.difference })),
     ].sort((a, b) => a.name.localeCompare(b.name, 'en'))
     const first = found.find(({ difference }) => difference?.isLeftOut) ?? found.find(({ difference }) => difference)
-    return first && `${differenceText(first.name, first.difference!)}.`
+    const text = first ? differenceText(first.name, first.difference!) : (this.frozen.remedy ?? this.concerns.remedy)
+    return text && `${text}.`
   }
 
   onStep(loss: number, withholdsLoss: boolean): void {
     const { trainer, reports, member } = this.#c
+    this.#withholdsLoss = withholdsLoss
+    if (trainer.notes?.wantsToStop) this.stopVote.count()
+    if (member.isLeftOut) this.#considerReturn()
     if (!trainer.readings || member.isLeftOut) return
+    if (this.#difference?.isLeftOut) this.#beginAgain()
+    if (!trainer.evaluate) this.#outcome.onTrainingLoss(member.progress.step, loss, () => this.#othersLossLeft())
+    if (trainer.conflict !== undefined) this.#outcome.onConflict(trainer.conflict)
+    this.#noteOutcome()
     const { averaging } = this.#init.specification
     const isSecure = 'secure' in averaging && averaging.secure
     const isOpening = this.#steps < OPENING_STEPS
     const isDoubted = this.#doubtedAt !== undefined
     if (!isOpening && !isDoubted && trainer.readings.length === 0) return
-    this.#withholdsLoss = withholdsLoss
     const readings = trainer.readings.filter(({ measure }) => !isSecure || measure === 'rate')
     // A fast site keeps its first readings until slow ones have theirs.
     if (isOpening || !this.#isHeld()) this.#own.add(readings, loss)
@@ -95,14 +134,26 @@ export class SiteComparison {
     reports.publish()
   }
 
+  /** @param first the same measurement of the run's starting model, if this site has made it */
+  onValidation(loss: number, first?: number): void {
+    if (this.#c.member.isLeftOut) return
+    this.#outcome.onLoss(loss, first, this.#othersLossLeft(), this.#isOver)
+    this.#noteOutcome()
+  }
+
   onReport(peer: PeerId): void {
-    const { roster, telemetry } = this.#c
+    const { roster, telemetry, trainer } = this.#c
     const site = roster.get(peer)
-    const difference = site?.report?.vitals?.difference
-    if (site && difference && !this.#told.get(site) && this.#told.get(site) !== difference.isLeftOut) {
+    if (!site) return
+    const difference = site.report?.vitals?.difference
+    if (difference && !this.#told.get(site) && this.#told.get(site) !== difference.isLeftOut) {
       this.#told.set(site, difference.isLeftOut)
       warn(telemetry, 'site-differs', differenceText(roster.named(peer).name, difference))
     }
+    this.concerns.onReport(site)
+    this.frozen.onReport(site)
+    if (trainer.notes?.wantsToStop) this.stopVote.count()
+    this.#inform()
     this.#judge()
   }
 
@@ -124,11 +175,59 @@ export class SiteComparison {
     return weights === true && !synchronous && this.#init.averager === undefined
   }
 
+  #onNotes(): void {
+    const { hasReloaded = false, wantsToStop } = this.#c.trainer.notes!
+    this.concerns.set('reload', hasReloaded)
+    if (!wantsToStop) return
+    this.#broadcast()
+    this.stopVote.count()
+  }
+
+  #othersLossLeft(): number[] {
+    return this.#others().flatMap(({ lossLeft }) => lossLeft ?? [])
+  }
+
+  #noteOutcome(): void {
+    const { roster, member } = this.#c
+    // Peers that split one data set have nothing to compare.
+    if (member.course?.pace.sites === 'replaceable' || !member.averages || roster.sites.length === 0) return
+    for (const concern of ['conflict', 'loss'] as const) this.concerns.set(concern, this.#outcome[concern].holds)
+  }
+
+  #considerReturn(): void {
+    const { trainer } = this.#c
+    const [difference, retry] = [this.#difference, this.#retry]
+    if (!difference || !trainer.recover) return
+    const isCertain = difference.measure === 'rate' && retry.count === 0
+    if (++retry.steps < RETRY_STEPS * 2 ** retry.count && !isCertain) return
+    const others = this.#others().map(({ readings }) => readings)
+    if (!hasEnded(difference, trainer.readings ?? [], others, this.#tolerance)) return
+    this.#retry = { steps: 0, count: retry.count + 1 }
+    trainer.discard?.('readmission')
+  }
+
+  /** It has the common model again, and is judged as a newcomer is. */
+  #beginAgain(): void {
+    this.#own = new OwnReadings()
+    this.#steps = 0
+    this.#difference = this.#doubtedAt = undefined
+    this.#c.telemetry.record({
+      type: 'state',
+      state: 'training',
+      detail: 'agrees with the other sites, and counts again',
+    })
+    this.#broadcast()
+  }
+
+  get #tolerance(): number {
+    return this.#init.specification.sites?.tolerance ?? DEFAULT_TOLERANCE
+  }
+
   #isHeld(): boolean {
     const { trainer, clock } = this.#c
     if (!trainer.readings || this.#isOver || !this.#canWithdraw) return false
     // The loop's first step changes the model before it is reported.
-    if (this.#steps === 0) return this.#others().length > 1
+    if (this.#steps === 0 || this.#difference?.isLeftOut) return this.#others().length > 1
     return clock.now() < (this.#doubtedAt ?? -Infinity) + DOUBT_MS
   }
 
@@ -143,9 +242,8 @@ export class SiteComparison {
   #judge(): void {
     const { trainer, member, clock } = this.#c
     if (!trainer.readings || this.#isOver) return
-    if (this.#difference) this.#inform()
-    if (member.isLeftOut) return
-    const tolerance = this.#init.specification.sites?.tolerance ?? DEFAULT_TOLERANCE
+    if (this.#difference?.isLeftOut) return
+    const tolerance = this.#tolerance
     const [own, others] = [this.#own.all, this.#others()]
     const readings = others.map(other => other.readings)
     const unheard = others.filter(({ steps }) => steps === 0).length
@@ -163,21 +261,27 @@ export class SiteComparison {
   }
 
   #announce(difference: Difference): void {
-    const { member, telemetry, reports } = this.#c
+    const { member, telemetry } = this.#c
     if (this.#difference && !difference.isLeftOut) return
     this.#difference = difference
     warn(telemetry, 'site-differs', differenceText(this.#name, difference))
     if (difference.isLeftOut) member.withdraw()
-    reports.publish()
+    this.#broadcast()
+  }
+
+  #broadcast(): void {
+    this.#c.reports.publish()
+    this.#informed = new WeakSet()
     this.#inform()
   }
 
   /** In a large swarm, few sites follow this one's reports. */
   #inform(): void {
-    const { roster, reports, member } = this.#c
-    if (!member.isLeftOut) return
-    for (const site of roster.sites.filter(each => roster.isPresent(each) && !this.#informed.has(each))) {
-      this.#informed.add(site)
+    const { roster, reports } = this.#c
+    const informed = this.#informed
+    if (!informed) return
+    for (const site of roster.sites.filter(each => roster.isPresent(each) && !informed.has(each))) {
+      informed.add(site)
       void reports.swap(site.peer, new AbortController().signal)
     }
   }

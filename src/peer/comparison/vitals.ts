@@ -26,6 +26,20 @@ export const readingsSchema = z
 
 const difference = subject.extend({ ratio: size, isLeftOut: z.boolean() })
 
+/** The most specific comes first. */
+export const CONCERNS = ['answers', 'conflict', 'loss', 'reload'] as const
+
+/** Of the tensors that are neither averaged nor local. */
+export const fingerprintSchema = z.object({
+  /** Hashes of their names, which must be equal for a comparison, and of their number formats. */
+  of: z.string().max(16),
+  types: z.string().max(16),
+  /** Projections of them all. None if the model is known to be no other site's. */
+  values: z.array(z.number()).max(8),
+  /** The most that their formats add to a projection. */
+  rounding: size,
+})
+
 /** What a site tells the others about its training. */
 export const vitalsSchema = z.object({
   /** Steps of this session, up to `OPENING_STEPS`. */
@@ -33,11 +47,27 @@ export const vitalsSchema = z.object({
   readings: readingsSchema,
   /** Its own finding: no site can accuse another. */
   difference: difference.optional(),
+  concerns: z.array(z.enum(CONCERNS)).max(CONCERNS.length).optional().catch(undefined),
+  /** See `Outcome`. */
+  lossLeft: size.optional(),
+  fingerprint: fingerprintSchema.optional(),
+  wantsToStop: z.boolean().optional(),
 })
 
 export type Reading = z.output<typeof readingsSchema>[number]
+export type Concern = (typeof CONCERNS)[number]
+export type Fingerprint = z.output<typeof fingerprintSchema>
 export type Difference = z.output<typeof difference>
 export type Vitals = z.output<typeof vitalsSchema>
+
+/** What a loop says about itself beside its steps. */
+export interface LoopNotes {
+  fingerprint?: Fingerprint | undefined
+  /** Whether its own rule for early stopping has fired. */
+  wantsToStop?: boolean | undefined
+  /** Whether it has loaded other weights, which were refused. */
+  hasReloaded?: boolean | undefined
+}
 
 /** Whether another site has found that it differs, and has withdrawn from averaging. */
 export const isLeftOut = (site: { report?: { vitals?: Vitals | undefined } }): boolean =>

@@ -11,11 +11,18 @@ import type { Clock } from '../../core/clock.ts'
 import { MurmurError } from '../../core/errors.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
 import type { LongVector } from '../../core/long-vector.ts'
-import type { GradientReducer, MomentShares, Moments, Stamp } from '../../core/parameters.ts'
+import {
+  type GradientReducer,
+  type MomentShares,
+  type Moments,
+  type Stamp,
+  sharedFloats,
+} from '../../core/parameters.ts'
 import { Semaphore } from '../../core/semaphore.ts'
 import { allFinite, sumOfSquares } from '../../core/vector.ts'
 import { bareState } from '../checkpoint/model-state.ts'
-import type { Reading } from '../comparison/vitals.ts'
+import type { LoopNotes, Reading } from '../comparison/vitals.ts'
+import type { RunSpecification } from '../specification/schema.ts'
 import type { ExternalStep, ExternalTrainer } from './external-trainer.ts'
 import type { Span } from './match-tensors.ts'
 import type { MemoryNeed } from './memory-need.ts'
@@ -29,12 +36,19 @@ const LOSS_TOLERANCE = 0.5
 /** A step may fall between the two. With a partner's first moment over a faint second one, it would be huge. */
 const MOMENTS = ['second', 'first'] as const
 
+const DISCARDED = {
+  nan: 'The model holds NaN or infinity',
+  reload: 'The loop loaded other weights',
+  readmission: 'This site has trained alone',
+}
+
 interface HostComponents {
   trainer: ExternalTrainer
   clock: Clock
   need: MemoryNeed
   /** Whether the run does. @default false */
   averagesGradients?: boolean
+  averaging?: RunSpecification['averaging']
   scratch(length: number): LongVector
 }
 
@@ -46,6 +60,14 @@ export class ExternalHost implements PeerTrainer {
   readonly round: PeerTrainer['round']
   /** Of the latest step. */
   readings: readonly Reading[] = []
+  conflict: number | undefined
+  readonly notes: LoopNotes = {}
+  onNotes: (() => void) | undefined
+  readonly recover?: () => Promise<void>
+  readonly #averaging: HostComponents['averaging']
+  /** Of the starting model. A loop can next evaluate after its first step, which would be recorded as the start. */
+  #first: Evaluation | undefined
+  #hasJoined = false
   readonly paged: PagedParameters
   readonly scratch: HostComponents['scratch']
   readonly #need: MemoryNeed
@@ -57,12 +79,12 @@ export class ExternalHost implements PeerTrainer {
   readonly #gradient: Float32Array<SharedArrayBuffer> | undefined
   readonly #turns = new Semaphore(1)
   readonly #finished = new AbortController()
-  readonly #diverged = new AbortController()
+  #diverged = new AbortController()
   #reports = 0
   #previousEnd: number | undefined
 
   constructor(
-    { trainer, clock, scratch, need, averagesGradients }: HostComponents,
+    { trainer, clock, scratch, need, averagesGradients, averaging }: HostComponents,
     { layout, spans }: { layout: ParameterLayout; spans: readonly Span[] },
   ) {
     this.layout = layout
@@ -72,14 +94,23 @@ export class ExternalHost implements PeerTrainer {
     this.#spans = new SpanMap(spans)
     this.scratch = scratch
     this.#need = need
+    this.#averaging = averaging
+    trainer.connect?.({ note: notes => this.#note(notes), discard: cause => this.discard(cause) })
+    if (trainer.recover)
+      this.recover = async () => {
+        this.#diverged = new AbortController()
+        await trainer.recover!()
+      }
     this.#gradient = averagesGradients ? this.allocate(layout.length) : undefined
     this.paged = {
       length: layout.length,
       step: trainer.progress?.step ?? 0,
       read: (offset, into) =>
         this.#turns.run(() => this.#spans.read(offset, into, (own, part) => trainer.read(own, part))),
-      write: (offset, values) =>
-        this.#turns.run(() => this.#spans.write(offset, values, (own, part) => trainer.write(own, part))),
+      write: (offset, values) => {
+        this.#first = undefined
+        return this.#turns.run(() => this.#spans.write(offset, values, (own, part) => trainer.write(own, part)))
+      },
     }
     const { backend = 'external', plan } = trainer
     const data = { data: 'its own', dataShare: 1, lossTolerance: LOSS_TOLERANCE }
@@ -96,9 +127,12 @@ export class ExternalHost implements PeerTrainer {
     const evaluate = trainer.evaluate?.bind(trainer)
     if (evaluate)
       this.evaluate = async signal => {
+        if (this.#hasJoined && this.#first) return this.#first
         const result = await evaluate(signal)
         const { loss, count, metrics = {} } = typeof result === 'number' ? { loss: result } : result
-        return { loss, metrics, ...(count !== undefined && { count }), step: this.paged.step, tokens: 0 }
+        const evaluation = { loss, metrics, ...(count !== undefined && { count }), step: this.paged.step, tokens: 0 }
+        if (!this.#hasJoined && Number.isFinite(loss)) this.#first = evaluation
+        return evaluation
       }
   }
 
@@ -108,7 +142,21 @@ export class ExternalHost implements PeerTrainer {
 
   onJoined(): void {
     this.#need.announce()
-    this.#trainer.onReady?.(this.paged.step, { averagesGradients: this.#gradient !== undefined })
+    this.#hasJoined = true
+    if (this.#trainer.plan?.rewinds === false) this.description.skipsSteps = false
+    const averaging = this.#averaging
+    this.#trainer.onReady?.(this.paged.step, {
+      averagesGradients: this.#gradient !== undefined,
+      isSparse: averaging?.algorithm === 'sparse',
+      isSecure: averaging !== undefined && 'secure' in averaging && Boolean(averaging.secure),
+    })
+  }
+
+  /** Ends `run` as NaN does, so that the peer writes the common model. Nothing is read from the loop until then. */
+  discard(cause: keyof typeof DISCARDED): void {
+    const message = `${DISCARDED[cause]} at step ${this.paged.step}`
+    this.#diverged.abort(new MurmurError({ code: 'VALUES_INVALID', message, details: { cause } }))
+    if (cause === 'reload') this.#note({ hasReloaded: true })
   }
 
   async run(
@@ -118,6 +166,7 @@ export class ExternalHost implements PeerTrainer {
     reduce?: GradientReducer,
   ): Promise<void> {
     const over = AbortSignal.any([signal, this.#diverged.signal])
+    this.#first = undefined
     this.#previousEnd ??= this.#clock.now()
     const averaging = reduce && { averageGradient: (own: Float32Array) => this.#average(own, reduce, over) }
     await this.#trainer.run({ from: this.paged.step, until, ...averaging }, step => onStep(this.#count(step)), over)
@@ -154,7 +203,7 @@ export class ExternalHost implements PeerTrainer {
       await this.#turns.run(() =>
         this.#spans.read(offset, into[moment], (own, part) => this.#trainer.readMoment!(moment, own, part)),
       )
-    return sumOfSquares(into.second) > 0 && allFinite(into.second)
+    return sumOfSquares(into.second) > 0 && allFinite(into.second) && !this.#diverged.signal.aborted
   }
 
   async mixMoments(offset: number, partner: Moments, shares: MomentShares): Promise<void> {
@@ -164,6 +213,32 @@ export class ExternalHost implements PeerTrainer {
           this.#trainer.mixMoment?.(moment, own, part, shares[moment]),
         ),
       )
+  }
+
+  /** Both moments in the run's order, and then the step, as float32: sites may differ in sharding and precision. */
+  async saveOptimizer(): Promise<Uint8Array | undefined> {
+    const state = sharedFloats(2 * this.layout.length + 1).fill(this.paged.step, -1)
+    return (await this.readMoments(0, this.#momentsIn(state))) ? new Uint8Array(state.buffer) : undefined
+  }
+
+  async loadOptimizer(bytes: Uint8Array): Promise<void> {
+    if (!this.#trainer.onMoments) return
+    const state = sharedFloats(2 * this.layout.length + 1)
+    new Uint8Array(state.buffer).set(bytes.subarray(0, state.byteLength))
+    const isNegative = state.subarray(this.layout.length).some(value => value < 0)
+    if (bytes.length !== state.byteLength || !allFinite(state) || isNegative)
+      throw new MurmurError({ code: 'MESSAGE_INVALID', message: "The other site's optimizer does not fit this model" })
+    await this.mixMoments(0, this.#momentsIn(state), { first: 1, second: 1 })
+    this.#trainer.onMoments(Math.max(1, Math.round(state.at(-1)!)))
+  }
+
+  #momentsIn(state: Float32Array<SharedArrayBuffer>): Moments {
+    return { first: state.subarray(0, this.layout.length), second: state.subarray(this.layout.length, -1) }
+  }
+
+  #note(notes: LoopNotes): void {
+    Object.assign(this.notes, notes)
+    this.onNotes?.()
   }
 
   /** Without optimizer and data position, which belong to the loop. */
@@ -196,17 +271,17 @@ export class ExternalHost implements PeerTrainer {
     const { wallMs = now - this.#previousEnd!, stepMs = wallMs } = report
     this.#previousEnd = now
     this.readings = report.readings ?? []
+    this.conflict = report.conflict
     this.paged.step = step
     this.description.tokensPerStep += (tokens - this.description.tokensPerStep) / ++this.#reports
     return { step, loss, tokens, learningRate, gradientNorm, stepMs, wallMs }
   }
 
-  /** A diverged peer leaves the swarm, as a built-in one does. */
   #noteDivergence(offset: number, values: Float32Array, of = ''): void {
     if (allFinite(values)) return
     const at = offset + values.findIndex(value => !Number.isFinite(value))
     const tensor = this.layout.tensors.findLast(slot => slot.offset <= at)!.name
-    const message = `${of}${tensor} holds NaN or infinity at step ${this.paged.step}, so this peer leaves the swarm`
+    const message = `${of}${tensor} holds NaN or infinity at step ${this.paged.step}`
     this.#diverged.abort(new MurmurError({ code: 'VALUES_INVALID', message, details: { tensor } }))
   }
 }

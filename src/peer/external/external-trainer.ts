@@ -1,6 +1,6 @@
 import type { StepReport } from '../../compute/trainer/trainer.ts'
 import type { Moments } from '../../core/parameters.ts'
-import type { Reading } from '../comparison/vitals.ts'
+import type { LoopNotes, Reading } from '../comparison/vitals.ts'
 
 export interface ExternalTensor {
   name: string
@@ -41,12 +41,16 @@ interface ExternalPlan {
   examples?: number | undefined
   /** Whether the loop starts at the step that `onReady` names, so that a late one can skip some. @default it makes all */
   skips?: boolean | undefined
+  /** Whether it also goes back to a lower `from` of `run`. @default as `skips` */
+  rewinds?: boolean | undefined
 }
 
 export type ExternalStep = Pick<StepReport, 'step' | 'loss'> &
   Partial<StepReport> & {
     /** What the loop measured in this step, for the sites to compare (docs/mistakes.md). @default none */
     readings?: readonly Reading[] | undefined
+    /** From -1 to 1: how consistently the other sites' updates have lately raised its loss, beyond what its classes explain. */
+    conflict?: number | undefined
   }
 
 interface ExternalSteps {
@@ -58,6 +62,13 @@ interface ExternalSteps {
    * If the round fails, the gradient is unchanged.
    */
   averageGradient?: ((gradient: Float32Array) => Promise<void>) | undefined
+}
+
+/** What a loop may tell its peer at any time. */
+export interface LoopListener {
+  note(notes: LoopNotes): void
+  /** Its parameters must not be shared. The peer writes the common model and calls `recover`, or else fails. */
+  discard(cause: 'nan' | 'reload'): void
 }
 
 /**
@@ -100,7 +111,13 @@ export interface ExternalTrainer extends ExternalModel {
   /** Called before `onReady` with the `data` of the run's fixed tensors, by name. */
   onFixed?(data: Record<string, string>): void
   /** Called once the parameters are those to train from: the swarm's, a checkpoint's, or still its own. */
-  onReady?(step: number, run?: { averagesGradients: boolean }): void
+  onReady?(step: number, run?: { averagesGradients: boolean; isSparse?: boolean; isSecure?: boolean }): void
+  /** Resets the optimizer, after the peer has written another model. @default NaN ends the peer */
+  recover?: (() => void | Promise<void>) | undefined
+  /** Called when `mixMoment` has replaced all moments by those of a site that has made these steps. @default they are never replaced */
+  onMoments?: ((steps: number) => void) | undefined
+  /** Called once, before anything else. */
+  connect?(peer: LoopListener): void
 }
 
 export interface ExternalEvaluation {

@@ -82,7 +82,14 @@ export async function openExternal(
     free: { memory: obtainableMemory(), disk: freeDisk(root) },
   })
   const host = new ExternalHost(
-    { trainer, clock: systemClock, need, averagesGradients, scratch: length => scratchVector(root, length) },
+    {
+      trainer,
+      clock: systemClock,
+      need,
+      averagesGradients,
+      averaging: specification.averaging,
+      scratch: length => scratchVector(root, length),
+    },
     { layout, spans },
   )
   const { backend, threads, tokensPerStep } = host.description
