@@ -1,7 +1,8 @@
-import { open, readdir, rename, rm, stat } from 'node:fs/promises'
+import { open, readdir, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { isErrorCode, MurmurError } from '../../core/errors.ts'
 import { partOf } from '../../core/part-layout.ts'
+import { renameFile } from '../../core/rename-file.ts'
 import { isErrno, makeDirectory, storageError, syncDirectory } from '../../core/storage.ts'
 import { invalidCheckpoint } from '../../pretrained/huggingface/safetensors.ts'
 import {
@@ -53,7 +54,7 @@ export async function writeCheckpoint(
     await refuseNewerCheckpoints(directory)
     await removeLeftovers(directory)
     const written = await writeTemporary(temporary, state)
-    await rename(temporary, path)
+    await renameFile(temporary, path)
     await syncDirectory(directory)
     return { path, ...written, problems: await prune(directory, state.step, keep) }
   } catch (error) {

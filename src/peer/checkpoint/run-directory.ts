@@ -1,10 +1,12 @@
 import { existsSync, globSync } from 'node:fs'
-import { open, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
+import { readdir, readFile, writeFile } from 'node:fs/promises'
 import { basename, dirname, join, resolve } from 'node:path'
 import { readEditedFile } from '../../compute/data/files/read-edited-file.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { type FileLock, isLocked, lockHolder, tryLock } from '../../core/file-lock.ts'
+import { describeHolder, type FileLock, isLocked, lockHolder, tryLock } from '../../core/file-lock.ts'
 import { refuseNewer } from '../../core/refuse-newer.ts'
+import { renameFile } from '../../core/rename-file.ts'
+import { replaceFile } from '../../core/replace-file.ts'
 import { isErrno, makeDirectory, storageError, syncDirectory } from '../../core/storage.ts'
 import { checkTag } from '../../core/stored-formats.ts'
 import { runId } from '../specification/run-id.ts'
@@ -95,7 +97,7 @@ async function lockDirectory(path: string): Promise<FileLock> {
   const pid = await lockHolder(path)
   throw new MurmurError({
     code: 'STORAGE_FAILED',
-    message: `The run directory is in use by process ${pid ?? 'unknown'} (${path}): stop that process, or choose another directory`,
+    message: `The run directory is in use by ${await describeHolder(path)} (${path}): stop that process, or choose another directory`,
     details: { path, pid },
   })
 }
@@ -203,26 +205,18 @@ export class RunDirectory {
 
   async #setAside(path: string, aside: string): Promise<void> {
     try {
-      await rename(path, aside)
+      await renameFile(path, aside)
     } catch (error) {
       if (!isErrno(error, 'ENOENT')) throw storageError('rename', path, error)
     }
   }
 
   async #write(specification: RunSpecification): Promise<void> {
-    const temporary = `${this.paths.specification}.tmp`
     try {
-      const file = await open(temporary, 'w')
-      try {
-        await file.writeFile(storedYaml(specification))
-        await file.sync()
-      } finally {
-        await file.close()
-      }
-      await rename(temporary, this.paths.specification)
+      const text = storedYaml(specification)
+      await replaceFile(this.paths.specification, temporary => writeFile(temporary, text, { flush: true }))
       await syncDirectory(this.paths.root)
     } catch (error) {
-      await rm(temporary, { force: true }).catch(() => {})
       throw storageError('write the specification', this.paths.specification, error)
     }
   }

@@ -1,4 +1,5 @@
-import { rename, rm } from 'node:fs/promises'
+import { rm } from 'node:fs/promises'
+import { renameFile } from '../../core/rename-file.ts'
 import { storageError } from '../../core/storage.ts'
 import { keepRouter } from '../setup/run-router.ts'
 import { keepTokenizer } from '../setup/run-tokenizer.ts'
@@ -38,7 +39,7 @@ export async function writeSnapshot(
       const whole = { ...state, router, runId: run, specification: canonicalSpecification(specification) }
       const { bytes } = await writeCheckpoint(directory.paths.checkpoints, whole, { keep: 1 })
       await directory.close()
-      await rename(partial, path)
+      await renameFile(partial, path)
       return { run, bytes }
     } finally {
       await directory.close()
