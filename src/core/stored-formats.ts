@@ -19,7 +19,7 @@ export const FORMAT_VERSIONS = {
   key: 1,
   'model-sources': 1,
   models: 1,
-  'own-data': 2,
+  'own-data': 3,
   privacy: 1,
   report: 1,
   revocations: 1,
