@@ -1,8 +1,9 @@
 import type { SkippedFile } from '../../compute/data/corpus-document.ts'
 import type { Example } from '../../compute/data/examples/encode-conversation.ts'
 import { ExampleSet } from '../../compute/data/examples/example-set.ts'
-import type { Columns, Fields } from '../../compute/data/files/record-schema.ts'
+import { type Columns, type Fields, schemaOf } from '../../compute/data/files/record-schema.ts'
 import { requireFields } from '../../compute/data/files/survey-files.ts'
+import { rowsSetAside } from '../../compute/data/files/unused-rows.ts'
 import { openDocuments } from '../../compute/data/open-documents.ts'
 import { openText } from '../../compute/data/text-data.ts'
 import type { TextFiles, TextInput } from '../../compute/data/text-input.ts'
@@ -14,6 +15,7 @@ import { withLabelDefault, withReading } from '../../peer/own-data/site-data.ts'
 import { dataConfig, type OwnData } from '../../peer/progress/settle-run.ts'
 import type { RunSpecification } from '../../peer/specification/schema.ts'
 import { tuningFormat } from '../../pretrained/tuning-format.ts'
+import { type AnswerCount, countAnswers } from './answer-counts.ts'
 
 /** Tokens that are shown of a document. */
 const SHOWN_TOKENS = 200
@@ -26,6 +28,10 @@ export interface DataReport {
   skipped: SkippedFile[]
   /** Examples or documents, without those that are skipped. */
   count: number
+  /** Records that are skipped, or in a split that serves neither training nor validation. */
+  unused: number
+  /** If examples end in a small set of answers: the commonest first. */
+  answers?: AnswerCount[] | undefined
   tokens: number
   /** Tokens that the loss counts. */
   trainedTokens: number
@@ -48,6 +54,7 @@ interface Contents {
   sizes: readonly number[]
   counts: readonly number[]
   trained: number
+  skipped: number
   warnings: readonly string[]
   samples: Example[]
 }
@@ -65,10 +72,11 @@ export async function reportData(specification: RunSpecification, init: ReportIn
   if (base && !teacher?.template) place.format = await tuningFormat(await describeBase(base))
   const { found, input } = await openText(withReading(data, reading), place)
   requireFields(found, init.ownFields)
-  const { sizes, counts, trained, warnings, samples } =
+  const { sizes, counts, trained, skipped, warnings, samples } =
     found.content === 'examples'
       ? await examplesOf(found, input, init.show, init.hasModel ? place.context : Infinity)
       : await documentsOf(found, input, init.show)
+  const labels = found.content === 'examples' ? await countAnswers(found.files, input.settings, init.signal) : undefined
   const sorted = new Float64Array(sizes).sort()
   const quantile = (share: number): number => sorted[Math.round(share * (sorted.length - 1))] ?? 0
   return {
@@ -83,24 +91,35 @@ export async function reportData(specification: RunSpecification, init: ReportIn
     })),
     skipped: found.skipped,
     count: sizes.length,
+    unused: skipped + (await rowsSetAside(found, input.settings)),
+    answers: labels?.answers,
     tokens: sizes.reduce((sum, size) => sum + size, 0),
     trainedTokens: trained,
     lengths: { min: quantile(0), median: quantile(0.5), p95: quantile(0.95), max: quantile(1) },
-    warnings: [...found.warnings, ...warnings],
+    warnings: [...found.warnings, ...warnings, ...(labels?.warnings ?? baseHint(found, input))],
     samples: samples.map(sample => ({ tokens: sample.tokens, spans: spansOf(sample, input.tokenizer) })),
   }
 }
 
+/** Labelled texts are documents only without a base. */
+function baseHint({ files }: TextFiles, { settings }: TextInput): string[] {
+  const { schema, ignored = [] } = files[0]!
+  const tuned = schema && schemaOf([schema.columns.text!, ...ignored], { trainLabels: true, ...settings })
+  return tuned?.columns.completion
+    ? ['Fine-tuning reads these records as examples with answers: pass --base to preview that']
+    : []
+}
+
 async function examplesOf({ files }: TextFiles, input: TextInput, show: number, context: number): Promise<Contents> {
   const set = await ExampleSet.open(files, input, context)
-  const { sizes, notes, warnings } = set
+  const { sizes, notes, skipped, warnings } = set
   const samples = sizes.slice(0, show).map((_, i) => set.at(i))
   set.close()
-  return { sizes, counts: notes.counts, trained: notes.trained!.total, warnings, samples }
+  return { sizes, counts: notes.counts, trained: notes.trained!.total, skipped, warnings, samples }
 }
 
 async function documentsOf({ files }: TextFiles, input: TextInput, show: number): Promise<Contents> {
-  const { tokens, sizes, counts, warnings } = await openDocuments(files, input)
+  const { tokens, sizes, counts, skipped, warnings } = await openDocuments(files, input)
   let start = 0
   const samples = sizes.slice(0, show).map(size => {
     const shown = new Int32Array(Math.min(size, SHOWN_TOKENS))
@@ -109,7 +128,7 @@ async function documentsOf({ files }: TextFiles, input: TextInput, show: number)
     return { tokens: [...shown], trained: Array.from(shown, () => true) }
   })
   tokens.close()
-  return { sizes, counts, trained: tokens.length, warnings, samples }
+  return { sizes, counts, trained: tokens.length, skipped, warnings, samples }
 }
 
 function spansOf({ tokens, trained }: Example, tokenizer: Tokenizer): DataReport['samples'][number]['spans'] {

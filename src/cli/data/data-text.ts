@@ -2,13 +2,15 @@ import { relative } from 'node:path'
 import { withoutControls } from '../output.ts'
 import type { Paint } from '../paint.ts'
 import { pairs, table } from '../table.ts'
+import { countText } from './answer-counts.ts'
 import type { DataReport } from './data-report.ts'
 
 const MOST_FILES = 12
+const MOST_ANSWERS = 12
 const MOST_CHARACTERS = 400
 
 export function dataText(report: DataReport, paint: Paint): string {
-  const { content, files, lengths, warnings, samples } = report
+  const { content, files, lengths, warnings, samples, unused, answers } = report
   const rows = files
     .slice(0, MOST_FILES)
     .map(({ path, format, schema, fields = {}, count }) => [
@@ -18,7 +20,7 @@ export function dataText(report: DataReport, paint: Paint): string {
       count,
     ])
   const totals = pairs([
-    [content, `${report.count}`],
+    [content, `${report.count}${unused > 0 ? `, and ${unused} not used` : ''}`],
     ['tokens', `${report.tokens}, of which ${report.trainedTokens} are trained (tokenizer: ${report.tokenizer})`],
     ['length', `min ${lengths.min}, median ${lengths.median}, 95th percentile ${lengths.p95}, max ${lengths.max}`],
   ])
@@ -31,6 +33,11 @@ export function dataText(report: DataReport, paint: Paint): string {
       ...(files.length > rows.length ? [`and ${files.length - rows.length} more files`] : []),
     ],
     totals,
+    answers
+      ? [
+          `Answers: ${answers.slice(0, MOST_ANSWERS).map(countText).join(', ')}${answers.length > MOST_ANSWERS ? ` and ${answers.length - MOST_ANSWERS} more` : ''}`,
+        ]
+      : [],
     warnings.map(warning => paint(warning, 'bad')),
     samples.length > 0 ? [`The first ${content}, with «trained tokens» marked:`] : [],
     ...marked.map(text => text.split('\n').map(line => `  ${line}`)),

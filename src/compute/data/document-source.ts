@@ -1,6 +1,6 @@
 import { type DataFile, type ReadSettings, readRecords, readText } from './files/data-file.ts'
 import type { Place } from './files/invalid-data.ts'
-import { rulesOf } from './files/reader-version.ts'
+import { readsBefore, rulesOf } from './files/reader-version.ts'
 import { textOf } from './files/record-content.ts'
 import { type TemplateMarks, templateMarks } from './template-marks.ts'
 import { textChunks } from './text-chunks.ts'
@@ -17,8 +17,9 @@ export function documentSource(
 ): TokenSource {
   const { begins, ends } = settings.reader === 1 ? { begins: [], ends: [] } : format
   const [before, after] = [Int32Array.from(begins), Int32Array.from(ends.slice(0, 1))]
-  const end = after.length > 0 && !settings.reader ? tokenizer.decode(after) : ''
-  const hasBegin = (tokens: Int32Array): boolean => !settings.reader && before.every((token, i) => tokens[i] === token)
+  const end = after.length > 0 && !readsBefore(4, settings) ? tokenizer.decode(after) : ''
+  const hasBegin = (tokens: Int32Array): boolean =>
+    !readsBefore(4, settings) && before.every((token, i) => tokens[i] === token)
   let marks: TemplateMarks | undefined
   const writeDocument = async (
     pieces: AsyncIterable<string> | Iterable<string>,

@@ -22,7 +22,7 @@ export interface OpenData {
   readonly hasLongAnswers?: boolean
   /** Of examples: an answer's tokens as text. */
   answerText?(tokens: readonly number[]): string
-  /** Training records that were too long, or lacked a prompt or an answer. */
+  /** Records that serve neither training nor validation. */
   readonly skipped?: number
   /** Fraction of all data in this peer's partition. */
   readonly share: number

@@ -19,6 +19,8 @@ export interface Documents {
   counts: readonly number[]
   /** Of the text in UTF-8, copies included. */
   bytes: number
+  /** Empty records and copies. */
+  skipped: number
   warnings: string[]
 }
 
@@ -34,7 +36,14 @@ export async function openDocuments(
 ): Promise<Documents> {
   const all = await tokensOf(files, input)
   const { tokens: sizes, notes } = all
-  const whole = { tokens: all, sizes, counts: notes.counts, bytes: notes.bytes, warnings: noteWarnings(notes) }
+  const whole = {
+    tokens: all,
+    sizes,
+    counts: notes.counts,
+    bytes: notes.bytes,
+    skipped: notes.empty?.count ?? 0,
+    warnings: noteWarnings(notes),
+  }
   // Only documents of equal size need to be read.
   const isShared = new Map(held?.sizes.map(size => [size, false]))
   for (const size of sizes) isShared.set(size, isShared.has(size))
@@ -60,7 +69,15 @@ function withoutCopies(all: Documents, isCopy: Uint8Array, files: readonly Surve
   const sizes = all.sizes.filter((_, i) => !isCopy[i])
   const paths = files.filter((_, i) => counts[i] !== all.counts[i]).map(({ path }) => path)
   const warning = `Skipped ${plural(all.sizes.length - sizes.length, 'duplicate document')} in ${listSome(paths)}`
-  return { ...all, tokens: joinedTokens(all.tokens, segments), sizes, counts, warnings: [...all.warnings, warning] }
+  const skipped = all.skipped + all.sizes.length - sizes.length
+  return {
+    ...all,
+    skipped,
+    tokens: joinedTokens(all.tokens, segments),
+    sizes,
+    counts,
+    warnings: [...all.warnings, warning],
+  }
 }
 
 async function tokensOf(

@@ -22,6 +22,8 @@ export interface TextInput {
 }
 
 export interface TextFiles extends Survey {
+  /** With those of other splits. */
+  all: Survey['files']
   /** The user's own validation files, instead of a share of `files`. */
   validation?: Survey['files'] | undefined
   warnings: string[]
@@ -57,7 +59,7 @@ export async function findTextFiles(
   const needsValidation = purpose === 'train' && !held
   const split = readsBefore(3, settings)
     ? undefined
-    : splitRows(splitFiles(found.files, purpose, needsValidation, readsBefore(4, settings)), purpose, needsValidation)
+    : splitRows(splitFiles(found.files, purpose, needsValidation, settings), purpose, needsValidation)
   const survey = {
     ...found,
     files: split?.files ?? found.files,
@@ -66,6 +68,7 @@ export async function findTextFiles(
   const warnings = [contentWarnings(survey, settings.paths), surveyWarnings(survey), split?.warnings, held?.warnings]
   return {
     ...survey,
+    all: found.files,
     validation: split?.validation.length ? split.validation : held?.files,
     warnings: warnings.flatMap(lines => lines ?? []),
   }

@@ -23,6 +23,7 @@ export type Omission =
   | 'shortened'
   | 'rejected'
   | 'reasoning'
+  | 'structure'
   | 'hidden'
   | 'joined'
   | 'markers'

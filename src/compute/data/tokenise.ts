@@ -116,7 +116,7 @@ function utf8Length(text: string): number {
 
 /** A line for each kind of record that is not trained on in full. @param context that examples had to fit */
 export function noteWarnings(
-  { empty, tooLong, shortened, rejected, reasoning, hidden, joined, markers, otherEnd, unread }: TokenNotes,
+  { empty, tooLong, shortened, rejected, reasoning, structure, hidden, joined, markers, otherEnd, unread }: TokenNotes,
   context?: number,
 ): string[] {
   const long = (verb: string, { count, first, longest }: NonNullable<typeof tooLong>): string =>
@@ -125,10 +125,12 @@ export function noteWarnings(
   return [
     unread &&
       (context
-        ? `Not read: ${names}. To use other columns, pass --set 'data.fields={system: A, prompt: [B, C], completion: D}'`
+        ? `Not read: ${names}. To use other columns, pass --set 'data.fields={system: A, prompt: [B, C], completion: D, reasoning: E}'`
         : `Only the text is read, not ${names}: to train on answers, pass --set 'data.fields={prompt: text, completion: COLUMN}'`),
     rejected &&
-      `Skipped ${plural(rejected.count, 'record')} whose label is false or 0, which marks a bad answer (first: ${rejected.first})`,
+      `Skipped ${plural(rejected.count, 'record')} rated as bad (first: ${rejected.first}); --set data.fields.rating=none keeps them`,
+    structure &&
+      `In ${plural(structure.count, 'example')}, a list or object is read as JSON text (first: ${structure.first}); if it holds alternatives, such as a good and a bad answer, keep only one`,
     reasoning &&
       `The chat template has no place for the reasoning_content of ${plural(reasoning.count, 'example')} (first: ${reasoning.first}); to train on it, put it into the content`,
     hidden &&

@@ -12,6 +12,8 @@ import type { SiteData } from './site-data.ts'
 
 const FILE = 'own-data.json'
 
+const READER_OF_VERSION: Readonly<Record<number, number>> = { 1: 3, 2: 4 }
+
 const paths = z.array(z.string()).optional()
 const recordSchema = z.object({
   run: z.string(),
@@ -59,8 +61,9 @@ export async function readDataRecord(
     const moved = resolve(directory, relative(record.directory, file))
     return !existsSync(file) && existsSync(moved) ? moved : file
   })
-  // Release 0.3.0 wrote the first version, and named no reader for its own rules.
-  if ((JSON.parse(text).version ?? 1) === 1) found.reading = { reader: 3, ...found.reading }
+  // A release names no reader for its own rules, so the version tells them.
+  const reader = READER_OF_VERSION[JSON.parse(text).version ?? 1]
+  if (reader) found.reading = { reader, ...found.reading }
   return { ...found, hasMoved: record.directory !== resolve(directory) }
 }
 

@@ -1,4 +1,5 @@
 import type { ReadSettings } from '../../compute/data/files/data-file.ts'
+import { mergeFields } from '../../compute/data/files/record-schema.ts'
 import { placeholderContent } from '../../compute/data/own-placeholder.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 
@@ -17,7 +18,8 @@ export function withReading<Data extends RunSpecification['data']>(data: Data, r
   const given = Object.entries(reading).filter(([, value]) => value !== undefined)
   if (data.kind !== 'text') return data
   const older = data.reader && { reader: Math.min(data.reader, reading.reader ?? Infinity) }
-  return { ...data, ...Object.fromEntries(given), ...older }
+  const fields = mergeFields(data.fields, reading.fields)
+  return { ...data, ...Object.fromEntries(given), ...(fields && { fields }), ...older }
 }
 
 /** Whoever fine-tunes on labelled texts wants the labels. That default stays out of the specification, whose id it would change. */
@@ -29,10 +31,11 @@ export function withLabelDefault({ base, data }: RunSpecification, own: SiteData
 
 /** What the user names now has priority. Validation files belong to the data that they were named with. */
 export function withRemembered(given: SiteData, remembered: SiteData): SiteData {
+  const fields = mergeFields(remembered.reading?.fields, given.reading?.fields)
   return {
     data: given.data ?? remembered.data,
     validation: given.validation ?? (given.data ? undefined : remembered.validation),
     model: given.model ?? remembered.model,
-    reading: { ...remembered.reading, ...given.reading },
+    reading: { ...remembered.reading, ...given.reading, ...(fields && { fields }) },
   }
 }

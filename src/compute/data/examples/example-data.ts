@@ -4,6 +4,7 @@ import type { BatchSource } from '../batches.ts'
 import { listSome, plural } from '../files/invalid-data.ts'
 import { readsBefore } from '../files/reader-version.ts'
 import { columnsRead } from '../files/record-schema.ts'
+import { rowsSetAside } from '../files/unused-rows.ts'
 import type { Examples, OpenData, OpenDataInit } from '../open-data.ts'
 import { batchOrder, describePartition, fingerprint, splitInit } from '../peer-partition.ts'
 import { textBytes } from '../text-format.ts'
@@ -48,7 +49,9 @@ export async function exampleData(
     const hashesOf = (each: ExampleSet): Float64Array => each.hashes(seed, readsBefore(3, input.settings))
     const split = own ? splitOff(hashesOf(set), hashesOf(own)) : holdOut(hashesOf(set), config.validation)
     const warnings = [...new Set([...found.warnings, ...set.warnings, ...(own?.warnings ?? []), ...split.warnings])]
-    return viewOf({ set, heldSet: own ?? set, ...split, warnings }, found, input, init)
+    const ofValidation = own ? own.skipped + set.sizes.length - split.train.length : 0
+    const skipped = set.skipped + ofValidation + (await rowsSetAside(found, input.settings))
+    return { ...viewOf({ set, heldSet: own ?? set, ...split, warnings }, found, input, init), skipped }
   } catch (error) {
     set.close()
     throw error
@@ -118,7 +121,6 @@ function viewOf(
     answers: answers.map(example => exampleBatch([example])),
     hasLongAnswers: hasLongAnswers({ tokenizer, ends: format.ends }, answers),
     answerText: tokens => answerText({ tokenizer, ends: format.ends }, tokens),
-    skipped: set.skipped,
     warnings,
     trainedHashes: () => Array.from(train, index => set.notes.hashes![index]!),
     heldHashes: () => Array.from(held, index => heldSet.notes.hashes![index]!),

@@ -35,9 +35,9 @@ export class ExampleSet {
     throw new MurmurError({ code: 'CORPUS_TOO_SMALL', message: ['No example is left', ...set.warnings].join('. ') })
   }
 
-  /** Records that were too long, or lacked a prompt or an answer. */
+  /** Records that were too long or rated as bad, or lacked a prompt or an answer. */
   get skipped(): number {
-    return (this.notes.tooLong?.count ?? 0) + (this.notes.empty?.count ?? 0)
+    return (this.notes.tooLong?.count ?? 0) + (this.notes.empty?.count ?? 0) + (this.notes.rejected?.count ?? 0)
   }
 
   at(index: number): Example {

@@ -30,7 +30,7 @@ export async function exampleSource(
   context: number,
 ): Promise<TokenSource> {
   const { tokenizer, format, settings } = input
-  if (!settings.reader && format.template?.jinja.includes(HARMONY)) {
+  if (!readsBefore(4, settings) && format.template?.jinja.includes(HARMONY)) {
     const message =
       "The base's chat format (Harmony, as in gpt-oss) is not supported: served answers would hold its channel markers. Choose another base, or train this one on documents"
     throw new MurmurError({ code: 'USAGE', message })
@@ -86,10 +86,10 @@ function encodeGroup(group: readonly Conversation[], encode: Encode): Encoded[] 
 
 async function encoderOf({ tokenizer, format, settings }: TextInput, context: number): Promise<Encode> {
   const encoder = await ConversationEncoder.open(tokenizer, format, readsBefore(3, settings))
-  const isCurrent = !settings.reader
+  const isCurrent = !readsBefore(4, settings)
   const marks = await templateMarks(format)
   const ends = isCurrent ? format.ends.map(token => tokenizer.decode([token])).filter(Boolean) : []
-  return ({ turns: given, tools, variables, isRejected }) => {
+  return ({ turns: given, tools, variables, isRejected, hasStructure }) => {
     if (isRejected || !given.some(({ isTrained }) => isTrained))
       return { tokens: [], trained: [], notes: [isRejected ? 'rejected' : 'empty'] }
     const turns = given.map(turn => withoutEnd(turn, ends))
@@ -100,6 +100,7 @@ async function encoderOf({ tokenizer, format, settings }: TextInput, context: nu
       encoded.lacksReasoning && 'reasoning',
       encoded.needed && (encoded.tokens.length > 0 ? 'shortened' : 'tooLong'),
       !prompt && turns.some(({ content }) => marks.hasMarkers(content)) && 'markers',
+      hasStructure && 'structure',
       learnable && 'otherEnd',
     ] as const
     return { ...encoded, ...learnable, notes: notes.filter(note => typeof note === 'string') }

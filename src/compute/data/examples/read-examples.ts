@@ -1,13 +1,14 @@
 import { isMapping } from '../../../core/settings/merge.ts'
 import { sha256Of } from '../../../core/sha256.ts'
 import type { ChatOptions, Tool } from '../chat-template.ts'
-import { type DataFile, type DataRecord, type ReadSettings, readRecords } from '../files/data-file.ts'
-import { invalidData, type Place } from '../files/invalid-data.ts'
+import { type DataFile, type DataRecord, guessesRatings, type ReadSettings, readRecords } from '../files/data-file.ts'
+import { ambiguousData, fieldFlag, invalidData, listSome, type Place } from '../files/invalid-data.ts'
 import { readsBefore } from '../files/reader-version.ts'
-import { booleanOf, conversationOf, offeredTools, parsedCell, type Turn } from '../files/record-content.ts'
+import { booleanOf, conversationOf, isMessage, offeredTools, parsedCell, type Turn } from '../files/record-content.ts'
 import { requireWithinLimits } from '../files/record-limits.ts'
-import { withoutForeignArguments } from '../files/record-tools.ts'
-import { isBadRating } from '../files/row-marks.ts'
+import { findColumn, normalised } from '../files/record-schema.ts'
+import { toolsOf, withoutForeignArguments } from '../files/record-tools.ts'
+import { isBadRating, isGoodRating, wordOf } from '../files/row-marks.ts'
 import { withNumbers } from '../written-numbers.ts'
 
 /** An example before any template is applied. */
@@ -17,6 +18,8 @@ export interface Conversation extends Pick<ChatOptions, 'variables'>, Pick<DataR
   place: Place
   /** Its record is marked as a bad answer. */
   isRejected: boolean
+  /** A list or object in it became JSON text. */
+  hasStructure: boolean
   /** Columns and message keys that have no part in it. */
   unread: string[]
 }
@@ -29,32 +32,85 @@ export async function* readExamples(
 ): AsyncGenerator<Conversation> {
   const isEarlier = readsBefore(3, settings)
   for await (const record of readRecords(file, settings, onRead)) {
-    const { columns, rating } = record.schema
     const values = isEarlier || file.format === 'json' ? record.values : withParsedLists(record, settings)
-    const isGood = rating === undefined ? undefined : ratingOf(values[rating], file)
-    const unread = record.unread.filter(name => name !== rating || isGood === undefined)
-    const reading = {
-      isEarlier,
-      hasOnlyMessages: readsBefore(4, settings),
-      onUnread: (name: string) => unread.push(name),
-    }
-    const tools = offeredTools(values, columns, record.place, isEarlier)
-    const turns = answersOnly(conversationOf(values, columns, record.place, reading))
-    yield {
-      turns: isEarlier ? turns : turns.map(turn => withoutForeignArguments(turn, tools)),
-      tools,
-      variables: variablesOf(record),
-      place: record.place,
-      isRejected: isGood === false,
-      unread,
-      doubt: record.doubt,
-    }
+    const example = exampleOf({ ...record, values }, settings)
+    // A total below the ratings has no answer.
+    const isGood = ratingOf(
+      record,
+      file,
+      settings,
+      example.turns.some(({ isTrained }) => isTrained),
+    )
+    const unread = example.unread.filter(name => name !== record.schema.rating || isGood === undefined)
+    yield { ...example, unread, isRejected: isGood === false }
   }
 }
 
-/** Undefined if the value is no rating. */
-const ratingOf = (value: unknown, { isRated }: DataFile): boolean | undefined =>
-  isRated ? !isBadRating(value) : booleanOf(value === '' || (value ?? true))
+function exampleOf(record: DataRecord, settings: ReadSettings): Omit<Conversation, 'isRejected'> {
+  const {
+    schema: { columns },
+    place,
+    doubt,
+  } = record
+  const [isEarlier, isCurrent] = [readsBefore(3, settings), !settings.reader]
+  const found = { unread: [...record.unread], hasStructure: false }
+  const tools = offeredTools(record.values, columns, place, isEarlier)
+  let { values } = record
+  // OpenAI's preferences have a whole request as their prompt.
+  const request = isCurrent && columns.prompt && values[columns.prompt]
+  if (isMapping(request) && Array.isArray(request.messages) && request.messages.some(isMessage)) {
+    const { messages, tools: offered, ...rest } = request
+    values = { ...values, [columns.prompt!]: messages }
+    tools.push(...toolsOf(offered, place, false))
+    found.unread.push(...Object.keys(rest).map(key => `${key} in ${columns.prompt}`))
+  }
+  const turns = conversationOf(values, columns, place, {
+    isEarlier,
+    isCurrent,
+    hasOnlyMessages: readsBefore(4, settings),
+    onUnread: name => found.unread.push(name),
+    onStructure() {
+      found.hasStructure = isCurrent
+    },
+  })
+  if (settings.fields?.reasoning === 'none') for (const turn of turns) delete turn.reasoning_content
+  return {
+    turns: answersOnly(isEarlier ? turns : turns.map(turn => withoutForeignArguments(turn, tools))),
+    tools,
+    variables: variablesOf(record),
+    place,
+    doubt,
+    ...found,
+  }
+}
+
+/** Whether the answer is good; undefined if the record has no rating. @throws MurmurError `DATA_INVALID` */
+function ratingOf(
+  { values, schema, place }: DataRecord,
+  { isRated }: DataFile,
+  settings: ReadSettings,
+  hasAnswer: boolean,
+): boolean | undefined {
+  const { rating: column } = schema
+  if (column === undefined) return undefined
+  const value = values[column]
+  const flag = booleanOf(value === '' || (value ?? true))
+  if (guessesRatings(settings)) return isRated ? !isBadRating(value) : flag
+  if (!hasAnswer) return true
+  const found = (): string => `the column ${listSome([column])} holds "${listSome([wordOf(value)])}"`
+  if (normalised(column) === 'kto_tag' || findColumn([column], settings.fields?.rating)) {
+    if (isGoodRating(value) || isBadRating(value)) return isGoodRating(value)
+    throw invalidData(place, `${found()}, but a rating is true, 1, yes or good, or else false, 0, -1, no or bad`)
+  }
+  if (isRated === false) return undefined
+  // TRL's unpaired preferences.
+  if (flag !== undefined && schema.name === 'prompt and completion' && normalised(column) === 'label') return flag
+  if (!isBadRating(value)) return undefined
+  throw ambiguousData(
+    place,
+    `${found()}, which may mark a bad answer or be a class. To skip such rows, pass ${fieldFlag('rating', column)}; to use every row, ${fieldFlag('rating', 'none')}`,
+  )
+}
 
 /** 52 bits that depend on neither the file's format nor the template, which may print today's date. */
 export function contentHash({ turns, tools }: Conversation): number {
@@ -69,7 +125,8 @@ function withParsedLists(
 ): DataRecord['values'] {
   const lists = [columns.prompt, columns.completion, columns.messages].flatMap(name => {
     const cell = name && values[name]
-    if (typeof cell !== 'string' || !(reader ? /^\s*\[\s*\{/ : /^\s*(\[\s*)?\{/).test(cell)) return []
+    if (typeof cell !== 'string' || !(readsBefore(4, { reader }) ? /^\s*\[\s*\{/ : /^\s*(\[\s*)?\{/).test(cell))
+      return []
     if (!/["'](role|from)["']\s*:\s*["'](system|user|human|assistant|gpt)["']/.test(cell)) return []
     const list = parsedCell(cell)
     requireWithinLimits(list, place)

@@ -12,7 +12,7 @@ import { readsBefore } from './reader-version.ts'
 import { requireWithinLimits } from './record-limits.ts'
 import { columnsRead, expectedFields, type Fields, type RecordSchema, schemaOf } from './record-schema.ts'
 import { type RowMarks, requireKnownMarks, splitColumn, splitColumns, splitOfRecord } from './row-marks.ts'
-import type { Part } from './split-names.ts'
+import { areSplits, type Part } from './split-names.ts'
 
 // The one way into a data file: decompress, decode, parse records.
 
@@ -45,6 +45,9 @@ export interface DataRecord extends Pick<RawRecord, 'doubt'> {
   /** Its fields that the schema does not use. */
   unread: readonly string[]
 }
+
+/** Stored runs go on taking any column of good and bad for ratings. */
+export const guessesRatings = ({ reader, fields }: ReadSettings): boolean => Boolean(reader) && !fields?.rating
 
 type OnRead = (bytes: number) => void
 
@@ -124,14 +127,15 @@ export async function* readRawRecords(
   const { path, format, encoding } = file
   const recognises = (names: readonly string[]): boolean => schemaOf(names, settings) !== undefined
   const isEarlier = readsBefore(3, settings)
+  const divides = (names: readonly string[]): boolean => areSplits(names, path, settings)
   if (format === 'json')
-    return yield* jsonRecords(
-      readText(file, onRead),
+    return yield* jsonRecords(readText(file, onRead), {
       path,
       recognises,
-      isEarlier ? JSON.parse : parseAsWritten,
-      !settings.reader,
-    )
+      parse: isEarlier ? JSON.parse : parseAsWritten,
+      divides: readsBefore(4, settings) ? undefined : divides,
+      hasColumns: !settings.reader,
+    })
   const { csvRecords, parquetRecords, xlsxRecords } = await import('./node-readers.ts')
   if (format === 'csv') {
     const head = new TextDecoder(encoding).decode(await headOf(file))
@@ -145,10 +149,10 @@ export async function* readRawRecords(
   try {
     const records =
       format === 'xlsx'
-        ? xlsxRecords(source, { path, recognises, isEarlier: readsBefore(4, settings) })
+        ? xlsxRecords(source, { path, recognises, divides, isEarlier: readsBefore(4, settings) })
         : parquetRecords(source, { path, onRead, select, isEarlier })
     for await (const record of records) {
-      if (!settings.reader) requireWithinLimits(record.value, record.place)
+      if (!readsBefore(4, settings)) requireWithinLimits(record.value, record.place)
       yield record
     }
   } finally {
@@ -172,7 +176,8 @@ export async function* readRecords(
     }
     last = { names, schema }
     if (file.split && splitOfRecord(record, schema, file) !== file.split) continue
-    if (!settings.reader) requireKnownMarks(record, schema, file)
+    if (!readsBefore(4, settings))
+      requireKnownMarks(record, guessesRatings(settings) ? schema : { ...schema, rating: undefined }, file)
     const read = [...columnsRead(schema), file.splits && splitColumn(record, schema, file)]
     const unread = fieldNames(record)
       .filter(name => !read.includes(name))

@@ -19,6 +19,18 @@ export function invalidData(place: Place, problem: string, cause?: unknown): Mur
   return new MurmurError({ code: 'DATA_INVALID', message, details: { ...place }, cause })
 }
 
+/** Data with several meanings, between which a setting must choose. */
+export function ambiguousData(place: Place, question: string): MurmurError {
+  const { code, message, details } = invalidData(place, question)
+  return new MurmurError({ code, message, details: { ...details, ambiguous: true } })
+}
+
+/** A name that a shell or YAML might act on is left for the user to quote. */
+export function fieldFlag(key: string, column: string): string {
+  const setting = `data.fields.${key}=${/^[\w -]+$/.test(column) ? column.trim() : 'COLUMN'}`
+  return setting.includes(' ') ? `--set "${setting}"` : `--set ${setting}`
+}
+
 /** File names and quoted data end up in terminals. */
 export const withoutEscapes = (text: string): string => text.replaceAll(/\p{Cc}/gu, ' ')
 

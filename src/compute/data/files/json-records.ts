@@ -10,42 +10,66 @@ import {
 } from './raw-record.ts'
 import { splitOfName } from './split-names.ts'
 
+interface JsonInit {
+  path: string
+  recognises: Recognises
+  parse(json: string): unknown
+  /** Whether a wrapper's lists are splits, as in `{"train": [...], "test": [...]}`. @default it may have only one */
+  divides?: ((names: readonly string[]) => boolean) | undefined
+  /** Whether a file's only object may be a table by columns, as pandas writes it. */
+  hasColumns: boolean
+}
+
 /**
  * The objects of JSON Lines, of a JSON array, or of a wrapper such as `{"data": [...]}`. Files are often named for the wrong one of these,
  * so the content decides.
- * @param hasSplits whether a wrapper may have a list for each split, as in `{"train": [...], "test": [...]}`
  * @throws MurmurError `DATA_INVALID` with the line at which the broken record starts
  */
-export async function* jsonRecords(
-  text: AsyncIterable<string>,
-  path: string,
-  recognises: Recognises,
-  parse: (json: string) => unknown = JSON.parse,
-  hasSplits = true,
-): AsyncGenerator<RawRecord> {
-  const splitter = new ObjectSplitter(path, parse)
-  let mayWrap = !/\.jsonl\b/i.test(path)
+export async function* jsonRecords(text: AsyncIterable<string>, init: JsonInit): AsyncGenerator<RawRecord> {
+  const splitter = new ObjectSplitter(init.path, init.parse)
+  const mayWrap = !/\.jsonl\b/i.test(init.path)
+  const tables: RawRecord[] = []
+  let isFirst = true
   for await (const piece of text) {
     for (const record of splitter.push(piece)) {
-      if (mayWrap) yield* unwrapped(record, recognises, hasSplits)
+      if (tables.length > 0) yield tables.pop()! // it was a record after all
+      if (isFirst && isByColumn(record, init)) tables.push(record)
+      else if (isFirst && mayWrap) yield* unwrapped(record, init)
       else yield record
-      mayWrap = false
+      isFirst = false
     }
   }
   splitter.end()
+  for (const table of tables) yield* rowsOf(table)
 }
 
-function unwrapped(record: RawRecord, recognises: Recognises, hasSplits: boolean): RawRecord[] {
+/** Every field has a value for each of the same row numbers. */
+function isByColumn({ value }: RawRecord, { recognises, hasColumns }: JsonInit): boolean {
+  if (!hasColumns || !isMapping(value) || !recognises(Object.keys(value))) return false
+  const indexOf = (column: unknown): string =>
+    isMapping(column) || (Array.isArray(column) && !column.some(isMapping)) ? Object.keys(column).join() : ''
+  const [first = '', ...others] = Object.values(value).map(indexOf)
+  return first.includes(',') && !/[^\d,]/.test(first) && others.every(index => index === first)
+}
+
+function* rowsOf({ value, place: { path } }: RawRecord): Generator<RawRecord> {
+  const columns = Object.entries(value as Record<string, Record<string, unknown>>)
+  for (const [i, row] of Object.keys(columns[0]![1]).entries())
+    yield { value: Object.fromEntries(columns.map(([name, cells]) => [name, cells[row]])), place: { path, row: i + 1 } }
+}
+
+function unwrapped(record: RawRecord, { recognises, divides }: JsonInit): RawRecord[] {
   const { value, place } = record
   if (!isMapping(value) || recognises(Object.keys(value))) return [record]
   const isList = (key: string): boolean => Array.isArray(value[key]) && isMapping(value[key][0])
   const lists = Object.keys(value).filter(isList)
-  const isSplit = hasSplits && lists.length > 0 && lists.every(key => splitOfName(key))
+  const isSplit = divides && lists.length > 0 && lists.every(key => splitOfName(key))
   if (!isSplit && lists.length !== 1) return [record]
   const unread = Object.keys(value).filter(key => !isList(key))
+  const isDivided = lists.length > 1 && divides?.(lists)
   return lists
     .flatMap(key => {
-      const split = lists.length > 1 && { split: splitOfName(key) }
+      const split = isDivided && { split: splitOfName(key) }
       return (value[key] as unknown[]).map(inner => ({ value: inner, ...split }))
     })
     .map((inner, i) => ({ ...inner, place: { path: place.path, row: i + 1 }, unread }))

@@ -2,6 +2,7 @@ import { isMapping } from '../../../core/settings/merge.ts'
 import type { ChatMessage, TemplateMessage, Tool } from '../chat-template.ts'
 import { spacedJson } from '../tool-syntax.ts'
 import { parseAsWritten, withNumbers } from '../written-numbers.ts'
+import { TRAINING_KEYS, withPlainParts } from './content-parts.ts'
 import { invalidData, type Place } from './invalid-data.ts'
 import type { Columns } from './record-schema.ts'
 import { callsOf, toolsOf } from './record-tools.ts'
@@ -23,15 +24,17 @@ const ROLES = new Map<string, Turn['role']>([
 
 const MESSAGE_KEYS = ['role', 'from', 'content', 'value', 'tool_calls', 'function_call', 'tool_call_id']
 const REASONING_KEYS = ['reasoning_content', 'reasoning', 'thinking']
-/** `false` excludes an answer in the files of axolotl and ms-swift. */
-const TRAINING_KEYS = ['train', 'training', 'loss']
 
 interface Reading {
   /** As `data.reader: 2` asks. */
   isEarlier: boolean
   /** Every list is one of messages or content parts, even an empty one, as `data.reader: 3` asks. */
   hasOnlyMessages?: boolean
+  /** Content parts and preferences are read by their meaning, as no earlier `data.reader` does. */
+  isCurrent?: boolean
   onUnread?(name: string): void
+  /** A list or object becomes JSON text. */
+  onStructure?(): void
 }
 
 type Role = Exclude<keyof Columns, 'context'>
@@ -44,7 +47,11 @@ export function conversationOf(
   reading: Reading = { isEarlier: false },
 ): Turn[] {
   const at = (role: Role): unknown => (columns[role] === undefined ? undefined : record[columns[role]])
-  const text = (role: Role): string => valueText(at(role))
+  const cellText = (value: unknown): string => {
+    if (value && typeof value === 'object') reading.onStructure?.()
+    return valueText(value)
+  }
+  const text = (role: Role): string => cellText(at(role))
   const isList = (role: Role): boolean =>
     reading.hasOnlyMessages ? Array.isArray(at(role)) : [at(role)].flat().some(isMessage)
   const list = (role: Role): Turn[] => turnsOf(at(role), columns[role]!, place, reading)
@@ -54,22 +61,35 @@ export function conversationOf(
       for (const name of more) reading.onUnread?.(name)
       return untrained(list('prompt'))
     }
-    const parts = [text('prompt'), ...more.map(name => valueText(record[name]))]
+    const parts = [text('prompt'), ...more.map(name => cellText(record[name]))]
     return [turn('user', parts.filter(part => part.trim() !== '').join('\n\n'))]
+  }
+  // Some preference data repeats the chosen answer at the end of `messages`.
+  const answered = (): Turn[] => {
+    reading.onUnread?.(columns.completion!)
+    return list('prompt')
   }
   const pair = (): Turn[] => {
     const asked = [...historyOf(at('history'), place), ...prompt()]
+    if (
+      reading.isCurrent &&
+      /^messages,chosen$/i.test(`${columns.prompt},${columns.completion}`) &&
+      asked.at(-1)?.role === 'assistant'
+    )
+      return answered()
     const completion = isList('completion') ? list('completion') : [turn('assistant', text('completion'))]
     return reading.isEarlier ? [...asked, ...completion] : joined(asked, completion)
   }
   const turns = withSystem(columns.messages ? list('messages') : pair(), text('system'))
   if (text('system') && turns[0]?.content !== text('system'))
     reading.onUnread?.(`${columns.system} beside a system message`)
+  const last = turns.findLast(({ role }) => role === 'assistant')
+  if (last && text('reasoning').trim()) last.reasoning_content = text('reasoning')
   return turns
 }
 
 /** An extracted object may have a `role` or a `from` too. */
-function isMessage(value: unknown): boolean {
+export function isMessage(value: unknown): boolean {
   if (!isMapping(value)) return false
   const name = value.role ?? value.from
   const role = typeof name === 'string' && ROLES.get(name.trim().toLowerCase())
@@ -134,10 +154,16 @@ function turnsOf(given: unknown, field: string, place: Place, reading: Reading):
         place,
         `expected the role system, user, assistant or tool in message ${i + 1}, found ${JSON.stringify(name.slice(0, 40))}`,
       )
+    const [content, isAnswer] = [message.content ?? message.value, role === 'assistant']
+    const isCall = name.trim().toLowerCase() === 'function_call'
+    const isJson = isMapping(content) ? content.type !== 'text' : isAnswer && isExtracted(content)
+    if (isJson && !isCall && role !== 'tool') reading.onStructure?.()
+    const plain =
+      reading.isCurrent && !isJson && !isCall ? withPlainParts(message, isAnswer, place, reading.onUnread) : message
     return {
       role,
-      ...bodyOf(message, name, i + 1, { ...reading, place }),
-      ...extrasOf(message, role === 'assistant', { ...reading, place }),
+      ...bodyOf(plain, name, i + 1, { ...reading, place }),
+      ...extrasOf(plain, isAnswer, { ...reading, place }),
     }
   })
 }

@@ -7,6 +7,13 @@ import { mayBeSplitColumn } from './split-names.ts'
 const name = () => z.string().min(1).max(200)
 const column = (description: string) => name().optional().register(keyDocumentation, { description })
 
+/** Keys of `data.fields` that go with any format. */
+const EXTRAS = ['rating', 'split', 'reasoning'] as const
+
+type Extra = (typeof EXTRAS)[number]
+
+const isRole = (key: string): boolean => !EXTRAS.includes(key as Extra)
+
 /** The setting that names columns which are not recognised by themselves. */
 export const fieldSettings = z
   .strictObject({
@@ -20,15 +27,43 @@ export const fieldSettings = z
     messages: column('Column of a whole conversation.'),
     system: column('Column of the system message.'),
     text: column('Column of a document.'),
+    rating: column('Column in which false, 0, -1, no or bad marks an answer to skip; or `none`.'),
+    split: column('Column that says train, validation or test; `names` for those of files and sheets; or `none`.'),
+    reasoning: column('Column of the reasoning before the last answer; `none` also ignores that in messages.'),
   })
-  .refine(fields => /^((completion,prompt|messages)(,system)?|text)$/.test(Object.keys(fields).toSorted().join()), {
-    message: '`prompt` and `completion`, or `messages`, or `text`; the first two may have `system`',
-  })
+  .refine(
+    fields =>
+      /^((completion,prompt|messages)(,system)?|text|)$/.test(Object.keys(fields).filter(isRole).toSorted().join()),
+    {
+      message: '`prompt` and `completion`, or `messages`, or `text`; the first two may have `system`',
+    },
+  )
 
 export type Fields = z.output<typeof fieldSettings>
 
+/** Those that stand in for a known format; undefined if there are none. */
+export function contentFields(fields: Fields = {}): Omit<Fields, Extra> | undefined {
+  const roles = Object.entries(fields).filter(([key]) => isRole(key))
+  return roles.length > 0 ? Object.fromEntries(roles) : undefined
+}
+
+/** The columns that the other keys name. */
+export const extraColumns = (fields: Fields = {}): string[] =>
+  EXTRAS.flatMap(key => fields[key] ?? []).filter(name => name !== 'none' && name !== 'names')
+
+/** Whoever names only a rating keeps the prompt and completion that were named before, and the other way round. */
+export function mergeFields(before: Fields | undefined, now: Fields | undefined): Fields | undefined {
+  if (!before || !now) return now ?? before
+  return {
+    ...Object.fromEntries(Object.entries(before).filter(([key]) => !isRole(key) || !contentFields(now))),
+    ...now,
+  }
+}
+
 /** The field of a record for each role. `input` follows the prompt, as in Alpaca. */
-type Roles = Partial<Record<keyof Fields | 'input' | 'history' | 'tools' | 'functions' | 'variables', string>>
+type Roles = Partial<
+  Record<Exclude<keyof Fields, 'rating' | 'split'> | 'input' | 'history' | 'tools' | 'functions' | 'variables', string>
+>
 
 export interface Columns extends Roles {
   /** Further parts of the prompt. */
@@ -38,8 +73,10 @@ export interface Columns extends Roles {
 export interface RecordSchema {
   name: string
   columns: Columns
-  /** A column in which `false` marks a bad answer, as in unpaired preferences. */
+  /** A column that may mark bad answers, as in unpaired preferences. */
   rating?: string | undefined
+  /** The column that `data.fields.split` names; false for none. */
+  split?: string | false | undefined
 }
 
 export const columnsRead = ({ columns }: RecordSchema): string[] => Object.values(columns).flat()
@@ -75,6 +112,12 @@ const PREFERENCES: KnownSchema = {
   name: 'ShareGPT preferences',
   columns: { prompt: 'conversations', completion: 'chosen' },
 }
+const CHAT_PREFERENCES: KnownSchema = { name: 'preferences', columns: { prompt: 'messages', completion: 'chosen' } }
+const OTHER_PREFERENCES: readonly KnownSchema[] = [
+  { name: 'preferences', columns: { prompt: 'prompt', completion: 'chosen' } },
+  { name: 'preferences', columns: { prompt: 'instruction', completion: 'chosen' }, optional: { input: 'input' } },
+  { name: 'OpenAI preferences', columns: { prompt: 'input', completion: 'preferred_output' } },
+]
 const PAIRS: readonly KnownSchema[] = [
   {
     name: 'question and answer',
@@ -98,8 +141,13 @@ function labelledSchemas(names: readonly string[]): KnownSchema[] {
 }
 
 function knownSchemas(names: readonly string[], { reader, trainLabels }: SchemaSettings): KnownSchema[] {
-  if (reader) return [...KNOWN, TEXT]
-  return [PREFERENCES, ...KNOWN, ...(trainLabels ? [...PAIRS, ...labelledSchemas(names), TEXT] : [TEXT, ...PAIRS])]
+  if (readsBefore(4, { reader })) return [...KNOWN, TEXT]
+  const known = [
+    PREFERENCES,
+    ...KNOWN,
+    ...(trainLabels ? [...PAIRS, ...labelledSchemas(names), TEXT] : [TEXT, ...PAIRS]),
+  ]
+  return reader ? known : [CHAT_PREFERENCES, ...known, ...OTHER_PREFERENCES]
 }
 
 /**
@@ -107,12 +155,26 @@ function knownSchemas(names: readonly string[], { reader, trainLabels }: SchemaS
  * have a known schema instead, if that gives the same kind of data.
  */
 export function schemaOf(names: readonly string[], settings: SchemaSettings): RecordSchema | undefined {
-  const { fields } = settings
-  const isEarlier = readsBefore(3, settings)
-  const find = (wanted: string): string[] => {
-    const name = names.find(each => each === wanted) ?? names.find(each => normalised(each) === normalised(wanted))
-    return name === undefined ? [] : [name]
+  const schema = contentSchema(names, settings)
+  const { fields = {} } = settings
+  if (!schema) return undefined
+  const [rating, split, reasoning] = EXTRAS.map(key => fields[key] !== 'none' && findColumn(names, fields[key]))
+  const divided = { ...schema, ...(split !== undefined && fields.split !== 'names' && { split }) }
+  if (schema.columns.text) return divided
+  return {
+    ...divided,
+    columns: { ...schema.columns, ...(reasoning && { reasoning }) },
+    rating: (rating ?? schema.rating) || undefined,
   }
+}
+
+export const findColumn = (names: readonly string[], wanted: string | undefined): string | undefined =>
+  wanted && (names.find(each => each === wanted) ?? names.find(each => normalised(each) === normalised(wanted)))
+
+function contentSchema(names: readonly string[], settings: SchemaSettings): RecordSchema | undefined {
+  const fields = contentFields(settings.fields)
+  const isEarlier = readsBefore(3, settings)
+  const find = (wanted: string): string[] => [findColumn(names, wanted) ?? []].flat()
   const present = (roles: Roles): Roles =>
     Object.fromEntries(
       Object.entries(roles).flatMap(([role, wanted]) => (wanted ? find(wanted) : []).map(name => [role, name])),
@@ -127,10 +189,11 @@ export function schemaOf(names: readonly string[], settings: SchemaSettings): Re
     ? { name: 'data.fields', columns: { ...fields, prompt } }
     : knownSchemas(names, settings).find(({ columns }) => (!fields || !columns.text === !fields.text) && fits(columns))
   if (!found || found.columns.text) return found && { name: found.name, columns: present(found.columns) }
+  const isChat = !settings.reader && /^(messages|conversations?|prompt)$/i.test(prompt ?? '')
   const columns = present({
     ...found.columns,
     ...(!isNamed && { system: 'system', ...found.optional }),
-    ...((!isNamed || fields.messages) && { tools: 'tools', functions: 'functions' }),
+    ...((!isNamed || fields.messages || isChat) && { tools: 'tools', functions: 'functions' }),
     ...(!isEarlier && { variables: 'chat_template_kwargs' }),
   })
   const unused = (wanted: readonly string[]): string[] =>
@@ -143,13 +206,14 @@ export function schemaOf(names: readonly string[], settings: SchemaSettings): Re
 /** Beside an explanation or a category, `label` may state a fact about the prompt instead. */
 const ratingColumns = ({ completion = 'completion' }: Roles, { reader }: SchemaSettings): string[] =>
   /^(completion|response|output|answer)$/.test(normalised(completion))
-    ? ['label', 'kto_tag', ...(reader ? [] : ['rating'])]
+    ? [...(reader ? ['label', 'kto_tag'] : ['kto_tag', 'label']), ...(readsBefore(4, { reader }) ? [] : ['rating'])]
     : []
 
-const normalised = (name: string): string => name.trim().toLowerCase().normalize()
+export const normalised = (name: string): string => name.trim().toLowerCase().normalize()
 
 /** Completes "expected ...". */
-export function expectedFields(fields?: Fields, isExample = fields !== undefined): string {
+export function expectedFields(given?: Fields, isExample = contentFields(given) !== undefined): string {
+  const fields = contentFields(given)
   const named = fields
     ? `${withoutEscapes(Object.values(fields).flat().join(' and '))}, which data.fields names, or else `
     : ''

@@ -1,7 +1,7 @@
 import { withNumbers } from '../written-numbers.ts'
 import { invalidData } from './invalid-data.ts'
 import type { RawRecord } from './raw-record.ts'
-import { columnsRead, type RecordSchema } from './record-schema.ts'
+import { columnsRead, findColumn, type RecordSchema } from './record-schema.ts'
 import { isHeldOut, isSplitColumn, mayBeSplitColumn, type Part, splitOfName } from './split-names.ts'
 
 /** How a file sets rows aside. One row cannot tell: a `label` of 0 is a bad rating only where no other row has a 2. */
@@ -10,14 +10,16 @@ export interface RowMarks {
   splits?: Partial<Record<Part, number>>
   /** The column that names them. */
   splitBy?: string | undefined
-  /** Its rating column has only values for good and bad. */
+  /** Its rating column has values for good and bad, rather than classes. */
   isRated?: boolean
+  /** All rows were seen, and no column but `splitBy` names splits. */
+  isSurveyed?: boolean
 }
 
 type Values = Readonly<Record<string, unknown>>
 
 /** One spelling for each value; empty for a missing one. */
-function wordOf(value: unknown): string {
+export function wordOf(value: unknown): string {
   if (value && typeof value === 'object') return '?'
   const word = withNumbers(String(value ?? ''))
     .normalize('NFKC')
@@ -30,41 +32,51 @@ function wordOf(value: unknown): string {
 
 export const isBadRating = (value: unknown): boolean => /^(false|0|-1|no|bad)$/.test(wordOf(value))
 
-const isGoodRating = (value: unknown): boolean => /^(true|1|yes|good|)$/.test(wordOf(value))
+export const isGoodRating = (value: unknown): boolean => /^(true|1|yes|good|)$/.test(wordOf(value))
 
 /** Those that may name a record's split, the likeliest first. */
 export const splitColumns = (names: readonly string[], schema: RecordSchema): string[] =>
-  names
-    .filter(name => mayBeSplitColumn(name) && !columnsRead(schema).includes(name))
-    .toSorted((a, b) => Number(isSplitColumn(b)) - Number(isSplitColumn(a)))
+  schema.split !== undefined
+    ? [findColumn(names, schema.split || undefined) ?? []].flat()
+    : names
+        .filter(name => mayBeSplitColumn(name) && !columnsRead(schema).includes(name))
+        .toSorted((a, b) => Number(isSplitColumn(b)) - Number(isSplitColumn(a)))
 
-const cellOf = ({ value }: RawRecord, column: string): unknown => (value as Values | null)?.[column]
+export const cellOf = ({ value }: RawRecord, column: string): unknown => (value as Values | null)?.[column]
 
 /** `other` for an empty cell; undefined if the cell shows that its column holds something else. */
-function splitOfCell(record: RawRecord, column: string): Part | undefined {
+function splitOfCell(record: RawRecord, column: string, isWhole = !isSplitColumn(column)): Part | undefined {
   const cell = cellOf(record, column)
-  const isWhole = !isSplitColumn(column)
   const split = typeof cell === 'string' ? splitOfName(cell.normalize('NFKC').trim(), { isWhole }) : undefined
   return split ?? (isWhole && wordOf(cell) !== '' ? undefined : 'other')
 }
 
-const columnsOf = ({ value }: RawRecord, schema: RecordSchema): string[] =>
+export const columnsOf = ({ value }: RawRecord, schema: RecordSchema): string[] =>
   splitColumns(Object.keys(value ?? {}), schema)
 
 /** A column named `split` has priority, also on a later sheet. */
-export const splitColumn = (record: RawRecord, schema: RecordSchema, { splitBy }: RowMarks): string | undefined =>
-  columnsOf(record, schema).find(name => isSplitColumn(name) || name === splitBy)
+export const splitColumn = (
+  record: RawRecord,
+  schema: RecordSchema,
+  { splitBy, isSurveyed }: RowMarks,
+): string | undefined =>
+  isSurveyed
+    ? findColumn(columnsOf(record, schema), splitBy)
+    : columnsOf(record, schema).find(name => isSplitColumn(name) || name === splitBy || name === schema.split)
 
 export function splitOfRecord(record: RawRecord, schema: RecordSchema, marks: RowMarks): Part {
   const { split } = record
   const column = splitColumn(record, schema, marks)
-  return (column === undefined || (split ?? 'train') !== 'train' ? split : splitOfCell(record, column)) ?? 'other'
+  if (column === undefined || (split ?? 'train') !== 'train') return split ?? 'other'
+  return splitOfCell(record, column, !marks.isSurveyed && !isSplitColumn(column)) ?? 'other'
 }
 
 export const namesSplit = (record: RawRecord, schema: RecordSchema): boolean =>
-  record.split !== undefined || columnsOf(record, schema).some(column => splitOfCell(record, column))
+  record.split !== undefined ||
+  Boolean(schema.split) ||
+  columnsOf(record, schema).some(column => splitOfCell(record, column))
 
-/** @param schema of the `first` record */
+/** As `data.reader: 4` guesses them. @param schema of the `first` record */
 export async function findRowMarks(
   records: AsyncIterable<RawRecord>,
   first: RawRecord,

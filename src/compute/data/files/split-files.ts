@@ -1,6 +1,16 @@
 import type { CorpusDocument, SkippedFile } from '../corpus-document.ts'
 import { listSome } from './invalid-data.ts'
-import { isHeldOut, isTrainingSplit, type Part, type Split, splitOfName, withoutSplit } from './split-names.ts'
+import { readsBefore } from './reader-version.ts'
+import {
+  areSplits,
+  isHeldOut,
+  isTrainingSplit,
+  type Part,
+  type Split,
+  type SplitSettings,
+  splitOfName,
+  withoutSplit,
+} from './split-names.ts'
 
 type Candidate = CorpusDocument & { format: string }
 
@@ -14,16 +24,22 @@ export interface SplitFiles<File> {
 /**
  * The files of a data set that serve a purpose. A file that the user named is always among them.
  * @param needsValidation whether a validation split is wanted beside them
- * @param isEarlier files of no known split are training data, as `data.reader: 3` asks
+ * @throws MurmurError see `areSplits`
  */
 export function splitFiles<File extends Candidate>(
   all: readonly File[],
   purpose: Split,
   needsValidation: boolean,
-  isEarlier: boolean,
+  settings: SplitSettings,
 ): SplitFiles<File> {
+  const isEarlier = readsBefore(4, settings)
   const splits = splitsOf(all, isEarlier)
   if (!isEarlier) for (const file of besideTraining(all)) splits.set(file, 'other')
+  for (const [folder, group] of byFolder(all)) {
+    const names = group.map(({ name }) => name)
+    if (group.some(file => splits.get(file) !== 'train') && !areSplits(names, folder, settings))
+      for (const file of group) splits.set(file, 'train')
+  }
   const found = (split: Split): File[] => all.filter(file => !file.isNamed && splits.get(file) === split)
   const order: Split[] = purpose === 'test' ? ['test', 'validation'] : [purpose]
   const wanted = order.find(split => all.some(file => splits.get(file) === split))
@@ -32,7 +48,7 @@ export function splitFiles<File extends Candidate>(
   const used = new Set([...files, ...validation])
   const mayBeHeldOut = (file: File): boolean =>
     splits.get(file) !== 'train' || (!file.isNamed && file.format !== 'text' && isHeldOut(splitOfName(file.name)))
-  const misused = purpose === 'train' ? files.filter(mayBeHeldOut) : []
+  const misused = purpose === 'train' && settings.fields?.split !== 'none' ? files.filter(mayBeHeldOut) : []
   const listed = (some: readonly File[]): string => listSome(some.map(({ path }) => path))
   return {
     files,
@@ -53,10 +69,16 @@ export function splitFiles<File extends Candidate>(
 
 const isData = ({ format, name }: Candidate): boolean => format !== 'text' || /\.(txt|raw|tokens)(\.\w+)?$/i.test(name)
 
+/** The data in each folder or glob that the user named. */
+const byFolder = (files: readonly Candidate[]): Map<string, Candidate[]> =>
+  Map.groupBy(
+    files.filter(file => !file.isNamed && isData(file)),
+    ({ path, name }) => path.slice(0, -name.length),
+  )
+
 /** The files of no split in each folder or glob that has a training split. Among plain texts, a train is often just a train. */
 function besideTraining(files: readonly Candidate[]): Candidate[] {
-  const found = files.filter(file => !file.isNamed && isData(file))
-  return [...Map.groupBy(found, ({ path, name }) => path.slice(0, -name.length)).values()].flatMap(group => {
+  return [...byFolder(files).values()].flatMap(group => {
     const hasHeldOut = group.some(({ name }) => isHeldOut(splitOfName(name)))
     const hasTraining = group.some(({ name, format }) =>
       format === 'text'

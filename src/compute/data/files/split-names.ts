@@ -1,3 +1,5 @@
+import { ambiguousData, fieldFlag, listSome } from './invalid-data.ts'
+
 export type Split = 'train' | 'validation' | 'test'
 
 /** `other` is what has no known name, such as `unsupervised`. */
@@ -49,6 +51,39 @@ export const withoutSplit = (name: string): string =>
   PART_OF_NAME.reduce((rest, [, pattern]) => rest.replace(pattern, ''), respelled(name).replaceAll('/', '/ '))
     .replaceAll(/[-._ ]/g, '')
     .toLowerCase()
+
+export interface SplitSettings {
+  fields?: { split?: string | undefined } | undefined
+  reader?: number | undefined
+}
+
+/**
+ * Whether the files of a folder, or the sheets or lists of a file, are splits rather than topics. They are if each is named just as one,
+ * or differs only in that word from another, as `qa_train` does from `qa_test`.
+ * @throws MurmurError `DATA_INVALID` if only some are
+ */
+export function areSplits(names: readonly string[], path: string, { fields, reader }: SplitSettings): boolean {
+  if (fields?.split === 'none') return false
+  if (fields?.split === 'names' || reader) return true
+  const parsed = names.map(name => {
+    const plain = name.replace(/-\d+-of-\d+[^/]*$|\.(jsonl?|[ct]sv|parquet|xlsx|txt)(\.\w+)?$/i, '')
+    const stem = withoutSplit(plain).replaceAll(/\d/g, '')
+    return { name, stem, split: splitOfName(name), isWhole: splitOfName(plain, { isWhole: true }) !== undefined }
+  })
+  const ofStem = new Map<string, Set<Split | undefined>>()
+  for (const { stem, split } of parsed) ofStem.set(stem, (ofStem.get(stem) ?? new Set()).add(split))
+  const isPaired = (stem: string): boolean => [...ofStem.get(stem)!].filter(Boolean).length > 1
+  const unclear = parsed.filter(({ stem, split, isWhole }) => !isWhole && !(split && isPaired(stem)))
+  const held = parsed.filter(({ split }) => isHeldOut(split))
+  if (unclear.length === 0) return true
+  const hasHint = unclear.length < parsed.length || held.some(({ stem }) => ofStem.get(stem)!.size > 1)
+  if (held.length === 0 || !hasHint) return false
+  const shown = listSome([...new Set([held[0]!, unclear[0]!, ...parsed].map(({ name }) => name))])
+  throw ambiguousData(
+    { path },
+    `${shown} may be splits or topics. To train only on the training split, pass ${fieldFlag('split', 'names')}; to use them all, ${fieldFlag('split', 'none')}`,
+  )
+}
 
 export const isSplitColumn = (name: string): boolean => /^(data(set)?[-_ ]?)?split([-_ ]?name)?$/i.test(name.trim())
 

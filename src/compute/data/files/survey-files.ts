@@ -4,8 +4,17 @@ import { type DataFile, fieldNames, type ReadSettings, readRawRecords, sniffFile
 import { invalidData, listSome, plural } from './invalid-data.ts'
 import type { RawRecord } from './raw-record.ts'
 import { readsBefore } from './reader-version.ts'
-import { columnsRead, type Fields, type RecordSchema, schemaOf } from './record-schema.ts'
+import {
+  columnsRead,
+  contentFields,
+  extraColumns,
+  type Fields,
+  findColumn,
+  type RecordSchema,
+  schemaOf,
+} from './record-schema.ts'
 import { findRowMarks, namesSplit, type RowMarks } from './row-marks.ts'
+import { surveyRows } from './survey-rows.ts'
 
 export interface SurveyedFile extends DataFile {
   /** Of its first record; absent for plain text. */
@@ -101,7 +110,8 @@ async function surveyFile(document: CorpusDocument, settings: ReadSettings): Pro
     }
   } catch (error) {
     // Folders hold all kinds of .json files that are not data; in other formats a broken record is a fault.
-    if (error instanceof MurmurError && /\.json$/i.test(path)) return { reason: 'not JSON records', error }
+    if (error instanceof MurmurError && !error.details.ambiguous && /\.json$/i.test(path))
+      return { reason: 'not JSON records', error }
     throw error
   }
   return { reason: 'no records', error: invalidData({ path }, 'has no records') }
@@ -118,11 +128,15 @@ async function rowMarks(
   schema: RecordSchema,
   settings: ReadSettings,
 ): Promise<RowMarks> {
-  if (settings.reader || !(schema.rating || namesSplit(first, schema))) return {}
+  if (readsBefore(4, settings) || !(schema.rating || namesSplit(first, schema))) return {}
   // Not imported, because browser peers bundle this too.
   const changed = file.file?.lastModified ?? process.getBuiltinModule('node:fs').statSync(file.path).ctimeMs
-  const key = JSON.stringify([file.path, file.bytes, changed, schema])
-  const marks = knownMarks.get(key) ?? (await findRowMarks(readRawRecords(file, settings), first, schema))
+  const key = JSON.stringify([file.path, file.bytes, changed, schema, settings.reader, settings.fields])
+  const records = readRawRecords(file, settings)
+  const isGuessed = settings.reader && !schema.split
+  const marks =
+    knownMarks.get(key) ??
+    (await (isGuessed ? findRowMarks(records, first, schema) : surveyRows(records, schema, file.path)))
   if (knownMarks.size < MOST_KNOWN) knownMarks.set(key, marks)
   return marks
 }
@@ -151,10 +165,17 @@ function binaryFile(path: string): Unusable {
  * @throws MurmurError `DATA_INVALID`
  */
 export function requireFields({ files }: Survey, fields: Fields | undefined): void {
-  if (!fields || files.some(({ schema }) => schema?.name === 'data.fields')) return
-  const { path, schema, ignored = [] } = files[0]!
-  const found = schema ? `the fields ${listSome([...columnsRead(schema), ...ignored], 12)}` : 'plain text'
-  throw invalidData({ path }, `found ${found}, but data.fields names ${listSome(Object.values(fields).flat(), 12)}`)
+  const namesIn = ({ schema, ignored = [] }: SurveyedFile): string[] =>
+    schema ? [...columnsRead(schema), ...ignored] : []
+  const roles = files.some(({ schema }) => schema?.name === 'data.fields') ? undefined : contentFields(fields)
+  const missing = extraColumns(fields).filter(name => !files.some(file => findColumn(namesIn(file), name)))
+  if (!roles && missing.length === 0) return
+  const first = files[0]!
+  const found = first.schema ? `the fields ${listSome(namesIn(first), 12)}` : 'plain text'
+  throw invalidData(
+    { path: first.path },
+    `found ${found}, but data.fields names ${listSome(Object.values(roles ?? missing).flat(), 12)}`,
+  )
 }
 
 export const skipWarnings = (skipped: readonly SkippedFile[]): string[] =>

@@ -4,6 +4,14 @@ import type { RawRecord, Recognises } from './raw-record.ts'
 import { isTrainingSplit, splitOfName } from './split-names.ts'
 import type { Sheet } from './xlsx-sheets.ts'
 
+interface XlsxInit {
+  path: string
+  recognises: Recognises
+  /** Whether sheets of these names are splits. */
+  divides(names: readonly string[]): boolean
+  isEarlier: boolean
+}
+
 interface Table {
   sheet: Sheet
   /** The number of the header's row. */
@@ -17,7 +25,7 @@ interface Table {
  */
 export async function* xlsxRecords(
   source: Pick<Corpus, 'bytes' | 'read'>,
-  { path, recognises, isEarlier }: { path: string; recognises: Recognises; isEarlier: boolean },
+  { path, recognises, divides, isEarlier }: XlsxInit,
 ): AsyncGenerator<RawRecord> {
   const { xlsxSheets } = await import('./xlsx-sheets.ts')
   const sheets = (await xlsxSheets(source, path, isEarlier)).filter(({ rows }) => rows.size > 0)
@@ -32,8 +40,9 @@ export async function* xlsxRecords(
     .filter(sheet => !tables.some(table => table.sheet === sheet))
     .map(({ name }) => `the sheet ${name}`)
   const unnamed = tables.some(({ sheet }) => isTrainingSplit(sheet.name)) ? 'other' : 'train'
+  const isDivided = divides(tables.map(({ sheet }) => sheet.name))
   for (const table of tables) {
-    const split = splitOfName(table.sheet.name) ?? unnamed
+    const split = isDivided ? (splitOfName(table.sheet.name) ?? unnamed) : 'train'
     for (const record of recordsOf(table, path, unread)) yield { ...record, split }
   }
 }

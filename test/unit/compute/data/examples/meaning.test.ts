@@ -16,6 +16,8 @@ const named = (prompt: string | string[], completion: string, more = {}) => ({
   fields: { prompt, completion, ...more },
 })
 
+const BY_NAMES = { fields: { split: 'names' } }
+
 /** Each example as text, with «what is trained» marked. */
 async function read(path: string, settings: Partial<TextConfig> = {}, jinja?: string) {
   const format = jinja ? { template: { jinja }, begins: [], ends: ['$'.charCodeAt(0)] } : undefined
@@ -80,7 +82,7 @@ test('keys of later records, keys of messages and unnamed columns are named', as
 test('answers that are marked as bad are left out', async t => {
   const { answers, warnings } = await read('thumbs.jsonl')
   t.deepEqual(new Set(answers), new Set(['Shelf 2.', 'Shelf 4.']))
-  t.regex(warnings, /^Skipped 6 records whose label is false/)
+  t.regex(warnings, /^Skipped 6 records rated as bad/)
   t.deepEqual(
     (await read(fileWith('a.csv', 'prompt,completion,Label\na,good,TRUE\nb,bad,False\nc,unrated,'))).answers,
     ['good', 'unrated'],
@@ -114,7 +116,7 @@ test('values stay as written', async t => {
 })
 
 test('a workbook gives its cells as they are shown, and names what it leaves out', async t => {
-  const { answers, warnings } = await read('formats.xlsx')
+  const { answers, warnings } = await read('formats.xlsx', BY_NAMES)
   t.deepEqual(answers, [
     '00501',
     '4.50',
@@ -161,7 +163,8 @@ test('split files mean what they say', async t => {
     ['data/train-00000-of-00001.jsonl', 'data/test-00000-of-00001.jsonl README.md'],
     ['train/blood_test.jsonl', 'dev/0.jsonl test/0.jsonl'],
     ['wiki.train.txt', 'wiki.valid.txt wiki.test.txt'],
-    ['blood_test.jsonl latest.jsonl', 'Test.jsonl'],
+    ['blood_test.jsonl latest.jsonl', 'empty.bin'],
+    ['train_sft-00000-of-00003-a1f.jsonl', 'test_sft-00000-of-00001-9c.jsonl'],
     ['test/a.py train.py', 'empty.bin'],
   ] as const) {
     const content = (name: string): string =>
@@ -278,15 +281,17 @@ test('a column or the sheets split a file', async t => {
   t.deepEqual(await counts('three-sheets.xlsx', {}, 3), [30, 0])
   const rows = (...splits: string[]): string =>
     `prompt,completion,Split\n${splits.map((split, i) => `a,${i},${split}`).join('\n')}`
-  t.deepEqual((await read(table(rows('unsupervised', ' Train', 'TEST')))).answers, ['1'])
+  t.deepEqual((await read(table(rows('unsupervised', ' Train', 'TEST')), { fields: { split: 'split' } })).answers, [
+    '1',
+  ])
   t.deepEqual((await read(table(rows('holdout', '')))).answers, ['1'])
   t.regex((await read(table(rows('2:1', '3:1')))).warnings, /^Not read: Split/)
   t.regex((await read(table(rows('test')))).warnings, /^Used for training, though/)
   t.deepEqual(await counts(folderWith({ 'a.csv': rows('train'), 'b.csv': rows('test', 'dev') })), [1, 1])
 })
 
-test('beside a training split, files of other names are left out', async t => {
-  const trained = async (names: string, reader?: number): Promise<string> => {
+test('beside a training split, a stored run leaves out files of other names', async t => {
+  const trained = async (names: string, reader = 4): Promise<string> => {
     const files = names.split(' ').map(name => [name, name.endsWith('.txt') ? 'a' : '{"text": "a"}'])
     const found = await findTextFiles({ paths: [folderWith(Object.fromEntries(files))], directory }, { reader })
     return found.files.map(({ name }) => name).join(' ')
@@ -310,14 +315,14 @@ test('split names are recognised as people spell them, in folders and sheets', a
     ['qaTrain', 'qaTest'],
     ['TrainingExamples', 'TestExamples'],
   ] as const) {
-    t.deepEqual((await read(folder(train, held))).answers, [train])
+    t.deepEqual((await read(folder(train, held), BY_NAMES)).answers, [train])
     t.deepEqual(await counts(folder(train, held), {}, 3), [2, 0], held)
 
     const zip = new ZipArchive(new Uint8Array(readFileSync(join(directory, 'three-sheets.xlsx'))).buffer)
     const names = (await zip.readText('xl/workbook.xml'))!
     await zip.write('xl/workbook.xml', names.replace(/"train"/i, `"${train}"`).replace(/"test"/i, `"${held}"`))
     const book = fileWith('a.xlsx', new Uint8Array(zip.toArrayBuffer()))
-    t.deepEqual([...(await counts(book)), ...(await counts(book, { purpose: 'test' }))], [30, 6, 9, 0], held)
+    t.deepEqual([...(await counts(book, {}, 4)), ...(await counts(book, { purpose: 'test' }, 4))], [30, 6, 9, 0], held)
   }
   t.like(await read(folder('DevOps', 'LATEST', 'Ops')), { answers: ['DevOps', 'LATEST', 'Ops'], warnings: '' })
   const unsure = await read(folder('blood_test', 'x-ray'))
@@ -332,7 +337,6 @@ test('a column such as set or subset splits a file only if it holds nothing but 
     t.deepEqual(await counts(rows(name, 'train', 'Training', 'validate', 'Test set')), [2, 1], name)
   t.deepEqual(await counts(rows('set', 'train', 'test'), {}, 3), [2, 0])
   for (const topics of [
-    ['train', 'test', 'bus'],
     ['human_eval', 'train'],
     ['training', ''],
   ])
@@ -349,23 +353,29 @@ test('a JSON object may hold a list for each split', async t => {
 test('a split or bad rating that the first record lacks is refused, not trained on', async t => {
   const file = (mark: object) => fileWith('a.jsonl', jsonl(pairs({}, mark)))
   await t.throwsAsync(read(file({ split: 'test' })), { code: 'DATA_INVALID', message: /line 2: .*"split": null/ })
-  await t.throwsAsync(read(file({ label: 0 })), { code: 'DATA_INVALID', message: /line 2: .*"label": null/ })
+  await t.throwsAsync(read(file({ label: 0 }), { reader: 4 }), {
+    code: 'DATA_INVALID',
+    message: /line 2: .*"label": null/,
+  })
   for (const [key, value] of Object.entries({ split: 'test', label: 0 })) {
     const mended = fileWith('a.jsonl', jsonl(pairs({ [key]: null }, { [key]: value }, {})))
-    t.deepEqual((await read(mended)).answers, ['0', '2'])
+    t.deepEqual((await read(mended, { fields: { [key === 'label' ? 'rating' : key]: key } })).answers, ['0', '2'])
     t.deepEqual((await read(file({ [key]: value }), { reader: 3 })).answers, ['0', '1'])
   }
   t.deepEqual((await read(file({ label: false }))).answers, ['0'])
   t.deepEqual((await read(file({ split: 'train', label: 1 }))).answers, ['0', '1'])
 })
 
-test('a rating column of good and bad counts as a label does', async t => {
+test('in a stored run, a rating column of good and bad counts as a label does', async t => {
   const path = table('prompt,completion,Rating\na,0,good\na,1,bad')
-  t.deepEqual([(await read(path)).answers, (await read(path, { reader: 3 })).answers], [['0'], ['0', '1']])
+  t.deepEqual(
+    [(await read(path, { reader: 4 })).answers, (await read(path, { reader: 3 })).answers],
+    [['0'], ['0', '1']],
+  )
 })
 
-test('a label of 0 marks a bad answer, unless it is one of several classes', async t => {
-  const kept = async (labels: string, reader?: number): Promise<string> => {
+test('in a stored run, a label of 0 marks a bad answer, unless it is one of several classes', async t => {
+  const kept = async (labels: string, reader = 4): Promise<string> => {
     const rows = labels.split(' ').map(label => `a,${label},${label}`)
     return (await read(table(['prompt,completion,label', ...rows].join('\n')), { reader })).answers.join(' ')
   }
@@ -375,6 +385,110 @@ test('a label of 0 marks a bad answer, unless it is one of several classes', asy
   )
   t.is(await kept('０ 1e0 NaN'), '1e0 NaN')
   t.deepEqual([await kept('0 1 2'), await kept('-1 0 1'), await kept('0 1', 3)], ['0 1 2', '-1 0 1', '0 1'])
+})
+
+/** Rows whose answers count from 0, with one more column. */
+const marked = (column: string, cells: string): string =>
+  table(
+    `question,answer,${column}\n${cells
+      .split('|')
+      .map((cell, i) => `a,${i},${cell}`)
+      .join('\n')}`,
+  )
+
+/** One row in each file, likewise. */
+const filesNamed = (names: string): string =>
+  folderWith(Object.fromEntries(names.split(' ').map((name, i) => [`${name}.csv`, `question,answer\na,${i}`])))
+
+test('what has two meanings is refused with the setting for each, and both work', async t => {
+  for (const [path, key, value, kept] of [
+    [marked('label', '0|1|0'), 'rating', 'label', '1'],
+    [marked('label', 'true|false|true'), 'rating', 'label', '0,2'],
+    [marked('Rating', 'good|bad|'), 'rating', 'Rating', '0,2'],
+    [table('question,answer,rating\na,0,0\na,1,1\na,2,1\nTotal,,2'), 'rating', 'rating', '1,2'],
+    [marked('split', 'train|test|legs'), 'split', 'split', '0'],
+    [marked('split', 'train|test|'), 'split', 'split', '0'],
+    [marked('set', 'train|test|bus'), 'split', 'set', '0'],
+    [filesNamed('billing testing training'), 'split', 'names', '2'],
+    [filesNamed('blood blood_test diet'), 'split', 'names', '0,2'],
+  ] as const) {
+    const message = new RegExp(`--set data.fields.${key}=${value};.*--set data.fields.${key}=none$`)
+    await t.throwsAsync(read(path), { code: 'DATA_INVALID', message })
+    t.is((await read(path, { fields: { [key]: value } })).answers.join(), kept)
+    t.is((await read(path, { fields: { [key]: 'none' } })).answers.toSorted().join(), '0,1,2')
+  }
+  await t.throwsAsync(read('formats.xlsx'), { message: /may be splits or topics/ })
+})
+
+test('topics are no splits, but stay so in a stored run', async t => {
+  for (const path of [
+    filesNamed('blood_test diet strength_training'),
+    filesNamed('billing diet training'),
+    marked('split', 'legs|arms|circuit training'),
+  ])
+    t.deepEqual([(await read(path)).answers.join(), (await read(path, { reader: 4 })).answers.join()], ['0,1,2', '2'])
+})
+
+test('a named column may have any name, but must be there and hold what it is named for', async t => {
+  t.deepEqual((await read(marked('ok', 'no|yes'), { fields: { rating: 'ok' } })).answers, ['1'])
+  t.deepEqual((await read(marked('phase', 'test|train'), { fields: { split: 'phase' } })).answers, ['1'])
+  for (const [fields, message] of [
+    [{ rating: 'ok' }, /line 3: the column ok holds "#ref!"/],
+    [{ split: 'ok' }, /expected train, validation or test/],
+    [{ reasoning: 'why' }, /data.fields names why$/],
+  ] as const)
+    await t.throwsAsync(read(marked('ok', '1|#REF!'), { fields }), { message })
+})
+
+test('every row that is not used is counted', async t => {
+  const folder = folderWith({
+    'train.jsonl': jsonl(pairs({ label: false }, {}, {}, { completion: '' }, {})),
+    'dev.jsonl': jsonl(pairs({ completion: '1' })),
+    'test.jsonl': jsonl(pairs({}, {}, {}, {})),
+  })
+  t.is((await openFiles(folder)).skipped, 3 + 4)
+  t.is((await openFiles('split-column.csv', {}, { directory })).skipped, 9)
+})
+
+const [ASKED, ANSWERED] = [
+  { role: 'user', content: 'A' },
+  { role: 'assistant', content: 'B' },
+]
+const record = (value: object): string => fileWith('a.json', JSON.stringify(value))
+const withParts = (...content: object[]): string => record({ messages: [ASKED, { ...ANSWERED, content }] })
+
+test('preferences train the chosen answer, with their tools', async t => {
+  const tools = [{ name: 'stock' }]
+  const { texts } = await read(record({ messages: [ASKED, ANSWERED], tools }))
+  t.regex(texts[0]!, /stock/)
+  for (const value of [
+    { messages: [ASKED], chosen: ANSWERED, tools },
+    { messages: [ASKED, ANSWERED], chosen: [ASKED, ANSWERED], tools },
+    { prompt: 'A', chosen: 'B', tools },
+    { input: { messages: [ASKED], tools }, preferred_output: [ANSWERED] },
+  ])
+    t.deepEqual((await read(record(value))).texts, texts)
+})
+
+test('reasoning may be a content part or a column, or be left out', async t => {
+  const jinja = '{% for m in messages %}{{ m.reasoning_content or "" }}|{{ m.content }}{% endfor %}'
+  const parts = withParts({ type: 'reasoning', text: 'R' }, { type: 'text', text: 'B' })
+  for (const [path, settings, answer] of [
+    [parts, {}, 'R|B$'],
+    [parts, { fields: { reasoning: 'none' } }, '|B$'],
+    [parts, { reader: 4 }, '|R\nB$'],
+    [marked('why', 'R'), { fields: { reasoning: 'why' } }, 'R|0$'],
+  ] as const)
+    t.deepEqual((await read(path, settings, jinja)).answers, [answer])
+})
+
+test('a table by columns gives rows, and other structure is refused or named', async t => {
+  for (const cells of [{ 3: 'a', 7: 'b' }, ['a', 'b']])
+    t.like(await read(record({ prompt: cells, completion: cells })), { texts: ['a«a»', 'b«b»'], warnings: '' })
+  const lists = { prompt: ['a', 'b'], completion: ['good', 'bad'] }
+  t.regex((await read(record([lists, lists]))).warnings, /^In 2 examples, a list or object is read as JSON/)
+  await t.throwsAsync(read(withParts({ type: 'text', text: 'B', train: false })), { message: /only whole answers/ })
+  await t.throwsAsync(read(withParts({ type: 'tool_result', text: 'B' })), { message: /only text among/ })
 })
 
 test('hidden rows and rows that a quote has joined are counted', async t => {

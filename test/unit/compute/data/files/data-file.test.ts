@@ -106,7 +106,14 @@ test('records and their lines do not depend on where reads end', async t => {
       for (let at = 0; at < bytes.length; at += size) yield bytes.subarray(at, at + size)
     }
     t.deepEqual(
-      await Array.fromAsync(jsonRecords(decodeText(pieces(), 'utf-8', 'a'), 'a', () => true)),
+      await Array.fromAsync(
+        jsonRecords(decodeText(pieces(), 'utf-8', 'a'), {
+          path: 'a',
+          recognises: () => true,
+          parse: JSON.parse,
+          hasColumns: true,
+        }),
+      ),
       recordsOf(pairs).map((value, i) => ({ value, place: { path: 'a', line: i + 1 } })),
     )
   })
