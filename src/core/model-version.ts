@@ -1,25 +1,57 @@
 import * as z from 'zod'
 
-/** Each start of a site begins a log. So many fit into a message. */
-export const MOST_LOGS = 1024
+/** So many fit into a message. */
+export const MOST_AUTHORS = 256
 
-export const shortHash = z.string().regex(/^[0-9a-f]{16}$/)
+/** Counts of other sites lag, so work is about equal within this ratio of what two models lack, these steps a site, and this share. */
+const ABOUT_EQUAL = { ratio: 1.1, steps: 8, share: 0.05 }
 
-export const countsByLog = z.record(shortHash, z.int().min(0)).refine(counts => Object.keys(counts).length <= MOST_LOGS)
+const count = z
+  .int()
+  .min(0)
+  .max(2 ** 40)
+const position = z
+  .number()
+  .min(0)
+  .max(2 ** 40)
 
-/** Names the values of a model that sites share: its start, and how many updates of each log have been added. */
-export const modelVersion = z.object({ base: shortHash, counts: countsByLog })
+/** A stretch of the run, in which the model's holder made `steps` without some site. */
+const gapSchema = z.object({
+  from: position,
+  to: position,
+  steps: count,
+  reason: z.enum(['absent', 'late', 'slow', 'stopped-early', 'not-averaged']),
+})
+
+/** Says whose steps a model holds, under any algorithm. */
+export const modelVersion = z.object({
+  /** The organizer's rollback orders that it has followed. This outranks any work. */
+  rollbacks: count,
+  /** Share of the run that it has been trained for; absent where sites train freely. */
+  done: z.number().min(0).max(1).optional(),
+  /** The same in its holder's steps, unless the run has a deadline. Gaps have this unit. */
+  position,
+  /** By peer id: its steps in the model, and the latest stretch that it missed. */
+  sites: z
+    .record(z.string().max(128), z.object({ steps: count, gap: gapSchema.optional().catch(undefined) }))
+    .refine(sites => Object.keys(sites).length <= MOST_AUTHORS),
+})
 
 export type ModelVersion = z.output<typeof modelVersion>
 
-/** Equal for equal versions. */
-export const versionKey = ({ base, counts }: ModelVersion): string =>
-  [
-    base,
-    ...Object.entries(counts)
-      .flatMap(([log, count]) => (count > 0 ? `${log}:${count}` : []))
-      .sort(),
-  ].join()
+export type Gap = z.output<typeof gapSchema>
 
-export const updatesIn = ({ counts }: ModelVersion): number =>
-  Object.values(counts).reduce((sum, count) => sum + count, 0)
+export const stepsOf = ({ sites }: ModelVersion, site: string): number => sites[site]?.steps ?? 0
+
+export const workIn = ({ sites }: ModelVersion): number =>
+  Object.values(sites).reduce((sum, { steps }) => sum + steps, 0)
+
+const onlyIn = (a: ModelVersion, b: ModelVersion): number =>
+  Object.keys(a.sites).reduce((sum, site) => sum + Math.max(0, stepsOf(a, site) - stepsOf(b, site)), 0)
+
+/** Whether `a` has followed a later rollback than `b`, or holds clearly more work. */
+export function outranks(a: ModelVersion, b: ModelVersion): boolean {
+  if (a.rollbacks !== b.rollbacks) return a.rollbacks > b.rollbacks
+  const margin = Math.min(ABOUT_EQUAL.steps * Object.keys(a.sites).length, ABOUT_EQUAL.share * workIn(a))
+  return onlyIn(a, b) > ABOUT_EQUAL.ratio * onlyIn(b, a) + margin
+}

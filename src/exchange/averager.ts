@@ -2,8 +2,8 @@ import type { Clock } from '../core/clock.ts'
 import type { Delivery } from '../core/delivery.ts'
 import { addOutcome, type ExchangeCounts, noExchanges } from '../core/exchange-counts.ts'
 import type { Shard, TensorSlot } from '../core/layout.ts'
+import type { LogCounts } from '../core/log-counts.ts'
 import type { LongSource, LongVector } from '../core/long-vector.ts'
-import type { ModelVersion } from '../core/model-version.ts'
 import type { GradientReducer, ParameterHost } from '../core/parameters.ts'
 import type { ProcessorTime } from '../core/processor-time.ts'
 import type { Random } from '../core/random.ts'
@@ -61,11 +61,11 @@ export interface OuterOptimizer {
 
 /** A model that all sites hold beside their own. Checkpoints, joiners and the result get this one. */
 export interface SharedModel {
-  /** After `agree`: the model itself, which changes no more. */
-  readonly final: { parameters: Float32Array; version: ModelVersion } | undefined
+  /** After `agree`: the model itself, which changes no more, and the sites that had the same. */
+  readonly final: { parameters: Float32Array; version: LogCounts; holders?: readonly PeerId[] } | undefined
   /** Whether the trainer has parameters that it will never publish, because it has trained alone. */
   readonly isBehindTrainer: boolean
-  /** Whether this site cannot follow the others by updates, and needs to `catchUp`. */
+  /** Whether updates cannot take this site and some other to one model, so that `branches` is worth asking. */
   readonly isForked: boolean
   /** Cheap to read. Undefined in this site's first steps, and final after `flush`. */
   readonly delivery?: Delivery | undefined
@@ -74,13 +74,15 @@ export interface SharedModel {
    * @param version @default they are a new start
    * @param values @default the trainer's
    */
-  reset(version?: ModelVersion, values?: LongSource): Promise<void>
-  copy(into: LongVector): Promise<ModelVersion>
+  reset(version?: LogCounts, values?: LongSource): Promise<void>
+  copy(into: LongVector): Promise<LogCounts>
   /** The same for another member, with all that the trainer has learned alone. */
-  lend(into: LongVector): Promise<ModelVersion>
+  lend(into: LongVector): Promise<LogCounts>
+  /** Groups this site and those that answer by the model to which stored updates can take them. It is in none if most refuse its updates. @default there is one */
+  branches?(sites: readonly PeerId[], signal: AbortSignal): Promise<PeerId[][]>
   /**
    * Gives the trainer the updates that it has missed. The averager must be stopped.
-   * @returns the sites whose model it has to fetch instead; none if the updates sufficed
+   * @returns the sites whose model is faster to fetch; none if the updates sufficed
    */
   catchUp(step: number, signal: AbortSignal): Promise<PeerId[]>
   /** If publishing lags training by more than these steps: resolves when it has caught up. */

@@ -28,6 +28,7 @@ import type { PrivacyBudget } from './progress/privacy-budget.ts'
 import { ProgressMeter } from './progress/progress-meter.ts'
 import { contributionOf, RunProgress } from './progress/run-progress.ts'
 import { quorumWaiver } from './progress/start-rule.ts'
+import { Recovery } from './recovery/recovery.ts'
 import { Scorecard, type ScorecardComponents, type ScorecardInit } from './report/scorecard.ts'
 import { Validation } from './report/validation.ts'
 import { confined } from './secure/boundary.ts'
@@ -71,7 +72,7 @@ export interface Peer {
 }
 
 /** The same peer on a real mesh, in one process and in virtual time: the components decide. @throws MurmurError `USAGE` */
-export function createPeer(components: PeerComponents, init: PeerInit): Peer {
+export function createPeer(components: PeerComponents, init: PeerInit): Peer & Pick<Recovery, 'rollBack'> {
   const transport = withSparseState(confined(components.transport, init.specification), init.specification)
   return new TrainingPeer({ ...components, transport }, init)
 }
@@ -83,6 +84,9 @@ export function createPeer(components: PeerComponents, init: PeerInit): Peer {
 const LAST_CHECKPOINT_MS = 2000
 /** The same at the end of a run, where nobody has asked to stop and a busy disk must not cost the result. */
 const FINAL_CHECKPOINT_MS = 60_000
+
+/** However few the steps, a checkpoint follows the last after this long, unless writing would take more than this share of the time. */
+const CHECKPOINTS = { ms: 300_000, share: 0.05 }
 
 /** Minimum write throughput, bytes a millisecond: a slower disk counts as hung. */
 const SLOWEST_DISK = 20_000
@@ -104,8 +108,10 @@ class TrainingPeer implements Peer {
   readonly #validation: Validation
   readonly #keepers: Keepers
   readonly #steering: Steering
+  readonly #recovery: Recovery
   readonly #secure: SecureCourse | undefined
   readonly #checkpoint: SingleFlight
+  #checkpointDueAt = Infinity
   /** The user's wish to stop, once training has begun. */
   #interrupted: AbortSignal | undefined
   /** From the start of a pause until the first step after it. */
@@ -129,6 +135,7 @@ class TrainingPeer implements Peer {
     )
     this.#collection = new PartCollection(components, this.#member, init)
     this.#progress = new RunProgress(components, this.#member, init, lingerMs(init))
+
     this.#member.course = this.#progress
     this.#budget = new Budget({ ...components, plan: this.#progress.plan }, this.#member, init.specification)
     this.#scorecard = new Scorecard(components, this.#member, this.#progress, init)
@@ -138,10 +145,15 @@ class TrainingPeer implements Peer {
     )
     this.#keepers = new Keepers(components, this.#member, this.#progress, init.specification)
     const { commonMean: mean } = this.#member
-    const site = { ...components, member: this.#member, progress: this.#progress }
+    this.#checkpoint = new SingleFlight(() => this.#warnIfFailing('checkpoint-failed', () => this.#save()))
+    const parts = { ...components, transport, member: this.#member, progress: this.#progress }
+    this.#recovery = new Recovery(
+      { ...parts, checkpoint: this.#checkpoint, keep: (...aside) => this.#keep(...aside) },
+      init,
+    )
+    const site = { ...parts, recovery: this.#recovery }
     this.#secure = mean && new SecureCourse({ ...site, mean }, init.waitTimeout)
     this.#steering = new Steering(site, init.specification)
-    this.#checkpoint = new SingleFlight(() => this.#warnIfFailing('checkpoint-failed', () => this.#save()))
   }
 
   async run(stop: AbortSignal): Promise<number | undefined> {
@@ -154,7 +166,7 @@ class TrainingPeer implements Peer {
       await this.#progress.reports.start()
       await this.#keepers.start()
       if (!(await this.#c.pauseReason?.())) await this.#scorecard.measureInitial(signal)
-      await this.#versions.follow(this.#member.join(signal))
+      await this.#versions.follow(this.#recovery.join(signal))
       await this.#resumeOuter()
       this.#progress.onJoined()
       this.#steering.start()
@@ -176,6 +188,10 @@ class TrainingPeer implements Peer {
     })
     if (failure) throw failure.error
     return this.#member.part?.movesTo
+  }
+
+  rollBack(...order: Parameters<Recovery['rollBack']>): Promise<boolean> {
+    return this.#recovery.rollBack(...order)
   }
 
   /** Not after catching up: the other sites then have a newer state, and hand it over. */
@@ -207,7 +223,8 @@ class TrainingPeer implements Peer {
     const measured = part ? undefined : this.#scorecard.measureBefore(signal)
     // A joiner completes the quorum only when it can train, but a founder must hold back joiners from the start.
     if (this.#init.introducer) await measured
-    membership.update({ state: 'training', ...this.#member.progress })
+    const { quorum = 1 } = this.#init
+    membership.update({ state: 'training', ...this.#member.progress, quorum: quorum > 1 ? quorum : undefined })
     await measured
     this.#c.trainer.onJoined?.()
     this.#warnIfUnheard()
@@ -254,7 +271,7 @@ class TrainingPeer implements Peer {
     }
     if (over.aborted) return false
     await this.#checkpoint.idle() // catching up reuses the vectors that it writes
-    await this.#member.resume(signal)
+    await this.#recovery.resume(signal)
     this.#pause = 'resumed'
     return true
   }
@@ -266,28 +283,41 @@ class TrainingPeer implements Peer {
   }
 
   async #takeSteps(signal: AbortSignal): Promise<void> {
-    const { averager } = this.#member.averaging
-    const { reduceGradient } = averager
-    const barriers = this.#secure ?? averager.barriers
+    const { privacy } = this.#c
+    await this.#recovery.during(interrupted => this.#stepUntil(interrupted, this.#over(signal)), signal)
+    if (privacy && this.#budget.endsEarly) this.#sayPrivacySpent(privacy)
+  }
+
+  /** @param interrupted ends waits at once, and training as soon as no step is cut short by that */
+  async #stepUntil(interrupted: AbortSignal, over: AbortSignal): Promise<void> {
+    const { reduceGradient } = this.#recovery
+    const { models } = this.#progress
+    const barriers = this.#secure ?? this.#member.averaging.averager.barriers
     const finished = () => this.#member.progress.step
     const { privacy, throttle, trainer } = this.#c
-    const over = this.#over(signal)
+    const either = AbortSignal.any([interrupted, over])
     this.#budget.followSwarm()
     const advance = async (permitted: number): Promise<void> => {
       const barrier = barriers?.after(finished()) ?? Infinity
       const affordable = finished() + ((await privacy?.reserve()) ?? Infinity)
       const until = Math.min(barrier, this.#budget.lastStep(), affordable, permitted)
-      await trainer.run(until, report => this.#onStep(report), over, reduceGradient)
-      if (finished() !== barrier || over.aborted) return
-      await barriers?.synchronize(barrier, over)
+      const signal = Math.min(barrier, permitted) === Infinity ? either : over
+      models.isStepping = true
+      await trainer
+        .run(until, report => this.#onStep(report), signal, reduceGradient)
+        .finally(() => {
+          models.isStepping = false
+        })
+      if (finished() !== barrier || either.aborted) return
+      await barriers?.synchronize(barrier, either)
       this.#validation.onRound(barrier)
     }
-    if (finished() < this.#budget.lastStep()) await this.#secure?.synchronize(finished(), over)
+    if (finished() < this.#budget.lastStep()) await this.#secure?.synchronize(finished(), either)
     do {
-      const permitted = await this.#progress.permit(over)
+      const permitted = await this.#progress.permit(either)
+      if (interrupted.aborted) return
       await (throttle ? throttle(() => advance(finished() + 1), over) : advance(permitted))
-    } while (finished() < this.#budget.lastStep() && !over.aborted)
-    if (privacy && this.#budget.endsEarly) this.#sayPrivacySpent(privacy)
+    } while (finished() < this.#budget.lastStep() && !either.aborted)
   }
 
   #warnIfUnheard(): void {
@@ -340,7 +370,7 @@ class TrainingPeer implements Peer {
     this.#member.onStep(step)
     this.#scorecard.onStep()
     this.#validation.onStep(step)
-    if (step % checkpoint.every === 0) this.#checkpoint.start()
+    if (step % checkpoint.every === 0 || this.#c.clock.now() >= this.#checkpointDueAt) this.#checkpoint.start()
   }
 
   /** Still a partner for the others. */
@@ -349,20 +379,27 @@ class TrainingPeer implements Peer {
     const progress = this.#progress
     progress.onFinished()
     await this.#checkpoint.idle() // it reads the state that the final mean changes
-    await this.#steering.catchUp(signal)
+
     // Peers without text train on until those with text have finished.
     if (this.#member.part && !this.#member.averages) this.#member.membership.update({ state: 'lingering' })
     const evaluate = () => this.#validation.measure(signal)
-    const keep = async (state: ModelState, folder: AsideFolder): Promise<string | undefined> => {
-      const failed = (error: unknown): undefined => void warn(this.#c.telemetry, 'checkpoint-failed', error)
-      return (await pagedStore(this.#c.checkpoints).writeAside?.(state, folder).catch(failed))?.path
-    }
+    const keep = this.#keep.bind(this)
     const save = (state?: ModelState): Promise<void> =>
       this.#warnIfFailing('checkpoint-failed', () => this.#save(state))
     const parts = { progress, scorecard: this.#scorecard, keepers: this.#keepers, secure: this.#secure }
-    await endRun(this.#c, this.#member, { ...this.#init, ...parts, evaluate, keep, save }, signal)
+    await endRun(
+      this.#c,
+      this.#member,
+      { ...this.#init, ...parts, recovery: this.#recovery, evaluate, keep, save },
+      signal,
+    )
     await this.#collection.finish(signal)
     await this.#member.part?.serveOut(this.#init.linger ?? DEFAULT_LINGER, signal)
+  }
+
+  async #keep(state: ModelState, folder: AsideFolder): Promise<string | undefined> {
+    const failed = (error: unknown): undefined => void warn(this.#c.telemetry, 'checkpoint-failed', error)
+    return (await pagedStore(this.#c.checkpoints).writeAside?.(state, folder).catch(failed))?.path
   }
 
   /** @param failure why training ended, if it failed */
@@ -372,6 +409,7 @@ class TrainingPeer implements Peer {
     this.#enter('stopping')
     this.#progress.reports.stop()
     this.#steering.stop()
+    this.#recovery.close()
     this.#keepers.stop()
     await this.#member.leave()
     try {
@@ -415,6 +453,7 @@ class TrainingPeer implements Peer {
   async #write(taken: ModelState | undefined): Promise<number> {
     const { clock, trainer, checkpoints, telemetry } = this.#c
     const start = clock.now()
+    this.#checkpointDueAt = start + CHECKPOINTS.ms
     const { version, ...state } = taken
       ? { ...taken, version: undefined }
       : await stateToKeep(trainer, this.#member.shared)
@@ -430,12 +469,14 @@ class TrainingPeer implements Peer {
       .write({
         ...state,
         ...(common && { parameters: common }),
+        ...(this.#member.hasGoneBack && { replacesNewer: true }),
         tokens,
         othersTokens: others.counts(),
         hosts,
         progress: origin ? { sites: [], ...this.#progress.save(), ...origin } : this.#progress.save(),
       })
       .finally(() => taken ?? release(state.parameters))
+    this.#checkpointDueAt = start + Math.max(CHECKPOINTS.ms, (clock.now() - start) / CHECKPOINTS.share)
     await this.#scorecard.save()
     telemetry.record({ type: 'checkpoint', step: state.step, ...written, ms: clock.now() - start })
     return state.step

@@ -23,7 +23,6 @@ import { type Circle, circlesOf, inPieces } from './ending/circles.ts'
 import { HostedAveraging } from './hosting/hosted-averaging.ts'
 import { hostedLayout } from './hosting/hosted-layout.ts'
 import { PartHosting } from './hosting/part-hosting.ts'
-import { type CatchUpInit, type Course, catchUp } from './joining/catch-up.ts'
 import { ExpertHosting } from './joining/expert-hosting.ts'
 import { serveState } from './joining/serve-state.ts'
 import { MAX_COUNTS } from './joining/state-protocol.ts'
@@ -35,6 +34,7 @@ import { membershipOf } from './specification/heartbeat-scope.ts'
 import { runFeatures } from './specification/run-features.ts'
 import { runId } from './specification/run-id.ts'
 import type { RunSpecification } from './specification/schema.ts'
+import type { Pace } from './specification/sites.ts'
 
 export interface SwarmMemberComponents {
   /** Started. The peer leaves it running: its owner stops it. */
@@ -114,9 +114,11 @@ export class SwarmMember {
   /** What the other peers have trained on. */
   readonly others: SwarmTokens
   /** Set before `join`, by a peer that trains. */
-  course: Course | undefined
+  course: { pace: Pace } | undefined
   /** See `withdraw`. */
   isLeftOut = false
+  /** Whether its step has ever fallen in this session. */
+  hasGoneBack = false
   /** Steps before this session. */
   #firstStep: number
   readonly #c: SwarmMemberComponents
@@ -181,6 +183,10 @@ export class SwarmMember {
       throw new MurmurError({ code: 'USAGE', message: 'Secure aggregation needs peers that host the whole model' })
   }
 
+  get layout(): ParameterLayout {
+    return this.#layout
+  }
+
   /** Those that this peer hosts. */
   get shards(): readonly Shard[] {
     return this.#layout.shards
@@ -206,10 +212,13 @@ export class SwarmMember {
     return this.#init.averager !== undefined || this.#init.specification.averaging.algorithm !== 'none'
   }
 
-  /** Joins and gets the swarm's parameters if need be; from then on other peers may average with this one. */
-  async join(signal: AbortSignal): Promise<void> {
+  /**
+   * Joins the swarm; from then on other peers may average with this one.
+   * @param catchUp says whether it has taken the swarm's parameters
+   */
+  async join(signal: AbortSignal, catchUp: () => Promise<boolean>): Promise<void> {
     const { transport, trainer, clock, telemetry } = this.#c
-    const { introducer, resumed, alone, region, name } = this.#init
+    const { resumed, region, name } = this.#init
     telemetry.record({ type: 'state', state: 'connecting' })
     this.membership.update({ state: 'joining', shards: this.hosts, backend: trainer.description.backend, region, name })
     if (resumed?.progress?.version) await this.shared?.reset(resumed.progress.version)
@@ -247,17 +256,13 @@ export class SwarmMember {
       ready: () => this.#ready && !this.isLeftOut,
     })
     await this.membership.start(signal)
-    const isNew = introducer !== undefined && !resumed
-    // What it did not host in its last session is not the swarm's, even if peers do not average.
-    const hostsOthers = this.hosts.some(name => resumed?.hosts?.includes(name) === false)
-    const mayLag = !alone && (this.averages || hostsOthers)
-    const isBehind = (isNew || mayLag) && (await this.#catchUp(this.#init, signal))
+    const isBehind = await catchUp()
     await this.mixture?.start(isBehind, signal)
     this.#ready = true
     await this.averaging.averager.start()
   }
 
-  /** Trains alone for the rest of this session. It hosts nothing, so nobody averages with it or takes its parameters. */
+  /** Trains alone. It hosts nothing, so nobody averages with it or takes its parameters. */
   withdraw(): void {
     this.isLeftOut = true
     this.membership.update({ shards: [] })
@@ -273,27 +278,34 @@ export class SwarmMember {
   }
 
   /** Catches up as after a restart. The trainer must be idle. */
-  async resume(signal: AbortSignal): Promise<void> {
-    const { specification, alone } = this.#init
+  async resume(signal: AbortSignal, catchUp: () => Promise<boolean>): Promise<void> {
     this.#paused = false
     if (this.isLeftOut) return
     this.membership.update({ state: 'joining', shards: this.hosts })
-    const mayLag = !alone && this.averages && this.established().length > 0
-    const isBehind = mayLag && (await this.#catchUp({ specification, resumed: this.progress }, signal))
+    const isBehind = await catchUp()
     this.mixture = this.#createMixture()
     await this.mixture?.start(isBehind, signal)
     this.#ready = true
     await this.averaging.replace(this.shards)
   }
 
-  /** Takes the swarm's parameters in place of stale ones. The trainer must be idle. */
-  async rejoin(signal: AbortSignal): Promise<void> {
-    if (this.isLeftOut) return
+  /** Neither averages nor sends its parameters while they are replaced. The trainer must be idle. */
+  async whileAway<T>(state: 'training' | 'lingering', replace: () => Promise<T>): Promise<T> {
+    this.#ready = false
+    this.membership.update({ state: 'joining' })
     await this.averaging.stop()
-    await this.#catchUp({ specification: this.#init.specification, resumed: this.progress }, signal).finally(() =>
-      this.isLeftOut ? undefined : this.averaging.replace(this.shards),
-    )
-    this.#c.telemetry.record({ type: 'state', state: 'training', detail: 'rejoined the other sites' })
+    const replaced = await replace()
+    this.#ready = true
+    if (!this.isLeftOut) await this.averaging.replace(this.shards)
+    this.membership.update({ state, shards: this.isLeftOut ? [] : this.hosts, ...this.progress })
+    return replaced
+  }
+
+  /** Sets its step, without having trained. */
+  moveTo(step: number): void {
+    this.hasGoneBack ||= step < this.progress.step
+    this.progress = { ...this.progress, step }
+    this.#firstStep = step
   }
 
   /** Called when local steps are finished, `step` in all. Starts what is due and returns at once. */
@@ -328,7 +340,9 @@ export class SwarmMember {
 
   /** This peer's shards by the peers that host them too. */
   get circles(): readonly Circle[] {
-    const circles = circlesOf(this.shards, this.membership)
+    const circles = circlesOf(this.shards, {
+      peers: () => this.membership.peers().filter(({ peer }) => !this.averaging.gate.isApart(peer)),
+    })
     // Released peers expect the circles of built-in models whole.
     return this.#init.specification.model.kind === 'external' ? circles.flatMap(inPieces) : circles
   }
@@ -345,31 +359,6 @@ export class SwarmMember {
       .peers()
       .filter(isEstablished)
       .map(({ peer }) => peer)
-  }
-
-  /** @returns whether it took the swarm's parameters */
-  async #catchUp(init: CatchUpInit, signal: AbortSignal): Promise<boolean> {
-    const swarm = await catchUp(
-      {
-        ...this.#c,
-        membership: this.membership,
-        established: () => this.established(),
-        experts: this.experts,
-        shared: this.shared,
-        course: this.course?.pace.mode === 'free' ? undefined : this.course,
-        awaitsHeartbeat: this.course !== undefined && this.course.pace.sites !== 'replaceable',
-        layout: this.#layout,
-        run: this.#run,
-      },
-      init,
-      signal,
-    )
-    if (!swarm) return false
-    await declareCommon(this.#c.trainer, this.commonMean, 0)
-    this.others.adopt(swarm.counts, swarm.step * this.#c.trainer.description.tokensPerStep)
-    this.progress = { ...this.progress, step: swarm.step }
-    this.#firstStep = swarm.step
-    return true
   }
 
   #counts(): TokenCounts {

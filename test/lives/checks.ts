@@ -15,7 +15,7 @@ const stepsOf = (marks: readonly Mark[]): number => marks.reduce((sum, { steps }
 const holds = (model: Float32Array, mark: Mark): boolean => weightIn(model, mark) > 0.002
 const heldBy = (play: Play, model: Float32Array): Mark[] => play.marks.filter(mark => holds(model, mark))
 const has = ({ life }: Play, ...kinds: Fault['kind'][]): boolean => life.faults.some(({ kind }) => kinds.includes(kind))
-const isCalm = ({ life }: Play): boolean => life.faults.every(({ kind }) => kind === 'firewall')
+const isCalm = ({ life }: Play): boolean => life.faults.every(({ kind }) => kind === 'firewall' || kind === 'full-disk')
 const areEqual = (a: Float32Array, b: Float32Array): boolean => a.every((value, i) => value === b[i])
 
 /** A short run may end while sites are away. They then have nobody to agree with. */
@@ -66,6 +66,13 @@ const CHECKS: Record<string, (play: Play) => Iterable<string>> = {
     }
   },
 
+  *'a rollback holds'(play) {
+    const { kept, at = 0, sites = '' } = play.rollback ?? {}
+    if (!kept || !endsTogether(play) || [...sites].every(id => play.gone.has(id))) return
+    const undone = heldBy(play, play.models.a!).filter(mark => mark.at < at && weightIn(kept.parameters, mark) === 0)
+    if (undone.length > 0) yield `${stepsOf(undone)} steps from before the order are back in the model`
+  },
+
   *'work counts once'(play) {
     const weights = play.marks.map(mark => weightIn(play.models.a!, mark))
     if (Math.max(...weights) > 1.6) yield `some steps count ${Math.max(...weights).toFixed(1)} times`
@@ -76,7 +83,9 @@ const CHECKS: Record<string, (play: Play) => Iterable<string>> = {
   },
 
   *'true report'(play) {
-    if (isCalm(play)) for (const { by, message } of play.all('warning')) yield `${by} warns without a fault: ${message}`
+    if (isCalm(play))
+      for (const { by, message } of play.all('warning').filter(({ message }) => !/disk is full/.test(message)))
+        yield `${by} warns without a fault: ${message}`
     if (!endsTogether(play)) return
     const held = heldBy(play, play.models.a!)
     const steps = (id: string): number => stepsOf(held.filter(({ site }) => site === id))
@@ -96,9 +105,12 @@ const CHECKS: Record<string, (play: Play) => Iterable<string>> = {
   *'all train again'(play) {
     if (play.all('state').some(({ state, at }) => state === 'lingering' && at < play.orderAt)) return
     const seconds = 15 + (play.life.algorithm === 'secure' ? 10 : 4) * play.slowestStep
+    const trains = (id?: string): boolean =>
+      play.all('step', id).some(({ at }) => at > play.orderAt - seconds && at < play.orderAt)
+    const isAhead = (id: string): boolean =>
+      play.all('waiting', id).findLast(({ at }) => at < play.orderAt)?.wait?.reason === 'behind'
     for (const id of sitesOf(play))
-      if (!play.all('step', id).some(({ at }) => at > play.orderAt - seconds && at < play.orderAt))
-        yield `${id} stands still although the faults are over`
+      if (!trains(id) && !(isAhead(id) && trains())) yield `${id} stands still although the faults are over`
   },
 
   *'the step follows the model'(play) {

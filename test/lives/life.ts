@@ -57,8 +57,8 @@ export const STAGGER = 12
 export const calmAt = ({ faults }: Life): number =>
   Math.max(
     20,
-    ...faults.map(
-      ({ kind, to, sites }) => to + (kind === 'kill' || kind === 'stop' ? STAGGER * (sites.length - 1) : 0),
+    ...faults.map(({ kind, to, sites }) =>
+      kind === 'full-disk' ? 0 : to + (kind === 'kill' || kind === 'stop' ? STAGGER * (sites.length - 1) : 0),
     ),
   )
 
@@ -89,7 +89,7 @@ export function drawLife(seed: number): Life {
     algorithm,
     hasDeadline,
     length: pick(stream, [hasDeadline ? 100 : 30, 200, 400, 5000, 100_000, 100_000, 1_000_000]),
-    checkpointEvery: pick(stream, [10, 50, 1000]),
+    checkpointEvery: pick(stream, [10, 10, 50, 1000]),
     hasSmallStore: algorithm === 'sparse' && stream.integer(2) === 0,
     sites: Object.fromEntries(ids.map(id => [id, site(id)])),
     faults: drawFaults(stream, ids, count > fewestSites({ algorithm })),
@@ -114,10 +114,12 @@ function drawFaults(stream: Random, ids: readonly string[], hasSpare: boolean): 
     if (stream.integer(oneIn) === 0) faults.push({ kind, sites, at, to: at + pick(stream, lasts) })
   }
   const joiners = ids.slice(1)
-  maybe(2, 'kill', some(ids), [2, 20, 130])
-  maybe(4, 'kill', some(ids, Math.min(6, ids.length)), [2, 20])
+  maybe(2, 'kill', some(ids, pick(stream, [1, undefined])), [2, 20, 130])
+  const outage = some(ids, Math.min(6, ids.length))
+  maybe(3, 'kill', outage, [2, 20], 100 + stream.integer(75))
   maybe(4, 'stop', some(ids), [2, 20, 130])
-  maybe(3, 'full-disk', some(ids), [160], 15 + stream.integer(20))
+  // Often at the sites that return first, which then agree on an old model.
+  maybe(2, 'full-disk', pick(stream, [some(ids), outage.slice(0, -1)]), [160], 15 + stream.integer(20))
   maybe(5, 'late', some(joiners, 1))
   maybe(5, 'partition', some(joiners), [10, 40, 130])
   maybe(6, 'nan', some(ids, 1))

@@ -4,7 +4,11 @@ import type { ExternalTrainer } from '../../src/peer/external/external-trainer.t
 
 // A loop whose work can be recognized in any model. Every few steps it takes a value that nobody has moved, and raises it.
 
-const [COMMON, MARKS] = [64, 960]
+/** Whole quantization blocks, so that checkpoints have no padding. */
+const [COMMON, MARKS] = [256, 768]
+
+/** Common values that all sites pull to one target. */
+const PULLED = 16
 
 /** What a step adds to its mark. */
 const RATE = 0.002
@@ -38,7 +42,9 @@ interface LoopInit {
   values: Float32Array
   /** Of all sites. */
   marks: Mark[]
+  /** Of a step, in a burst and in the long run. */
   seconds: number
+  sustainedSeconds: number
   stepsPerMark: number
   steps: number | undefined
   isOver(): boolean
@@ -49,6 +55,8 @@ export function markingLoop(init: LoopInit): ExternalTrainer {
   const { site, clock, values, marks, steps } = init
   const gradient = new Float32Array(values.length)
   let mark: Mark | undefined
+  let made = 0
+  const began = clock.now()
   const differentiate = (): void => {
     if (!mark || mark.steps >= init.stepsPerMark || clock.now() / 1000 > mark.at + 15) {
       if (marks.length === MARKS) throw new Error('This life needs more marks')
@@ -57,13 +65,14 @@ export function markingLoop(init: LoopInit): ExternalTrainer {
     }
     Object.assign(mark, { steps: mark.steps + 1, at: clock.now() / 1000 })
     gradient.fill(0)[COMMON + mark.index] = -1
-    for (const [i, target] of TARGET.entries()) gradient[i] = values[i]! - target
+    for (let i = 0; i < PULLED; i++) gradient[i] = values[i]! - TARGET[i]!
     if (init.meetsNaN()) gradient[0] = Number.NaN
   }
   return {
     tensors: TENSORS,
     plan: { steps, skips: true },
     gradients: true,
+    recover() {},
     read: (offset, into) => into.set(values.subarray(offset, offset + into.length)),
     write(offset, given) {
       values.set(given, offset)
@@ -75,7 +84,9 @@ export function markingLoop(init: LoopInit): ExternalTrainer {
     async run({ from, until, averageGradient }, onStep, signal) {
       for (let step = from + 1; step <= Math.min(until, steps ?? Infinity); step++) {
         if (signal.aborted || init.isOver()) return
-        await clock.sleep(1000 * init.seconds)
+        // Alone, a fast site would make thousands of steps, which cost time and show nothing new.
+        const isFarAhead = made++ > 40 + (clock.now() - began) / (1000 * init.sustainedSeconds)
+        await clock.sleep(1000 * (isFarAhead ? init.sustainedSeconds : init.seconds))
         differentiate()
         await averageGradient?.(gradient)
         for (let i = 0; i < values.length; i++) values[i]! -= RATE * gradient[i]!

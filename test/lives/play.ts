@@ -3,6 +3,7 @@ import { sharedFloats } from '../../src/core/parameters.ts'
 import { random } from '../../src/core/random.ts'
 import type { TelemetryEvent } from '../../src/core/telemetry.ts'
 import { VirtualTime } from '../../src/core/virtual-time.ts'
+import { UpdateStore } from '../../src/exchange/sparse/update-store.ts'
 import { abortableClock } from '../../src/experiment/simulation/abortable-clock.ts'
 import { deriveTransport } from '../../src/network/derived-transport.ts'
 import { withReplaceableHandlers } from '../../src/network/replaceable-handlers.ts'
@@ -29,10 +30,14 @@ export type Recorded<Type = string> = Extract<TelemetryEvent, { type: Type }> & 
 /** Seconds in which all must have ended after the organizer's order. */
 const ENDING = 300
 
+/** For each site: about five of its updates. */
+const SMALL_STORE_BYTES = 3000
+
 interface Process {
   transport: Transport
   stop(): void
   kill(): void
+  rollBack: ReturnType<typeof createPeer>['rollBack']
 }
 
 /** Plays a life with the product's peers in virtual time, and keeps what the checks need. */
@@ -49,6 +54,8 @@ export class Play {
   readonly failures: { site: string; at: number; message: string }[] = []
   readonly running = new Map<string, Process>()
   readonly gone = new Map<string, Fault['kind']>()
+  /** Once it is ordered: the model to go back to, and the sites that have kept it. */
+  rollback: { kept: Checkpoint; at: number; sites: string } | undefined
   readonly slowestStep: number
   /** When the organizer ends the run. */
   readonly orderAt: number
@@ -89,7 +96,15 @@ export class Play {
   async run(): Promise<this> {
     for (const fault of this.life.faults) this.#plan(fault)
     this.#at(this.orderAt, () => this.#announceOrder())
-    await this.#time.run(this.#supervise())
+    const { add } = UpdateStore.prototype
+    const mostBytes = SMALL_STORE_BYTES * Object.keys(this.life.sites).length
+    if (this.life.hasSmallStore)
+      UpdateStore.prototype.add = function (update) {
+        add.call(Object.assign(this, { mostBytes }), update)
+      }
+    await this.#time.run(this.#supervise()).finally(() => {
+      UpdateStore.prototype.add = add
+    })
     return this
   }
 
@@ -123,7 +138,16 @@ export class Play {
     } else if (kind === 'cut' && sites.length === 2) {
       this.#at(at, () => network.cut(sites[0]!, sites[1]!))
       this.#at(to, () => network.mend(sites[0]!, sites[1]!))
-    } else for (const [i, id] of sites.entries()) this.#planAt(id, { kind, at, to: to + i * STAGGER })
+    } else if (kind === 'rollback')
+      this.#at(at / 2, () => {
+        const kept = this.checkpoints[sites[0]!]
+        if (kept?.progress?.modelVersion)
+          this.#at(at, () => {
+            this.rollback = { kept, at, sites: names }
+            for (const id of sites) this.#rollBack(id)
+          })
+      })
+    else for (const [i, id] of sites.entries()) this.#planAt(id, { kind, at, to: to + i * STAGGER })
   }
 
   #planAt(id: string, { kind, at, to }: Omit<Fault, 'sites'>): void {
@@ -152,6 +176,12 @@ export class Play {
     process?.stop()
   }
 
+  #rollBack(id: string): void {
+    if (!this.rollback?.sites.includes(id)) return
+    const { kept } = this.rollback
+    void this.running.get(id)?.rollBack({ ...kept, version: kept.progress!.modelVersion! }, 1)
+  }
+
   #announceOrder(): void {
     for (const listener of this.#listeners) listener()
   }
@@ -159,6 +189,7 @@ export class Play {
   #transportOf(id: string, dead: AbortSignal): Transport {
     const orders: Transport['orders'] = {
       hasEnded: () => this.#now >= this.orderAt,
+      rollbacks: () => (this.rollback ? 1 : 0),
       isRemoved: peer => this.gone.get(peer) === 'remove',
       watch: listener => {
         const unwatch = (): void => void this.#listeners.delete(listener)
@@ -172,7 +203,7 @@ export class Play {
 
   #storeOf(site: string, dead: AbortSignal): CheckpointStore {
     const isFull = ({ kind, sites, at, to }: Fault): boolean =>
-      kind === 'full-disk' && sites.includes(site) && at <= this.#now && this.#now < to
+      kind === 'full-disk' && sites.includes(site) && at <= this.#now && this.#now < Math.min(to, this.orderAt)
     return {
       write: async state => {
         if (dead.aborted || this.life.faults.some(isFull)) throw new Error('The disk is full')
@@ -204,6 +235,7 @@ export class Play {
     const seconds = sites[site]!.step
     const loop = markingLoop({
       ...{ site, clock, values, seconds, marks: this.marks, isOver: () => isOver },
+      sustainedSeconds: Math.max(seconds, hasDeadline ? 0 : this.slowestStep / 2),
       meetsNaN: () => this.#poisoned.delete(site),
       stepsPerMark: Math.ceil(hasDeadline ? (4 * this.slowestStep) / seconds : 4),
       steps: hasDeadline ? undefined : length,
@@ -233,7 +265,13 @@ export class Play {
       { ...ports, random: random(`${seed} ${site} ${this.#now}`) },
       { specification, resumed, introducer, quorum, name: site, linger: LINGER },
     )
-    this.running.set(site, { transport, kill, stop: () => stop.abort('stopped') })
+    this.running.set(site, {
+      transport,
+      kill,
+      rollBack: (...order) => peer.rollBack(...order),
+      stop: () => stop.abort('stopped'),
+    })
+    this.#rollBack(site)
     void peer
       .run(stop.signal)
       .then(

@@ -82,7 +82,7 @@ test('a site that stays away is awaited once, and then named as missing', async 
   endAlike(t, run, { within: 0.25, sites: ['a', 'b'] })
   t.true(run.seconds > LINGER && run.seconds < LINGER + 2 * equal.seconds)
   t.deepEqual(run.result('a').missing, [{ peer: 'c', name: 'c', reason: 'absent' }])
-  t.regex(run.result('a').remedy!, /--wait-for 3/)
+  t.regex(run.result('a').remedy!, /--round 2, and bring a site back sooner or raise --linger/)
 })
 
 test('a site that returns after the others have gone on counts again', async t => {

@@ -33,6 +33,8 @@ export class RollCall {
 
   /** Those of some peers that are not known to be absent. */
   present(peers: readonly PeerId[]): readonly PeerId[] {
+    // One that has left and comes back gets a new chance.
+    for (const peer of this.#absent.keys()) if (!peers.includes(peer)) this.#absent.delete(peer)
     return this.#absent.size === 0 ? peers : peers.filter(peer => !this.#absent.has(peer))
   }
 

@@ -1,7 +1,7 @@
 import { settledDeadline } from '../../core/deadline.ts'
 import { messageOf } from '../../core/errors.ts'
+import { updatesIn } from '../../core/log-counts.ts'
 import { type LongVector, readRange, release, writeRange } from '../../core/long-vector.ts'
-import { updatesIn } from '../../core/model-version.ts'
 import { scratchOf } from '../../core/parameters.ts'
 import { rawBytes } from '../../core/raw-bytes.ts'
 import { sha256Of } from '../../core/sha256.ts'
@@ -40,6 +40,8 @@ interface AgreementComponents extends SparseComponents, SparseState {
 export class Agreement {
   /** Once the model is complete. It stays the same after a repair, so that all sites count the same votes. */
   vote: Holdings | undefined
+  /** The sites that voted for the model with which this one ends. */
+  holders: readonly PeerId[] = []
   readonly #c: AgreementComponents
   readonly #pieces: (Range & { isTrained: boolean })[]
   #digests = ''
@@ -78,6 +80,7 @@ export class Agreement {
     )
     // If a model cannot be had, as when its only holder has crashed, all turn to the next.
     for (const holders of candidates) {
+      this.holders = holders
       if (votes.get(holders[0]!)!.digest === this.vote.digest || (await this.#adopt(holders, votes, signal))) break
     }
     return members
@@ -160,7 +163,7 @@ export class Agreement {
       if (!isMajority && distance > FURTHEST ** 2 * size) throw new ExchangeRefused('too-far')
       for (const { start, end } of this.#pieces.filter((_, i) => digests.has(i)))
         await readRange(staged, start, sum.values.subarray(start, end))
-      sum.version = { base: wanted.base, counts: wanted.counts }
+      sum.version = { base: wanted.base, counts: wanted.counts, retired: wanted.retired }
     } finally {
       release(staged)
     }

@@ -27,6 +27,7 @@ interface Feed {
   over: AbortController
   /** Updates that the site has confirmed. */
   confirmed: number
+  confirmedAt: number
   /** In a row. */
   failures: number
   hasRefused: boolean
@@ -49,12 +50,21 @@ export class Feeds {
 
   /** Whether all sites that can be reached hold all of this site's updates. */
   get isDrained(): boolean {
-    return this.backlog === 0
+    return this.#feeds.values().every(feed => this.#backlogOf(feed) <= 0)
   }
 
-  /** The most updates that such a site lacks. */
-  get backlog(): number {
-    return Math.max(0, ...this.#feeds.values().map(feed => (feed.failures > 0 ? 0 : this.#published - feed.confirmed)))
+  /** The most updates that such a site lacks, leaving out those that have stopped confirming: they must not cost the others anything. */
+  get usualBacklog(): number {
+    const feeds = [...this.#feeds.values()]
+    const since = this.#c.clock.now() - SILENCE_MS / 4
+    const moving = feeds.filter(
+      feed => feed.confirmedAt > since || (feed.confirmedAt > 0 && feed.confirmed >= this.#published - 1),
+    )
+    return Math.max(0, ...(moving.length > 0 ? moving : feeds).map(feed => this.#backlogOf(feed)))
+  }
+
+  #backlogOf({ failures, confirmed }: Feed): number {
+    return failures > 0 ? 0 : this.#published - confirmed
   }
 
   /** The share of this site's updates that some other site has confirmed. */
@@ -112,7 +122,7 @@ export class Feeds {
       this.#feeds.delete(site)
     }
     for (const site of sites.filter(each => !this.#feeds.has(each))) {
-      const feed = { over: new AbortController(), confirmed: 0, failures: 0, hasRefused: false }
+      const feed = { over: new AbortController(), confirmed: 0, confirmedAt: -Infinity, failures: 0, hasRefused: false }
       this.#feeds.set(site, feed)
       this.#keepFeeding(site, feed).catch(() => {}) // no longer followed
     }
@@ -200,7 +210,7 @@ export class Feeds {
     const confirm = async (number: number): Promise<void> => {
       const [answer] = await whileMoving(this.#c, channel, signal, inner => receiveBytes(channel, 1, inner))
       if (answer !== TAKEN) throw new ExchangeRefused('too-far')
-      Object.assign(feed, { confirmed: number + 1, failures: 0, hasRefused: false })
+      Object.assign(feed, { confirmed: number + 1, confirmedAt: clock.now(), failures: 0, hasRefused: false })
       window = Math.min(MOST_MEASURED, window + 1)
       tally.count({ log: own, number }, feed.meter?.confirmed(number, clock.now()))
       news.announce()

@@ -1,6 +1,6 @@
 import type { Clock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
-import { type ModelVersion, updatesIn, versionKey } from '../../core/model-version.ts'
+import { countsKey, LOGS, type LogCounts, logsIn, updatesIn } from '../../core/log-counts.ts'
 import { receiveMessage, sendMessage } from '../../network/messages.ts'
 import type { Channel, PeerId } from '../../network/transport.ts'
 import { ExchangeRefused } from '../failure.ts'
@@ -114,11 +114,11 @@ export class Gaps {
 
 /**
  * Groups sites by the version that stored updates can take them to. More than one group is a fork.
- * @returns the prevailing group first: the largest, then the one that has trained most
+ * @returns the largest group first, then the one that has trained most
  */
 export function branchesOf(survey: Survey): PeerId[][] {
   const sites = [...survey.keys()].sort()
-  const groups = Map.groupBy(sites, site => versionKey(reachable(survey.get(site)!, [...survey.values()])))
+  const groups = Map.groupBy(sites, site => countsKey(reachable(survey.get(site)!, [...survey.values()])))
   const most = (group: PeerId[], measure: (holdings: Holdings) => number): number =>
     Math.max(...group.map(site => measure(survey.get(site)!)))
   const steps = ({ step }: Holdings): number => step
@@ -127,8 +127,8 @@ export function branchesOf(survey: Survey): PeerId[][] {
   )
 }
 
-function reachable({ base, counts }: ModelVersion, sites: readonly Holdings[]): ModelVersion {
-  const version = { base, counts: { ...counts } }
+function reachable({ base, counts, retired }: LogCounts, sites: readonly Holdings[]): LogCounts {
+  const version = { base, retired, counts: { ...counts } }
   for (const log of new Set(sites.flatMap(({ kept }) => Object.keys(kept)))) {
     const source = (): Holdings | undefined => sites.find(site => continues(site, version, log))
     for (let site = source(); site; site = source()) version.counts[log] = site.counts[log]!
@@ -136,7 +136,10 @@ function reachable({ base, counts }: ModelVersion, sites: readonly Holdings[]): 
   return version
 }
 
-function continues(source: Holdings, { base, counts }: ModelVersion, log: string): boolean {
+function continues(source: Holdings, own: LogCounts, log: string): boolean {
+  const { base, counts, retired } = own
+  // A source that has missed so many restarts may offer a log that is retired here.
+  if (retired && !counts[log] && logsIn(own) - logsIn(source) >= LOGS.offered) return false
   const lacking = (source.counts[log] ?? 0) - (counts[log] ?? 0)
   return source.base === base && lacking > 0 && lacking <= (source.kept[log] ?? 0)
 }

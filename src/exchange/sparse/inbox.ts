@@ -1,5 +1,4 @@
 import { MurmurError } from '../../core/errors.ts'
-import { MOST_LOGS } from '../../core/model-version.ts'
 import { sendMessage } from '../../network/messages.ts'
 import type { Channel, PeerId } from '../../network/transport.ts'
 import { ExchangeRefused, failureOf } from '../failure.ts'
@@ -95,8 +94,7 @@ export class Inbox {
     for (const end = clock.now() + DOUBT_MS; ; await sum.news.next(DOUBT_MS, signal)) {
       signal.throwIfAborted()
       if (signed.number < sum.count(id)) return
-      const isFull = init.isFirst && Object.keys(version.counts).length >= MOST_LOGS - 1
-      if (version !== sum.version || signed.number > sum.count(id) || isFull) throw new ExchangeRefused('mismatch')
+      if (version !== sum.version || signed.number > sum.count(id)) throw new ExchangeRefused('mismatch')
       bound.meet([transport.id, ...sites()])
       const isAdmitted = bound.admits(author, update, init)
       if (isAdmitted && sum.pending[update.part.index]!.length < MOST_PENDING * (1 + sites().length)) break

@@ -2,7 +2,7 @@ import * as z from 'zod'
 import { withDeadline } from '../../core/deadline.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { freeBytes } from '../../core/free-bytes.ts'
-import { countsByLog, modelVersion, shortHash } from '../../core/model-version.ts'
+import { countsByLog, logCounts, shortHash } from '../../core/log-counts.ts'
 import { progressClock } from '../../core/progress-clock.ts'
 import { sha256Of } from '../../core/sha256.ts'
 import { sendMessage } from '../../network/messages.ts'
@@ -42,7 +42,7 @@ export const positionSchema = z.object({ from: count })
 
 export const rangeSchema = z.object({ author: z.string().max(128), session, count })
 
-export const holdingsSchema = modelVersion.extend({
+export const holdingsSchema = logCounts.extend({
   /** How many of each log's last updates it can send. */
   kept: countsByLog,
   step: count,

@@ -94,7 +94,7 @@ export class Publisher {
     const part = inTurn.find(each => this.#change.hasRest(each))
     if (!part || isHeld?.()) return false
     // Only a fast link has room for one update while the next is made.
-    if (this.#isExtracting || !this.#hasRoom(part) || feeds.backlog > (schedule.spreadMs > 0 ? 0 : 1)) return true
+    if (this.#isExtracting || !this.#hasRoom(part) || feeds.usualBacklog > (schedule.spreadMs > 0 ? 0 : 1)) return true
     this.#flushed = part.index + 1
     this.#isExtracting = true
     this.#begin(part, async () => {
@@ -142,6 +142,8 @@ export class Publisher {
   /** The trainer has other parameters now. */
   forget(): void {
     this.#flushed = undefined
+    for (const history of this.#history) history.step = 0
+    this.step = 0
     this.#change.forget()
   }
 
@@ -184,7 +186,7 @@ export class Publisher {
   async #publishAndRebase(part: Part, buffers: Buffers): Promise<void> {
     const { parameters, clock, feeds, traffic, schedule, influence } = this.#c
     const values = buffers.values.subarray(0, part.length)
-    const bytes = schedule.nextBytes()
+    const bytes = schedule.nextBytes() * this.#c.sum.store.sparing(this.#c.joining?.() ?? false)
     const hasNotes = this.#areNotesDue(part, bytes)
     const [{ step }, second] = await Promise.all([
       parameters.snapshot(part.offset, values),

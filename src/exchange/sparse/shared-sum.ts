@@ -1,6 +1,6 @@
 import { freeBytes } from '../../core/free-bytes.ts'
+import { LOGS, type LogCounts, retireLogs } from '../../core/log-counts.ts'
 import { type LongSource, type LongVector, readRange, writeRange } from '../../core/long-vector.ts'
-import type { ModelVersion } from '../../core/model-version.ts'
 import { News } from '../../core/news.ts'
 import { sharedFloats } from '../../core/parameters.ts'
 import { rawBytes } from '../../core/raw-bytes.ts'
@@ -39,7 +39,7 @@ export class SharedSum {
   /** Announced at each update, and whenever something else happens that a task of `sparse` may wait for. */
   readonly news: News
   /** With the updates in `pending`. The base is empty before `reset`. */
-  version: ModelVersion = { base: '', counts: {} }
+  version: LogCounts = { base: '', counts: {} }
   store = new UpdateStore(0)
   /** The log that this site writes. */
   own!: Log
@@ -68,7 +68,7 @@ export class SharedSum {
   }
 
   /** See `SharedModel.reset`. */
-  reset(version?: ModelVersion, values?: LongSource): Promise<void> {
+  reset(version?: LogCounts, values?: LongSource): Promise<void> {
     const { parts, parameters, clock, transport, random } = this.#c
     return this.#turns.run(async () => {
       this.version = { base: '', counts: {} }
@@ -93,7 +93,9 @@ export class SharedSum {
   /** @param signed must be the next of its log */
   add(signed: SignedUpdate, update: Update): void {
     const { id, author } = signed.log
+    delete this.version.counts[id] // the latest log comes last
     this.version.counts[id] = signed.number + 1
+    if (signed.number === 0) retireLogs(this.version, LOGS.listed)
     this.store.add(signed)
     this.pending[update.part.index]!.push({ ...update, author })
     const notes = this.#notes[update.part.index]!
@@ -126,7 +128,7 @@ export class SharedSum {
   }
 
   /** Copies the model with all its updates. */
-  copy(into: LongVector): Promise<ModelVersion> {
+  copy(into: LongVector): Promise<LogCounts> {
     return this.#turns.run(async () => {
       const [version, pending] = [structuredClone(this.version), this.pending.map(updates => [...updates])]
       const buffer = new Float32Array(Math.max(...this.#c.parts.map(({ length }) => length)))

@@ -1,7 +1,7 @@
 import type { Delivery } from '../../core/delivery.ts'
 import { MurmurError } from '../../core/errors.ts'
+import { LOGS, type LogCounts, updatesIn } from '../../core/log-counts.ts'
 import type { LongSource, LongVector } from '../../core/long-vector.ts'
-import { type ModelVersion, updatesIn } from '../../core/model-version.ts'
 import { receiveMessage, sendMessage } from '../../network/messages.ts'
 import type { Channel, PeerId } from '../../network/transport.ts'
 import type { Averager, AveragerComponents, AveragingCounters, ExchangeOutcome, SharedModel } from '../averager.ts'
@@ -27,7 +27,7 @@ const MS = {
   joiner: 10_000,
   /** For the last updates to arrive when a site leaves. */
   leave: 600,
-  /** Until a site that took the others' model looks for a fork again; doubled each time. */
+  /** Until a site looks for a fork again; doubled each time that its updates were refused. */
   fork: 5000,
   /** Between two looks at who is still there, during a wait. */
   look: 250,
@@ -71,14 +71,14 @@ export class SparseAverager implements Averager, SharedModel {
   /** Whether it has trained beside a site. A large model's first update takes long, and a missed heartbeat must not fork it meanwhile. */
   #hasPartnered = false
   #resetting: Promise<void> | undefined
-  /** The sites that refuse this one's updates, if most do. */
-  #refusing: PeerId[] = []
+  /** Whether most sites refuse one of its updates, which blocks all later ones of its log. */
+  #isRefused = false
   #steps = 0
   #firstStepAt: number | undefined
   /** At the last step: the final flush says nothing about training. */
   #lastSchedule: Schedule['state'] | undefined
   #lentAt = -Infinity
-  #forks = { count: 0, nextAt: 0 }
+  #forks = { refusals: 0, nextAt: 0 }
 
   /** @throws MurmurError `USAGE` unless the peer hosts the whole model */
   constructor(given: AveragerComponents, settings: Record<'every' | 'outerLearningRate', number | 'auto'>) {
@@ -169,7 +169,7 @@ export class SparseAverager implements Averager, SharedModel {
     )
     this.#lastSchedule = schedule.state
     await this.#publishAll(signal)
-    if (!this.#running || this.#resetting || !this.#isShared || !this.#feeds.isDrained) return
+    if (!this.#running || this.#resetting || !this.#isShared || this.#feeds.usualBacklog > 0) return
     await this.#await(() => !this.#publisher.flushRest(), ms, signal)
     await this.#publishAll(signal)
   }
@@ -192,7 +192,7 @@ export class SparseAverager implements Averager, SharedModel {
     return this.#await(() => this.#publisher.lag === 0, SILENCE_MS, signal)
   }
 
-  async reset(version?: ModelVersion, values?: LongSource): Promise<void> {
+  async reset(version?: LogCounts, values?: LongSource): Promise<void> {
     this.#feeds.follow([])
     this.final = undefined
     this.#resetting = this.#publisher.idle().then(() => this.#c.sum.reset(version, values))
@@ -200,39 +200,40 @@ export class SparseAverager implements Averager, SharedModel {
       this.#resetting = undefined
     })
     this.#publisher.forget()
-    this.#hasMoved = this.#isOutdated = this.#hasPartnered = false
+    this.#hasMoved = this.#isOutdated = this.#hasPartnered = this.#isRefused = false
   }
 
-  copy(into: LongVector): Promise<ModelVersion> {
+  copy(into: LongVector): Promise<LogCounts> {
     return this.#c.sum.copy(into)
   }
 
-  async lend(into: LongVector): Promise<ModelVersion> {
+  async lend(into: LongVector): Promise<LogCounts> {
     this.#isOutdated = this.isBehindTrainer
     await this.#renew()
     this.#lentAt = this.#c.clock.now()
     return await this.copy(into)
   }
 
-  async catchUp(step: number, signal: AbortSignal): Promise<PeerId[]> {
-    const { transport, sites, clock } = this.#c
-    this.#publisher.step = step
-    if (this.isForked)
-      this.#forks = { count: this.#forks.count + 1, nextAt: clock.now() + MS.fork * 2 ** this.#forks.count }
+  async branches(sites: readonly PeerId[], signal: AbortSignal): Promise<PeerId[][]> {
+    const { id } = this.#c.transport
     this.isForked = false
-    const refusing = this.#refusing.splice(0)
-    if (refusing.length > 0) return refusing
     await this.#renew()
-    const survey = await this.#gaps.survey(sites(), signal)
-    const leaders = branchesOf(new Map(survey).set(transport.id, this.#holdings()))[0]!
-    if (!leaders.includes(transport.id)) return leaders
+    const survey = await this.#gaps.survey(sites, signal)
+    return branchesOf(this.#isRefused ? survey : survey.set(id, this.#holdings()))
+  }
+
+  async catchUp(step: number, signal: AbortSignal): Promise<PeerId[]> {
+    const { transport, sites, sum } = this.#c
+    this.#publisher.step = step
+    await this.#renew()
+    const all = await this.#gaps.survey(sites(), signal)
+    const own = branchesOf(new Map(all).set(transport.id, this.#holdings())).find(each => each.includes(transport.id))!
+    const survey = new Map([...all].filter(([site]) => own.includes(site)))
     const slow = await this.#gaps.fillFromAll(survey, signal)
     await this.#publisher.followAll()
-    if (slow.length === 0) return []
-    const held = updatesIn(this.#c.sum.version)
-    return leaders
-      .filter(site => site !== transport.id && updatesIn(survey.get(site)!) > held)
-      .toSorted((a, b) => Number(slow.includes(a)) - Number(slow.includes(b)))
+    return [...survey.keys()]
+      .filter(site => slow.length > 0 && updatesIn(survey.get(site)!) > updatesIn(sum.version))
+      .sort((a, b) => Number(slow.includes(a)) - Number(slow.includes(b)))
   }
 
   async agree(sites: () => readonly PeerId[], waitMs: number, signal: AbortSignal): ReturnType<SharedModel['agree']> {
@@ -241,7 +242,7 @@ export class SparseAverager implements Averager, SharedModel {
     await this.#renew()
     this.#isClosed = true
     const agreed = await this.#agreement.agree(sites, waitMs, signal)
-    this.final = { parameters: this.#c.sum.values, version: this.#c.sum.version }
+    this.final = { parameters: this.#c.sum.values, version: this.#c.sum.version, holders: this.#agreement.holders }
     return agreed
   }
 
@@ -252,7 +253,9 @@ export class SparseAverager implements Averager, SharedModel {
 
   #holdings(): Holdings {
     const { version, store } = this.#c.sum
-    return { ...version, kept: store.kept, step: this.#publisher.step, isClosed: this.#isClosed }
+    const offered = Object.keys(version.counts).slice(-LOGS.offered)
+    const kept = Object.fromEntries(offered.flatMap(log => (store.kept[log] ? [[log, store.kept[log]]] : [])))
+    return { ...version, kept, step: this.#publisher.step, isClosed: this.#isClosed }
   }
 
   async #answer(channel: Channel, outer: AbortSignal): Promise<void> {
@@ -289,7 +292,7 @@ export class SparseAverager implements Averager, SharedModel {
       this.#publisher.advance()
       const holdings = (await this.#gaps.survey([partner], signal)).get(partner)
       if (!holdings) continue
-      await this.#lookForFork(partner, holdings, signal)
+      this.#lookForFork(partner, holdings)
       // Most of what it has in addition is still on its way from the authors.
       const before = { ...sum.version.counts }
       await clock.sleep(MS.gossip, signal, { ref: false })
@@ -301,17 +304,14 @@ export class SparseAverager implements Averager, SharedModel {
     }
   }
 
-  async #lookForFork(partner: PeerId, holdings: Holdings, signal: AbortSignal): Promise<void> {
+  #lookForFork(partner: PeerId, holdings: Holdings): void {
     const { transport, sites, clock } = this.#c
     if (this.isForked || clock.now() < this.#forks.nextAt) return
-    // A refused update blocks all later ones of its log.
-    if (2 * this.#feeds.refusing.length > sites().length) {
-      this.#refusing = this.#feeds.refusing
-      this.isForked = true
-    } else if (branchesOf(new Map([[partner, holdings]]).set(transport.id, this.#holdings())).length > 1) {
-      const survey = await this.#gaps.survey(sites(), signal)
-      this.isForked = !branchesOf(survey.set(transport.id, this.#holdings()))[0]!.includes(transport.id)
-    }
+    this.#isRefused = 2 * this.#feeds.refusing.length > sites().length
+    this.isForked =
+      this.#isRefused || branchesOf(new Map([[partner, holdings]]).set(transport.id, this.#holdings())).length > 1
+    if (this.isForked)
+      this.#forks.nextAt = clock.now() + MS.fork * 2 ** (this.#isRefused ? Math.min(8, this.#forks.refusals++) : 0)
   }
 
   /** Keeps publishing while no steps are made. Never rejects. */

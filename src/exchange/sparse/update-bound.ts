@@ -18,7 +18,7 @@ const WARM_UP_PASSES = 10
 /** Until then, an update may be this many times as large as the model. */
 const UNCHECKED = 10
 
-/** Starts of one site that another takes note of. Without a limit, it could use up `MOST_LOGS`. */
+/** Starts of one site in quick succession. Without a limit, it could get the others' live logs retired. */
 const MOST_SESSIONS = 128
 
 const MOST_SITES = 256
@@ -96,6 +96,7 @@ export class UpdateBound {
     account.spent += sizeOf(update)
     account.updates++
     if (isFirst) account.sessions++
+    else for (const other of [...this.#accounts.values(), this.#strangers]) if (other !== account) other.sessions *= 0.9
   }
 
   get #allowed(): number {

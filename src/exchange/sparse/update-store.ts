@@ -25,29 +25,43 @@ export interface SignedUpdate {
 /** Memory of an update beside its body. */
 const OVERHEAD_BYTES = 512
 
+/** Share of the store that updates may fill during a download, and how far they shrink for that. */
+const SPARING = { share: 0.6, least: 1 / 64 }
+
 /** The latest updates of all sites, for those that have missed some. The oldest go first. */
 export class UpdateStore {
-  readonly #mostBytes: number
+  readonly mostBytes: number
   readonly #updates = new Map<string, SignedUpdate>()
   /** How many of each log's last updates are here. */
   readonly kept: Record<string, number> = {}
   #bytes = 0
+  /** Bytes added since some site began to join. */
+  #sinceJoining = 0
 
   constructor(mostBytes: number) {
-    this.#mostBytes = mostBytes
+    this.mostBytes = mostBytes
   }
 
   get(log: string, number: number): SignedUpdate | undefined {
     return this.#updates.get(`${log} ${number}`)
   }
 
+  /** A factor of the next update's size. It falls as the store fills with what a joiner will need, however long its download takes. */
+  sparing(isJoining: boolean): number {
+    if (!isJoining) this.#sinceJoining = 0
+    const used = this.#sinceJoining / this.mostBytes
+    // Beyond that it is too late, and a peer that only claims to be joining must not starve the run.
+    return used > 1 ? 1 : Math.max(SPARING.least, Math.max(0, 1 - used / SPARING.share) ** 2)
+  }
+
   add(update: SignedUpdate): void {
+    this.#sinceJoining += update.body.length + OVERHEAD_BYTES
     const { id } = update.log
     this.#updates.set(`${id} ${update.number}`, update)
     this.kept[id] = (this.kept[id] ?? 0) + 1
     this.#bytes += update.body.length + OVERHEAD_BYTES
     for (const [key, { log, body }] of this.#updates) {
-      if (this.#bytes <= this.#mostBytes) return
+      if (this.#bytes <= this.mostBytes) return
       this.#updates.delete(key)
       this.#bytes -= body.length + OVERHEAD_BYTES
       if (--this.kept[log.id]! === 0) delete this.kept[log.id]

@@ -11,6 +11,8 @@ interface PeerProgress {
   othersTokens: TokenCounts
   hosts: readonly string[]
   progress?: SavedProgress | undefined
+  /** Whether the peer's step has gone back, so that this replaces checkpoints of later steps. */
+  replacesNewer?: boolean
 }
 
 /** Where a peer's progress survives it. */

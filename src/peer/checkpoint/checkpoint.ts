@@ -20,6 +20,8 @@ import { runStorageError } from './run-directory.ts'
 export interface WriteCheckpointInit {
   /** Checkpoints that remain, this one included. Must be >= 1. */
   keep: number
+  /** Also removes those of later steps, which a restart would prefer although the peer has gone back. @default false */
+  replacesNewer?: boolean
 }
 
 export interface WrittenCheckpoint {
@@ -45,7 +47,7 @@ export interface FoundCheckpoint<State = CheckpointState> {
 export async function writeCheckpoint(
   directory: string,
   state: PagedCheckpoint,
-  { keep }: WriteCheckpointInit,
+  init: WriteCheckpointInit,
 ): Promise<WrittenCheckpoint> {
   const path = join(directory, fileName(state.step))
   const temporary = `${path}${TEMPORARY}`
@@ -56,7 +58,7 @@ export async function writeCheckpoint(
     const written = await writeTemporary(temporary, state)
     await renameFile(temporary, path)
     await syncDirectory(directory)
-    return { path, ...written, problems: await prune(directory, state.step, keep) }
+    return { path, ...written, problems: await prune(directory, state.step, init) }
   } catch (error) {
     // Half a file is useless, and a full disk needs the room.
     await rm(temporary, { force: true }).catch(() => {})
@@ -180,10 +182,16 @@ async function removeLeftovers(directory: string): Promise<void> {
 }
 
 /** Removes what is older than the `keep` newest up to `step`. */
-async function prune(directory: string, step: number, keep: number): Promise<MurmurError[]> {
+async function prune(
+  directory: string,
+  step: number,
+  { keep, replacesNewer }: WriteCheckpointInit,
+): Promise<MurmurError[]> {
   const problems: MurmurError[] = []
-  const older = (await listCheckpoints(directory)).filter(checkpoint => checkpoint.step < step)
-  for (const { name } of older.slice(keep - 1)) {
+  const all = await listCheckpoints(directory)
+  const older = all.filter(checkpoint => checkpoint.step < step)
+  const newer = all.filter(checkpoint => replacesNewer && checkpoint.step > step)
+  for (const { name } of [...newer, ...older.slice(keep - 1)]) {
     const path = join(directory, name)
     await rm(path, { force: true }).catch((error: unknown) => {
       const problem = storageError('remove the old checkpoint', path, error)

@@ -40,7 +40,11 @@ export function checkpointStore(
           optimizer: { velocity: { tensors, values: velocity } },
           optimizerAge: age,
         }
-        await writeCheckpoint(outerFolder, { ...constant, ...bareState(step), ...state, tokens: 0 }, { keep: 1 })
+        await writeCheckpoint(
+          outerFolder,
+          { ...constant, ...bareState(step), ...state, tokens: 0 },
+          { keep: 1, replacesNewer: true },
+        )
       },
       async read() {
         const found = await latestCheckpoint(outerFolder, { runId: constant.runId }).catch((error: unknown) =>
@@ -58,11 +62,11 @@ export function checkpointStore(
     },
     writeAside: (state, folder) =>
       writeCheckpoint(join(directory.paths.root, folder), { ...constant, ...state, tokens: 0 }, { keep: 1 }),
-    async write(state) {
+    async write({ replacesNewer, ...state }) {
       const { problems, ...written } = await writeCheckpoint(
         directory.paths.checkpoints,
         { ...constant, ...state },
-        { keep },
+        { keep, replacesNewer },
       )
       for (const { message } of problems) telemetry.record({ type: 'warning', reason: 'checkpoint-kept', message })
       return written

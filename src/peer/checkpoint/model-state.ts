@@ -1,5 +1,6 @@
 import type { PeerTrainer, TrainerState } from '../../compute/trainer/trainer.ts'
 import type { Clock } from '../../core/clock.ts'
+import type { LogCounts } from '../../core/log-counts.ts'
 import {
   copyLong,
   filling,
@@ -9,7 +10,6 @@ import {
   MOST_IN_MEMORY,
   release,
 } from '../../core/long-vector.ts'
-import type { ModelVersion } from '../../core/model-version.ts'
 import { scratchOf, sharedFloats } from '../../core/parameters.ts'
 import { random } from '../../core/random.ts'
 import type { SharedModel } from '../../exchange/averager.ts'
@@ -46,6 +46,18 @@ export async function adoptModel(trainer: PeerTrainer, parameters: LongSource, s
   trainer.paged.step = step
 }
 
+/** On this peer's own data, which leaves the parameters in the trainer. Undefined without data, and for a part of a model. */
+export async function lossOf(
+  trainer: PeerTrainer,
+  { parameters, step }: Pick<ModelState, 'parameters' | 'step'>,
+  signal: AbortSignal,
+): Promise<number | undefined> {
+  if (!trainer.evaluate || trainer.stage || trainer.slice || trainer.description.dataShare === 0) return undefined
+  await adoptModel(trainer, parameters, step)
+  const { loss } = await trainer.evaluate(signal)
+  return Number.isFinite(loss) ? loss : Infinity
+}
+
 export async function copyOf(trainer: PeerTrainer, from: LongSource): Promise<LongVector> {
   const copy = scratchOf(trainer, from.length)
   await filling(copy, copyLong(copy, from))
@@ -56,7 +68,7 @@ export async function copyOf(trainer: PeerTrainer, from: LongSource): Promise<Lo
 export async function stateToKeep(
   trainer: PeerTrainer,
   shared: SharedModel | undefined,
-): Promise<ModelState & { version?: ModelVersion }> {
+): Promise<ModelState & { version?: LogCounts }> {
   const { paged } = trainer
   if (!shared || shared.isBehindTrainer)
     return paged && paged.length > MOST_IN_MEMORY

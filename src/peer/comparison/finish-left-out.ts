@@ -1,11 +1,7 @@
 import { messageOf } from '../../core/errors.ts'
-import { release } from '../../core/long-vector.ts'
 import { warn } from '../../core/telemetry.ts'
-import { adoptModel } from '../checkpoint/model-state.ts'
 import { ENDS_ALONE, type Ending, type FinishSettings, lingerMs } from '../ending/finish.ts'
-import { fetchParameters } from '../keeping/result-protocol.ts'
 import type { Site } from '../progress/roster.ts'
-import { runId } from '../specification/run-id.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
 import { isLeftOut } from './vitals.ts'
 
@@ -18,7 +14,7 @@ export async function finishLeftOut(
   init: FinishSettings,
   signal: AbortSignal,
 ): Promise<Ending> {
-  const { trainer, telemetry, clock } = components
+  const { telemetry, clock } = components
   const { roster, pacer } = init.progress
   telemetry.record({ type: 'state', state: 'lingering' })
   member.membership.update({ state: 'lingering' })
@@ -32,19 +28,10 @@ export async function finishLeftOut(
   const byModel = Map.groupBy(others(), ({ report }) => report?.result?.model)
   byModel.delete(undefined)
   const [model, holders = []] = [...byModel].sort(([, a], [, b]) => b.length - a.length)[0] ?? []
-  const source = {
-    ...components,
-    scratch: trainer.scratch?.bind(trainer),
-    layout: trainer.layout,
-    run: runId(init.specification),
-  }
   let failure = 'no other site has finished'
   for (const { peer } of holders) {
     try {
-      const { parameters } = await fetchParameters(source, { peer, model }, signal)
-      await adoptModel(trainer, parameters, member.progress.step)
-      await member.shared?.reset(undefined, parameters)
-      release(parameters)
+      await init.recovery.adoptFinal(peer, model, signal)
     } catch (error) {
       signal.throwIfAborted()
       failure = messageOf(error)

@@ -16,7 +16,7 @@ export interface Circle {
 }
 
 /** A peer's shards by their hosts: of a model with experts, the trunk and each hosted expert. */
-export function circlesOf(shards: readonly Shard[], membership: Membership): Circle[] {
+export function circlesOf(shards: readonly Shard[], membership: Pick<Membership, 'peers'>): Circle[] {
   const finished = (hosts: (theirs: readonly string[]) => boolean) => () =>
     membership
       .peers()

@@ -10,10 +10,11 @@ import { missingText, namesText } from '../records/result-text.ts'
 import { shareable } from '../report/build-report.ts'
 import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../swarm-member.ts'
 import type { Ending } from './finish.ts'
+import { remedyFor } from './remedy.ts'
 import { type Lack, sidesOf, type Views, verdictOf } from './verdict.ts'
 
-/** Milliseconds between two questions to a site that is still validating the mean, and streams that are open at once. */
-const ASKING = { everyMs: 1000, atOnce: 8 }
+/** Milliseconds between two questions to a site that is still validating the mean, streams that are open at once, and failures. */
+const ASKING = { everyMs: 1000, atOnce: 8, attempts: 3 }
 
 /** Sites that are all asked. In a larger swarm, members of the mean count as holding it unless they say otherwise. */
 const ALL_ASKED = 32
@@ -58,13 +59,18 @@ export async function conclude(
   const isWhole = !member.part && !member.experts && !member.mixture
   // A mean reaches all its members, but a site may fail to complete a shared model.
   const presumesShared = ending.isMean && (!member.shared || ending.members.length > ALL_ASKED)
-  const shares = ({ peer, report }: Site): boolean =>
+  const hasHash = ({ peer, report }: Site): boolean =>
     report?.result && isWhole
       ? report.result.model === model
       : (presumesShared && ending.members.includes(peer)) ||
+        member.shared?.final?.holders?.includes(peer) ||
         (earlier?.sharedWith.some(site => site.peer === peer) ?? false)
+  const shares = (site: Site): boolean => hasHash(site) && progress.comparison.frozen.agreesWith(site)
   const matters = (site: Site): boolean =>
     isWhole && site.counts && !site.gone && (isDistinct || roster.isPresent(site) || ending.members.includes(site.peer))
+  // Silence is no evidence of another model.
+  const isUnheard = (site: Site): boolean =>
+    ending.isMean && ending.members.includes(site.peer) && !site.report?.result && !hasHash(site)
   const views = new Map<string, readonly (Lack & { name?: string | undefined })[]>([[transport.id, own]])
   for (const { peer, report } of roster.sites)
     if (isDistinct && report?.result?.model === model) views.set(peer, report.result.missing)
@@ -81,7 +87,9 @@ export async function conclude(
       ...roster.sites.filter(shares).map(({ peer }) => roster.named(peer)),
       ...(earlier?.sharedWith.filter(({ peer }) => !roster.get(peer)) ?? []),
     ],
-    notSharedWith: roster.sites.filter(site => matters(site) && !shares(site)).map(({ peer }) => roster.named(peer)),
+    notSharedWith: roster.sites
+      .filter(site => matters(site) && !shares(site) && !isUnheard(site))
+      .map(({ peer }) => roster.named(peer)),
     missing: earlier && views.size <= earlier.sharedWith.length ? earlier.missing : verdictOf(views).flatMap(named),
     refusedMean: ending.refusedMean ?? earlier?.refusedMean,
   }
@@ -122,20 +130,23 @@ function resultOfReport({ model, sites }: RunReport, self: string, init: Conclud
   return { model, finalMean: sharedWith.length > 1, sharedWith, notSharedWith, missing }
 }
 
-function missingOthers(member: SwarmMember, { progress: { roster, plan } }: ConcludeInit): MissingSite[] {
-  const missing = roster.missing(plan.position)
-  const refused = roster.sites.filter(
-    ({ peer }) => member.averaging.refused.has(peer) && !missing.some(site => site.peer === peer),
-  )
-  return [...missing, ...refused.map(({ peer }) => ({ ...roster.named(peer), reason: 'not-averaged' as const }))]
+function missingOthers(member: SwarmMember, { progress: { roster, history } }: ConcludeInit): MissingSite[] {
+  return roster.sites.flatMap(site => {
+    const lack = site.counts ? history.lackOf(site.peer) : undefined
+    const refused = member.averaging.refused.has(site.peer) ? 'not-averaged' : undefined
+    const reason = isLeftOut(site) ? 'differs' : lack ? (site.gone?.reason ?? lack) : refused
+    return reason ? { ...roster.named(site.peer), reason } : []
+  })
 }
 
-/** What this site knows against itself. Only the others know whether they waited for it. */
+/** What this site knows against itself, also from the version of a model that it took. */
 function ownAbsence(self: string, member: SwarmMember, { progress, ending }: ConcludeInit): MissingSite[] {
   const site = progress.roster.named(self)
   if (member.isLeftOut) return [{ ...site, reason: 'differs' }]
   if (progress.isLate) return [{ ...site, reason: 'late' }]
   if (ending.isMean && ending.isEarly) return [{ ...site, reason: 'stopped-early' }]
+  const reason = progress.history.lackOf(self)
+  if (reason) return [{ ...site, reason }]
   return progress.result?.missing.filter(({ peer }) => peer === self) ?? []
 }
 
@@ -154,8 +165,11 @@ async function askOthers(
   const end = clock.now() + waitMs
   const streams = new Semaphore(ASKING.atOnce)
   const ask = async (site: Site): Promise<void> => {
+    let failures = 0
     const swap = async (): Promise<boolean> =>
-      clock.now() < end && roster.isPresent(site) && (await reports.swap(site.peer, signal))
+      clock.now() < end &&
+      roster.isPresent(site) &&
+      ((await reports.swap(site.peer, signal)) || (site.report !== undefined && ++failures < ASKING.attempts))
     while ((await streams.run(swap)) && !site.report?.result) {
       const next = clock.now() + ASKING.everyMs
       while (!site.report?.result && clock.now() < next && !signal.aborted)
@@ -168,20 +182,4 @@ async function askOthers(
       ? ending.members.includes(site.peer) || (isLeftOut(site) && site.hasFinished)
       : site.hasFinished && site.counts
   await Promise.all(asked.filter(isEnding).map(ask))
-}
-
-function remedyFor(
-  { missing, notSharedWith, sharedWith, refusedMean }: Omit<RunResult, 'remedy'>,
-  { progress: { plan }, ending, specification }: ConcludeInit,
-): string | null {
-  const sites = 1 + sharedWith.length + notSharedWith.length
-  const together = plan.isOwnLoop ? `wait_for=${sites}` : `--wait-for ${sites}`
-  if (refusedMean) return `Compare this model with the refused mean, ${refusedMean}, on data of all sites.`
-  if (missing.length > 0 && plan.isOwnLoop)
-    return `To include every site, train again with total_steps= and ${together} at each of them.`
-  if (missing.length > 0)
-    return `To include every site, begin the next round with --round ${(specification.round ?? 1) + 1} and ${together}, and let all join again.`
-  if (notSharedWith.length === 0 || !ending.expectsMean) return null
-  if (plan.isOwnLoop && plan.pace.sites !== 'needed') return 'To finish together, pass total_steps= at every site.'
-  return `To share one model, run the same command again at every site, with ${together}.`
 }

@@ -1,8 +1,8 @@
+import { stepsOf } from '../../core/model-version.ts'
 import { finishLeftOut } from '../comparison/finish-left-out.ts'
 import type { Keepers } from '../keeping/keepers.ts'
-import { buildReport, reportEvent } from '../report/build-report.ts'
+import { buildReport, mergeReports, reportEvent } from '../report/build-report.ts'
 import type { Scorecard, ScorecardComponents } from '../report/scorecard.ts'
-import { declareCommon } from '../secure/boundary.ts'
 import type { SecureCourse } from '../secure/secure-course.ts'
 import type { SwarmMember, SwarmMemberInit } from '../swarm-member.ts'
 import { conclude } from './conclude.ts'
@@ -39,17 +39,27 @@ export async function endRun(
         : (init.secure?.finish(init, signal) ?? finish()))
     : ENDS_ALONE
   await member.averaging.stop()
-  if (member.isLeftOut && ending.isMean) await declareCommon(components.trainer, member.commonMean, 0)
+  init.recovery.close()
   const wantsKept = !ending.isMean && !ending.refusedMean
-  const kept = wantsKept ? await keepers.adoptFinal(state => init.keep(state, 'own-model'), signal) : undefined
+  const kept = wantsKept ? await keepers.adoptFinal(init.recovery, signal) : undefined
   if (!ending.isMean) await init.evaluate()
   progress.onFinished()
   await scorecard.measureAfter(signal)
   const { scores } = scorecard
+  const version = progress.pace.sites !== 'replaceable' && !kept ? progress.history.version : undefined
+  if (version) scores.steps = stepsOf(version, transport.id)
   const waitMs = Math.max(LEAST_RESULTS_MS, lingerMs(init))
   const result = await conclude(components, member, { ...init, ending, scores, kept, waitMs }, signal)
   const own = { id: transport.id, name: progress.roster.named(transport.id).name, ...scores }
-  scorecard.report = buildReport(progress, result, own, kept ?? reportStore?.report)
+  const report = buildReport(progress, result, own, kept ?? reportStore?.report)
+  // Holders of the model have said how many of their steps it has.
+  const isHolder = (id: string): boolean => progress.roster.get(id)?.report?.result?.model === result.model
+  const sites = report.sites.map(site =>
+    version && !isHolder(site.id) && reportStore?.report?.model !== result.model
+      ? { ...site, steps: stepsOf(version, site.id) }
+      : site,
+  )
+  scorecard.report = mergeReports(undefined, { ...report, sites }, transport.id)
   telemetry.record(reportEvent(scorecard.report))
   if (!member.isLeftOut) await keepers.handOver(scorecard.report, { waitMs, save: init.save }, signal)
 }

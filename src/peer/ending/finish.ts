@@ -173,8 +173,8 @@ async function installMean(
 /** How far an honest mean can be. It fits all sites' data, so a higher loss on one site's is no evidence against it. */
 function honestDistance(member: SwarmMember, init: FinishSettings & { isEarly: boolean }, size: number): number {
   const { distances } = member.averaging
-  const { roster, plan } = init.progress
-  const stoppedEarly = roster.missing(plan.position).some(({ reason }) => reason === 'stopped-early')
+  const { roster, plan, history } = init.progress
+  const stoppedEarly = roster.sites.some(({ peer, counts }) => counts && history.lackOf(peer) === 'stopped-early')
   const wereApart = distances.length === 0 || init.isEarly || stoppedEarly
   if (wereApart && plan.pace.sites !== 'replaceable') return FURTHEST_UNCHECKED * size
   return AS_PARTNERS * Math.max(0, ...distances)

@@ -1,6 +1,7 @@
 import { release } from '../../core/long-vector.ts'
 import { type ModelState, restoreModel, saveModel } from '../checkpoint/model-state.ts'
 import type { RunProgress } from '../progress/run-progress.ts'
+import type { Recovery } from '../recovery/recovery.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
 
@@ -10,6 +11,7 @@ const EARLY = { share: 0.1, steps: 10 }
 export interface LingerInit {
   specification: RunSpecification
   progress: RunProgress
+  recovery: Recovery
   /** Writes a checkpoint, of this state if given. Never rejects. */
   save(state?: ModelState): Promise<void>
 }
@@ -24,7 +26,8 @@ export async function linger(
   init: LingerInit & { ms: number; announce(): Promise<void> },
   signal: AbortSignal,
 ): Promise<boolean> {
-  const { plan, roster, pacer, reports } = init.progress
+  const { plan, roster, pacer, reports, models } = init.progress
+  const { lineage } = models
   const isInStep = (done = 0): boolean => plan.pace.sites === 'needed' && done >= 1 - EARLY.share
   // A shared model has no final mean, in which a site's own parameters could still count.
   const mayGoBack = plan.pace.sites !== 'replaceable' && !plan.cut.aborted && !member.shared
@@ -39,17 +42,19 @@ export async function linger(
   if (roster.sites.length > 0) await init.save(own)
   await init.announce()
   const end = clock.now() + init.ms
-  if (plan.pace.sites === 'needed') await pacer.awaitEnd(signal)
-  else
-    while (clock.now() < end && member.unfinished() > 0)
+  await init.recovery.settle(async interrupted => {
+    if (plan.pace.sites === 'needed') return await pacer.awaitEnd(interrupted)
+    while (clock.now() < end && member.unfinished() > 0 && !interrupted.aborted)
       await clock.sleep(init.specification.heartbeat.interval * 500, signal)
-  signal.throwIfAborted()
+  }, signal)
   if (!own) return false
   const before = await Promise.all(steps)
-  const isEarly = behind.some(
-    ({ status, counts, hasFinished }, i) =>
-      counts && status!.step - before[i]! > Math.max(EARLY.steps, hasFinished ? EARLY.share * status!.step : 0),
-  )
+  const isEarly =
+    lineage === models.lineage &&
+    behind.some(
+      ({ status, counts, hasFinished }, i) =>
+        counts && status!.step - before[i]! > Math.max(EARLY.steps, hasFinished ? EARLY.share * status!.step : 0),
+    )
   if (isEarly) {
     // Averaging without training has pulled it towards sites that have forgotten its data.
     await member.averaging.stop()

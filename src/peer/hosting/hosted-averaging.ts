@@ -1,7 +1,8 @@
 import type { PeerTrainer } from '../../compute/trainer/trainer.ts'
+import { abortable } from '../../core/abortable.ts'
 import type { Clock } from '../../core/clock.ts'
 import { settledDeadline } from '../../core/deadline.ts'
-import { isErrorCode } from '../../core/errors.ts'
+import { isErrorCode, MurmurError } from '../../core/errors.ts'
 import type { Shard } from '../../core/layout.ts'
 import type { ProcessorTime } from '../../core/processor-time.ts'
 import type { Random } from '../../core/random.ts'
@@ -10,6 +11,7 @@ import { type ReusedVectors, reusedVectors } from '../../core/reused-vectors.ts'
 import { ALL_PEERS, type Telemetry, type TelemetryEvent, warn } from '../../core/telemetry.ts'
 import { RefusedPartners } from '../../exchange/aggregation/refused-partners.ts'
 import type { Averager, AveragerComponents, AveragerFactory } from '../../exchange/averager.ts'
+import { deriveTransport } from '../../network/derived-transport.ts'
 import type { Membership } from '../../network/membership/membership.ts'
 import { idWithPath } from '../../network/membership/status.ts'
 import { withReplaceableHandlers } from '../../network/replaceable-handlers.ts'
@@ -58,12 +60,14 @@ export class HostedAveraging {
   isAlike = false
   /** For warnings. Set by a site that keeps a roster. */
   nameOf = (peer: PeerId): string => peer
+  /** Keeps peers with an older or newer model out. Set by a site that compares versions. */
+  gate = { isApart: (_: PeerId): boolean => false, admits: async (_: PeerId): Promise<boolean> => true }
   #count = 0
 
   constructor(components: HostedAveragingComponents, init: HostedAveragingInit, shards: readonly Shard[]) {
     this.#c = components
     this.#init = init
-    this.#transport = withReplaceableHandlers(components.transport)
+    this.#transport = withReplaceableHandlers(this.#gated(components.transport))
     this.#vectors = reusedVectors(components.trainer)
     this.refused = new RefusedPartners(components.telemetry, peer => this.nameOf(peer))
     this.averager = this.#create(shards)
@@ -88,6 +92,28 @@ export class HostedAveraging {
     if (!this.averager.shared) this.#vectors.release()
   }
 
+  /** A shared model needs no gate, as its updates name the start that they belong to. */
+  #gated(transport: Transport): Transport {
+    const admit = async (peer: PeerId, signal: AbortSignal): Promise<void> => {
+      if (!this.averager.shared && !(await abortable(this.gate.admits(peer), signal)))
+        throw new MurmurError({ code: 'CHANNEL_BROKEN', message: `Peer ${peer} holds another version of the model` })
+    }
+    return deriveTransport(transport, {
+      open: (peer, protocol, signal, bytes) =>
+        admit(peer, signal).then(() => transport.open(peer, protocol, signal, bytes)),
+      handle: (protocol, handler) =>
+        transport.handle(protocol, (channel, signal) =>
+          admit(channel.peer, signal).then(() => handler(channel, signal)),
+        ),
+    })
+  }
+
+  /** The same list if all are, since averagers notice a change by that. */
+  #level(peers: readonly PeerId[]): readonly PeerId[] {
+    const { isApart } = this.gate
+    return !this.averager?.shared && peers.some(isApart) ? peers.filter(peer => !isApart(peer)) : peers
+  }
+
   #create(shards: readonly Shard[]): Averager {
     const { membership, reputation, clock, processorTime } = this.#c
     const { run, factory, region } = this.#init
@@ -103,8 +129,8 @@ export class HostedAveraging {
       isAlike: () => this.isAlike,
       isHeld: () => this.isHeld(),
       run,
-      partners: shard => membership.hosts(shard),
-      training: shard => membership.training(shard),
+      partners: shard => this.#level(membership.hosts(shard)),
+      training: shard => this.#level(membership.training(shard)),
       shardsOf: peer => membership.get(peer)?.shards ?? [],
       regionOf: peer => (peer === transport.id ? region : membership.get(peer)?.region),
       progress: peer => membership.get(peer)?.step ?? 0,

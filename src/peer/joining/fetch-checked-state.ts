@@ -64,11 +64,24 @@ async function check(
   signal: AbortSignal,
 ): Promise<Candidate> {
   const hashes = new Map<Shard, string>()
-  const fetched = await fetchState({ ...components, hashes }, parameters, signal)
-  const peers = components.others().filter(({ peer }) => !fetched.sources.includes(peer))
-  if (peers.length === 0) return { parameters, fetched, support: 0, step: fetched.step, witnesses: [] }
-  const digest = components.layout.shards.map(shard => hashes.get(shard)).join(' ')
-  const witnesses = await askWitnesses({ ...components, peers }, parameters, digest, signal)
+  const arrived = Promise.withResolvers<LongVector>()
+  const digestOf = (of: ReadonlyMap<Shard, string | undefined>): string =>
+    components.layout.shards.map(shard => of.get(shard)).join(' ')
+  const ask = (digest: string, sources: readonly PeerId[]): Promise<Witness[]> => {
+    const peers = components.others().filter(({ peer }) => !sources.includes(peer))
+    return askWitnesses({ ...components, peers }, arrived.promise, digest, signal).catch(() => [])
+  }
+  // Witnesses are asked at once, because they train on during a long download.
+  let asked: { digest: string; answers: Promise<Witness[]> } | undefined
+  const onOffer: FetchStateComponents['onOffer'] = (offered, source) => {
+    const digest = digestOf(offered)
+    if (digest !== asked?.digest) asked = { digest, answers: ask(digest, [source]) }
+  }
+  const fetched = await fetchState({ ...components, hashes, onOffer }, parameters, signal)
+  arrived.resolve(parameters)
+  const early = asked?.digest === digestOf(hashes) ? await asked.answers : []
+  const witnesses = early.length > 0 ? early : await ask(digestOf(hashes), fetched.sources)
+  signal.throwIfAborted()
   const friends = witnesses.filter(({ agrees }) => agrees)
   const step = lowerMedian([fetched.step, ...friends.map(friend => friend.step)])
   return { parameters, fetched, support: 2 * friends.length - witnesses.length, step, witnesses }

@@ -1,7 +1,7 @@
 import { MurmurError } from '../../core/errors.ts'
 import type { ParameterLayout, Shard } from '../../core/layout.ts'
+import type { LogCounts } from '../../core/log-counts.ts'
 import type { LongVector } from '../../core/long-vector.ts'
-import type { ModelVersion } from '../../core/model-version.ts'
 import type { Channel, PeerId } from '../../network/transport.ts'
 import type { OnProgress } from './fetch-progress.ts'
 import { Mirrors } from './mirrors.ts'
@@ -23,6 +23,8 @@ export interface FetchStateComponents extends SourcesComponents {
   mirrors?: readonly PeerId[]
   /** Gets the hash of each shard. */
   hashes?: Map<Shard, string>
+  /** Called with the hashes that a source has announced, before it sends the values. */
+  onOffer?(hashes: ReadonlyMap<Shard, string | undefined>, source: PeerId): void
 }
 
 export interface FetchedState {
@@ -32,7 +34,7 @@ export interface FetchedState {
   /** Tokens that each peer has trained on, as the sources have counted them. */
   counts: Readonly<Record<PeerId, number>>
   /** Of a model that the sites share. */
-  version?: ModelVersion | undefined
+  version?: LogCounts | undefined
   /** Peers by whose manifest at least one shard was taken. */
   sources: PeerId[]
   /** Optional shards that no peer sent. */
@@ -118,6 +120,7 @@ class StateFetch implements Wanted {
     const manifest = await this.#receiver.ask(channel, this.#state.version ? shards : this.#missing, signal)
     if (manifest === 'busy') return 'busy'
     this.#offered = new Map(shards.map(shard => [shard, offerOf(manifest, shard)?.sha256]))
+    this.#components.onOffer?.(this.#offered, channel.peer)
     this.#follow(manifest)
     for (const shard of this.#missing) {
       if (!this.#offered.get(shard)) continue

@@ -16,6 +16,8 @@ const LARGEST = {
   tensors: 16 * 1024 * 1024,
   layout: 16 * 1024 * 1024,
   result: 2 * 1024 * 1024,
+  /** Unless the caller allows for its model. */
+  optimizer: 1024 * 1024,
 }
 
 type RunFile = keyof typeof LARGEST
@@ -27,7 +29,7 @@ const ANSWER_TIMEOUT = 15_000
 /** Bytes sent at a time. */
 const CHUNK = 64 * 1024
 
-const headerOf = (file: RunFile) => z.strictObject({ bytes: z.int().min(1).max(LARGEST[file]) })
+const headerOf = (largest: number) => z.strictObject({ bytes: z.int().min(1).max(largest) })
 
 interface FileComponents {
   transport: Transport
@@ -38,7 +40,7 @@ interface FileComponents {
 export async function serveFile(
   { transport, clock }: FileComponents,
   file: RunFile,
-  source: Uint8Array | (() => Uint8Array),
+  source: Uint8Array | (() => Uint8Array | Promise<Uint8Array>),
 ): Promise<void> {
   await transport.handle(protocolOf(file), (channel, signal) =>
     withDeadline(
@@ -47,7 +49,7 @@ export async function serveFile(
       `sending the ${file} to ${channel.peer}`,
       signal,
       async inner => {
-        const content = typeof source === 'function' ? source() : source
+        const content = typeof source === 'function' ? await source() : source
         await sendMessage(channel, { bytes: content.length }, inner)
         await channel.sendBulk(chunksOf(content), inner)
       },
@@ -64,12 +66,13 @@ export async function fetchFile(
   peer: PeerId,
   file: RunFile,
   signal: AbortSignal,
+  largest = LARGEST[file],
 ): Promise<Uint8Array> {
   const within = <T>(timer: Pick<Clock, 'sleep'>, task: (signal: AbortSignal) => Promise<T>) =>
     withDeadline(timer, ANSWER_TIMEOUT, `asking ${peer} for its ${file}`, signal, task)
   const stream = within(clock, inner => transport.open(peer, protocolOf(file), inner))
   return await request(stream, async channel => {
-    const { bytes } = await within(clock, inner => receiveMessage(channel, headerOf(file), inner))
+    const { bytes } = await within(clock, inner => receiveMessage(channel, headerOf(largest), inner))
     return await within(progressOf(clock, channel), inner => receive(channel, bytes, inner))
   })
 }

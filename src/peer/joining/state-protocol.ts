@@ -1,8 +1,8 @@
 import * as z from 'zod'
 import type { Clock } from '../../core/clock.ts'
 import { MAX_SHARDS, type ParameterLayout, type Shard } from '../../core/layout.ts'
+import { logCounts } from '../../core/log-counts.ts'
 import { hashLong, type LongSource } from '../../core/long-vector.ts'
-import { modelVersion } from '../../core/model-version.ts'
 import { sha256Of } from '../../core/sha256.ts'
 import { SLOWEST_LINK } from '../../core/slowest-link.ts'
 import { float32 } from '../../exchange/compression/float32.ts'
@@ -82,7 +82,7 @@ const manifest = z.object({
   /** Tokens that the source and the peers that it knows of have trained on, those that left included. */
   counts: z.record(z.string().max(128), z.int().min(0)).optional(),
   /** Where the sites share a model: the version that these values are. */
-  version: modelVersion.optional(),
+  version: logCounts.optional(),
   shards: z.array(z.object({ name: shardName, length: z.int().min(0), sha256 })).max(MAX_SHARDS),
 })
 const want = z.object({

@@ -13,7 +13,7 @@ import type { PeerId, Transport } from '../../network/transport.ts'
 import { shardDigest } from './state-protocol.ts'
 
 /**
- * A joiner compares the parameters that one peer sent it with those of others, at places that it names when it has them already. That costs
+ * A joiner compares the parameters that one peer sent it with those of others, at places that it names when their hashes are fixed. That costs
  * a few kilobytes, however large the model is.
  */
 export const WITNESS_PROTOCOL = '/murmuration/witness/1.0.0'
@@ -110,16 +110,18 @@ export interface Witness {
 
 /**
  * Asks other peers whether their parameters are like these. Those that do not answer, or host none of the shards, are left out.
- * @param values the whole vector
+ * @param values the whole vector, which may still be on its way
  * @param digest of all values: nobody who chose them knew at which places they would be compared
  */
 export async function askWitnesses(
   components: AskingComponents,
-  values: LongSource,
+  values: LongSource | Promise<LongSource>,
   digest: string,
   signal: AbortSignal,
 ): Promise<Witness[]> {
   const { transport, clock, run, layout, peers } = components
+  const begun = clock.now()
+  let answeredAt = begun
   const ask = async ({ peer, shards: hosted }: AskingComponents['peers'][number]): Promise<Witness> => {
     const shards = layout.shards.filter(({ name, length }) => hosted.includes(name) && length >= ROW)
     const rows = drawRows(shards, random(`${digest} ${transport.id} ${peer}`))
@@ -130,9 +132,10 @@ export async function askWitnesses(
         return await receiveMessage(channel, answerSchema, inner)
       }),
     )
+    answeredAt = clock.now()
     const own = new Float32Array(ROW * ROWS)
     for (const [i, [index, place]] of rows.entries())
-      await readRange(values, shards[index]!.offset + place, own.subarray(i * ROW, (i + 1) * ROW))
+      await readRange(await values, shards[index]!.offset + place, own.subarray(i * ROW, (i + 1) * ROW))
     const distance = relativeDistance([...own], theirs)
     return { peer, step, agrees: distance < FAR, distance: Number.isNaN(distance) ? Infinity : distance }
   }
@@ -140,7 +143,7 @@ export async function askWitnesses(
     .shuffle([...peers])
     .slice(0, MOST_ASKED)
   const answers: Witness[] = []
-  const begun = clock.now()
+
   const enough = Promise.withResolvers<void>()
   const over = new AbortController()
   const asking = asked.map(async each => {
@@ -149,7 +152,7 @@ export async function askWitnesses(
     const alike = answers.filter(({ agrees }) => agrees === answer.agrees).length
     if (2 * alike > asked.length) enough.resolve() // the others, some of which may be dead, cannot change it
     if (answers.length === Math.ceil(ENOUGH * asked.length)) {
-      clock.sleep(clock.now() - begun, over.signal).then(enough.resolve, () => {})
+      clock.sleep(answeredAt - begun, over.signal).then(enough.resolve, () => {})
     }
   })
   await Promise.race([Promise.allSettled(asking), enough.promise])

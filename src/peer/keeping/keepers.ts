@@ -1,17 +1,15 @@
 import { messageOf } from '../../core/errors.ts'
-import { release } from '../../core/long-vector.ts'
 import type { RunReport } from '../../core/run-report.ts'
 import { warn } from '../../core/telemetry.ts'
 import type { PeerId } from '../../network/transport.ts'
-import { adoptModel, type ModelState, stateToKeep } from '../checkpoint/model-state.ts'
 import { transferTimeout } from '../joining/state-protocol.ts'
 import type { RunProgress } from '../progress/run-progress.ts'
+import type { Recovery } from '../recovery/recovery.ts'
 import { shareableReport } from '../report/build-report.ts'
-import { runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { obstacleToPacing } from '../specification/sites.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
-import { askResult, fetchParameters, serveJson } from './result-protocol.ts'
+import { askResult, serveJson } from './result-protocol.ts'
 
 const MOST_KEEPERS = 4
 
@@ -59,15 +57,9 @@ export class Keepers {
     if (!this.#isAsking) this.#keepAsking(this.#stopped.signal).catch(() => {}) // stopped
   }
 
-  /**
-   * Takes the run's final model from a keeper, if one has it. The trainer must be idle.
-   * @param keepOwn stores the parameters that are replaced
-   */
-  async adoptFinal(
-    keepOwn: (state: ModelState) => Promise<unknown>,
-    signal: AbortSignal,
-  ): Promise<RunReport | undefined> {
-    const { trainer, telemetry } = this.#c
+  /** Takes the run's final model from a keeper, if one has it. The trainer must be idle. */
+  async adoptFinal(recovery: Recovery, signal: AbortSignal): Promise<RunReport | undefined> {
+    const { telemetry } = this.#c
     this.stop()
     await this.#ask(signal)
     if (!this.#final) return undefined
@@ -79,17 +71,7 @@ export class Keepers {
       detail: 'the final model, as the run ended without this site',
     })
     try {
-      const components = {
-        ...this.#c,
-        scratch: trainer.scratch?.bind(trainer),
-        layout: trainer.layout,
-        run: runId(this.#run),
-      }
-      const { parameters } = await fetchParameters(components, { peer, model: report.model }, signal)
-      await keepOwn(await stateToKeep(trainer, undefined))
-      await adoptModel(trainer, parameters, this.#member.progress.step)
-      await this.#member.shared?.reset(undefined, parameters)
-      release(parameters)
+      await recovery.adoptFinal(peer, report.model, signal)
       return report
     } catch (error) {
       signal.throwIfAborted()

@@ -30,15 +30,12 @@ interface PolicyComponents {
   pacer: Pacer
   mixing: Mixing
   member: SwarmMember
-  /** Takes the others' parameters if this site's are stale. */
-  keepUp(signal: AbortSignal): Promise<void>
 }
 
 const free = (): PacePolicy => ({ permit: async () => Infinity, progress: () => ({}), isReportDue: () => false })
 
-const paced = ({ plan, pacer, mixing, member, keepUp }: PolicyComponents): PacePolicy => ({
+const paced = ({ plan, pacer, mixing, member }: PolicyComponents): PacePolicy => ({
   async permit(signal) {
-    await keepUp(signal)
     const { step } = member.progress
     if (step >= plan.steps!) return Infinity
     const look = nextLook(plan, step)
@@ -50,9 +47,8 @@ const paced = ({ plan, pacer, mixing, member, keepUp }: PolicyComponents): PaceP
   isReportDue: ({ share, steps }) => share >= REPORTED.share || steps >= REPORTED.steps,
 })
 
-const deadline = ({ plan, roster, member, keepUp }: PolicyComponents): PacePolicy => ({
-  async permit(signal) {
-    await keepUp(signal)
+const deadline = ({ plan, roster, member }: PolicyComponents): PacePolicy => ({
+  async permit() {
     if (member.averaging.averager.barriers) return Infinity
     if (plan.pace.sites === 'needed') {
       const training = roster.followed().filter(({ done, hasFinished }) => done !== undefined && !hasFinished)
@@ -63,7 +59,9 @@ const deadline = ({ plan, roster, member, keepUp }: PolicyComponents): PacePolic
   },
   progress: () => ({ done: plan.done, stepMs: plan.stepMs }),
   isReportDue: ({ share }) => share >= REPORTED.share,
-  onReport: () => void plan.skipTo(roster.front()),
+  onReport() {
+    if (roster.front() > plan.done) plan.moveTo(roster.front())
+  },
 })
 
 export const PACE_POLICIES: Record<Pace['mode'], (components: PolicyComponents) => PacePolicy> = {

@@ -19,10 +19,13 @@ const LEAST_LEAD = { steps: 3, share: 0.05 }
 const IN_ALL = { patiences: 3, computing: 100 }
 
 /** Progress for which a site waits anew. Less would let a member hold it for ever. */
-const PROGRESS = 0.005
+const PROGRESS = { share: 0.005, steps: 8 }
 
-/** Share of the run by which a site may lag when it counts again. */
-const NEAR = 0.1
+/** How far a site may lag when it counts again. */
+const NEAR = { share: 0.1, steps: 128 }
+
+/** A site that is taking another model is not worth a warning for so long. */
+const COMING_MS = 30_000
 
 const TICK_MS = 500
 
@@ -48,6 +51,8 @@ interface PacerInit {
   patienceMs: { away: number; present: number }
   /** Whether the averaging algorithm has barriers. They keep present sites in step, and a second rule could deadlock with them. */
   isSynchronous: boolean
+  /** Whether a present site takes part in those rounds. A broken connection ends that sooner than its presence. @default it does */
+  isInRounds?(site: Site): boolean
 }
 
 /** Whoever trains alone erases what the others taught. So a site waits for those behind it, for a bounded time. */
@@ -119,9 +124,15 @@ export class Pacer {
     const { roster, plan } = this.#c
     for (const site of roster.sites.filter(each => each.isExcused && roster.isPresent(each))) {
       const { done = 0 } = site
-      const hasMoved = done >= (this.#excusedAt.get(site) ?? 0) + PROGRESS
-      if (hasMoved && done > plan.done - NEAR && !this.#hasHeldTooLong(site)) site.isExcused = false
+      const hasMoved = done >= (this.#excusedAt.get(site) ?? 0) + this.#progress
+      const near = Math.min(NEAR.share, NEAR.steps / plan.stepsPerRun)
+      if ((hasMoved || done < this.#excusedAt.get(site)!) && done > plan.done - near && !this.#hasHeldTooLong(site))
+        site.isExcused = false
     }
+  }
+
+  get #progress(): number {
+    return Math.min(PROGRESS.share, PROGRESS.steps / this.#c.plan.stepsPerRun || 1)
   }
 
   #hasHeldTooLong({ heldMs }: Site): boolean {
@@ -130,7 +141,7 @@ export class Pacer {
 
   #pacing(): Site[] {
     const { roster } = this.#c
-    const away = roster.sites.filter(site => !roster.isPresent(site))
+    const away = roster.sites.filter(site => !roster.isPresent(site) || this.#init.isInRounds?.(site) === false)
     return [...(this.#init.isSynchronous ? [] : roster.followed()), ...away].filter(
       site => site.done !== undefined && !site.hasFinished && !site.isExcused,
     )
@@ -174,7 +185,7 @@ export class Pacer {
         ms,
         waitedMs,
       )
-      if (progress() < reached + PROGRESS) continue
+      if (progress() < reached + this.#progress) continue
       ;[reached, waitedMs] = [progress(), 0]
       blamed.clear()
     }
@@ -208,7 +219,8 @@ export class Pacer {
     const patience = this.#init.patienceMs[isPresent ? 'present' : 'away']
     const isOver = waitedMs >= patience || this.#hasHeldTooLong(site) || (!isPresent && this.#isGivenUp(site))
     if (isPresent && !isOver) this.#announced.delete(site)
-    if (!isOver && (isPresent || this.#announced.has(site))) return true
+    const isComing = site.status?.state === 'joining' && waitedMs < COMING_MS
+    if (!isOver && (isPresent || isComing || this.#announced.has(site))) return true
     const who = `${roster.named(site.peer).name} (${Math.floor(100 * (site.done ?? 0))}%)`
     if (isOver) {
       site.isExcused = true

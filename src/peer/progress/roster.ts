@@ -2,22 +2,14 @@ import type { Clock } from '../../core/clock.ts'
 import { lowerMedian } from '../../core/median.ts'
 import { News } from '../../core/news.ts'
 import { distinctName, PEER_ID } from '../../core/peer-name.ts'
-import type { MissingSite, NamedSite } from '../../core/telemetry.ts'
+import type { NamedSite } from '../../core/telemetry.ts'
 import { isEstablished, type Status } from '../../network/membership/status.ts'
 import type { PeerId } from '../../network/transport.ts'
-import { isLeftOut } from '../comparison/vitals.ts'
 import type { KnownSite } from './saved-progress.ts'
 import { MOST_LISTED, type SiteReport } from './site-report.ts'
 
 /** In a larger swarm a site follows log2(n) others, and the pace reaches it through them. */
 const ALL_FOLLOWED = 8
-
-/** A site is missing from the model if it was out for this share of the run and these steps, and came back for little of the rest. */
-const MISSED = { share: 0.05, steps: 3, ofRest: 0.6 }
-
-/** @param from @param to shares of the run between which the others trained without it */
-export const isForgotten = (from: number, to: number): boolean =>
-  to - from > MISSED.share && to - from > MISSED.ofRest * (1 - from)
 
 export interface Site extends KnownSite {
   report?: SiteReport
@@ -38,6 +30,10 @@ interface RosterComponents {
   clock: Clock
   isLive(peer: PeerId): boolean
   isProven(peer: PeerId): boolean
+  /** Whether it holds another version of the model. @default none does */
+  isApart?(peer: PeerId): boolean
+  /** Whether that is known yet. @default it is */
+  isCompared?(peer: PeerId): boolean
 }
 
 /** The other sites of a run. Unlike membership, it remembers those that are gone, since the model still needs their data. */
@@ -46,8 +42,6 @@ export class Roster {
   readonly #c: RosterComponents
   readonly #most: number
   readonly #sites = new Map<PeerId, Site>()
-  /** This site's steps in this session, between two positions. */
-  #trained: { from: number; to: number; steps: number } | undefined
 
   constructor(
     components: RosterComponents,
@@ -129,6 +123,15 @@ export class Roster {
     return !gone && status !== undefined && isEstablished(status) && this.#c.isLive(peer)
   }
 
+  isApart({ peer }: Site): boolean {
+    return this.#c.isApart?.(peer) ?? false
+  }
+
+  /** Where the pace is passed on from site to site, leads add up so many times. */
+  get hops(): number {
+    return this.#sites.size > ALL_FOLLOWED ? Math.log2(this.#sites.size) : 1
+  }
+
   /** The present sites whose progress this one follows. */
   followed(): Site[] {
     const present = this.sites.filter(site => this.isPresent(site))
@@ -140,56 +143,23 @@ export class Roster {
   /** How far the others are. Half of them cannot raise it by lying. */
   front(): number {
     return lowerMedian(
-      this.followed().flatMap(({ report, done }) =>
-        report?.progress ? ((report.isOrdered ? report.stoppedAt : done) ?? []) : 0,
-      ),
+      this.followed()
+        .filter(site => this.#c.isCompared?.(site.peer) !== false && !this.isApart(site))
+        .flatMap(({ report, done }) => (report?.progress ? ((report.isOrdered ? report.stoppedAt : done) ?? []) : 0)),
     )
-  }
-
-  /** Notes who missed a step of this site, which took it from one position to another. */
-  onStep(from: number, to: number): void {
-    this.#trained = { from: this.#trained?.from ?? from, to, steps: (this.#trained?.steps ?? 0) + 1 }
-    for (const site of this.#sites.values()) {
-      const reason = this.#whyOut(site)
-      if (!reason) continue
-      const { gap } = site
-      // A return for less time than it had been away does not make up for it.
-      const goesOn = gap && from - gap.to <= (gap.to - gap.from) / 4
-      site.gap = goesOn ? { ...gap, to, steps: gap.steps + 1 } : { from, to, steps: 1, reason }
-    }
-  }
-
-  /** @param end this site's position after its last step */
-  missing(end: number): MissingSite[] {
-    // Where the pace is passed on from site to site, leads add up.
-    const hops = this.#sites.size > ALL_FOLLOWED ? Math.log2(this.#sites.size) : 1
-    return this.sites.flatMap(site => {
-      const { peer, gap, counts } = site
-      if (isLeftOut(site)) return { ...this.named(peer), reason: 'differs' }
-      return counts && gap && gap.steps >= hops * MISSED.steps && isForgotten(gap.from / end, gap.to / end)
-        ? { ...this.named(peer), reason: site.gone?.reason ?? gap.reason }
-        : []
-    })
   }
 
   save(): KnownSite[] {
     return this.sites
       .filter(({ counts, gone }) => counts || gone)
-      .map(({ peer, name, done, hasFinished, isExcused, gap, gone }) => ({
+      .map(({ peer, name, done, hasFinished, isExcused, gone }) => ({
         peer,
         name,
         done,
         hasFinished,
         isExcused,
-        gap,
         gone,
       }))
-  }
-
-  #whyOut(site: Site): MissingSite['reason'] | undefined {
-    if (site.hasFinished) return site.report?.isOrdered ? undefined : 'stopped-early'
-    if (!this.isPresent(site)) return 'absent'
-    return site.isExcused ? 'slow' : undefined
   }
 
   #add(peer: PeerId): Site | undefined {
@@ -198,9 +168,8 @@ export class Roster {
       if (!gone) return undefined
       this.#sites.delete(gone.peer)
     }
-    const gap = this.#trained && { ...this.#trained, reason: 'late' as const }
     const seenAt = this.#c.clock.now()
-    const site = { peer, name: '', hasFinished: false, isExcused: false, gap, seenAt, counts: false, heldMs: 0 }
+    const site = { peer, name: '', hasFinished: false, isExcused: false, seenAt, counts: false, heldMs: 0 }
     this.#sites.set(peer, site)
     return site
   }

@@ -1,13 +1,16 @@
 import type { StepReport } from '../../compute/trainer/trainer.ts'
 import { traitsOf } from '../../core/combinations/algorithms.ts'
+import { MurmurError } from '../../core/errors.ts'
 import { median } from '../../core/median.ts'
 import { type RunResult, warn } from '../../core/telemetry.ts'
 import type { Contribution, SharedMoments } from '../../exchange/averager.ts'
 import type { Status } from '../../network/membership/status.ts'
+import { Quota } from '../../network/quota.ts'
 import type { PeerId } from '../../network/transport.ts'
 import { SiteComparison } from '../comparison/site-comparison.ts'
 import { isLeftOut } from '../comparison/vitals.ts'
-import type { Course } from '../joining/catch-up.ts'
+import { History, isForgotten } from '../recovery/history.ts'
+import { Models } from '../recovery/models.ts'
 import { runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { type Pace, trainsTogether } from '../specification/sites.ts'
@@ -19,7 +22,7 @@ import { Mixing } from './mixing.ts'
 import { PACE_POLICIES, type PacePolicy } from './pace-policies.ts'
 import { Pacer } from './pacer.ts'
 import { ProgressLog } from './progress-log.ts'
-import { isForgotten, Roster, type Site } from './roster.ts'
+import { Roster, type Site } from './roster.ts'
 import type { SavedProgress } from './saved-progress.ts'
 import { SitePlan } from './site-plan.ts'
 import type { Departure, SiteReport } from './site-report.ts'
@@ -27,8 +30,8 @@ import { SiteReports } from './site-reports.ts'
 import { WaitTimes } from './wait-times.ts'
 import { WeightWarnings } from './weight-warnings.ts'
 
-/** A site that is behind by this share of the run and two steps has stale parameters, and takes the others'. */
-const STALE = 0.05
+/** A model is stale if it is behind by this share of the run or these steps, plus two. */
+const STALE = { share: 0.05, steps: 64 }
 
 /** Exchanges of each shard that a site begins over a run, at least, if its link allows; but only one in so many steps. */
 const EXCHANGES = { least: 50, steps: 2 }
@@ -45,10 +48,12 @@ const OUTCAST = 0.1
 /** Steps that a user's loop may make before it has noticed that the run is over. */
 const OVERRUN_STEPS = 110
 
-/** Steps after which a site that shares a model looks whether it has lost track of it. */
+/** Steps after which a site that shares a model can take another. */
 const FORK_STEPS = 50
 
 const FIRST_REPORTS_MS = 5000
+
+const HOLD_LOOK_MS = 100
 
 /** @param plan is asked only after the averager was created */
 export function contributionOf(
@@ -72,7 +77,7 @@ export function contributionOf(
 }
 
 /** A site's place in its run: connects its own plan with what the other sites report. */
-export class RunProgress implements Course {
+export class RunProgress {
   readonly plan: SitePlan
   readonly pace: Pace
   readonly waits: WaitTimes
@@ -82,6 +87,10 @@ export class RunProgress implements Course {
   readonly pacer: Pacer
   readonly comparison: SiteComparison
   readonly deliveries: Deliveries
+  readonly history: History
+  readonly models: Models
+  /** Called when this site cannot follow the others by averaging. */
+  onLagging: ((cause: 'slow' | 'outcast') => void) | undefined
   /** Of this session, or of the checkpoint. */
   result: RunResult | undefined
   /** Set for the others to read, when this site has its final model. */
@@ -104,10 +113,14 @@ export class RunProgress implements Course {
   readonly #mixing: Mixing
   readonly log: ProgressLog
   readonly #weights: WeightWarnings
+  /** A site must not be able to fill this one's log. */
+  readonly #divergences: Quota
   readonly #training = new AbortController()
   #phase: 'joining' | 'training' | 'finished' = 'joining'
-  /** After its last step, or when it last took the swarm's parameters. */
-  #fresh = { done: 0, position: 0 }
+  #isAway = false
+  #diverged: SiteReport['diverged']
+  /** Milliseconds for which all-reduce has held still for each site that is not level yet. */
+  #heldMs = new Map<PeerId, number>()
   #overrunAt: number | undefined
   #rejoinedAt = -Infinity
   #reported = { done: 0, step: 0 }
@@ -128,6 +141,8 @@ export class RunProgress implements Course {
         clock: components.clock,
         isLive: peer => membership.get(peer) !== undefined,
         isProven: peer => reputation.isProven(peer),
+        isApart: peer => this.models.isApart(peer),
+        isCompared: peer => this.models.hasAsked(peer) || !this.models.areCompared,
       },
       { most: run.limits.peers, known: init.alone ? [] : saved?.sites },
     )
@@ -136,6 +151,7 @@ export class RunProgress implements Course {
     this.waits = new WaitTimes(components, run)
     this.roster = roster
     this.waiting = new CurrentWait({ ...components, membership, onChange: () => this.reports.publish() })
+    this.#divergences = new Quota(components.clock, { most: 5, ms: 600_000 })
     this.result = saved?.result
     this.stoppedAt = saved?.stoppedAt
     this.isOrdered = saved?.isOrdered
@@ -144,9 +160,27 @@ export class RunProgress implements Course {
       ...components,
       run: runId(run),
       own: () => this.#report(),
+      claimFor: peer => this.models.claimFor(peer),
       onReport: (...report) => this.#onReport(...report),
     })
+    this.history = new History(
+      {
+        ...counters,
+        self: components.transport.id,
+        plan,
+        roster,
+        averagesGradients: averaging.averager.reduceGradient !== undefined,
+      },
+      saved,
+    )
+    const { history, reports, pace } = this
+    this.models = new Models({ ...components, member, history, reports, pace, tolerance: () => this.#tolerance }, init)
     this.comparison = new SiteComparison({ ...components, member, roster, reports: this.reports }, init)
+    this.comparison.stopVote.onAgreed = () => {
+      if (this.#phase !== 'training' || plan.done >= 1) return
+      this.stoppedAt = plan.done
+      this.endNow()
+    }
     averaging.nameOf = peer => roster.named(peer).name
     this.log = new ProgressLog({ ...components, plan, roster })
     this.#weights = new WeightWarnings({ ...components, plan, roster }, run)
@@ -170,6 +204,8 @@ export class RunProgress implements Course {
       {
         patienceMs: { away: lingerMs, present: Math.max(lingerMs, 1000 * run.heartbeat.timeout) },
         isSynchronous: averaging.averager.barriers !== undefined,
+        isInRounds: ({ peer }) =>
+          !averaging.averager.reduceGradient || membership.hosts(member.hosts[0]!).includes(peer),
       },
     )
     this.#mixing = new Mixing(
@@ -177,13 +213,14 @@ export class RunProgress implements Course {
       run,
     )
     const parts = { plan, roster, member, pacer: this.pacer, mixing: this.#mixing }
-    this.#policy = PACE_POLICIES[plan.pace.mode]({ ...parts, keepUp: signal => this.keepUp(signal) })
-    this.#refresh()
+    this.#policy = PACE_POLICIES[plan.pace.mode](parts)
     membership.watch(() => this.#follow())
   }
 
   onStatus(peer: PeerId, status: Status): void {
+    const { startedAt } = this.roster.get(peer)?.status ?? status
     if (this.roster.onStatus(peer, status)) this.#follow()
+    this.models.onStatus(peer, status, startedAt !== status.startedAt)
   }
 
   /** Waits a moment for the first reports of the sites that are present. */
@@ -200,17 +237,44 @@ export class RunProgress implements Course {
     }
   }
 
-  isStale(): boolean {
-    if (this.#isOutcast()) return true
-    const steps = Math.min(
-      this.plan.stepsPerRun,
-      ...this.roster.followed().map(({ report }) => report?.plan.steps ?? Infinity),
-    )
-    return this.roster.front() - this.#fresh.done > STALE + 2 / steps
+  get hasFinished(): boolean {
+    return this.#phase === 'finished'
   }
 
-  skip(): number {
-    return this.plan.skipTo(this.roster.front())
+  /** @returns the step at which a model of this share of the run is trained on; `step` where sites train freely */
+  moveTo({ done, step }: { done: number; step: number }): number {
+    if (this.hasFinished) return this.#member.progress.step
+    return this.pace.mode === 'free' ? step : this.plan.moveTo(done)
+  }
+
+  /** Reports no progress while its model is replaced. */
+  async whileAway<T>(replace: () => Promise<T>): Promise<T> {
+    this.#isAway = true
+    const replaced = await replace()
+    this.#isAway = false
+    if (this.pace.mode === 'deadline' && !this.plan.cut.aborted) this.history.done = this.plan.done
+    this.#rejoinedAt = this.plan.done
+    this.#publish()
+    return replaced
+  }
+
+  async tellDivergence(diverged: NonNullable<SiteReport['diverged']>, signal: AbortSignal): Promise<void> {
+    this.#diverged = diverged
+    if (diverged.recovers) warn(this.#c.telemetry, 'site-diverged', divergenceText('This site', diverged))
+    const told = this.pace.sites === 'replaceable' ? [] : this.#member.established()
+    const telling = Promise.all(told.map(peer => this.reports.swap(peer, signal)))
+    if (!diverged.recovers) await telling
+  }
+
+  /** Every all-reduce step needs all sites. @throws MurmurError `RUN_MISMATCH` */
+  requireEqualPlans(): void {
+    const { plan, roster } = this
+    if (!plan.isOwnLoop || !this.#member.averaging.averager.reduceGradient || plan.steps === undefined) return
+    const planned = roster.followed().filter(({ report }) => report?.plan.steps)
+    const [other] = planned
+    if (!other || planned.some(({ report }) => report!.plan.steps === plan.steps)) return
+    const message = `all-reduce needs the same total_steps= at every site, but this one plans ${plan.steps} and ${roster.named(other.peer).name} ${other.report!.plan.steps}. Make them equal, or use sparse averaging`
+    throw new MurmurError({ code: 'RUN_MISMATCH', message })
   }
 
   /** It holds the swarm's parameters. */
@@ -218,7 +282,7 @@ export class RunProgress implements Course {
     const { plan } = this
     const { resumed } = this.#init
     this.#phase = 'training'
-    this.#refresh()
+    this.#publish()
     this.isLate = !resumed && this.pace.sites !== 'replaceable' && isForgotten(0, plan.done)
     if (this.isLate)
       warn(
@@ -229,43 +293,78 @@ export class RunProgress implements Course {
     this.#weights.onJoined(this.#member.averaging.averager.barriers !== undefined)
   }
 
-  /** Waits for slower sites, or catches up with faster ones. @returns the last step that this site may make before it asks again */
+  /** Waits for slower sites. @returns the last step that this site may make before it asks again */
   async permit(signal: AbortSignal): Promise<number> {
     if (this.plan.cut.aborted) return Infinity
-    const { shared } = this.#member
-    if (shared?.isForked) await this.#rejoin(signal)
+    const { shared, progress } = this.#member
+    if (this.pace.mode !== 'free') this.#keepUp()
     const last = await this.#policy.permit(signal)
-    return shared ? Math.min(last, this.#member.progress.step + FORK_STEPS) : last
+    if (this.models.checksum === undefined) return shared ? Math.min(last, progress.step + FORK_STEPS) : last
+    await this.#holdStill(signal)
+    return progress.step + 1
   }
 
-  /** Takes the others' parameters if this site's are stale. */
-  async keepUp(signal: AbortSignal): Promise<void> {
-    this.plan.begin()
-    if (!this.#member.averaging.averager.barriers && this.isStale()) await this.#rejoin(signal)
+  /** See `Claim.tolerance`. */
+  get #tolerance(): number {
+    const { plan, roster } = this
+    const { averaging, heartbeat } = this.#init.specification
+    const { barriers, reduceGradient } = this.#member.averaging.averager
+    const steps = Math.min(plan.stepsPerRun, ...roster.followed().map(({ report }) => report?.plan.steps ?? Infinity))
+    // Rounds let a fast site get a whole period ahead, and under a deadline news takes its time.
+    const period = barriers && !reduceGradient && 'every' in averaging ? Number(averaging.every) : 0
+    const unheard = this.pace.mode === 'deadline' ? (1000 * heartbeat.timeout) / plan.stepMs : 0
+    const share =
+      Math.max(STALE.steps * roster.hops, unheard) / steps || heartbeat.timeout / (this.#init.specification.time ?? 1)
+    return Math.min(1, Math.min(STALE.share, share) + (2 + period) / steps)
+  }
+
+  #keepUp(): void {
+    const { plan, roster, history } = this
+    plan.begin()
     this.log.note()
     this.#weights.checkSizes()
+    if (this.#member.averaging.averager.barriers || this.#member.isLeftOut) return
+    if (this.#isOutcast()) this.onLagging?.('outcast')
+    else if (
+      roster.front() - history.done > this.#tolerance &&
+      Math.abs(plan.done - this.#rejoinedAt) > this.#tolerance / 2
+    )
+      this.onLagging?.('slow')
   }
 
-  async #rejoin(signal: AbortSignal): Promise<void> {
-    await this.#member.rejoin(signal).catch((error: unknown) => {
-      if (!signal.aborted) throw error
-    })
-    this.#refresh()
-    this.#rejoinedAt = this.plan.done
+  /** An all-reduce site needs exactly the others' model. Its download costs them about as much as two steps. */
+  async #holdStill(signal: AbortSignal): Promise<void> {
+    const { clock } = this.#c
+    const { models, roster, pacer, plan } = this
+    for (let ms = 0; !signal.aborted && !plan.cut.aborted; ) {
+      const coming = this.#member.membership
+        .peers()
+        .filter(({ peer, state }) =>
+          state === 'training' ? !models.hasAsked(peer) || models.isApart(peer) : state === 'joining',
+        )
+      this.#heldMs = new Map(coming.map(({ peer }) => [peer, (this.#heldMs.get(peer) ?? 0) + ms]))
+      const awaited = [...this.#heldMs].filter(([, heldMs]) => heldMs < pacer.awayMs)
+      if (awaited.length === 0) break
+      for (const { peer, state } of coming) if (state === 'training' && !models.hasAsked(peer)) models.check(peer)
+      const sites = awaited.map(([peer]) => roster.named(peer))
+      this.waiting.set({ reason: 'behind', sites, waitedMs: awaited[0]![1], limitMs: pacer.awayMs })
+      const began = clock.now()
+      await roster.news.next(HOLD_LOOK_MS, signal)
+      ms = clock.now() - began
+      this.waits.add('sitesMs', ms)
+    }
+    this.waiting.set(undefined)
   }
 
   onStep(report: StepReport): void {
-    const { plan } = this
+    const { plan, history } = this
     plan.onStep(report)
     this.deliveries.onStep()
-    const { done, position } = plan
-    if (this.pace.sites !== 'replaceable') this.roster.onStep(this.#fresh.position, position)
+    const { done } = plan
     // A step in which the machine slept leaves the parameters stale, though the clock has kept up.
     const hasSlept =
-      this.pace.mode === 'deadline' &&
-      done - this.#fresh.done > STALE + 2 / plan.stepsPerRun &&
-      this.roster.sites.length > 0
-    this.#fresh = { done: hasSlept || this.isOrdered ? this.#fresh.done : done, position }
+      this.pace.mode === 'deadline' && done - history.done > this.#tolerance && this.roster.sites.length > 0
+    history.onStep(hasSlept || plan.cut.aborted ? Math.min(1, history.done + 1 / plan.stepsPerRun) : done)
     if (report.step === this.#overrunAt)
       warn(
         this.#c.telemetry,
@@ -327,6 +426,13 @@ export class RunProgress implements Course {
   }
 
   save(): SavedProgress | undefined {
+    const saved = this.#savePlan()
+    return (this.models.areCompared && (saved || !this.#init.alone)) || this.history.rollbacks > 0
+      ? { sites: [], ...saved, modelVersion: this.history.version }
+      : saved
+  }
+
+  #savePlan(): SavedProgress | undefined {
     const { plan, roster, result } = this
     const sites = this.pace.sites !== 'replaceable' ? roster.save() : []
     if (this.#member.isLeftOut && !result && !plan.cut.aborted)
@@ -355,14 +461,9 @@ export class RunProgress implements Course {
     return (
       traitsOf(this.#init.specification.averaging).rejoinsOutcasts === true &&
       others.length >= 2 &&
-      this.plan.done - this.#rejoinedAt > STALE &&
+      this.plan.done - this.#rejoinedAt > this.#tolerance &&
       (acceptance < OUTCAST || 2 * others.filter(({ peer }) => refused.has(peer)).length > others.length)
     )
-  }
-
-  #refresh(): void {
-    this.#fresh = { done: Math.max(this.plan.done, this.roster.front()), position: this.plan.position }
-    this.#publish()
   }
 
   #publish(): void {
@@ -373,7 +474,9 @@ export class RunProgress implements Course {
   #report(): SiteReport {
     const { steps, examples, weight } = this.plan
     const progress =
-      this.#phase === 'joining' ? undefined : { step: this.#member.progress.step, ...this.#policy.progress() }
+      this.#phase === 'joining' || this.#isAway
+        ? undefined
+        : { step: this.#member.progress.step, ...this.#policy.progress() }
     const { start, stoppedAt, outcome: result } = this
     return {
       version: 1,
@@ -381,6 +484,7 @@ export class RunProgress implements Course {
       progress,
       start,
       vitals: this.comparison.vitals,
+      diverged: this.#diverged,
       validation: this.#member.isLeftOut ? undefined : this.#validation,
       stoppedAt,
       isOrdered: this.isOrdered,
@@ -392,19 +496,30 @@ export class RunProgress implements Course {
   }
 
   #onReport(peer: PeerId, report: SiteReport): void {
-    const { plan, roster } = this
+    const { roster } = this
     const isNewPlan = roster.get(peer)?.report?.plan.examples !== report.plan.examples
+    const { diverged } = report
+    const known = roster.get(peer)
+    if (diverged && known && known.report?.diverged?.step !== diverged.step && this.#divergences.admits(peer))
+      warn(this.#c.telemetry, 'site-diverged', divergenceText(roster.named(peer).name, diverged))
     roster.onReport(peer, report)
+    if (isNewPlan) this.#fitPlan()
+    this.models.onReport(peer, report)
     this.comparison.onReport(peer)
     this.#weights.checkPlans()
     this.deliveries.onReport(peer)
     if (report.departures) this.onDepartures?.(peer, report.departures)
     this.#considerStopping()
-    if (this.pace.mode === 'free' || this.#phase === 'finished') return
-    if (this.#phase === 'training') this.#policy.onReport?.()
+    if (this.#phase === 'training' && !this.#isAway) this.#policy.onReport?.()
+  }
+
+  #fitPlan(): void {
+    const { plan, roster } = this
     // Once a site has finished, a longer run would leave it behind.
-    if (!isNewPlan || roster.sites.some(({ hasFinished }) => hasFinished)) return
+    if (this.pace.mode === 'free' || this.hasFinished || roster.sites.some(({ hasFinished }) => hasFinished)) return
+    const { steps = 1 } = plan
     plan.fit(roster.sites.flatMap(site => site.report?.plan.examples ?? []))
+    this.history.done *= steps / (plan.steps ?? 1)
     this.#publish()
   }
 
@@ -414,7 +529,7 @@ export class RunProgress implements Course {
     if (!this.#stopping || this.#phase !== 'training' || plan.done >= 1) return
     const sites = [{ peer: this.#c.transport.id, report: this.#report() }, ...roster.followed()]
     const [stoppedAt] = sites.flatMap(({ report }) => (report?.isOrdered ? [] : (report?.stoppedAt ?? [])))
-    if (this.pace.mode !== 'free' && (stoppedAt ?? 0) > plan.done + 2 * STALE + 2 / plan.stepsPerRun) return
+    if (this.pace.mode !== 'free' && (stoppedAt ?? 0) > plan.done + 2 * STALE.share + 2 / plan.stepsPerRun) return
     const byExamples = this.#init.specification.sites?.weights === 'examples'
     const losses = sites.flatMap(({ peer, report }) =>
       report?.validation ? { peer, ...report.validation, weight: (byExamples && report.plan.examples) || 1 } : [],
@@ -440,3 +555,6 @@ export class RunProgress implements Course {
       void this.#mixing.exchangeAll()
   }
 }
+
+const divergenceText = (name: string, { step, recovers }: NonNullable<SiteReport['diverged']>): string =>
+  `${name} met NaN or infinity near its step ${step}, and ${recovers ? 'goes on from the common model' : 'has stopped'}. Check its data, learning rate and precision`

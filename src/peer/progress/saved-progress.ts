@@ -1,4 +1,5 @@
 import * as z from 'zod'
+import { logCounts } from '../../core/log-counts.ts'
 import { modelVersion } from '../../core/model-version.ts'
 import { resultSchema } from '../records/event-schema.ts'
 import { missingReason } from '../records/report-schema.ts'
@@ -16,7 +17,7 @@ const knownSite = z.object({
   isExcused: z.boolean(),
   /** Present if it will not return. One that left has signed that. */
   gone: z.object({ reason: z.enum(['left', 'removed']), signature: z.string().optional() }).optional(),
-  /** The latest stretch of this site's training that the other one missed, as positions of `SitePlan`. */
+  /** Written by earlier releases, which had no `modelVersion`. */
   gap: z.object({ from: z.number(), to: z.number(), steps: z.int(), reason: missingReason }).optional(),
 })
 
@@ -34,8 +35,9 @@ export const savedProgress = z.object({
   isOrdered: z.boolean().optional(),
   sites: z.array(knownSite),
   result: resultSchema.optional(),
+  modelVersion: modelVersion.optional(),
   /** Present if the checkpoint's parameters are a model that the sites share. */
-  version: modelVersion.optional(),
+  version: logCounts.optional(),
   /** Present if they are the common mean of a secure run. */
   generation: z.int().min(0).optional(),
 })

@@ -40,7 +40,7 @@ export class SitePlan {
   readonly #c: SitePlanComponents
   readonly #run: RunSpecification
   readonly #cut = new AbortController()
-  #cutAt: number | undefined
+
   #mostExamples = Infinity
   readonly #recentMs: number[] = []
   /** Where counting goes on from: the start, a checkpoint, or where this site rejoined the others. */
@@ -50,7 +50,7 @@ export class SitePlan {
     this.#c = components
     this.#run = run
     this.#hasDeadline = (run.time ?? run.tokens) !== undefined
-    this.#cutAt = saved?.stoppedAt
+
     if (saved?.isCut) this.#cut.abort('the run is over')
     const { totalSteps } = components.trainer.description
     if (!this.#hasDeadline) this.steps = this.isOwnLoop ? totalSteps : (saved?.steps ?? run.steps)
@@ -81,11 +81,6 @@ export class SitePlan {
   /** Whether the run's time or tokens are used up. */
   get isPastDeadline(): boolean {
     return this.#hasDeadline && this.done >= 1
-  }
-
-  /** Grows with every step, also where the end is unknown or moves. */
-  get position(): number {
-    return this.#hasDeadline ? (this.#cutAt ?? this.done) : this.#c.step()
   }
 
   /** Steps that a whole run would have at its present rate; Infinity if that is unknown. */
@@ -125,7 +120,6 @@ export class SitePlan {
   }
 
   endNow(): void {
-    this.#cutAt ??= this.done
     this.#cut.abort('the run is over')
   }
 
@@ -152,16 +146,18 @@ export class SitePlan {
   }
 
   /**
-   * Moves ahead to where the others are. A trainer that cannot skip steps spreads its remaining ones over the rest.
+   * Goes on from this share of the run. A running loop cannot skip steps, and spreads its remaining ones over the rest.
    * @returns the step to go on from
    */
-  skipTo(done: number): number {
-    const step = this.#c.step()
-    if (done <= this.done) return step
-    const canSkip = !this.isOwnLoop || (this.#c.trainer.description.skipsSteps && this.#origin.time === undefined)
-    if (!this.#hasDeadline && canSkip) return this.stepAt(done)
-    this.#origin = { done, step, time: this.#c.clock.now() }
-    return step
+  moveTo(done: number): number {
+    const { trainer, clock, step } = this.#c
+    if (this.cut.aborted || Math.abs(done - this.done) * this.stepsPerRun < ROUNDING) return step()
+    const { time } = this.#origin
+    const planned = Math.floor(done * (this.steps ?? 0) + ROUNDING)
+    const loopFollows = trainer.description.skipsSteps && (time === undefined || planned < step())
+    const follows = !this.#hasDeadline && (!this.isOwnLoop || loopFollows)
+    this.#origin = follows ? { done: 0, step: 0, time } : { done, step: step(), time: clock.now() }
+    return follows ? planned : step()
   }
 
   /** Without the slowest step, in which the machine may have slept. The first takes at least the time so far. */

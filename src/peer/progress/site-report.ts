@@ -8,6 +8,7 @@ import {
   scoresSchema,
   waitSchema,
 } from '../records/report-schema.ts'
+import { claimSchema } from '../recovery/claim.ts'
 
 export const SITE_PROTOCOL = '/murmuration/site/1.0.0'
 
@@ -40,6 +41,13 @@ export const siteReport = z.object({
       done: z.number().min(0).max(1).optional(),
     })
     .optional(),
+  /** Only in a request to compare models, and in its answer. */
+  model: claimSchema.optional().catch(undefined),
+  /** Its latest step with NaN, and whether it went on from the common model. */
+  diverged: z
+    .object({ step: z.int().min(0), recovers: z.boolean() })
+    .optional()
+    .catch(undefined),
   vitals: vitalsSchema.optional().catch(undefined),
   /** Hash of the run's starting model, if the site has had it. */
   start: modelHash.optional(),

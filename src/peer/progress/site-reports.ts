@@ -23,6 +23,7 @@ interface SiteReportsComponents {
   clock: Clock
   run: string
   own(): SiteReport
+  claimFor?(peer: PeerId): SiteReport['model']
   onReport(peer: PeerId, report: SiteReport): void
 }
 
@@ -77,43 +78,59 @@ export class SiteReports {
 
   /** Sends one report and receives one. @returns false if the site did not answer, as those of earlier releases do not */
   async swap(peer: PeerId, signal: AbortSignal): Promise<boolean> {
-    return await this.#ask(peer, false, signal)
+    return (await this.#ask(peer, 'swap', signal)) !== undefined
+  }
+
+  /** The same, with what both say about their models. */
+  compare(peer: PeerId, signal: AbortSignal): Promise<SiteReport | undefined> {
+    return this.#ask(peer, 'compare', signal)
+  }
+
+  #reportFor(peer: PeerId, compares: boolean): SiteReport {
+    return compares ? { ...this.#c.own(), model: this.#c.claimFor?.(peer) } : this.#c.own()
   }
 
   async #keepFollowing(peer: PeerId, signal: AbortSignal): Promise<never> {
     for (let failures = 0; ; ) {
-      failures = (await this.#ask(peer, true, signal)) ? 0 : failures + 1
+      failures = (await this.#ask(peer, 'follow', signal)) ? 0 : failures + 1
       await this.#c.clock.sleep(Math.min(MS.most, MS.retry * 2 ** failures), signal)
     }
   }
 
-  /** @returns whether any report came */
-  async #ask(peer: PeerId, follow: boolean, signal: AbortSignal): Promise<boolean> {
-    const { transport, clock, run, own, onReport } = this.#c
-    let hasAnswered = false
+  /** @returns the last report that came */
+  async #ask(
+    peer: PeerId,
+    purpose: 'swap' | 'compare' | 'follow',
+    signal: AbortSignal,
+  ): Promise<SiteReport | undefined> {
+    const { transport, clock, run, onReport } = this.#c
+    const follow = purpose === 'follow'
+    let answer: SiteReport | undefined
     const stream = this.#soon(signal, inner => transport.open(peer, SITE_PROTOCOL, inner))
     await request(stream, async channel => {
-      await this.#soon(signal, inner => sendMessage(channel, { run, follow, deltas: true, report: own() }, inner))
+      const own = this.#reportFor(peer, purpose === 'compare')
+      await this.#soon(signal, inner => sendMessage(channel, { run, follow, deltas: true, report: own }, inner))
       for (let last: [string, unknown][] = []; ; ) {
         const { same, ...changed } = await this.#soon(signal, inner => receiveMessage(channel, delta, inner))
         const report = { ...Object.fromEntries(last.filter(([field]) => same?.includes(field))), ...changed }
         last = Object.entries(report)
         onReport(peer, report)
-        hasAnswered = true
+        answer = report
         if (!follow) return
         await clock.sleep(MS.least / 2, signal) // a flood only fills the sender's buffers
       }
     }).catch(() => {}) // membership finds out whether the site is gone
-    return hasAnswered
+    return answer
   }
 
   async #answer(channel: Channel, signal: AbortSignal): Promise<void> {
-    const { clock, run, own, onReport } = this.#c
+    const { clock, run, onReport } = this.#c
     const { peer } = channel
     if (!this.#quota.admits(peer)) return
     const asked = await this.#soon(signal, inner => receiveMessage(channel, deltaRequest, inner))
     if (asked.run !== run) return
     onReport(peer, asked.report)
+    const own = (): SiteReport => this.#reportFor(peer, !asked.follow && asked.report.model !== undefined)
     const encode = asked.deltas ? deltaEncoder() : (report: SiteReport) => report
     const send = (): Promise<void> => this.#soon(signal, inner => sendMessage(channel, encode(own()), inner))
     if (!asked.follow) return await send()

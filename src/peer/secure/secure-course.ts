@@ -1,5 +1,6 @@
 import prettyMilliseconds from 'pretty-ms'
 import { MurmurError } from '../../core/errors.ts'
+import { sharedFloats } from '../../core/parameters.ts'
 import { warn } from '../../core/telemetry.ts'
 import type { Barriers } from '../../exchange/averager.ts'
 import type { CommonMean } from '../../exchange/secure/common-mean.ts'
@@ -9,6 +10,7 @@ import type { PeerId } from '../../network/transport.ts'
 import { restoreModel, stateToKeep } from '../checkpoint/model-state.ts'
 import { ENDS_ALONE, type Ending, type FinishSettings } from '../ending/finish.ts'
 import type { RunProgress } from '../progress/run-progress.ts'
+import type { Recovery } from '../recovery/recovery.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
 
 /** Milliseconds: between two looks at a group that is too small, before a warning about it, and in all by default. */
@@ -24,6 +26,7 @@ interface SecureCourseComponents extends SwarmMemberComponents {
   member: SwarmMember
   progress: RunProgress
   mean: CommonMean
+  recovery: Recovery
 }
 
 /** Takes a site through a secure run: it trains only while enough others do, and ends with their last mean. */
@@ -70,7 +73,8 @@ export class SecureCourse implements Barriers {
     await init.save()
     telemetry.record({ type: 'state', state: 'lingering' })
     member.membership.update({ state: 'lingering' })
-    if (expectsMean) await this.synchronize(0, signal)
+    if (expectsMean && !this.#holders)
+      await init.recovery.during(interrupted => this.synchronize(0, interrupted), signal)
     signal.throwIfAborted()
     await member.averaging.stop()
     if (!mean.values) return { ...ENDS_ALONE, expectsMean }
@@ -100,6 +104,8 @@ export class SecureCourse implements Barriers {
           ? await this.#averager.meet(() => this.#stance(), signal)
           : undefined
       const positions = meeting?.positions ?? []
+      // A round hides why it failed. A trainer that has met NaN says so again.
+      if (meeting && positions.length === 0) await this.#c.trainer.snapshot(0, sharedFloats(1))
       if (positions.length > 0) this.#met = positions.map(({ peer }) => peer)
       const training = positions.filter(({ isFinished }) => !isFinished).length
       if (training >= LEAST_MEMBERS && meeting!.steps > 0 && !this.#stance().isFinished) return
@@ -145,6 +151,7 @@ export class SecureCourse implements Barriers {
   async #end(meeting: Meeting | undefined): Promise<void> {
     const { member, progress, mean, telemetry } = this.#c
     const { plan } = progress
+    this.#c.recovery.close()
     this.#holders = meeting?.positions.map(({ peer }) => peer) ?? []
     await member.averaging.stop()
     if (plan.cut.aborted) return

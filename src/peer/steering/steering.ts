@@ -36,17 +36,6 @@ export class Steering {
     this.#unwatch?.()
   }
 
-  /** After the last step. The order may have woken a site that the others had left behind, and it must not pull them back. */
-  async catchUp(signal: AbortSignal): Promise<void> {
-    const { progress, clock } = this.#c
-    const { roster } = progress
-    if (!progress.isOrdered || progress.result || progress.pace.mode === 'free') return
-    if (roster.sites.length > 0 && roster.followed().length === 0)
-      await clock.sleep(2000 * this.#run.heartbeat.interval, signal)
-    await Promise.all(roster.followed().map(({ peer }) => progress.reports.swap(peer, signal)))
-    await progress.keepUp(signal)
-  }
-
   #obey(): void {
     const { transport, telemetry, progress, member } = this.#c
     for (const { peer, gone } of progress.roster.sites) {

@@ -1,7 +1,7 @@
 import test, { type ExecutionContext } from 'ava'
 import * as z from 'zod'
 import { systemClock } from '../../../src/core/clock.ts'
-import { modelVersion, updatesIn } from '../../../src/core/model-version.ts'
+import { logCounts, updatesIn } from '../../../src/core/log-counts.ts'
 import { silentTelemetry } from '../../../src/core/telemetry.ts'
 import { AVERAGE_PROTOCOL } from '../../../src/exchange/pairing/protocol.ts'
 import { answerFormerRelease } from '../../../src/exchange/sparse/former-release.ts'
@@ -89,7 +89,7 @@ test('a site with sparse/1.0.0 is sent for the model, unless it has finished', a
     await sendMessage(channel, { type: 'holdings', run: 'run' }, signal)
     return await receiveMessage(
       channel,
-      modelVersion.extend({ kept: z.strictObject({}), step: z.int(), isClosed: z.boolean() }),
+      logCounts.extend({ kept: z.strictObject({}), step: z.int(), isClosed: z.boolean() }),
       signal,
     )
   }

@@ -1,5 +1,5 @@
 import test from 'ava'
-import { updatesIn } from '../../../../src/core/model-version.ts'
+import { updatesIn } from '../../../../src/core/log-counts.ts'
 import { random } from '../../../../src/core/random.ts'
 import { sha256Of } from '../../../../src/core/sha256.ts'
 import type { VirtualTime } from '../../../../src/core/virtual-time.ts'
@@ -142,13 +142,12 @@ test('of two unrelated models, neither replaces the other at the end', t =>
     t.like(swarm.peers[1]!.events.at(-1), { reason: 'final-mean-failed' })
   }))
 
-test('only the site with another start is told to fetch the model', t =>
+test('a site with another start notices the fork, and is on a branch of its own', t =>
   inSwarm({ initial: (peer, length) => noise(length, `${peer === 0}`, 1) }, async swarm => {
     await swarm.train(100)
-    t.deepEqual(
-      swarm.peers.map(({ averager }) => averager.shared!.isForked),
-      [true, false, false],
-    )
+    const [[own, ...others], { shared }] = [swarm.peers.map(({ id }) => id), swarm.peers[0]!.averager]
+    t.true(shared!.isForked)
+    t.deepEqual(await shared!.branches!(others, signal), [others, [own]])
   }))
 
 test('changes too small for the grid are named', t =>

@@ -1,0 +1,42 @@
+import type { MissingReason } from '../../core/run-report.ts'
+import type { RunResult } from '../../core/telemetry.ts'
+import type { SitePlan } from '../progress/site-plan.ts'
+
+interface RemedyInit {
+  progress: { plan: Pick<SitePlan, 'isOwnLoop' | 'pace'> }
+  ending: { expectsMean: boolean }
+  specification: { round?: number | undefined }
+  /** What the user gave as `--wait-for`. */
+  quorum?: number
+}
+
+/** What to do about a result. It follows the cause, and names no option that this site was given already. */
+export function remedyFor(
+  { missing, notSharedWith, sharedWith, refusedMean }: Omit<RunResult, 'remedy'>,
+  { progress: { plan }, ending, specification, quorum = 1 }: RemedyInit,
+): string | null {
+  const sites = 1 + sharedWith.length + notSharedWith.length
+  const option = (flag: string): string => (plan.isOwnLoop ? `${flag.replace('-', '_')}=` : `--${flag}`)
+  const together = quorum < sites ? `${option('wait-for')}${plan.isOwnLoop ? '' : ' '}${sites}` : undefined
+  const lacksPlan = plan.isOwnLoop && plan.pace.sites !== 'needed'
+  const returning =
+    plan.pace.mode === 'paced' ? `bring a site back sooner or raise ${option('linger')}` : 'keep every site running'
+  const cures: Partial<Record<MissingReason, string>> = {
+    late: together ? `pass ${together}` : 'start all sites at about the same time',
+    absent: returning,
+    apart: 'keep the sites connected',
+    slow: 'give the slow site smaller batches or a faster machine',
+    'stopped-early': 'let every site train to the end',
+  }
+  if (refusedMean) return `Compare this model with the refused mean, ${refusedMean}, on data of all sites.`
+  if (missing.length > 0) {
+    const again = plan.isOwnLoop ? 'train again' : `begin the next round with --round ${(specification.round ?? 1) + 1}`
+    const wanted = new Set(missing.map(({ reason }) => cures[reason] ?? "compare the sites' data and settings"))
+    if (lacksPlan)
+      return `To include every site, train again with total_steps= ${together ? `and ${together} ` : ''}at each of them.`
+    return `To include every site, ${[again, ...wanted].join(', and ')}.`
+  }
+  if (notSharedWith.length === 0 || !ending.expectsMean) return null
+  if (lacksPlan) return 'To finish together, pass total_steps= at every site.'
+  return `To share one model, run the same command again at every site${together ? `, with ${together}` : ' at the same time'}.`
+}

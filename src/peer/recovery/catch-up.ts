@@ -1,0 +1,218 @@
+import { abortable } from '../../core/abortable.ts'
+import { isErrorCode, messageOf } from '../../core/errors.ts'
+import { type LongSource, release } from '../../core/long-vector.ts'
+import { lowerMedian } from '../../core/median.ts'
+import { outranks, workIn } from '../../core/model-version.ts'
+import { warn } from '../../core/telemetry.ts'
+import type { PeerId } from '../../network/transport.ts'
+import { type ModelState, restoreModel, saveModel } from '../checkpoint/model-state.ts'
+import { Download } from '../joining/download.ts'
+import { fetchFile } from '../joining/file-protocol.ts'
+import type { SwarmMemberInit } from '../swarm-member.ts'
+import { type AdoptComponents, adopt, giveUp } from './adopt.ts'
+import type { Holder } from './claim.ts'
+import { loadOptimizer } from './optimizer-state.ts'
+import { objectionTo } from './vet-model.ts'
+
+/** A peer that trains freely is behind by so many exchange periods, which have these steps where peers find them themselves. */
+const FREE_LAG = { periods: 5, steps: 20 }
+
+/** Milliseconds between two questions whether an all-reduce step is over, and in all. */
+const STEP_MS = { look: 250, most: 60_000 }
+
+export interface CatchUpInit extends Pick<SwarmMemberInit, 'specification' | 'introducer' | 'resumed'> {
+  /** False if this site's own parameters are of no use. */
+  hasModel: boolean
+  /** Whether it has been averaging up to now, and only its steps lag. */
+  isSlow?: boolean
+}
+
+/** The one way to the prevailing model: compare versions, fetch what is missing, adopt it. Trainer and averager must be idle. */
+export class CatchUp {
+  readonly #c: AdoptComponents
+  readonly #init: CatchUpInit
+  readonly #download: Download
+  readonly #signal: AbortSignal
+
+  constructor(components: AdoptComponents, init: CatchUpInit, signal: AbortSignal) {
+    this.#c = components
+    this.#init = init
+    this.#download = new Download({ ...components, pace: components.progress.pace }, init)
+    this.#signal = signal
+  }
+
+  /**
+   * @returns false if this site goes on from where it is
+   * @throws MurmurError `STATE_UNAVAILABLE` if it is new and nobody sends the parameters; the signal's reason
+   */
+  async run(): Promise<boolean> {
+    const { progress, telemetry } = this.#c
+    const { introducer, resumed, hasModel } = this.#init
+    await this.#download.awaitHosts(this.#signal)
+    await progress.hear(this.#signal)
+    if (this.#init.introducer) progress.requireEqualPlans()
+    if (this.#download.isNewPart) return false
+    try {
+      return await this.#follow(await this.#findLeaders())
+    } catch (error) {
+      const isUnavailable = isErrorCode(error, 'STATE_UNAVAILABLE')
+      if (isUnavailable && this.#download.isOrphanedPart) {
+        const message = `No live peer has ${this.#c.member.hosts[0]}, so it is reinitialized: its last host may still have a checkpoint`
+        warn(telemetry, 'part-lost', message)
+      } else if ((introducer && !resumed) || !(isUnavailable || (hasModel && isErrorCode(error, 'TIMED_OUT'))))
+        throw error
+      else warn(telemetry, 'catch-up-failed', error) // what this peer has is the best there is
+      return false
+    }
+  }
+
+  /** Under all-reduce, the others hold still for this site once their step is over. */
+  async #findLeaders(): Promise<Holder[]> {
+    const { progress, member, clock } = this.#c
+    const { hasModel, introducer, resumed } = this.#init
+    for (const end = clock.now() + STEP_MS.most; ; await clock.sleep(STEP_MS.look, this.#signal)) {
+      const sites = [...new Set([...(introducer && !resumed ? [introducer] : []), ...member.established()])]
+      const keepers = member.membership.peers().flatMap(({ peer, state }) => (state === 'serving' ? peer : []))
+      await abortable(progress.models.survey(sites.length > 0 ? sites : keepers, hasModel), this.#signal)
+      const leaders = progress.models.leaders(hasModel)
+      if (leaders.length === 0 || leaders.some(({ isStepping }) => !isStepping) || clock.now() > end) return leaders
+    }
+  }
+
+  async #follow(leaders: readonly Holder[]): Promise<boolean> {
+    const { transport, member, progress } = this.#c
+    const { hasModel, isSlow } = this.#init
+    const others = leaders.filter(({ peer }) => peer !== transport.id)
+    if (!hasModel || this.#download.added.length > 0) return await this.#fetch(others, [])
+    const isOutranked = others.length === leaders.length
+    const ahead = isOutranked ? others.map(({ peer }) => peer) : this.#aheadBySteps()
+    if (member.shared && (!isOutranked || others[0]!.branch === 0)) {
+      const faster = await member.shared.catchUp(member.progress.step, this.#signal)
+      if (faster.length > 0) return await this.#fetch(others, faster)
+    } else if (ahead.length > 0 && (!isSlow || outranks(others[0]!.version, progress.history.version)))
+      return await this.#fetch(others, ahead)
+    if (ahead.length === 0) return false
+    const step = lowerMedian(ahead.map(peer => member.membership.get(peer)?.step ?? 0))
+    await adopt(this.#c, { ...(await this.#latest(others)), step })
+    return true
+  }
+
+  /** Where sites train freely: those that are far ahead with this one's shards, if most are. One may claim any number of steps. */
+  #aheadBySteps(): PeerId[] {
+    const { member, progress } = this.#c
+    const {
+      resumed,
+      specification: { averaging },
+    } = this.#init
+    if (progress.pace.mode !== 'free' && resumed) return []
+    const every = averaging.algorithm === 'none' ? 1 : averaging.every
+    const isExact = !resumed || member.averaging.averager.reduceGradient
+    const last = member.progress.step + (isExact ? 0 : FREE_LAG.periods * (every === 'auto' ? FREE_LAG.steps : every))
+    const peers = member.membership
+      .peers()
+      .filter(({ peer, shards }) => !progress.models.isApart(peer) && member.hosts.some(name => shards.includes(name)))
+    return lowerMedian(peers.map(({ step }) => step)) > last
+      ? peers.flatMap(({ peer, step }) => (step > last ? peer : []))
+      : []
+  }
+
+  /** @param first the peers to ask before the other leaders */
+  async #fetch(leaders: readonly Holder[], first: readonly PeerId[]): Promise<boolean> {
+    const { trainer, member, progress } = this.#c
+    const { hasModel, resumed } = this.#init
+    const claims = new Map(leaders.map(leader => [leader.peer, structuredClone(leader)]))
+    const still = [...claims.values()].filter(({ isStepping }) => !isStepping)
+    const holders = still.length > 0 ? still : [...claims.values()]
+    const sources = this.#download.sources(
+      first,
+      holders.map(({ peer }) => peer),
+    )
+    if (resumed && sources().length === 0) return false
+    const hasOwn = hasModel && resumed !== undefined && this.#download.added.length === 0
+    const lost = hasOwn && leaders[0] ? progress.models.stepsLostTo(leaders[0].version, leaders) : 0
+    const isRollback = (leaders[0]?.version.rollbacks ?? 0) > progress.history.rollbacks
+    const isDoubted = hasOwn && !isRollback && (leaders.length === 1 || this.#goesByLoss)
+    const own = lost > 0 || isDoubted ? await saveModel(trainer) : undefined
+    let parameters: LongSource | undefined
+    try {
+      const fetched = await this.#download.fetch(sources, this.#signal)
+      parameters = fetched.parameters
+      if (isDoubted && !(await this.#passes(parameters, own!, holders))) return false
+      if (lost > 0) await giveUp(this.#c, own!, { lost, gained: workIn(holders[0]!.version), isRollback })
+      const sender = claims.get(fetched.sources.at(-1)!)
+      if (member.shared) {
+        // Updates that were published meanwhile come first, so that nobody waits for this site while it adds them.
+        await adopt(this.#c, { ...sender, parameters, logs: fetched.version, step: fetched.step })
+        await member.shared.catchUp(member.progress.step, this.#signal)
+      }
+      const latest = await this.#latest(sender ? [sender, ...holders.filter(each => each !== sender)] : holders)
+      await adopt(this.#c, {
+        ...latest,
+        step: fetched.step,
+        ...(!member.shared && { parameters }),
+        generation: sender?.generation,
+      })
+      member.others.adopt(fetched.counts, member.progress.step * trainer.description.tokensPerStep)
+      if (lost > 0 || isRollback) await trainer.recover?.()
+      if (sender?.checksum !== undefined && sender.step > 0) await this.#fetchOptimizer(sender.peer)
+      return true
+    } finally {
+      release(parameters)
+      release(own?.parameters)
+    }
+  }
+
+  get #goesByLoss(): boolean {
+    return this.#c.progress.pace.mode === 'free' && !this.#c.member.shared
+  }
+
+  async #passes(theirs: LongSource, own: ModelState, holders: readonly Holder[]): Promise<boolean> {
+    const { trainer, telemetry, member, progress } = this.#c
+    const hasOwnData = !this.#goesByLoss
+    const needsProof = hasOwnData && own.step > 0 && member.membership.peers().length > 1
+    const objection = await objectionTo(trainer, theirs, { own, hasOwnData, needsProof }, this.#signal).catch(messageOf)
+    if (!objection) return true
+    await restoreModel(trainer, own)
+    this.#signal.throwIfAborted()
+    for (const holder of holders) progress.models.refuse(holder)
+    warn(
+      telemetry,
+      'catch-up-refused',
+      `This peer keeps its own parameters instead of adopting the swarm's: ${objection}`,
+    )
+    return false
+  }
+
+  /** Where these sites have got to by now. Averaging brings the difference, whereas another download would be outdated again. */
+  async #latest(holders: readonly Holder[]): Promise<Holder | undefined> {
+    const { models } = this.#c.progress
+    await abortable(
+      models.survey(
+        holders.map(({ peer }) => peer),
+        false,
+      ),
+      this.#signal,
+    )
+    const same = holders.flatMap(({ peer, lineage }) =>
+      models.get(peer)?.lineage === lineage ? models.get(peer)! : [],
+    )
+    const done = lowerMedian(same.map(({ version }) => version.done ?? 0))
+    return same.find(({ version }) => (version.done ?? 0) === done) ?? holders[0]
+  }
+
+  async #fetchOptimizer(peer: PeerId): Promise<void> {
+    const { trainer, telemetry } = this.#c
+    if (trainer.paged && !trainer.loadOptimizer) return
+    try {
+      const bytes = await fetchFile(this.#c, peer, 'optimizer', this.#signal, 2 ** 20 + 16 * trainer.layout.length)
+      if (bytes.length > 1) await loadOptimizer(trainer, bytes)
+    } catch (error) {
+      this.#signal.throwIfAborted()
+      warn(
+        telemetry,
+        'optimizer-missed',
+        `This site's steps will differ from the others', as it lacks their optimizer's state: ${messageOf(error)}`,
+      )
+    }
+  }
+}

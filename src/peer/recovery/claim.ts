@@ -1,0 +1,57 @@
+import * as z from 'zod'
+import { modelVersion, outranks, workIn } from '../../core/model-version.ts'
+import type { PeerId } from '../../network/transport.ts'
+
+export const MOST_REFUSED = 16
+
+const lineage = z.string().max(64)
+
+/** What a site says about its model when it meets another. */
+export const claimSchema = z.object({
+  version: modelVersion,
+  /** Changes when the site restarts or replaces its model. */
+  lineage,
+  step: z.int().min(0),
+  /** Share of the run by which another model may be ahead or behind, and still be averaged with this one. */
+  tolerance: z.number().min(0).max(1),
+  /** Whether it has been level with the other site up to now. */
+  wasLevel: z.boolean(),
+  /** Models that failed its check. */
+  refuses: z.array(lineage).max(MOST_REFUSED),
+  /** Under all-reduce, where models must be equal: of the latest gradient, and whether a step is under way. */
+  checksum: z.number().optional(),
+  isStepping: z.boolean().optional(),
+  /** See `CommonMean`. */
+  generation: z
+    .int()
+    .min(0)
+    .max(2 ** 39)
+    .optional(),
+})
+
+export type Claim = z.output<typeof claimSchema>
+
+export interface Holder extends Claim {
+  peer: PeerId
+  /** Under `sparse`: equal for sites that stored updates can take to one model, and 0 for this one. */
+  branch?: number | undefined
+}
+
+/** Whether averaging the two models sets neither back. */
+export function areLevel(a: Claim, b: Claim): boolean {
+  if (a.version.rollbacks !== b.version.rollbacks) return false
+  if (a.lineage === b.lineage || a.version.done === undefined || b.version.done === undefined) return true
+  return a.checksum === b.checksum && Math.abs(a.version.done - b.version.done) <= Math.max(a.tolerance, b.tolerance)
+}
+
+/** The group with the most work. Among about equal ones: the largest, then the furthest. All sites find the same. */
+export function prevailing(groups: readonly (readonly Holder[])[]): Holder[] {
+  const sorted = groups.map(group => group.toSorted((a, b) => workIn(b.version) - workIn(a.version)))
+  const first = (group: Holder[]): string => group.map(({ peer }) => peer).sort()[0]!
+  const done = (group: Holder[]): number => group[0]!.version.done ?? 0
+  const unbeaten = sorted.filter(group => !sorted.some(other => outranks(other[0]!.version, group[0]!.version)))
+  // Two models that are being trained overtake each other all the time.
+  const lead = (a: Holder[], b: Holder[]): number =>
+    Math.abs(done(a) - done(b)) > Math.max(a[0]!.tolerance, b[0]!.tolerance) ? done(a) - done(b) : 0
+  return unbeaten.sort((a, b) => b.length - a.length || lead(b, a) || (first(a) < first(b) ? -1 : 1))[0] ?? []
+}

@@ -1,0 +1,126 @@
+import { type Gap, MOST_AUTHORS, type ModelVersion, stepsOf } from '../../core/model-version.ts'
+import type { MissingReason } from '../../core/run-report.ts'
+import type { PeerId } from '../../network/transport.ts'
+import type { Roster, Site } from '../progress/roster.ts'
+import type { SavedProgress } from '../progress/saved-progress.ts'
+import type { SitePlan } from '../progress/site-plan.ts'
+
+/** A site is missing from the model if it was out for this share of the run and these steps, and came back for little of the rest. */
+const MISSED = { share: 0.05, steps: 3, ofRest: 0.6 }
+
+/** A loss scaler skips steps that overflow, so under all-reduce a loop may end so much earlier. */
+const SKIPPED = { steps: 16, share: 0.25 }
+
+/** @param from @param to shares of the run between which the others trained without it */
+export const isForgotten = (from: number, to: number): boolean =>
+  to - from > MISSED.share && to - from > MISSED.ofRest * (1 - from)
+
+interface HistoryComponents {
+  self: PeerId
+  plan: SitePlan
+  roster: Roster
+  averagesGradients: boolean
+  step(): number
+}
+
+/** Keeps the version of this site's model up to date. */
+export class History {
+  rollbacks: number
+  /** See `ModelVersion`. It stays behind the plan's when the site sleeps or the run is cut short. */
+  done: number
+  readonly #c: HistoryComponents
+  #sites: ModelVersion['sites']
+  /** The position before which nothing is known. */
+  readonly #knownFrom: number
+
+  constructor(components: HistoryComponents, saved: SavedProgress | undefined) {
+    const { self, plan, step } = components
+    const { modelVersion: version, sites = [] } = saved ?? {}
+    this.#c = components
+    this.rollbacks = version?.rollbacks ?? 0
+    this.done = version?.done ?? saved?.stoppedAt ?? plan.done
+    // A checkpoint of an earlier release has only its step.
+    const guessed = [{ peer: self, gap: undefined }, ...sites].slice(0, MOST_AUTHORS)
+    this.#sites =
+      structuredClone(version?.sites) ??
+      Object.fromEntries(guessed.map(({ peer, gap }) => [peer, { steps: step(), gap: gap as Gap | undefined }]))
+    this.#knownFrom = version ? 0 : this.#position
+  }
+
+  /** A copy. */
+  get version(): ModelVersion {
+    const done = this.#c.plan.pace.mode === 'free' ? undefined : this.done
+    return { rollbacks: this.rollbacks, done, position: this.#position, sites: structuredClone(this.#sites) }
+  }
+
+  get #position(): number {
+    const { plan, step } = this.#c
+    return plan.pace.mode === 'free' ? step() : this.done * (plan.steps ?? 1)
+  }
+
+  /** Counts a step of this site, which took the model to `done`, and notes who missed it. */
+  onStep(done: number): void {
+    const { self, plan, roster } = this.#c
+    const from = Math.max(0, this.#position - Number(plan.pace.mode === 'free'))
+    this.#entry(self).steps++
+    this.done = done
+    const to = this.#position
+    for (const site of plan.pace.sites === 'replaceable' ? [] : roster.sites.filter(({ counts }) => counts)) {
+      const [entry, reason] = [this.#entry(site.peer), this.#whyOut(site)]
+      if (!reason) continue
+      const { gap } = entry
+      // A return for less time than it had been away does not make up for it.
+      const goesOn = gap && from - gap.to <= (gap.to - gap.from) / 4
+      entry.gap = goesOn ? { ...gap, to, steps: gap.steps + 1 } : { from, to, steps: 1, reason }
+    }
+  }
+
+  /** Averaging has brought so many of a site's steps into the model. */
+  credit(peer: PeerId, steps: number): void {
+    const entry = this.#entry(peer)
+    entry.steps = Math.min(2 ** 40, Math.max(entry.steps, steps))
+  }
+
+  /** The site has taken this model, and stands at `done`. @param keepsOwn whether its own work has stayed in it */
+  adopt(version: ModelVersion, done: number, keepsOwn: boolean): void {
+    const own = this.version
+    this.rollbacks = version.rollbacks
+    this.done = done
+    this.#sites = structuredClone(version.sites)
+    const scaled = (at: number): number => this.#position * Math.min(1, at / (version.position || 1))
+    for (const entry of Object.values(this.#sites))
+      entry.gap &&= { ...entry.gap, from: scaled(entry.gap.from), to: scaled(entry.gap.to) }
+    for (const peer of keepsOwn ? Object.keys(own.sites) : []) this.credit(peer, stepsOf(own, peer))
+  }
+
+  /** Why the model lacks a site's data, if it does. */
+  lackOf(peer: PeerId): MissingReason | undefined {
+    const [{ gap }, end] = [this.#entry(peer), this.#position]
+    if (!gap || gap.steps < this.#c.roster.hops * MISSED.steps) return undefined
+    const hasSkipped = gap.reason === 'stopped-early' && gap.steps <= Math.min(SKIPPED.steps, SKIPPED.share * end)
+    return !(this.#c.averagesGradients && hasSkipped) && isForgotten(gap.from / end, gap.to / end)
+      ? gap.reason
+      : undefined
+  }
+
+  #whyOut(site: Site): Gap['reason'] | undefined {
+    if (site.hasFinished) return site.report?.isOrdered ? undefined : 'stopped-early'
+    if (!this.#c.roster.isPresent(site)) return 'absent'
+    if (this.#c.roster.isApart(site)) return 'not-averaged'
+    return site.isExcused ? 'slow' : undefined
+  }
+
+  #entry(peer: PeerId): ModelVersion['sites'][string] {
+    if (Object.hasOwn(this.#sites, peer)) return this.#sites[peer]!
+    const all = Object.entries(this.#sites).sort(([, a], [, b]) => a.steps - b.steps)
+    if (all.length >= MOST_AUTHORS) delete this.#sites[all.find(([site]) => site !== this.#c.self)![0]]
+    const gap = {
+      from: this.#knownFrom,
+      to: this.#position,
+      steps: all.at(-1)?.[1].steps ?? 0,
+      reason: 'late' as const,
+    }
+    this.#sites[peer] = { steps: 0, ...(gap.steps >= MISSED.steps && { gap }) }
+    return this.#sites[peer]
+  }
+}

@@ -1,0 +1,299 @@
+import { type ModelVersion, stepsOf } from '../../core/model-version.ts'
+import { remember } from '../../core/remember.ts'
+import { Semaphore } from '../../core/semaphore.ts'
+import { sha256Of } from '../../core/sha256.ts'
+import { isEstablished, type Status } from '../../network/membership/status.ts'
+import type { PeerId } from '../../network/transport.ts'
+import { isLeftOut } from '../comparison/vitals.ts'
+import type { SiteReport } from '../progress/site-report.ts'
+import type { SiteReports } from '../progress/site-reports.ts'
+import type { Pace } from '../specification/sites.ts'
+import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../swarm-member.ts'
+import { areLevel, type Claim, type Holder, MOST_REFUSED, prevailing } from './claim.ts'
+import type { History } from './history.ts'
+
+/** A site that was level with this one so few milliseconds ago has not outworked several sites since. */
+const JUST_NOW_MS = 30_000
+
+/** Of a site's heartbeats while it stays apart: the first ones lead to a survey, and then one in so many. */
+const SURVEYS = { first: 4, every: 8 }
+
+/** Steps of a site that may not have been counted yet. */
+const UNCOUNTED = 8
+
+interface ModelsComponents extends SwarmMemberComponents {
+  member: SwarmMember
+  reports: SiteReports
+  history: History
+  pace: Pace
+  tolerance(): number
+}
+
+interface Met extends Holder {
+  /** Whatever its branch. */
+  isNear: boolean
+  checks: number
+}
+
+/**
+ * Which site holds which model. Two sites compare versions when they meet. If they are level, they average and count each other's steps,
+ * until one of them is away. If not, they stay apart until one has taken the other's model.
+ */
+export class Models {
+  /** See `Claim`. */
+  lineage = ''
+  checksum: number | undefined
+  isStepping = false
+  /** Called when another model prevails. Unset while this site could not act on that. */
+  onBehind: (() => void) | undefined
+  readonly #c: ModelsComponents
+  readonly #init: SwarmMemberInit
+  /** Undefined for one that did not answer. */
+  readonly #met = new Map<PeerId, Met | undefined>()
+  readonly #asking = new Map<PeerId, Promise<void>>()
+  readonly #checking = new Set<PeerId>()
+  readonly #streams = new Semaphore(16)
+  readonly #levelAt = new Map<PeerId, number>()
+  readonly #signal = new AbortController().signal
+  #refuses: string[] = []
+  /** When this lineage began. */
+  #first!: ModelVersion
+  #isSurveying = false
+  /** Whether most sites refuse this one's updates, so that its model cannot prevail. */
+  #isRefused = false
+
+  constructor(components: ModelsComponents, init: SwarmMemberInit) {
+    const { member, pace } = components
+    this.#c = components
+    this.#init = init
+    this.beginLineage()
+    this.lineage = init.resumed?.progress?.result?.model ?? this.lineage
+    if (member.averaging.averager.reduceGradient && pace.sites === 'needed') this.checksum = member.progress.step
+    member.membership.watch(({ change, peer }) => change === 'joined' || this.#met.delete(peer))
+    member.averaging.gate = { isApart: peer => this.isApart(peer), admits: peer => this.#admits(peer) }
+  }
+
+  /** Peers that divide one corpus may be thousands, and have no common position. They compare only after a rollback. */
+  get areCompared(): boolean {
+    const { member, pace } = this.#c
+    const isCorpus = pace.sites === 'replaceable' && pace.mode === 'free' && !member.shared
+    return member.averages && (!isCorpus || this.#ordered > 0)
+  }
+
+  /** A higher counter is believed only with the signed order. */
+  get #ordered(): number {
+    return Math.max(this.#c.history.rollbacks, this.#c.transport.orders?.rollbacks?.() ?? 0)
+  }
+
+  claimFor(peer: PeerId): Claim {
+    const { history, member, tolerance } = this.#c
+    const { lineage, checksum } = this
+    return {
+      version: history.version,
+      lineage,
+      step: member.progress.step,
+      tolerance: tolerance(),
+      wasLevel: this.#met.get(peer)?.isNear ?? false,
+      refuses: this.#refuses,
+      ...(checksum !== undefined && { checksum, isStepping: this.isStepping }),
+      generation: member.commonMean?.generation,
+    }
+  }
+
+  get(peer: PeerId): Holder | undefined {
+    return this.#met.get(peer)
+  }
+
+  hasAsked(peer: PeerId): boolean {
+    return this.#met.has(peer)
+  }
+
+  isApart(peer: PeerId): boolean {
+    const met = this.#met.get(peer)
+    return met ? !met.isNear || Boolean(met.branch) : this.#met.has(peer) && this.#c.history.rollbacks > 0
+  }
+
+  /** This site has another model now. */
+  beginLineage(): void {
+    const { clock, transport, history } = this.#c
+    this.lineage = sha256Of(`${this.lineage} ${transport.id} ${clock.date()}`).slice(0, 12)
+    this.#first = history.version
+    this.#levelAt.clear()
+    this.forget()
+  }
+
+  /** Makes it compare anew with everybody. */
+  forget(): void {
+    this.#met.clear()
+  }
+
+  refuse({ lineage }: Claim): void {
+    if (!this.#refuses.includes(lineage)) this.#refuses = [...this.#refuses, lineage].slice(-MOST_REFUSED)
+  }
+
+  onStatus(peer: PeerId, status: Status, hasRestarted: boolean): void {
+    if (hasRestarted || status.state === 'joining' || status.state === 'paused') this.#met.delete(peer)
+    this.#credit(peer, status.step)
+    if (isEstablished(status) && status.state !== 'leaving' && status.shards.length > 0) this.check(peer)
+  }
+
+  onReport(peer: PeerId, report: SiteReport): void {
+    const wasApart = this.isApart(peer)
+    if (!report.progress || isLeftOut({ report })) this.#met.delete(peer)
+    else if (report.model) this.#judge(peer, report.model)
+    this.#credit(peer, report.progress?.step ?? 0)
+    if (!wasApart && this.isApart(peer)) this.check(peer)
+  }
+
+  /** Unless a site is known to be level, finds out in the background whose model prevails. */
+  check(peer: PeerId): void {
+    const { shared } = this.#c.member
+    if (!this.areCompared || !this.onBehind || this.#checking.has(peer)) return
+    if (this.#isLevel(peer) && !shared?.isForked) return
+    this.#checking.add(peer)
+    void this.#check(peer).finally(() => this.#checking.delete(peer))
+  }
+
+  /** Swaps claims with these sites. Never rejects. @param hasModel false if this site's own is of no account */
+  async survey(peers: readonly PeerId[] = this.#c.member.established(), hasModel = true): Promise<void> {
+    const { member, transport } = this.#c
+    if (!this.areCompared) return
+    await Promise.all(peers.map(peer => this.#ask(peer)))
+    if (!member.shared) return
+    const [met, { lineage }] = [peers.flatMap(peer => this.#met.get(peer) ?? []), this]
+    const sites = met.map(({ peer }) => peer)
+    const branches = hasModel ? await member.shared.branches?.(sites, this.#signal).catch(() => []) : []
+    this.#isRefused = Boolean(branches?.length) && !branches!.flat().includes(transport.id)
+    for (const each of lineage === this.lineage ? met : []) {
+      const index = branches?.findIndex(branch => branch.includes(each.peer)) ?? -1
+      if (index >= 0) each.branch = branches![index]!.includes(transport.id) ? 0 : index + 1
+      else if (!branches) each.branch = 0
+      this.#merge(each)
+    }
+  }
+
+  /**
+   * The sites that hold the prevailing model, by the latest survey.
+   * @param hasModel whether this site is a candidate. If not, it cannot check one site's word, and prefers that of several
+   */
+  leaders(hasModel = true): Holder[] {
+    const { id } = this.#c.transport
+    const own: Holder[] = hasModel ? [{ ...this.claimFor(id), peer: id, branch: 0 }] : []
+    const groups = hasModel && !(this.#isRefused && this.#met.values().some(Boolean)) ? [own] : []
+    for (const met of this.#met.values()) {
+      if (!met || met.version.rollbacks > this.#ordered) continue
+      const isLike = (group: Holder[]): boolean =>
+        group === own ? !this.isApart(met.peer) : areLevel(group[0]!, met) && group[0]!.branch === met.branch
+      if (!groups.find(isLike)?.push(met)) groups.push([met])
+    }
+    for (let rest = groups; ; ) {
+      const leaders = prevailing(rest)
+      const [lone] = leaders
+      if (leaders.length !== 1 || rest.length === 1 || this.#believes(lone!, groups, hasModel)) return leaders
+      rest = rest.filter(group => !group.includes(lone!))
+    }
+  }
+
+  /** Steps of all sites that are in this site's model and not in that one. */
+  stepsLostTo(version: ModelVersion, holders: readonly Holder[]): number {
+    const own = this.#c.history.version
+    // Steps that were made again after a restart have the same numbers as those of the first time.
+    const hasForked = holders.some(({ peer }) => peer in this.#first.sites && !this.#levelAt.has(peer))
+    const lost = Object.keys(own.sites).map(site => {
+      const common = Math.min(stepsOf(version, site), stepsOf(hasForked ? this.#first : own, site))
+      return stepsOf(own, site) - common
+    })
+    return Math.max(...lost) > UNCOUNTED ? lost.reduce((sum, steps) => sum + steps, 0) : 0
+  }
+
+  /** A site that most others refuse gives way, also in its own eyes. */
+  #believes(lone: Holder, groups: readonly Holder[][], hasModel: boolean): boolean {
+    const { transport, clock, history } = this.#c
+    const isRival = (holder: Holder): boolean => holder !== lone && holder.version.rollbacks === lone.version.rollbacks
+    const rivals = groups.flat().filter(isRival)
+    if (lone.peer !== transport.id && groups.some(group => group.filter(isRival).length > 1)) {
+      if (!hasModel) return false
+      const isStranger = !this.#init.resumed && !(lone.peer in history.version.sites)
+      if (isStranger || clock.now() - (this.#levelAt.get(lone.peer) ?? -Infinity) < JUST_NOW_MS) this.refuse(lone)
+    }
+    const refusing = rivals.filter(({ refuses }) => refuses.includes(lone.lineage))
+    return !this.#refuses.includes(lone.lineage) && 2 * refusing.length <= rivals.length
+  }
+
+  async #check(peer: PeerId): Promise<void> {
+    const { member, transport } = this.#c
+    const isForked = member.shared?.isForked
+    await this.survey([peer])
+    const met = this.#met.get(peer)
+    const isDue = met && this.isApart(peer) && (met.checks++ < SURVEYS.first || met.checks % SURVEYS.every === 0)
+    if (!(isDue || isForked) || this.#isSurveying) return
+    this.#isSurveying = true
+    await this.survey()
+    this.#isSurveying = false
+    if (!this.leaders().some(leader => leader.peer === transport.id)) this.onBehind?.()
+  }
+
+  async #admits(peer: PeerId): Promise<boolean> {
+    if (this.areCompared && !this.#met.has(peer)) await this.#ask(peer)
+    return !this.isApart(peer)
+  }
+
+  #ask(peer: PeerId): Promise<void> {
+    const ask = async (): Promise<void> => {
+      const report = await this.#streams.run(() => this.#c.reports.compare(peer, this.#signal))
+      this.#asking.delete(peer)
+      if (!report && !this.#isLevel(peer)) this.#note(peer, undefined)
+      if (report?.progress && !report.model) this.#judge(peer, this.#guess(peer, report.progress))
+    }
+    if (!this.#asking.has(peer)) this.#asking.set(peer, ask())
+    return this.#asking.get(peer)!
+  }
+
+  /** A site of an earlier release tells only how far it is, and catches up by itself. */
+  #guess(peer: PeerId, { step = 0, done }: NonNullable<SiteReport['progress']>): Claim {
+    const own = this.claimFor(peer)
+    const sites = { ...own.version.sites, [peer]: { steps: step } }
+    const version = {
+      ...own.version,
+      sites,
+      rollbacks: 0,
+      done: (done && Math.max(done, this.#c.history.done)) || undefined,
+    }
+    return { ...own, version, step, lineage: peer.slice(-12), refuses: [], generation: 0 }
+  }
+
+  #judge(peer: PeerId, claim: Claim): void {
+    const before = this.#met.get(peer)
+    const goesOn = before?.lineage === claim.lineage && before.version.rollbacks === claim.version.rollbacks
+    const isNear = (goesOn && before.isNear && claim.wasLevel) || areLevel(this.claimFor(peer), claim)
+    const met = Object.assign(goesOn ? before : { peer, checks: 0 }, claim, { isNear })
+    this.#note(peer, met)
+    if (!this.#c.member.shared) this.#merge(met)
+  }
+
+  #note(peer: PeerId, met: Met | undefined): void {
+    remember(this.#met, peer, met, this.#init.specification.limits.peers)
+  }
+
+  #isLevel(peer: PeerId): boolean {
+    const met = this.#met.get(peer)
+    return met?.isNear === true && (!this.#c.member.shared || met.branch === 0)
+  }
+
+  /** Sites that are there speak for themselves. This one has forgotten its last steps only if it has just restarted. */
+  #merge({ peer, version, step }: Met): void {
+    const { history, transport } = this.#c
+    if (!this.#credit(peer, step)) return
+    for (const [site, { steps }] of Object.entries(version.sites))
+      if (site === transport.id ? !this.onBehind : !this.#isLevel(site)) history.credit(site, steps)
+  }
+
+  #credit(peer: PeerId, step: number): boolean {
+    const { history, member, clock } = this.#c
+    const met = this.#met.get(peer)
+    if (!met || !this.#isLevel(peer) || member.isLeftOut || member.averaging.refused.has(peer)) return false
+    history.credit(peer, stepsOf(met.version, peer) + step - met.step)
+    remember(this.#levelAt, peer, clock.now(), this.#init.specification.limits.peers)
+    return true
+  }
+}
