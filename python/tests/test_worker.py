@@ -78,6 +78,16 @@ def test_padding_checkpointing_and_the_cache_change_nothing(config):
         torch.testing.assert_close(stepwise, model.base(torch.tensor([tokens])).logits[0, 2:], atol=1e-4, rtol=1e-3)
 
 
+@pytest.mark.parametrize("config", CONFIGS, ids=lambda config: config["model_type"])
+def test_a_batch_gives_the_tokens_of_single_examples(config):
+    model = adapted(config)
+    rows = model.greedy([{"prompt": each["tokens"], "count": 4} for each in EXAMPLES], [], 50)["values"].tolist()
+    for example, row in zip(EXAMPLES, rows, strict=True):
+        assert model.review(example["tokens"] + row, len(example["tokens"]), 50)["values"][:, 0].tolist() == row
+    single = [model.review(each["tokens"], 2, 10**6)["values"][:, 0] for each in EXAMPLES]
+    assert model.evaluate(EXAMPLES, best=True)["values"][2:].tolist() == torch.cat(single).tolist()
+
+
 def test_out_of_memory_halves_the_micro_batch_and_keeps_the_gradient():
     model = adapted(GRANITE)
     expected = model.gradients(EXAMPLES)["values"].clone()

@@ -17,8 +17,8 @@ from . import Float16Overflow, Json, Refusal
 from .shared_memory import SharedMemory
 
 PROTOCOL = 1
-REVISION = 2
-"""Counts additions to the protocol. 2: `load` takes `trained` and `float16`."""
+REVISION = 3
+"""Counts additions to the protocol. 2: `load` takes `trained` and `float16`. 3: `greedy`, and `evaluate`'s `best`."""
 LENGTHS = struct.Struct("<II")
 
 

@@ -9,6 +9,7 @@ import torch
 from torch.nn.functional import cross_entropy
 from torch.nn.utils.rnn import pad_sequence
 from torch.utils.checkpoint import checkpoint
+from transformers import GenerationConfig
 
 from . import Float16Overflow, Json, Refusal
 from .architecture import linear_layers
@@ -90,15 +91,21 @@ class AdaptedModel:
         return self._within_memory(lambda: mean(examples) if clip is None else clipped(clip))
 
     @torch.no_grad()
-    def evaluate(self, examples: list[Json]) -> Json:
-        """Loss and accuracy."""
+    def evaluate(self, examples: list[Json], best: bool = False) -> Json:
+        """Loss and accuracy; with `best`, then the most probable token in place of each trained one."""
 
-        def sums(part: list[Json]) -> torch.Tensor:
-            logits, targets = self._predict(part)
-            return torch.stack([cross_entropy(logits, targets, reduction="sum"), (logits.argmax(1) == targets).sum()])
+        def measure() -> torch.Tensor:
+            sums, predicted = [], {}
+            for part in self._micro_batches(examples):
+                logits, targets = self._predict(part)
+                tokens = logits.argmax(1)
+                sums.append(torch.stack([cross_entropy(logits, targets, reduction="sum"), (tokens == targets).sum()]))
+                for example, own in zip(part, tokens.split([sum(each["trained"][1:]) for each in part]), strict=True):
+                    predicted[id(example)] = own.float()
+            means = torch.stack(sums).sum(0) / trained_tokens(examples)
+            return torch.cat([means, *(predicted[id(example)] for example in examples)]) if best else means
 
-        count = trained_tokens(examples)
-        return self._within_memory(lambda: torch.stack([*map(sums, self._micro_batches(examples))]).sum(0) / count)
+        return self._within_memory(measure)
 
     @torch.no_grad()
     def review(self, tokens: list[int], first: int, symbols: int) -> Json:
@@ -121,6 +128,38 @@ class AdaptedModel:
         if len(self._caches) > sequences:
             del self._caches[next(iter(self._caches))]
         return {"values": logits}
+
+    @torch.no_grad()
+    def greedy(self, requests: list[Json], ends: list[int], symbols: int) -> Json:
+        """A row for each `prompt`, with its next `count` tokens. What follows those or an end token means nothing."""
+        prompts = [request["prompt"] for request in requests]
+        width, count = max(map(len, prompts)), max(request["count"] for request in requests)
+        context = getattr(self.base.config.get_text_config(), "max_position_embeddings", None) or width + count
+        # Rows that have ended go on counting positions, so a long prompt and a long answer may not fit one batch.
+        if len(requests) == 1 or width + count <= context:
+            try:
+                return {"values": self._continue(prompts, count, ends, symbols)}
+            except (RuntimeError, MemoryError) as error:
+                if len(requests) == 1 or not is_out_of_memory(error):
+                    raise
+            self.plan.device.release_memory()
+        halves = requests[: len(requests) // 2], requests[len(requests) // 2 :]
+        rows = [row for half in halves for row in self.greedy(half, ends, symbols)["values"]]
+        return {"values": pad_sequence(rows, batch_first=True)}
+
+    def _continue(self, prompts: list[list[int]], count: int, ends: list[int], symbols: int) -> torch.Tensor:
+        def checked(_: torch.Tensor, logits: torch.Tensor) -> torch.Tensor:
+            if self.loss_scale and not logits.sum().isfinite():
+                raise Float16Overflow
+            return logits[:, :symbols]
+
+        width = max(map(len, prompts))
+        padded = torch.tensor([[-1] * (width - len(prompt)) + prompt for prompt in prompts], device=self._device)
+        # A model's own defaults may sample, penalize repetitions or end at other tokens.
+        self.base.generation_config = GenerationConfig(max_new_tokens=count, eos_token_id=ends or None, pad_token_id=0)
+        inputs = {"input_ids": padded.clamp(min=0), "attention_mask": (padded >= 0).long()}
+        tokens: torch.Tensor = self.base.generate(**inputs, logits_processor=[checked])
+        return tokens[:, width:].contiguous()
 
     def _micro_batches(self, examples: list[Json]) -> Iterator[list[Json]]:
         ordered = sorted(examples, key=lambda example: -len(example["tokens"]))  # for less padding
