@@ -2,27 +2,29 @@ import { answersOf, hasLongAnswers } from '../compute/data/examples/answers.ts'
 import { ExampleSet } from '../compute/data/examples/example-set.ts'
 import { formatOfModel } from '../compute/data/text-format.ts'
 import type { TextFiles, TextInput } from '../compute/data/text-input.ts'
-import {
-  answerContext,
-  answerMetrics,
-  type GeneratedAnswer,
-  generateAnswer,
-  MOST_GENERATED,
-} from '../compute/generate/generated-answers.ts'
+import { batchedSequences } from '../compute/decoder/batched-sequences.ts'
+import { answerContext, answerMetrics, MOST_GENERATED } from '../compute/generate/generated-answers.ts'
 import { type ExampleScore, scoreExamples } from '../compute/generate/score-examples.ts'
+import { MurmurError } from '../core/errors.ts'
 import { random } from '../core/random.ts'
 import { trainerFolders } from '../peer/setup/trainer-folders.ts'
 import { type AnyModel, isStreamed } from '../pretrained/streamed-model.ts'
 import { tuningFormat } from '../pretrained/tuning-format.ts'
 import type { CommandContext } from './command.ts'
-import { openScorer, type ScorerOptions } from './open-scorer.ts'
+import { formatDuration, formatLoss, formatPercent } from './format.ts'
+import { defaultWeights, openScorer, type ScorerOptions } from './open-scorer.ts'
 import { showTokenising } from './progress/tokenising.ts'
 
-type Examples = Pick<ExampleSet, 'sizes' | 'at'>
+/** Answers in a batch. In 4 bits each needs its own copy of the adapter. Fewer than `least` are faster one by one. */
+const BATCH = { most: 64, int4: 8, least: 4 }
+
+export type Examples = Pick<ExampleSet, 'sizes' | 'at'>
 
 export interface ExampleFiles {
   found: TextFiles
   settings: TextInput['settings']
+  /** Of the examples to measure. @default all */
+  hashes?: number[]
 }
 
 export interface AnswerOptions extends ScorerOptions {
@@ -40,7 +42,6 @@ interface AnswerChoice {
 
 export interface MeasuredExamples extends ExampleScore {
   metrics: ExampleScore['metrics'] & ReturnType<typeof answerMetrics>
-  answers: GeneratedAnswer[]
   /** Answers behind `chrF` and `ended`. */
   generated: number | undefined
   weights: string
@@ -54,9 +55,11 @@ export async function evaluateExamples(
 ): Promise<MeasuredExamples & { skipped: number }> {
   const set = await openExamples(command, model, init)
   try {
-    for (const warning of [...init.found.warnings, ...set.warnings]) command.output.warn(warning)
-    const measured = await measureExamples(command, model, set, { ...chooseAnswers(model, set, init), ...init })
-    return { ...measured, skipped: set.skipped }
+    const { hashes, found } = init
+    for (const warning of hashes ? [] : [...found.warnings, ...set.warnings]) command.output.warn(warning)
+    const view = hashes ? commonExamples([set], hashes).views[0]! : set
+    const measured = await measureExamples(command, model, view, { ...chooseAnswers(model, view, init), ...init })
+    return { ...measured, skipped: hashes ? hashes.length - view.sizes.length : set.skipped }
   } finally {
     set.close()
   }
@@ -99,22 +102,44 @@ export async function measureExamples(
   set: Examples,
   { samples, isScored, ...options }: ScorerOptions & AnswerChoice,
 ): Promise<MeasuredExamples> {
-  const { output, signal } = command
+  const { output, signal, clock } = command
   await using resources = new AsyncDisposableStack()
   const needed = set.sizes.reduce((most, _, index) => Math.max(most, answerContext(set.at(index))), 0)
-  const { generator, weights } = await openScorer(command, model, options, Math.min(model.model.context, needed))
+  const context = Math.min(model.model.context, needed)
+  const most = (options.weights ?? defaultWeights(model)) === 'int4' ? BATCH.int4 : BATCH.most
+  const fitting = batchedSequences(model, context, Math.min(most, samples.length))
+  const sequences = fitting < BATCH.least ? 1 : fitting
+  const { generator, weights } = await openScorer(command, model, options, context, sequences)
   resources.defer(() => generator.close())
   const view = await output.taskProgress()
   resources.defer(() => view.stop())
-  const answering = { ...model, generator }
-  const score = await scoreExamples(answering, set, signal, done =>
-    view.show(() => [`Evaluated ${done} of ${set.sizes.length} examples`]),
-  )
-  const answers: GeneratedAnswer[] = []
-  for (const index of samples) {
-    answers.push(await generateAnswer(answering, answersOf(set.at(index)).at(-1)!, signal))
-    view.show(() => [`Generated ${answers.length} of ${samples.length} answers`])
+  const began = clock.now()
+  const onProgress = (done: number, loss: number): void => {
+    const left = formatDuration(((clock.now() - began) * (1 - done)) / done)
+    view.show(() => [
+      `Evaluated ${formatPercent(done)} of ${set.sizes.length} examples, loss ${formatLoss(loss)}, ${left} left`,
+    ])
   }
-  const metrics = { ...score.metrics, ...(isScored && answerMetrics(answers)) }
-  return { ...score, metrics, answers, generated: isScored ? answers.length : undefined, weights }
+  const score = await scoreExamples({ ...model, generator }, set, signal, { samples, sequences, onProgress })
+  const metrics = { ...score.metrics, ...(isScored && answerMetrics(score.answers)) }
+  return { ...score, metrics, generated: isScored ? samples.length : undefined, weights }
+}
+
+/** A model with a shorter context skips some examples, and drops the last turns of others. */
+export function commonExamples(
+  sets: readonly ExampleSet[],
+  wanted: readonly number[],
+): { hashes: number[]; views: Examples[] } {
+  const indexed = sets.map(set => ({ set, indices: new Map(set.notes.hashes!.map((hash, index) => [hash, index])) }))
+  const hashes = wanted.filter(hash => {
+    const answers = indexed.map(({ set, indices }) => indices.has(hash) && answersOf(set.at(indices.get(hash)!)).length)
+    return answers.every(count => count && count === answers[0])
+  })
+  if (hashes.length === 0)
+    throw new MurmurError({ code: 'CORPUS_TOO_SMALL', message: 'No example fits the contexts of all these models' })
+  const views = indexed.map(({ set, indices }) => ({
+    sizes: hashes.map(hash => set.sizes[indices.get(hash)!]!),
+    at: (index: number) => set.at(indices.get(hashes[index]!)!),
+  }))
+  return { hashes, views }
 }

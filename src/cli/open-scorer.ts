@@ -18,9 +18,10 @@ export async function openScorer(
   model: AnyModel,
   { backend, threads, strict, weights: asked }: ScorerOptions,
   context: number,
+  sequences = 1,
 ): Promise<{ generator: TokenGenerator; weights: string }> {
   return await showFetching(command, async shown => {
-    const init = { ...shown, backend, threads, strict, context, weights: asked }
+    const init = { ...shown, backend, threads, strict, context, sequences, weights: asked }
     const pytorch = isStreamed(model) && (await openPytorch(model, init))
     if (pytorch) return { generator: pytorch, weights: pytorch.weights }
     const builtIn = backend === undefined || backend === 'auto' ? 'cpu' : backend

@@ -182,7 +182,7 @@ function outcome(summary: PeerSummary) {
   }
 }
 
-function outcomeText(summary: PeerSummary, { specification }: Listening, trains = true): () => string {
+function outcomeText(summary: PeerSummary, { specification, directory }: Listening, trains = true): () => string {
   return () => {
     const { shards, validation, exchanges, bytesSent, checkpoint, finalMean } = summary
     const cost = summary.lastStep && summary.cost && costOf(summary.cost)
@@ -202,6 +202,10 @@ function outcomeText(summary: PeerSummary, { specification }: Listening, trains 
       ...(summary.result ? resultLines(summary.result) : []),
       checkpoint && `checkpoint ${checkpoint.path}`,
       summary.report?.sites.some(({ after }) => after) && `\n${reportText(summary.report)}`,
+      trains &&
+        specification.base &&
+        summary.report?.sites[1] &&
+        `Did joining beat training alone? ${commandName()} compare "${directory}"`,
     ]
       .filter(Boolean)
       .join('\n')

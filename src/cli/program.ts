@@ -6,6 +6,7 @@ import { addBench } from './commands/bench.ts'
 import { addBootstrap } from './commands/bootstrap.ts'
 import { addBridge } from './commands/bridge.ts'
 import { addChaos } from './commands/chaos.ts'
+import { addCompare } from './commands/compare.ts'
 import { addDashboard } from './commands/dashboard.ts'
 import { addData } from './commands/data.ts'
 import { addDemo } from './commands/demo.ts'
@@ -89,6 +90,7 @@ export function createProgram({ run: runner, output }: ProgramComponents): Comma
   program.commandsGroup('Use a model:')
   addInspect(program, run)
   addEvaluate(program, run)
+  addCompare(program, run)
   addGenerate(program, run)
   addServe(program, run)
   addLend(program, run)

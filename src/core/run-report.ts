@@ -20,6 +20,8 @@ export interface Score {
   count: number | null
   /** Only for long answers: how many were generated for the metrics `chrF` and `ended`. */
   generated?: number | undefined
+  /** Share of the answers that were labels which the site never uses. Present only where that suggests a conflict between sites. */
+  foreignLabels?: number | undefined
   /** Such as `tokenAccuracy`, or those that a PyTorch site names. */
   metrics: Record<string, number>
 }
@@ -28,7 +30,7 @@ export interface Score {
 export interface SiteScores {
   /** Steps that it computed itself; null if unknown. */
   steps: number | null
-  /** Training records that were too long, or lacked a prompt or an answer. Absent if there were none, or under privacy. */
+  /** Records that were not used. Absent if there were none, or under privacy. */
   skipped?: number | undefined
   before: Score | null
   after: Score | null

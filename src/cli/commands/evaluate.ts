@@ -41,7 +41,7 @@ export function addEvaluate(program: Command, run: Runner): void {
     examples: [
       ['murmur evaluate runs/murmuration', 'Evaluate the newest checkpoint of a run'],
       ['murmur evaluate runs/murmuration --show', "Read its answers beside the base's"],
-      ['murmur evaluate runs/murmuration runs/alone', 'See whether joining beat training alone'],
+      ['murmur evaluate runs/murmuration runs/other', 'Compare two runs'],
       ['murmur evaluate runs/murmuration --data test.csv --json', 'Measure exact match on a test set'],
       ['murmur evaluate model.gguf --data texts/', 'Evaluate a pretrained model on your text'],
     ],
@@ -62,7 +62,7 @@ export function addEvaluate(program: Command, run: Runner): void {
     .addOption(
       new Option(
         '--weights <format>',
-        'Weight format in memory; float32 is exact (default: float32 up to 250 million parameters, else int8, or int4 for a 4-bit base)',
+        'Weight format in memory; float32 is exact, and int8 is what `serve` uses (default: float32 up to 250 million parameters, else int8, or int4 for a 4-bit base)',
       ).choices(weightFormats),
     )
     .action(
@@ -122,7 +122,7 @@ async function evaluateCheckpoint(context: CommandContext, options: EvaluateOpti
     )
   )
     return
-  if (options.weights) output.warn("--weights has no effect: a run's validation set is measured as in training")
+  if (options.weights) output.warn("--weights has no effect: a run's documents and images are measured as in training")
   const found = await allParts({ connect }, held, options.from, signal)
   const { opened, experts } = await expertsOf(found, options.from, signal)
   const { path: checkpoint, state } = opened
@@ -167,17 +167,23 @@ async function reportExamples(
   checkpoint: OpenedCheckpoint | undefined,
   open: () => Promise<AnyModel & { path: string; step?: number }>,
 ): Promise<boolean> {
-  const { examplesToEvaluate } = await import('../data/evaluation-data.ts')
-  const examples = await examplesToEvaluate(checkpoint, options)
-  if (!examples && options.answers) context.output.warn('--answers has no effect without --show, or examples in --data')
+  const { examplesToEvaluate, heldOutExamples } = await import('../data/evaluation-data.ts')
+  const named = await examplesToEvaluate(checkpoint, options)
+  const needsDecoder = (options.weights || options.answers) && !options.data && !options.validation
+  const examples = named ?? (checkpoint && needsDecoder ? await heldOutExamples(context, checkpoint) : undefined)
+  if (!examples && options.answers) context.output.warn('--answers has no effect without examples')
   if (!examples) return false
   const { warnOfTrained } = await import('../data/trained-examples.ts')
-  if (checkpoint) await warnOfTrained(context, checkpoint, examples.found.files, examples.settings)
+  if (checkpoint && named) await warnOfTrained(context, checkpoint, examples.found.files, examples.settings)
   if (options.batches) context.output.warn('--batches has no effect: files of examples are measured whole')
   const { evaluateExamples } = await import('../evaluate-examples.ts')
   const model = await open()
   const score = await evaluateExamples(context, model, { ...options, ...examples, show: 0 })
   report(context.output, { ...score, checkpoint: model.path, step: model.step, isText: true })
+  if (!options.weights && score.weights === 'float32' && options.backend !== 'pytorch')
+    context.output.line(
+      '`serve` rounds weights to int8 by default, which can change answers: --weights int8 scores those',
+    )
   return true
 }
 

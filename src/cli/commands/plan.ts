@@ -1,4 +1,5 @@
-import type { Command } from 'commander'
+import { type Command, Option } from 'commander'
+import { backendChoices } from '../../compute/engine/engine.ts'
 import type { TransformerInit } from '../../compute/models/transformer.ts'
 import type { PlanInit } from '../../experiment/plan/plan-forms.ts'
 import type { Override } from '../../peer/specification/overrides.ts'
@@ -6,23 +7,24 @@ import type { RunSpecification } from '../../peer/specification/schema.ts'
 import { bytes, integer, number, numbers } from '../arguments.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import { formatBytes } from '../format.ts'
-import { PRETRAINED } from '../path-options.ts'
-import type { DescribedPeers, TimedModel } from '../plan/described-peers.ts'
+import { dataOption, PRETRAINED, validationOption } from '../path-options.ts'
+import type { TimedModel } from '../plan/described-peers.ts'
 import type { FoundSwarm } from '../plan/find-swarm.ts'
+import type { PlanOptions } from '../plan/plan-fine-tuning.ts'
 import { planText } from '../plan/plan-text.ts'
-import { addSettingOptions, overridesOf, type SettingOptions } from '../setting-options.ts'
-
-interface PlanOptions extends SettingOptions, DescribedPeers {
-  threads?: number
-}
+import { addSettingOptions, overridesOf } from '../setting-options.ts'
 
 export function addPlan(program: Command, run: Runner): void {
   const command = addCommand(program, {
     name: 'plan',
-    summary: 'Recommend how to split a model across peers',
+    summary: 'Estimate what a fine-tuning costs, or how to split a model',
     description:
-      'Times one block and the head of a `gpt` or `llama` on this machine, and estimates training speed with full replicas, experts, pipeline stages and, if the round trip is under a millisecond, tensor-parallel slices. Nothing is trained. The peers of a running swarm report their memory, speed and bandwidth; options override these reports.\n\nFor a `.gguf` file, it estimates generation speed with the layers split between two machines, as with `murmur lend`.',
+      'With a base, it times a few steps on your data, and estimates duration, memory, disk and traffic.\n\nOtherwise it times one block and the head of a `gpt` or `llama` on this machine, and estimates training speed with full replicas, experts, pipeline stages and, if the round trip is under a millisecond, tensor-parallel slices. Nothing is trained. The peers of a running swarm report their memory, speed and bandwidth; options override these reports.\n\nFor a `.gguf` file, it estimates generation speed with the layers split between two machines, as with `murmur lend`.',
     examples: [
+      [
+        'murmur plan --base HuggingFaceTB/SmolLM2-135M-Instruct --data ours.jsonl --peers 4',
+        'Estimate a fine-tuning of four sites like this one',
+      ],
       ['murmur plan run.yaml --peers 4 --memory 8GB', 'Plan for four peers like this machine, with 8 GB each'],
       ['murmur plan run.yaml --speeds 1,1,0.5', 'Plan for two peers like this machine and one that is half as fast'],
       [
@@ -51,21 +53,32 @@ export function addPlan(program: Command, run: Runner): void {
     )
     .option('--latency <ms>', 'Latency between two peers, one way (default: as measured, or 25)', number(0, 10_000))
     .option('--threads <n>', "Compute threads (default: this machine's cores)", integer(1))
+    .addOption(dataOption())
+    .addOption(validationOption())
+    .addOption(
+      new Option('--backend <name>', 'Compute backend of a fine-tuning (default: auto)').choices(backendChoices),
+    )
   addSettingOptions(command).action(run(plan))
 }
 
 async function plan(context: CommandContext, options: PlanOptions, run: string | undefined): Promise<void> {
   const { isPretrained, planModel } = await import('../plan/plan-model.ts')
   if (run !== undefined && (await isPretrained(run))) return await planModel(context, run, options)
+  const { findSwarm } = await import('../plan/find-swarm.ts')
+  const swarm = await findSwarm(run, context.signal)
+  const specification = await plannedSpecification(run, swarm, overridesOf(options), context)
+  if (specification.base && !swarm) {
+    const { planFineTuning } = await import('../plan/plan-fine-tuning.ts')
+    return await planFineTuning(context, run, options)
+  }
+  if (options.data || options.validation || options.backend)
+    context.output.warn('--data, --validation and --backend have no effect without a base')
   const { availableParallelism } = await import('node:os')
   const { MurmurError } = await import('../../core/errors.ts')
   const { mixtureOf } = await import('../../compute/models/registry.ts')
   const { planForms } = await import('../../experiment/plan/plan-forms.ts')
   const { timeParts } = await import('../../experiment/plan/time-parts.ts')
-  const { findSwarm } = await import('../plan/find-swarm.ts')
   const { plannedLinks, plannedPeers } = await import('../plan/described-peers.ts')
-  const swarm = await findSwarm(run, context.signal)
-  const specification = await plannedSpecification(run, swarm, overridesOf(options), context)
   const { batch, optimizer, averaging } = specification
   const model = await languageModel(specification, swarm?.tokenizer)
   const { threads = availableParallelism() } = options

@@ -27,7 +27,11 @@ export function addReport(program: Command, run: Runner): void {
     .action(run(showReport))
 }
 
-async function showReport({ output }: CommandContext, { html, force }: ReportOptions, path: string): Promise<void> {
+async function showReport(
+  { output, signal }: CommandContext,
+  { html, force }: ReportOptions,
+  path: string,
+): Promise<void> {
   const { readRunSpecification, runPaths } = await import('../../peer/checkpoint/run-directory.ts')
   const { readReport } = await import('../../peer/report/report-files.ts')
   const { reportText } = await import('../report/report-text.ts')
@@ -44,7 +48,13 @@ async function showReport({ output }: CommandContext, { html, force }: ReportOpt
   const file = html === true ? 'report.html' : html
   if (!force) await requireNothing(file)
   const { reportPage } = await import('../report/report-page.ts')
-  await writeFile(file, reportPage(report, specification)).catch((error: unknown) => {
+  const { runTimes } = await import('../report/run-times.ts')
+  const { shareableArms } = await import('../compare/arm-store.ts')
+  const own = {
+    times: await runTimes(path, report.model, signal),
+    arms: specification && (await shareableArms(path, specification, report.model)),
+  }
+  await writeFile(file, reportPage(report, specification, own)).catch((error: unknown) => {
     throw storageError('write', file, error)
   })
   output.result(report, () => `Wrote ${file}`)

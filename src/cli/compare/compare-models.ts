@@ -3,6 +3,7 @@ import type { ExampleSet } from '../../compute/data/examples/example-set.ts'
 import { contentHash, readExamples } from '../../compute/data/examples/read-examples.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { streamBase } from '../../peer/adapters/adapted-model.ts'
+import { storedSystemMessage } from '../../peer/adapters/stored-system-message.ts'
 import { streamLanguageModel } from '../../peer/language-model/open-language-model.ts'
 import type { AnyModel } from '../../pretrained/streamed-model.ts'
 import type { CommandContext } from '../command.ts'
@@ -12,12 +13,14 @@ import { type RunCheckpoint, warnOfTrained } from '../data/trained-examples.ts'
 import {
   type AnswerOptions,
   chooseAnswers,
+  commonExamples,
   type ExampleFiles,
   type MeasuredExamples,
   measureExamples,
   openExamples,
 } from '../evaluate-examples.ts'
 import { modelPath } from '../fetch-models.ts'
+import { SHARED_ROWS } from '../report/report-text.ts'
 import { type Comparison, differencesOf } from './comparison.ts'
 
 type CompareOptions = EvaluationOptions & AnswerOptions & { data?: string[] }
@@ -38,13 +41,17 @@ export async function compareModels(
   options: CompareOptions,
 ): Promise<Comparison> {
   const candidates = await openCandidates(context, names, options)
-  const files = await exampleFiles(context, candidates.find(({ run }) => run)?.run, options)
+  const first = candidates.find(({ run }) => run)?.run
+  const files = await exampleFiles(context, first, options)
   using resources = new DisposableStack()
   const sets: ExampleSet[] = []
-  for (const { model, run } of candidates) {
+  for (const { model, run = first } of candidates) {
     // A run is asked as it was trained, and a pretrained model like the first run.
     const data = options.set?.some(({ key }) => key === 'data.system') ? undefined : run?.specification.data
-    const settings = { ...files.settings, ...(data?.kind === 'text' && { system: data.system }) }
+    const settings = {
+      ...files.settings,
+      ...(data?.kind === 'text' && { system: (await storedSystemMessage(run!)) ?? data.system }),
+    }
     sets.push(resources.adopt(await openExamples(context, model, { ...files, settings }), set => set.close()))
   }
   // Those about a run's own files were given when it trained.
@@ -58,6 +65,7 @@ export async function compareModels(
     if (run) await warnOfTrained(context, run, files.found.files, files.settings, { only: new Set(hashes), name })
     scores.push({ ...(await measureExamples(context, model, views[i]!, { ...options, ...choice })), model: name })
   }
+  if (first?.specification.sites) context.output.line(SHARED_ROWS)
   const shown = choice.samples
     .slice(0, options.show ?? 0)
     .map(index => ({ hash: hashes[index]!, wanted: answersOf(views[0]!.at(index)) }))
@@ -103,7 +111,7 @@ async function exampleFiles(
   context: CommandContext,
   run: RunCheckpoint | undefined,
   options: CompareOptions,
-): Promise<ExampleFiles & { hashes?: number[] }> {
+): Promise<ExampleFiles> {
   const isOwn = run && !options.data && !options.validation
   if (isOwn && options.set?.length)
     throw new MurmurError({ code: 'USAGE', message: '--set says how to read --data: name the files too' })
@@ -111,25 +119,6 @@ async function exampleFiles(
   if (files) return files
   const message = 'Comparing models and generating answers need examples with answers: pass a file of them with --data'
   throw new MurmurError({ code: 'USAGE', message })
-}
-
-/** A model with a shorter context skips some examples, and drops the last turns of others. */
-function commonExamples(
-  sets: readonly ExampleSet[],
-  wanted: readonly number[],
-): { hashes: number[]; views: Pick<ExampleSet, 'sizes' | 'at'>[] } {
-  const indexed = sets.map(set => ({ set, indices: new Map(set.notes.hashes!.map((hash, index) => [hash, index])) }))
-  const hashes = wanted.filter(hash => {
-    const answers = indexed.map(({ set, indices }) => indices.has(hash) && answersOf(set.at(indices.get(hash)!)).length)
-    return answers.every(count => count && count === answers[0])
-  })
-  if (hashes.length === 0)
-    throw new MurmurError({ code: 'CORPUS_TOO_SMALL', message: 'No example fits the contexts of all these models' })
-  const views = indexed.map(({ set, indices }) => ({
-    sizes: hashes.map(hash => set.sizes[indices.get(hash)!]!),
-    at: (index: number) => set.at(indices.get(hashes[index]!)!),
-  }))
-  return { hashes, views }
 }
 
 /** As the files have them, without a template. @param wanted which answer each asks for, from 1, by the example's hash */

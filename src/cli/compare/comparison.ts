@@ -4,10 +4,10 @@ import { estimate } from '../../experiment/statistics/estimate.ts'
 import type { ReportTable } from '../../peer/records/report-table.ts'
 import type { MeasuredExamples } from '../evaluate-examples.ts'
 
-type Metric = 'validationLoss' | 'exactMatch' | 'chrF' | 'ended'
+export type Metric = 'validationLoss' | 'exactMatch' | 'chrF' | 'ended'
 
 /** The first model's score minus another's, with the 95% interval of a paired t-test; null for one example. */
-interface Difference {
+export interface Difference {
   model: string
   metric: Metric
   mean: number
@@ -26,8 +26,14 @@ export interface Comparison {
   samples: { prompt: string; reference: string; answers: GeneratedAnswer[] }[]
 }
 
+/** The numbers of a measurement. */
+export type Scores = Omit<MeasuredExamples, 'answers' | 'generated'> & {
+  generated?: number | undefined
+  answers: Omit<GeneratedAnswer, 'text'>[]
+}
+
 /** Values whose mean is the score. */
-function valuesOf({ each, answers, generated = 0, tokens, examples }: MeasuredExamples): Record<Metric, number[]> {
+function valuesOf({ each, answers, generated = 0, tokens, examples }: Scores): Record<Metric, number[]> {
   const scored = answers.slice(0, generated)
   return {
     validationLoss: each.map(({ loss }) => (loss * examples) / tokens),
@@ -38,7 +44,7 @@ function valuesOf({ each, answers, generated = 0, tokens, examples }: MeasuredEx
 }
 
 /** Example by example, so that their difficulty cancels out. Losses of different tokens cannot be compared. */
-export function differencesOf(first: MeasuredExamples, other: MeasuredExamples, model: string): Difference[] {
+export function differencesOf(first: Scores, other: Scores, model: string): Difference[] {
   const [ours, theirs] = [valuesOf(first), valuesOf(other)]
   return (Object.keys(ours) as Metric[]).flatMap(metric => {
     const found = estimate(ours[metric].map((value, i) => value - theirs[metric][i]!))
@@ -49,7 +55,7 @@ export function differencesOf(first: MeasuredExamples, other: MeasuredExamples, 
 
 const percent = (share: number): string => `${(100 * share).toFixed(1)}%`
 
-const COLUMNS: Readonly<Record<Metric, { title: string; format(value: number): string }>> = {
+export const COLUMNS: Readonly<Record<Metric, { title: string; format(value: number): string }>> = {
   validationLoss: { title: 'loss', format: value => value.toFixed(3) },
   exactMatch: { title: 'exact match', format: percent },
   chrF: { title: 'chrF', format: value => value.toFixed(1) },
@@ -57,7 +63,7 @@ const COLUMNS: Readonly<Record<Metric, { title: string; format(value: number): s
 }
 
 /** With fewer pairs, a t-interval of right and wrong answers is too narrow to decide. */
-const LEAST_PAIRS = 10
+export const LEAST_PAIRS = 10
 
 /** The same in the terminal and in the page. */
 export function comparisonTables({
@@ -66,7 +72,7 @@ export function comparisonTables({
   generated,
   models,
   differences,
-}: Comparison): (Omit<ReportTable, 'notes'> & { heading: string })[] {
+}: Omit<Comparison, 'samples'>): (Omit<ReportTable, 'notes'> & { heading: string })[] {
   const shown: Metric[] = ['validationLoss']
   if (models.some(({ metrics }) => isExactMatchTelling({ ...metrics, generated }))) shown.push('exactMatch')
   if (generated) shown.push('chrF', 'ended')

@@ -2,6 +2,7 @@ import { expertsOf } from '../../compute/models/registry.ts'
 import type { GgufWeightFormat } from '../../compute/weights/tensor-format.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { streamAdapted } from '../../peer/adapters/adapted-model.ts'
+import { storedSystemMessage } from '../../peer/adapters/stored-system-message.ts'
 import { trainedChat } from '../../peer/adapters/trained-chat.ts'
 import { onePath } from '../../peer/checkpoint/checkpoint-experts.ts'
 import { textModel } from '../../peer/checkpoint/checkpoint-model.ts'
@@ -56,6 +57,8 @@ export async function exportModel(context: CommandContext, path: string, options
   const { model } = opened.specification
   const merged = (['onnx', 'huggingface', 'gguf'] as const).find(name => options[name] !== undefined)
   if (merged && model.kind === 'adapter' && model.virtualTokens) throw softPromptRefusal(`--${merged}`)
+  if ((options.huggingface ?? options.gguf ?? options.peft) && (await storedSystemMessage(opened)))
+    context.output.line("The chat template holds the system message of this site's examples, as its default")
   const peft = options.peft === undefined ? undefined : await writeAdapter(opened, options.peft, context.signal)
   const onnx = options.onnx === undefined ? undefined : await writeOnnx(opened, options.onnx, options)
   const exported = { checkpoint: opened.path, step: opened.state.step, onnx, peft }
@@ -81,7 +84,11 @@ async function writeAdapter(opened: OpenedCheckpoint, folder: string, signal: Ab
   if (!specification.base)
     throw usage(`--peft: expected a run that fine-tunes a base, got one of a ${specification.model.kind}`)
   const base = await describeBase(specification.base)
-  const model = { ...base, ...(await createDescribed(base)), chat: trainedChat(base, specification) }
+  const model = {
+    ...base,
+    ...(await createDescribed(base)),
+    chat: trainedChat(base, specification, await storedSystemMessage(opened)),
+  }
   return await writeAdapterFolder(folder, model, opened, signal)
 }
 
@@ -89,7 +96,7 @@ async function languageModelOf(opened: OpenedCheckpoint): Promise<AnyModel> {
   const { kind } = opened.specification.model
   if (kind === 'adapter') return await streamAdapted(opened)
   const text = kind === 'module' ? undefined : await textModel(opened, {})
-  if (text) return runLanguageModel(opened.specification, text)
+  if (text) return runLanguageModel(opened.specification, text, await storedSystemMessage(opened))
   const message = `Expected a checkpoint of a gpt or llama, got one of kind ${kind}: it can be exported as ONNX`
   throw new MurmurError({ code: 'USAGE', message, details: { kind } })
 }

@@ -46,7 +46,8 @@ const COMMON: Readonly<Record<string, string>> = {
   export: 'huggingface peft gguf onnx weights dtype force',
   quantize: 'weights output data steps force',
   shrink: 'remove weights steps output data force',
-  plan: 'peers speeds memory bandwidth latency set',
+  compare: 'data answers backend threads json',
+  plan: 'base data peers speeds memory bandwidth set',
 }
 
 const lists = (list: string, word: string): boolean => list.split(' ').includes(word)

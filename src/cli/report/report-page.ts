@@ -2,11 +2,15 @@ import type { RunReport } from '../../core/run-report.ts'
 import { inlineSvg } from '../../experiment/figure/drawing.ts'
 import { type LineChart, lineChart } from '../../experiment/figure/line-chart.ts'
 import { element } from '../../experiment/figure/svg.ts'
-import { reportTable } from '../../peer/records/report-table.ts'
+import { overallText, reportTable } from '../../peer/records/report-table.ts'
 import { shareableReport } from '../../peer/report/build-report.ts'
 import type { RunSpecification } from '../../peer/specification/schema.ts'
+import { ARM_LEGEND, type ArmComparison, armTables } from '../compare/arm-comparison.ts'
+import { formatDuration } from '../format.ts'
 import { pageTable, plainPage, tag } from './plain-page.ts'
+import { caveatsOf } from './report-text.ts'
 import { runFacts } from './run-facts.ts'
+import type { RunTimes } from './run-times.ts'
 
 /** More lines in one chart cannot be told apart. */
 const LINES = 8
@@ -27,22 +31,46 @@ const COLUMNS = new Map([
   ['density', 'Density is the part of all values that one of its updates carried.'],
 ])
 
+/** What only the site that writes the page knows. */
+interface SiteFacts {
+  times?: RunTimes | undefined
+  arms?: ArmComparison | undefined
+}
+
 /** One file without scripts or links. It is meant to be sent on, so it lacks numbers that this site withholds. */
-export function reportPage(own: RunReport, specification: RunSpecification | undefined): string {
+export function reportPage(
+  own: RunReport,
+  specification: RunSpecification | undefined,
+  { times, arms }: SiteFacts = {},
+): string {
   const report = shareableReport(own)
   const { titles, rows, notes } = reportTable(report)
   const title = specification ? `Training report: ${specification.name}` : 'Training report'
   const facts = [...(specification ? runFacts(specification) : []), ['Model SHA-256', report.model] as const]
+  const overall = overallText(report)
   const body = [
+    ...(times
+      ? [tag('p', `Finished on ${new Date(times.ended).toUTCString()}, after ${formatDuration(times.ms)}.`)]
+      : []),
+    ...(overall ? [element('p', {}, tag('strong', overall))] : []),
     tag('p', [LEGEND, ...titles.flatMap(each => COLUMNS.get(each) ?? [])].join(' '), { class: 'faint' }),
     pageTable(titles, rows),
-    ...notes.map(note => tag('p', note)),
+    ...[...notes, ...caveatsOf(report)].map(note => tag('p', note)),
+    ...(arms ? armSection(arms) : []),
     ...figures(report),
     tag('h2', 'The run'),
     element('dl', {}, ...facts.map(([name, value]) => tag('dt', name) + tag('dd', value))),
   ]
   return plainPage(title, body, 'main{max-width:64rem}figure{margin-top:1.5rem}')
 }
+
+const armSection = (arms: ArmComparison): string[] => [
+  tag('h2', `Did joining pay for ${arms.site}?`),
+  element('p', {}, tag('strong', arms.advice)),
+  tag('p', ARM_LEGEND, { class: 'faint' }),
+  ...armTables(arms).flatMap(({ heading, titles, rows }) => [tag('p', heading), pageTable(titles, rows)]),
+  ...arms.notes.map(note => tag('p', note)),
+]
 
 function figures({ sites }: RunReport): string[] {
   const groups = Map.groupBy(

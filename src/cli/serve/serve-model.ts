@@ -1,6 +1,7 @@
 import { once } from 'node:events'
 import { collectGarbage } from '../../core/collect-garbage.ts'
 import { MurmurError } from '../../core/errors.ts'
+import { sharedChat } from '../../peer/adapters/trained-chat.ts'
 import { CostMeter } from '../../peer/cost/cost-meter.ts'
 import { parseInvitation } from '../../peer/joining/invitation.ts'
 import { byName, type ServedModel, servedModel } from '../../serve/served-model.ts'
@@ -78,10 +79,17 @@ async function openModel(
   if (!larger && !share) requireNoPeers(options)
   const { file, model, adapted } = await openServed(context, path, options, resources)
   collectGarbage()
+  const hasOwnText = sharedChat(model.chat) !== model.chat
+  if (hasOwnText)
+    context.output.line(
+      larger
+        ? "Requests must bring the system message of this site's examples: as a default, it would go to other peers"
+        : "Requests without a system message get that of this site's examples",
+    )
   if (!share && !larger) return { model, adapted }
   const answering = await joinMeshes(context, options, { model: model.name, invitations }, resources)
   const escalation = larger && (await openEscalation(context, file, answering.larger(model), options))
-  return { model: { ...model, escalation }, adapted, answering }
+  return { model: { ...model, escalation, ...(larger && { chat: sharedChat(model.chat) }) }, adapted, answering }
 }
 
 /** @throws MurmurError `USAGE` for options that say how other peers are asked */

@@ -26,7 +26,7 @@ export async function openTrained(
   resources: AsyncDisposableStack,
 ): Promise<string> {
   const { output, signal } = context
-  const model = await trainedLanguageModel(trained)
+  const model = await trainedLanguageModel(trained, trained.trainer.systemMessage)
   const generator = await followTraining(model, { sequences: PLACES, signal })
   resources.defer(() => generator.close())
   const init = { host, port: port ?? SERVE_PORT, anyPort: true, cors, places: PLACES }

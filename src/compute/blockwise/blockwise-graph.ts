@@ -69,7 +69,8 @@ export async function blockwiseGraph(
     async evaluate(batch) {
       const { rows, passes } = divide(batch)
       const measured: Measurement[] = []
-      for (const pass of passes) measured.push(await head.evaluate({ ...pass, inputs: await row.forward(pass, rows) }))
+      for (const pass of passes)
+        measured.push(await head.evaluate({ ...pass, inputs: await row.forward(pass, rows) }, 'mask' in batch))
       return meanMeasurement(measured)
     },
     orthogonalize: (vector, layout = memory.layout) => orthogonalizers.run(vector, layout),

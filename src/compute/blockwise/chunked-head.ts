@@ -70,10 +70,10 @@ export class ChunkedHead {
     return { loss, gradient }
   }
 
-  async evaluate(batch: Batch): Promise<Measurement> {
+  async evaluate(batch: Batch, tellsBest = false): Promise<Measurement> {
     const { loss, tracked: best } = await this.#predict(batch, 'best')
     const share = best.reduce((sum, token, i) => sum + (token === batch.targets![i] ? weightOf(batch, i) : 0), 0)
-    return { loss, metrics: { accuracy: Math.fround(share) } }
+    return { loss, metrics: { accuracy: Math.fround(share) }, ...(tellsBest && { best: [...best] }) }
   }
 
   async release(): Promise<void> {

@@ -3,6 +3,8 @@ export interface Measurement {
   readonly loss: number
   /** The model's metrics by name. */
   readonly metrics: Readonly<Record<string, number>>
+  /** The most probable token in place of each trained one. Only some graphs tell, and only of examples. */
+  readonly best?: readonly number[] | undefined
 }
 
 /** @param weights in proportion to the numbers of examples. @default equal ones */
@@ -12,6 +14,7 @@ export function meanMeasurement(parts: readonly Measurement[], weights = parts.m
     parts.reduce((sum, part, i) => sum + of(part) * weights[i]!, 0) / total
   const names = Object.keys(parts[0]?.metrics ?? {})
   return {
+    ...(parts[0]?.best && { best: parts.flatMap(part => part.best!) }),
     loss: mean(part => part.loss),
     metrics: Object.fromEntries(names.map(name => [name, mean(part => part.metrics[name]!)])),
   }

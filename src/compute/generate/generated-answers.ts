@@ -24,20 +24,27 @@ const mostTokens = ({ answer }: Answer): number => 2 * answer.length + 32
 export const answerContext = (example: Example): number =>
   Math.max(example.tokens.length, ...answersOf(example).map(each => each.prompt.length + mostTokens(each)))
 
-/** By greedy decoding. */
-export async function generateAnswer(
+/** By greedy decoding, in one batch. */
+export async function generateAnswers(
   model: AnsweringModel,
-  wanted: Answer,
+  wanted: readonly Answer[],
   signal: AbortSignal,
-): Promise<GeneratedAnswer> {
+): Promise<GeneratedAnswer[]> {
   const { generator, ends } = model
-  const { prompt, answer } = wanted
-  const count = Math.min(mostTokens(wanted), generator.context - prompt.length)
-  const generated = generator.generate({ prompt, count, ends, temperature: 0, seed: 0 }, signal)
-  const tokens = await Array.fromAsync(generated, ({ token }) => token)
+  const requests = wanted.map(each => ({
+    prompt: each.prompt,
+    count: Math.min(mostTokens(each), generator.context - each.prompt.length),
+  }))
+  const generate = (request: (typeof requests)[number]): Promise<number[]> =>
+    Array.fromAsync(generator.generate({ ...request, ends, temperature: 0, seed: 0 }, signal), ({ token }) => token)
+  const generated = await (generator.greedy && requests.length > 1
+    ? generator.greedy({ requests, ends }, signal)
+    : Promise.all(requests.map(generate)))
   signal.throwIfAborted()
-  const text = answerText(model, tokens)
-  return { text, ended: tokens.length < count, chrF: chrF(text, answerText(model, answer)) }
+  return generated.map((tokens, i) => {
+    const text = answerText(model, tokens)
+    return { text, ended: tokens.length < requests[i]!.count, chrF: chrF(text, answerText(model, wanted[i]!.answer)) }
+  })
 }
 
 /** Means; none without answers. */

@@ -1,7 +1,7 @@
 import { type Answer, answersOf, answerText } from '../data/examples/answers.ts'
 import type { ExampleSet } from '../data/examples/example-set.ts'
 import { textBytes } from '../data/text-format.ts'
-import { type AnsweringModel, generateAnswer } from './generated-answers.ts'
+import { type AnsweringModel, type GeneratedAnswer, generateAnswers } from './generated-answers.ts'
 
 export interface ExampleScore {
   /** Mean over the tokens of the answers, in nats. */
@@ -11,6 +11,8 @@ export interface ExampleScore {
   examples: number
   /** Of each example; its loss is the sum over its tokens. */
   each: { loss: number; isExact: boolean }[]
+  /** In the order of `samples`. */
+  answers: GeneratedAnswer[]
   metrics: {
     /** Share of those tokens that the model finds most probable. */
     accuracy: number
@@ -19,39 +21,69 @@ export interface ExampleScore {
   }
 }
 
-/** Measures every example of a set. @param onExample called with the number that are done */
+interface ScoreInit {
+  /** The examples whose last answers are generated. @default none */
+  samples?: readonly number[]
+  /** Sequences that the generator has room for. @default 1 */
+  sequences?: number
+  /** @param done share of the work @param loss of the examples so far */
+  onProgress?(done: number, loss: number): void
+}
+
+/** Measures every example of a set. */
 export async function scoreExamples(
   model: AnsweringModel,
   set: Pick<ExampleSet, 'sizes' | 'at'>,
   signal: AbortSignal,
-  onExample?: (done: number) => void,
+  { samples = [], sequences = 1, onProgress }: ScoreInit = {},
 ): Promise<ExampleScore> {
-  const sums = { loss: 0, tokens: 0, bytes: 0, right: 0, exact: 0 }
+  const sums = { loss: 0, tokens: 0, bytes: 0, right: 0, exact: 0, examples: 0 }
   const examples = set.sizes.length
-  const each: ExampleScore['each'] = []
-  for (let index = 0; index < examples; index++) {
-    let isExact = true
-    const lossBefore = sums.loss
+  const each: ExampleScore['each'] = new Array(examples)
+  const answers = new Map<number, GeneratedAnswer>()
+  const report = (): void =>
+    onProgress?.((sums.examples + answers.size) / (examples + samples.length), sums.loss / sums.tokens)
+  const score = async (index: number): Promise<void> => {
+    const own = { loss: 0, isExact: true }
     for (const { prompt, answer } of answersOf(set.at(index))) {
       const reviewed = await model.generator.review([...prompt, ...answer], prompt.length, signal)
       const best = reviewed.map(each => each.best)
-      sums.loss -= reviewed.reduce((sum, { logProbability }) => sum + logProbability, 0)
+      own.loss -= reviewed.reduce((sum, { logProbability }) => sum + logProbability, 0)
+      own.isExact &&= await reproduces(model, { prompt, answer, best }, signal)
       sums.tokens += answer.length
       sums.bytes += textBytes(model.tokenizer, answer, model.ends)
       sums.right += answer.filter((token, i) => token === best[i]).length
-      isExact &&= await reproduces(model, { prompt, answer, best }, signal)
     }
-    sums.exact += Number(isExact)
-    each.push({ loss: sums.loss - lossBefore, isExact })
-    onExample?.(index + 1)
+    each[index] = own
+    sums.loss += own.loss
+    sums.exact += Number(own.isExact)
+    sums.examples++
+    report()
   }
-  const { loss, tokens, bytes, right, exact } = sums
+  const sampled = new Map(samples.map(index => [index, answersOf(set.at(index)).at(-1)!]))
+  for (const index of set.sizes.keys()) if (!sampled.has(index)) await score(index)
+  // Answers of similar length end together.
+  const waiting = [...sampled].sort(([, a], [, b]) => b.answer.length - a.answer.length)
+  while (waiting.length > 0) {
+    const batch = waiting.splice(0, sequences)
+    // This leaves each prompt in the KV cache, where generation finds it.
+    await Promise.all(batch.map(([index]) => score(index)))
+    const generated = await generateAnswers(
+      model,
+      batch.map(([, wanted]) => wanted),
+      signal,
+    )
+    for (const [i, [index]] of batch.entries()) answers.set(index, generated[i]!)
+    report()
+  }
+  const { tokens, bytes, right, exact } = sums
   return {
-    loss: loss / tokens,
+    loss: each.reduce((sum, { loss }) => sum + loss, 0) / tokens,
     tokens,
     bytesPerToken: bytes / tokens,
     examples,
     each,
+    answers: samples.map(index => answers.get(index)!),
     metrics: { accuracy: right / tokens, exactMatch: exact / examples },
   }
 }
@@ -69,5 +101,8 @@ async function reproduces(
   if (wrong < 0) return true
   const expected = answerText(model, answer)
   const begun = answerText(model, best.slice(0, wrong + 1)).replace(/\ufffd+$/, '')
-  return expected.startsWith(begun) && (await generateAnswer(model, { prompt, answer }, signal)).text === expected
+  if (model.ends.includes(best[wrong]!)) return begun === expected
+  return (
+    expected.startsWith(begun) && (await generateAnswers(model, [{ prompt, answer }], signal))[0]!.text === expected
+  )
 }

@@ -12,6 +12,8 @@ export interface TokenGenerator {
    * @throws MurmurError `USAGE` for an empty prompt, or one that leaves no room for `count` tokens; the signal's reason
    */
   generate(init: GenerationInit, signal: AbortSignal): AsyncIterable<GeneratedToken>
+  /** Greedy decoding of a batch. Present where calls of `generate` at the same time share no work. */
+  readonly greedy?: ((batch: GreedyBatch, signal: AbortSignal) => Promise<number[][]>) | undefined
   /**
    * What the model thinks of given tokens, from the one at index `first` on. It takes about as long as reading them as a prompt.
    * @param first must be an integer in [1, length] @param adapter see `GenerationInit`
@@ -26,6 +28,11 @@ export interface TokenGenerator {
   /** Called when the model's parameters have changed: nothing that was computed with the old ones is used for later sequences. */
   forget(): void
   close(): Promise<void>
+}
+
+interface GreedyBatch {
+  requests: readonly Pick<GenerationInit, 'prompt' | 'count'>[]
+  ends: readonly number[]
 }
 
 export interface GenerationInit extends SamplerInit, Penalties {

@@ -42,6 +42,19 @@ export class PytorchGenerator implements TokenGenerator {
     }
   }
 
+  get greedy(): TokenGenerator['greedy'] {
+    if (this.#worker.revision < 3) return undefined
+    return async ({ requests, ends }, signal) => {
+      const values = await this.#request('greedy', { requests, ends, symbols: this.#limits.symbols }, signal)
+      const width = values.length / requests.length
+      return requests.map(({ count }, row) => {
+        const tokens = [...values.subarray(row * width, row * width + Math.min(width, count))]
+        const end = tokens.findIndex(token => ends.includes(token))
+        return end < 0 ? tokens : tokens.slice(0, end)
+      })
+    }
+  }
+
   async review(tokens: readonly number[], first: number, signal: AbortSignal): Promise<ReviewedToken[]> {
     if (new Review(tokens, first, this.#limits).isComplete) return []
     const values = await this.#request('review', { tokens, first, symbols: this.#limits.symbols }, signal)

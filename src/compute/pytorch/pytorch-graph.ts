@@ -42,8 +42,9 @@ export function pytorchGraph(
       return loss!
     },
     async evaluate(batch) {
-      const [loss, accuracy] = await run('evaluate', { examples: examplesOf(batch, context) })
-      return { loss: loss!, metrics: { accuracy: accuracy! } }
+      const asked = worker.revision >= 3 && !batch.inputs && { best: true }
+      const [loss, accuracy, ...best] = await run('evaluate', { examples: examplesOf(batch, context), ...asked })
+      return { loss: loss!, metrics: { accuracy: accuracy! }, ...(asked && { best }) }
     },
     async orthogonalize() {}, // no tensor of an adapter has `matrices`
     release: () => worker.close(),

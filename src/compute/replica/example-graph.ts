@@ -1,6 +1,7 @@
 import type { Arena } from '../../core/arena.ts'
 import { obtainableMemory } from '../../core/free-memory.ts'
 import { addScaled } from '../../core/vector.ts'
+import type { Example } from '../data/examples/encode-conversation.ts'
 import { examplesIn } from '../data/examples/example-batch.ts'
 import { type PackShape, packExamples, packShapes } from '../data/examples/pack-examples.ts'
 import type { ExampleLengths, OpenData } from '../data/open-data.ts'
@@ -41,7 +42,7 @@ export async function exampleGraph(
 ): Promise<TrainingGraph> {
   const { scratch, clip } = init
   const shapes = packShapes(init.lengths)
-  const packsOf = (batch: Batch) => packExamples(examplesIn(batch), shapes, clip === undefined ? init.together : 1)
+  const packsOf = (examples: Example[]) => packExamples(examples, shapes, clip === undefined ? init.together : 1)
   const graphs = new Map<PackShape, TrainingGraph>()
   const release = async (): Promise<void> => {
     for (const graph of graphs.values()) await graph.release()
@@ -56,13 +57,13 @@ export async function exampleGraph(
     graphs.set(shape, graph)
     return graph
   }
-  const first = await graphFor(packsOf(init.sample)[0]!.shape)
+  const first = await graphFor(packsOf(examplesIn(init.sample))[0]!.shape)
   return {
     backend: first.backend,
     threads: first.threads,
     activationBytes: first.activationBytes,
     async lossAndGradients(batch, gradientInit) {
-      const packs = packsOf(batch)
+      const packs = packsOf(examplesIn(batch))
       const total = packs.reduce((sum, { trained }) => sum + trained, 0)
       let loss = 0
       memory.gradients.fill(0)
@@ -74,13 +75,23 @@ export async function exampleGraph(
       return loss
     },
     async evaluate(batch) {
-      const packs = packsOf(batch)
+      const examples = examplesIn(batch)
+      const packs = packsOf(examples)
       const parts: Measurement[] = []
       for (const pack of packs) parts.push(await (await graphFor(pack.shape)).evaluate(pack.batch))
-      return meanMeasurement(
+      const mean = meanMeasurement(
         parts,
         packs.map(({ trained }) => trained),
       )
+      if (!mean.best) return mean
+      // Packing has reordered and padded them.
+      const best = new Map(
+        packs.flatMap((pack, i) => {
+          const tokens = [...parts[i]!.best!]
+          return pack.examples.map(example => [example, tokens.splice(0, example.trained.filter(Boolean).length)])
+        }),
+      )
+      return { ...mean, best: examples.flatMap(example => best.get(example)!) }
     },
     orthogonalize: (...vector) => [...graphs.values()][0]!.orthogonalize(...vector),
     release,

@@ -11,6 +11,7 @@ import { noiseWarning } from '../privacy/noise-warning.ts'
 import type { Protection } from '../privacy/private-graph.ts'
 import type { Replica } from '../replica/replica.ts'
 import { ReplicaMoments } from '../replica/replica-moments.ts'
+import { labelCheck } from './foreign-labels.ts'
 import { LocalTrainer, type LocalTrainerComponents } from './local-trainer.ts'
 import type { Trainer } from './trainer.ts'
 import type { TrainerConfig } from './trainer-config.ts'
@@ -64,6 +65,8 @@ export function assembleTrainer(
       batches: data.train,
       validation: experts ? batchesOf(experts.hosted, data.validation) : data.validation,
       answers: data.answers,
+      // Other sites hear of the result, so it must not depend on protected examples.
+      checkLabels: labelCheck(protection ? { ...data, examples: undefined } : data),
       schedule: (step, steps = length) => scheduleOf(steps)(position?.() ?? step),
       moments: new ReplicaMoments(replica, config.optimizer),
     },
@@ -76,7 +79,8 @@ export function assembleTrainer(
         dataWarnings: data.warnings,
         epochSteps: epochSteps(data, meanBatch(config, data)),
         examples: data.examples?.count,
-        ...(data.answers && { scoresAnswers: true, hasLongAnswers: data.hasLongAnswers, skipped: data.skipped }),
+        ...(data.answers && { validationExamples: data.answers.length, skipped: data.skipped }),
+        ...(data.answers && !config.skipsAnswers && { scoresAnswers: true, hasLongAnswers: data.hasLongAnswers }),
         lossTolerance: data.lengths || config.hasOwnData ? EXAMPLE_TOLERANCE : 0,
         tokensPerStep,
         bytesPerToken: description.kind === 'text' ? description.bytesPerToken : undefined,

@@ -1,5 +1,4 @@
 import type { Arena } from '../../core/arena.ts'
-import type { Clock } from '../../core/clock.ts'
 import { MurmurError } from '../../core/errors.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
 import {
@@ -16,23 +15,17 @@ import type { StageHost } from '../../core/stage-host.ts'
 import { allFinite, copyVector } from '../../core/vector.ts'
 import type { BatchSource } from '../data/batches.ts'
 import type { Batch } from '../engine/engine.ts'
-import type { Measurement } from '../engine/measurement.ts'
 import type { Replica, ReplicaVectors, UpdateInit } from '../replica/replica.ts'
 import type { ReplicaMoments } from '../replica/replica-moments.ts'
 import { BoundaryTasks } from './boundary-tasks.ts'
-import { evaluateBatches } from './evaluate-batches.ts'
 import { SteadyParameters } from './steady-parameters.ts'
 import type { EvaluateInit, Evaluation, StepReport, Trainer, TrainerDescription, TrainerState } from './trainer.ts'
+import { ValidationSet, type ValidationSetComponents } from './validation-set.ts'
 
-export interface LocalTrainerComponents {
-  clock: Clock
-  replica: Replica
+export interface LocalTrainerComponents extends ValidationSetComponents {
   /** Memory for snapshots and deltas. */
   arena: Arena
   batches: BatchSource
-  validation: readonly Batch[]
-  /** Validation examples with answers, each as a batch. */
-  answers?: readonly Batch[] | undefined
   /** @param steps the run's length, where it is not the configured one */
   schedule(step: number, steps?: number): number
   moments?: ReplicaMoments
@@ -62,6 +55,7 @@ export class LocalTrainer implements Trainer {
   readonly #c: LocalTrainerComponents
   readonly #init: LocalTrainerInit
   readonly #boundary = new BoundaryTasks()
+  readonly #validation: ValidationSet
   #saved: ReplicaVectors | undefined
   /** Of the last step; overwritten by the next. */
   #lastBatch: Batch | undefined
@@ -80,6 +74,7 @@ export class LocalTrainer implements Trainer {
   constructor(components: LocalTrainerComponents, init: LocalTrainerInit) {
     this.#c = components
     this.#init = init
+    this.#validation = new ValidationSet(components, init.description.tokensPerStep)
     this.layout = components.replica.layout
     this.description = init.description
     this.stage = components.stage
@@ -266,19 +261,7 @@ export class LocalTrainer implements Trainer {
   }
 
   evaluate(signal?: AbortSignal, init: EvaluateInit = {}): Promise<Evaluation> {
-    const { replica, clock, validation } = this.#c
-    const answers = init.answers ? this.#c.answers?.slice(0, init.answers) : undefined
-    const evaluate = (batch: Batch): Promise<Measurement> => {
-      signal?.throwIfAborted()
-      return replica.evaluate(batch).finally(() => clock.turn())
-    }
-    return this.#atBoundary(async () => ({
-      ...(await evaluateBatches(answers ?? validation, evaluate, {
-        ...this.description,
-        areAnswers: Boolean(answers),
-      })),
-      step: this.#step,
-    }))
+    return this.#atBoundary(async () => ({ ...(await this.#validation.evaluate(init, signal)), step: this.#step }))
   }
 
   save(): Promise<TrainerState> {

@@ -41,6 +41,8 @@ export interface TrainerConfig {
   hasOwnData?: boolean | undefined
   /** Batches of one evaluation. */
   validationBatches: number
+  /** Measures nothing but those batches. @default false */
+  skipsAnswers?: boolean | undefined
   /** Settings of this peer alone. */
   own: {
     partition: { index: number; count: number }

@@ -7,6 +7,7 @@ import type { StageHost } from '../../core/stage-host.ts'
 import type { Measurement } from '../engine/measurement.ts'
 import type { PrivacyPlan } from '../privacy/privacy-plan.ts'
 import type { ReplicaVectors } from '../replica/replica.ts'
+import type { ForeignLabels } from './foreign-labels.ts'
 import type { SteadyParameters } from './steady-parameters.ts'
 
 /** What a peer needs of any trainer. It does without the optional parts, which a user's own training loop may lack. */
@@ -15,6 +16,8 @@ export interface PeerTrainer extends ParameterHost, Partial<Scheduling & Evaluat
   readonly description: TrainerDescription
   /** Present if the trainer, and not the run, decides how long it trains: fires after its last step. */
   readonly finished?: AbortSignal | undefined
+  /** That of this site's examples. No other peer may get it. */
+  readonly systemMessage?: string | undefined
   /** Called once it holds the parameters to train from, before any wait for a quorum. */
   onJoined?(): void
   /** Where the model is cut into stages: the one that this peer computes. */
@@ -78,7 +81,7 @@ interface Evaluating {
 }
 
 export interface EvaluateInit {
-  /** Where `scoresAnswers` is set: measures up to this many examples, one by one, and adds the metric `exactMatch`. @default the validation batches */
+  /** Where `scoresAnswers` is set: measures up to this many examples, and adds the metric `exactMatch`. @default the validation batches */
   answers?: number | undefined
 }
 
@@ -127,6 +130,8 @@ export interface TrainerDescription {
   epochSteps?: number
   /** Training examples, windows of text or images. @default unknown */
   examples?: number | undefined
+  /** Held-out examples with answers that it can measure. @default 0 */
+  validationExamples?: number | undefined
   /** Whether its validation data has answers, which can match exactly. @default false */
   scoresAnswers?: boolean | undefined
   /** Whether those answers are sentences rather than labels. @default false */
@@ -172,7 +177,9 @@ export interface StepReport {
 }
 
 /** Means over the validation batches; the loss is in nats per token. */
-export interface Evaluation extends Measurement {
+export interface Evaluation extends Omit<Measurement, 'best'> {
+  /** Present if the model keeps answering with labels that this site never uses. */
+  foreignLabels?: ForeignLabels | undefined
   /** Examples that were measured. @default unknown */
   count?: number | undefined
   step: number

@@ -10,6 +10,7 @@ import type { ModelTokens } from '../../pretrained/language-model.ts'
 import type { OpenedLanguageModel } from '../language-model/open-language-model.ts'
 import { modelHash } from '../model-files/converted-folder.ts'
 import { type OpenedAdapter, openAdapter } from './open-adapter.ts'
+import { storedSystemMessage } from './stored-system-message.ts'
 import { trainedChat } from './trained-chat.ts'
 
 type Base = Omit<OpenedLanguageModel, 'memory'>
@@ -31,8 +32,13 @@ export async function openAdapters(
 ): Promise<ReadonlyMap<string, ServedAdapter>> {
   const sha256 = await modelHash(base.path, signal)
   const openRun = async (place: string): Promise<ServedAdapter> => {
-    const { name, changes, specification } = await openAdapter(place, { ...base, sha256 }, onProblem)
-    return { name, changes, chat: trainedChat(base, specification), ends: base.ends }
+    const { name, changes, ...run } = await openAdapter(place, { ...base, sha256 }, onProblem)
+    return {
+      name,
+      changes,
+      chat: trainedChat(base, run.specification, await storedSystemMessage(run)),
+      ends: base.ends,
+    }
   }
   const adapters = new Map<string, ServedAdapter>()
   for (const place of paths) {

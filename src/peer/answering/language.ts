@@ -8,6 +8,7 @@ import { MurmurError } from '../../core/errors.ts'
 import { parseJson } from '../../network/messages.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
 import type { LanguageModel } from '../../pretrained/language-model.ts'
+import { sharedChat } from '../adapters/trained-chat.ts'
 import { fetchFile, serveFile } from '../joining/file-protocol.ts'
 import { MOST_TOKENS } from './offer.ts'
 
@@ -31,7 +32,7 @@ export async function serveLanguage(
   { tokenizer, chat, begins, ends }: Language,
 ): Promise<void> {
   const { id } = tokenizer
-  const content = { id, tokenizer: tokenizer.json(), chat: chat.source, begins, ends }
+  const content = { id, tokenizer: tokenizer.json(), chat: sharedChat(chat).source, begins, ends }
   await serveFile(components, 'language', Buffer.from(JSON.stringify(content)))
 }
 

@@ -1,6 +1,7 @@
 import { MurmurError } from '../../core/errors.ts'
 import type { AnyModel } from '../../pretrained/streamed-model.ts'
 import { streamAdapted } from '../adapters/adapted-model.ts'
+import { storedSystemMessage } from '../adapters/stored-system-message.ts'
 import { type ExpertChoice, onePath } from '../checkpoint/checkpoint-experts.ts'
 import { type ModelPlaces, textModel } from '../checkpoint/checkpoint-model.ts'
 import { allParts } from '../checkpoint/checkpoint-parts.ts'
@@ -34,7 +35,12 @@ export async function openCheckpointModel(
   if (specification.model.kind === 'adapter') return { ...(await streamAdapted(opened)), step: state.step, run }
   const text = await textModel(opened, places)
   if (!text) throw noText(from, specification.model.kind)
-  return { ...runLanguageModel(specification, text), path: from, step: state.step, run }
+  return {
+    ...runLanguageModel(specification, text, await storedSystemMessage(opened)),
+    path: from,
+    step: state.step,
+    run,
+  }
 }
 
 function noText(path: string, kind: string): MurmurError {

@@ -35,6 +35,11 @@ export class NewestParameters implements TokenGenerator {
     yield* this.#components.generator.generate(init, signal)
   }
 
+  get greedy(): TokenGenerator['greedy'] {
+    const { greedy } = this.#components.generator
+    return greedy && ((batch, signal) => this.#newest(signal).then(() => greedy(batch, signal)))
+  }
+
   async review(tokens: readonly number[], first: number, signal: AbortSignal): Promise<readonly ReviewedToken[]> {
     await this.#newest(signal)
     return await this.#components.generator.review(tokens, first, signal)

@@ -8,7 +8,8 @@ import type { RunSpecification } from '../specification/schema.ts'
 export function runLanguageModel(
   { name, model: settings, data }: RunSpecification,
   text: Pick<LanguageModel, 'model' | 'memory' | 'tokenizer'> & Partial<LanguageModel>,
+  systemMessage?: string,
 ): LanguageModel {
   const model = { settings, chat: plainChat, ...formatOfTokenizer(text.tokenizer), ...text, name }
-  return { ...model, chat: text.chat ?? trainedChat(model, { data }) }
+  return { ...model, chat: text.chat ?? trainedChat(model, { data }, systemMessage) }
 }

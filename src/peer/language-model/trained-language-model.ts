@@ -20,7 +20,7 @@ export interface TrainedModelInit {
   specification: RunSpecification
   /** With its file where this machine keeps it. @default as the specification names it */
   tokenizer?: TokenizerConfig
-  trainer: Pick<Trainer, 'layout' | 'snapshot' | 'slice' | 'stage'>
+  trainer: Pick<Trainer, 'layout' | 'snapshot' | 'slice' | 'stage' | 'systemMessage'>
 }
 
 export type TrainedLanguageModel = AnyModel & {
@@ -30,9 +30,13 @@ export type TrainedLanguageModel = AnyModel & {
 
 /**
  * The language model that a peer trains, with room for its parameters: see `NewestParameters`.
+ * @param systemMessage only for a model that stays at this site
  * @throws MurmurError `USAGE` if it is no language model, or the peer holds only a part of it
  */
-export async function trainedLanguageModel(init: TrainedModelInit): Promise<TrainedLanguageModel> {
+export async function trainedLanguageModel(
+  init: TrainedModelInit,
+  systemMessage?: string,
+): Promise<TrainedLanguageModel> {
   const { specification, trainer } = init
   const { data } = specification
   const config = init.tokenizer ?? (data.kind === 'text' ? data.tokenizer : undefined)
@@ -42,7 +46,7 @@ export async function trainedLanguageModel(init: TrainedModelInit): Promise<Trai
   }
   const { kind } = specification.model
   if (specification.model.kind === 'adapter') {
-    const base = await streamBase(specification)
+    const base = await streamBase(specification, systemMessage)
     if (specification.model.virtualTokens) {
       const prompt = emptySoftPrompt(base.model, specification.model.virtualTokens)
       return { ...promptedModel(base, prompt), read: () => trainer.snapshot(0, prompt.values) }
@@ -55,7 +59,7 @@ export async function trainedLanguageModel(init: TrainedModelInit): Promise<Trai
   const model = await textModelOf(specification, tokenizer)
   if (!isSequenceModel(model)) throw notText()
   const memory = { layout, parameters: sharedFloats(layout.length) }
-  const opened = runLanguageModel(specification, { model, memory, tokenizer })
+  const opened = runLanguageModel(specification, { model, memory, tokenizer }, systemMessage)
   return { ...opened, read: () => trainer.snapshot(0, memory.parameters) }
 }
 

@@ -3,8 +3,9 @@ import type { Telemetry } from '../../core/telemetry.ts'
 import type { Roster, Site } from './roster.ts'
 import type { SitePlan } from './site-plan.ts'
 import { MOST_LISTED } from './site-report.ts'
+import { TimeLeft } from './time-left.ts'
 
-/** Milliseconds between two events, and over which waiting and speed are averaged. */
+/** Milliseconds between two events, and over which waiting is averaged. */
 const MS = { every: 2000, memory: 30_000 }
 
 /** Shares of the time spent waiting at which another site sets the pace, and at which a deadline would be better. Each ends lower than it begins. */
@@ -19,10 +20,13 @@ interface ProgressLogComponents {
 
 /** Records how far the run is, when it will end, and who sets its pace. */
 export class ProgressLog {
+  /** The time that follows the last step. */
+  endingMs = (): number => 0
+  readonly #left = new TimeLeft()
   readonly #c: ProgressLogComponents
   /** Decaying sums. */
   readonly #waits = new Map<Site, number>()
-  #recent = { ms: 0, done: 0 }
+  #recentMs = 0
   #last: { at: number; done: number; isPaced: boolean; mostlyWaits: boolean } | undefined
 
   constructor(components: ProgressLogComponents) {
@@ -41,9 +45,11 @@ export class ProgressLog {
     const [at, last, { done, steps }] = [clock.now(), this.#last, plan]
     if (last && !now && (done < 1 || last.done === 1) && at - last.at < MS.every) return
     const ms = last && !away ? at - last.at : 0
-    const recent = { ms: this.#recent.ms + ms, done: this.#recent.done + Math.max(0, done - (last?.done ?? done)) }
+    const recentMs = this.#recentMs + ms
+    this.#left.add(ms, done - (last?.done ?? done))
+    const left = this.#left.of(1 - done)
     const waits = [...this.#waits].filter(([site]) => !site.isExcused).sort(([, a], [, b]) => b - a)
-    const waiting = waits.reduce((sum, [, waited]) => sum + waited, 0) / Math.max(MS.every, recent.ms)
+    const waiting = waits.reduce((sum, [, waited]) => sum + waited, 0) / Math.max(MS.every, recentMs)
     const isPaced = waiting > WAITING.paced[last?.isPaced ? 1 : 0]
     const mostlyWaits = waiting > WAITING.mostly[last?.mostlyWaits ? 1 : 0]
     const slowest = away ?? (isPaced ? waits[0]?.[0] : undefined)
@@ -54,7 +60,7 @@ export class ProgressLog {
       type: 'progress',
       done,
       steps,
-      millisecondsLeft: recent.done > 1e-9 ? Math.round(((1 - done) * recent.ms) / recent.done) : undefined,
+      millisecondsLeft: left && Math.round(left + this.endingMs()),
       slowest: slowest && { ...roster.named(slowest.peer), done: slowest.done ?? 0, isAway: away !== undefined },
       mostlyWaits,
       without:
@@ -68,7 +74,7 @@ export class ProgressLog {
     const decay = Math.exp(-ms / MS.memory)
     this.#waits.clear()
     for (const [site, waited] of waits) this.#waits.set(site, decay * waited)
-    this.#recent = { ms: decay * recent.ms, done: decay * recent.done }
+    this.#recentMs = decay * recentMs
     this.#last = { at, done, isPaced, mostlyWaits }
   }
 }

@@ -56,6 +56,7 @@ export const scoreSchema = z.object({
   exactMatch: share.nullable(),
   count: count.nullable(),
   generated: count.optional(),
+  foreignLabels: share.optional(),
   metrics: z.record(z.string().regex(METRIC_NAME), measured).refine(all => Object.keys(all).length <= MOST_METRICS),
 })
 
@@ -68,6 +69,11 @@ export const scoresSchema = z.object({
   withheld: z.boolean(),
   curve: z.array(z.tuple([count, measured])).max(MOST_POINTS),
 })
+
+/** Stays at its site. */
+export const baselineSchema = scoresSchema
+  .omit({ after: true })
+  .extend({ start: modelHash.optional(), systemMessage: z.string().optional() })
 
 const site = z.object({
   id: label,

@@ -82,6 +82,25 @@ export function reportTable(report: RunReport & { omitted?: number }): ReportTab
   }
 }
 
+/** The mean over the sites that measured both models, each counting the same; undefined without any. */
+export function overallText({ sites }: RunReport): string | undefined {
+  const measured = sites.filter(({ before, after, otherModel }) => before && after && !otherModel)
+  if (measured.length === 0) return undefined
+  const overall = (title: string, of: (score: Score) => number | null | undefined, format = decimal): string[] => {
+    const means = (['before', 'after'] as const).map(
+      when => measured.reduce((sum, site) => sum + (of(site[when]!) ?? Number.NaN), 0) / measured.length,
+    )
+    return means.some(Number.isNaN) ? [] : [`${title} ${means.map(format).join(' → ')}`]
+  }
+  const scores = [
+    ...(measured.every(showsExact) ? overall('exact match', score => score.exactMatch, percent) : []),
+    ...['chrF', 'accuracy'].flatMap(name => overall(name, score => score.metrics[name], METRICS.get(name)?.[1])),
+    ...overall('loss', score => score.loss),
+  ]
+  const which = measured.length < sites.length ? `${measured.length} of ${sites.length}` : sites.length
+  return `Overall: ${scores.join(', ')}${sites.length > 1 ? ` (mean of ${which} sites)` : ''}`
+}
+
 const hasFew = ({ after }: ReportedSite): boolean => (after?.count ?? FEW) < FEW
 
 /** How a site got worse; undefined if it did not. */
@@ -101,6 +120,11 @@ function notesOf({ sites, stoppedAt, stoppedBy, omitted = 0 }: RunReport & { omi
     ...sites
       .filter(decline)
       .map(site => `${site.name} ${hasFew(site) ? 'may have got' : 'got'} worse: its ${decline(site)}.`),
+    ...about(
+      site => site.after?.foreignLabels,
+      names =>
+        `At ${names}, the model answers with labels that are never used there: check that all sites name and spell their classes alike.`,
+    ),
     ...sites.flatMap(({ name, missing }) =>
       missing ? `The model may lack the data of ${name}, which ${REASONS[missing]}.` : [],
     ),
@@ -128,7 +152,7 @@ function notesOf({ sites, stoppedAt, stoppedBy, omitted = 0 }: RunReport & { omi
     ),
     ...about(
       site => site.skipped,
-      () => 'Skipped examples were longer than the context, or lacked a prompt or an answer: `murmur data` says which.',
+      () => 'Skipped examples were not trained on: `murmur data` says why.',
     ),
     ...about(
       site => site.measuredLate && site.before,

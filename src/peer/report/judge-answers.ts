@@ -1,10 +1,11 @@
 import { answersOf } from '../../compute/data/examples/answers.ts'
 import { examplesIn } from '../../compute/data/examples/example-batch.ts'
+import { batchedSequences } from '../../compute/decoder/batched-sequences.ts'
 import {
   answerContext,
   answerMetrics,
   type GeneratedAnswer,
-  generateAnswer,
+  generateAnswers,
   MOST_GENERATED,
 } from '../../compute/generate/generated-answers.ts'
 import { openPartition } from '../../compute/trainer/open-run.ts'
@@ -18,6 +19,9 @@ import type { JudgeAnswers } from './scorecard.ts'
 
 /** Of a base in int8, with its cache and buffers, about. */
 const BYTES_PER_PARAMETER = 2
+
+/** Answers in a batch. Each has its own copy of the adapter. */
+const SEQUENCES = 8
 
 /** A trainer cannot generate, so this opens the base beside it, as `--serve` does. */
 export function answerJudge(
@@ -46,13 +50,15 @@ export function answerJudge(
     data.train.close()
     const examples = data.answers!.slice(0, Math.min(most, MOST_GENERATED)).flatMap(examplesIn)
     const context = Math.min(model.model.context, Math.max(...examples.map(answerContext)))
-    const generator = await followTraining(model, { backend, threads: description.threads, context, signal })
+    const sequences = memory === undefined ? batchedSequences(model, context, Math.min(SEQUENCES, examples.length)) : 1
+    const generator = await followTraining(model, { backend, threads: description.threads, context, sequences, signal })
     try {
-      for (const example of examples) {
-        const answers: GeneratedAnswer[] = []
-        for (current of adapters)
-          answers.push(await generateAnswer({ ...model, generator }, answersOf(example).at(-1)!, signal))
-        yield answers
+      // The deadline discards a whole batch, so the first ones are small.
+      for (let size = 1; examples.length > 0; size = Math.min(sequences, 2 * size)) {
+        const wanted = examples.splice(0, size).map(example => answersOf(example).at(-1)!)
+        const answers: GeneratedAnswer[][] = []
+        for (current of adapters) answers.push(await generateAnswers({ ...model, generator }, wanted, signal))
+        yield* wanted.map((_, i) => answers.map(each => each[i]!))
       }
     } finally {
       await generator.close()

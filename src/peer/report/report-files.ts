@@ -6,8 +6,8 @@ import { replaceFile } from '../../core/replace-file.ts'
 import type { RunReport } from '../../core/run-report.ts'
 import { storageError } from '../../core/storage.ts'
 import { FORMAT_VERSIONS, parseStored } from '../../core/stored-formats.ts'
-import { reportSchema } from '../records/report-schema.ts'
-import { baselineSchema, type ReportStore } from './scorecard.ts'
+import { baselineSchema, reportSchema } from '../records/report-schema.ts'
+import type { ReportStore } from './scorecard.ts'
 
 const REPORT = 'report.json'
 const BASELINE = 'baseline.json'
@@ -35,6 +35,12 @@ export async function readReport(directory: string): Promise<RunReport | undefin
   throw new MurmurError({ code: 'STORAGE_FAILED', message, details: { path } })
 }
 
+/** What a site noted for itself during a run. @throws MurmurError `STORAGE_FAILED`, `FORMAT_TOO_NEW` */
+export async function readBaseline(directory: string, run: string): Promise<ReportStore['baseline']> {
+  const baseline = await read(join(directory, BASELINE), baselineSchema.extend(ofRun))
+  return baseline?.run === run ? baseline : undefined
+}
+
 /** Damaged files, and those of another run, count as absent. @throws MurmurError `STORAGE_FAILED`, `FORMAT_TOO_NEW` */
 export async function openReportStore(directory: string, run: string): Promise<ReportStore> {
   const write = async (name: string, content: object): Promise<void> => {
@@ -44,10 +50,9 @@ export async function openReportStore(directory: string, run: string): Promise<R
       throw storageError('write', path, error)
     })
   }
-  const baseline = await read(join(directory, BASELINE), baselineSchema.extend(ofRun))
   const report = await read(join(directory, REPORT), reportSchema.extend(ofRun))
   return {
-    baseline: baseline?.run === run ? baseline : undefined,
+    baseline: await readBaseline(directory, run),
     report: report?.run === run ? reportSchema.parse(report) : undefined,
     writeBaseline: content => write(BASELINE, content),
     writeReport: content => write(REPORT, content),

@@ -7,22 +7,20 @@ import { warn } from '../../core/telemetry.ts'
 import { type FinishInit, lingerMs } from '../ending/finish.ts'
 import type { RunProgress } from '../progress/run-progress.ts'
 import {
+  type baselineSchema,
   METRIC_NAME,
   MOST_METRICS,
   MOST_POINTS,
   measured,
-  modelHash,
   scoreSchema,
-  scoresSchema,
 } from '../records/report-schema.ts'
 import { predictsTokens } from '../specification/sites.ts'
 import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../swarm-member.ts'
+import { GENERATION, generationMs, scoredExamples } from './report-budget.ts'
+import type { TimedEvaluation } from './validation.ts'
 
-/** Examples that the report measures for each one that the run trains on, or for each second until its deadline. */
-const SCORED = 0.25
-
-/** Generation takes at most these shares of the time in steps, and of the time for which other sites wait. Opening a model takes seconds. */
-const GENERATION = { ofTraining: 0.1, ofLinger: 0.5, leastMs: 2000 }
+/** Shares of the run before which foreign labels mean nothing: a base has its own spelling, and other sites' classes are still confused. */
+const SETTLED = { respelled: 0.25, others: 0.75 }
 
 type GeneratedScore = Pick<Score, 'generated' | 'metrics'>
 
@@ -35,8 +33,6 @@ export type JudgeAnswers = (
   init: Pick<SwarmMemberInit, 'specification'> & { ms: number; most: number },
   signal: AbortSignal,
 ) => Promise<GeneratedScore[]>
-
-export const baselineSchema = scoresSchema.omit({ after: true }).extend({ start: modelHash.optional() })
 
 type Baseline = z.output<typeof baselineSchema>
 
@@ -73,6 +69,8 @@ export class Scorecard {
   #initial: { model: string; score: Score | null } | undefined
   /** The adapter that `before` is of. It generates at the end, when the run's time is known. */
   #start: Float32Array | undefined
+  #starting: TimedEvaluation | undefined
+  #hasWarned = false
 
   constructor(components: ScorecardComponents, member: SwarmMember, progress: RunProgress, init: ScorecardInit) {
     this.#c = components
@@ -93,6 +91,7 @@ export class Scorecard {
       curve: kept?.curve.filter(([at]) => at <= step) ?? [],
     }
     progress.start = kept?.start
+    progress.log.endingMs = () => this.#endingMs()
   }
 
   /** A joiner is about to get a partly trained model. Its initial parameters are usually those that the run began with. */
@@ -147,23 +146,68 @@ export class Scorecard {
     const score = evaluation ? this.#scoreOf(evaluation) : null
     scores.after = score
     if (!evaluation || !score) return
+    this.#checkLabels(evaluation)
     const { step } = evaluation
     if (!scores.before && !this.#scoresAnswers && this.#progress.plan.done < 1) scores.before = score
     scores.curve = thinned([...scores.curve.filter(([at]) => at < step), [step, score.loss]])
+    const [firstStep, first] = scores.curve[0]!
+    const starting = firstStep <= 1 ? first : scores.before?.loss
+    this.#progress.comparison.onValidation(score.loss, scores.measuredLate ? undefined : starting)
   }
 
   /** @throws MurmurError `STORAGE_FAILED` */
   async save(): Promise<void> {
     const { after: _, ...baseline } = this.scores
-    await this.#c.reportStore?.writeBaseline({ ...baseline, start: this.#progress.start })
+    await this.#c.reportStore?.writeBaseline({
+      ...baseline,
+      start: this.#progress.start,
+      systemMessage: this.#c.trainer.systemMessage,
+    })
     if (this.report) await this.#c.reportStore?.writeReport(this.report)
   }
 
-  /** Fixed by the run's settings, so that both models get the same examples. */
-  get #mostAnswers(): number {
-    const { steps, tokens = 0, time, batch, evaluation } = this.#init.specification
-    const length = time ?? batch * (steps ?? tokens / Math.max(1, this.#c.trainer.description.tokensPerStep))
-    return Math.max(batch * evaluation.batches, Math.ceil(SCORED * length))
+  /** The first point of the curve, if it is known. Asked again, a user's loop would answer only after its first update. */
+  get first(): TimedEvaluation | undefined {
+    const isCurrent = this.#starting?.evaluation.step === this.#member.progress.step
+    return isCurrent && this.#c.trainer.description.evaluatesFirst ? this.#starting : undefined
+  }
+
+  /** Measuring the final model takes as long as the starting one did. Before a final mean, a site also validates its own. */
+  #endingMs(): number {
+    const { plan } = this.#progress
+    const {
+      specification: { batch, evaluation },
+      alone,
+    } = this.#init
+    const count = this.#scoresAnswers ? this.scores.before?.count : undefined
+    const own = alone || this.#member.shared ? 0 : Math.min(1, (batch * evaluation.batches) / (count ?? 1))
+    const allowed = this.#c.trainer.judgeAnswers ? generationMs(plan.computeMs / plan.done || 0, this.#waitMs) : 0
+    const ms = this.#starting?.ms ?? 0
+    return (1 + own) * ms + Math.min(allowed, GENERATION.ofMeasuring * ms)
+  }
+
+  get #waitMs(): number {
+    return this.#init.alone ? Infinity : lingerMs(this.#init)
+  }
+
+  /** Those that another site can have taught the model. */
+  #foreignLabels({ foreignLabels: found }: Evaluation): Evaluation['foreignLabels'] {
+    const { plan, roster } = this.#progress
+    return found && roster.sites.length > 0 && plan.done >= SETTLED[found.areRespelled ? 'respelled' : 'others']
+      ? found
+      : undefined
+  }
+
+  #checkLabels(evaluation: Evaluation): void {
+    const found = this.#foreignLabels(evaluation)
+    this.#progress.comparison.concerns.set('answers', found !== undefined)
+    if (!found || this.#hasWarned) return
+    this.#hasWarned = true
+    const cause = found.areRespelled
+      ? 'Another site seems to spell them differently'
+      : 'Another site may name the same classes differently'
+    const message = `The model answers ${Math.ceil(100 * found.share)}% of this site's validation prompts with labels that its data never uses. ${cause}: read the answers with \`murmur evaluate --show\`, and agree on one list`
+    warn(this.#c.telemetry, 'foreign-labels', message)
   }
 
   get #lacksBefore(): boolean {
@@ -175,13 +219,18 @@ export class Scorecard {
   }
 
   async #measure(which: 'starting' | 'final', signal: AbortSignal): Promise<Score | null> {
-    const { trainer, telemetry } = this.#c
+    const { trainer, telemetry, clock } = this.#c
     if (!trainer.evaluate || !this.#member.hasText || signal.aborted) return null
     const state = which === 'final' ? 'lingering' : 'connecting'
     if (this.#scoresAnswers) telemetry.record({ type: 'state', state, detail: `measuring the ${which} model` })
     try {
       if (which === 'starting' && trainer.judgeAnswers) this.#start = await this.#parameters()
-      return this.#scoreOf(await trainer.evaluate(signal, { answers: this.#mostAnswers }))
+      const began = clock.now()
+      const answers = scoredExamples(this.#init.specification, trainer.description.tokensPerStep)
+      const evaluation = await trainer.evaluate(signal, { answers })
+      if (which === 'starting') this.#starting = { evaluation, ms: clock.now() - began }
+      else this.#checkLabels(evaluation)
+      return this.#scoreOf(evaluation)
     } catch (error) {
       if (!signal.aborted) warn(telemetry, 'evaluation-failed', error)
       return null
@@ -202,17 +251,16 @@ export class Scorecard {
     const earlier = reportStore?.report?.model === hashOfModel(final) ? reportStore.report.sites : []
     const known = earlier.find(({ id }) => id === transport.id)?.after
     if (known?.generated && Math.abs(known.loss - this.scores.after!.loss) < 1e-4) return [known]
-    const { specification, alone } = this.#init
-    const ms = Math.min(
-      GENERATION.ofTraining * this.#progress.plan.computeMs,
-      alone ? Infinity : GENERATION.ofLinger * lingerMs(this.#init),
-    )
-    if (ms < GENERATION.leastMs) return []
+    const { specification } = this.#init
+    const ms = generationMs(this.#progress.plan.computeMs, this.#waitMs)
+    if (ms === 0) return []
     telemetry.record({ type: 'state', state: 'lingering', detail: 'generating answers for the report' })
     return await trainer.judgeAnswers(this.#start ? [final, this.#start] : [final], { specification, ms, most }, signal)
   }
 
-  #scoreOf({ loss, count, metrics: all }: Evaluation): Score | null {
+  #scoreOf(evaluation: Evaluation): Score | null {
+    const { loss, count, metrics: all } = evaluation
+    const foreign = this.#foreignLabels(evaluation)
     const { exactMatch = null, ...others } = all
     const ofTokens = predictsTokens(this.#init.specification) && !this.#progress.plan.isOwnLoop
     const metrics = Object.entries(others)
@@ -221,8 +269,14 @@ export class Scorecard {
       .map(([name, value]) => [name === 'accuracy' && ofTokens ? 'tokenAccuracy' : name, value])
     const long = this.#c.trainer.description.hasLongAnswers && { generated: 0 }
     return (
-      scoreSchema.safeParse({ loss, ...long, exactMatch, count: count ?? null, metrics: Object.fromEntries(metrics) })
-        .data ?? null
+      scoreSchema.safeParse({
+        loss,
+        ...long,
+        ...(foreign && { foreignLabels: foreign.share }),
+        exactMatch,
+        count: count ?? null,
+        metrics: Object.fromEntries(metrics),
+      }).data ?? null
     )
   }
 }

@@ -7,10 +7,15 @@ import { EVALUATION_STEPS, type RunSpecification } from '../specification/schema
 import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
 
 /** A short run validates after this share of it and these steps, as long as that takes at most this share of the time. */
-const SHORT_RUN = { share: 0.1, steps: 5, time: 0.1 }
+export const SHORT_RUN = { share: 0.1, steps: 5, time: 0.1 }
 
 /** A forward pass takes about this share of a training step. */
 const FORWARD = 0.5
+
+export interface TimedEvaluation {
+  evaluation: Evaluation
+  ms: number
+}
 
 interface ValidationComponents extends Pick<SwarmMemberComponents, 'trainer' | 'clock' | 'telemetry'> {
   member: SwarmMember
@@ -25,6 +30,7 @@ export class Validation {
   readonly #run: RunSpecification
   readonly #flight = new SingleFlight(() => this.#evaluate())
   #signal: AbortSignal | undefined
+  #known: TimedEvaluation | undefined
   #loss: number | null = null
   #last = { step: 0, done: 0, leastMs: Infinity }
   /** Since the end of the first validation. */
@@ -35,8 +41,9 @@ export class Validation {
     this.#run = run
   }
 
-  /** Validates now, unless that is under way. */
-  start(signal: AbortSignal): void {
+  /** Validates now, unless that is under way. @param known a result for the present parameters, which is then used instead */
+  start(signal: AbortSignal, known?: TimedEvaluation): void {
+    this.#known = known
     this.#signal = signal
     this.#flight.start()
   }
@@ -89,10 +96,12 @@ export class Validation {
     // It may have to wait for a step, whose time is not its own.
     const otherMs = (): number => clock.now() - plan.computeMs
     const began = otherMs()
+    const known = this.#known
+    this.#known = undefined
     this.#loss = null
     try {
-      const evaluation = await trainer.evaluate(this.#signal)
-      const { count: _, ...recorded } = evaluation
+      const evaluation = known?.evaluation ?? (await trainer.evaluate(this.#signal))
+      const { count: _, foreignLabels: __, ...recorded } = evaluation
       if (!Number.isFinite(evaluation.loss)) {
         const message = `Expected the validation loss of step ${evaluation.step} to be finite`
         throw new MurmurError({ code: 'VALUES_INVALID', message })
@@ -104,7 +113,7 @@ export class Validation {
       if (!this.#signal?.aborted || !isErrorCode(error, 'CANCELLED')) warn(telemetry, 'evaluation-failed', error)
       onResult(undefined)
     }
-    const ms = Math.max(0, otherMs() - began)
+    const ms = known?.ms ?? Math.max(0, otherMs() - began)
     this.#last = { ...at, leastMs: Math.min(ms, this.#last.leastMs) }
     if (this.#spent) this.#spent.ms += ms
     else this.#spent = { since: clock.now(), ms: 0 }

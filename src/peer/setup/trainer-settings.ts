@@ -43,6 +43,8 @@ export interface TrainerMachine extends Pick<SiteData, 'reading'> {
   /** The file of a model that is a module: absolute. @default where the specification names it */
   model?: string
   compute: ComputeInit
+  /** Leaves exact match and chrF out of the report, for a caller that scores the model itself. @default false */
+  skipsAnswers?: boolean | undefined
   /** Protects the data. @default it trains on it as it is */
   privacy?: PrivacyOptions | undefined
 }
@@ -67,6 +69,7 @@ export function trainerConfig(role: TrainerRole, machine: TrainerMachine): Train
     shards,
     division: part === undefined ? undefined : divisionOf(specification),
     averagesGradients: runFeatures(specification).gradientAveraging,
+    skipsAnswers: machine.skipsAnswers,
     validationBatches: evaluation.batches,
     distillation: teacher && { share: teacher.share },
     quantization: specification.quantization,

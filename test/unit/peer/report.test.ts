@@ -73,9 +73,9 @@ test('generation gets a tenth of the time in steps, ends while the others wait, 
     }
     const reportStore = { report: earlier && { model: hashOfModel(Float32Array.of(2)), sites: [earlier] } }
     const card = new Scorecard(
-      { trainer, reportStore, transport: { id: 'a' }, telemetry: { record() {} } } as never,
+      { trainer, reportStore, clock: { now: () => 0 }, transport: { id: 'a' }, telemetry: { record() {} } } as never,
       { progress: { step: 0 }, hasText: true } as never,
-      { plan: { done: 0, computeMs } } as never,
+      { plan: { done: 0, computeMs }, log: {}, comparison: { concerns: new Map() } } as never,
       { specification: parseSpecification(''), linger: 60 },
     )
     const { signal } = new AbortController()

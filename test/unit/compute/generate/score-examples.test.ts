@@ -1,6 +1,6 @@
 import test from 'ava'
 import { byteTokenizer } from '../../../../src/compute/data/byte-tokenizer.ts'
-import { generateAnswer } from '../../../../src/compute/generate/generated-answers.ts'
+import { generateAnswers } from '../../../../src/compute/generate/generated-answers.ts'
 import { scoreExamples } from '../../../../src/compute/generate/score-examples.ts'
 import type { TokenGenerator } from '../../../../src/compute/generate/token-generator.ts'
 
@@ -33,7 +33,7 @@ test('bits per byte do not depend on how the end token is spelled', async t => {
 })
 
 test('an answer ends if the model stops within twice the reference and 32 tokens', async t => {
-  const answerOf = (length: number) => {
+  const answerOf = async (length: number) => {
     const generator = {
       context: 100,
       async *generate({ count }: { count: number }) {
@@ -41,7 +41,7 @@ test('an answer ends if the model stops within twice the reference and 32 tokens
       },
     } as unknown as TokenGenerator
     const model = { generator, tokenizer: byteTokenizer, ends: [46] }
-    return generateAnswer(model, { prompt: [63], answer: [97, 46] }, new AbortController().signal)
+    return (await generateAnswers(model, [{ prompt: [63], answer: [97, 46] }], new AbortController().signal))[0]
   }
   t.deepEqual(await answerOf(1), { text: 'a', ended: true, chrF: 100 })
   t.like(await answerOf(Infinity), { text: 'a'.repeat(36), ended: false })

@@ -1,0 +1,46 @@
+import { type Command, Option } from 'commander'
+import { weightFormats } from '../../compute/decoder/weight-format.ts'
+import { integer } from '../arguments.ts'
+import { addCommand, type CommandContext, commandName, type Runner } from '../command.ts'
+import type { ArmOptions } from '../compare/run-arms.ts'
+import { addComputeOptions } from '../compute-options.ts'
+
+export function addCompare(program: Command, run: Runner): void {
+  const command = addCommand(program, {
+    name: 'compare',
+    summary: 'Find out whether joining a fine-tuning paid for this site',
+    description:
+      "Trains two more models with the run's settings: one on this site's data alone, and a personal one, which is the run's result tuned briefly on that data. Then it scores them, the base and the result on the same held-out examples. It needs no network, and the same command resumes.",
+    examples: [
+      ['murmur compare runs/lab-a', "Compare on the run's validation data"],
+      ['murmur compare runs/lab-a --data test.jsonl', 'Compare on a test set'],
+    ],
+  })
+    .argument('<run>', "This site's directory of a finished run")
+    .option('--data <path...>', "Test examples (default: the run's validation data)")
+    .option('--answers <n>', 'Answers to generate for chrF (default: 200 if they are long)', integer(0))
+    .option('--start <adapter>', 'What the run began with (default: the previous round, or the base)')
+    .addOption(new Option('--weights <format>', 'Weight format for scoring, as in `evaluate`').choices(weightFormats))
+  addComputeOptions(command).action(run(compare))
+}
+
+async function compare(context: CommandContext, options: ArmOptions, path: string): Promise<void> {
+  const { runArms } = await import('../compare/run-arms.ts')
+  const { ARM_LEGEND, armTables } = await import('../compare/arm-comparison.ts')
+  const { armPath } = await import('../compare/arm-store.ts')
+  const { SHARED_ROWS } = await import('../report/report-text.ts')
+  const { table } = await import('../table.ts')
+  const arms = await runArms(context, path, options)
+  const paths = { alone: armPath(path, 'alone'), together: path, personal: armPath(path, 'personal') }
+  context.output.result({ ...arms, paths }, () =>
+    [
+      ...armTables(arms).flatMap(({ heading, titles, rows }) => [heading, ...table(titles, rows), '']),
+      ARM_LEGEND,
+      `\`${commandName()} serve\` and \`export\` take ${paths.alone} and ${paths.personal} like any run.`,
+      ...arms.notes,
+      SHARED_ROWS,
+      '',
+      arms.advice,
+    ].join('\n'),
+  )
+}

@@ -1,0 +1,104 @@
+import {
+  COLUMNS,
+  type Comparison,
+  comparisonTables,
+  type Difference,
+  differencesOf,
+  LEAST_PAIRS,
+  type Metric,
+  type Scores,
+} from './comparison.ts'
+
+export const ARMS = ['base', 'alone', 'together', 'personal'] as const
+
+export type Arm = (typeof ARMS)[number]
+
+export const ARM_LEGEND =
+  "Alone is trained on this site's data only. Together is the run's result, and personal is that, tuned briefly on this site's data."
+
+const PAIRS = [
+  ['together', 'base'],
+  ['together', 'alone'],
+  ['personal', 'alone'],
+  ['personal', 'together'],
+] as const
+
+/** Nats. Two models that are both always right still differ in their loss. */
+const LEAST_LOSS = 0.02
+
+/** The `--json` object of `murmur compare`. It holds no example text and no path. */
+export interface ArmComparison extends Omit<Comparison, 'samples'> {
+  site: string
+  /** The score of `arm` minus that of `model`. */
+  differences: (Difference & { arm: Arm })[]
+  /** The arm to use; null with too few examples. */
+  recommended: Arm | null
+  advice: string
+  notes: string[]
+}
+
+export function compareArms(
+  scores: Record<Arm, Scores>,
+  about: Pick<ArmComparison, 'site' | 'skipped' | 'notes'>,
+): ArmComparison {
+  const { examples, generated } = scores.together
+  return {
+    ...about,
+    examples,
+    generated,
+    models: ARMS.map(model => {
+      const { loss, metrics, weights } = scores[model]
+      return { model, validationLoss: loss, metrics, weights }
+    }),
+    differences: PAIRS.flatMap(([arm, other]) =>
+      differencesOf(scores[arm], scores[other], other).map(each => ({ arm, ...each })),
+    ),
+    ...advise(scores),
+  }
+}
+
+/** The score in which one model is clearly better. The answers decide; the loss counts only if they do not point the other way. */
+function lead(ours: Scores, theirs: Scores): string | undefined {
+  const differences = differencesOf(ours, theirs, '')
+  const of = (metric: Metric): Difference => differences.find(each => each.metric === metric)!
+  const answers = of((ours.generated ?? 0) >= LEAST_PAIRS ? 'chrF' : 'exactMatch')
+  const loss = of('validationLoss')
+  if (answers.low! > 0) return COLUMNS[answers.metric].title
+  return answers.mean >= 0 && loss.high! < 0 && loss.mean < -LEAST_LOSS ? 'loss only' : undefined
+}
+
+function advise(scores: Record<Arm, Scores>): Pick<ArmComparison, 'recommended' | 'advice'> {
+  const { base, alone, together, personal } = scores
+  if (together.examples < LEAST_PAIRS)
+    return {
+      recommended: null,
+      advice: `Too few examples to tell whether joining paid: pass ${LEAST_PAIRS} or more new ones with --data.`,
+    }
+  const joint = lead(personal, together) ? 'personal' : 'together'
+  const [gain, cost] = [lead(scores[joint], alone), lead(alone, scores[joint])]
+  const harm = lead(base, cost ? alone : scores[joint])
+  if (harm)
+    return { recommended: 'base', advice: `Fine-tuning did not pay: keep the base, which is better in ${harm}.` }
+  if (cost)
+    return {
+      recommended: 'alone',
+      advice: `Joining did not pay on this site's data: use "alone", which beats "${joint}" in ${cost}.`,
+    }
+  if (gain) return { recommended: joint, advice: `Joining paid: use "${joint}", which beats "alone" in ${gain}.` }
+  return {
+    recommended: joint,
+    advice: `Joining brought no clear gain on this site's data: "${joint}" and "alone" cannot be told apart, but "${joint}" has also learned from the other sites.`,
+  }
+}
+
+/** The same in the terminal and in the report. */
+export function armTables(arms: ArmComparison): ReturnType<typeof comparisonTables> {
+  const differences = arms.differences
+    .filter(({ metric }) => metric !== 'ended')
+    .map(each => ({ ...each, model: `${each.arm} - ${each.model}` }))
+  const [scores, paired] = comparisonTables({ ...arms, differences })
+  return [
+    scores!,
+    { ...paired!, heading: 'Differences, example by example:', titles: paired!.titles.with(0, 'models') },
+  ]
+}

@@ -1,0 +1,101 @@
+import { existsSync } from 'node:fs'
+import { readFile, rename, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import * as z from 'zod'
+import { replaceFile } from '../../core/replace-file.ts'
+import { makeDirectory, storageError } from '../../core/storage.ts'
+import { FORMAT_VERSIONS, parseStored } from '../../core/stored-formats.ts'
+import { runPaths } from '../../peer/checkpoint/run-directory.ts'
+import { readBaseline } from '../../peer/report/report-files.ts'
+import { runId } from '../../peer/specification/run-id.ts'
+import type { RunSpecification } from '../../peer/specification/schema.ts'
+import { ARMS, type Arm, type ArmComparison, compareArms } from './arm-comparison.ts'
+import type { Scores } from './comparison.ts'
+
+const number = z.number()
+
+const scores = z.object({
+  loss: number,
+  tokens: number,
+  bytesPerToken: number,
+  examples: number,
+  each: z.array(z.object({ loss: number, isExact: z.boolean() })),
+  answers: z.array(z.object({ ended: z.boolean(), chrF: number })),
+  generated: number.optional(),
+  metrics: z.object({ accuracy: number, exactMatch: number, chrF: number.optional(), ended: number.optional() }),
+  weights: z.string(),
+})
+
+const recordSchema = z.object({
+  /** The hash of the run's result. */
+  model: z.string(),
+  /** What the lone arm begins with, if not the base. */
+  start: z.string().optional(),
+  trained: z.array(z.enum(ARMS)),
+  /** A hash of the examples and options behind `scores`. */
+  test: z.string().optional(),
+  scores: z.partialRecord(z.enum(ARMS), scores),
+  about: z.object({ site: z.string(), skipped: number, notes: z.array(z.string()) }).optional(),
+})
+
+/** How far `murmur compare` has got in a run directory. */
+export type ArmRecord = z.output<typeof recordSchema>
+
+export const armPath = (run: string, name = ''): string => join(run, 'compare', name)
+
+const FILE = 'scores.json'
+
+async function readRecord(run: string): Promise<ArmRecord | undefined> {
+  const path = armPath(run, FILE)
+  return recordSchema.safeParse(parseStored('report', path, await readFile(path, 'utf8').catch(() => ''))).data
+}
+
+/** The schema drops the answers' text. @throws MurmurError `STORAGE_FAILED` */
+export async function writeArmRecord(run: string, record: ArmRecord): Promise<void> {
+  const path = armPath(run, FILE)
+  const text = JSON.stringify({ version: FORMAT_VERSIONS.report, ...recordSchema.parse(record) })
+  try {
+    await makeDirectory(armPath(run))
+    await replaceFile(path, temporary => writeFile(temporary, text))
+  } catch (error) {
+    throw storageError('write', path, error)
+  }
+}
+
+/** Arms of another result are moved aside, since somebody may still want that personal model. @throws MurmurError `STORAGE_FAILED` */
+export async function openArmRecord(
+  run: string,
+  { model, start }: Pick<ArmRecord, 'model' | 'start'>,
+  onMoved: (path: string) => void,
+): Promise<ArmRecord> {
+  const known = await readRecord(run)
+  if (known?.model === model && (start ?? known.start) === known.start) return known
+  const folder = armPath(run)
+  if (existsSync(folder)) {
+    let suffix = 1
+    while (existsSync(`${folder}-${suffix}`)) suffix++
+    await rename(folder, `${folder}-${suffix}`).catch((error: unknown) => {
+      throw storageError('rename', folder, error)
+    })
+    onMoved(`${folder}-${suffix}`)
+  }
+  const record = { model, start, trained: [], scores: {} }
+  await writeArmRecord(run, record)
+  return record
+}
+
+/** Undefined until all arms are measured. */
+export const comparisonIn = ({ scores, about }: ArmRecord): ArmComparison | undefined =>
+  about && ARMS.every(arm => scores[arm]) ? compareArms(scores as Record<Arm, Scores>, about) : undefined
+
+/** For the report about a model. The arms are trained without noise, so a private site's numbers never go there. */
+export async function shareableArms(
+  run: string,
+  specification: RunSpecification,
+  model: string,
+): Promise<ArmComparison | undefined> {
+  const record = await readRecord(run)
+  const shares =
+    (await readBaseline(run, runId(specification)))?.withheld === false && !existsSync(runPaths(run).privacy)
+  return shares && record?.model === model ? comparisonIn(record) : undefined
+}

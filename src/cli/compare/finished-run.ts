@@ -1,0 +1,50 @@
+import { existsSync } from 'node:fs'
+import type { OpenData } from '../../compute/data/open-data.ts'
+import { openPartition } from '../../compute/trainer/open-run.ts'
+import { MurmurError } from '../../core/errors.ts'
+import type { RunReport } from '../../core/run-report.ts'
+import { type OpenedCheckpoint, openCheckpoint } from '../../peer/checkpoint/open-checkpoint.ts'
+import { runPaths } from '../../peer/checkpoint/run-directory.ts'
+import { dataChange, dataFingerprint } from '../../peer/own-data/data-fingerprint.ts'
+import { readDataRecord } from '../../peer/own-data/data-record.ts'
+import type { SiteData } from '../../peer/own-data/site-data.ts'
+import { checkpointData } from '../../peer/own-data/stored-data.ts'
+import { dataConfig } from '../../peer/progress/settle-run.ts'
+import { readReport } from '../../peer/report/report-files.ts'
+import { runId } from '../../peer/specification/run-id.ts'
+import type { CommandContext } from '../command.ts'
+import { showTokenising } from '../progress/tokenising.ts'
+
+export interface FinishedRun {
+  run: OpenedCheckpoint
+  report: RunReport
+  files: SiteData
+  /** Closed: it yields no batches. */
+  split: OpenData
+}
+
+/** A joint fine-tuning with the data that this site gave it. @throws MurmurError `USAGE` for anything else; see `checkpointData` */
+export async function openFinishedRun({ output, signal }: CommandContext, path: string): Promise<FinishedRun> {
+  const refusal = (problem: string): MurmurError =>
+    new MurmurError({ code: 'USAGE', message: `${path} ${problem}`, details: { path } })
+  if (!existsSync(runPaths(path).specification))
+    throw refusal('is not a run directory. Pass the directory that start or join printed')
+  const report = await readReport(path)
+  if (!report) throw refusal('has not finished: let it end, or repeat its start or join command')
+  const run = await openCheckpoint(path, ({ message }) => output.warn(message))
+  const { specification } = run
+  if (!specification.base)
+    throw refusal('is no fine-tuning with --base. For a PyTorch loop, see the recipe in docs/pytorch.md')
+  if (report.sites.length < 2)
+    throw refusal('trained without other sites: `murmur evaluate --show` compares it with its base')
+  const record = await readDataRecord(path, runId(specification))
+  if (!record?.data) throw refusal('has no training data of its own: run this at a site that has')
+  const files = await checkpointData(run, {})
+  const fingerprint = await dataFingerprint(runPaths(path), specification, files, signal)
+  if (dataChange(record, { ...files, fingerprint }))
+    throw refusal(`trained on other contents of ${record.data.join(', ')}: restore them for a fair comparison`)
+  const config = await dataConfig(specification, files)
+  const split = await showTokenising(output, onProgress => openPartition(config, 0, { signal, onProgress }))
+  split.train.close()
+  return { run, report, files, split }
+}

@@ -1,0 +1,68 @@
+import type { Recorded } from '../../core/telemetry.ts'
+import { createAverager } from '../../exchange/averaging/registry.ts'
+import type { OpenedCheckpoint } from '../../peer/checkpoint/open-checkpoint.ts'
+import { trainAlone } from '../../peer/launch.ts'
+import { stepsOfEpochs } from '../../peer/progress/epochs.ts'
+import type { RunSpecification } from '../../peer/specification/schema.ts'
+import { siteSettings } from '../../peer/specification/sites.ts'
+import type { CommandContext } from '../command.ts'
+import { formatDuration, formatLoss } from '../format.ts'
+
+/** Tuning at home is one epoch within these bounds, at a lower rate, so that the model keeps what the other sites taught it. */
+const TUNING = { leastSteps: 10, ofRun: 0.2, rate: 0.3 }
+
+const NEVER = 1_000_000_000
+
+type Recipe = RunSpecification & { steps: number }
+
+/** The run's own settings, for one site. @param examples that it trains on */
+export function armRecipes(
+  { specification, state }: OpenedCheckpoint,
+  examples: number,
+): Record<'alone' | 'personal', Recipe> {
+  const { tokens, time, stages, activations, round, parent, ancestors, sites, ...run } = specification
+  const { index: _, ...base } = run.base!
+  const batch = Math.min(run.batch, examples)
+  const recipe = (arm: string, steps: number, rate: number): Recipe => ({
+    ...run,
+    name: `${run.name.slice(0, 190)}-${arm}`,
+    base,
+    batch,
+    steps,
+    sites: siteSettings.parse({}),
+    averaging: createAverager.settings.parse({}),
+    optimizer: { ...run.optimizer, learningRate: rate * run.optimizer.learningRate },
+    schedule: { ...run.schedule, warmup: Math.round(run.schedule.warmup * Math.min(1, steps / (run.steps ?? steps))) },
+    evaluation: run.evaluation.patience ? run.evaluation : { every: NEVER, batches: 1 },
+  })
+  // With the steps of a larger site's epochs, a small one would overfit, and that would flatter the joint run.
+  const steps = Math.max(
+    1,
+    Math.min(state.step, sites?.epochs ? stepsOfEpochs(sites.epochs, examples / batch) : Infinity),
+  )
+  const tuning = Math.max(TUNING.leastSteps, Math.ceil(Math.min(examples / batch, TUNING.ofRun * steps)))
+  return { alone: recipe('alone', steps, 1), personal: recipe('personal', Math.min(steps, tuning), TUNING.rate) }
+}
+
+/** Resumes from the arm's checkpoint, and writes one if it is interrupted. @throws MurmurError see `trainAlone` */
+export async function trainArm(
+  { output, signal }: CommandContext,
+  recipe: Recipe,
+  init: Omit<Parameters<typeof trainAlone>[1], 'sinks'>,
+): Promise<void> {
+  const view = await output.taskProgress()
+  let left = ''
+  const write = (event: Recorded): void => {
+    if (event.type === 'progress' && event.millisecondsLeft) left = `, ${formatDuration(event.millisecondsLeft)} left`
+    if (event.type === 'step')
+      view.show(() => [
+        `Training ${init.name}: step ${event.step} of ${recipe.steps}, loss ${formatLoss(event.loss)}${left}`,
+      ])
+    if (event.type === 'warning' && !['weights-ignored', 'data-skipped'].includes(event.reason))
+      output.warn(event.message)
+  }
+  await trainAlone(recipe, { ...init, isStored: true, skipsAnswers: true, sinks: [{ write }] }, signal).finally(() =>
+    view.stop(),
+  )
+  signal.throwIfAborted()
+}

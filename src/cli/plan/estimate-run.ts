@@ -1,0 +1,116 @@
+import { ADAPTER_COPIES } from '../../compute/trainer/plan-base.ts'
+import { lingerMs } from '../../peer/ending/finish.ts'
+import { GENERATION, generationMs, scoredExamples } from '../../peer/report/report-budget.ts'
+import { SHORT_RUN } from '../../peer/report/validation.ts'
+import { EVALUATION_STEPS, type RunSpecification } from '../../peer/specification/schema.ts'
+import type { StepTimes } from './time-steps.ts'
+
+const VALUE_BYTES: Readonly<Record<string, number>> = { float32: 4, float16: 2, int8: 1, int4: 0.56 }
+
+/** Exchanges that a site begins in a run: usually, and at least, for which it waits. Moments add half to their size. */
+const PAIRWISE = { usual: 50, least: 10, withMoments: 1.5, linkShare: 0.5 }
+
+/** Bytes a parameter in the densest update, and the bounds of the time for sending the rest at the end. */
+const SPARSE = { densest: 1 / 8, flushMs: [20_000, 120_000] } as const
+
+export interface PlannedSites {
+  count: number
+  /** Of the slowest, where this machine is 1. */
+  speed: number
+  /** Mb/s */
+  bandwidth: number
+  /** Milliseconds, one way. */
+  latency: number
+}
+
+/** For each site. Sizes are in bytes. */
+export interface RunEstimate {
+  steps: number
+  ms: Record<'start' | 'steps' | 'validation' | 'network' | 'ending', number>
+  memory: number
+  disk: number
+  /** It receives as much. */
+  sent: number
+  /** What a joiner fetches first. */
+  download: { bytes: number; ms: number }
+}
+
+export function estimateRun(run: RunSpecification, times: StepTimes, sites: PlannedSites): RunEstimate {
+  const { batch, evaluation, time, tokens = 0 } = run
+  const {
+    parameters,
+    description: { tokensPerStep, validationExamples, hasLongAnswers },
+  } = times
+  const [stepMs, batchMs] = [times.stepMs / sites.speed, times.batchMs / sites.speed]
+  const steps = run.steps ?? Math.ceil(time ? (1000 * time) / stepMs : tokens / (sites.count * tokensPerStep))
+  const computeMs = steps * stepMs
+  const measuringMs = (most: number): number =>
+    batchMs * Math.ceil(Math.min(most, validationExamples ?? batch * evaluation.batches) / batch)
+  const [curveMs, reportMs] = [measuringMs(batch * evaluation.batches), measuringMs(scoredExamples(run, tokensPerStep))]
+  const extra = Math.min(1 / SHORT_RUN.share - 1, steps / SHORT_RUN.steps, (SHORT_RUN.time * computeMs) / curveMs)
+  const validations = Math.floor(
+    Math.max((steps - 1) / evaluation.every, evaluation.every === EVALUATION_STEPS.builtIn ? extra : 0),
+  )
+  const answersMs = hasLongAnswers
+    ? Math.min(generationMs(computeMs, lingerMs({ specification: run })), GENERATION.ofMeasuring * reportMs)
+    : 0
+  const { sent, waitMs, endMs } = traffic(run, { steps, computeMs, parameters, curveMs }, sites)
+  const bytes = run.base!.bytes + 4 * parameters
+  return {
+    steps,
+    ms: {
+      start: times.openMs / sites.speed + reportMs,
+      steps: computeMs,
+      // A deadline includes these two.
+      validation: time ? 0 : validations * curveMs,
+      network: time ? 0 : waitMs,
+      ending: endMs + reportMs + answersMs,
+    },
+    memory: times.memory + 4 * ADAPTER_COPIES * parameters + (answersMs && run.base!.bytes),
+    // A checkpoint has two moments beside each value, and is written before an old one goes. Generation caches the base in int8.
+    disk: run.base!.bytes * (answersMs ? 1.6 : 1) + 12 * parameters * (run.checkpoint.keep + 1),
+    sent,
+    // All joiners share the founder's link.
+    download: { bytes, ms: ((sites.count - 1) * bytes) / bytesPerMs(sites) },
+  }
+}
+
+const bytesPerMs = ({ bandwidth }: PlannedSites): number => 125 * bandwidth
+
+/** Algorithms for research count as a ring all-reduce every `every` steps. */
+function traffic(
+  { averaging }: RunSpecification,
+  { steps, computeMs, parameters, curveMs }: Record<'steps' | 'computeMs' | 'parameters' | 'curveMs', number>,
+  sites: PlannedSites,
+): { sent: number; waitMs: number; endMs: number } {
+  const [others, rate] = [sites.count - 1, bytesPerMs(sites)]
+  if (others === 0 || averaging.algorithm === 'none') return { sent: 0, waitMs: 0, endMs: 0 }
+  if (averaging.algorithm === 'sparse') {
+    const [least, most] = SPARSE.flushMs
+    const endMs = Math.min((others * parameters) / rate, most, Math.max(least, computeMs / 10))
+    return {
+      sent: Math.min(others * steps * SPARSE.densest * parameters, rate * computeMs) + rate * endMs,
+      waitMs: 0,
+      endMs,
+    }
+  }
+  const size = parameters * (VALUE_BYTES['codec' in averaging ? averaging.codec : 'int8'] ?? 4)
+  const ring = (2 * others) / sites.count
+  const finalMean = ring * 4 * parameters
+  const endMs = curveMs + finalMean / rate
+  if (averaging.algorithm !== 'pairwise' && averaging.every !== 'auto') {
+    const rounds = averaging.algorithm === 'all-reduce' ? steps : steps / averaging.every
+    return {
+      sent: rounds * ring * size + finalMean,
+      waitMs: rounds * ((ring * size) / rate + 2 * others * sites.latency),
+      endMs,
+    }
+  }
+  // A site answers as many exchanges as it begins.
+  const both = 2 * PAIRWISE.withMoments * size
+  const isAuto = averaging.every === 'auto'
+  const wanted =
+    averaging.every === 'auto' ? Math.min(steps / 2, Math.max(PAIRWISE.usual, steps / 100)) : steps / averaging.every
+  const rounds = Math.min(wanted, Math.max(isAuto ? PAIRWISE.least : 0, (PAIRWISE.linkShare * rate * computeMs) / both))
+  return { sent: rounds * both + finalMean, waitMs: Math.max(0, (rounds * both) / rate - computeMs), endMs }
+}

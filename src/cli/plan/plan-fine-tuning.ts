@@ -1,0 +1,96 @@
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import type { BackendChoice } from '../../compute/engine/engine.ts'
+import { MurmurError } from '../../core/errors.ts'
+import { runPaths } from '../../peer/checkpoint/run-directory.ts'
+import { measuringConfig } from '../../peer/setup/measuring-config.ts'
+import { keepTokenizer } from '../../peer/setup/run-tokenizer.ts'
+import { withDefaultAveraging } from '../../peer/specification/default-averaging.ts'
+import { loadSpecification } from '../../peer/specification/load.ts'
+import type { CommandContext } from '../command.ts'
+import { formatBytes, formatDuration } from '../format.ts'
+import { prepareRun } from '../prepare-run.ts'
+import { overridesOf, type SettingOptions } from '../setting-options.ts'
+import { pairs } from '../table.ts'
+import { type DescribedPeers, plannedLinks, plannedPeers } from './described-peers.ts'
+import { estimateRun } from './estimate-run.ts'
+import { timeSteps } from './time-steps.ts'
+
+export interface PlanOptions extends SettingOptions, DescribedPeers {
+  threads?: number
+  backend?: BackendChoice
+  data?: string[]
+  validation?: string[]
+}
+
+/** Prints what `start` with the same settings would cost. @throws MurmurError see `prepareRun`, `timeSteps` */
+export async function planFineTuning(
+  context: CommandContext,
+  path: string | undefined,
+  options: PlanOptions,
+): Promise<void> {
+  const { data, backend = 'auto', threads, memory } = options
+  const overrides = overridesOf(options)
+  const loaded = await loadSpecification(path, { overrides, data })
+  if (loaded.specification.stages || loaded.specification.teacher)
+    throw new MurmurError({
+      code: 'USAGE',
+      message: 'Cannot estimate a fine-tuning with stages or a teacher: leave them out',
+    })
+  await using resources = new AsyncDisposableStack()
+  const directory = resources.adopt(await mkdtemp(join(tmpdir(), 'murmur-')), each =>
+    rm(each, { recursive: true, force: true }),
+  )
+  const { identified: specification, files } = await prepareRun(
+    context,
+    loaded.specification,
+    { path, overrides, directory },
+    options,
+  )
+  const tokenizer = await keepTokenizer(runPaths(directory), specification, { directory: files.tokenizerFolder ?? '.' })
+  const config = await measuringConfig(
+    { specification, tokenizer: tokenizer?.config, partition: 0 },
+    { ...files, compute: { backend, threads, memory } },
+  )
+  const times = await timeSteps(context, config)
+  const { description, parameters, stepMs, stepCpuMs } = times
+  const run = await withDefaultAveraging(specification, [], async () => parameters)
+  const [peers, links] = [plannedPeers(options, undefined), plannedLinks(options, undefined)]
+  const estimate = estimateRun(run, times, {
+    count: peers.length,
+    speed: Math.min(...peers.map(({ speed }) => speed)),
+    ...links,
+  })
+  const parts = Object.entries(estimate.ms).filter(([, ms]) => ms > 0)
+  const totalMs = parts.reduce((sum, [, ms]) => sum + ms, 0)
+  const { algorithm } = run.averaging
+  const { steps, disk, sent, download } = estimate
+  context.output.result(
+    { peers, links, fineTuning: { ...estimate, totalMs, stepMs, stepCpuMs, parameters, algorithm } },
+    () =>
+      pairs([
+        ['sites', `${peers.length}, each with a machine of its own, as much data as here, and ${links.bandwidth} Mb/s`],
+        ['data', description.data],
+        [
+          'steps',
+          `${steps}; one takes ${formatDuration(stepMs)} here, on ${description.backend} with --threads ${description.threads}`,
+        ],
+        [
+          'duration',
+          `about ${formatDuration(totalMs)}: ${parts.map(([name, ms]) => `${name} ${formatDuration(ms)}`).join(', ')}`,
+        ],
+        [
+          'memory',
+          `${formatBytes(estimate.memory)}${description.backend === 'pytorch' ? `, beside PyTorch's. ${description.memory?.summary}` : ''}`,
+        ],
+        ['disk', `${formatBytes(disk)} for the cached base and checkpoints`],
+        ['traffic', `about ${formatBytes(sent)} each way at each site, with ${algorithm}`],
+        [
+          'joining',
+          peers[1] &&
+            `${formatDuration(download.ms)} more, if each joiner has to fetch ${formatBytes(download.bytes)} first`,
+        ],
+      ]).join('\n'),
+  )
+}

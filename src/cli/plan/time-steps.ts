@@ -1,0 +1,60 @@
+import type { TrainerDescription } from '../../compute/trainer/trainer.ts'
+import type { TrainerConfig } from '../../compute/trainer/trainer-config.ts'
+import { processorTime } from '../../core/processor-time.ts'
+import type { TelemetryEvent } from '../../core/telemetry.ts'
+import { openTrainer } from '../../peer/setup/open-trainer.ts'
+import type { CommandContext } from '../command.ts'
+
+/** The first steps compile graphs. Batches differ in length, so it times as many as fit into `ms`. */
+const STEPS = { untimed: 2, least: 4, most: 30, ms: 15_000 }
+
+/** What this machine needs for a run's parts. */
+export interface StepTimes {
+  description: TrainerDescription
+  parameters: number
+  /** Loading and compiling. */
+  openMs: number
+  stepMs: number
+  /** Of all threads. */
+  stepCpuMs: number
+  /** Validation of one batch. */
+  batchMs: number
+  /** Peak resident bytes of this process. */
+  memory: number
+}
+
+/** Trains briefly, and keeps nothing. @throws MurmurError see `openTrainer` */
+export async function timeSteps({ output, signal, clock }: CommandContext, config: TrainerConfig): Promise<StepTimes> {
+  await using resources = new AsyncDisposableStack()
+  const view = resources.adopt(await output.taskProgress(), each => each.stop())
+  view.show(() => ['Loading the base, to time a few steps'])
+  const record = (event: TelemetryEvent): void => {
+    if (event.type === 'warning') output.warn(event.message)
+  }
+  const began = clock.now()
+  const trainer = resources.adopt(await openTrainer({ ...config, validationBatches: 1 }, { record }, signal), each =>
+    each.close(),
+  )
+  const train = async (until: number): Promise<void> => {
+    await trainer.run(until, ({ step }) => view.show(() => [`Timed step ${step}`]), signal)
+    signal.throwIfAborted()
+  }
+  await trainer.evaluate(signal)
+  await train(STEPS.untimed)
+  const [warm, cpu] = [clock.now(), processorTime().process]
+  let steps = 0
+  while (steps < STEPS.least || (steps < STEPS.most && clock.now() - warm < STEPS.ms))
+    await train(STEPS.untimed + ++steps)
+  const [trained, stepCpuMs] = [clock.now(), (processorTime().process - cpu) / steps]
+  await trainer.evaluate(signal)
+  const [stepMs, batchMs] = [(trained - warm) / steps, clock.now() - trained]
+  return {
+    description: trainer.description,
+    parameters: trainer.layout.length,
+    openMs: Math.max(0, warm - began - batchMs - STEPS.untimed * stepMs),
+    stepMs,
+    stepCpuMs,
+    batchMs,
+    memory: 1024 * process.resourceUsage().maxRSS,
+  }
+}

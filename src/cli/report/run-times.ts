@@ -1,0 +1,29 @@
+import { existsSync } from 'node:fs'
+import { runPaths } from '../../peer/checkpoint/run-directory.ts'
+import { readEvents } from '../../peer/records/read-events.ts'
+
+export interface RunTimes {
+  /** This site's name. */
+  site: string | undefined
+  /** Milliseconds since 1970. */
+  ended: number
+  /** From this site's first start, with waits and interruptions. */
+  ms: number
+  /** The mean, without waits; 0 at a site that made none. */
+  stepMs: number
+}
+
+/** From the event log; undefined if that has no report about this model. */
+export async function runTimes(directory: string, model: string, signal: AbortSignal): Promise<RunTimes | undefined> {
+  const { events } = runPaths(directory)
+  let [began, steps, stepMs] = [Infinity, 0, 0]
+  let site: string | undefined
+  for await (const event of existsSync(events) ? readEvents(events, signal) : []) {
+    began = Math.min(began, event.time)
+    if (event.type === 'peer') site = event.name
+    if (event.type === 'step') stepMs += (event.stepMs - stepMs) / ++steps
+    if (event.type === 'report' && event.model === model)
+      return { site, ended: event.time, ms: event.time - began, stepMs }
+  }
+  return undefined
+}

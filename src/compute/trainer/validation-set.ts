@@ -1,0 +1,84 @@
+import type { Clock } from '../../core/clock.ts'
+import { rawBytes } from '../../core/raw-bytes.ts'
+import { sha256Of } from '../../core/sha256.ts'
+import { batchWeight } from '../data/batch-weight.ts'
+import { answersOf } from '../data/examples/answers.ts'
+import { exampleBatch, examplesIn, trainedTokens } from '../data/examples/example-batch.ts'
+import type { Batch } from '../engine/engine.ts'
+import { type Measurement, meanMeasurement } from '../engine/measurement.ts'
+import type { Replica } from '../replica/replica.ts'
+import type { LabelCheck, PredictedAnswer } from './foreign-labels.ts'
+import type { EvaluateInit, Evaluation } from './trainer.ts'
+
+export interface ValidationSetComponents {
+  clock: Clock
+  replica: Replica
+  validation: readonly Batch[]
+  /** Validation examples with answers, each as a batch. Those of `validation` come first. */
+  answers?: readonly Batch[] | undefined
+  checkLabels?: LabelCheck | undefined
+}
+
+/** Measures a replica. The curve and the report both ask about the first and the last model, and share the work. */
+export class ValidationSet {
+  readonly #c: ValidationSetComponents
+  readonly #tokensPerStep: number
+  #known = { model: '', batches: new WeakMap<Batch, Measurement>() }
+
+  constructor(components: ValidationSetComponents, tokensPerStep: number) {
+    this.#c = components
+    this.#tokensPerStep = tokensPerStep
+  }
+
+  async evaluate(init: EvaluateInit, signal?: AbortSignal): Promise<Omit<Evaluation, 'step'>> {
+    const { replica, validation, answers, checkLabels } = this.#c
+    const model = answers && replica.parameters ? sha256Of(rawBytes(replica.parameters)) : ''
+    if (!model || model !== this.#known.model) this.#known = { model, batches: new WeakMap() }
+    const asked = init.answers ? answers?.slice(0, init.answers) : undefined
+    const batches =
+      asked && (await this.#measure(validation[0]!, signal)).best ? this.#batched(asked) : (asked ?? validation)
+    const parts: Measurement[] = []
+    for (const batch of batches) parts.push(await this.#measure(batch, signal))
+    const weights = batches.map(batch => batchWeight(batch, this.#tokensPerStep))
+    const tokens = Math.round(weights.reduce((sum, weight) => sum + weight, 0) * this.#tokensPerStep)
+    const { loss, metrics, best } = meanMeasurement(parts, weights)
+    const predicted = best && predictions(batches, best)
+    const foreignLabels = predicted && checkLabels?.(predicted.flat())
+    const evaluation = { loss, metrics, tokens, ...(foreignLabels && { foreignLabels }) }
+    if (!asked || metrics.accuracy === undefined) return evaluation
+    // Greedy decoding gives an answer's tokens exactly if each is the most probable after those before it, so no decoder is needed.
+    const exact =
+      predicted?.filter(turns => turns.every(turn => turn.answer.join() === turn.best.join())) ??
+      parts.filter((part, i) => (1 - part.metrics.accuracy!) * trainedTokens(batches[i]!)!.length < 0.5)
+    return { ...evaluation, metrics: { ...metrics, exactMatch: exact.length / asked.length }, count: asked.length }
+  }
+
+  async #measure(batch: Batch, signal?: AbortSignal): Promise<Measurement> {
+    const { replica, clock } = this.#c
+    signal?.throwIfAborted()
+    const measured = this.#known.batches.get(batch) ?? (await replica.evaluate(batch).finally(() => clock.turn()))
+    // Only whole models tell `best`. The loss of a stage also depends on other peers' parameters.
+    if (measured.best) this.#known.batches.set(batch, measured)
+    return measured
+  }
+
+  #batched(answers: readonly Batch[]): Batch[] {
+    const { validation } = this.#c
+    const size = validation[0]!.sizes!.length
+    return Array.from({ length: Math.ceil(answers.length / size) }, (_, i) => {
+      const some = answers.slice(i * size, (i + 1) * size)
+      return validation[i]?.sizes?.length === some.length ? validation[i] : exampleBatch(some.flatMap(examplesIn))
+    })
+  }
+}
+
+/** The answers of each example. */
+function predictions(batches: readonly Batch[], best: readonly number[]): PredictedAnswer[][] {
+  let end = 0
+  return batches.flatMap(examplesIn).map(example =>
+    answersOf(example).map(({ answer }) => {
+      end += answer.length
+      return { answer, best: best.slice(end - answer.length, end) }
+    }),
+  )
+}

@@ -1,0 +1,23 @@
+import test from 'ava'
+import { ARMS, compareArms } from '../../../src/cli/compare/arm-comparison.ts'
+
+/** Right answers of base, alone, together and personal. */
+function verdict(right: number[], losses = [1, 1, 1, 1], examples = 40): string {
+  const scores = ARMS.map((arm, i) => {
+    const each = Array.from({ length: examples }, (_, n) => ({ loss: losses[i], isExact: n < right[i]! }))
+    return [arm, { each, examples, tokens: examples, answers: [] }]
+  })
+  const { recommended, advice } = compareArms(Object.fromEntries(scores), { site: 'a', skipped: 0, notes: [] })
+  return `${recommended}: ${advice}`
+}
+
+test('the advice follows clear differences in the answers, and only then the loss', t => {
+  t.regex(verdict([0, 20, 35, 36]), /^together: Joining paid/)
+  t.regex(verdict([0, 20, 2, 36]), /^personal: Joining paid/)
+  t.regex(verdict([0, 36, 2, 20]), /^alone: Joining did not pay/)
+  t.regex(verdict([36, 20, 20, 20]), /^base/)
+  t.regex(verdict([0, 30, 30, 30], [9, 2, 1, 1]), /paid.*loss only/)
+  t.regex(verdict([0, 31, 30, 30], [9, 2, 1, 1]), /no clear gain/)
+  t.regex(verdict([0, 40, 40, 40], [9, 0.002, 0.001, 0.001]), /no clear gain/)
+  t.regex(verdict([0, 0, 9, 9], undefined, 9), /^null: Too few/)
+})
