@@ -2,11 +2,9 @@
 //   node experiments/fine-tuning/rnnlg.ts <folder> <new output folder> [more flags of the runs, such as --seed 1]
 // The folder has <domain>-train.jsonl and <domain>-test.jsonl, with a dialogue act in `prompt` and its sentence in `completion`.
 // RNNLG was collected by the Cambridge Dialogue Systems Group (Wen et al. 2015 and 2016).
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { join, resolve } from 'node:path'
-import { createInterface } from 'node:readline'
 import type { Comparison } from '../../src/cli/compare/comparison.ts'
+import { murmur, trainTogether } from './local-sites.ts'
 
 const DOMAINS = ['hotel', 'laptop', 'restaurant', 'tv']
 const ARMS = ['swarm', 'alone', 'pooled', 'base'] as const
@@ -17,32 +15,11 @@ const base = flags.includes('--base') ? flags[flags.indexOf('--base') + 1]! : 'H
 const run = ['--base', base, ...flags]
 const at = (name: string): string => resolve(out, name)
 const file = (domain: string, split = 'train'): string => join(source, `${domain}-${split}.jsonl`)
-const stopped = new AbortController()
-process.once('exit', () => stopped.abort())
 
-/** @returns its last line */
-async function murmur(args: readonly string[], onInvitation?: (invitation: string) => void): Promise<unknown> {
-  const command = [join(import.meta.dirname, '../../bin/murmur.js'), ...args, '--json', '--quiet']
-  const child = spawn(process.execPath, command, { stdio: ['ignore', 'pipe', 'inherit'], signal: stopped.signal })
-  let last: { invitations?: string[] } = {}
-  createInterface(child.stdout).on('line', text => {
-    last = JSON.parse(text)
-    if (last.invitations?.[0]) onInvitation?.(last.invitations[0])
-  })
-  const [code] = await once(child, 'close')
-  if (code !== 0) throw new Error(`murmur ${args[0]} exited with ${code}: ${JSON.stringify(last)}`)
-  return last
-}
-
-const site = (domain: string): string[] => [
-  ...['--data', file(domain), '-d', at(`swarm-${domain}`), '--name', domain, '--wait-for', `${DOMAINS.length}`],
-  ...['--threads', '1', '--listen', '/ip4/127.0.0.1/tcp/0', '--no-mdns'],
-]
-const invitation = Promise.withResolvers<string>()
-await Promise.all([
-  murmur(['start', ...run, ...site(DOMAINS[0]!)], invitation.resolve),
-  ...DOMAINS.slice(1).map(async domain => await murmur(['join', await invitation.promise, ...site(domain)])),
-])
+await trainTogether(
+  run,
+  DOMAINS.map(domain => ['--data', file(domain), '-d', at(`swarm-${domain}`), '--name', domain]),
+)
 await murmur(['train', ...run, '--data', ...DOMAINS.map(domain => file(domain)), '-d', at('pooled')])
 
 const chrF = { swarm: 0, alone: 0, pooled: 0, base: 0 }
