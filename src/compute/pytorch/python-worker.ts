@@ -10,7 +10,7 @@ import { Semaphore } from '../../core/semaphore.ts'
 import { type MemoryAddress, openShared, readShared, writeShared } from './shared-memory.ts'
 
 export const INSTALL_PYTORCH =
-  "run `pip install './python[finetune]'` in a clone of murmur, or set MURMUR_PYTHON to a Python that has it"
+  'run `pip install "./python[finetune]"` in a clone of murmur, or set MURMUR_PYTHON to a Python that has it'
 
 /** As in python/src/murmur_mesh/_worker/__main__.py, which describes the frames. */
 const PROTOCOL = 1

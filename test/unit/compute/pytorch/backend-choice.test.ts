@@ -50,7 +50,7 @@ test('without Python, the error has the install line', async t => {
   process.env.MURMUR_PYTHON = join(folderWith({}), 'none')
   await t.throwsAsync(train('--base', await tinyModelFolder(t), '--backend', 'pytorch'), {
     code: 'BACKEND_UNAVAILABLE',
-    message: /pip install '\.\/python\[finetune\]'/,
+    message: /pip install "\.\/python\[finetune\]"/,
   })
   await t.throwsAsync(train('--base', await otherArchitecture(t)), {
     code: 'CHECKPOINT_INVALID',
