@@ -85,6 +85,11 @@ function advise(scores: Record<Arm, Scores>): Pick<ArmComparison, 'recommended' 
       advice: `Joining did not pay on this site's data: use "alone", which beats "${joint}" in ${cost}.`,
     }
   if (gain) return { recommended: joint, advice: `Joining paid: use "${joint}", which beats "alone" in ${gain}.` }
+  if (lead(alone, together))
+    return {
+      recommended: joint,
+      advice: `Joining brought no clear gain on this site's data: "together" is worse than "alone", and "personal" only catches up.`,
+    }
   return {
     recommended: joint,
     advice: `Joining brought no clear gain on this site's data: "${joint}" and "alone" cannot be told apart, but "${joint}" has also learned from the other sites.`,

@@ -101,6 +101,7 @@ function differenceRow({ model, metric, mean, low, high }: Difference, pairs: nu
   const row = [model, title, signed(mean)]
   if (low === null || high === null || pairs < LEAST_PAIRS) return [...row, '-', 'too few examples']
   const isBetter = metric === 'validationLoss' ? mean < 0 : mean > 0
+  const isClear = (low > 0 || high < 0) && format(Math.abs(mean)) !== format(0)
   const verdict = isBetter ? 'better' : 'worse'
-  return [...row, `${signed(low)} to ${signed(high)}`, low > 0 || high < 0 ? verdict : 'no clear difference']
+  return [...row, `${signed(low)} to ${signed(high)}`, isClear ? verdict : 'no clear difference']
 }

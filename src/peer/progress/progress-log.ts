@@ -1,9 +1,9 @@
 import type { Clock } from '../../core/clock.ts'
 import type { Telemetry } from '../../core/telemetry.ts'
+import { TimeLeft } from '../../core/time-left.ts'
 import type { Roster, Site } from './roster.ts'
 import type { SitePlan } from './site-plan.ts'
 import { MOST_LISTED } from './site-report.ts'
-import { TimeLeft } from './time-left.ts'
 
 /** Milliseconds between two events, and over which waiting is averaged. */
 const MS = { every: 2000, memory: 30_000 }

@@ -15,6 +15,7 @@ test('the advice follows clear differences in the answers, and only then the los
   t.regex(verdict([0, 20, 35, 36]), /^together: Joining paid/)
   t.regex(verdict([0, 20, 2, 36]), /^personal: Joining paid/)
   t.regex(verdict([0, 36, 2, 20]), /^alone: Joining did not pay/)
+  t.regex(verdict([0, 36, 2, 36]), /"together" is worse/)
   t.regex(verdict([36, 20, 20, 20]), /^base/)
   t.regex(verdict([0, 30, 30, 30], [9, 2, 1, 1]), /paid.*loss only/)
   t.regex(verdict([0, 31, 30, 30], [9, 2, 1, 1]), /no clear gain/)
