@@ -20,6 +20,7 @@ import { withReplaceableHandlers } from '../network/replaceable-handlers.ts'
 import type { PeerId, Transport } from '../network/transport.ts'
 import type { AuditLogComponents } from './audit/audit-log.ts'
 import { withTransferEvents } from './audit/transfers.ts'
+import { versionNear } from './checkpoint/checkpoint.ts'
 import { partStore } from './checkpoint/collected-parts.ts'
 import { checkpointStore } from './checkpoint/directory-store.ts'
 import type { Continuation, Successor } from './checkpoint/place-run.ts'
@@ -348,7 +349,8 @@ async function startExternal(
     detail: `resuming from step ${progress.step}`,
     resumed: progress,
   })
-  return { trainer, resumed: progress }
+  const modelVersion = await versionNear(peer.directory.paths.checkpoints, runId(peer.specification), progress.step)
+  return { trainer, resumed: { ...progress, ...(modelVersion && { progress: { sites: [], modelVersion } }) } }
 }
 
 /** Which of some parts of the model fit into what a user allows. */

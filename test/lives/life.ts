@@ -10,6 +10,9 @@ export interface Site {
   /** Mb/s. */
   up?: number | undefined
   down?: number | undefined
+  /** Steps that it announces, and after which its loop ends. Never drawn. @default the run's */
+  plans?: number
+  makes?: number
 }
 
 export interface Fault {

@@ -229,7 +229,8 @@ export class Play {
     let isOver = false
     const record = (event: TelemetryEvent): void => {
       if (death.signal.aborted) return
-      isOver ||= event.type === 'progress' && event.done >= 1
+      isOver ||=
+        (event.type === 'progress' && event.done >= 1) || (event.type === 'step' && event.step === sites[site]!.makes)
       if (event.type !== 'exchange' || event.outcome !== 'ok') this.events.push({ ...event, by: site, at: this.#now })
     }
     const seconds = sites[site]!.step
@@ -238,7 +239,7 @@ export class Play {
       sustainedSeconds: Math.max(seconds, hasDeadline ? 0 : this.slowestStep / 2),
       meetsNaN: () => this.#poisoned.delete(site),
       stepsPerMark: Math.ceil(hasDeadline ? (4 * this.slowestStep) / seconds : 4),
-      steps: hasDeadline ? undefined : length,
+      steps: hasDeadline ? undefined : (sites[site]!.plans ?? length),
     })
     const layout = layoutOfList(tensorListSchema.parse({ tensors: TENSORS }), specification)
     const need = new MemoryNeed({ record() {} }, { specification, layout, free: { memory: 1e12, disk: 1e12 } })

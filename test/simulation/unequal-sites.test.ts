@@ -143,6 +143,15 @@ test('synchronous sites wait for one that restarts', async t => {
   }
 })
 
+test('an all-reduce site that restarts gets the optimizer too, and so makes the same steps', async t => {
+  const run = await trainSites(
+    { a: {}, b: { dies: 6, restarts: 12 } },
+    { steps: 40, averaging: { algorithm: 'all-reduce' } },
+  )
+  t.true(run.all('b', 'step').filter(({ at }) => at > 12).length > 10)
+  t.is(run.all('a', 'final-mean')[0]!.distance, 0)
+})
+
 test('weighed by examples, a boundless claim leaves the others in the model', async t => {
   const run = await trainSites({ a: {}, b: {}, c: {}, d: { attack: 'false-size' } }, { sites: { weights: 'examples' } })
   endAlike(t, run, { within: 0.25 })

@@ -199,6 +199,11 @@ export async function readHosts(path: string): Promise<readonly string[]> {
   return await readFromHeader(path, header => readMetadata(header, path).hosts ?? [])
 }
 
+/** The same for its step and progress. */
+export function readProgress(path: string): Promise<Pick<CheckpointState, 'step' | 'progress' | 'runId'>> {
+  return readFromHeader(path, header => readMetadata(header, path))
+}
+
 async function readFromHeader<T>(
   path: string,
   read: (header: Awaited<ReturnType<typeof readHeader>>['header']) => T,

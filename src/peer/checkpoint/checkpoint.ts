@@ -1,6 +1,7 @@
 import { open, readdir, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { isErrorCode, MurmurError } from '../../core/errors.ts'
+import type { ModelVersion } from '../../core/model-version.ts'
 import { partOf } from '../../core/part-layout.ts'
 import { renameFile } from '../../core/rename-file.ts'
 import { isErrno, makeDirectory, storageError, syncDirectory } from '../../core/storage.ts'
@@ -13,6 +14,7 @@ import {
   readExperts,
   readHosts,
   readPagedCheckpoint,
+  readProgress,
   writeCheckpointFile,
 } from './checkpoint-file.ts'
 import { runStorageError } from './run-directory.ts'
@@ -134,6 +136,20 @@ export async function lastPart(directory: string): Promise<number | undefined> {
   const [newest] = await listCheckpoints(directory)
   const [first] = newest ? await readHosts(join(directory, newest.name)).catch(() => []) : [] // `resume` reports damage
   return first === undefined ? undefined : partOf(first)
+}
+
+/** For a loop that brings its own weights of this step: their version, as far as the newest checkpoint tells. */
+export async function versionNear(directory: string, run: string, step: number): Promise<ModelVersion | undefined> {
+  const [newest] = await listCheckpoints(directory)
+  const found = newest && (await readProgress(join(directory, newest.name)).catch(() => undefined))
+  const version = found?.runId === run ? found.progress?.modelVersion : undefined
+  if (!version) return undefined
+  const later = step - found!.step
+  const sites = Object.entries(version.sites).map(([peer, { steps, gap }]) => {
+    const wasOut = gap !== undefined && gap.to >= version.position
+    return [peer, { steps: Math.max(0, wasOut ? Math.min(steps, step) : steps + later), gap }]
+  })
+  return { ...version, done: undefined, sites: Object.fromEntries(sites) }
 }
 
 const TEMPORARY = '.tmp'

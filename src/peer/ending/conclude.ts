@@ -25,6 +25,7 @@ const WORSE = 1.1
 interface ConcludeInit extends Pick<SwarmMemberInit, 'specification' | 'name'> {
   progress: RunProgress
   ending: Ending
+  quorum?: number
   scores: SiteScores
   /** The report that came with the model, if this site got it from a keeper. */
   kept: RunReport | undefined
@@ -49,6 +50,7 @@ export async function conclude(
     : []
   progress.outcome = {
     model,
+    quorum: init.quorum,
     scores: shareable(init.scores),
     missing: own,
   }
@@ -96,7 +98,8 @@ export async function conclude(
   const found = init.kept ? resultOfReport(init.kept, transport.id, init) : seen
   // What people have decided needs no warning.
   const lost = found.missing.filter(({ reason }) => reason !== 'left' && reason !== 'removed')
-  const advice = progress.comparison.remedy ?? remedyFor({ ...found, missing: lost }, init)
+  const quorum = Math.max(init.quorum ?? 1, ...roster.sites.map(({ report }) => report?.result?.quorum ?? 1))
+  const advice = progress.comparison.remedy ?? remedyFor({ ...found, missing: lost }, { ...init, quorum })
   const remedy = advice && partitionText(views, init) + advice
   progress.result = { ...found, remedy }
   if (ending.expectsMean && found.notSharedWith.length > 0) {

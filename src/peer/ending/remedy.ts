@@ -6,11 +6,11 @@ interface RemedyInit {
   progress: { plan: Pick<SitePlan, 'isOwnLoop' | 'pace'> }
   ending: { expectsMean: boolean }
   specification: { round?: number | undefined }
-  /** What the user gave as `--wait-for`. */
+  /** The largest `--wait-for` of any site. */
   quorum?: number
 }
 
-/** What to do about a result. It follows the cause, and names no option that this site was given already. */
+/** What to do about a result. It follows the cause, and names no option that was given already. */
 export function remedyFor(
   { missing, notSharedWith, sharedWith, refusedMean }: Omit<RunResult, 'remedy'>,
   { progress: { plan }, ending, specification, quorum = 1 }: RemedyInit,

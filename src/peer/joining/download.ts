@@ -67,9 +67,13 @@ export class Download {
     const { member } = this.#c
     const invited = this.#isNew && !this.isOrphanedPart ? [this.#init.introducer!] : []
     return () => {
-      const live = holders.filter(peer => (member.membership.get(peer)?.state ?? 'joining') !== 'joining')
+      // A keeper sends its copy only while no site is there.
+      const sites = member.established()
+      const live = holders.filter(peer =>
+        sites.length > 0 ? sites.includes(peer) : member.membership.get(peer)?.state === 'serving',
+      )
       const hosts = this.added.flatMap(name => member.membership.hosts(name))
-      const all = [...new Set([...invited, ...first, ...hosts, ...live, ...member.established()])]
+      const all = [...new Set([...invited, ...first, ...hosts, ...live, ...sites])]
       const takesAny = holders.length === 0 || this.added.length > 0 || (this.#isNew && live.length === 0)
       return takesAny ? all : all.filter(peer => live.includes(peer))
     }

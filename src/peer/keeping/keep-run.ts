@@ -86,12 +86,19 @@ export async function keepRun(init: KeepRunInit, signal: AbortSignal): Promise<v
 async function writeModel(
   { specification, paths, telemetry }: KeepRunInit,
   { tensors }: ParameterLayout,
-  { parameters, step }: HeldModel,
+  { parameters, step, version }: HeldModel,
 ): Promise<void> {
   const began = systemClock.now()
   const run = { runId: runId(specification), specification: canonicalSpecification(specification) }
   const untrained = { optimizer: {}, optimizerAge: 0, tokens: 0, batches: random(run.runId).save() }
-  const state = { ...run, ...untrained, tensors, parameters, step }
+  const state = {
+    ...run,
+    ...untrained,
+    tensors,
+    parameters,
+    step,
+    progress: version && { sites: [], modelVersion: version },
+  }
   const { problems, ...written } = await writeCheckpoint(paths.checkpoints, state, specification.checkpoint)
   for (const problem of problems) warn(telemetry, 'checkpoint-kept', problem)
   telemetry.record({ type: 'checkpoint', step, ...written, ms: systemClock.now() - began })
@@ -106,5 +113,10 @@ async function readModel(
   const parameters = scratchVector(paths.root, layout.length)
   await copyLong(parameters, alignStored(layout, found.state.parameters))
   const isFinal = report?.model === (await hashLong(parameters, systemClock))
-  return { parameters, step: found.state.step, report: isFinal ? shareableReport(report) : undefined }
+  return {
+    parameters,
+    step: found.state.step,
+    version: found.state.progress?.modelVersion,
+    report: isFinal ? shareableReport(report) : undefined,
+  }
 }

@@ -1,6 +1,7 @@
 import type { Clock } from '../../core/clock.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
 import { filling, type LongSource, readRange, release } from '../../core/long-vector.ts'
+import { type ModelVersion, workIn } from '../../core/model-version.ts'
 import type { ParameterHost } from '../../core/parameters.ts'
 import type { Random } from '../../core/random.ts'
 import { Reputation } from '../../core/reputation.ts'
@@ -10,7 +11,9 @@ import type { Membership } from '../../network/membership/membership.ts'
 import { isEstablished } from '../../network/membership/status.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
 import { serveState } from '../joining/serve-state.ts'
+import { SiteReports } from '../progress/site-reports.ts'
 import { MOST_SITES } from '../records/report-schema.ts'
+import type { Claim } from '../recovery/claim.ts'
 import { reportEvent } from '../report/build-report.ts'
 import { KnownRows } from '../report/known-rows.ts'
 import { askResult, fetchParameters, serveJson } from './result-protocol.ts'
@@ -24,6 +27,8 @@ const COPYING = 0.05
 export interface HeldModel {
   parameters: LongSource
   step: number
+  /** Absent if it came from a site of an earlier release. */
+  version?: ModelVersion | undefined
   /** Present if the model is final. */
   report?: RunReport | undefined
 }
@@ -71,7 +76,7 @@ export class Keeper {
       for (const { peer, state, step, startedAt } of random.shuffle(sites)) {
         try {
           if (state === 'lingering' && !this.#hasOffered(peer)) await this.#takeOffer(peer, startedAt, signal)
-          if (state === 'training' && step > (this.#held?.step ?? -1)) await this.#copy(peer, signal)
+          if (state === 'training') await this.#copy(peer, step, signal)
         } catch (error) {
           signal.throwIfAborted()
           this.#retryAt.set(peer, clock.now() + MS.retry)
@@ -89,6 +94,9 @@ export class Keeper {
       isBusy: this.#isBusy,
       heard: [...this.#offers.keys()].filter(peer => this.#hasOffered(peer)),
     }))
+    await this.#reports(() =>
+      Boolean(this.#held?.version && !this.#held.report && !membership.peers().some(isEstablished)),
+    ).start()
     await serveState({
       ...this.#c,
       parameters: {
@@ -105,15 +113,37 @@ export class Keeper {
     })
   }
 
+  /** @param isOffering whether a returning site should compare its model with this copy */
+  #reports(isOffering: () => boolean): SiteReports {
+    const claimFor = (): Claim => {
+      const { version = { rollbacks: 0, position: 0, sites: {} }, step = 0 } = this.#held ?? {}
+      return { version, step, lineage: `kept ${workIn(version)}`, tolerance: 0, wasLevel: false, refuses: [] }
+    }
+    return new SiteReports({
+      ...this.#c,
+      claimFor,
+      onReport() {},
+      own: () => ({ version: 1, plan: {}, ...(isOffering() && { progress: {} }) }),
+    })
+  }
+
   #hasOffered(peer: PeerId): boolean {
     return this.#offers.get(peer)?.startedAt === (this.#c.membership.get(peer)?.startedAt ?? -1)
   }
 
-  async #copy(peer: PeerId, signal: AbortSignal): Promise<void> {
+  async #copy(peer: PeerId, step: number, signal: AbortSignal): Promise<void> {
     const { clock } = this.#c
     const began = clock.now()
     if (this.#held?.report || began < this.#copyAt) return
-    await this.#fetch(peer, undefined, signal)
+    const version = (await this.#reports(() => false).compare(peer, signal))?.model?.version
+    const held = this.#held?.version
+    // Peers that divide one corpus count only their own steps.
+    const isNewer =
+      version && held && (version.done !== undefined || version.rollbacks > 0)
+        ? (version.rollbacks - held.rollbacks || workIn(version) - workIn(held)) > 0
+        : step > (this.#held?.step ?? -1)
+    if (isNewer && (version?.rollbacks ?? 0) <= (this.#c.transport.orders?.rollbacks?.() ?? 0))
+      await this.#fetch(peer, { version }, signal)
     this.#copyAt = began + Math.max(MS.copy, (clock.now() - began) / COPYING)
   }
 
@@ -124,7 +154,7 @@ export class Keeper {
     const held = this.#held
     if (held?.report?.model === model)
       await this.#hold({ ...held, report: this.#rows.merge(held.report, report, peer) })
-    else if (this.#prevails(model, peer)) await this.#fetch(peer, report, signal)
+    else if (this.#prevails(model, peer)) await this.#fetch(peer, { report }, signal)
     this.#offers.set(peer, { model, startedAt })
     if (this.#offers.size > MOST_SITES) this.#offers.delete(this.#offers.keys().next().value!)
   }
@@ -137,13 +167,17 @@ export class Keeper {
     return 1 + votes(model) > Math.max(training, votes(this.#held?.report?.model))
   }
 
-  async #fetch(peer: PeerId, report: RunReport | undefined, signal: AbortSignal): Promise<void> {
+  async #fetch(
+    peer: PeerId,
+    { report, version }: Pick<HeldModel, 'report' | 'version'>,
+    signal: AbortSignal,
+  ): Promise<void> {
     this.#isBusy = true
     try {
       const fetched = await fetchParameters(this.#c, { peer, model: report?.model }, signal)
       await filling(
         fetched.parameters,
-        this.#hold({ ...fetched, report: report && this.#rows.merge(undefined, report, peer) }),
+        this.#hold({ ...fetched, version, report: report && this.#rows.merge(undefined, report, peer) }),
       )
     } finally {
       this.#isBusy = false

@@ -35,7 +35,7 @@ export const savedProgress = z.object({
   isOrdered: z.boolean().optional(),
   sites: z.array(knownSite),
   result: resultSchema.optional(),
-  modelVersion: modelVersion.optional(),
+  modelVersion: modelVersion.optional().catch(undefined),
   /** Present if the checkpoint's parameters are a model that the sites share. */
   version: logCounts.optional(),
   /** Present if they are the common mean of a secure run. */

@@ -67,6 +67,8 @@ export const siteReport = z.object({
   result: z
     .object({
       model: modelHash,
+      /** Its `--wait-for`, which no remedy should advise again. */
+      quorum: z.int().min(1).optional().catch(undefined),
       scores: scoresSchema.optional().catch(undefined),
       missing: z
         .array(

@@ -84,7 +84,7 @@ export class CatchUp {
     const { hasModel, isSlow } = this.#init
     const others = leaders.filter(({ peer }) => peer !== transport.id)
     if (!hasModel || this.#download.added.length > 0) return await this.#fetch(others, [])
-    const isOutranked = others.length === leaders.length
+    const isOutranked = others.length > 0 && others.length === leaders.length
     const ahead = isOutranked ? others.map(({ peer }) => peer) : this.#aheadBySteps()
     if (member.shared && (!isOutranked || others[0]!.branch === 0)) {
       const faster = await member.shared.catchUp(member.progress.step, this.#signal)

@@ -78,7 +78,7 @@ export class History {
   /** Averaging has brought so many of a site's steps into the model. */
   credit(peer: PeerId, steps: number): void {
     const entry = this.#entry(peer)
-    entry.steps = Math.min(2 ** 40, Math.max(entry.steps, steps))
+    entry.steps = Math.min(2 ** 39, Math.max(entry.steps, steps))
   }
 
   /** The site has taken this model, and stands at `done`. @param keepsOwn whether its own work has stayed in it */

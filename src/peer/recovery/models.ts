@@ -1,6 +1,5 @@
 import { type ModelVersion, stepsOf } from '../../core/model-version.ts'
 import { remember } from '../../core/remember.ts'
-import { Semaphore } from '../../core/semaphore.ts'
 import { sha256Of } from '../../core/sha256.ts'
 import { isEstablished, type Status } from '../../network/membership/status.ts'
 import type { PeerId } from '../../network/transport.ts'
@@ -52,7 +51,7 @@ export class Models {
   readonly #met = new Map<PeerId, Met | undefined>()
   readonly #asking = new Map<PeerId, Promise<void>>()
   readonly #checking = new Set<PeerId>()
-  readonly #streams = new Semaphore(16)
+
   readonly #levelAt = new Map<PeerId, number>()
   readonly #signal = new AbortController().signal
   #refuses: string[] = []
@@ -132,7 +131,7 @@ export class Models {
   }
 
   onStatus(peer: PeerId, status: Status, hasRestarted: boolean): void {
-    if (hasRestarted || status.state === 'joining' || status.state === 'paused') this.#met.delete(peer)
+    if (hasRestarted || !isEstablished(status)) this.#met.delete(peer)
     this.#credit(peer, status.step)
     if (isEstablished(status) && status.state !== 'leaving' && status.shards.length > 0) this.check(peer)
   }
@@ -240,7 +239,7 @@ export class Models {
 
   #ask(peer: PeerId): Promise<void> {
     const ask = async (): Promise<void> => {
-      const report = await this.#streams.run(() => this.#c.reports.compare(peer, this.#signal))
+      const report = await this.#c.reports.compare(peer, this.#signal)
       this.#asking.delete(peer)
       if (!report && !this.#isLevel(peer)) this.#note(peer, undefined)
       if (report?.progress && !report.model) this.#judge(peer, this.#guess(peer, report.progress))
@@ -284,14 +283,15 @@ export class Models {
   #merge({ peer, version, step }: Met): void {
     const { history, transport } = this.#c
     if (!this.#credit(peer, step)) return
-    for (const [site, { steps }] of Object.entries(version.sites))
-      if (site === transport.id ? !this.onBehind : !this.#isLevel(site)) history.credit(site, steps)
+    for (const site of Object.keys(history.version.sites))
+      if (site === transport.id ? !this.onBehind : !this.#isLevel(site)) history.credit(site, stepsOf(version, site))
   }
 
   #credit(peer: PeerId, step: number): boolean {
     const { history, member, clock } = this.#c
     const met = this.#met.get(peer)
     if (!met || !this.#isLevel(peer) || member.isLeftOut || member.averaging.refused.has(peer)) return false
+    if (member.membership.get(peer)?.state === 'serving') return false // a keeper does not average
     history.credit(peer, stepsOf(met.version, peer) + step - met.step)
     remember(this.#levelAt, peer, clock.now(), this.#init.specification.limits.peers)
     return true

@@ -66,9 +66,11 @@ export class Recovery {
   /** After a pause. */
   async resume(signal: AbortSignal): Promise<void> {
     const { member, progress } = this.#c
+    progress.models.onBehind = undefined
     progress.models.forget()
     const mayLag = member.averages && member.established().length > 0
-    await member.resume(signal, async () => mayLag && (await progress.whileAway(() => this.#catchUp({}, signal))))
+    await member.resume(signal, () => progress.whileAway(async () => mayLag && (await this.#catchUp({}, signal))))
+    this.#listen()
   }
 
   /**

@@ -1,0 +1,89 @@
+import test from 'ava'
+import { findingsOf } from '../lives/checks.ts'
+import { drawLife, type Fault, type Life } from '../lives/life.ts'
+import { weightIn } from '../lives/marking-loop.ts'
+import { Play } from '../lives/play.ts'
+import { explain } from '../lives/shrink.ts'
+
+/** Each of these once failed. `node test/lives/main.ts 0-499` plays more. */
+const SEEDS = {
+  701: 'two sites return with old checkpoints before the third',
+  813: 'a site restarts from step 0 of 100,000',
+  541: 'only the founder accepts connections',
+  3: 'a site of a secure run meets NaN',
+}
+
+for (const [seed, title] of Object.entries(SEEDS))
+  test.serial(`life ${seed}: ${title}`, async t => {
+    t.is(await explain(drawLife(Number(seed))), undefined)
+  })
+
+function play(algorithm: Life['algorithm'], faults: Fault[], changes: Partial<Life> = {}): Promise<Play> {
+  const sites = Object.fromEntries([...(algorithm === 'secure' ? 'abcd' : 'abc')].map(id => [id, { step: 1 }]))
+  const plan = { length: 100_000, hasDeadline: false, checkpointEvery: 10, hasSmallStore: false }
+  return new Play({ seed: 0, algorithm, sites, faults, ...plan, ...changes }).run()
+}
+
+const warned = (played: Play, wanted: string): string =>
+  played
+    .all('warning')
+    .flatMap(({ by, reason }) => (reason === wanted ? by : []))
+    .sort()
+    .join('')
+
+for (const algorithm of ['pairwise', 'sparse', 'all-reduce', 'secure'] as const) {
+  test.serial(`${algorithm}: the newest checkpoint prevails, though its site returns last`, async t => {
+    const others = algorithm === 'secure' ? 'bcd' : 'bc'
+    const played = await play(algorithm, [
+      { kind: 'full-disk', sites: others, at: 25, to: 120 },
+      { kind: 'kill', sites: `${others}a`, at: 120, to: 125 },
+    ])
+    t.deepEqual(findingsOf(played), {})
+    t.false(warned(played, 'work-given-up').includes('a'))
+    const late = played.marks.filter(({ at }) => at > 60 && at < 90)
+    t.true(late.length > 10 && late.every(mark => weightIn(played.models.b!, mark) > 0.15))
+  })
+
+  test.serial(`${algorithm}: a rollback reaches sites without the model, and one that was away`, async t => {
+    const played = await play(algorithm, [
+      { kind: 'stop', sites: 'c', at: 55, to: 75 },
+      { kind: 'rollback', sites: 'a', at: 60, to: 60 },
+    ])
+    t.deepEqual(findingsOf(played), {})
+    t.is(warned(played, 'work-given-up'), Object.keys(played.models).join(''))
+    t.is(played.checkpoints.c!.progress!.modelVersion!.rollbacks, 1)
+  })
+}
+
+test.serial('a site that meets NaN goes on, and all hear of it', async t => {
+  const played = await play('sparse', [{ kind: 'nan', sites: 'b', at: 20, to: 20 }])
+  t.deepEqual([findingsOf(played), played.failures, warned(played, 'site-diverged')], [{}, [], 'abc'])
+})
+
+test.serial('checkpoints follow time where steps are slow', async t => {
+  const slow = { sites: { a: { step: 10 }, b: { step: 10 } }, checkpointEvery: 1000 }
+  const played = await play('pairwise', [{ kind: 'kill', sites: 'ab', at: 350, to: 352 }], slow)
+  t.true(played.all('step', 'a').find(({ at }) => at > 350)!.step > 25)
+})
+
+test.serial('all-reduce waits for a stopped site', async t => {
+  const played = await play('all-reduce', [{ kind: 'stop', sites: 'c', at: 25, to: 70 }], { length: 50 })
+  t.true(played.all('step', 'c').length >= 47)
+  t.deepEqual(played.all('result', 'a')[0]!.missing, [])
+})
+
+test.serial('all-reduce refuses unequal plans', async t => {
+  const sites = { a: { step: 1 }, b: { step: 1, plans: 60 } }
+  const played = await play('all-reduce', [{ kind: 'leave', sites: 'b', at: 10, to: 10 }], { sites, length: 30 })
+  t.regex(played.failures[0]!.message, /same total_steps= .* plans 60 and a 30/)
+})
+
+test.serial('under all-reduce, a few skipped steps do not make a site missing, but many do', async t => {
+  for (const [makes, missing] of [
+    [17, 0],
+    [10, 1],
+  ] as const) {
+    const played = await play('all-reduce', [], { sites: { a: { step: 1 }, b: { step: 1, makes } }, length: 20 })
+    t.is(played.all('result', 'a')[0]!.missing.length, missing)
+  }
+})
