@@ -32,10 +32,11 @@ else {
     return Array.from({ length: last - first + 1 }, (_, i) => first + i)
   })
   let failed = 0
-  for (const seed of seeds) {
+  for (const [i, seed] of seeds.entries()) {
     const text = await explain(drawLife(seed), { shrinks: !flags.includes('--no-shrink') })
     if (text) console.log(text)
     failed += Number(text !== undefined)
+    if (i % 50 === 49) console.error(`${i + 1} played`)
   }
   console.log(`${failed} of ${seeds.length} lives failed`)
   process.exitCode = Math.sign(failed)
