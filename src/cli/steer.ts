@@ -6,6 +6,7 @@ import { isInvitation, parseInvitation, parseRevocable } from '../peer/joining/i
 import { ownRun } from '../peer/joining/invite.ts'
 import { readEvents } from '../peer/records/read-events.ts'
 import { namesText } from '../peer/records/result-text.ts'
+import { orderRollback } from '../peer/rollback/order-rollback.ts'
 import { leaveRun, orderEnd, orderRevocation, type Told } from '../peer/steering/give-order.ts'
 import type { CommandContext } from './command.ts'
 
@@ -15,6 +16,16 @@ export async function stopRun({ output, signal }: CommandContext, directory: str
   output.result({ stopped: true, told }, () => 'Ordered the run to end, with one model and its report')
   output.line(toldText(told))
   output.line(`To train longer, repeat the start command with --round ${round + 1} once it has ended.`)
+}
+
+export async function rollBack({ output, signal }: CommandContext, directory: string, to?: string): Promise<void> {
+  const order = await orderRollback(directory, to, signal)
+  output.result(order, () => `Ordered all sites back to the model of step ${order.step}, from ${order.path}`)
+  output.line(
+    order.told === null
+      ? "This directory's peer goes back now, and the others fetch the model from it."
+      : "Start this directory's peer again: the others fetch the model from it.",
+  )
 }
 
 /** @param text a site's name or id, or an invitation or its serial */

@@ -26,6 +26,14 @@ export interface Score {
   metrics: Record<string, number>
 }
 
+export const INCIDENTS = ['restart', 'partition', 'spike', 'rollback'] as const
+
+/** Something that explains a bend in the loss curve, at a site's own step. */
+export interface Incident {
+  kind: (typeof INCIDENTS)[number]
+  step: number
+}
+
 /** What a site tells the others at the end. */
 export interface SiteScores {
   /** Steps that it computed itself; null if unknown. */
@@ -40,6 +48,8 @@ export interface SiteScores {
   withheld: boolean
   /** Its validation loss during the run. */
   curve: [step: number, loss: number][]
+  /** The latest of each kind; absent if there were none. */
+  incidents?: Incident[] | undefined
 }
 
 export interface ReportedSite extends SiteScores {
@@ -66,6 +76,8 @@ export interface RunReport {
   stoppedAt: number | null
   /** Absent if early stopping ended it. */
   stoppedBy?: 'organizer' | undefined
+  /** This site's step at which it kept a model with a clearly lower validation loss than the final one. */
+  bestStep?: number | undefined
   sites: ReportedSite[]
 }
 

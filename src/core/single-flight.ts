@@ -7,9 +7,9 @@ export class SingleFlight {
     this.#task = task
   }
 
-  /** Runs the task unless it is running. */
-  start(): void {
-    this.#flight ??= this.#task().finally(() => {
+  /** Runs the task, or another in its place, unless one is running. */
+  start(task: () => Promise<void> = this.#task): void {
+    this.#flight ??= task().finally(() => {
       this.#flight = undefined
     })
   }

@@ -1,6 +1,6 @@
 import type { SiteDelivery } from './delivery.ts'
 import { messageOf } from './errors.ts'
-import type { MissingReason, RunReport } from './run-report.ts'
+import type { Incident, MissingReason, RunReport } from './run-report.ts'
 import type { Wait } from './wait.ts'
 
 /**
@@ -31,6 +31,8 @@ export type TelemetryEvent =
   | TransferEvent
   | WaitingEvent
   | OrderEvent
+  | IncidentEvent
+  | ConcernsEvent
   | DeliveryEvent
 
 /** Another member has read this peer's parameters. */
@@ -60,6 +62,18 @@ interface WaitingEvent {
 interface OrderEvent {
   type: 'order'
   order: 'end' | 'leave'
+}
+
+interface IncidentEvent extends Incident {
+  type: 'incident'
+  /** Since it began. A partition can be told from a crash only once it has healed. */
+  agoMs?: number | undefined
+}
+
+/** What is wrong with the common model, at any site. It stands until the next such event. */
+export interface ConcernsEvent {
+  type: 'concerns'
+  concerns: readonly { reason: string; message: string }[]
 }
 
 export interface StepEvent {

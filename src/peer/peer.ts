@@ -1,16 +1,15 @@
 import type { Evaluation, StepReport } from '../compute/trainer/trainer.ts'
 import { withDeadline } from '../core/deadline.ts'
-import { isErrorCode, MurmurError } from '../core/errors.ts'
-import { release } from '../core/long-vector.ts'
+import { isErrorCode } from '../core/errors.ts'
 import { median } from '../core/median.ts'
 import { SingleFlight } from '../core/single-flight.ts'
 import { type StateEvent, warn } from '../core/telemetry.ts'
-import { allFinite } from '../core/vector.ts'
 import type { SharedMoments } from '../exchange/averager.ts'
 import type { Status } from '../network/membership/status.ts'
 import type { PeerId } from '../network/transport.ts'
 import { type AsideFolder, type CheckpointStore, pagedStore } from './checkpoint/checkpoint-store.ts'
-import { type ModelState, stateToKeep } from './checkpoint/model-state.ts'
+import { CheckpointWriter } from './checkpoint/checkpoint-writer.ts'
+import type { ModelState } from './checkpoint/model-state.ts'
 import { warnIfRelayed } from './connection/relay-warning.ts'
 import { withSparseState } from './connection/sparse-state.ts'
 import { VersionWatch } from './connection/version-watch.ts'
@@ -31,6 +30,8 @@ import { quorumWaiver } from './progress/start-rule.ts'
 import { Recovery } from './recovery/recovery.ts'
 import { Scorecard, type ScorecardComponents, type ScorecardInit } from './report/scorecard.ts'
 import { Validation } from './report/validation.ts'
+import { Incidents } from './rollback/incidents.ts'
+import { KeptModels } from './rollback/kept-models.ts'
 import { confined } from './secure/boundary.ts'
 import { SecureCourse } from './secure/secure-course.ts'
 import { Steering } from './steering/steering.ts'
@@ -85,9 +86,6 @@ const LAST_CHECKPOINT_MS = 2000
 /** The same at the end of a run, where nobody has asked to stop and a busy disk must not cost the result. */
 const FINAL_CHECKPOINT_MS = 60_000
 
-/** However few the steps, a checkpoint follows the last after this long, unless writing would take more than this share of the time. */
-const CHECKPOINTS = { ms: 300_000, share: 0.05 }
-
 /** Minimum write throughput, bytes a millisecond: a slower disk counts as hung. */
 const SLOWEST_DISK = 20_000
 
@@ -107,11 +105,13 @@ class TrainingPeer implements Peer {
   readonly #scorecard: Scorecard
   readonly #validation: Validation
   readonly #keepers: Keepers
+  readonly #incidents: Incidents
+  readonly #keptModels: KeptModels
   readonly #steering: Steering
   readonly #recovery: Recovery
   readonly #secure: SecureCourse | undefined
   readonly #checkpoint: SingleFlight
-  #checkpointDueAt = Infinity
+  readonly #writer: CheckpointWriter
   /** The user's wish to stop, once training has begun. */
   #interrupted: AbortSignal | undefined
   /** From the start of a pause until the first step after it. */
@@ -145,7 +145,7 @@ class TrainingPeer implements Peer {
     )
     this.#keepers = new Keepers(components, this.#member, this.#progress, init.specification)
     const { commonMean: mean } = this.#member
-    this.#checkpoint = new SingleFlight(() => this.#warnIfFailing('checkpoint-failed', () => this.#save()))
+    this.#checkpoint = new SingleFlight(() => this.#warnIfFailing('checkpoint-failed', () => this.#writer.save()))
     const parts = { ...components, transport, member: this.#member, progress: this.#progress }
     this.#recovery = new Recovery(
       { ...parts, checkpoint: this.#checkpoint, keep: (...aside) => this.#keep(...aside) },
@@ -153,6 +153,14 @@ class TrainingPeer implements Peer {
     )
     const site = { ...parts, recovery: this.#recovery }
     this.#secure = mean && new SecureCourse({ ...site, mean }, init.waitTimeout)
+    const { concerns } = this.#progress.comparison
+    this.#incidents = new Incidents({ ...site, concerns, scores: this.#scorecard.scores })
+    this.#writer = new CheckpointWriter({ ...site, scorecard: this.#scorecard })
+    this.#keptModels = new KeptModels({ ...site, writing: this.#checkpoint, writer: this.#writer }, init.specification)
+    this.#recovery.onAdopted = cause => {
+      this.#keptModels.onValidation()
+      if (cause === 'rollback') this.#incidents.onRollback()
+    }
     this.#steering = new Steering(site, init.specification)
   }
 
@@ -169,7 +177,9 @@ class TrainingPeer implements Peer {
       await this.#versions.follow(this.#recovery.join(signal))
       await this.#resumeOuter()
       this.#progress.onJoined()
+      this.#noteRestart()
       this.#steering.start()
+      await this.#keptModels.start()
       this.#watch(training.signal)
       await this.#train(signal).finally(async () => {
         training.abort()
@@ -192,6 +202,14 @@ class TrainingPeer implements Peer {
 
   rollBack(...order: Parameters<Recovery['rollBack']>): Promise<boolean> {
     return this.#recovery.rollBack(...order)
+  }
+
+  #noteRestart(): void {
+    const [{ resumed }, { result, history }] = [this.#init, this.#progress]
+    // A snapshot and the start of a new round name no hosts, or have no steps.
+    if (!resumed?.hosts || resumed.step === 0 || result) return
+    this.#incidents.note('restart')
+    if (history.rollbacks > (resumed.progress?.modelVersion?.rollbacks ?? 0)) this.#incidents.onRollback()
   }
 
   /** Not after catching up: the other sites then have a newer state, and hand it over. */
@@ -335,6 +353,7 @@ class TrainingPeer implements Peer {
   #onStatus(peer: PeerId, status: Status): void {
     this.#c.onStatus?.(peer, status)
     this.#progress.onStatus(peer, status)
+    this.#incidents.onStatus(peer, status)
     if (status.state === 'serving' && this.#init.finalMean !== false) this.#keepers.onKeeper(peer)
     if (this.#interrupted || this.#pause) this.#budget.followSwarm()
   }
@@ -370,7 +389,9 @@ class TrainingPeer implements Peer {
     this.#member.onStep(step)
     this.#scorecard.onStep()
     this.#validation.onStep(step)
-    if (step % checkpoint.every === 0 || this.#c.clock.now() >= this.#checkpointDueAt) this.#checkpoint.start()
+    if (step % checkpoint.every === 0 || this.#writer.isOverdue) this.#checkpoint.start()
+    if (this.#member.hasText) this.#incidents.onStep(report.loss)
+    this.#keptModels.onStep(this.#incidents.hasSpike)
   }
 
   /** Still a partner for the others. */
@@ -385,8 +406,14 @@ class TrainingPeer implements Peer {
     const evaluate = () => this.#validation.measure(signal)
     const keep = this.#keep.bind(this)
     const save = (state?: ModelState): Promise<void> =>
-      this.#warnIfFailing('checkpoint-failed', () => this.#save(state))
-    const parts = { progress, scorecard: this.#scorecard, keepers: this.#keepers, secure: this.#secure }
+      this.#warnIfFailing('checkpoint-failed', () => this.#writer.save(state))
+    const parts = {
+      progress,
+      scorecard: this.#scorecard,
+      keepers: this.#keepers,
+      keptModels: this.#keptModels,
+      secure: this.#secure,
+    }
     await endRun(
       this.#c,
       this.#member,
@@ -409,6 +436,7 @@ class TrainingPeer implements Peer {
     this.#enter('stopping')
     this.#progress.reports.stop()
     this.#steering.stop()
+    this.#keptModels.stop()
     this.#recovery.close()
     this.#keepers.stop()
     await this.#member.leave()
@@ -434,52 +462,14 @@ class TrainingPeer implements Peer {
     }
     await withDeadline({ sleep: naps }, ms, 'the last checkpoint', undefined, async () => {
       await this.#checkpoint.idle()
-      if (writeLast) await this.#save()
+      if (writeLast) await this.#writer.save()
     })
   }
 
   #onValidation(evaluation: Evaluation | undefined): void {
     this.#scorecard.onValidation(evaluation)
+    this.#keptModels.onValidation(evaluation)
     if (evaluation && !this.#scorecard.scores.withheld) this.#progress.onValidation(evaluation)
-  }
-
-  async #save(taken?: ModelState): Promise<void> {
-    const [{ outer }, store] = [this.#member.averaging.averager, this.#c.checkpoints.outer]
-    if (!outer || !store) await this.#write(taken)
-    else await outer.hold(async state => await store.write(state, await this.#write(taken)))
-  }
-
-  /** @returns the checkpoint's step */
-  async #write(taken: ModelState | undefined): Promise<number> {
-    const { clock, trainer, checkpoints, telemetry } = this.#c
-    const start = clock.now()
-    this.#checkpointDueAt = start + CHECKPOINTS.ms
-    const { version, ...state } = taken
-      ? { ...taken, version: undefined }
-      : await stateToKeep(trainer, this.#member.shared)
-    // Pages are checked as they are read.
-    if (!version && state.parameters instanceof Float32Array && !allFinite(state.parameters))
-      throw notFinite(`the parameters of step ${state.step}`)
-    const { hosts, progress, others } = this.#member
-    const { tokens } = progress
-    // After a restart, a site of a secure run must have something that it may show to joiners.
-    const { values: common, generation } = this.#member.commonMean ?? {}
-    const origin = common ? { generation } : version && { version }
-    const written = await pagedStore(checkpoints)
-      .write({
-        ...state,
-        ...(common && { parameters: common }),
-        ...(this.#member.hasGoneBack && { replacesNewer: true }),
-        tokens,
-        othersTokens: others.counts(),
-        hosts,
-        progress: origin ? { sites: [], ...this.#progress.save(), ...origin } : this.#progress.save(),
-      })
-      .finally(() => taken ?? release(state.parameters))
-    this.#checkpointDueAt = start + Math.max(CHECKPOINTS.ms, (clock.now() - start) / CHECKPOINTS.share)
-    await this.#scorecard.save()
-    telemetry.record({ type: 'checkpoint', step: state.step, ...written, ms: clock.now() - start })
-    return state.step
   }
 
   async #warnIfFailing(reason: string, task: () => Promise<void>): Promise<void> {
@@ -491,8 +481,4 @@ class TrainingPeer implements Peer {
   #enter(state: StateEvent['state']): void {
     this.#c.telemetry.record({ type: 'state', state })
   }
-}
-
-function notFinite(what: string): MurmurError {
-  return new MurmurError({ code: 'VALUES_INVALID', message: `Expected ${what} to be finite` })
 }

@@ -50,3 +50,10 @@ test('the first command of every task page is one that is run', t => {
     t.true(first !== undefined && (isRunnable(first) || first.marks.ci === 'tutorial'), page)
   }
 })
+
+test("the README's commands mean the same in bash, PowerShell and cmd", t => {
+  const blocks = blocksOf('README.md').filter(({ language }) => language === 'bash')
+  const inline = proseOf('README.md').match(/(?<=`)(np[mx]|pip) [^`]+/g) ?? []
+  for (const line of [...blocks.flatMap(({ text }) => text.split('\n')), ...inline])
+    t.regex(line, /^([\w ./:-]|"[^"$%`!\\]+")*$/)
+})

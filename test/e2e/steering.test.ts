@@ -20,6 +20,7 @@ test('sites are removed, leave and resume, and a founder that has left ends the 
   const { folder, yaml, text } = await runFolder(t, {
     sites: {},
     steps: 20_000,
+    evaluation: { every: 20, batches: 1 },
     model: { layers: 1, width: 8, heads: 1, context: 8 },
     heartbeat: { interval: 1, timeout: 20 },
   })
@@ -46,6 +47,11 @@ test('sites are removed, leave and resume, and a founder that has left ends the 
   await x.event('step', ({ step }) => step > stood + 40)
 
   y.kill('SIGINT')
+  await y.ended
+  const kept = Number((await murmur('rollback', at('x'))).last.step)
+  for (const peer of [x, z]) await peer.event('incident', ({ kind }) => kind === 'rollback')
+  t.true(kept >= 20)
+  t.like(x.latest('incident'), { kind: 'rollback', step: kept })
   await murmur('leave', at('x'))
   t.like(await Promise.all([x.ended, y.ended]), [{ code: 0 }, { code: 0 }])
   const again = enter('y')
@@ -61,6 +67,8 @@ test('sites are removed, leave and resume, and a founder that has left ends the 
     })
     t.false(peer.all('warning').some(({ reason }) => reason === 'site-dropped' || reason === 'quorum-missed'))
   }
+  t.true(again.all('incident').some(({ kind }) => kind === 'rollback'))
+  t.is((await murmur('evaluate', join(at('z'), 'best'))).code, 0)
   t.is(again.latest('result')!.model, z.latest('result')!.model)
   t.deepEqual(again.latest('result')!.missing, z.latest('result')!.missing)
   await spawnMurmur(t, ['audit', 'show', at('x')]).object(({ type }) => type === 'transfers')

@@ -88,6 +88,8 @@ for (const algorithm of ['pairwise', 'sparse']) {
       { ...settings, steps: undefined, time: 55 },
     )
     endsAlike(t, run, ['a', 'b', 'c', 'd'])
+    const [partition, ...more] = run.all('a', 'incident').filter(({ kind }) => kind === 'partition')
+    t.true(more.length === 0 && Math.abs(partition!.at - partition!.agoMs! / 1000 - 8) < 3)
     t.regex(run.result('a').remedy!, /^The network was split into \(a, b\) and \(c, d\)\./)
   })
 }

@@ -3,7 +3,7 @@ import { addCommand, type CommandContext, type Runner } from '../command.ts'
 
 const DEFAULT_DIRECTORY = 'runs/murmuration'
 
-/** `stop`, `remove` and `leave`. */
+/** `stop`, `rollback`, `remove` and `leave`. */
 export function addSteering(program: Command, run: Runner): void {
   addCommand(program, {
     name: 'stop',
@@ -14,6 +14,22 @@ export function addSteering(program: Command, run: Runner): void {
   })
     .argument('[directory]', 'Run directory of the peer that started the run', DEFAULT_DIRECTORY)
     .action(run(stop))
+  addCommand(program, {
+    name: 'rollback',
+    summary: 'Return all sites to a kept model',
+    description:
+      "Signs an order with the run's key, for example after a loss spike. Every site saves its current model, takes the kept one, resets its optimizer and trains on. A site that is away does so when it returns.",
+    examples: [
+      ['murmur rollback runs/mine', 'Go back to the model with the lowest validation loss'],
+      [
+        'murmur rollback runs/mine --to runs/mine/checkpoints/checkpoint-0000004000.safetensors',
+        'Go back to a checkpoint',
+      ],
+    ],
+  })
+    .argument('[directory]', "Run directory of a training site that has the run's key", DEFAULT_DIRECTORY)
+    .option('--to <checkpoint>', 'A checkpoint of this run (default: the best model)')
+    .action(run(rollback))
   addCommand(program, {
     name: 'remove',
     summary: 'Remove a site from a run',
@@ -37,6 +53,10 @@ export function addSteering(program: Command, run: Runner): void {
 
 async function stop(context: CommandContext, _: object, directory: string): Promise<void> {
   await (await import('../steer.ts')).stopRun(context, directory)
+}
+
+async function rollback(context: CommandContext, { to }: { to?: string }, directory: string): Promise<void> {
+  await (await import('../steer.ts')).rollBack(context, directory, to)
 }
 
 async function remove(context: CommandContext, { directory }: { directory: string }, site: string): Promise<void> {

@@ -75,6 +75,9 @@ export function renderMoment(event: Recorded, nameOf: (peer: string) => string, 
       return event.order === 'end' ? 'the organizer has ended the run' : 'leaving the run for good'
     case 'waiting':
       return event.wait?.reason === 'secure-group' ? printable(`waiting for ${awaitedText(event.wait)}`) : undefined
+    case 'incident':
+      return event.kind === 'rollback' ? "went back to an earlier model, by the organizer's order" : undefined
+    case 'concerns':
     case 'delivery':
     case 'progress':
     case 'report':

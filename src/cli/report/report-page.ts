@@ -72,6 +72,14 @@ const armSection = (arms: ArmComparison): string[] => [
   ...arms.notes.map(note => tag('p', note)),
 ]
 
+/** Sites note one incident at slightly different steps. */
+function marksOf(sites: RunReport['sites'], last: number): LineChart['marks'] {
+  const all = sites.flatMap(({ incidents = [] }) => incidents).sort((a, b) => a.step - b.step)
+  return all
+    .filter((mark, i) => !all.slice(0, i).some(({ kind, step }) => kind === mark.kind && mark.step - step < last / 50))
+    .map(({ kind, step }) => ({ x: Math.min(step, last), label: kind }))
+}
+
 function figures({ sites }: RunReport): string[] {
   const groups = Map.groupBy(
     sites.filter(({ curve }) => curve.length > 0),
@@ -89,6 +97,7 @@ function figures({ sites }: RunReport): string[] {
         low >= FAINTEST && high > LOGARITHMIC * low
           ? { label: 'loss, logarithmic', kind: 'log', domain: [low / 2, 2 * high], format }
           : { label: 'loss', kind: 'linear', domain: [Math.min(0, low), 1.05 * Math.max(FAINTEST, high)], format },
+      marks: marksOf(group, Math.max(1, ...steps)),
       lines: group.map(({ name, curve }, index) => ({
         label: name,
         index,

@@ -1,6 +1,8 @@
 export type AlertKind =
   | 'loss-stagnating'
   | 'loss-diverged'
+  | 'loss-spike'
+  | 'served-badly'
   | 'staleness-high'
   | 'exchange-success-low'
   | 'round-trip-slow'

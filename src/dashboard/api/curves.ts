@@ -1,3 +1,5 @@
+import type { Incident } from '../../core/run-report.ts'
+
 /**
  * `GET /api/curves`: the whole run as at most 512 time buckets in which something was recorded. All lists are as long as `times`; null
  * where a bucket has nothing. Two empty buckets mark the beginning and the end of a pause in which no peer was live.
@@ -15,6 +17,12 @@ export interface Curves {
   lossRange: { least: Series; greatest: Series }
   /** Training loss of each peer, of at most 64: those first seen. */
   peers: readonly { id: string; loss: Series }[]
+  /** Restarts, partitions, loss spikes and rollbacks; absent if there were none. */
+  incidents?: readonly IncidentMark[]
+}
+
+export interface IncidentMark extends Pick<Incident, 'kind'> {
+  time: number
 }
 
 export type Series = readonly (number | null)[]

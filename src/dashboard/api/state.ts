@@ -30,6 +30,8 @@ interface SitesState {
   missing: readonly string[]
   /** Whether sites ended with different models. */
   isSplit: boolean
+  /** What to do, if the run has ended with a fault. */
+  remedy?: string
   /** Share of the run that is over; null if unknown. */
   done: number | null
 }

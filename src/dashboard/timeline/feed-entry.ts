@@ -34,6 +34,8 @@ function lineOf(event: Recorded, nameOf: (peer: string) => string): Line | undef
       // Progress is shown beside the peer.
       if (event.fraction !== undefined && event.fraction > 0) return undefined
       return { kind: 'state', text: event.detail ? `${event.state}: ${event.detail}` : event.state }
+    case 'incident':
+      return { kind: 'state', text: `${event.kind} at step ${event.step}` }
     case 'checkpoint':
       return { kind: 'checkpoint', text: `checkpoint of step ${event.step}` }
     case 'evaluation':

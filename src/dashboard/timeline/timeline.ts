@@ -7,6 +7,7 @@ import { CurveBuckets } from './curve-buckets.ts'
 import { ExchangeReporters } from './exchange-reporters.ts'
 import { exchangesSeen } from './exchange-seen.ts'
 import { feedEntry } from './feed-entry.ts'
+import { IncidentMarks } from './incident-marks.ts'
 import { type Keyframe, Keyframes } from './keyframes.ts'
 import type { Observation } from './observation.ts'
 import type { ObservationLog } from './observation-log.ts'
@@ -41,6 +42,7 @@ export class Timeline<Position> {
   readonly #init: TimelineInit
   readonly #keyframes: Keyframes<Position>
   readonly #curves = new CurveBuckets()
+  readonly #incidents = new IncidentMarks()
   readonly #followers = new Set<Follower>()
   readonly names: PeerNames = new PeerNames()
   readonly #reporters = new ExchangeReporters()
@@ -81,6 +83,7 @@ export class Timeline<Position> {
       this.#to = Math.max(this.#to, observation.time)
       if (observation.type === 'step') this.#lastActive = Math.max(this.#lastActive ?? 0, observation.time)
       this.#curves.add(observation)
+      this.#incidents.add(observation)
       this.#apply(this.head, observation, this.#allFollowers)
     }
     this.#keyframes.offer(this.#to, position, this.head, weight)
@@ -125,7 +128,8 @@ export class Timeline<Position> {
   }
 
   curves(): Curves {
-    return this.#curves.curves()
+    const { all } = this.#incidents
+    return { ...this.#curves.curves(), ...(all.length > 0 && { incidents: [...all] }) }
   }
 
   readonly #allFollowers: Follower = {

@@ -2,6 +2,7 @@ import type { Curve } from '../../peer/records/curve.ts'
 import type { Alert, AlertThresholds } from '../api/alert.ts'
 import type { PeerState } from '../api/state.ts'
 import type { ShownSpecification } from '../sources/shown-specification.ts'
+import { shortened } from '../timeline/feed-entry.ts'
 import type { PeerRecord } from '../timeline/peer-record.ts'
 import { lookBefore, raisedAt } from '../timeline/raised-alerts.ts'
 import type { Swarm } from '../timeline/swarm-record.ts'
@@ -70,6 +71,8 @@ export function raiseAlerts(
     ])
     .filter(condition => condition !== undefined)
   const swarmWide = [
+    concern(live, 'loss-spike', 'critical'),
+    concern(live, 'served-badly', 'warning'),
     failing(live, thresholds.exchangeSuccess),
     stagnating(live, thresholds.lossProgress),
     drifting(live, thresholds.consensusDistanceGrowth),
@@ -108,6 +111,12 @@ function diverged({ id, recentLoss }: PeerRecord, name: string): Condition | und
   if (recentLoss === undefined || Number.isFinite(recentLoss)) return undefined
   const message = `The loss of ${name} is not finite`
   return { kind: 'loss-diverged', level: 'critical', peer: id, message, value: 0, threshold: 0 }
+}
+
+/** Sites find these themselves, and tell each other. */
+function concern(live: readonly PeerRecord[], kind: Alert['kind'], level: Alert['level']): Condition | undefined {
+  const found = live.flatMap(({ summary }) => summary?.concerns ?? []).find(({ reason }) => reason === kind)
+  return found && { kind, level, peer: null, message: shortened(found.message), value: 0, threshold: 0 }
 }
 
 function stale(record: PeerRecord, name: string, threshold: number): Condition | undefined {

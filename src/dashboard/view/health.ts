@@ -23,7 +23,8 @@ export function healthOf(states: readonly PeerState[], alerts: readonly Alert[],
   const loss = lostContribution(states)
   if (live.length === 0 && left.length > 0) {
     const end = ended(states, left, alerts, run)
-    const fault = loss ?? undelivered(states.filter(deliversLittle))
+    const fault =
+      loss ?? undelivered(states.filter(deliversLittle)) ?? states.find(({ sites }) => sites?.remedy)?.sites?.remedy
     return fault ? { ...end, level: 'warning', sentence: `${end.sentence}. ${fault}` } : end
   }
   const [worst] = alerts
@@ -127,6 +128,8 @@ function reason(states: readonly PeerState[], alerts: readonly Alert[], { kind, 
 const SENTENCES: Readonly<Record<AlertKind, (who: string) => string>> = {
   'peer-lost': who => `${who} lost`,
   'loss-diverged': who => `Loss not finite on ${who}`,
+  'loss-spike': () => 'Loss spike',
+  'served-badly': () => 'The model serves a site badly',
   'memory-high': who => `Memory almost full on ${who}`,
   'exchange-success-low': () => 'Exchanges fail',
   'round-trip-slow': who => `Slow exchanges on ${who}`,

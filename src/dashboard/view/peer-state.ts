@@ -109,6 +109,7 @@ function sitesState({ summary }: PeerRecord): Pick<PeerState, 'sites'> {
       mostlyWaits: progress?.mostlyWaits ?? false,
       missing: (result?.missing ?? progress?.without ?? []).map(({ name }) => shortened(name)),
       isSplit: Boolean(result?.remedy && result.notSharedWith.length > 0),
+      ...(result?.remedy && { remedy: shortened(result.remedy) }),
       done: progress?.done ?? null,
     },
   }

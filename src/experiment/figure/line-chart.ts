@@ -12,6 +12,8 @@ export interface LineChart {
   readonly lines: readonly Line[]
   /** Horizontal rules, such as a target. */
   readonly rules?: readonly { readonly y: number; readonly label: string }[]
+  /** Vertical rules. Those with one label share a row, and show it where there is room. */
+  readonly marks?: readonly { readonly x: number; readonly label: string }[]
   readonly notes?: readonly string[]
 }
 
@@ -64,6 +66,7 @@ export function lineChart(chart: LineChart, width: number): Drawing {
       head.content,
       key.content,
       grid(chart, x, y, plot),
+      ...verticalRules(chart, x, plot),
       // A nested viewport clips the lines, but not the markers at the ends of the plot.
       element(
         'svg',
@@ -110,6 +113,25 @@ function grid(chart: LineChart, x: Scale, y: Scale, { left, right, top, bottom }
         text(left + 6, y.position(rule.y) - 4, rule.label, { class: 'faint' }),
       ]),
   ].join('')
+}
+
+function verticalRules({ marks = [] }: LineChart, x: Scale, { right, top, bottom }: Plot): string[] {
+  const rows = Map.groupBy(
+    marks.toSorted((a, b) => a.x - b.x),
+    ({ label }) => label,
+  )
+  return [...rows].flatMap(([label, row], index) => {
+    const width = estimatedWidth(label, 12) + 8
+    let free = 0
+    return row.map(mark => {
+      const at = x.position(mark.x)
+      const rule = element('path', { d: `M${coordinate(at)} ${top}V${bottom}`, class: 'rule' })
+      const left = Math.min(at + 4, right - width)
+      if (left < free) return rule
+      free = left + width
+      return rule + text(left, top + 14 * (index + 1), label, { class: 'faint' })
+    })
+  })
 }
 
 function drawLine(line: Line, chart: LineChart, x: Scale, y: Scale): string {

@@ -19,6 +19,12 @@ export type Revocations = z.infer<typeof revocationsSchema>
 /** The entry that ends a run. In this list it reaches every member at its next connection, also through earlier releases. */
 export const endOf = (run: string): string => `end ${run}`
 
+/** The entry that orders a run's first, second or later rollback. */
+export const rollbackOf = (run: string, number: number): string => `rollback ${run} ${number}`
+
+export const rollbacksIn = (list: Revocations | undefined, run: string): number =>
+  list?.revoked.filter(entry => entry.startsWith(`rollback ${run} `)).length ?? 0
+
 /** The list with another entry. @throws MurmurError `USAGE` if it is full */
 export function revoke(key: SigningKey, run: string, before: readonly string[], entry: string): Revocations {
   const revoked = [...new Set([...before, entry])]

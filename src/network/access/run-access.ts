@@ -10,7 +10,7 @@ import { deriveTransport } from '../derived-transport.ts'
 import { receiveMessage, sendMessage } from '../messages.ts'
 import type { Channel, PeerId, TopicValidator, Transport } from '../transport.ts'
 import { type Admitted, checkCredential, credentialLength, makeCredential } from './credential.ts'
-import { endOf, isGenuine, isRevoked, type Revocations, revocationsSchema } from './revocations.ts'
+import { endOf, isGenuine, isRevoked, type Revocations, revocationsSchema, rollbacksIn } from './revocations.ts'
 import { isExpired, notAdmitted, requireUsable, serialOf, type Ticket } from './ticket.ts'
 
 /** One question, one answer. The peer that asks shows its credential, and gets that of the other if it is admitted. */
@@ -120,6 +120,7 @@ export class RunAccess {
     return deriveTransport(transport, {
       orders: ticket && {
         hasEnded: () => this.#revocations?.revoked.includes(endOf(ticket.run)) ?? false,
+        rollbacks: () => rollbacksIn(this.#revocations, ticket.run),
         isRemoved: peer => isRevoked(this.#revocations, peer, this.#members.get(peer)?.serial ?? peer),
         watch: listener => {
           this.#listeners.add(listener)

@@ -25,6 +25,11 @@ export interface StoreOf<State> {
   writeAside?(state: State, folder: AsideFolder): Promise<{ path: string }>
   /** Whether both also take parameters that are read page by page. @default false */
   readonly isPaged?: boolean
+  /** The best common model, and the one that the organizer has ordered the sites back to. @default neither is kept */
+  readonly kept?: {
+    writeBest(state: ModelState & PeerProgress): Promise<unknown>
+    read(which: 'best' | 'rollback'): Promise<(ModelState & Pick<PeerProgress, 'progress'>) | undefined>
+  }
   /** For the state of an outer optimizer, which belongs to the checkpoint of `step`. @default it is not kept */
   readonly outer?: {
     write(state: SavedOuterState, step: number): Promise<void>

@@ -3,7 +3,7 @@ import type { PeerTrainer } from '../../compute/trainer/trainer.ts'
 import { type Telemetry, warn } from '../../core/telemetry.ts'
 import { canonicalSpecification, runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
-import { latestCheckpoint, writeCheckpoint } from './checkpoint.ts'
+import { latestCheckpoint, latestPaged, writeCheckpoint } from './checkpoint.ts'
 import type { StoreOf } from './checkpoint-store.ts'
 import { bareState, type ModelState } from './model-state.ts'
 import type { RunDirectory } from './run-directory.ts'
@@ -30,6 +30,15 @@ export function checkpointStore(
   const outerFolder = join(directory.paths.root, 'outer')
   return {
     isPaged: true,
+    kept: {
+      writeBest: state =>
+        writeCheckpoint(
+          join(directory.paths.root, 'best'),
+          { ...constant, ...state, ...bareState(state.step) },
+          { keep: 1, replacesNewer: true },
+        ),
+      read: async which => (await latestPaged(join(directory.paths.root, which), constant))?.state,
+    },
     outer: {
       async write({ phi, velocity, age }, step) {
         if (age === 0) return
@@ -61,7 +70,11 @@ export function checkpointStore(
       },
     },
     writeAside: (state, folder) =>
-      writeCheckpoint(join(directory.paths.root, folder), { ...constant, ...state, tokens: 0 }, { keep: 1 }),
+      writeCheckpoint(
+        join(directory.paths.root, folder),
+        { ...constant, ...state, tokens: 0 },
+        { keep: 1, replacesNewer: true },
+      ),
     async write({ replacesNewer, ...state }) {
       const { problems, ...written } = await writeCheckpoint(
         directory.paths.checkpoints,

@@ -1,9 +1,13 @@
-import { type Telemetry, warn } from '../../core/telemetry.ts'
+import { type ConcernsEvent, type Telemetry, warn } from '../../core/telemetry.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { Roster, Site } from '../progress/roster.ts'
 import { CONCERNS, type Concern } from './vitals.ts'
 
 const WORDS: Record<Concern, { reason: string; text: string }> = {
+  spike: {
+    reason: 'loss-spike',
+    text: 'the training loss has spiked. While the run lasts, `murmur rollback` returns all sites to a kept model. Check learning rates and data first',
+  },
   answers: {
     reason: 'served-badly',
     text: 'the common model answers with labels that this site never uses. Compare how the sites spell their labels',
@@ -48,16 +52,20 @@ export class Concerns {
     return this.#own.size > 0 ? [...this.#own] : undefined
   }
 
-  /** For the most specific concern that still holds at any site. A refused reload has left no trace in the model. */
-  get remedy(): string | undefined {
+  /** Those that hold at any site, the most specific first. A refused reload has left no trace in the model. */
+  get standing(): ConcernsEvent['concerns'] {
     const { roster, self } = this.#c
-    for (const concern of CONCERNS.filter(each => each !== 'reload')) {
+    return CONCERNS.filter(each => each !== 'reload').flatMap(concern => {
       const others = roster.sites.filter(({ report, gone }) => !gone && report?.vitals?.concerns?.includes(concern))
       const peers = [...(this.#own.has(concern) ? [self] : []), ...others.map(({ peer }) => peer)]
       const names = peers.map(peer => roster.named(peer).name).sort()
-      if (names.length > 0) return concernText(names.slice(0, 4).join(' and '), concern)
-    }
-    return undefined
+      const message = concernText(names.slice(0, 4).join(' and '), concern)
+      return names.length > 0 ? { reason: WORDS[concern].reason, message } : []
+    })
+  }
+
+  get remedy(): string | undefined {
+    return this.standing[0]?.message
   }
 
   set(concern: Concern, holds: boolean): void {
@@ -75,7 +83,8 @@ export class Concerns {
 
   #tell(key: Site | this, peer: PeerId, concern: Concern): void {
     const told = this.#told.get(key) ?? new Set()
-    if (told.has(concern)) return
+    // All sites see a spike, and there may be several: `Incidents` warns once of each.
+    if (told.has(concern) || concern === 'spike') return
     this.#told.set(key, told.add(concern))
     warn(this.#c.telemetry, WORDS[concern].reason, concernText(this.#c.roster.named(peer).name, concern))
   }

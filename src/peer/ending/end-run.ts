@@ -3,6 +3,7 @@ import { finishLeftOut } from '../comparison/finish-left-out.ts'
 import type { Keepers } from '../keeping/keepers.ts'
 import { buildReport, mergeReports, reportEvent } from '../report/build-report.ts'
 import type { Scorecard, ScorecardComponents } from '../report/scorecard.ts'
+import type { KeptModels } from '../rollback/kept-models.ts'
 import type { SecureCourse } from '../secure/secure-course.ts'
 import type { SwarmMember, SwarmMemberInit } from '../swarm-member.ts'
 import { conclude } from './conclude.ts'
@@ -15,6 +16,7 @@ const LEAST_RESULTS_MS = 5000
 interface EndInit extends FinishSettings, Pick<SwarmMemberInit, 'name'> {
   scorecard: Scorecard
   keepers: Keepers
+  keptModels: KeptModels
   secure: SecureCourse | undefined
 }
 
@@ -60,6 +62,8 @@ export async function endRun(
       : site,
   )
   scorecard.report = mergeReports(undefined, { ...report, sites }, transport.id)
+  const bestStep = await init.keptModels.onFinal(sites)
+  if (bestStep !== undefined) scorecard.report.bestStep = bestStep
   telemetry.record(reportEvent(scorecard.report))
   if (!member.isLeftOut) await keepers.handOver(scorecard.report, { waitMs, save: init.save }, signal)
 }

@@ -12,6 +12,8 @@ const MOVED = [
   'checkpoints',
   'parts',
   'outer',
+  'best',
+  'rollback',
   'refused-mean',
   'own-model',
   'events.jsonl',

@@ -17,7 +17,7 @@ import { type Pace, trainsTogether } from '../specification/sites.ts'
 import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../swarm-member.ts'
 import { CurrentWait } from './current-wait.ts'
 import { Deliveries } from './deliveries.ts'
-import { EarlyStopping } from './early-stopping.ts'
+import { EarlyStopping, type SiteLoss } from './early-stopping.ts'
 import { Mixing } from './mixing.ts'
 import { PACE_POLICIES, type PacePolicy } from './pace-policies.ts'
 import { Pacer } from './pacer.ts'
@@ -385,10 +385,19 @@ export class RunProgress {
 
   /** Called with each validation loss that other sites may know. */
   onValidation({ step, loss }: { step: number; loss: number }): void {
-    if (!this.#stopping || this.#phase === 'finished') return
+    if (this.#phase === 'finished') return
     this.#validation = { step, loss }
     this.#considerStopping()
     this.#publish()
+  }
+
+  /** The latest of this site, and of those that are present and share theirs. */
+  validationLosses(own: SiteReport['validation']): SiteLoss[] {
+    const byExamples = this.#init.specification.sites?.weights === 'examples'
+    const self = { peer: this.#c.transport.id, report: { validation: own, plan: this.plan } }
+    return [self, ...this.roster.followed()].flatMap(({ peer, report }) =>
+      report?.validation ? { peer, ...report.validation, weight: (byExamples && report.plan.examples) || 1 } : [],
+    )
   }
 
   /** Ends training before the planned end. A user's own loop finds out by its progress, which is now 1. */
@@ -530,10 +539,7 @@ export class RunProgress {
     const sites = [{ peer: this.#c.transport.id, report: this.#report() }, ...roster.followed()]
     const [stoppedAt] = sites.flatMap(({ report }) => (report?.isOrdered ? [] : (report?.stoppedAt ?? [])))
     if (this.pace.mode !== 'free' && (stoppedAt ?? 0) > plan.done + 2 * STALE.share + 2 / plan.stepsPerRun) return
-    const byExamples = this.#init.specification.sites?.weights === 'examples'
-    const losses = sites.flatMap(({ peer, report }) =>
-      report?.validation ? { peer, ...report.validation, weight: (byExamples && report.plan.examples) || 1 } : [],
-    )
+    const losses = this.validationLosses(this.#report().validation)
     if (stoppedAt === undefined && !this.#stopping.update(losses)) return
     this.stoppedAt = stoppedAt ?? plan.done
     this.endNow()

@@ -36,6 +36,8 @@ export const savedProgress = z.object({
   sites: z.array(knownSite),
   result: resultSchema.optional(),
   modelVersion: modelVersion.optional().catch(undefined),
+  /** Only with the best model: its validation loss, by peer id. */
+  validation: z.record(z.string(), z.number()).optional(),
   /** Present if the checkpoint's parameters are a model that the sites share. */
   version: logCounts.optional(),
   /** Present if they are the common mean of a secure run. */

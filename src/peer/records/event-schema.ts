@@ -1,7 +1,7 @@
 import * as z from 'zod'
 import { PEER_NAME } from '../../core/peer-name.ts'
 import type { ExchangeFailure, Recorded, TelemetryEvent } from '../../core/telemetry.ts'
-import { deliverySchema, missingReason, reportSchema, waitSchema } from './report-schema.ts'
+import { deliverySchema, incidentSchema, missingReason, reportSchema, waitSchema } from './report-schema.ts'
 
 /** JSON has no NaN and no infinity and writes null for both: a diverged loss stays readable as NaN. */
 const real = z.union([z.number(), z.null().transform(() => Number.NaN)])
@@ -196,6 +196,15 @@ export const recordedSchema = z.discriminatedUnion('type', [
   z.object({ ...stamp, type: z.literal('waiting'), wait: waitSchema.optional() }),
   z.object({ ...stamp, type: z.literal('delivery'), peer: text, delivery: deliverySchema }),
   z.object({ ...stamp, type: z.literal('order'), order: z.enum(['end', 'leave']) }),
+  incidentSchema.extend({ ...stamp, type: z.literal('incident'), agoMs: amount.optional() }),
+  z.object({
+    ...stamp,
+    type: z.literal('concerns'),
+    concerns: z
+      .array(z.object({ reason: text, message: text }))
+      .max(8)
+      .readonly(),
+  }),
   z.object({ ...stamp, type: z.literal('warning'), reason: text, message: text }),
   z.object({
     ...stamp,

@@ -1,6 +1,7 @@
 import * as z from 'zod'
 import type { SiteDelivery } from '../../core/delivery.ts'
 import type { RunReport } from '../../core/run-report.ts'
+import { INCIDENTS } from '../../core/run-report.ts'
 import { MOST_AWAITED, type Wait } from '../../core/wait.ts'
 
 export const MOST_METRICS = 8
@@ -60,6 +61,8 @@ export const scoreSchema = z.object({
   metrics: z.record(z.string().regex(METRIC_NAME), measured).refine(all => Object.keys(all).length <= MOST_METRICS),
 })
 
+export const incidentSchema = z.object({ kind: z.enum(INCIDENTS), step: count })
+
 export const scoresSchema = z.object({
   steps: count.nullable(),
   skipped: count.optional(),
@@ -68,6 +71,7 @@ export const scoresSchema = z.object({
   measuredLate: z.boolean(),
   withheld: z.boolean(),
   curve: z.array(z.tuple([count, measured])).max(MOST_POINTS),
+  incidents: z.array(incidentSchema).max(MOST_POINTS).optional().catch(undefined),
 })
 
 /** Stays at its site. */
@@ -90,5 +94,6 @@ export const reportSchema = z.object({
   model: modelHash,
   stoppedAt: share.nullable(),
   stoppedBy: z.literal('organizer').optional(),
+  bestStep: count.optional(),
   sites: z.array(site).max(MOST_SITES),
 }) satisfies z.ZodType<RunReport>

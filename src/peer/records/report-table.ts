@@ -1,4 +1,11 @@
-import { isExactMatchTelling, type ReportedSite, type RunReport, type Score } from '../../core/run-report.ts'
+import {
+  INCIDENTS,
+  type Incident,
+  isExactMatchTelling,
+  type ReportedSite,
+  type RunReport,
+  type Score,
+} from '../../core/run-report.ts'
 import { limitText, shareText, undeliveredText } from './delivery-text.ts'
 import { MOST_METRICS } from './report-schema.ts'
 import { namesText, REASONS } from './result-text.ts'
@@ -113,7 +120,14 @@ export function decline({ before, after }: ReportedSite): string | undefined {
   return undefined
 }
 
-function notesOf({ sites, stoppedAt, stoppedBy, omitted = 0 }: RunReport & { omitted?: number }): string[] {
+const INCIDENT_WORDS: Record<Incident['kind'], string> = {
+  restart: 'The peer was restarted',
+  partition: 'Contact with another site was lost for a while',
+  spike: 'The loss spiked',
+  rollback: 'The organizer rolled the model back',
+}
+
+function notesOf({ sites, stoppedAt, stoppedBy, bestStep, omitted = 0 }: RunReport & { omitted?: number }): string[] {
   const about = (applies: (site: ReportedSite) => unknown, sentence: (names: string) => string): string[] =>
     sites.some(applies) ? [sentence(namesText(sites.filter(applies)))] : []
   return [
@@ -166,6 +180,17 @@ function notesOf({ sites, stoppedAt, stoppedBy, omitted = 0 }: RunReport & { omi
       site => !site.withheld && !site.after,
       names => `No validation results came from ${names}.`,
     ),
+    ...INCIDENTS.flatMap(kind =>
+      about(
+        site => site.incidents?.some(each => each.kind === kind),
+        names => `${INCIDENT_WORDS[kind]} at ${names}.`,
+      ),
+    ),
+    ...(bestStep === undefined
+      ? []
+      : [
+          `The model of step ${bestStep} had a lower validation loss than the final one. It is in the run directory's best/.`,
+        ]),
     ...(stoppedAt === null
       ? []
       : [

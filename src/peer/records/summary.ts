@@ -3,6 +3,7 @@ import {
   ALL_PEERS,
   type CallsEvent,
   type CheckpointEvent,
+  type ConcernsEvent,
   type CopyEvent,
   type EvaluationEvent,
   type ExchangeEvent,
@@ -66,6 +67,7 @@ export interface PeerSummary extends ExchangeTotals {
   /** Undefined until the run is over. */
   readonly result?: RunResult | undefined
   readonly report?: ReportEvent | undefined
+  readonly concerns?: ConcernsEvent['concerns'] | undefined
   readonly warnings: WarningSummary
 }
 
@@ -200,6 +202,7 @@ function changes(state: PeerSummary, event: Recorded): Partial<PeerSummary> {
         ...(event.state === 'starting' ? { pace: noPace } : {}),
         ...(event.state === 'paused' && { pace: { ...state.pace, marks: undefined } }),
         ...(event.state === 'starting' && state.result && { result: undefined, report: undefined }),
+        ...(event.state === 'starting' && state.concerns && { concerns: undefined }),
         ...(state.waiting && { waiting: undefined }),
         ...event.resumed,
         ...(event.shards && { shards: event.shards }),
@@ -214,6 +217,8 @@ function changes(state: PeerSummary, event: Recorded): Partial<PeerSummary> {
       return { waiting: event.wait && { ...event.wait, time: event.time } }
     case 'delivery':
       return event.peer === event.by ? { delivery: event.delivery } : {}
+    case 'concerns':
+      return { concerns: event.concerns }
     case 'progress':
       return { progress: event }
     case 'result': {
@@ -240,6 +245,7 @@ function changes(state: PeerSummary, event: Recorded): Partial<PeerSummary> {
     case 'feedback':
     case 'transfer':
     case 'order':
+    case 'incident':
     case 'memory':
     case 'peer':
     case 'status':

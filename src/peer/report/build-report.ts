@@ -1,4 +1,4 @@
-import type { ReportedSite, RunReport, SiteScores } from '../../core/run-report.ts'
+import type { Incident, ReportedSite, RunReport, SiteScores } from '../../core/run-report.ts'
 import type { ReportEvent, RunResult } from '../../core/telemetry.ts'
 import type { RunProgress } from '../progress/run-progress.ts'
 import { MOST_SITES } from '../records/report-schema.ts'
@@ -9,7 +9,7 @@ const UNKNOWN: SiteScores = { steps: null, before: null, after: null, measuredLa
 
 /** What may leave a site. */
 export const shareable = <T extends SiteScores>(site: T): T =>
-  site.withheld ? { ...site, before: null, after: null, curve: [] } : site
+  site.withheld ? { ...site, before: null, after: null, curve: [], ...(site.incidents && { incidents: [] }) } : site
 
 export const shareableReport = (report: RunReport): RunReport => ({ ...report, sites: report.sites.map(shareable) })
 
@@ -67,7 +67,13 @@ export function mergeReports(earlier: RunReport | undefined, later: RunReport, a
   return { model: later.model, stoppedAt, ...(stoppedBy && { stoppedBy }), sites }
 }
 
+const latestOfKinds = (all: readonly Incident[]): Incident[] => [
+  ...new Map(all.map(each => [each.kind, each])).values(),
+]
+
 export function reportEvent({ sites, ...report }: RunReport): ReportEvent {
-  const listed = sites.slice(0, SITES_IN_EVENT).map(site => ({ ...site, curve: [] }))
+  const listed = sites
+    .slice(0, SITES_IN_EVENT)
+    .map(site => ({ ...site, curve: [], ...(site.incidents && { incidents: latestOfKinds(site.incidents) }) }))
   return { type: 'report', ...report, sites: listed, omitted: sites.length - listed.length }
 }

@@ -89,6 +89,7 @@ export class Scorecard {
       measuredLate: kept?.measuredLate ?? false,
       withheld: !(init.shareMetrics ?? !(saved?.withheld || privacy)),
       curve: kept?.curve.filter(([at]) => at <= step) ?? [],
+      ...(kept?.incidents && { incidents: kept.incidents }),
     }
     progress.start = kept?.start
     progress.log.endingMs = () => this.#endingMs()

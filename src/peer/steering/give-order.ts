@@ -30,11 +30,19 @@ export async function orderEnd(directory: string, signal: AbortSignal): Promise<
   return await orderRevocation(directory, endOf(await runIn(paths)), signal)
 }
 
-/** @param entry a peer's id or an invitation's serial @throws MurmurError `USAGE` without the run's key */
-export async function orderRevocation(directory: string, entry: string, signal: AbortSignal): Promise<Told> {
+/**
+ * @param entry a peer's id, an invitation's serial or an order. A function is called when the directory has the members' newest list
+ * @throws MurmurError `USAGE` without the run's key
+ */
+export async function orderRevocation(
+  directory: string,
+  entry: string | (() => Promise<string>),
+  signal: AbortSignal,
+): Promise<Told> {
   const paths = runPaths(directory)
   const { key, run } = await ownRun(paths)
-  if (await isLocked(paths.lock)) return await excludeFromRun(directory, entry).then(() => null)
+  const sign = async (): Promise<void> => excludeFromRun(directory, typeof entry === 'string' ? entry : await entry())
+  if (await isLocked(paths.lock)) return await sign().then(() => null)
   await using resources = new AsyncDisposableStack()
   // Another holder of the key may have signed a longer list, which this one has to extend.
   let known = await readRevocations(paths)
@@ -44,7 +52,7 @@ export async function orderRevocation(directory: string, entry: string, signal: 
   const access = new RunAccess({ clock }, { revocations: known, onRevocations })
   await visitMembers({ paths, run, access, ticketOf: peer => ticketForOne(key, run, peer) }, resources, signal)
   if (known) await saveRevocations(paths, known)
-  await excludeFromRun(directory, entry)
+  await sign()
   access.adopt(await readRevocations(paths))
   return await access.introduced()
 }

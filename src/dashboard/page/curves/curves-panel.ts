@@ -53,7 +53,8 @@ export function curvesPanel(root: HTMLElement): CurvesPanel {
     const { curves, selected } = shown
     const { over, log, smoothing } = controls.view
     const points = pointsOf(curves, positionsOf(curves, over), MAX_POINTS)
-    const common = { xs: points.xs, axis: horizontalAxis(over), log, smoothing }
+    const incidents = (curves.incidents ?? []).map(({ kind, time }) => ({ kind, x: positionOf(time)! }))
+    const common = { xs: points.xs, axis: horizontalAxis(over), log, smoothing, incidents }
     losses.show({ ...common, lines: lossLines(curves, selected, points.of) })
     for (const { curve, plot } of others) {
       const values = points.of(curves.swarm[curve])

@@ -23,6 +23,7 @@ export interface Drawing {
   readonly axis: HorizontalAxis
   readonly log: boolean
   readonly smoothing: number
+  readonly incidents?: readonly { x: number; kind: string }[]
 }
 
 /** What the page shows elsewhere for the moment shown, by a line's label: the heading shows the same. */

@@ -1,6 +1,7 @@
 import uPlot from 'uplot'
 import { element, setAttributes } from '../../../browser/element.ts'
 import type { Drawing, Figures, Line, PlotInit } from './drawing.ts'
+import { incidentLines } from './incident-lines.ts'
 import { plotOptions } from './plot-options.ts'
 import { indexAt, lastUpTo } from './series.ts'
 import { smoothed } from './smoothing.ts'
@@ -22,6 +23,7 @@ export function plot(init: PlotInit): Plot {
   const root = element('section', { class: 'plot' }, element('h2', {}, init.title, heading), area, nothing)
   area.hidden = true
   const later = element('div', { class: 'later' })
+  const incidents = element('div')
   const card = init.headed ? undefined : valuesCard(area, init.format)
   let drawn: uPlot | undefined
   let shape = ''
@@ -44,11 +46,19 @@ export function plot(init: PlotInit): Plot {
       shape = next
       zoomed = false
       const options = plotOptions(init, { lines: all, axis, log: positive, zoomed: () => zoomed }, area)
-      drawn = new uPlot({ ...options, hooks: { setCursor: [showValues], setScale: [noteZoom] } }, data, area)
-      drawn.over.append(later)
+      drawn = new uPlot(
+        { ...options, hooks: { setCursor: [showValues], setScale: [noteZoom], draw: [showIncidents] } },
+        data,
+        area,
+      )
+      drawn.over.append(incidents, later)
     }
     mark()
     showValues()
+  }
+
+  function showIncidents(plot: uPlot): void {
+    incidents.replaceChildren(...incidentLines(plot, drawing!))
   }
 
   function noteZoom(plot: uPlot, key: string): void {

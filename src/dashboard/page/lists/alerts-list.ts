@@ -7,6 +7,8 @@ import type { Attention } from '../attention.ts'
 const titles: Readonly<Record<AlertKind, string>> = {
   'loss-stagnating': 'Loss stagnates',
   'loss-diverged': 'Loss diverged',
+  'loss-spike': 'Loss spike',
+  'served-badly': 'Site served badly',
   'staleness-high': 'Stale exchanges',
   'exchange-success-low': 'Exchanges fail',
   'round-trip-slow': 'Slow exchanges',

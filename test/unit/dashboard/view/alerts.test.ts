@@ -37,6 +37,27 @@ const exchanges = (count: number, fields: (i: number) => Partial<ExchangeEvent>)
   ...Array.from({ length: count }, (_, i) => exchangeEvent({ ...fields(i), id: `${i}`, time: BEGIN + i })),
 ]
 
+test('what the sites find wrong with the model stands as an alert until they withdraw it', t => {
+  const told = (...reasons: string[]): Recorded => ({
+    ...training,
+    type: 'concerns',
+    concerns: reasons.map(reason => ({ reason, message: '' })),
+  })
+  t.deepEqual(standing([training, told('served-badly', 'loss-spike')]), ['loss-spike', 'served-badly'])
+  t.deepEqual(standing([training, told('loss-spike'), told()]), [])
+})
+
+test('a run that ends with a remedy gets no tick, although nobody is missing', t => {
+  const result = { model: 'a', finalMean: true, sharedWith: [], notSharedWith: [], missing: [] }
+  const levels = [null, 'Compare the labels.'].map(remedy => {
+    const swarm = emptySwarm()
+    observe(swarm, { ...training, type: 'result', ...result, remedy })
+    observe(swarm, { ...training, state: 'stopped' })
+    return swarmState(swarm, BEGIN + 10, context).health.level
+  })
+  t.deepEqual(levels, ['finished', 'warning'])
+})
+
 test('a loss that falls raises nothing, one that stands still or is not finite does', t => {
   t.deepEqual(standing(losses(400, i => 5 * 0.99 ** i)), [])
   t.deepEqual(standing(losses(400, i => 2 + 1e-6 * (400 - i))), ['loss-stagnating'])

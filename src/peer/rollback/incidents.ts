@@ -1,0 +1,87 @@
+import { remember } from '../../core/remember.ts'
+import type { Incident, SiteScores } from '../../core/run-report.ts'
+import { type ConcernsEvent, warn } from '../../core/telemetry.ts'
+import type { Status } from '../../network/membership/status.ts'
+import type { PeerId } from '../../network/transport.ts'
+import type { Concerns } from '../comparison/concerns.ts'
+import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
+import { LossSpike } from './loss-spike.ts'
+
+const MOST = { ofKind: 12, peers: 256 }
+
+/** Milliseconds between two looks at the other sites' concerns, which they could change at any rate, and between two partitions. */
+const MS = { look: 2000, partitions: 15_000 }
+
+interface IncidentsComponents extends Pick<SwarmMemberComponents, 'clock' | 'telemetry'> {
+  member: SwarmMember
+  concerns: Concerns
+  scores: SiteScores
+}
+
+/** Notices what disturbs a run, and records it for the alerts, the charts and the report. */
+export class Incidents {
+  readonly #c: IncidentsComponents
+  #spike = new LossSpike()
+  /** When each peer was last heard, and this site's step then. */
+  readonly #heard = new Map<PeerId, Pick<Status, 'startedAt'> & { at: number; step: number; isLost?: true }>()
+  #concerns: ConcernsEvent['concerns'] = []
+  #lookedAt = -Infinity
+  #healedAt = -Infinity
+
+  constructor(components: IncidentsComponents) {
+    this.#c = components
+    components.member.membership.watch(({ change, peer }) => {
+      const heard = this.#heard.get(peer)
+      if (heard && change === 'lost') heard.isLost = true
+    })
+  }
+
+  get hasSpike(): boolean {
+    return this.#spike.holds
+  }
+
+  note(kind: Incident['kind'], step: number = this.#c.member.progress.step, agoMs?: number): void {
+    const { scores, telemetry } = this.#c
+    const { incidents = [] } = scores
+    const oldest = incidents.filter(each => each.kind === kind).at(-MOST.ofKind)
+    scores.incidents = [...incidents.filter(each => each !== oldest), { kind, step }]
+    telemetry.record({ type: 'incident', kind, step, agoMs })
+  }
+
+  /** A lost peer that returns without a restart was cut off, or asleep. */
+  onStatus(peer: PeerId, { startedAt }: Status): void {
+    const { clock, member } = this.#c
+    const [before, at] = [this.#heard.get(peer), clock.now()]
+    remember(this.#heard, peer, { startedAt, at, step: member.progress.step }, MOST.peers)
+    if (!before?.isLost || before.startedAt !== startedAt || at - this.#healedAt < MS.partitions) return
+    this.#healedAt = at
+    this.note('partition', before.step, at - before.at)
+  }
+
+  onStep(loss: number): void {
+    const { concerns, clock, scores, member } = this.#c
+    const held = this.#spike.holds
+    if (!member.isLeftOut) this.#spike.add(loss, scores.before?.loss)
+    const { holds } = this.#spike
+    if (holds && !held) this.note('spike')
+    concerns.set('spike', holds)
+    if (holds !== held || clock.now() - this.#lookedAt >= MS.look) this.#look()
+  }
+
+  /** An earlier model has its own usual loss. */
+  onRollback(): void {
+    this.#spike = new LossSpike()
+    this.note('rollback')
+  }
+
+  #look(): void {
+    const { concerns, clock, telemetry } = this.#c
+    const [before, now] = [this.#concerns, concerns.standing]
+    this.#lookedAt = clock.now()
+    if (JSON.stringify(before) === JSON.stringify(now)) return
+    this.#concerns = now
+    telemetry.record({ type: 'concerns', concerns: now })
+    const [earlier, spike] = [before, now].map(list => list.find(({ reason }) => reason === 'loss-spike'))
+    if (spike && !earlier) warn(telemetry, spike.reason, spike.message)
+  }
+}

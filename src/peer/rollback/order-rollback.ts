@@ -1,0 +1,66 @@
+import { join } from 'node:path'
+import { MurmurError } from '../../core/errors.ts'
+import { endOf, rollbackOf, rollbacksIn } from '../../network/access/revocations.ts'
+import { latestPaged, writeCheckpoint } from '../checkpoint/checkpoint.ts'
+import { readPagedCheckpoint } from '../checkpoint/checkpoint-file.ts'
+import { bareState } from '../checkpoint/model-state.ts'
+import { isDirectory } from '../checkpoint/open-checkpoint.ts'
+import { readRunSpecification, runPaths } from '../checkpoint/run-directory.ts'
+import { ownRun } from '../joining/invite.ts'
+import { readRevocations } from '../joining/run-key.ts'
+import { runFeatures } from '../specification/run-features.ts'
+import { orderRevocation, type Told } from '../steering/give-order.ts'
+
+function refuse(message: string): never {
+  throw new MurmurError({ code: 'USAGE', message })
+}
+
+/**
+ * Orders all sites back to a kept model. That is copied first, since the peer may replace the original at any moment.
+ * @param to a checkpoint or a folder of them. @default the best model
+ * @throws MurmurError `USAGE`, `RUN_MISMATCH`, `CHECKPOINT_INVALID`, `STORAGE_FAILED`
+ */
+export async function orderRollback(
+  directory: string,
+  to: string | undefined,
+  signal: AbortSignal,
+): Promise<{ path: string; step: number; told: Told }> {
+  const paths = runPaths(directory)
+  const { run } = await ownRun(paths)
+  const specification = (await readRunSpecification(paths)) ?? refuse(`${paths.root} holds no run`)
+  const features = runFeatures(specification)
+  if (
+    features.stages ||
+    features.slices ||
+    features.experts ||
+    features.mixture ||
+    specification.averaging.algorithm === 'none'
+  )
+    refuse('A rollback needs sites that all hold the whole model, and average it')
+  const [expected, best] = [{ runId: run }, join(paths.root, 'best')]
+  const last = (await latestPaged(paths.checkpoints, expected))?.state
+  if (last?.progress?.result || (await readRevocations(paths))?.revoked.includes(endOf(run)))
+    refuse(`The run has ended. If its sites validated, its best model is in ${best}`)
+  if (!last?.hosts) refuse(`${paths.root} has not trained: give the order at a site that does, with a copy of run.key`)
+  const found =
+    to === undefined || (await isDirectory(to))
+      ? await latestPaged(to ?? best, expected)
+      : { path: to, state: await readPagedCheckpoint(to, expected) }
+  if (!found)
+    refuse(
+      `${to ? `${to} holds no checkpoint` : 'No model has been validated yet'}: name one of ${paths.checkpoints} with --to`,
+    )
+  const { path, state } = found
+  const { step, progress } = state
+  // A model that was set aside may hold one site's own update, which a secure run must never send.
+  if (!state.hosts || progress?.isLeftOut)
+    refuse(`${path} is one site's own model: expected the best model or a checkpoint`)
+  const version = progress?.modelVersion ?? { done: progress?.done, position: step, sites: {} }
+  const entry = async (): Promise<string> => {
+    const rollbacks = 1 + rollbacksIn(await readRevocations(paths), run)
+    const kept = { ...state, ...bareState(step), progress: { sites: [], modelVersion: { ...version, rollbacks } } }
+    await writeCheckpoint(join(paths.root, 'rollback'), kept, { keep: 1, replacesNewer: true })
+    return rollbackOf(run, rollbacks)
+  }
+  return { path, step, told: await orderRevocation(directory, entry, signal) }
+}
