@@ -257,7 +257,7 @@ class TrainingPeer implements Peer {
     if (part) await this.#scorecard.measureBefore(signal)
     this.#enter('training')
     this.#interrupted = signal
-    this.#validation.start(signal)
+    this.#validation.start(signal, this.#scorecard.first)
     this.#checkpoint.start() // so that a crash in the first minutes costs no second state transfer
     await this.#trainWithPauses(signal)
   }

@@ -84,7 +84,7 @@ const CHECKS: Record<string, (play: Play) => Iterable<string>> = {
 
   *'true report'(play) {
     if (isCalm(play))
-      for (const { by, message } of play.all('warning').filter(({ message }) => !/disk is full/.test(message)))
+      for (const { by, message } of play.all('warning').filter(({ message }) => !/disk is full|no space/.test(message)))
         yield `${by} warns without a fault: ${message}`
     if (!endsTogether(play)) return
     const held = heldBy(play, play.models.a!)

@@ -1,4 +1,4 @@
-import { messageOf } from '../../src/core/errors.ts'
+import { MurmurError, messageOf } from '../../src/core/errors.ts'
 import { sharedFloats } from '../../src/core/parameters.ts'
 import { random } from '../../src/core/random.ts'
 import type { TelemetryEvent } from '../../src/core/telemetry.ts'
@@ -206,7 +206,8 @@ export class Play {
       kind === 'full-disk' && sites.includes(site) && at <= this.#now && this.#now < Math.min(to, this.orderAt)
     return {
       write: async state => {
-        if (dead.aborted || this.life.faults.some(isFull)) throw new Error('The disk is full')
+        if (dead.aborted || this.life.faults.some(isFull))
+          throw new MurmurError({ code: 'STORAGE_FAILED', message: 'The disk is full', details: { cause: 'ENOSPC' } })
         this.checkpoints[site] = structuredClone({ ...state, parameters: state.parameters.slice() })
         return { path: site, bytes: 0 }
       },

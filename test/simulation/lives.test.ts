@@ -11,6 +11,7 @@ const SEEDS = {
   813: 'a site restarts from step 0 of 100,000',
   541: 'only the founder accepts connections',
   3: 'a site of a secure run meets NaN',
+  114: 'the site with the newest model meets NaN',
 }
 
 for (const [seed, title] of Object.entries(SEEDS))

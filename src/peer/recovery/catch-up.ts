@@ -83,6 +83,10 @@ export class CatchUp {
     const { transport, member, progress } = this.#c
     const { hasModel, isSlow } = this.#init
     const others = leaders.filter(({ peer }) => peer !== transport.id)
+    // After NaN, its checkpoint is then better than their model, which would replace that.
+    const wasLeftOut = member.isLeftOut || this.#init.resumed?.progress?.isLeftOut
+    if (!hasModel && !wasLeftOut && others.length > 0 && others.every(each => progress.models.isOlder(each)))
+      return false
     if (!hasModel || this.#download.added.length > 0) return await this.#fetch(others, [])
     const isOutranked = others.length > 0 && others.length === leaders.length
     const ahead = isOutranked ? others.map(({ peer }) => peer) : this.#aheadBySteps()

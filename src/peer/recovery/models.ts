@@ -1,4 +1,4 @@
-import { type ModelVersion, stepsOf } from '../../core/model-version.ts'
+import { type ModelVersion, outranks, stepsOf } from '../../core/model-version.ts'
 import { remember } from '../../core/remember.ts'
 import { sha256Of } from '../../core/sha256.ts'
 import { isEstablished, type Status } from '../../network/membership/status.ts'
@@ -191,6 +191,11 @@ export class Models {
       if (leaders.length !== 1 || rest.length === 1 || this.#believes(lone!, groups, hasModel)) return leaders
       rest = rest.filter(group => !group.includes(lone!))
     }
+  }
+
+  /** Whether a site holds less work, and not just because it has yet to count this one's latest steps. */
+  isOlder({ peer, version }: Holder): boolean {
+    return !this.#levelAt.has(peer) && outranks(this.#c.history.version, version)
   }
 
   /** Steps of all sites that are in this site's model and not in that one. */
