@@ -1,6 +1,8 @@
 """`all-reduce` beside PyTorch's own DDP. Every site is a forked process."""
 
+from contextlib import suppress
 from functools import partial
+from pathlib import Path
 
 import pytest
 import torch
@@ -107,6 +109,27 @@ def test_every_step_equals_that_of_ddp(make, sparse, take_step):
 
     run_ranks(rank, partial(site, 0), partial(site, 1))
     assert_close("ddp-0", 0, 1)
+
+
+def test_a_site_that_returns_without_its_optimizer_gets_the_other_s():
+    def session(index, last):
+        model = Network()
+        optimizer = torch.optim.AdamW(model.parameters(), 0.03)
+        with suppress(KeyboardInterrupt), connect(index, 2, model, optimizer) as swarm:
+            while swarm.steps < last:
+                swarm.step(plain_step(model, optimizer, index, swarm.steps))
+                optimizer.zero_grad()
+            if last < STEPS:
+                raise KeyboardInterrupt
+            torch.save(weights(model), f"{index}.pt")
+
+    def returning():
+        session(1, 13)
+        Path("site-1/optimizer.pt").unlink()
+        session(1, STEPS)
+
+    run_ranks(lambda: None, partial(session, 0, STEPS), returning)
+    assert_close(0, 1)
 
 
 @pytest.mark.parametrize("kind", ["fsdp", "zero"])

@@ -3,10 +3,10 @@ import json
 import pytest
 import torch
 from safetensors.torch import load_file
-from support import LOCAL, events, murmur, network, train_step, vector
+from support import LOCAL, events, murmur, network, train_step, until, vector
 
 import murmur_mesh
-from murmur_mesh import MurmurError, MurmurWarning
+from murmur_mesh import MurmurError
 
 
 def with_adam(seed=0):
@@ -67,18 +67,41 @@ def test_an_interrupted_run_resumes_exactly_under_the_same_invitation():
     assert "load a checkpoint with safetensors" in murmur("generate", "my run").stderr
 
 
+def test_a_script_without_a_block_reaches_its_end_with_the_stopped_run_s_model():
+    model, optimizer = with_adam()
+    swarm = murmur_mesh.start(model, optimizer, directory="run", **LOCAL)
+    swarm.step(train_step(model, optimizer))
+    assert murmur("stop", "run").returncode == 0
+    until(lambda: swarm.step(train_step(model, optimizer)) or swarm.progress == 1)
+    with pytest.warns(murmur_mesh.MurmurWarning, match="further steps are undone"):
+        until(lambda: swarm.step(train_step(model, optimizer)) or swarm.result)
+    swarm.step(train_step(model, optimizer))
+    murmur_mesh.load(final := network(), "run")
+    assert torch.equal(vector(model), vector(final))
+    swarm.close()
+
+
+def test_a_loop_that_skipped_steps_has_made_its_plan_and_was_first_measured_untrained():
+    model, optimizer = with_adam()
+    first = vector(model)
+    with murmur_mesh.start(
+        model, optimizer, total_steps=10, evaluate=lambda: first.dist(vector(model)), **LOCAL
+    ) as swarm:
+        for batch in range(10):
+            swarm.step(1.0 if batch in (0, 4) else train_step(model, optimizer))  # as under GradScaler
+    assert events(swarm.directory, "progress")[-1]["done"] == 1
+    assert events(swarm.directory, "evaluation")[0]["loss"] == 0
+
+
 def test_micro_batches_count_as_one_step():
     model, optimizer = with_adam()
-    model[0].bias.requires_grad_(False)
     with murmur_mesh.start(model, optimizer, **LOCAL) as swarm:
         for batch in range(6):
             if batch % 3 == 2:
                 optimizer.step()
             swarm.step(torch.tensor(float(batch), requires_grad=True), tokens=5)
-        model[0].bias.requires_grad_(True)
         optimizer.step()
-        with pytest.warns(MurmurWarning, match="0.bias was frozen"):
-            swarm.step(float("nan"))
+        swarm.step(float("nan"))
     steps = [(event["step"], event["loss"], event["tokens"]) for event in events(swarm.directory, "step")]
     assert steps == [(1, 1, 15), (2, 4, 30), (3, None, 30)]
 

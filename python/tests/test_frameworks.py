@@ -6,8 +6,8 @@ import lightning
 import pytest
 import torch
 from safetensors.torch import load_file
-from support import LOCAL, PATIENT, events, shift
-from transformers import Trainer, TrainerCallback, TrainingArguments
+from support import LOCAL, PATIENT, events, shift, until
+from transformers import EarlyStoppingCallback, Trainer, TrainerCallback, TrainingArguments
 
 import murmur_mesh
 import murmur_mesh.lightning
@@ -83,6 +83,41 @@ def test_the_last_checkpoint_is_the_final_mean(fit, stops_early):
         saved = fit(model, swarm.invitation, stops_early=stops_early, **LOCAL)
     torch.testing.assert_close(saved, partner.state_dict())
     torch.testing.assert_close(saved, model.state_dict())
+
+
+def stop_with_trainer(model, invitation):
+    often = {"eval_strategy": "steps", "eval_steps": 2, "metric_for_best_model": "loss", "save_strategy": "no"}
+    args = TrainingArguments("out", max_steps=5000, learning_rate=0, use_cpu=True, disable_tqdm=True, **often)
+    callbacks = [murmur_mesh.MurmurCallback(invitation, skip_steps=False, **LOCAL), EarlyStoppingCallback()]
+    Trainer(model, args, train_dataset=DATA, eval_dataset=DATA[:1], callbacks=callbacks).train()
+
+
+def stop_with_lightning(model, invitation):
+    model.on_train_epoch_end = lambda: model.log("score", 1.0)
+    stop = lightning.pytorch.callbacks.EarlyStopping("score", patience=1)
+    callbacks = [murmur_mesh.lightning.MurmurCallback(invitation, skip_steps=False, **LOCAL), stop]
+    trainer = lightning.Trainer(max_steps=5000, accelerator="cpu", logger=False, callbacks=callbacks)
+    trainer.fit(model, torch.utils.data.DataLoader(DATA, 8))
+
+
+@pytest.mark.parametrize("fit", [stop_with_trainer, stop_with_lightning])
+def test_early_stopping_waits_for_the_other_site_and_then_ends_both(fit):
+    model, partner = Model(), Model()
+    swarm = murmur_mesh.start(partner, None, settings=PATIENT, wait_for=2, total_steps=5000, **LOCAL)
+
+    def take_part():
+        with swarm:
+            until(lambda: model.batches >= 20, swarm)
+            swarm.propose_stop()
+            until(lambda: swarm.progress == 1, swarm)
+
+    with ThreadPoolExecutor() as pool:
+        ended = pool.submit(take_part)
+        with pytest.warns(murmur_mesh.MurmurWarning, match="Early stopping waits"):
+            fit(model, swarm.invitation)
+        ended.result()
+    assert 20 <= model.batches < 200
+    torch.testing.assert_close(model.state_dict(), partner.state_dict())
 
 
 @pytest.mark.parametrize("fit", [with_trainer, with_lightning])

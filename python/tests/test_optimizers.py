@@ -2,12 +2,13 @@ import os
 import signal
 import time
 from contextlib import closing
+from pathlib import Path
 
 import pytest
 import torch
 from opacus import GradSampleModule
 from opacus.optimizers import DPOptimizer
-from support import HANG_SECONDS, LOCAL, events, network, shift, train_step
+from support import HANG_SECONDS, LOCAL, events, network, shift, train_step, until
 
 import murmur_mesh
 from murmur_mesh._optimizer import WatchedOptimizer
@@ -53,6 +54,17 @@ def test_opacus_steps_and_withholds_its_loss():
         for _ in range(3):
             swarm.step(train_step(model, optimizer))
     assert [event["loss"] for event in events(swarm.directory, "step")] == [None] * 3
+
+
+def test_a_periodic_checkpoint_includes_the_optimizer():
+    model = network()
+    optimizer, later = (torch.optim.Adam(model.parameters()) for _ in range(2))
+    with murmur_mesh.start(model, optimizer, directory="run", settings={"checkpoint.every": 5}, **LOCAL) as swarm:
+        file = Path("run/optimizer.pt")
+        until(lambda: swarm.step(train_step(model, optimizer)) or (file.exists() and torch.load(file)["step"] >= 5))
+        with closing(WatchedOptimizer(later, model, SITE)) as watched:  # as after SIGKILL, and catching up
+            watched.resume(file.parent, swarm.steps + 3)
+    torch.testing.assert_close(later.state_dict()["state"], optimizer.state_dict()["state"])
 
 
 def test_sigterm_saves():

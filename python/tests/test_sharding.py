@@ -2,6 +2,8 @@
 
 import multiprocessing
 import os
+import signal
+import time
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -18,7 +20,7 @@ from torch.distributed.tensor.parallel import ColwiseParallel, parallelize_modul
 from torch.nn.parallel import DistributedDataParallel
 
 import murmur_mesh
-from murmur_mesh import MurmurError
+from murmur_mesh import MurmurError, _termination
 from murmur_mesh._requests import Request
 
 STEPS = 24
@@ -139,6 +141,32 @@ def test_ranks_resume_exactly(kind):
     run_ranks(rank)
 
 
+@pytest.mark.parametrize(("kind", "is_stuck"), [("fsdp", True), ("zero", False)])
+def test_preempted_ranks_save_one_step(monkeypatch, kind, is_stuck):
+    """Rank 0 is in a collective. A stuck rank 1 never gets there, as when the signal has killed its data loader."""
+    monkeypatch.setattr(_termination, "GRACE_SECONDS", 0.2 if is_stuck else HANG_SECONDS)
+
+    def rank():
+        model, optimizer = build(kind)
+        dist.all_gather_object(processes := [0, 0], os.getpid())
+        with (
+            suppress(SystemExit, RuntimeError),
+            murmur_mesh.start(model, optimizer, directory="site", **LOCAL) as swarm,
+        ):
+            for step in range(STEPS):
+                if (step, dist.get_rank()) == (5, 1):
+                    time.sleep(0.5)
+                    for process in processes:
+                        os.kill(process, signal.SIGTERM)
+                    time.sleep(HANG_SECONDS * is_stuck)
+                swarm.step(train_step(model, optimizer))
+        os._exit(0)  # the ranks' collectives no longer match
+
+    run_ranks(rank)
+    assert events("site", "checkpoint")[-1]["step"] == 5
+    assert [torch.load(file)["step"] for file in Path("site").glob("optimizer-*.pt")] == [5, 5]
+
+
 @pytest.mark.parametrize("kind", ["fsdp", "zero"])
 def test_the_leader_reaches_all_weights_and_moments_without_a_collective(kind):
     def rank():
@@ -149,7 +177,7 @@ def test_the_leader_reaches_all_weights_and_moments_without_a_collective(kind):
         model, optimizer = build(kind)
         with murmur_mesh.start(model, optimizer, **LOCAL) as swarm:
             swarm.step(train_step(model, optimizer))
-            answer, ones, before = swarm._requests.answer, np.ones(length, np.float32), weights(model)
+            answer, ones, before = swarm._training.requests.answer, np.ones(length, np.float32), weights(model)
             if dist.get_rank() == 0:  # the other one waits at the barrier
                 answer(Request("add", 7, length), ones)
                 answer(Request("mix-moment", 7, length, "first", 0.5), ones)

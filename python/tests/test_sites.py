@@ -1,6 +1,8 @@
 """Sites that differ in classes, size and speed, judged by the model that each ends with."""
 
+import re
 import time
+from pathlib import Path
 
 import numpy as np
 import pytest
@@ -64,13 +66,26 @@ def run(sites, options, settings=None):
     return [site.swarm.result for site in sites]
 
 
-def test_unequal_sites_end_with_one_model_near_the_pooled_one():
+def test_unequal_sites_end_with_one_model_near_the_pooled_one(capsys):
     sites = [Site([0, 1], 400), Site([2, 3], 200, 0.02), Site([4, 5], 80, 0.2)]
     results = run(sites, lambda site: {"total_steps": site.steps, "examples": len(site.labels), "evaluate": site.loss})
     (pooled := Site(list(range(6)), 680)).train()
     assert min(site.accuracy() for site in sites) > pooled.accuracy() - 0.05
     assert len({result.model for result in results}) == 1
     assert (sorted(results[0].shared_with), results[0].missing, results[0].remedy) == (["b", "c"], {}, None)
+
+    def train(model, steps):
+        site = Site([4, 5], steps)
+        site.model, site.optimizer = model, torch.optim.AdamW(model.parameters(), 0.01)
+        site.train()
+
+    manual = (Path(__file__).parents[2] / "docs/pytorch.md").read_text()
+    exec(re.search(r"def compare\(.*?(?=```)", manual, re.S)[0], recipe := {"torch": torch, "murmur_mesh": murmur_mesh})
+    inputs, labels = examples(500, list(range(6)))
+    scores = lambda model: model(inputs).argmax(1) == labels  # noqa: E731
+    recipe["compare"](lambda: Site([0], 1).model, train, scores, sites[2].swarm.directory, 80)
+    rows = re.findall(r"(\S+) ± (\S+)", capsys.readouterr().out)
+    assert [float(gain) > float(margin) for gain, margin in rows] == [False, False, True, True]
 
 
 def test_sparse_sites_share_statistics_and_keep_local_tensors():

@@ -173,17 +173,44 @@ def test_another_model_is_refused_with_the_first_tensor_that_differs():
         assert "murmur_mesh.join" in murmur("join", founder.invitation, "--listen", LOCAL["listen"], "--no-mdns").stderr
 
 
-def test_nan_never_leaves_a_peer():
-    healthy, diverged = network(), network()
-    before = vector(healthy)
-    with mesh([healthy, diverged]) as swarms:
-        until(lambda: all(swarm.exchanges > 0 for swarm in swarms), *swarms)
-        diverged[3].weight.data[0, 5] = torch.nan
-        with pytest.warns(MurmurWarning, match=r"3\.weight holds NaN"):
-            until(lambda: swarms[0].peers == swarms[1].peers == 1, *swarms)
-        with pytest.warns(MurmurWarning, match="keeps its own parameters"):
-            swarms[1].close()
-    assert torch.equal(vector(healthy), before)
+@pytest.mark.parametrize(("algorithm", "fault"), [("pairwise", "nan"), ("sparse", "nan"), ("sparse", "reload")])
+def test_spoilt_weights_never_leave_a_site_which_gets_the_common_model_back(algorithm, fault):
+    models = [network(), network()]
+    optimizers = [torch.optim.Adam(model.parameters()) for model in models]
+    before = models[0][0].weight.detach().clone()
+    with mesh(models, EAGER | {"averaging.algorithm": algorithm}, optimizers, total_steps=20) as swarms:
+
+        def train(index):
+            for step in range(20):
+                if (index, step) == (1, 10):
+                    shift(models[1], torch.nan if fault == "nan" else 0.5)
+                swarms[index].step(train_step(models[index], optimizers[index]))
+                assert (models[index][0].weight - before).abs().max() < 0.1
+
+        together(train, [0, 1])
+    assert spread(*models) == 0
+    assert optimizers[1].state[models[1][0].weight]["step"] == 9
+    heard = [event["reason"] for event in events(swarms[0].directory, "warning")]
+    assert ("site-diverged" if fault == "nan" else "reload-refused") in heard
+
+
+def test_a_lone_site_raises_on_nan():
+    with murmur_mesh.start(model := network(), None, **LOCAL) as swarm:
+        swarm.step(1.0)
+        shift(model, torch.nan)
+        with pytest.raises(MurmurError, match="NaN"), swarm:
+            swarm.step(torch.nan)
+
+
+def test_sites_whose_frozen_weights_differ_in_one_value_do_not_share_a_model():
+    models = [network(), network()]
+    for index, model in enumerate(models):
+        model[0].weight.requires_grad_(False)[5, 3] = index
+    with mesh(models) as swarms:
+        together(lambda swarm: swarm.step(1.0), swarms)
+    for swarm in swarms:
+        assert (swarm.result.model, swarm.result.shared_with) == (swarms[0].result.model, [])
+        assert "Tensors that are not averaged differ" in swarm.result.remedy
 
 
 def test_a_byzantine_peer_is_clipped_then_refused():

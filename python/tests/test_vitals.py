@@ -1,4 +1,5 @@
 import threading
+from contextlib import closing
 
 import pytest
 import torch
@@ -48,6 +49,7 @@ def test_readings_are_of_the_own_step_whatever_partners_add(loop):
         gradient = loop.model[1].weight.grad.square().mean().sqrt().item()
         variance = loop.inputs.var(0).mean().item()
         expected = {"rate SGD": 0.5, "gradient": gradient, "update": gradient / 2, "statistic 0.running_var": variance}
+        expected["statistic 0.running_mean"] = loop.inputs.mean(0).square().mean().item()
         assert readings == pytest.approx(expected, rel=1e-3)
 
 
@@ -64,6 +66,12 @@ def test_a_hand_written_warm_up_gives_its_slope_and_then_its_rate(loop):
         loop.optimizer.param_groups[0]["lr"] = rate
         rates += [each for each in loop.step().items() if "rate" in each[0]]
     assert rates == [("rate SGD, in warm-up", 0.125), ("rate SGD, in warm-up", 0.125), ("rate SGD", 0.25)]
+
+
+def test_a_loop_that_resumes_after_a_plateau_still_names_its_full_rate(loop):
+    loop.optimizer.param_groups[0]["lr"] = 0.005
+    with closing(Vitals([], lambda: [loop.optimizer], private=False)) as resumed:
+        assert resumed.take(111) == [{"measure": "rate", "of": "SGD", "value": 0.005, "ceiling": 0.5}]
 
 
 @pytest.mark.parametrize(

@@ -77,6 +77,13 @@ for (const algorithm of ['pairwise', 'sparse']) {
     for (const id of 'abc') t.like(run.result(id), { model: run.result('a').model, missing: [], remedy: null })
   })
 
+  test.serial(`${algorithm}: an exclusion ends with its cause`, async t => {
+    const run = await train({ a: {}, b: {}, c: { rate: 1000, mendsRateAt: 12 } })
+    t.is(run.said('a', 'site-differs').length, 1)
+    t.true(run.accuracy([...'abc']) > 0.85)
+    for (const id of 'abc') t.like(run.result(id), { model: run.result('a').model, missing: [], remedy: null })
+  })
+
   test.serial(`${algorithm}: nobody waits for a site that was left out and has gone`, async t => {
     const run = await train({ a: {}, b: {}, c: { rate: 100, stops: 6 } })
     t.true(run.seconds < 60)
@@ -126,4 +133,10 @@ test.serial('a site with wrong labels is told to check its own', async t => {
   const right = { shift: 0, rate: 4 }
   const run = await trainLoops({ a: right, b: right, c: right, g: { shift: 1 } })
   t.regex(run.said('g', 'model-worse')[0]!.message, /check this site's labels/)
+  for (const id of 'ag') {
+    const [warning, ...others] = run.said(id, 'served-badly')
+    t.true(warning!.at < run.all(id, 'step').at(-1)!.at)
+    t.deepEqual(others, [])
+    t.regex(run.result(id).remedy!, /^At g, the common model does badly/)
+  }
 })

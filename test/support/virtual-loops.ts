@@ -27,6 +27,8 @@ export interface VirtualLoop {
   stops?: number
   /** After it has stopped, it starts again without its mistakes. */
   mends?: boolean
+  /** The step from which its rate is right, without a restart. */
+  mendsRateAt?: number
   hasPlan?: boolean
   shareMetrics?: boolean
   /** Added to its labels. A site that gives this has all classes; the others have two each. */
@@ -67,13 +69,14 @@ function loopOf(
   time: VirtualTime,
   endMs: number,
 ): ExternalTrainer {
-  const { rate = 1, inputs = 1, loss: factor = 1, step: seconds = 0.4, hasPlan = true, shift } = site
+  const { inputs = 1, loss: factor = 1, step: seconds = 0.4, hasPlan = true, shift } = site
   const batch = (seed: string, count: number) =>
     examples(seed, shift === undefined ? classesOf(id) : [...centres.keys()], count).map(({ x, label }) => ({
       x,
       label: (label + (shift ?? 0)) % CLASSES,
     }))
   const train = (step: number): ExternalStep => {
+    const rate = step < (site.mendsRateAt ?? Infinity) ? (site.rate ?? 1) : 1
     const gradient = new Float32Array(WEIGHTS)
     let loss = 0
     for (const { x, label } of batch(`${id} ${step}`, BATCH))
@@ -95,6 +98,7 @@ function loopOf(
     tensors,
     plan: hasPlan ? { steps: STEPS, skips: true } : {},
     evaluatesFirst: true,
+    recover() {}, // plain SGD has no state
     evaluate: () => batch('held', 50).reduce((sum, { x, label }) => sum - Math.log(softmax(values, x)[label]!) / 50, 0),
     read: (offset, into) => into.set(values.subarray(offset, offset + into.length)),
     write: (offset, given) => values.set(given, offset),

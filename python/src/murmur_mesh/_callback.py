@@ -1,5 +1,6 @@
 """Connects transformers' `Trainer`, and so TRL's trainers, to a swarm."""
 
+import inspect
 import math
 import os
 import threading
@@ -11,10 +12,11 @@ from typing import Any
 import torch
 from torch import nn
 from transformers import TrainerCallback, TrainerControl, TrainerState, TrainingArguments
+from transformers.trainer_callback import CallbackHandler
 from typing_extensions import Unpack
 
 from ._errors import RunEnded, warn
-from ._joining import Joining, advance, examples_of
+from ._joining import Joining, advance, examples_of, vote_to_stop
 from ._sharding import unsupported
 from ._swarm import Options, Swarm
 
@@ -57,6 +59,8 @@ class MurmurCallback(TrainerCallback):
             scheduler = kwargs["lr_scheduler"]
             advance(getattr(scheduler, "scheduler", scheduler), skipped)  # accelerate may wrap it
             state.global_step += skipped
+        if handler := _calling_handler():
+            handler.callbacks = [*(each for each in handler.callbacks if type(each) is not _Vote), _Vote(self.swarm)]
         # Callbacks see the loss only when it is logged. The hook is weak, as the swarm holds the model.
         on_forward = weakref.WeakMethod(self._on_forward)
         hook = torch.compiler.disable(lambda *passed: (method := on_forward()) and method(*passed))
@@ -113,6 +117,33 @@ class MurmurCallback(TrainerCallback):
             self._tokens += ids.numel()
         elif (labels := inputs.get("labels")) is not None:
             self._tokens += len(labels)
+
+
+class _Vote(TrainerCallback):
+    """Turns a stop after an evaluation into a vote. It must come last, to see what the other callbacks have decided."""
+
+    def __init__(self, swarm: Swarm) -> None:
+        self._swarm = swarm
+        self._must_stop = False
+
+    def on_step_end(self, args: TrainingArguments, state: TrainerState, control: TrainerControl, **kwargs: Any) -> None:
+        self._must_stop = control.should_training_stop  # the last step, or a limit on time
+
+    on_epoch_end = on_step_end
+
+    def on_evaluate(self, args: TrainingArguments, state: TrainerState, control: TrainerControl, **kwargs: Any) -> None:
+        if control.should_training_stop and not (self._must_stop or self._swarm.result):
+            # After an epoch, Trainer would save nothing more, so the next step ends the run instead.
+            control.should_training_stop = vote_to_stop(self._swarm) and args.eval_strategy == "steps"
+
+
+def _calling_handler() -> CallbackHandler | None:
+    """Trainer gives a callback no other way to its list of callbacks."""
+    frame = inspect.currentframe()
+    while frame := frame and frame.f_back:
+        if isinstance(handler := frame.f_locals.get("self"), CallbackHandler):
+            return handler
+    return None
 
 
 def _abandon(resources: ExitStack, process: int) -> None:

@@ -15,13 +15,13 @@ from ._site_state import FILE, assign
 
 
 def load(model: nn.Module, path: str | os.PathLike[str]) -> None:
-    """Loads a checkpoint, or a run directory's latest, with that site's constants and local tensors.
+    """Loads a checkpoint, or the latest in a run directory or folder, with that site's constants and local tensors.
 
     Frozen weights are in neither, so build the model as for training.
     """
     file = Path(path).expanduser().absolute()
     if file.is_dir():
-        file = max(file.glob("checkpoints/*.safetensors"), default=file)
+        file = max([*file.glob("checkpoints/*.safetensors")] or file.glob("*.safetensors"), default=file)
     if not file.is_file():
         raise MurmurError(f"Expected a checkpoint or a run directory that has one, got {path}")
     try:

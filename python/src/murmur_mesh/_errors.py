@@ -1,5 +1,7 @@
 import warnings
 
+VALUES_INVALID = 42
+
 
 class MurmurError(RuntimeError):
     """The peer could not start or join. `exit_code` is one of docs/exit-codes.md."""
@@ -10,7 +12,10 @@ class MurmurError(RuntimeError):
 
 
 class RunEnded(SystemExit):
-    """From `swarm.step`: the organizer has ended the run, or this site has left it. The `with` block swallows it."""
+    """From `swarm.step`: the organizer has ended the run, or this site has left it. The `with` block swallows it.
+
+    Without a block, it is raised only in a script that catches it by name.
+    """
 
 
 class MurmurWarning(UserWarning):

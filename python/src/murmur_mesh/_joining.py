@@ -7,9 +7,9 @@ from dataclasses import dataclass
 from torch import nn
 from torch.optim.lr_scheduler import LRScheduler, ReduceLROnPlateau
 
-from ._errors import MurmurError
+from ._errors import MurmurError, warn
 from ._optimizer import Optimizers
-from ._swarm import Options, Swarm, join, start
+from ._swarm import Options, Swarm
 
 
 @dataclass(frozen=True)
@@ -23,10 +23,17 @@ class Joining:
             raise MurmurError("Only the peer that starts a run chooses its settings")
 
     def open(self, model: nn.Module, optimizer: Optimizers, defaults: Options) -> Swarm:
-        options = defaults | self.options
-        if self.invitation is None:
-            return start(model, optimizer, settings=self.settings, **options)
-        return join(model, optimizer, self.invitation, **options)
+        run = {"settings": dict(self.settings or {})} if self.invitation is None else {"invitation": self.invitation}
+        # A framework counts its steps itself, and cannot repeat any.
+        return Swarm(model, optimizer, {**run, "rewinds": False}, defaults | self.options)
+
+
+def vote_to_stop(swarm: Swarm) -> bool:
+    """Called when a framework's early stopping fires. Returns whether the run is over."""
+    swarm.propose_stop()
+    if swarm.progress < 1:
+        warn("Early stopping waits until it has fired at every site, since the model would forget one that stops alone")
+    return swarm.progress >= 1
 
 
 def examples_of(loader: object) -> int | None:

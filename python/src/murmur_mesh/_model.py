@@ -61,6 +61,18 @@ def model_entries(model: nn.Module, roles: Roles) -> list[Entry]:
     return entries
 
 
+def named_tensors(model: nn.Module) -> Iterator[tuple[str, Tensor]]:
+    """Parameters and persistent buffers as they are now, without quantized and offloaded ones."""
+    for path, module in model.named_modules():
+        for key, value in (module._parameters | module._buffers).items():
+            if value is None or key in module._non_persistent_buffers_set:
+                continue
+            is_usual = (type(value) in (Tensor, nn.Parameter) or is_sharded(value)) and value.layout == torch.strided
+            is_integer = not (value.is_floating_point() or value.is_complex() or value.is_quantized or value.is_meta)
+            if is_usual and (is_integer or _is_plain(value)) and value.numel() > 0:
+                yield WRAPPERS.sub("", f"{path}.{key}" if path else key), value
+
+
 def vector_entries(entries: list[Entry]) -> list[Entry]:
     """What the peer can read and change. Constants are among it, because runs from before roles average them."""
     return [entry for entry in entries if entry.role != "local" and _fits_vector(entry.get())]

@@ -45,6 +45,8 @@ class Moments:
         self._parameters, self._optimizers = parameters, optimizers
         self.ranks = parameters.ranks
         """Who answers for the moments of each piece."""
+        self.is_held = False
+        """Whether another site's moments are replacing these. They wait until the optimizer has state to hold them."""
         self._rank = own_rank()
         self._shares: dict[_Place, float] = {}
         self._stash = Stash[_Place](min(2 * parameters.length, PENDING_VALUES), folder)
@@ -72,6 +74,7 @@ class Moments:
 
     def mix(self, moment: str, offset: int, values: Floats, share: float) -> None:
         with self._lock:
+            self.is_held |= share == 1
             for place, part in self._own_parts(moment, offset, values).items():
                 # Dropping an earlier partner's second moment would leave its first one without a bound.
                 both = share + (1 - share) * self._shares.get(place, 0)
@@ -86,6 +89,8 @@ class Moments:
         if not (self._shares or self._wanted):
             return []
         with self._lock:
+            if self.is_held:
+                return []
             shares, wanted, self._shares, self._wanted = self._shares, self._wanted, {}, set()
             found = self._with_biases(place.key for place in shares)
             for batch in batches((place for place in shares if place.key in found), _length):

@@ -1,6 +1,7 @@
 """Watches the user's optimizer, and keeps its state between sessions."""
 
 import math
+import os
 from collections.abc import Callable, Sequence
 from functools import partial
 from pathlib import Path
@@ -13,6 +14,7 @@ from torch.optim.optimizer import register_optimizer_step_post_hook, register_op
 
 from ._errors import MurmurError, warn
 from ._files import save_file
+from ._model import is_finite
 from ._sharding import is_a, is_sharded, local, packed, unpacked, unsupported
 from ._site import Site
 
@@ -38,18 +40,18 @@ class WatchedOptimizer:
         self.partitioned = {value for value in self._own if is_sharded(value)}.union(*map(_partitioned, layers))
         """Parameters whose state is not the same at all ranks."""
         self.before_step: Callable[[], None] | None = None
-        """Called once, before the next update of the model."""
+        self.after_step: Callable[[], None] | None = None
         self.average: Callable[[set[nn.Parameter], float], None] | None = None
         """Called when these parameters' gradients are complete, with the loss scale that they still have."""
         self._is_in_zero = False
-        updated = {value for each in layers for value in _updated(each[-1]) | _partitioned(each)}
+        self.updated = updated = {value for each in layers for value in _updated(each[-1]) | _partitioned(each)}
         strangers = updated - self._own
         if strangers == updated:
             raise MurmurError("The optimizer updates none of the model's parameters; master weights are not supported")
         if strangers:
             warn(f"The optimizer updates {len(strangers)} tensors outside the model, which are not averaged")
         trained = [value for value in model.parameters() if value.requires_grad and value in updated]
-        self._probed = trained[:: -max(1, len(trained) // PROBED_TENSORS)]
+        self.probed = trained[:: -max(1, len(trained) // PROBED_TENSORS)]
         self._probe: list[torch.Tensor] | None = None
         self._saved: list[dict[str, Any]] = []
         self._has_stepped = self._was_seen = False
@@ -82,17 +84,29 @@ class WatchedOptimizer:
         self._probe = None if self._was_seen else self._take_probe()
 
     def close(self) -> None:
-        self.before_step = self.average = None
+        self.before_step = self.after_step = self.average = None
         for hook in self._hooks:
             hook.remove()
 
+    def reset(self, steps: int | None) -> None:
+        """Drops all state. With `steps`, makes empty state of that age, for another site's moments."""
+        self._saved = []
+        hooks = self.before_step, self.after_step, self.average, self._has_stepped
+        self.before_step = self.after_step = self.average = None
+        for optimizer in self.optimizers:
+            _clear(optimizer)
+            if steps:
+                _make_state(optimizer, steps)
+        self.before_step, self.after_step, self.average, self._has_stepped = hooks
+
     def save(self, directory: Path, step: int) -> None:
-        if self._site.is_leader or self.partitioned:
+        """As with the peer's checkpoints, a diverged state does not replace the last good one."""
+        if (self._site.is_leader or self.partitioned) and all(is_finite(local(value)) for value in self.probed):
             first, *others = ({"kind": _kind(each), "state": _state(each)} for each in self.optimizers)
             save_file({"step": step, **first, "others": others}, self._path(directory), "The optimizer's state")
 
     def resume(self, directory: Path, step: int) -> None:
-        """Loads the state saved at this very step. Hyperparameters stay as the script has them."""
+        """Loads the latest state: one from a nearby step beats none. Hyperparameters stay as the script has them."""
         site, path = self._site, self._path(directory)
         saved = _read(path, step) if site.is_leader or self.partitioned else []
         if site.is_leader and not path.exists() and any(directory.glob("optimizer*.pt")):
@@ -109,7 +123,7 @@ class WatchedOptimizer:
         return directory / (self._site.own_file(FILE) if self.partitioned else FILE)
 
     def _shared(self, saved: list[dict[str, Any]]) -> list[dict[str, Any]]:
-        device = self._probed[0].device if self._probed else torch.device("cpu")
+        device = self.probed[0].device if self.probed else torch.device("cpu")
         outline = self._site.share([{**each, "state": {key: {} for key in each["state"]}} for each in saved])
         return [
             {**each, "state": {key: self._site.share_state(state, device) for key, state in each["state"].items()}}
@@ -117,7 +131,7 @@ class WatchedOptimizer:
         ]
 
     def _take_probe(self) -> list[torch.Tensor]:
-        flat = (local(value).flatten() for value in self._probed)
+        flat = (local(value).flatten() for value in self.probed)
         return [value[:: max(1, len(value) // PROBED_VALUES)].nan_to_num() for value in flat]
 
     def _adopt(self, layers: list[Optimizer]) -> bool:
@@ -135,9 +149,8 @@ class WatchedOptimizer:
         layers = _layers(stepping)
         if not self._adopt(layers):
             return None
-        if hook := self.before_step:
-            self.before_step = None
-            hook()
+        if self.before_step and not self._is_in_zero:
+            self.before_step()
         # Wrappers may still unscale gradients or add noise. But inside ZeRO, a rank sees only some parameters.
         is_zero = is_a(stepping, ZERO)
         is_due = is_zero or (stepping is layers[-1] and not self._is_in_zero)
@@ -156,7 +169,36 @@ class WatchedOptimizer:
     @torch.compiler.disable  # type: ignore[untyped-decorator]
     def _on_step(self, stepping: Optimizer, *_: object) -> None:
         self._is_in_zero &= not is_a(stepping, ZERO)
+        if self.after_step and not self._is_in_zero and _layers(stepping)[-1] in self.optimizers:
+            self.after_step()
         self._has_stepped |= stepping in self.optimizers and not (self.average and _overflows(stepping))
+
+
+def _clear(optimizer: Optimizer) -> None:
+    for value, state in list(optimizer.state.items()):
+        if isinstance(state, dict) and "sum" in state:  # Adagrad makes its state only once
+            local(state["sum"]).zero_()
+        elif isinstance(value, torch.Tensor):
+            del optimizer.state[value]
+
+
+def _make_state(optimizer: Optimizer, steps: int) -> None:
+    """By a step with a rate of 0, since only the optimizer knows what it keeps."""
+    rates = [group.get("lr") for group in optimizer.param_groups]
+    if any(rate is None for rate in rates) or isinstance(optimizer, torch.optim.LBFGS | torch.optim.SparseAdam):
+        return
+    gradients = {value: value.grad for value in _updated(optimizer) if value.requires_grad}
+    for value in gradients:
+        value.grad = torch.zeros_like(value)
+    for group in optimizer.param_groups:
+        group["lr"] = 0 * group["lr"]
+    optimizer.step()
+    for group, rate in zip(optimizer.param_groups, rates, strict=True):
+        group["lr"] = rate
+    for value, gradient in gradients.items():
+        value.grad = gradient
+        if "step" in (state := optimizer.state.get(value, {})):
+            state["step"] = 0 * state["step"] + steps
 
 
 def _overflows(optimizer: Optimizer) -> bool:
@@ -227,12 +269,12 @@ def _load(optimizer: Optimizer, saved: list[dict[str, Any]]) -> None:
 
 
 def _read(path: Path, step: int) -> list[dict[str, Any]]:
-    if not path.exists():
+    if step == 0 or not path.exists():
         return []
     try:
-        saved = torch.load(path, map_location="cpu", weights_only=True, mmap=True)
-        states = [{"kind": each["kind"], "state": dict(each["state"])} for each in (saved, *saved.get("others", []))]
-        return states if saved["step"] == step else []
+        # The next checkpoint replaces the file, which Windows refuses while it is mapped.
+        saved = torch.load(path, map_location="cpu", weights_only=True, mmap=os.name != "nt")
+        return [{"kind": each["kind"], "state": dict(each["state"])} for each in (saved, *saved.get("others", []))]
     except Exception as error:  # torch.load has no error type of its own
         warn(f"The optimizer starts afresh, because {path} cannot be read: {type(error).__name__}")
         return []

@@ -14,7 +14,7 @@ from ._model import Entry, is_finite
 from ._rounding import DROPPED_BITS, Rounding
 from ._sharding import is_sharded, local, own_rank, rows_by_rank
 from ._stash import Stash
-from ._transfer import Floats, batches, download, move
+from ._transfer import Floats, batches, download, move, writing
 
 PIECE_VALUES = 2**20
 # Other devices, such as mps, must be used by one thread. The peer then reads a host copy, which the loop renews.
@@ -191,7 +191,9 @@ class Parameters:
             arrived[index] = torch.from_numpy(values if residual is None or self._pending[index] else values + residual)
         for index, value in move(arrived, lambda index: self.pieces[index].tensor().device).items():
             piece = self.pieces[index]
-            if (left := piece.commit(value, self._rounding, replaces=self._pending.pop(index))) is not None:
+            with writing(local(piece.entry.get())):
+                left = piece.commit(value, self._rounding, replaces=self._pending.pop(index))
+            if left is not None:
                 residuals[piece] = left
         for piece, left in download(residuals).items():
             torch.from_numpy(piece.residual).copy_(left)

@@ -14,6 +14,7 @@ from ._errors import MurmurError, warn
 from ._gradients import Gradients
 from ._moments import Moments
 from ._parameters import Parameters
+from ._reloads import Reloads
 from ._sharding import own_rank
 from ._transfer import Floats
 
@@ -40,7 +41,8 @@ class Requests:
     job's own group would have to, and would hang once a rank has failed.
     """
 
-    def __init__(self, parameters: Parameters, moments: Moments, gradients: Gradients) -> None:
+    def __init__(self, parameters: Parameters, moments: Moments, gradients: Gradients, reloads: Reloads) -> None:
+        self._reloads = reloads
         self.parameters, self._moments, self._gradients = parameters, moments, gradients
         self._group: Any = None
         self._thread: threading.Thread | None = None
@@ -61,6 +63,11 @@ class Requests:
 
     def answer(self, request: Request, values: Floats) -> Floats | None:
         """For the leader. Returns what was read."""
+        if request.kind == "read":
+            return self._reloads.when_restored(lambda: self._answer_all(request, values))
+        return self._answer_all(request, values)
+
+    def _answer_all(self, request: Request, values: Floats) -> Floats | None:
         read = self._answer_own(request, values)
         with self._lock:
             for rank, parts in self._by_rank(request, values if read is None else read).items():

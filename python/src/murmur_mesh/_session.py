@@ -4,14 +4,14 @@ import time
 from collections.abc import Mapping
 from typing import Any
 
-from ._errors import MurmurError, warn
+from ._errors import VALUES_INVALID, MurmurError, warn
 from ._peer import Peer
 from ._requests import Requests
 
 FIRST_RETRY_SECONDS = 1.0
 LONGEST_RETRY_SECONDS = 60.0
-# TOPOLOGY_IMPOSSIBLE and NOT_ADMITTED: a new process would fare no better, and the site would train alone.
-FINAL_EXIT_CODES = 17, 28
+# With TOPOLOGY_IMPOSSIBLE and NOT_ADMITTED: a new process would fare no better, and the site would train alone.
+FINAL_EXIT_CODES = 17, 28, VALUES_INVALID
 
 
 class Session:
@@ -33,6 +33,36 @@ class Session:
         self._retry_at = 0.0
         self._awaited: int | None = None  # a reported step at a barrier
         self._offered = 0  # counts gradients
+        self._declared: dict[str, dict[str, Any]] = {}
+        # Ids of the model that the loop holds, and of the one that it waits for. Each process counts from 0.
+        self._model = self._wanted = 0
+
+    def send(self, message: Mapping[str, object]) -> None:
+        if self.peer:
+            self.peer.send(message)
+
+    def declare(self, message: dict[str, Any]) -> None:
+        """Sends what a later process must know too."""
+        self._declared[message["type"]] = message
+        self.send(message)
+
+    def discard(self, cause: str) -> None:
+        """Asks for the common model, which `may_continue` then awaits."""
+        self._wanted = self._model + 1
+        self.send({"type": "discard", "cause": cause, "model": self._model})
+
+    def take_model(self) -> dict[str, Any] | None:
+        """The peer's message, once, when it has written a whole model."""
+        model = self.peer.latest.get("model") if self.peer else None
+        if model is None or model["id"] == self._model:
+            return None
+        self._model, self._awaited, self.step = model["id"], None, model.get("step", self.step)
+        return model
+
+    def has_proposed(self) -> bool:
+        is_answered = self.peer is None or "proposed" in self.peer.latest
+        self._supervise()
+        return is_answered
 
     def has_joined(self) -> bool:
         assert self.peer
@@ -73,14 +103,19 @@ class Session:
         self._awaited = self.step if is_barrier else None
         self._parameters.renew_copies(everything=is_barrier)
         if self.peer and until is not None:
-            self.peer.send({"type": "step", "step": self.step, "tokens": tokens, **measurements})
+            self.peer.send({"type": "step", "step": self.step, "model": self._model, "tokens": tokens, **measurements})
 
     def may_continue(self) -> bool:
-        """False while a synchronous algorithm averages, or slower sites catch up."""
-        if self._awaited is not None:
+        """False while a synchronous algorithm averages, slower sites catch up, or the model is being replaced."""
+        if self._awaited is not None or self._is_held():
             self._supervise()
+        if self._wanted > self._model and self.peer is None and self.order != "leave":
+            message = "The loop's weights cannot be shared, and its peer has ended: start it again to resume"
+            raise self._refusal or MurmurError(message, VALUES_INVALID)
         if self._refusal:
             raise self._refusal
+        if self._is_held():
+            return False
         if self._awaited is None or self.peer is None or self.order:
             return True
         return (self.peer.until or 0) > self._awaited
@@ -119,11 +154,20 @@ class Session:
         peer, self.peer = self.peer, None
         return peer.close() if peer else None
 
+    def _is_held(self) -> bool:
+        if self.peer is None:
+            return False
+        latest = self.peer.latest
+        wanted = max(self._wanted, latest.get("hold", {}).get("id", 0))
+        return bool(wanted > latest.get("run", {}).get("model", 0))
+
     def _follow(self, peer: Peer) -> None:
+        ready = self.known.get("ready")
         self.known |= peer.latest
         self.order = self.known.get("status", {}).get("order") or self.order
         self.fixed = self.known.pop("fixed", {}).get("data", {})
-        self.step = max(self.step, self.known.get("ready", {}).get("step", 0))
+        if self.known.get("ready") is not ready:
+            self.step = max(self.step, self.known["ready"]["step"])
 
     def _supervise(self) -> None:
         if self.peer is None:
@@ -146,7 +190,7 @@ class Session:
 
     def _restart(self) -> None:
         if not self._parameters.are_finite():
-            self._back_off()
+            self._refusal = MurmurError(f"The model holds NaN or infinity at step {self.step}", VALUES_INVALID)
             return
         self._parameters.renew_copies(everything=True)
         trainer = {**self._hello["trainer"], "progress": {"step": self.step, "tokens": self._tokens}}
@@ -156,6 +200,9 @@ class Session:
         except OSError as error:
             self._back_off()
             warn(f"The peer process could not be restarted: {error}")
+        self._model = self._wanted = 0
+        for message in self._declared.values():
+            self.send(message)
 
     def _back_off(self) -> None:
         self._retry_at = time.monotonic() + self._retry_seconds

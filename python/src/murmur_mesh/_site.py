@@ -6,6 +6,7 @@ import torch
 import torch.distributed as dist
 
 from ._sharding import own_rank
+from ._transfer import writing
 
 T = TypeVar("T")
 
@@ -56,8 +57,9 @@ class Site:
     def share_tensor(self, tensor: torch.Tensor) -> None:
         if self.size > 1:
             dense = (tensor.to(self._device) if tensor.is_cpu else tensor).contiguous()
-            dist.broadcast(dense, src=0)
-            tensor.copy_(dense)
+            with writing(tensor):
+                dist.broadcast(dense, src=0)
+                tensor.copy_(dense)
 
     def sum(self, *values: float) -> list[float]:
         if self.size == 1:

@@ -9,12 +9,13 @@ from typing import Any
 import torch
 from torch import Tensor
 
-from ._errors import MurmurError, warn
+from ._errors import VALUES_INVALID, MurmurError, warn
 from ._files import save_file
 from ._model import Entry, sample_of
 from ._roles import is_frozen_layer
 from ._sharding import is_sharded, local
 from ._site import Site
+from ._transfer import writing
 
 FILE = "local.pt"
 SAMPLE = 64
@@ -75,6 +76,17 @@ class SiteState:
         for name, value in (site.share_state(whole, torch.device("cpu")) | shards).items():
             assign(local(self._entries[name].get()), value)
 
+    def replace_diverged(self, directory: Path) -> None:
+        """The common model cannot mend local tensors, so after NaN they come from the last checkpoint."""
+        if self._diverged():
+            self.resume(directory)
+        if name := self._diverged():
+            raise MurmurError(f"{name} holds NaN, and no checkpoint has this local tensor", VALUES_INVALID)
+
+    def _diverged(self) -> str | None:
+        names = (entry.name for entry in self._kept + self._shards if local(entry.get()).isnan().any())
+        return next(filter(None, self._site.gather(next(names, None))), None)
+
     def begin(self, *, is_new: bool) -> None:
         """Called once the model holds the run's values."""
         if is_new and (names := self._changed()):
@@ -127,7 +139,8 @@ def _is_copied(entry: Entry) -> bool:
 
 def assign(tensor: Tensor, value: Tensor) -> None:
     if not torch.equal(tensor, value.to(tensor)):  # an expanded tensor, such as position ids, cannot be written
-        tensor.detach().copy_(value)
+        with writing(tensor):
+            tensor.detach().copy_(value)
 
 
 def _wide(value: Tensor) -> Tensor:

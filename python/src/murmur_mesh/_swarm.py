@@ -3,90 +3,39 @@
 import atexit
 import math
 import os
-import secrets
 import threading
 import time
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections import Counter
+from collections.abc import Mapping
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
-from typing import Any, SupportsFloat, SupportsInt, TypedDict
+from typing import Any, SupportsFloat, SupportsInt
 
 import torch
 from torch import nn
 from typing_extensions import Self, Unpack
 
+from ._ended import FinalModel, expects_run_ended
 from ._errors import MurmurError, RunEnded, warn
-from ._evaluation import Evaluation, checked, reply_of
-from ._gradients import Gradients
-from ._model import announcement, meanings, model_entries, unwrap, vector_entries
-from ._moments import Key, Moments
-from ._optimizer import Optimizers, WatchedOptimizer
-from ._parameters import Parameters
+from ._frozen import keep_all_ranks
+from ._optimizer import Optimizers
+from ._options import Options as Options
+from ._options import take_plan
 from ._peer import Peer
-from ._requests import Requests
 from ._result import Result, result_of
-from ._roles import Role, Roles
 from ._session import Session
-from ._sharding import sharded_modules
-from ._site import Site
-from ._site_state import SiteState
-from ._termination import exit_on_sigterm
-from ._vitals import Vitals
+from ._termination import Preemption, exit_on_sigterm
+from ._training import Training
+from ._turns import Condition, Turns
 
 LINGER_SECONDS = 600
+# The whole model is looked over in the first calls of `step`, and then after so many.
+FIRST_CHECKS, CHECK_EVERY = 4, 32
+# Share of its steps that a loop may have skipped, and still count as complete.
+MOST_SKIPPED = 0.25
 
-# With the directories that they were given.
-_open: dict["Swarm", Path] = {}
-
-
-class Options(TypedDict, total=False):
-    """Keyword arguments of `start` and `join`. `murmur bridge --help` explains those without a description."""
-
-    directory: str | os.PathLike[str] | None
-    """Holds identity, records and checkpoints; the same one resumes. Default: a new one below runs/."""
-    evaluate: Callable[[], Evaluation] | None
-    """Returns the validation loss, or {"loss": ..., "count": ..., "accuracy": ...} with metrics of your choice.
-
-    They go into the run's report, and the loss protects against a poisoned final mean.
-    """
-    total_steps: int | None
-    """Optimizer steps of the whole loop. With it, sites keep pace with each other and share optimizer moments."""
-    examples: int | None
-    """This site's training examples, for a run that weighs sites by them."""
-    skip_steps: bool
-    """True if the loop starts at `swarm.steps`. A late site then skips what is over, instead of making all steps."""
-    step: int | None
-    """For a loop that has restored a checkpoint of its own: the peer's checkpoint is then not loaded."""
-    local: str | Sequence[str]
-    """Patterns such as "head.*": these tensors never leave the site, and are saved in `directory`."""
-    roles: Mapping[str, Role]
-    """Patterns of tensors that are "trained", "statistic", "constant" or "local", where the default is wrong."""
-    labels: Iterable[object] | None
-    """What the outputs mean, in order; a site with others is refused. Default: the config's `id2label`."""
-    features: Iterable[object] | None
-    """The same for the inputs, such as a table's columns."""
-    share_loss: bool
-    """False keeps losses from the peer, and so from partners and records. Default: True, except under Opacus."""
-    share_metrics: bool
-    """False keeps losses and metrics from other sites, but records and reports them here."""
-    tensorboard: str | os.PathLike[str] | None
-    quiet: bool
-    """Prints only warnings."""
-    name: str
-    wait_for: int
-    wait_timeout: str
-    health: str | int
-    linger: float
-    final_mean: bool
-    moments: str
-    listen: str | Sequence[str] | None
-    announce: str | Sequence[str] | None
-    bootstrap: str | Sequence[str] | None
-    mdns: bool
-    relay: bool
-    region: str
-    dashboard: bool | int
-    dashboard_host: str
+_open: list["Swarm"] = []
 
 
 class Swarm:
@@ -95,93 +44,46 @@ class Swarm:
     def __init__(
         self, model: nn.Module, optimizer: Optimizers | None, run: Mapping[str, object], options: Options
     ) -> None:
-        plan = _plan(options)
-        self._model = unwrap(model)
-        self._sharded = sharded_modules(self._model)
-        self._reshard()
-        entries = model_entries(self._model, Roles(options.pop("local", ()), options.pop("roles", None)))
-        declared = meanings(self._model, entries, options.pop("labels", None), options.pop("features", None))
-        self._site = Site(entries[0].get().device)
-        directory = self._site.share(Path(options.get("directory") or _new_directory()).expanduser().absolute())
+        self._plan = take_plan(options)
+        self._training = training = Training(model, optimizer, options)
+        self._site, self._optimizer = training.site, training.optimizer
+        self._turns = Turns(training)
         self._origin = os.getpid(), threading.get_ident(), "invitation" in run
-        self._trained = {id(entry.get()) for entry in entries if entry.role == "trained"}
-        self._replace_earlier(directory)
-        self._parameters = Parameters(vector_entries(entries), directory)
-        self._state = SiteState(entries, self._site)
-        with_role = {entry.name for entry in entries}
-        self._frozen = {
-            name: value
-            for name, value in self._model.named_parameters()
-            if not (value.requires_grad or name in with_role)
-        }
-        self._optimizer = watched = None if optimizer is None else WatchedOptimizer(optimizer, self._model, self._site)
-        self._moments = Moments(self._parameters, lambda: watched.optimizers if watched else [], directory)
-        if watched and watched.partitioned and not self._sharded:
-            self._moments.ranks = watched.owners([piece.entry.get() for piece in self._parameters.pieces])
-        self._gradients = Gradients(self._parameters, self._site)
-        self._requests = Requests(self._parameters, self._moments, self._gradients)
-        self._shares_loss = options.pop("share_loss", not (self._optimizer and self._optimizer.is_private))
-        self._evaluate = options.pop("evaluate", None)
-        if self._evaluate and not self._shares_loss:
-            self._evaluate = None
-            warn("This site withholds its losses, so `evaluate` is not called: pass share_loss=True to use it")
-        self._vitals = Vitals(
-            entries if self._site.is_leader else [],
-            lambda: watched.optimizers if watched else [],
-            private=bool(self._optimizer and self._optimizer.is_private),
-        )
-        self._checkpoints = 0
+        self._checkpoints = self._calls = 0
         self._stopping = threading.RLock()
-        self._order: str | None = None
         self._session: Session | None = None
-        self._known: dict[str, dict[str, Any]] = {}
+        self._final: FinalModel | None = None
         self._accumulated = _Batches()
-        self._has_started = self._has_trained = self._is_closed = self._has_averaged = False
+        self._steps_by_batches: Counter[int] = Counter()
+        self._has_trained = self._is_closed = self._has_averaged = self._is_in_block = self._has_proposed = False
+        self._was_finite = True
         self.steps = 0
         """Optimizer steps so far. A resumed peer begins at its own count; for a late one, see `skip_steps`."""
-        step, quiet = options.pop("step", None), options.pop("quiet", False)
-        self._has_invited = not quiet or "invitation" in run
+        self._has_invited = not options.get("quiet") or "invitation" in run
+        self._awaits_quorum = self._site.share(bool(options.get("wait_for")))
+        self._has_partners = "invitation" in run or (options.get("wait_for") or 0) > 1
         self._restore_sigterm = exit_on_sigterm()
         try:
-            self._requests.connect()
-            trainer = announcement(self._model, entries, self._site)
-            is_new = not any(directory.glob("checkpoints/*.safetensors"))
-            # A joiner at step 0 takes the swarm's parameters in any case.
-            has_own_state = bool(step) or (step == 0 and "invitation" not in run)
-            if self._site.is_leader:
-                trainer |= {"evaluates": self._evaluate is not None, "rounded": self._parameters.rounded()}
-                trainer |= {**declared, "fixed": self._state.describe(), "plan": plan, "moments": True}
-                trainer |= {"evaluatesFirst": True, "gradients": watched is not None}
-                if step or (has_own_state and not is_new):
-                    trainer["progress"] = {"step": step, "tokens": 0}
-                flags = {"linger": LINGER_SECONDS, **options, "directory": directory}
-                self._session = Session(flags, {**run, "trainer": trainer}, self._requests, quiet=quiet)
-            self._wait(Session.has_joined)
-            fixed = self._site.share(self._session.fixed if self._session else {})
-            self._state.copy_constants(fixed, has_trained=has_own_state)
-            if not has_own_state:
-                # A run with changed settings continues in a new directory.
-                for place in dict.fromkeys([directory, self.directory]):
-                    self._state.resume(place)
-            self._state.begin(is_new=is_new)
-            if self._optimizer and not has_own_state:
-                self._optimizer.resume(self.directory, self.steps)
+            self._replace_earlier()
+            self._connect(run, options)
         except BaseException:
             self._release()
             raise
         atexit.register(self._stop)
-        _open[self] = directory
-        if watched and self._known["ready"].get("gradients"):
-            watched.average = self._average
-        if watched and self._site.share(bool(options.get("wait_for"))):
-            watched.before_step = self._hold
-        self._has_started = True
+        _open.append(self)
+        if watched := self._optimizer:
+            watched.before_step = self._before_update
+            watched.after_step = partial(training.reloads.note, "optimizer")
+            watched.average = self._average if self._turns.known["ready"].get("gradients") else None
+            if watched.partitioned and self._site.size > 1:
+                self._turns.preemption = Preemption(self._site, self._stop)
+        self._turns.has_started = True
         self._reported_at = self._returned_at = time.perf_counter()
 
     @property
     def invitation(self) -> str:
         """The text that lets others join. Keep it as secret as the model."""
-        if invitation := self._known["listening"]["invitation"]:
+        if invitation := self._turns.known["listening"]["invitation"]:
             self._has_invited = True
             return str(invitation)
         raise MurmurError("This peer cannot invite others: its own invitation is for it alone")
@@ -189,32 +91,32 @@ class Swarm:
     @property
     def directory(self) -> Path:
         """For `murmur status` and `murmur dashboard`."""
-        return Path(self._known["listening"]["directory"])
+        return self._turns.directory
 
     @property
     def peers(self) -> int:
         """Live peers as of the last step, this one included."""
-        return int(self._known.get("status", {}).get("peers", 1))
+        return int(self._turns.known.get("status", {}).get("peers", 1))
 
     @property
     def exchanges(self) -> int:
         """Successful exchanges since the peer process started, as of the last step."""
-        return int(self._known.get("status", {}).get("exchanges", 0))
+        return int(self._turns.known.get("status", {}).get("exchanges", 0))
 
     @property
     def progress(self) -> float:
         """The share of the run that is over, a few seconds ago. With `time` or early stopping, loop until it is 1."""
-        return 1.0 if self._order else float(self._known.get("status", {}).get("done", 0))
+        return 1.0 if self._turns.order else float(self._turns.known.get("status", {}).get("done", 0))
 
     @property
     def result(self) -> Result | None:
         """The model's hash, who shares it and who is missing from it. None until the run has ended in order."""
-        return result_of(self._known["result"]) if "result" in self._known else None
+        return result_of(self._turns.known["result"]) if "result" in self._turns.known else None
 
     @property
     def report(self) -> dict[str, Any] | None:
         """Each site's scores before and after, as `murmur report --json` without curves. None until the end."""
-        report = self._known.get("report")
+        report = self._turns.known.get("report")
         keys = "model", "stoppedAt", "stoppedBy", "sites", "omitted"
         return report and {key: report[key] for key in keys if key in report}
 
@@ -223,38 +125,66 @@ class Swarm:
 
         A call without an optimizer step since the last one is gradient accumulation, and is only counted.
         """
+        if self._final:
+            self._training.reshard()
+            self._final.restore()
+            self.steps += 1
+            return
         if self._is_closed:
             raise MurmurError("The swarm is closed: call step() inside the `with` block")
         self._accumulated.add(float(loss.detach() if isinstance(loss, torch.Tensor) else loss), int(tokens))
+        self._calls += 1
+        if self._calls <= FIRST_CHECKS or self._calls % CHECK_EVERY == 0:
+            self._training.reshard()
+            self._training.frozen.check()
         if self._optimizer and not self._optimizer.take_step():
             return
         if self._optimizer and self._optimizer.average and not self._has_averaged:
             warn("all-reduce cannot average this step, which did not call optimizer.step(), as in a CUDA graph")
         self._has_averaged = False
-        step_seconds = time.perf_counter() - self._returned_at
-        if not self._has_trained:
-            self._wait(Session.may_begin)
-            self._has_trained = True
-            if self._optimizer:
-                self._optimizer.before_step = None
-            self._reported_at = time.perf_counter() - step_seconds
-        self._report(step_seconds)
-        self._wait(Session.may_continue)
-        if self._order:
-            (self.close if self._order == "end" else self.leave)()
-            raise RunEnded
-        self._warn_of_unfrozen()
-        self._follow_checkpoints()
+        # A loop that looks at `progress` has had its chance to end by itself.
+        is_overdue = self._turns.order is not None
+        self._count_step()
+        if is_overdue:
+            self._end_loop()
+        elif (written := self._turns.known.get("status", {}).get("checkpoints", 0)) != self._checkpoints:
+            self._checkpoints = written
+            self._training.save(self.directory, self.steps)
         self._returned_at = time.perf_counter()
+
+    def propose_stop(self) -> None:
+        """Votes for stopping early. Train on until `progress` is 1, which it becomes when all sites have voted."""
+        if self._is_closed or self._has_proposed:
+            return
+        self._has_proposed = True
+        self._tell({"type": "propose-stop"})
+        self._training.reloads.guards_reads = (
+            False  # the peer's answer must not queue behind a read that waits for the next step
+        )
+        self._turns.poll(Session.has_proposed)
+        self._turns.known = self._site.share(self._session.known if self._session else {})
 
     def close(self) -> None:
         """Waits for the other peers, sets the model to the mean of all, writes a checkpoint and leaves."""
+        if self._turns.order == "leave":
+            self.leave()
+        if self._final:
+            self._final.close()
+            self._final = None
         if self._is_closed:
             return
         try:
+            # A site that returns when the run is over makes no step, and must still get the common model.
+            takes_part = self._has_trained or self.progress >= 1 or self.steps >= self._plan.get("steps", math.inf)
+            if self._has_trained:
+                self._vet(has_reloaded=self._take_reload(), may_be_nan=True)
+                self._count_skipped_steps()
+            self._send_final_fingerprint()
             if self._session:
-                self._session.leave(final_mean=self._has_trained)
+                self._session.leave(final_mean=takes_part)
             self._wait(Session.has_left)
+            if self.result and self.result.final_mean:
+                keep_all_ranks(self._training.model)
         finally:
             self._stop()
 
@@ -264,14 +194,15 @@ class Swarm:
             return
         try:
             self._wait(Session.may_leave)
-            self._parameters.renew_copies(everything=True)
-            if self._session and self._session.peer and self._order != "leave":
-                self._session.peer.send({"type": "leave"})
+            self._training.parameters.renew_copies(everything=True)
+            if self._session and self._turns.order != "leave":
+                self._session.send({"type": "leave"})
             self._wait(Session.has_left)
         finally:
             self._stop()
 
     def __enter__(self) -> Self:
+        self._is_in_block = True
         return self
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> bool | None:
@@ -279,143 +210,160 @@ class Swarm:
             self.close()
         else:
             self._stop()
-        return kind is RunEnded and self._order is not None
+        return kind is RunEnded and self._turns.order is not None
 
-    def _replace_earlier(self, directory: Path) -> None:
+    def _replace_earlier(self) -> None:
         """A notebook's cell that is run again finds the swarm of its first run still open."""
-        for earlier, place in list(_open.items()):
-            if earlier._origin == self._origin and (place == directory or earlier._trained == self._trained):
+        for earlier in [each for each in _open if each._origin == self._origin]:
+            place = earlier._training.directory
+            if place == self._training.directory or earlier._training.trained == self._training.trained:
                 earlier._stop()
                 warn(f"An earlier swarm with this model or directory was still open, and has been stopped: {place}")
 
-    def _hold(self) -> None:
-        """Awaits the quorum before the first update, so that joiners with the same weights need not fetch them.
+    def _connect(self, run: Mapping[str, object], options: Options) -> None:
+        training, directory = self._training, self._training.directory
+        step, quiet = options.pop("step", None), options.pop("quiet", False)
+        if self._optimizer:
+            training.frozen.warn_of_held(self._optimizer.updated)
+        training.requests.connect()
+        trainer = training.describe() | {"plan": self._plan | {"rewinds": run.get("rewinds", True)}}
+        is_new = not any(directory.glob("checkpoints/*.safetensors"))
+        # A joiner at step 0 takes the swarm's parameters in any case.
+        has_own_state = bool(step) or (step == 0 and "invitation" not in run)
+        if self._site.is_leader:
+            if step or (has_own_state and not is_new):
+                trainer["progress"] = {"step": step, "tokens": 0}
+            flags = {"linger": LINGER_SECONDS, **options, "directory": directory}
+            self._session = Session(flags, {**run, "trainer": trainer}, training.requests, quiet=quiet)
+        self._turns.session = self._session
+        self._tell({"type": "fingerprint", "fingerprint": training.frozen.fingerprint(is_final=False)})
+        self._wait(Session.has_joined)
+        fixed = self._site.share(self._session.fixed if self._session else {})
+        training.state.copy_constants(fixed, has_trained=has_own_state)
+        if not has_own_state:
+            # A run with changed settings continues in a new directory.
+            for place in dict.fromkeys([directory, self.directory]):
+                training.state.resume(place)
+        training.state.begin(is_new=is_new)
+        if self._optimizer and not (has_own_state or self._turns.has_new_optimizer):
+            self._optimizer.resume(self.directory, self.steps)
+        is_secret = training.is_private or self._turns.known["ready"].get("secure")
+        self._untrained_fingerprint = training.frozen.fingerprint(is_final=True) if is_secret else None
 
-        Nobody can come while the invitation is unknown. The model is not touched, as a backward pass may still need it.
-        """
-        session, began = self._session, time.perf_counter()
-        while self._site.share(session is not None and self._has_invited and not session.may_update()):
-            if session:
-                session.wait_for_news()
+    def _before_update(self) -> None:
+        began = time.perf_counter()
+        if self._turns.preemption:
+            self._turns.preemption.exit_together()
+        if self._awaits_quorum and not self._has_trained:
+            # Joiners with the same weights then need not fetch them. Nobody can come while the invitation is unknown.
+            self._awaits_quorum = False
+            self._turns.poll(lambda session: not self._has_invited or session.may_update())
         self._returned_at += time.perf_counter() - began
+        self._training.reloads.note("script")
 
     def _average(self, updated: set[nn.Parameter], scale: float) -> None:
         """Under `all-reduce`, inside the optimizer's step. If the round fails, the site keeps its own gradient."""
         self._has_averaged = True
-        session, began = self._session, time.perf_counter()
+        training, began = self._training, time.perf_counter()
         if not self._has_trained and self._site.share(self._has_invited):
             self._wait(Session.may_begin)
-        self._gradients.stage(updated, scale)
+        training.gradients.stage(updated, scale)
         self._site.sum(0)  # the peer may read only when all ranks have staged theirs
-        if session and session.offer_gradient():
-            while not session.has_averaged():
-                session.wait_for_news()
-        self._site.sum(0)
+        is_offered = self._session is not None and self._session.offer_gradient()
+        self._turns.poll(lambda session: not is_offered or session.has_averaged())
         self._returned_at += time.perf_counter() - began
-        self._gradients.commit(scale)
+        with training.conflict.following(gradient=True):
+            training.gradients.commit(scale)
 
-    def _reshard(self) -> None:
-        """After a forward pass alone, FSDP keeps gathered copies, which hide the shards and miss their changes."""
-        for module in self._sharded:
-            module.reshard()
-
-    def _report(self, step_seconds: float) -> None:
+    def _count_step(self) -> None:
+        training, step_seconds = self._training, time.perf_counter() - self._returned_at
         own, self._accumulated = self._accumulated, _Batches()
-        losses, batches, tokens = self._site.sum(own.losses, own.count, own.tokens)
+        self._steps_by_batches[own.count] += 1
+        has_reloaded = self._take_reload()
+        if not self._has_trained:
+            self._wait(Session.may_begin)
+            self._has_trained = True
+            self._reported_at = time.perf_counter() - step_seconds
+        losses, batches, tokens, reloads = self._site.sum(own.losses, own.count, own.tokens, has_reloaded)
+        # A loop that does not know its loss passes NaN at every step.
+        was_finite, self._was_finite = self._was_finite, math.isfinite(losses)
+        if reloads or (was_finite and not self._was_finite):
+            self._vet(has_reloaded=has_reloaded, may_be_nan=not self._was_finite)
+        self._has_partners |= self.peers > 1
+        training.reloads.guards_reads = "sparse" in self._turns.known["ready"]
         now = time.perf_counter()
         measurements = {
-            "loss": losses / batches if self._shares_loss else math.nan,
+            "loss": losses / batches if training.shares_loss and batches else math.nan,
             "learningRate": self._optimizer.learning_rate if self._optimizer else math.nan,
-            "readings": self._vitals.take(self.steps + 1),
+            "readings": training.vitals.take(self.steps + 1),
+            "conflict": training.conflict.take(has_partners=self._has_partners),
             "stepMs": 1000 * step_seconds,
             "wallMs": 1000 * (now - self._reported_at),
         }
         self._reported_at = now
         if self._session:
             self._session.report(int(tokens), measurements)
-        self.steps += 1
+        self._wait(Session.may_continue)
 
-    def _wait(self, condition: Callable[[Session], bool]) -> None:
-        with self._vitals.ignoring():
-            self._take_turns(condition)
+    def _count_skipped_steps(self) -> None:
+        """GradScaler skips steps that overflow. Such a loop has seen all its batches, so it has not ended early."""
+        ((batches, _),) = self._steps_by_batches.most_common(1)
+        made = self._steps_by_batches.total()
+        missing = self._plan.get("steps", 0) - self.steps
+        if self.progress < 1 and missing <= min(self._calls // batches - made, MOST_SKIPPED * (made + missing)):
+            for _ in range(missing):
+                self._count_step()
 
-    def _take_turns(self, condition: Callable[[Session], bool]) -> None:
-        """Does on all ranks what only the loop's thread may do, at least once, until the leader's condition holds."""
-        session = self._session
-        while True:
-            turn = self._site.share(self._lead(session, condition) if session else None)
-            if isinstance(turn, MurmurError):
-                raise turn
-            assert turn
-            self.steps, self._known, self._order = turn.steps, turn.known, turn.order
-            self._spread(turn)
-            if turn.evaluation is not None:
-                reply = reply_of(self._validate(), self._site)
-                self._reshard()
-                if session and session.peer:
-                    session.peer.send({"type": "reply", "id": turn.evaluation, **reply})
-            if turn.is_last:
-                if self._optimizer:
-                    self._optimizer.settle()
-                return
-            if session:
-                session.wait_for_news()
+    def _take_reload(self) -> bool:
+        """Without partners, whatever the loop loads is the run's model."""
+        self._training.reloads.note("script")
+        return self._training.reloads.is_found() and self._has_partners and self._site.is_leader
 
-    def _spread(self, turn: "_Turn") -> None:
-        """Each rank commits what it alone holds, and gets the rest from the leader."""
-        self._reshard()
-        if self._site.size == 1:
-            return
-        if not self._site.is_leader:
-            self._parameters.commit()
-            self._moments.commit()
-            self._parameters.renew_copies(everything=True)
-        pieces = self._parameters.pieces
-        for index in turn.changed:
-            self._site.share_tensor(pieces[index].tensor())
-        for key in turn.mixed:
-            if self._optimizer and pieces[key[0]].entry.get() not in self._optimizer.partitioned:
-                self._site.share_tensor(self._moments.tensor(key))
+    def _vet(self, *, has_reloaded: bool, may_be_nan: bool) -> None:
+        """Exchanges weights that must not be shared for the common model."""
+        cause = "nan" if may_be_nan and not self._training.is_finite() else None
+        if has_reloaded and "sparse" in self._turns.known["ready"]:
+            cause = cause or "reload"
+        elif has_reloaded:
+            warn(
+                "The loop loaded other weights. They are averaged with the other sites', so that holds only if all "
+                "sites do the same: `murmur rollback` returns them together"
+            )
+        if cause and self._session:
+            self._session.discard(cause)
+        if self._site.share(cause):
+            self._wait(Session.may_continue)
+            self._was_finite = True
 
-    def _lead(self, session: Session, condition: Callable[[Session], bool]) -> "_Turn | MurmurError":
-        # The commit comes last, so that it has all that the peer sent before it let the loop go on or evaluate.
-        try:
-            is_last = condition(session)
-        except MurmurError as error:
-            return error
-        evaluation = None
-        # A request that came together with "ready" waits until start() has returned.
-        if session.peer and session.peer.evaluations and not (is_last and condition is Session.has_joined):
-            evaluation = session.peer.evaluations.popleft()
-        changed, mixed = self._parameters.commit(), self._moments.commit()
-        return _Turn(is_last, evaluation, changed, mixed, session.step, session.known, session.order)
+    def _send_final_fingerprint(self) -> None:
+        self._training.reshard()
+        frozen, untrained = self._training.frozen, self._untrained_fingerprint
+        fingerprint = frozen.fingerprint(is_final=True)
+        if problem := frozen.problem():  # an error would now cost the script its model
+            warn(problem)
+        # What training has changed depends on the data, which a private or secure site shows to nobody.
+        if problem or (untrained and untrained != fingerprint):
+            fingerprint["values"] = []
+        self._tell({"type": "fingerprint", "fingerprint": fingerprint})
 
-    def _validate(self) -> dict[str, float]:
-        assert self._evaluate
-        modes = {module: module.training for module in self._model.modules()}
-        try:
-            # Iterating over a DataLoader draws a seed, which would change the order of the training data.
-            with torch.no_grad(), torch.random.fork_rng(devices=[]):
-                self._model.eval()
-                return checked(self._evaluate())
-        except Exception:
-            if self._has_started:
-                raise
-            return {}  # it may need what the script defines after start(); a real fault recurs at the first step
-        finally:
-            for module, mode in modes.items():
-                module.training = mode
+    def _end_loop(self) -> None:
+        self.close()
+        what = "The organizer has ended the run" if self._turns.order == "end" else "This site has left the run"
+        if expects_run_ended():
+            raise RunEnded
+        if self._is_in_block:
+            warn(f"{what}, so the rest of the `with` block is skipped. The model is saved in {self.directory}")
+            raise RunEnded
+        warn(f"{what}, so further steps are undone until close(). To skip them, loop while swarm.progress < 1")
+        self._final = FinalModel(self._training.entries, self.directory)
 
-    def _follow_checkpoints(self) -> None:
-        written = self._known.get("status", {}).get("checkpoints", 0)
-        if written != self._checkpoints:
-            self._checkpoints = written
-            self._state.save(self.directory)
+    def _tell(self, message: dict[str, Any]) -> None:
+        if self._session:
+            self._session.declare(message)
 
-    def _warn_of_unfrozen(self) -> None:
-        if name := next((name for name, value in self._frozen.items() if value.requires_grad), None):
-            self._frozen = {}
-            warn(f"{name} was frozen when this peer joined, so it is not averaged: start a new run to train it")
+    def _wait(self, condition: Condition) -> None:
+        self._turns.wait(condition)
+        self.steps = self._turns.steps
 
     def _stop(self) -> None:
         """Leaves with a checkpoint. Makes no collective call, because other ranks may have failed."""
@@ -425,30 +373,32 @@ class Swarm:
                 self._save_and_release()
 
     def _save_and_release(self) -> None:
+        requests = self._training.requests
         try:
-            self._requests.leave()
+            self._training.reloads.guards_reads = False
+            requests.leave()
             if self._session:
                 self._session.leave(final_mean=False)
                 while not self._session.has_left():
                     self._session.wait_for_news()
-                self._requests.close()  # so that all ranks save at once
-            self._state.save(self.directory)
-            if self._optimizer and self._has_trained:
-                self._optimizer.save(self.directory, self._session.step if self._session else self.steps)
+                requests.close()  # so that all ranks save at once
+            step = self._session.step if self._session else self.steps
+            self._training.save(self.directory, step if self._has_trained else None)
         finally:
             self._release()
 
     def _release(self) -> None:
         self._is_closed = True
         atexit.unregister(self._stop)
-        _open.pop(self, None)
-        self._restore_sigterm()
-        self._vitals.close()
-        if self._optimizer:
-            self._optimizer.close()
+        if self in _open:
+            _open.remove(self)
+        self._training.unhook()
         if self._session:
             self._session.close()
-        self._requests.close()
+        self._training.requests.close()
+        if self._turns.preemption:
+            self._turns.preemption.close()
+        self._restore_sigterm()
 
 
 @dataclass
@@ -461,19 +411,6 @@ class _Batches:
         if tokens < 0:
             raise ValueError(f"Expected at least 0 tokens, got {tokens}")
         self.losses, self.tokens, self.count = self.losses + loss, self.tokens + tokens, self.count + 1
-
-
-@dataclass(frozen=True)
-class _Turn:
-    """What the leader tells the other ranks."""
-
-    is_last: bool
-    evaluation: int | None
-    changed: list[int]
-    mixed: list[Key]
-    steps: int
-    known: dict[str, dict[str, Any]]
-    order: str | None
 
 
 def start(
@@ -505,18 +442,3 @@ def describe(invitation: str) -> dict[str, Any]:
     if "specification" not in peer.latest:
         raise end
     return dict(peer.latest["specification"]["specification"])
-
-
-def _plan(options: Options) -> dict[str, int]:
-    plan: dict[str, int] = {"skips": bool(options.pop("skip_steps", False))}
-    for name, count in ("total_steps", options.pop("total_steps", None)), ("examples", options.pop("examples", None)):
-        if count is None:
-            continue
-        if not hasattr(count, "__float__") or not 1 <= count < 2**53 or count != int(count):
-            raise MurmurError(f"Expected {name} to be a whole number of at least 1, got {count!r}")
-        plan[name.removeprefix("total_")] = int(count)
-    return plan
-
-
-def _new_directory() -> str:
-    return f"runs/pytorch-{time.strftime('%Y%m%d-%H%M%S')}-{secrets.token_hex(2)}"

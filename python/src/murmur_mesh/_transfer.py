@@ -1,6 +1,7 @@
 """Copies between host and devices. Each waits for all kernels queued before it, so small tensors travel together."""
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import AbstractContextManager, nullcontext
 from typing import TypeVar
 
 import numpy as np
@@ -27,6 +28,16 @@ def batches(items: Iterable[K], length: Callable[[K], int]) -> Iterator[list[K]]
         values += length(item)
     if batch:
         yield batch
+
+
+def strided(tensor: Tensor, count: int) -> Tensor:
+    """About so many of its values. An even stride would stay in a few columns."""
+    return tensor.flatten()[:: tensor.numel() // count | 1]
+
+
+def writing(tensor: Tensor) -> AbstractContextManager[object]:
+    """A buffer that was made under `inference_mode` can be changed only there."""
+    return torch.inference_mode() if tensor.is_inference() else nullcontext()
 
 
 def download(tensors: Mapping[K, Tensor]) -> dict[K, Tensor]:

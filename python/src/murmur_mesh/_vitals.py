@@ -24,6 +24,8 @@ WARM = 0.1
 WARM_UP_SLACK = 4
 # At a site with one class, the variance between classes shows as a mean: up to this many times that within the class.
 BETWEEN_CLASSES = 10
+# Another site's classes may simply be louder, by this factor of the variance.
+LOUDER = 5
 
 Reading = dict[str, str | float]
 
@@ -75,7 +77,7 @@ class Vitals:
             readings += _reading("gradient", "", _joint_size(self._gradients))
             for index, (name, norm) in enumerate(self._norms):
                 span = slice(count + 3 * index, count + 3 * index + 3)
-                readings += _variance(name, norm, self._before[span], after[span])
+                readings += _statistics(name, norm, self._before[span], after[span], with_mean=index == 0)
         self._step += 1
         self._before, self._gradients = [], []
         return readings
@@ -130,7 +132,9 @@ class _Rate:
         # A loop that sets the rate itself shows the full one only when it stops raising it.
         self._may_rise &= used == 0 or (used > self._highest and used != self._constructed)
         self._highest = max(self._highest, used)
-        self.share = 0 if self._may_rise else 1
+        if run_step > own_step and not self._may_rise:  # a resumed loop may have lowered it in an earlier session
+            self._highest = max(self._highest, *(float(each.defaults.get("lr") or 0) for each in self._optimizers()))
+        self.share = 0 if self._may_rise else used / (self._highest or 1)
         if self._may_rise:
             return _reading("rate", f"{kind}, in warm-up", used / run_step, WARM_UP_SLACK * used / own_step)
         return _reading("rate", kind, used, self._highest)
@@ -141,7 +145,9 @@ class _Rate:
         return "Adam" if "Adam" in kind else kind, group
 
 
-def _variance(name: str, norm: _BatchNorm, before: list[Tensor], after: list[Tensor]) -> list[Reading]:
+def _statistics(
+    name: str, norm: _BatchNorm, before: list[Tensor], after: list[Tensor], *, with_mean: bool
+) -> list[Reading]:
     """Of this step's batches alone. The running variance itself is mixed with the partners', which hides the cause."""
     batches = float(after[2] - before[2])
     share = batches / max(1, float(after[2])) if norm.momentum is None else 1 - (1 - norm.momentum) ** max(0, batches)
@@ -150,8 +156,13 @@ def _variance(name: str, norm: _BatchNorm, before: list[Tensor], after: list[Ten
     mean, variance = (before[i] + (after[i] - before[i]) / share for i in range(2))
     rounding = torch.finfo(norm.get_buffer("running_var").dtype).eps * float(before[1].mean()) / share
     within = max(0, float(variance.mean()))
-    between = min(float(mean.square().mean()), BETWEEN_CLASSES * within)
-    return _reading("statistic", name, max(0, within - rounding), within + between + rounding)
+    offset = float(mean.square().mean())
+    between = min(offset, BETWEEN_CLASSES * within)
+    readings = _reading("statistic", name, max(0, within - rounding), max(LOUDER * within, within + between) + rounding)
+    if with_mean:  # inputs in kelvin vary as much as those in Celsius
+        ceiling = LOUDER * offset + BETWEEN_CLASSES * (within + rounding)
+        readings += _reading("statistic", name.removesuffix("var") + "mean", offset, ceiling)
+    return readings
 
 
 def _reading(measure: str, of: str, value: float, ceiling: float = 0) -> list[Reading]:

@@ -2,14 +2,15 @@
 
 import math
 import sys
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import ExitStack, suppress
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from typing_extensions import Unpack
 
 from ._errors import RunEnded, warn
-from ._joining import Joining, advance, examples_of
+from ._joining import Joining, advance, examples_of, vote_to_stop
 from ._swarm import Options, Swarm
 
 # The two distributions have classes of their own, and each refuses the other's.
@@ -17,6 +18,8 @@ if not TYPE_CHECKING and "pytorch_lightning" in sys.modules and "lightning" not 
     import pytorch_lightning as pl
 else:
     import lightning.pytorch as pl
+
+CHECK = "_run_early_stopping_check"
 
 
 class MurmurCallback(pl.Callback):
@@ -55,6 +58,10 @@ class MurmurCallback(pl.Callback):
         for config in trainer.lr_scheduler_configs:
             advance(config.scheduler, int(skipped // (config.frequency * (1 if config.interval == "step" else epoch))))
         self._stops_early = skipped > 0
+        for stopper in trainer.early_stopping_callbacks:
+            # It runs after all ordinary callbacks, so no hook could take its decision back.
+            vars(stopper)[CHECK] = partial(self._vote, getattr(stopper, CHECK))
+            self._resources.callback(delattr, stopper, CHECK)
 
     def on_train_batch_end(
         self, trainer: pl.Trainer, module: pl.LightningModule, outputs: Any, batch: Any, batch_idx: int
@@ -87,6 +94,12 @@ class MurmurCallback(pl.Callback):
     def on_exception(self, trainer: pl.Trainer, module: pl.LightningModule, exception: BaseException) -> None:
         self._is_open = False
         self._resources.__exit__(type(exception), exception, None)
+
+    def _vote(self, check: Callable[[pl.Trainer], None], trainer: pl.Trainer) -> None:
+        must_stop = trainer.should_stop
+        check(trainer)
+        if self.swarm and trainer.should_stop and not must_stop:
+            trainer.should_stop = vote_to_stop(self.swarm)
 
     def _close(self) -> None:
         self._is_open = False

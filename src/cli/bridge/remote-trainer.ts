@@ -1,5 +1,6 @@
 import { abortable } from '../../core/abortable.ts'
 import type { Moments } from '../../core/parameters.ts'
+import type { LoopNotes } from '../../peer/comparison/vitals.ts'
 import type {
   ExternalEvaluation,
   ExternalStep,
@@ -48,6 +49,8 @@ export class RemoteTrainer implements ExternalTrainer {
   readonly #lost = new AbortController()
   readonly #awaited = new Map<number, { into: Float32Array | undefined; resolve(reply: ExternalEvaluation): void }>()
   #peer: LoopListener | undefined
+  /** They may come before the peer has opened the run. */
+  readonly #notes: LoopNotes = {}
   /** Counts the models that the loop was given. What it says about an earlier one is out of date. */
   #model = 0
   /** Present while it is being given another. */
@@ -91,6 +94,7 @@ export class RemoteTrainer implements ExternalTrainer {
 
   connect(peer: LoopListener): void {
     this.#peer = peer
+    peer.note(this.#notes)
   }
 
   async read(start: number, values: Float32Array): Promise<void> {
@@ -182,6 +186,11 @@ export class RemoteTrainer implements ExternalTrainer {
     this.#frames.send({ type: 'averaged', id })
   }
 
+  #note(notes: LoopNotes): void {
+    Object.assign(this.#notes, notes)
+    this.#peer?.note(notes)
+  }
+
   #ask(
     request: PeerRequest,
     { into, sent }: { into?: Float32Array; sent?: Float32Array } = {},
@@ -212,10 +221,10 @@ export class RemoteTrainer implements ExternalTrainer {
           if (message.model === this.#model) this.#peer?.discard(message.cause)
           break
         case 'fingerprint':
-          this.#peer?.note({ fingerprint: message.fingerprint })
+          this.#note({ fingerprint: message.fingerprint })
           break
         case 'propose-stop':
-          this.#peer?.note({ wantsToStop: true })
+          this.#note({ wantsToStop: true })
           this.#frames.send({ type: 'proposed' })
           break
         case 'gradient':

@@ -1,0 +1,78 @@
+"""The keywords of `start` and `join`."""
+
+import os
+import secrets
+import time
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from pathlib import Path
+from typing import TypedDict
+
+from ._errors import MurmurError
+from ._evaluation import Evaluation
+from ._roles import Role
+
+
+class Options(TypedDict, total=False):
+    """Keyword arguments of `start` and `join`. `murmur bridge --help` explains those without a description."""
+
+    directory: str | os.PathLike[str] | None
+    """Holds identity, records and checkpoints; the same one resumes. Default: a new one below runs/."""
+    evaluate: Callable[[], Evaluation] | None
+    """Returns the validation loss, or {"loss": ..., "count": ..., "accuracy": ...} with metrics of your choice.
+
+    They go into the run's report, and the loss protects against a poisoned final mean.
+    """
+    total_steps: int | None
+    """Optimizer steps of the whole loop. With it, sites keep pace with each other and share optimizer moments."""
+    examples: int | None
+    """This site's training examples, for a run that weighs sites by them."""
+    skip_steps: bool
+    """True if the loop starts at `swarm.steps`. A late site then skips what is over, instead of making all steps."""
+    step: int | None
+    """For a loop that has restored a checkpoint of its own: the peer's checkpoint is then not loaded."""
+    local: str | Sequence[str]
+    """Patterns such as "head.*": these tensors never leave the site, and are saved in `directory`."""
+    roles: Mapping[str, Role]
+    """Patterns of tensors that are "trained", "statistic", "constant" or "local", where the default is wrong."""
+    labels: Iterable[object] | None
+    """What the outputs mean, in order; a site with others is refused. Default: the config's `id2label`."""
+    features: Iterable[object] | None
+    """The same for the inputs, such as a table's columns."""
+    share_loss: bool
+    """False keeps losses from the peer, and so from partners and records. Default: True, except under Opacus."""
+    share_metrics: bool
+    """False keeps losses and metrics from other sites, but records and reports them here."""
+    tensorboard: str | os.PathLike[str] | None
+    quiet: bool
+    """Prints only warnings."""
+    name: str
+    wait_for: int
+    wait_timeout: str
+    health: str | int
+    linger: float
+    final_mean: bool
+    moments: str
+    listen: str | Sequence[str] | None
+    announce: str | Sequence[str] | None
+    bootstrap: str | Sequence[str] | None
+    mdns: bool
+    relay: bool
+    region: str
+    dashboard: bool | int
+    dashboard_host: str
+
+
+def take_plan(options: Options) -> dict[str, int]:
+    plan: dict[str, int] = {"skips": bool(options.pop("skip_steps", False))}
+    for name, count in ("total_steps", options.pop("total_steps", None)), ("examples", options.pop("examples", None)):
+        if count is None:
+            continue
+        if not hasattr(count, "__float__") or not 1 <= count < 2**53 or count != int(count):
+            raise MurmurError(f"Expected {name} to be a whole number of at least 1, got {count!r}")
+        plan[name.removeprefix("total_")] = int(count)
+    return plan
+
+
+def directory_of(options: Options) -> Path:
+    new = f"runs/pytorch-{time.strftime('%Y%m%d-%H%M%S')}-{secrets.token_hex(2)}"
+    return Path(options.get("directory") or new).expanduser().absolute()

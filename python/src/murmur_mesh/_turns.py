@@ -1,0 +1,135 @@
+"""What only the loop's thread may do for the peer, on all ranks at once: change the model, and evaluate it."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from ._errors import MurmurError
+from ._evaluation import reply_of
+from ._moments import Key
+from ._session import Session
+from ._termination import Preemption
+from ._training import Training
+
+Condition = Callable[[Session], bool]
+
+
+@dataclass(frozen=True)
+class _Turn:
+    """What the leader tells the other ranks."""
+
+    is_last: bool
+    evaluation: int | None
+    changed: list[int]
+    mixed: list[Key]
+    model: dict[str, Any] | None
+    steps: int
+    known: dict[str, dict[str, Any]]
+    order: str | None
+
+
+class Turns:
+    """Ranks wait in many short collectives. In one long one, NCCL's watchdog would end the job."""
+
+    def __init__(self, training: Training) -> None:
+        self._training = training
+        self.preemption: Preemption | None = None
+        self.session: Session | None = None
+        self.has_started = False
+        self.has_new_optimizer = False
+        """Whether the peer has replaced or reset the optimizer's state."""
+        self.steps = 0
+        self.known: dict[str, dict[str, Any]] = {}
+        self.order: str | None = None
+
+    @property
+    def directory(self) -> Path:
+        return Path(self.known["listening"]["directory"])
+
+    def wait(self, condition: Condition) -> None:
+        """Takes turns, at least one, until the leader's condition holds."""
+        training, session, is_other_model = self._training, self.session, False
+        with training.changing():
+            while True:
+                turn = training.site.share(self._lead(session, condition) if session else None)
+                if isinstance(turn, MurmurError):
+                    raise turn
+                assert turn
+                self.steps, self.known, self.order = turn.steps, turn.known, turn.order
+                self._spread(turn)
+                if turn.evaluation is not None:
+                    self._evaluate(turn.evaluation)
+                if turn.model:
+                    self._follow(turn.model)
+                    is_other_model = True
+                elif turn.is_last:
+                    break
+                else:
+                    self._pause()
+        if is_other_model:
+            training.conflict.forget()
+
+    def poll(self, condition: Condition) -> None:
+        """Waits without touching the model, which a backward pass may still need."""
+        while not self._training.site.share(self.session is not None and condition(self.session)):
+            self._pause()
+
+    def _pause(self) -> None:
+        if self.preemption:
+            self.preemption.exit_together()
+        if self.session:
+            self.session.wait_for_news()
+
+    def _lead(self, session: Session, condition: Condition) -> _Turn | MurmurError:
+        # The commit comes last, so that it has all that the peer sent before it let the loop go on or evaluate.
+        try:
+            is_last = condition(session)
+        except MurmurError as error:
+            return error
+        evaluation = None
+        # A request that came together with "ready" waits until start() has returned.
+        if session.peer and session.peer.evaluations and not (is_last and condition is Session.has_joined):
+            evaluation = session.peer.evaluations.popleft()
+        model = session.take_model()
+        changed, mixed = self._training.parameters.commit(), self._training.moments.commit()
+        return _Turn(is_last, evaluation, changed, mixed, model, session.step, session.known, session.order)
+
+    def _spread(self, turn: _Turn) -> None:
+        """Each rank commits what it alone holds, and gets the rest from the leader."""
+        training = self._training
+        site, parameters, moments = training.site, training.parameters, training.moments
+        training.reshard()
+        if site.size == 1:
+            return
+        if not site.is_leader:
+            parameters.commit()
+            moments.commit()
+            parameters.renew_copies(everything=True)
+        for index in turn.changed:
+            site.share_tensor(parameters.pieces[index].tensor())
+        for key in turn.mixed:
+            if training.optimizer and parameters.pieces[key[0]].entry.get() not in training.optimizer.partitioned:
+                site.share_tensor(moments.tensor(key))
+
+    def _evaluate(self, request: int) -> None:
+        try:
+            values = self._training.validate()
+        except Exception:
+            if self.has_started:
+                raise
+            values = {}  # it may need what the script defines after start(); a real fault recurs at the first step
+        reply = reply_of(values, self._training.site)
+        if self.session:
+            self.session.send({"type": "reply", "id": request, **reply})
+
+    def _follow(self, model: dict[str, Any]) -> None:
+        """The peer has written another model. Moments that came with it are committed in the next turn."""
+        training, steps = self._training, model.get("momentSteps")
+        if not (steps or model.get("reset")):
+            return
+        self.has_new_optimizer = True
+        training.state.replace_diverged(self.directory)
+        if training.optimizer:
+            training.optimizer.reset(steps)
+        training.moments.is_held = False
