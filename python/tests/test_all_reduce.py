@@ -37,7 +37,7 @@ class Network(nn.Module):
 
 def connect(site, sites, model, optimizer):
     options = {**LOCAL, "wait_for": sites, "wait_timeout": "120s", "total_steps": STEPS, "directory": f"site-{site}"}
-    options["evaluate"] = lambda: model(0, 0)
+    options |= {"evaluate": lambda: model(0, 0), "skip_steps": True}
     if site > 0:
         return murmur_mesh.join(model, optimizer, invitation(), **options)
     swarm = murmur_mesh.start(model, optimizer, settings=SETTINGS, **options)

@@ -1,9 +1,14 @@
+import os
+import time
 from contextlib import suppress
 from pathlib import Path
 
 import torch
 
 from ._errors import warn
+
+# Windows cannot replace a file while a tensor is mapped from it.
+MAY_MAP = os.name != "nt"
 
 
 def save_file(content: object, path: Path, what: str) -> None:
@@ -12,8 +17,18 @@ def save_file(content: object, path: Path, what: str) -> None:
     try:
         path.parent.mkdir(parents=True, exist_ok=True)  # a rank may be on another host than its peer
         torch.save(content, temporary)
-        temporary.replace(path)
+        _rename(temporary, path)
     except (OSError, RuntimeError) as error:
         with suppress(OSError):
             temporary.unlink(missing_ok=True)
         warn(f"{what} could not be saved: {error}")
+
+
+def _rename(temporary: Path, path: Path) -> None:
+    """Waits up to a minute while Windows refuses because another program, such as a virus scanner, has either open."""
+    for _ in range(600 if os.name == "nt" else 0):
+        with suppress(PermissionError):
+            temporary.replace(path)
+            return
+        time.sleep(0.1)
+    temporary.replace(path)

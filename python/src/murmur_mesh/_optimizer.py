@@ -1,7 +1,6 @@
 """Watches the user's optimizer, and keeps its state between sessions."""
 
 import math
-import os
 from collections.abc import Callable, Sequence
 from functools import partial
 from pathlib import Path
@@ -13,10 +12,10 @@ from torch.optim import Optimizer
 from torch.optim.optimizer import register_optimizer_step_post_hook, register_optimizer_step_pre_hook
 
 from ._errors import MurmurError, warn
-from ._files import save_file
-from ._model import is_finite
+from ._files import MAY_MAP, save_file
 from ._sharding import is_a, is_sharded, local, packed, unpacked, unsupported
 from ._site import Site
+from ._transfer import download, strided
 
 FILE = "optimizer.pt"
 ZERO = "ZeroRedundancyOptimizer"
@@ -101,7 +100,8 @@ class WatchedOptimizer:
 
     def save(self, directory: Path, step: int) -> None:
         """As with the peer's checkpoints, a diverged state does not replace the last good one."""
-        if (self._site.is_leader or self.partitioned) and all(is_finite(local(value)) for value in self.probed):
+        samples = download({value: strided(local(value), PROBED_VALUES) for value in self.probed})
+        if (self._site.is_leader or self.partitioned) and all(each.isfinite().all() for each in samples.values()):
             first, *others = ({"kind": _kind(each), "state": _state(each)} for each in self.optimizers)
             save_file({"step": step, **first, "others": others}, self._path(directory), "The optimizer's state")
 
@@ -272,8 +272,7 @@ def _read(path: Path, step: int) -> list[dict[str, Any]]:
     if step == 0 or not path.exists():
         return []
     try:
-        # The next checkpoint replaces the file, which Windows refuses while it is mapped.
-        saved = torch.load(path, map_location="cpu", weights_only=True, mmap=os.name != "nt")
+        saved = torch.load(path, map_location="cpu", weights_only=True, mmap=MAY_MAP)
         return [{"kind": each["kind"], "state": dict(each["state"])} for each in (saved, *saved.get("others", []))]
     except Exception as error:  # torch.load has no error type of its own
         warn(f"The optimizer starts afresh, because {path} cannot be read: {type(error).__name__}")

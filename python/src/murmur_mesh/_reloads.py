@@ -103,7 +103,7 @@ class Reloads:
     def _sample(self) -> Tensor | None:
         if not self._tensors or (self._tensors[0].is_cuda and torch.cuda.is_current_stream_capturing()):
             return None
-        parts = [strided(local(value), VALUES) for value in self._tensors]
+        parts = [strided(value, min(VALUES, 1 + value.numel() // 16)) for value in map(local, self._tensors)]
         return torch.cat([part.to(parts[0].device) for part in parts])
 
 

@@ -10,7 +10,7 @@ import torch
 from torch import Tensor
 
 from ._errors import VALUES_INVALID, MurmurError, warn
-from ._files import save_file
+from ._files import MAY_MAP, save_file
 from ._model import Entry, sample_of
 from ._roles import is_frozen_layer
 from ._sharding import is_sharded, local
@@ -125,7 +125,7 @@ def _read(path: Path, entries: list[Entry]) -> dict[str, Tensor]:
     if not entries or not path.exists():
         return {}
     try:
-        saved = torch.load(path, map_location="cpu", weights_only=True, mmap=True)
+        saved = torch.load(path, map_location="cpu", weights_only=True, mmap=MAY_MAP)
         return {e.name: saved[e.name].reshape(local(e.get()).shape) for e in entries if e.name in saved}
     except Exception:  # torch.load has no error type of its own
         message = f"{path} is damaged or of another model: move it away to start the local tensors afresh"

@@ -149,7 +149,7 @@ class Swarm:
             self._end_loop()
         elif (written := self._turns.known.get("status", {}).get("checkpoints", 0)) != self._checkpoints:
             self._checkpoints = written
-            self._training.save(self.directory, self.steps)
+            self._training.save(self.directory, self.steps if written > 1 else None)  # the first precedes all steps
         self._returned_at = time.perf_counter()
 
     def propose_stop(self) -> None:

@@ -95,7 +95,8 @@ def _on_signal(number: int, _: object) -> None:
     # Schedulers signal every process, and launchers pass it on again. Neither that nor the error that DataLoader
     # raises for a dead worker may interrupt the saving.
     signal.signal(number, _on_repeat)
-    signal.signal(signal.SIGCHLD, signal.SIG_DFL)
+    if hasattr(signal, "SIGCHLD"):  # not on Windows
+        signal.signal(signal.SIGCHLD, signal.SIG_DFL)
     raise SystemExit(128 + number)
 
 

@@ -1,4 +1,4 @@
-import { fstatSync } from 'node:fs'
+import { constants, fstatSync } from 'node:fs'
 import { Socket } from 'node:net'
 import { MurmurError } from '../../core/errors.ts'
 
@@ -9,7 +9,10 @@ const BUFFER_BYTES = 2 ** 18
  * because collecting a fresh one for every 64 KiB of a large model takes a third of the peer's time.
  */
 export function inheritedSocket(): { socket: Socket; chunks: AsyncIterator<Uint8Array> } {
-  if (!fstatSync(0).isSocket()) {
+  const input = fstatSync(0)
+  // Windows has a duplex pipe instead, for which `isFIFO` is always false.
+  const isPipe = process.platform === 'win32' && (input.mode & constants.S_IFMT) === constants.S_IFIFO
+  if (!input.isSocket() && !isPipe) {
     const message =
       'Expected a socket as standard input: the Python package murmur_mesh starts this command (docs/pytorch.md)'
     throw new MurmurError({ code: 'USAGE', message })
