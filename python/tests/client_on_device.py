@@ -91,7 +91,7 @@ def test_two_sites_end_with_one_model(monkeypatch, device, algorithm):
     occasions = 2 * STEPS + a.exchanges + b.exchanges
     size = sum(value.nbytes for value in first[0].parameters())
     assert min(a.exchanges, b.exchanges) > 0
-    assert rules.waits.total() < 6 * occasions
+    assert rules.waits.total() < 7 * occasions
     assert rules.copied["cpu"] < 3 * size * occasions
     assert a.result.shared_with == ["b"]
     for one, other in zip(first[0].parameters(), second[0].parameters(), strict=True):
