@@ -194,6 +194,28 @@ def test_spoilt_weights_never_leave_a_site_which_gets_the_common_model_back(algo
     assert ("site-diverged" if fault == "nan" else "reload-refused") in heard
 
 
+def test_after_a_rollback_step_and_optimizer_follow_the_model():
+    models = [network(), network()]
+    optimizers = [torch.optim.Adam(model.parameters()) for model in models]
+    settings = {"averaging.algorithm": "sparse", "checkpoint.keep": 100}
+    with mesh(models, settings, optimizers, total_steps=10**5, skip_steps=True) as swarms:
+        first = models[0][0].weight.detach().clone()
+
+        def train(index):
+            if index == 2:
+                until(lambda: min(swarm.steps for swarm in swarms) > 20)
+                kept = min(swarms[0].directory.glob("checkpoints/*.safetensors"))
+                assert murmur("rollback", swarms[0].directory, "--to", kept).returncode == 0
+                return
+            model, optimizer, swarm = models[index], optimizers[index], swarms[index]
+            until(lambda: swarm.step(train_step(model, optimizer)) or not optimizer.state)
+            assert swarm.steps < 10
+            assert (model[0].weight - first).abs().max() < 0.01
+
+        together(train, range(3))
+    assert spread(*models) == 0
+
+
 def test_a_lone_site_raises_on_nan():
     with murmur_mesh.start(model := network(), None, **LOCAL) as swarm:
         swarm.step(1.0)

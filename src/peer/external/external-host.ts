@@ -155,7 +155,9 @@ export class ExternalHost implements PeerTrainer {
   /** Ends `run` as NaN does, so that the peer writes the common model. Nothing is read from the loop until then. */
   discard(cause: keyof typeof DISCARDED): void {
     const message = `${DISCARDED[cause]} at step ${this.paged.step}`
-    this.#diverged.abort(new MurmurError({ code: 'VALUES_INVALID', message, details: cause === 'nan' ? {} : { cause } }))
+    this.#diverged.abort(
+      new MurmurError({ code: 'VALUES_INVALID', message, details: cause === 'nan' ? {} : { cause } }),
+    )
     if (cause === 'reload') this.#note({ hasReloaded: true })
   }
 
