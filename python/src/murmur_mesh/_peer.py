@@ -27,6 +27,44 @@ PREFIX = struct.Struct("<II")
 # A live peer sends its status twice a second. This also bounds the queue of unsent steps.
 SILENCE_SECONDS = 120.0
 
+if sys.platform == "win32":
+    import msvcrt
+    from multiprocessing import connection, reduction
+    from typing import BinaryIO
+
+    class _Pipe:
+        """A duplex pipe with the methods of a socket: on Windows, Node cannot take a socket as standard input."""
+
+        def __init__(self, pipe: "connection.PipeConnection[Any, Any]") -> None:
+            self._pipe = pipe
+            self._rest = memoryview(b"")
+
+        def recv_into(self, into: memoryview, _size: int, _flags: int) -> int:
+            while not self._rest:
+                self._rest = memoryview(self._pipe.recv_bytes())
+            count = min(len(into), len(self._rest))
+            into[:count], self._rest = self._rest[:count], self._rest[count:]
+            return count
+
+        def sendall(self, data: bytes | memoryview) -> None:
+            if data:  # Node would take an empty message for the end
+                self._pipe.send_bytes(data)
+
+        def close(self) -> None:
+            self._pipe.close()
+
+    def _connected_pair() -> tuple[_Pipe, BinaryIO]:
+        ours, theirs = connection.Pipe()
+        with theirs:
+            return _Pipe(ours), os.fdopen(msvcrt.open_osfhandle(reduction.duplicate(theirs.fileno()), 0), "rb", 0)
+
+else:
+
+    def _connected_pair() -> tuple[socket.socket, socket.socket]:
+        ours, theirs = socket.socketpair()
+        ours.settimeout(None)
+        return ours, theirs
+
 
 class Peer:
     """Threads answer the child, so the loop never blocks on it, and partners never wait for the loop."""
@@ -34,8 +72,6 @@ class Peer:
     def __init__(
         self, options: Mapping[str, object], hello: Mapping[str, object], requests: Requests | None, *, quiet: bool
     ) -> None:
-        if sys.platform == "win32":
-            raise MurmurError("Windows is not supported: use WSL")
         self.latest: dict[str, dict[str, Any]] = {}  # the last notification of each type
         self.evaluations: deque[int] = deque()
         self.news = threading.Event()
@@ -43,8 +79,7 @@ class Peer:
         self._outbox: SimpleQueue[tuple[Mapping[str, object], Floats | None] | None] = SimpleQueue()
         self._heard = time.monotonic()
         self._cause = ""
-        self._socket, theirs = socket.socketpair()
-        self._socket.settimeout(None)
+        self._socket, theirs = _connected_pair()
         with theirs:
             self.process = subprocess.Popen(
                 [*murmur_command(), "bridge", *_flags(options)],
@@ -54,6 +89,7 @@ class Peer:
                 encoding="utf-8",
                 errors="replace",
                 start_new_session=True,  # Ctrl-C is for the loop, which then stops the peer in order
+                creationflags=getattr(subprocess, "CREATE_NO_WINDOW", 0),  # the same on Windows: a console of its own
             )
         self.send({"type": "hello", "version": PROTOCOL_VERSION, "pid": os.getpid(), **hello})
         tasks = (self._receive, self._transmit, lambda: self._print(quiet=quiet))
