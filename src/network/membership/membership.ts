@@ -272,7 +272,11 @@ export class Membership {
       .ask(peer, this.#stopped.signal)
       .then(answers => {
         this.#probing.delete(peer)
+        const wasSilent = this.#view.silentFor(peer) !== undefined
         this.#view.answered(peer, answers)
+        // Finding the relay may have used up the time.
+        const isNewlySilent = !wasSilent && this.#view.silentFor(peer) !== undefined
+        if (isNewlySilent && this.#transport.pathTo?.(peer) === 'relayed') this.#ask(peer)
         this.#warnIfUnreachable(peer)
         onAnswer()
       })
