@@ -43,19 +43,30 @@ export async function* jsonRecords(text: AsyncIterable<string>, init: JsonInit):
   for (const table of tables) yield* rowsOf(table)
 }
 
-/** Every field has a value for each of the same row numbers. */
-function isByColumn({ value }: RawRecord, { recognises, hasColumns }: JsonInit): boolean {
-  if (!hasColumns || !isMapping(value) || !recognises(Object.keys(value))) return false
-  const indexOf = (column: unknown): string =>
-    isMapping(column) || (Array.isArray(column) && !column.some(isMapping)) ? Object.keys(column).join() : ''
-  const [first = '', ...others] = Object.values(value).map(indexOf)
-  return first.includes(',') && !/[^\d,]/.test(first) && others.every(index => index === first)
+/** The fields that hold values by row number. */
+function columnsOf({ value }: RawRecord): [string, Record<string, unknown>][] {
+  const isNumbered = (cells: object): boolean =>
+    Object.keys(cells).length > 1 && Object.keys(cells).every(key => /^\d+$/.test(key))
+  return Object.entries(value as object).filter(
+    ([, cells]) => (isMapping(cells) || (Array.isArray(cells) && !cells.some(isMapping))) && isNumbered(cells),
+  )
 }
 
-function* rowsOf({ value, place: { path } }: RawRecord): Generator<RawRecord> {
-  const columns = Object.entries(value as Record<string, Record<string, unknown>>)
-  for (const [i, row] of Object.keys(columns[0]![1]).entries())
-    yield { value: Object.fromEntries(columns.map(([name, cells]) => [name, cells[row]])), place: { path, row: i + 1 } }
+const isByColumn = (record: RawRecord, { recognises, hasColumns }: JsonInit): boolean =>
+  hasColumns && recognises(columnsOf(record).map(([name]) => name))
+
+function* rowsOf(table: RawRecord): Generator<RawRecord> {
+  const [columns, { path }] = [columnsOf(table), table.place]
+  const unread = Object.keys(table.value as object).filter(key => !columns.some(([name]) => name === key))
+  const rows = [...new Set(columns.flatMap(([, cells]) => Object.keys(cells)))]
+  if (columns.some(([, cells]) => Array.isArray(cells) && cells.length !== rows.length))
+    throw invalidData({ path }, 'holds a list for each column, but their lengths differ')
+  for (const [i, row] of rows.entries())
+    yield {
+      value: Object.fromEntries(columns.map(([name, cells]) => [name, cells[row]])),
+      place: { path, row: i + 1 },
+      unread,
+    }
 }
 
 function unwrapped(record: RawRecord, { recognises, divides }: JsonInit): RawRecord[] {

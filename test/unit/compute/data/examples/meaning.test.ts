@@ -485,6 +485,9 @@ test('reasoning may be a content part or a column, or be left out', async t => {
 test('a table by columns gives rows, and other structure is refused or named', async t => {
   for (const cells of [{ 3: 'a', 7: 'b' }, ['a', 'b']])
     t.like(await read(record({ prompt: cells, completion: cells })), { texts: ['a«a»', 'b«b»'], warnings: '' })
+  const ragged = await read(record({ prompt: { 1: 'b', 2: 'c' }, completion: ['x', 'y', 'z'], note: 'n' }))
+  t.deepEqual(ragged.texts, ['b«y»', 'c«z»'])
+  t.regex(ragged.warnings, /^Not read: note.*Skipped 1 record/s)
   const lists = { prompt: ['a', 'b'], completion: ['good', 'bad'] }
   t.regex((await read(record([lists, lists]))).warnings, /^In 2 examples, a list or object is read as JSON/)
   await t.throwsAsync(read(withParts({ type: 'text', text: 'B', train: false })), { message: /only whole answers/ })
