@@ -30,12 +30,13 @@ function sizeOf(args: readonly string[], folder: string): string[] {
     case 'start':
     case 'train':
       return [...run(), ...compute]
+    case 'compare':
     case 'join':
       return compute
     case 'demo':
       return run()
     case 'plan':
-      return MODEL
+      return args.includes('--base') ? compute : MODEL
     case 'experiment':
       return args[1] === 'list' ? [] : [...set('steps=4', 'evaluation.batches=1'), '--parallel', '1']
     case 'shrink':

@@ -5,7 +5,6 @@ import { systemClock } from '../../core/clock.ts'
 import { isExpert, trainedShards } from '../../core/expert-layout.ts'
 import { partOf } from '../../core/part-layout.ts'
 import type { Telemetry } from '../../core/telemetry.ts'
-import { findSystemMessage } from '../adapters/system-message.ts'
 import { tokenisingReport } from './tokenising-report.ts'
 
 /** A trainer in a thread of its own, which records what it is, and can judge long answers for the report. @throws MurmurError see `workerTrainer` */
@@ -33,7 +32,8 @@ export async function openTrainer(config: TrainerConfig, telemetry: Telemetry, s
   for (const message of description.dataWarnings ?? [])
     telemetry.record({ type: 'warning', reason: 'data-skipped', message })
   if (privacyWarning) telemetry.record({ type: 'warning', reason: 'privacy-noise', message: privacyWarning })
-  if (description.validationExamples) {
+  if (description.validationExamples && config.own.data) {
+    const { findSystemMessage } = await import('../adapters/system-message.ts')
     const systemMessage = await findSystemMessage(config, telemetry, signal).catch(async (error: unknown) => {
       await trainer.close()
       throw error
