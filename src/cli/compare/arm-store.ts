@@ -1,7 +1,8 @@
 import { existsSync } from 'node:fs'
-import { readFile, rename, writeFile } from 'node:fs/promises'
+import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import * as z from 'zod'
+import { renameFile } from '../../core/rename-file.ts'
 import { replaceFile } from '../../core/replace-file.ts'
 import { makeDirectory, storageError } from '../../core/storage.ts'
 import { FORMAT_VERSIONS, parseStored } from '../../core/stored-formats.ts'
@@ -74,7 +75,7 @@ export async function openArmRecord(
   if (existsSync(folder)) {
     let suffix = 1
     while (existsSync(`${folder}-${suffix}`)) suffix++
-    await rename(folder, `${folder}-${suffix}`).catch((error: unknown) => {
+    await renameFile(folder, `${folder}-${suffix}`).catch((error: unknown) => {
       throw storageError('rename', folder, error)
     })
     onMoved(`${folder}-${suffix}`)
