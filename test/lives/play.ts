@@ -134,7 +134,13 @@ export class Play {
     const [network, sites] = [this.#network, [...names]]
     if (kind === 'partition') {
       this.#at(at, () => network.partition([sites, Object.keys(this.life.sites).filter(id => !sites.includes(id))]))
-      this.#at(to, () => network.heal())
+      this.#at(to, () => {
+        network.heal()
+        // Real peers keep dialling the members in their run directory. The simulated network knows only those of one process.
+        for (const { transport } of this.running.values())
+          for (const id of sites)
+            if (id !== transport.id) transport.dial(`/simulated/${id}`, new AbortController().signal).catch(() => {})
+      })
     } else if (kind === 'cut' && sites.length === 2) {
       this.#at(at, () => network.cut(sites[0]!, sites[1]!))
       this.#at(to, () => network.mend(sites[0]!, sites[1]!))
