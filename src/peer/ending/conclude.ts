@@ -69,7 +69,10 @@ export async function conclude(
         (earlier?.sharedWith.some(site => site.peer === peer) ?? false)
   const shares = (site: Site): boolean => hasHash(site) && progress.comparison.frozen.agreesWith(site)
   const matters = (site: Site): boolean =>
-    isWhole && site.counts && !site.gone && (isDistinct || roster.isPresent(site) || ending.members.includes(site.peer))
+    isWhole &&
+    (site.counts || member.averaging.refused.has(site.peer)) &&
+    !site.gone &&
+    (isDistinct || roster.isPresent(site) || ending.members.includes(site.peer))
   // Silence is no evidence of another model.
   const isUnheard = (site: Site): boolean =>
     ending.isMean && ending.members.includes(site.peer) && !site.report?.result && !hasHash(site)
