@@ -12,7 +12,7 @@ const WINDOW = 32
 /** Measurements in a row that raise or end a concern. Between two exchanges, a site's loss swings. */
 const IN_A_ROW = 2
 
-/** See `ExternalStep.conflict`, and docs/mistakes.md for what was measured. */
+/** See `ExternalStep.conflict`. In simulated averaging, other classes gave up to about 0.2, and shifted labels or columns 0.5 or more. */
 const CONFLICT = { raises: 0.35, ends: 0.2 }
 
 /** Below this share of the first loss, whatever the sites disagree on hardly matters. */

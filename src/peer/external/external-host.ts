@@ -65,9 +65,6 @@ export class ExternalHost implements PeerTrainer {
   onNotes: (() => void) | undefined
   readonly recover?: () => Promise<void>
   readonly #averaging: HostComponents['averaging']
-  /** Of the starting model. A loop can next evaluate after its first step, which would be recorded as the start. */
-  #first: Evaluation | undefined
-  #hasJoined = false
   readonly paged: PagedParameters
   readonly scratch: HostComponents['scratch']
   readonly #need: MemoryNeed
@@ -107,10 +104,8 @@ export class ExternalHost implements PeerTrainer {
       step: trainer.progress?.step ?? 0,
       read: (offset, into) =>
         this.#turns.run(() => this.#spans.read(offset, into, (own, part) => trainer.read(own, part))),
-      write: (offset, values) => {
-        this.#first = undefined
-        return this.#turns.run(() => this.#spans.write(offset, values, (own, part) => trainer.write(own, part)))
-      },
+      write: (offset, values) =>
+        this.#turns.run(() => this.#spans.write(offset, values, (own, part) => trainer.write(own, part))),
     }
     const { backend = 'external', plan } = trainer
     const data = { data: 'its own', dataShare: 1, lossTolerance: LOSS_TOLERANCE }
@@ -127,12 +122,9 @@ export class ExternalHost implements PeerTrainer {
     const evaluate = trainer.evaluate?.bind(trainer)
     if (evaluate)
       this.evaluate = async signal => {
-        if (this.#hasJoined && this.#first) return this.#first
         const result = await evaluate(signal)
         const { loss, count, metrics = {} } = typeof result === 'number' ? { loss: result } : result
-        const evaluation = { loss, metrics, ...(count !== undefined && { count }), step: this.paged.step, tokens: 0 }
-        if (!this.#hasJoined && Number.isFinite(loss)) this.#first = evaluation
-        return evaluation
+        return { loss, metrics, ...(count !== undefined && { count }), step: this.paged.step, tokens: 0 }
       }
   }
 
@@ -142,7 +134,6 @@ export class ExternalHost implements PeerTrainer {
 
   onJoined(): void {
     this.#need.announce()
-    this.#hasJoined = true
     if (this.#trainer.plan?.rewinds === false) this.description.skipsSteps = false
     const averaging = this.#averaging
     this.#trainer.onReady?.(this.paged.step, {
@@ -168,7 +159,6 @@ export class ExternalHost implements PeerTrainer {
     reduce?: GradientReducer,
   ): Promise<void> {
     const over = AbortSignal.any([signal, this.#diverged.signal])
-    this.#first = undefined
     this.#previousEnd ??= this.#clock.now()
     const averaging = reduce && { averageGradient: (own: Float32Array) => this.#average(own, reduce, over) }
     await this.#trainer.run({ from: this.paged.step, until, ...averaging }, step => onStep(this.#count(step)), over)
