@@ -107,10 +107,17 @@ const CHECKS: Record<string, (play: Play) => Iterable<string>> = {
     const seconds = 15 + (play.life.algorithm === 'secure' ? 10 : 4) * play.slowestStep
     const trains = (id?: string): boolean =>
       play.all('step', id).some(({ at }) => at > play.orderAt - seconds && at < play.orderAt)
-    const isAhead = (id: string): boolean =>
-      play.all('waiting', id).findLast(({ at }) => at < play.orderAt)?.wait?.reason === 'behind'
+    const waitOf = (id: string) => play.all('waiting', id).findLast(({ at }) => at < play.orderAt)?.wait
+    // Sites that never heard of a departure wait for LINGER, from when their lead is used up.
+    if (
+      sitesOf(play).some(
+        id => waitOf(id)?.reason === 'away' && waitOf(id)!.sites.every(({ peer }) => play.gone.get(peer) === 'leave'),
+      )
+    )
+      return
     for (const id of sitesOf(play))
-      if (!trains(id) && !(isAhead(id) && trains())) yield `${id} stands still although the faults are over`
+      if (!trains(id) && !(waitOf(id)?.reason === 'behind' && trains()))
+        yield `${id} stands still although the faults are over`
   },
 
   *'the step follows the model'(play) {
