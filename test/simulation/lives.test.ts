@@ -12,6 +12,7 @@ const SEEDS = {
   541: 'only the founder accepts connections',
   3: 'a site of a secure run meets NaN',
   114: 'the site with the newest model meets NaN',
+  3120: 'after a partition, a site is level with only one of two others',
 }
 
 for (const [seed, title] of Object.entries(SEEDS))

@@ -185,6 +185,14 @@ export class Models {
         group === own ? !this.isApart(met.peer) : areLevel(group[0]!, met) && group[0]!.branch === met.branch
       if (!groups.find(isLike)?.push(met)) groups.push([met])
     }
+    // A site may be level with two that are not level with each other. Both would count it as theirs, and neither would give way.
+    for (const met of own.slice(1)) {
+      const distance = ([first]: Holder[]): number => Math.abs((first!.version.done ?? 0) - (met.version.done ?? 0))
+      const nearer = groups.find(
+        group => !group[0]!.branch && areLevel(group[0]!, met) && distance(group) < distance(own),
+      )
+      nearer?.push(...own.splice(own.indexOf(met), 1))
+    }
     for (let rest = groups; ; ) {
       const leaders = prevailing(rest)
       const [lone] = leaders
