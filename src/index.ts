@@ -44,7 +44,13 @@ export type { CheckpointStore } from './peer/checkpoint/checkpoint-store.ts'
 export type { NetworkInit } from './peer/connection/open-transport.ts'
 // For a training loop of your own: docs/external-trainers.md.
 export { externalSpecification } from './peer/external/external-specification.ts'
-export type { ExternalModel, ExternalStep, ExternalTensor, ExternalTrainer } from './peer/external/external-trainer.ts'
+export type {
+  ExternalModel,
+  ExternalStep,
+  ExternalTensor,
+  ExternalTrainer,
+  LoopListener,
+} from './peer/external/external-trainer.ts'
 // A peer as the command line runs it.
 export { formatInvitation, type Invitation, parseInvitation } from './peer/joining/invitation.ts'
 export {

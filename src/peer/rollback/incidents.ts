@@ -12,6 +12,9 @@ const MOST = { ofKind: 12, peers: 256 }
 /** Milliseconds between two looks at the other sites' concerns, which they could change at any rate, and between two partitions. */
 const MS = { look: 2000, partitions: 15_000 }
 
+/** In more steps without a site, the model fits the others' data alone. */
+const APART_STEPS = 40
+
 interface IncidentsComponents extends Pick<SwarmMemberComponents, 'clock' | 'telemetry'> {
   member: SwarmMember
   concerns: Concerns
@@ -53,6 +56,13 @@ export class Incidents {
     const { clock, member } = this.#c
     const [before, at] = [this.#heard.get(peer), clock.now()]
     remember(this.#heard, peer, { startedAt, at, step: member.progress.step }, MOST.peers)
+    // A site's loss on its own classes rises when others' data comes in.
+    if (
+      (!before || before.isLost || before.startedAt !== startedAt) &&
+      member.progress.step - (before?.step ?? 0) > APART_STEPS &&
+      !this.hasSpike
+    )
+      this.#spike = new LossSpike()
     if (!before?.isLost || before.startedAt !== startedAt || at - this.#healedAt < MS.partitions) return
     this.#healedAt = at
     this.note('partition', before.step, at - before.at)
