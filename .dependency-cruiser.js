@@ -112,10 +112,10 @@ export default {
     arrow(
       'launcher-by-the-cli',
       {
-        path: '^src/(?!cli/|peer/(launch|answering-peer|connection/open-transport|steering/give-order)\\.ts$|web/peer/|index\\.ts$)',
+        path: '^src/(?!cli/|peer/(launch|answering-peer|connection/open-transport|steering/(give-order|order-rollback))\\.ts$|web/peer/|index\\.ts$)',
       },
       {
-        path: '^src/peer/(launch|answering-peer|observe|connection/open-transport|connection/member-transport|steering/give-order)\\.ts$',
+        path: '^src/peer/(launch|answering-peer|observe|connection/open-transport|connection/member-transport|steering/(give-order|order-rollback))\\.ts$',
       },
       'For the same reason.',
     ),
