@@ -6,8 +6,8 @@ import { isInvitation, parseInvitation, parseRevocable } from '../peer/joining/i
 import { ownRun } from '../peer/joining/invite.ts'
 import { readEvents } from '../peer/records/read-events.ts'
 import { namesText } from '../peer/records/result-text.ts'
-import { orderRollback } from '../peer/rollback/order-rollback.ts'
 import { leaveRun, orderEnd, orderRevocation, type Told } from '../peer/steering/give-order.ts'
+import { orderRollback } from '../peer/steering/order-rollback.ts'
 import type { CommandContext } from './command.ts'
 
 export async function stopRun({ output, signal }: CommandContext, directory: string): Promise<void> {

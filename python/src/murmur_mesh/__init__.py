@@ -9,7 +9,8 @@ from ._result import Result
 if TYPE_CHECKING:
     from ._callback import MurmurCallback as MurmurCallback
     from ._checkpoint import load
-    from ._swarm import Options, Swarm, describe, join, start
+    from ._options import Options
+    from ._swarm import Swarm, describe, join, start
 
 __all__ = [
     "MurmurError",

@@ -1,5 +1,3 @@
-import type { Incident } from '../../core/run-report.ts'
-
 /**
  * `GET /api/curves`: the whole run as at most 512 time buckets in which something was recorded. All lists are as long as `times`; null
  * where a bucket has nothing. Two empty buckets mark the beginning and the end of a pause in which no peer was live.
@@ -21,7 +19,8 @@ export interface Curves {
   incidents?: readonly IncidentMark[]
 }
 
-export interface IncidentMark extends Pick<Incident, 'kind'> {
+export interface IncidentMark {
+  kind: 'restart' | 'partition' | 'spike' | 'rollback'
   time: number
 }
 

@@ -9,7 +9,7 @@ import { readRunSpecification, runPaths } from '../checkpoint/run-directory.ts'
 import { ownRun } from '../joining/invite.ts'
 import { readRevocations } from '../joining/run-key.ts'
 import { runFeatures } from '../specification/run-features.ts'
-import { orderRevocation, type Told } from '../steering/give-order.ts'
+import { orderRevocation, type Told } from './give-order.ts'
 
 function refuse(message: string): never {
   throw new MurmurError({ code: 'USAGE', message })
