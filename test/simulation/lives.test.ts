@@ -13,6 +13,8 @@ const SEEDS = {
   3: 'a site of a secure run meets NaN',
   114: 'the site with the newest model meets NaN',
   3120: 'after a partition, a site is level with only one of two others',
+  4009: 'sites stop just after a partition, before their updates have crossed',
+  4026: 'a site joins all-reduce while the others wait for a third',
 }
 
 for (const [seed, title] of Object.entries(SEEDS))

@@ -62,6 +62,8 @@ export class HostedAveraging {
   nameOf = (peer: PeerId): string => peer
   /** Keeps peers with an older or newer model out. Set by a site that compares versions. */
   gate = { isApart: (_: PeerId): boolean => false, admits: async (_: PeerId): Promise<boolean> => true }
+  /** Called when a partner's values have entered the model. */
+  onReceived = (_: PeerId): void => {}
   #count = 0
 
   constructor(components: HostedAveragingComponents, init: HostedAveragingInit, shards: readonly Shard[]) {
@@ -149,6 +151,7 @@ export class HostedAveraging {
   #onEvent(event: TelemetryEvent): void {
     this.#c.telemetry.record(event)
     if (event.type !== 'exchange') return
+    if (event.outcome === 'ok' && (event.role === 'responder' || !this.averager.shared)) this.onReceived(event.partner)
     if (event.outcome === 'ok' && this.distances.push(event.weight * event.distance) > RECENT) this.distances.shift()
     if (event.outcome === 'ok' || event.outcome === 'too-far') this.acceptance += (event.weight - this.acceptance) / 4
     // Not rounds, which name no shard: they fail for all members, whoever is to blame.

@@ -27,6 +27,9 @@ const NEAR = { share: 0.1, steps: 128 }
 /** A site that is taking another model is not worth a warning for so long. */
 const COMING_MS = 30_000
 
+/** An all-reduce step that another site has begun ends a wait after this long, well before its round would exclude this site. */
+const NEEDED_MS = 12_000
+
 const TICK_MS = 500
 
 /** Milliseconds, over a whole run, for which a site may plead that it is itself waiting. Nobody can verify that. */
@@ -206,8 +209,11 @@ export class Pacer {
   }
 
   /** To wait for a site that most others have given up would only make them wait for this one. */
-  #isGivenUp({ peer }: Site): boolean {
-    const others = this.#c.roster.followed()
+  #isGivenUp({ peer }: Site, waitedMs: number): boolean {
+    const { roster, plan } = this.#c
+    const others = roster.followed()
+    const isNeeded = plan.done < 1 && others.some(site => site.report?.progress?.isStepping && !roster.isApart(site))
+    if (isNeeded && waitedMs > NEEDED_MS) return true
     return 2 * others.filter(({ report }) => report?.dropped?.includes(peer)).length > others.length
   }
 
@@ -217,7 +223,7 @@ export class Pacer {
     if (!isPresent && isLeftOut(site)) site.isExcused = true
     if (site.isExcused) return false
     const patience = this.#init.patienceMs[isPresent ? 'present' : 'away']
-    const isOver = waitedMs >= patience || this.#hasHeldTooLong(site) || (!isPresent && this.#isGivenUp(site))
+    const isOver = waitedMs >= patience || this.#hasHeldTooLong(site) || (!isPresent && this.#isGivenUp(site, waitedMs))
     if (isPresent && !isOver) this.#announced.delete(site)
     const isComing = site.status?.state === 'joining' && waitedMs < COMING_MS
     if (!isOver && (isPresent || isComing || this.#announced.has(site))) return true

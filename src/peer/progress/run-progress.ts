@@ -336,11 +336,16 @@ export class RunProgress {
   async #holdStill(signal: AbortSignal): Promise<void> {
     const { clock } = this.#c
     const { models, roster, pacer, plan } = this
+    // A newcomer does not know the absent sites for which the others wait.
+    const awaitsThird = (peer: PeerId): boolean =>
+      roster.followed().some(site => site.peer === peer && site.report?.wait?.reason === 'away')
     for (let ms = 0; !signal.aborted && !plan.cut.aborted; ) {
       const coming = this.#member.membership
         .peers()
         .filter(({ peer, state }) =>
-          state === 'training' ? !models.hasAsked(peer) || models.isApart(peer) : state === 'joining',
+          state === 'training'
+            ? !models.hasAsked(peer) || models.isApart(peer) || awaitsThird(peer)
+            : state === 'joining',
         )
       this.#heldMs = new Map(coming.map(({ peer }) => [peer, (this.#heldMs.get(peer) ?? 0) + ms]))
       const awaited = [...this.#heldMs].filter(([, heldMs]) => heldMs < pacer.awayMs)
@@ -485,7 +490,11 @@ export class RunProgress {
     const progress =
       this.#phase === 'joining' || this.#isAway
         ? undefined
-        : { step: this.#member.progress.step, ...this.#policy.progress() }
+        : {
+            step: this.#member.progress.step,
+            ...this.#policy.progress(),
+            ...(this.models.checksum !== undefined && this.models.isStepping && { isStepping: true }),
+          }
     const { start, stoppedAt, outcome: result } = this
     return {
       version: 1,

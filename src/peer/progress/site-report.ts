@@ -37,6 +37,8 @@ export const siteReport = z.object({
       stepMs: z.number().min(0).optional(),
       /** Whether it stands still until its exchanges are through. */
       waitsForNetwork: z.boolean().optional(),
+      /** Under all-reduce: whether it has begun a step, which needs all others. */
+      isStepping: z.boolean().optional(),
       /** Share of the run that is over there; absent if its loop has no known end. */
       done: z.number().min(0).max(1).optional(),
     })

@@ -20,6 +20,9 @@ const FREE_LAG = { periods: 5, steps: 20 }
 /** Milliseconds between two questions whether an all-reduce step is over, and in all. */
 const STEP_MS = { look: 250, most: 60_000 }
 
+/** Share of the others' work below which a returning site takes their model in any case. */
+const DILUTING = 0.8
+
 export interface CatchUpInit extends Pick<SwarmMemberInit, 'specification' | 'introducer' | 'resumed'> {
   /** False if this site's own parameters are of no use. */
   hasModel: boolean
@@ -88,12 +91,16 @@ export class CatchUp {
     if (!hasModel && !wasLeftOut && others.length > 0 && others.every(each => progress.models.isOlder(each)))
       return false
     if (!hasModel || this.#download.added.length > 0) return await this.#fetch(others, [])
-    const isOutranked = others.length > 0 && others.length === leaders.length
+    const own = progress.history.version
+    // Early in a run, even a level model may lack much of the work, and would dilute it.
+    const wouldDilute = ({ version }: Holder): boolean =>
+      own.done !== undefined && outranks(version, own) && workIn(own) < DILUTING * workIn(version)
+    const isOutranked = others.length > 0 && (others.length === leaders.length || others.every(wouldDilute))
     const ahead = isOutranked ? others.map(({ peer }) => peer) : this.#aheadBySteps()
     if (member.shared && (!isOutranked || others[0]!.branch === 0)) {
       const faster = await member.shared.catchUp(member.progress.step, this.#signal)
       if (faster.length > 0) return await this.#fetch(others, faster)
-    } else if (ahead.length > 0 && (!isSlow || outranks(others[0]!.version, progress.history.version)))
+    } else if (ahead.length > 0 && (!isSlow || outranks(others[0]!.version, own)))
       return await this.#fetch(others, ahead)
     if (ahead.length === 0) return false
     const step = lowerMedian(ahead.map(peer => member.membership.get(peer)?.step ?? 0))

@@ -18,8 +18,8 @@ export const claimSchema = z.object({
   wasLevel: z.boolean(),
   /** Models that failed its check. */
   refuses: z.array(lineage).max(MOST_REFUSED),
-  /** Under all-reduce, where models must be equal: of the latest gradient, and whether a step is under way. */
-  checksum: z.number().optional(),
+  /** Under all-reduce, where models must be equal: of all gradients so far, and whether a step is under way. */
+  checksum: z.int().min(0).optional(),
   isStepping: z.boolean().optional(),
   /** See `CommonMean`. */
   generation: z

@@ -28,6 +28,8 @@ export class History {
   rollbacks: number
   /** See `ModelVersion`. It stays behind the plan's when the site sleeps or the run is cut short. */
   done: number
+  /** This site's steps since it started or took a model. */
+  newSteps = 0
   readonly #c: HistoryComponents
   #sites: ModelVersion['sites']
   /** The position before which nothing is known. */
@@ -63,6 +65,7 @@ export class History {
     const { self, plan, roster } = this.#c
     const from = Math.max(0, this.#position - Number(plan.pace.mode === 'free'))
     this.#entry(self).steps++
+    this.newSteps++
     this.done = done
     const to = this.#position
     for (const site of plan.pace.sites === 'replaceable' ? [] : roster.sites.filter(({ counts }) => counts)) {
@@ -84,6 +87,7 @@ export class History {
   /** The site has taken this model, and stands at `done`. @param keepsOwn whether its own work has stayed in it */
   adopt(version: ModelVersion, done: number, keepsOwn: boolean): void {
     const own = this.version
+    this.newSteps = 0
     this.rollbacks = version.rollbacks
     this.done = done
     this.#sites = structuredClone(version.sites)

@@ -20,6 +20,9 @@ const SURVEYS = { first: 4, every: 8 }
 /** Steps of a site that may not have been counted yet. */
 const UNCOUNTED = 8
 
+/** Exchanges with others by which a site's work has arrived through them. */
+const MIXING_EXCHANGES = 16
+
 interface ModelsComponents extends SwarmMemberComponents {
   member: SwarmMember
   reports: SiteReports
@@ -32,6 +35,8 @@ interface Met extends Holder {
   /** Whatever its branch. */
   isNear: boolean
   checks: number
+  /** Exchanges still needed before its work counts as part of this site's model. One with itself is enough. */
+  unmixed: number
 }
 
 /**
@@ -69,6 +74,7 @@ export class Models {
     this.lineage = init.resumed?.progress?.result?.model ?? this.lineage
     if (member.averaging.averager.reduceGradient && pace.sites === 'needed') this.checksum = member.progress.step
     member.membership.watch(({ change, peer }) => change === 'joined' || this.#met.delete(peer))
+    member.averaging.onReceived = partner => this.#onReceived(partner)
     member.averaging.gate = { isApart: peer => this.isApart(peer), admits: peer => this.#admits(peer) }
   }
 
@@ -278,7 +284,13 @@ export class Models {
     const before = this.#met.get(peer)
     const goesOn = before?.lineage === claim.lineage && before.version.rollbacks === claim.version.rollbacks
     const isNear = (goesOn && before.isNear && claim.wasLevel) || areLevel(this.claimFor(peer), claim)
-    const met = Object.assign(goesOn ? before : { peer, checks: 0 }, claim, { isNear })
+    const own = this.#c.history.version
+    const hasNews = Object.entries(claim.version.sites).some(
+      ([site, { steps }]) => steps - stepsOf(own, site) > UNCOUNTED,
+    )
+    const met = Object.assign(goesOn ? before : { peer, checks: 0, unmixed: hasNews ? MIXING_EXCHANGES : 0 }, claim, {
+      isNear,
+    })
     this.#note(peer, met)
     if (!this.#c.member.shared) this.#merge(met)
   }
@@ -287,23 +299,36 @@ export class Models {
     remember(this.#met, peer, met, this.#init.specification.limits.peers)
   }
 
+  #onReceived(partner: PeerId): void {
+    const isRound = this.#c.member.averaging.averager.barriers !== undefined
+    for (const met of this.#met.values()) {
+      if (!met?.unmixed || !this.#isLevel(met.peer)) continue
+      met.unmixed = isRound || met.peer === partner ? 0 : met.unmixed - 1
+      this.#merge(met)
+    }
+  }
+
   #isLevel(peer: PeerId): boolean {
     const met = this.#met.get(peer)
     return met?.isNear === true && (!this.#c.member.shared || met.branch === 0)
   }
 
-  /** Sites that are there speak for themselves. This one has forgotten its last steps only if it has just restarted. */
+  /** Sites that are there speak for themselves. This one may have forgotten its last steps before a restart. */
   #merge({ peer, version, step }: Met): void {
     const { history, transport } = this.#c
     if (!this.#credit(peer, step)) return
-    for (const site of Object.keys(history.version.sites))
-      if (site === transport.id ? !this.onBehind : !this.#isLevel(site)) history.credit(site, stepsOf(version, site))
+    const [own, { id }] = [history.version, transport]
+    for (const site of Object.keys(own.sites))
+      if (site !== id && !this.#isLevel(site)) history.credit(site, stepsOf(version, site))
+    if (this.#init.resumed && stepsOf(version, id) > stepsOf(own, id))
+      history.credit(id, stepsOf(version, id) + history.newSteps)
   }
 
   #credit(peer: PeerId, step: number): boolean {
     const { history, member, clock } = this.#c
     const met = this.#met.get(peer)
-    if (!met || !this.#isLevel(peer) || member.isLeftOut || member.averaging.refused.has(peer)) return false
+    if (!met || met.unmixed > 0 || !this.#isLevel(peer) || member.isLeftOut || member.averaging.refused.has(peer))
+      return false
     if (member.membership.get(peer)?.state === 'serving') return false // a keeper does not average
     history.credit(peer, stepsOf(met.version, peer) + step - met.step)
     remember(this.#levelAt, peer, clock.now(), this.#init.specification.limits.peers)

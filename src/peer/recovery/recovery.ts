@@ -37,6 +37,7 @@ export class Recovery {
   #order: (KeptModel & { resolve(isDone: boolean): void }) | undefined
   #divergedAt: number[] = []
   #isClosed = false
+  #wasInRound = true
 
   constructor(components: AdoptComponents & { checkpoint: SingleFlight }, init: SwarmMemberInit) {
     this.#c = components
@@ -149,7 +150,7 @@ export class Recovery {
     await adopt(this.#c, { parameters, version: progress.models.get(peer)?.version }).finally(() => release(parameters))
   }
 
-  /** The averager's, with a note of what each round gave. A site that has missed one compares anew. */
+  /** The averager's, with a note of what each round gave. A site compares anew when it drops out of the rounds, and when it is back. */
   get reduceGradient(): GradientReducer | undefined {
     const { models } = this.#c.progress
     const { reduceGradient, counters } = this.#c.member.averaging.averager
@@ -158,8 +159,10 @@ export class Recovery {
       const { ok } = counters
       await reduceGradient(gradient, ...rest)
       const sample = Float32Array.from({ length: 1024 }, (_, i) => gradient[Math.floor((i * gradient.length) / 1024)]!)
-      models.checksum = fingerprint(sample)
-      if (counters.ok === ok) models.forget()
+      models.checksum = (31 * models.checksum! + (fingerprint(sample) % 2 ** 32)) % 2 ** 32
+      const wasInRound = counters.ok > ok
+      if (wasInRound !== this.#wasInRound) models.forget()
+      this.#wasInRound = wasInRound
     }
   }
 
