@@ -52,7 +52,7 @@ for (const what of ['parameters', 'base'])
     await clock.run(
       awaitQuorum(
         components as never,
-        { membership: { peers } } as never,
+        { membership: { peers, update() {} } } as never,
         { specification, quorum: 2, isOver: () => false, waiting: { set() {} } as never },
         signal,
       ),

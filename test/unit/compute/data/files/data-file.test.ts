@@ -109,7 +109,7 @@ test('records and their lines do not depend on where reads end', async t => {
       await Array.fromAsync(
         jsonRecords(decodeText(pieces(), 'utf-8', 'a'), {
           path: 'a',
-          recognises: () => true,
+          recognises: names => names.length > 0,
           parse: JSON.parse,
           hasColumns: true,
         }),
