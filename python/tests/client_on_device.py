@@ -82,7 +82,8 @@ def test_two_sites_end_with_one_model(monkeypatch, device, algorithm):
 
     first, second = build(torch.float32, fused=True), build(torch.bfloat16, foreach=True, capturable=device == "cuda")
     options = {**LOCAL, "wait_for": 2, "total_steps": STEPS, "evaluate": lambda: torch.ones((), device="emu")}
-    a = murmur_mesh.start(*first, settings=PATIENT | {"averaging.algorithm": algorithm}, **options)
+    period = {"averaging.every": 3} if algorithm == "sparse" else {}  # else it follows the load of the machine
+    a = murmur_mesh.start(*first, settings=PATIENT | period | {"averaging.algorithm": algorithm}, **options)
     b = murmur_mesh.join(*second, a.invitation, name="b", **options)
     rules.waits.clear()
     rules.copied.clear()
