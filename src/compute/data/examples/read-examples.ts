@@ -8,7 +8,7 @@ import { booleanOf, conversationOf, isMessage, offeredTools, parsedCell, type Tu
 import { requireWithinLimits } from '../files/record-limits.ts'
 import { findColumn, normalised } from '../files/record-schema.ts'
 import { toolsOf, withoutForeignArguments } from '../files/record-tools.ts'
-import { isBadRating, isGoodRating, wordOf } from '../files/row-marks.ts'
+import { isBadRating, verdictOf, wordOf } from '../files/row-marks.ts'
 import { withNumbers } from '../written-numbers.ts'
 
 /** An example before any template is applied. */
@@ -99,13 +99,13 @@ function ratingOf(
   if (!hasAnswer) return true
   const found = (): string => `the column ${listSome([column])} holds "${listSome([wordOf(value)])}"`
   if (normalised(column) === 'kto_tag' || findColumn([column], settings.fields?.rating)) {
-    if (isGoodRating(value) || isBadRating(value)) return isGoodRating(value)
+    if (verdictOf(value) !== undefined) return verdictOf(value)
     throw invalidData(place, `${found()}, but a rating is true, 1, yes or good, or else false, 0, -1, no or bad`)
   }
   if (isRated === false) return undefined
   // TRL's unpaired preferences.
   if (flag !== undefined && schema.name === 'prompt and completion' && normalised(column) === 'label') return flag
-  if (!isBadRating(value)) return undefined
+  if (verdictOf(value) !== false) return undefined
   throw ambiguousData(
     place,
     `${found()}, which may mark a bad answer or be a class. To skip such rows, pass ${fieldFlag('rating', column)}; to use every row, ${fieldFlag('rating', 'none')}`,

@@ -33,14 +33,15 @@ export async function* jsonRecords(text: AsyncIterable<string>, init: JsonInit):
   for await (const piece of text) {
     for (const record of splitter.push(piece)) {
       if (tables.length > 0) yield tables.pop()! // it was a record after all
-      if (isFirst && isByColumn(record, init)) tables.push(record)
+      const wraps = isFirst && mayWrap && init.hasColumns && unwrapped(record, init)[0] !== record
+      if (wraps || (isFirst && isByColumn(record, init))) tables.push(record)
       else if (isFirst && mayWrap) yield* unwrapped(record, init)
       else yield record
       isFirst = false
     }
   }
   splitter.end()
-  for (const table of tables) yield* rowsOf(table)
+  for (const table of tables) yield* isByColumn(table, init) ? rowsOf(table) : unwrapped(table, init)
 }
 
 /** The fields that hold values by row number. */

@@ -66,27 +66,30 @@ export function conversationOf(
   }
   // Some preference data repeats the chosen answer at the end of `messages`.
   const answered = (): Turn[] => {
-    reading.onUnread?.(columns.completion!)
+    if (valueText(at('prompt')) !== valueText(at('completion'))) reading.onUnread?.(columns.completion!)
     return list('prompt')
   }
   const pair = (): Turn[] => {
     const asked = [...historyOf(at('history'), place), ...prompt()]
     if (
       reading.isCurrent &&
-      /^messages,chosen$/i.test(`${columns.prompt},${columns.completion}`) &&
+      /^(messages|chosen),chosen$/i.test(`${columns.prompt},${columns.completion}`) &&
       asked.at(-1)?.role === 'assistant'
     )
       return answered()
     const completion = isList('completion') ? list('completion') : [turn('assistant', text('completion'))]
     return reading.isEarlier ? [...asked, ...completion] : joined(asked, completion)
   }
-  const turns = withSystem(columns.messages ? list('messages') : pair(), text('system'))
-  if (text('system') && turns[0]?.content !== text('system'))
-    reading.onUnread?.(`${columns.system} beside a system message`)
+  const hasParts = reading.isCurrent && Array.isArray(at('system')) && [at('system')].flat().every(isTextPart)
+  const system = hasParts ? contentOf(at('system'), place) : text('system')
+  const turns = withSystem(columns.messages ? list('messages') : pair(), system)
+  if (system && turns[0]?.content !== system) reading.onUnread?.(`${columns.system} beside a system message`)
   const last = turns.findLast(({ role }) => role === 'assistant')
   if (last && text('reasoning').trim()) last.reasoning_content = text('reasoning')
   return turns
 }
+
+const isTextPart = (part: unknown): boolean => isMapping(part) && typeof part.text === 'string' && !isExtracted([part])
 
 /** An extracted object may have a `role` or a `from` too. */
 export function isMessage(value: unknown): boolean {

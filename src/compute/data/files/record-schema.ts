@@ -113,6 +113,7 @@ const PREFERENCES: KnownSchema = {
   columns: { prompt: 'conversations', completion: 'chosen' },
 }
 const CHAT_PREFERENCES: KnownSchema = { name: 'preferences', columns: { prompt: 'messages', completion: 'chosen' } }
+const IMPLICIT_PROMPT: KnownSchema = { name: 'preferences', columns: { messages: 'chosen' } }
 const OTHER_PREFERENCES: readonly KnownSchema[] = [
   { name: 'preferences', columns: { prompt: 'prompt', completion: 'chosen' } },
   { name: 'preferences', columns: { prompt: 'instruction', completion: 'chosen' }, optional: { input: 'input' } },
@@ -147,7 +148,9 @@ function knownSchemas(names: readonly string[], { reader, trainLabels }: SchemaS
     ...KNOWN,
     ...(trainLabels ? [...PAIRS, ...labelledSchemas(names), TEXT] : [TEXT, ...PAIRS]),
   ]
-  return reader ? known : [CHAT_PREFERENCES, ...known, ...OTHER_PREFERENCES]
+  // Any further column may hold the prompt.
+  const isImplicit = names.every(name => /^id$|chosen|rejected/.test(normalised(name)))
+  return reader ? known : [CHAT_PREFERENCES, ...known, ...OTHER_PREFERENCES, ...(isImplicit ? [IMPLICIT_PROMPT] : [])]
 }
 
 /**

@@ -32,7 +32,13 @@ export function wordOf(value: unknown): string {
 
 export const isBadRating = (value: unknown): boolean => /^(false|0|-1|no|bad)$/.test(wordOf(value))
 
-export const isGoodRating = (value: unknown): boolean => /^(true|1|yes|good|)$/.test(wordOf(value))
+const isGoodRating = (value: unknown): boolean => /^(true|1|yes|good|)$/.test(wordOf(value))
+
+/** Whether a rating is good; undefined for any other value. Earlier readers must keep to their fewer words. */
+export function verdictOf(value: unknown): boolean | undefined {
+  if (isGoodRating(value) || /^(thumbs?[ _-]?up|accept(ed)?)$/.test(wordOf(value))) return true
+  return isBadRating(value) || /^(thumbs?[ _-]?down|reject(ed)?)$/.test(wordOf(value)) ? false : undefined
+}
 
 /** Those that may name a record's split, the likeliest first. */
 export const splitColumns = (names: readonly string[], schema: RecordSchema): string[] =>

@@ -1,7 +1,7 @@
 import { ambiguousData, fieldFlag, invalidData, listSome, type Place } from './invalid-data.ts'
 import type { RawRecord } from './raw-record.ts'
 import { normalised, type RecordSchema } from './record-schema.ts'
-import { cellOf, columnsOf, isBadRating, isGoodRating, type RowMarks, splitOfRecord, wordOf } from './row-marks.ts'
+import { cellOf, columnsOf, type RowMarks, splitOfRecord, verdictOf, wordOf } from './row-marks.ts'
 import { isHeldOut, isSplitColumn, type Part, splitOfName } from './split-names.ts'
 
 /** Share of other values, such as totals and errors, with which a column may still be one of ratings. */
@@ -42,7 +42,7 @@ export async function surveyRows(
       countCell(tally, wordOf(cellOf(record, name)), record, schema)
     }
     const rating = schema.rating && cellOf(record, schema.rating)
-    if (!isGoodRating(rating) && !isBadRating(rating)) unrated++
+    if (verdictOf(rating) === undefined) unrated++
   }
   const chosen = tallies.values().find(tally => schema.split || mayDivide(tally))
   for (const [part, count] of Object.entries(chosen?.moves ?? {})) add(splits, part as Part, count)

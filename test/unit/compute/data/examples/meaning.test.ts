@@ -531,3 +531,30 @@ test('no template or end token is applied twice', async t => {
 test('the Harmony format is refused by name', async t => {
   await t.throwsAsync(read('context.jsonl', {}, `${TURNS}<|channel|>`), { code: 'USAGE', message: /Harmony/ })
 })
+
+const chat = (answer: string) => [
+  { role: 'user', content: 'q' },
+  { role: 'assistant', content: answer },
+]
+
+test('preferences with an implicit prompt train the chosen conversation once', async t => {
+  const file = fileWith('a.jsonl', jsonl([{ chosen: chat('good'), rejected: chat('bad') }]))
+  for (const settings of [{}, named('chosen', 'chosen')]) t.deepEqual((await read(file, settings)).texts, ['q«good»'])
+})
+
+test('a system message in text parts is text', async t => {
+  const file = fileWith('a.jsonl', jsonl([{ system: [{ text: 'S' }], messages: chat('a') }]))
+  t.deepEqual((await read(file)).texts, ['S\nq«a»'])
+})
+
+test('thumbs are ratings, except for a stored run', async t => {
+  const file = fileWith('a.csv', 'question,answer,rating\np,a,thumbs_up\nq,b,Thumbs down\n')
+  await t.throwsAsync(read(file), { message: /data.fields.rating/ })
+  t.deepEqual((await read(file, { fields: { rating: 'rating' } })).answers, ['a'])
+  t.deepEqual((await read(file, { reader: 4 })).answers, ['a', 'b'])
+})
+
+test('the first of several unknown records is no wrapper', async t => {
+  const record = { data: { text: 'q' }, annotations: [{ result: [] }] }
+  await t.throwsAsync(read(fileWith('a.json', JSON.stringify([record, record]))), { message: /data, annotations/ })
+})
