@@ -76,8 +76,6 @@ export interface RunReport {
   stoppedAt: number | null
   /** Absent if early stopping ended it. */
   stoppedBy?: 'organizer' | undefined
-  /** This site's step at which it kept a model with a clearly lower validation loss than the final one. */
-  bestStep?: number | undefined
   sites: ReportedSite[]
 }
 

@@ -433,7 +433,7 @@ class TrainingPeer implements Peer {
   async #leave(failure: unknown): Promise<void> {
     const hasTrained = this.#interrupted !== undefined
     if (failure === undefined) await this.#validation.idle()
-    this.#enter('stopping')
+    this.#enter('stopping', this.#keptModels.advice)
     this.#progress.reports.stop()
     this.#steering.stop()
     this.#keptModels.stop()
@@ -478,7 +478,7 @@ class TrainingPeer implements Peer {
     })
   }
 
-  #enter(state: StateEvent['state']): void {
-    this.#c.telemetry.record({ type: 'state', state })
+  #enter(state: StateEvent['state'], detail?: string): void {
+    this.#c.telemetry.record({ type: 'state', state, ...(detail && { detail }) })
   }
 }

@@ -62,8 +62,7 @@ export async function endRun(
       : site,
   )
   scorecard.report = mergeReports(undefined, { ...report, sites }, transport.id)
-  const bestStep = await init.keptModels.onFinal(sites)
-  if (bestStep !== undefined) scorecard.report.bestStep = bestStep
+  await init.keptModels.onFinal(sites)
   telemetry.record(reportEvent(scorecard.report))
   if (!member.isLeftOut) await keepers.handOver(scorecard.report, { waitMs, save: init.save }, signal)
 }

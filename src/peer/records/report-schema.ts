@@ -94,6 +94,5 @@ export const reportSchema = z.object({
   model: modelHash,
   stoppedAt: share.nullable(),
   stoppedBy: z.literal('organizer').optional(),
-  bestStep: count.optional(),
   sites: z.array(site).max(MOST_SITES),
 }) satisfies z.ZodType<RunReport>

@@ -127,7 +127,7 @@ const INCIDENT_WORDS: Record<Incident['kind'], string> = {
   rollback: 'The organizer rolled the model back',
 }
 
-function notesOf({ sites, stoppedAt, stoppedBy, bestStep, omitted = 0 }: RunReport & { omitted?: number }): string[] {
+function notesOf({ sites, stoppedAt, stoppedBy, omitted = 0 }: RunReport & { omitted?: number }): string[] {
   const about = (applies: (site: ReportedSite) => unknown, sentence: (names: string) => string): string[] =>
     sites.some(applies) ? [sentence(namesText(sites.filter(applies)))] : []
   return [
@@ -186,11 +186,6 @@ function notesOf({ sites, stoppedAt, stoppedBy, bestStep, omitted = 0 }: RunRepo
         names => `${INCIDENT_WORDS[kind]} at ${names}.`,
       ),
     ),
-    ...(bestStep === undefined
-      ? []
-      : [
-          `The model of step ${bestStep} had a lower validation loss than the final one. It is in the run directory's best/.`,
-        ]),
     ...(stoppedAt === null
       ? []
       : [

@@ -229,8 +229,9 @@ export class Scorecard {
       const began = clock.now()
       const answers = scoredExamples(this.#init.specification, trainer.description.tokensPerStep)
       const evaluation = await trainer.evaluate(signal, { answers })
-      if (which === 'starting') this.#starting = { evaluation, ms: clock.now() - began }
-      else this.#checkLabels(evaluation)
+      if (which === 'final') this.#checkLabels(evaluation)
+      // A loop's `evaluate` may not work before its first step.
+      else if (Number.isFinite(evaluation.loss)) this.#starting = { evaluation, ms: clock.now() - began }
       return this.#scoreOf(evaluation)
     } catch (error) {
       if (!signal.aborted) warn(telemetry, 'evaluation-failed', error)

@@ -23,6 +23,8 @@ interface KeptModelsComponents extends SwarmMemberComponents {
 
 /** Keeps the best common model beside the last, and goes back to a kept one when the organizer orders that. */
 export class KeptModels {
+  /** Set at the end. It is no part of the report, which is the same at all sites. */
+  advice: string | undefined
   readonly #c: KeptModelsComponents
   readonly #run: RunSpecification
   readonly #best: BestModel
@@ -66,9 +68,9 @@ export class KeptModels {
     if (this.#due) writing.start(() => this.#keep(due!))
   }
 
-  /** Keeps the final model if it is the best. @returns the step of a kept one that is clearly better */
-  async onFinal(sites: readonly ReportedSite[]): Promise<number | undefined> {
-    if (!this.#keepsBest) return undefined
+  /** Keeps the final model if it is the best. */
+  async onFinal(sites: readonly ReportedSite[]): Promise<void> {
+    if (!this.#keepsBest) return
     const final = sites.flatMap(({ id, curve, examples, otherModel }) => {
       const [step, loss] = curve.at(-1) ?? []
       const weight = (this.#run.sites?.weights === 'examples' && examples) || 1
@@ -77,7 +79,9 @@ export class KeptModels {
     const losses = this.#best.judge(final)
     await this.#c.writing.idle()
     if (losses) await this.#keep(losses)
-    return this.#best.stepIfBetter(final)
+    const step = this.#best.stepIfBetter(final)
+    if (step !== undefined)
+      this.advice = `the model of step ${step}, in best/, has a lower validation loss than the final one`
   }
 
   get #keepsBest(): boolean {
