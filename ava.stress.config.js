@@ -8,6 +8,8 @@ export default {
     'test/fuzz/*.test.ts',
     'test/simulation/{attacks,hostile-member,lost-host,silent-peers,split-swarm,virtual-faults}.test.ts',
     'test/simulation/{captured-site,pace,topology-mixing,virtual-mixture}.test.ts',
+    'test/simulation/{correction-rules,mixing,unequal-sites}.test.ts',
+    'test/e2e/slow-relay.test.ts',
     'test/e2e/blockwise-webgpu.test.ts',
     'test/compliance/replica-webgpu.test.ts',
   ],
