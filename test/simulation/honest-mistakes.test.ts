@@ -101,7 +101,11 @@ test.serial('of twelve sites, also those that do not follow the mistaken one are
 
 test.serial('`sites.tolerance` allows an intended difference', async t => {
   const run = await trainLoops({ a: {}, b: {}, c: { rate: 0.05 } }, { 'sites.tolerance': 50 })
-  t.deepEqual(run.all('c', 'warning'), [])
+  // It is not left out, but learns nothing at this rate.
+  t.deepEqual(
+    run.all('c', 'warning').map(({ reason }) => reason),
+    ['served-badly'],
+  )
 })
 
 test.serial('a secure run compares learning rates alone, and leaves nobody out', async t => {
