@@ -248,7 +248,9 @@ export class Models {
     this.#isSurveying = true
     await this.survey()
     this.#isSurveying = false
-    if (!this.leaders().some(leader => leader.peer === transport.id)) this.onBehind?.()
+    // A custom averager without `branches` decides by itself which side of a fork gives way.
+    const givesWay = isForked && !member.shared?.branches
+    if (givesWay || !this.leaders().some(leader => leader.peer === transport.id)) this.onBehind?.()
   }
 
   async #admits(peer: PeerId): Promise<boolean> {
