@@ -77,7 +77,7 @@ function marksOf(sites: RunReport['sites'], last: number): LineChart['marks'] {
   const all = sites.flatMap(({ incidents = [] }) => incidents).sort((a, b) => a.step - b.step)
   return all
     .filter((mark, i) => !all.slice(0, i).some(({ kind, step }) => kind === mark.kind && mark.step - step < last / 50))
-    .map(({ kind, step }) => ({ x: Math.min(step, last), label: kind }))
+    .map(({ kind, step }) => ({ x: Math.min(step, last), label: kind === 'rollback' ? 'rollback to here' : kind }))
 }
 
 function figures({ sites }: RunReport): string[] {

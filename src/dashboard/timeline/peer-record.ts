@@ -148,6 +148,8 @@ export function addObservation(record: PeerRecord, observation: Observation): Pe
   switch (observation.type) {
     case 'step':
       return { ...updated, recentLoss: movingMean(record.recentLoss, observation.loss, lossWindow(observation.step)) }
+    case 'incident':
+      return observation.kind === 'rollback' ? { ...updated, recentLoss: undefined } : updated
     case 'trainer':
       return { ...updated, trainer: observation }
     case 'memory':

@@ -16,6 +16,7 @@ export class BestModel {
   #judged = new Map<string, number>()
   /** Of this site's validation that waits for the others'. */
   #waiting: number | undefined
+  #latest: readonly SiteLoss[] = []
 
   /** @param isExpected whether a site still belongs to the run */
   constructor(self: string, isExpected: (peer: string) => boolean) {
@@ -35,6 +36,7 @@ export class BestModel {
     if (fresh.length === 0 || (fresh.length < sites.length && own === this.#waiting)) return undefined
     this.#judged = new Map(sites.map(({ peer, step }) => [peer, step]))
     this.#waiting = undefined
+    this.#latest = sites
     return this.judge(sites)
   }
 
@@ -53,7 +55,8 @@ export class BestModel {
 
   /** The kept model's step, if it is clearly better than one with these losses. */
   stepIfBetter(sites: readonly SiteLoss[]): number | undefined {
-    return this.#excess(sites) > NOTABLE ? this.kept?.step : undefined
+    // During the run, each site validates a copy that favours its own data, so the final mean always looks worse.
+    return Math.min(this.#excess(sites), this.#excess(this.#latest)) > NOTABLE ? this.kept?.step : undefined
   }
 
   /** Of the joint loss over the kept model's, as a share of that. */

@@ -18,6 +18,10 @@ test("all sites' validation decides, not the own alone", t => {
   t.deepEqual(best.update(at(30, { a: 1.1, b: 0.5 })), { a: 1.1, b: 0.5 })
 })
 
+test('a model that improved until the end is not called worse for its final mean', t => {
+  t.is(keeping({ a: 1, b: 1 }).stepIfBetter(at(20, { a: 1.5, b: 1.5 })), undefined)
+})
+
 test('a site that seldom validates delays the decision by one validation at most', t => {
   const best = keeping({ a: 1, b: 1 })
   best.update([...at(20, { a: 0.5 }), ...at(10, { b: 1 })])
