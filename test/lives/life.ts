@@ -2,9 +2,9 @@ import { type Random, random } from '../../src/core/random.ts'
 
 // The life of a run, as plain data. Times are virtual seconds, and sites are named by letters.
 
-export const ALGORITHMS = ['pairwise', 'sparse', 'all-reduce', 'secure'] as const
+const ALGORITHMS = ['pairwise', 'sparse', 'all-reduce', 'secure'] as const
 
-export interface Site {
+interface Site {
   /** Seconds of a step. */
   step: number
   /** Mb/s. */
@@ -65,7 +65,7 @@ export const calmAt = ({ faults }: Life): number =>
     ),
   )
 
-export const fewestSites = ({ algorithm }: Pick<Life, 'algorithm'>): number => (algorithm === 'secure' ? 4 : 2)
+const fewestSites = ({ algorithm }: Pick<Life, 'algorithm'>): number => (algorithm === 'secure' ? 4 : 2)
 
 const pick = <T>(stream: Random, items: readonly T[]): T => items[stream.integer(items.length)]!
 

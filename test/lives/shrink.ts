@@ -2,10 +2,10 @@ import { findingsOf } from './checks.ts'
 import { type Life, simplerLives } from './life.ts'
 import { Play } from './play.ts'
 
-export const judge = async (life: Life): Promise<Record<string, string>> => findingsOf(await new Play(life).run())
+const judge = async (life: Life): Promise<Record<string, string>> => findingsOf(await new Play(life).run())
 
 /** A life that fails the same check, and passes it after any one simplification. */
-export async function shrink(life: Life, check: string): Promise<Life> {
+async function shrink(life: Life, check: string): Promise<Life> {
   for (const simpler of simplerLives(life)) if (check in (await judge(simpler))) return await shrink(simpler, check)
   return life
 }
