@@ -156,7 +156,9 @@ export class SitePlan {
     const planned = Math.floor(done * (this.steps ?? 0) + ROUNDING)
     const loopFollows = trainer.description.skipsSteps && (time === undefined || planned < step())
     const follows = !this.#hasDeadline && (!this.isOwnLoop || loopFollows)
-    this.#origin = follows ? { done: 0, step: 0, time } : { done, step: step(), time: clock.now() }
+    // Only `begin` starts the clock: a joiner may still have to wait for the founder's quorum.
+    const now = time === undefined ? undefined : clock.now()
+    this.#origin = follows ? { done: 0, step: 0, time } : { done, step: step(), time: now }
     return follows ? planned : step()
   }
 
