@@ -2,16 +2,24 @@
 export class SingleFlight {
   readonly #task: () => Promise<void>
   #flight: Promise<void> | undefined
+  #isOwed = false
 
   constructor(task: () => Promise<void>) {
     this.#task = task
   }
 
-  /** Runs the task, or another in its place, unless one is running. */
+  /** Runs the task, or another in its place, unless one is running. The task itself then follows such another. */
   start(task: () => Promise<void> = this.#task): void {
-    this.#flight ??= task().finally(() => {
+    if (task === this.#task) this.#isOwed = true
+    this.#flight ??= (task === this.#task ? task() : this.#substitute(task)).finally(() => {
       this.#flight = undefined
     })
+  }
+
+  async #substitute(other: () => Promise<void>): Promise<void> {
+    this.#isOwed = false
+    await other()
+    if (this.#isOwed) await this.#task()
   }
 
   /** Resolves when the task is not running. */

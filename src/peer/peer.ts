@@ -101,7 +101,7 @@ class TrainingPeer implements Peer {
   readonly #collection: PartCollection
   readonly #progress: RunProgress
   readonly #budget: Budget
-  readonly #meter = new ProgressMeter()
+  #meter = new ProgressMeter()
   readonly #scorecard: Scorecard
   readonly #validation: Validation
   readonly #keepers: Keepers
@@ -159,7 +159,9 @@ class TrainingPeer implements Peer {
     this.#keptModels = new KeptModels({ ...site, writing: this.#checkpoint, writer: this.#writer }, init.specification)
     this.#recovery.onAdopted = cause => {
       this.#keptModels.onValidation()
-      if (cause === 'rollback') this.#incidents.onRollback()
+      if (cause !== 'rollback') return
+      this.#meter = new ProgressMeter()
+      this.#incidents.onRollback()
     }
     this.#steering = new Steering(site, init.specification)
   }

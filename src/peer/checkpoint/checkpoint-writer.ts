@@ -11,6 +11,9 @@ import { type ModelState, stateToKeep } from './model-state.ts'
 /** However few the steps, a checkpoint follows the last after this long, unless writing would take more than this share of the time. */
 const CHECKPOINTS = { ms: 300_000, share: 0.05 }
 
+/** Beyond these milliseconds each, writes of the best model get the same share. */
+const QUICK_MS = 1000
+
 interface WriterComponents extends SwarmMemberComponents {
   checkpoints: CheckpointStore
   member: SwarmMember
@@ -22,6 +25,7 @@ interface WriterComponents extends SwarmMemberComponents {
 export class CheckpointWriter {
   readonly #c: WriterComponents
   #dueAt = Infinity
+  #nextBestAt = -Infinity
 
   constructor(components: WriterComponents) {
     this.#c = components
@@ -29,6 +33,10 @@ export class CheckpointWriter {
 
   get isOverdue(): boolean {
     return this.#c.clock.now() >= this.#dueAt
+  }
+
+  get hasTimeForBest(): boolean {
+    return this.#c.clock.now() >= this.#nextBestAt
   }
 
   /** @param taken @default the current state */
@@ -40,9 +48,13 @@ export class CheckpointWriter {
 
   /** Keeps the common model as the best so far. @returns its step */
   async saveBest(validation: SavedProgress['validation']): Promise<number> {
+    const { clock } = this.#c
+    const start = clock.now()
     return await this.#withState(undefined, async state => {
       await this.#c.checkpoints.kept?.writeBest({ ...state, progress: { sites: [], ...state.progress, validation } })
       return state.step
+    }).finally(() => {
+      this.#nextBestAt = start + (clock.now() - start - QUICK_MS) / CHECKPOINTS.share
     })
   }
 

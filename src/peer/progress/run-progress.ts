@@ -104,6 +104,7 @@ export class RunProgress {
   isOrdered: boolean | undefined
   /** Called with what another site says about those that have left, unchecked. */
   onDepartures: ((sender: PeerId, departures: readonly Departure[]) => void) | undefined
+  onOthersValidation: (() => void) | undefined
   readonly #stopping: EarlyStopping | undefined
   #validation: SiteReport['validation']
   readonly #c: SwarmMemberComponents
@@ -520,6 +521,7 @@ export class RunProgress {
     const known = roster.get(peer)
     if (diverged && known && known.report?.diverged?.step !== diverged.step && this.#divergences.admits(peer))
       warn(this.#c.telemetry, 'site-diverged', divergenceText(roster.named(peer).name, diverged))
+    if (known?.report?.validation?.step !== report.validation?.step) this.onOthersValidation?.()
     roster.onReport(peer, report)
     if (isNewPlan) this.#fitPlan()
     this.models.onReport(peer, report)

@@ -30,6 +30,7 @@ export class KeptModels {
   readonly #best: BestModel
   #own: Pick<SiteLoss, 'step' | 'loss'> | undefined
   #due: Losses | undefined
+  #hasNewLoss = false
   #unwatch: (() => void) | undefined
 
   constructor(components: KeptModelsComponents, run: RunSpecification) {
@@ -37,6 +38,9 @@ export class KeptModels {
     this.#c = components
     this.#run = run
     this.#best = new BestModel(components.transport.id, peer => pace.sites === 'needed' && !roster.get(peer)?.gone)
+    components.progress.onOthersValidation = () => {
+      this.#hasNewLoss = true
+    }
   }
 
   /** Call it once the site holds the swarm's parameters. */
@@ -56,15 +60,18 @@ export class KeptModels {
   /** Also one that this site withholds. Without one, the model has been replaced. */
   onValidation(own?: Pick<SiteLoss, 'step' | 'loss'>): void {
     this.#own = own
+    this.#hasNewLoss = true
     this.#due = undefined
   }
 
   /** @param hasSpike whether the model has got much worse, perhaps since the sites validated it */
   onStep(hasSpike: boolean): void {
-    const { progress, writing } = this.#c
+    const { progress, writing, writer } = this.#c
     if (!this.#keepsBest) return
-    const due = this.#best.update(progress.validationLosses(this.#own)) ?? this.#due
-    this.#due = hasSpike ? undefined : due
+    const due = (this.#hasNewLoss && this.#best.update(progress.validationLosses(this.#own))) || this.#due
+    this.#hasNewLoss = false
+    // Not put off: a later model is not the one that was validated.
+    this.#due = hasSpike || !writer.hasTimeForBest ? undefined : due
     if (this.#due) writing.start(() => this.#keep(due!))
   }
 
