@@ -10,9 +10,9 @@ export interface ExchangeCounts {
 export const noExchanges: ExchangeCounts = { tried: 0, ok: 0, failed: {} }
 
 /** The counts after another exchange. Pure. */
-export function addOutcome({ tried, ok, failed }: ExchangeCounts, outcome: ExchangeOutcome): ExchangeCounts {
-  if (outcome === 'ok') return { tried: tried + 1, ok: ok + 1, failed }
-  return { tried: tried + 1, ok, failed: { ...failed, [outcome]: (failed[outcome] ?? 0) + 1 } }
+export function addOutcome({ tried, ok, failed }: ExchangeCounts, outcome: ExchangeOutcome, times = 1): ExchangeCounts {
+  if (outcome === 'ok') return { tried: tried + times, ok: ok + times, failed }
+  return { tried: tried + times, ok, failed: { ...failed, [outcome]: (failed[outcome] ?? 0) + times } }
 }
 
 export function sumExchanges(counts: readonly ExchangeCounts[]): ExchangeCounts {

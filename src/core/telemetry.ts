@@ -411,7 +411,14 @@ export interface Cost {
 }
 
 /** A recorded event: when (milliseconds since the Unix epoch) and by which peer. */
-export type Recorded<E extends TelemetryEvent = TelemetryEvent> = E & { time: number; by: string }
+export type Recorded<E extends TelemetryEvent = TelemetryEvent> = E & {
+  time: number
+  by: string
+  /** In the older part of a long log: how many events it stands for. It has their totals, and a step their means. */
+  merged?: number | undefined
+  /** Milliseconds within which events of its type were merged. */
+  windowMs?: number | undefined
+}
 
 export interface Telemetry {
   record(event: TelemetryEvent): void

@@ -55,7 +55,8 @@ async function verify({ output }: CommandContext, { head }: { head?: string }, d
     const unsigned = found.records - found.signed
     const signed = found.peers.length > 0 ? `signed by ${found.peers.join(', ')}` : 'without a signature'
     const rest = unsigned > 0 && found.signed > 0 ? `, except for the last ${unsigned}` : ''
-    return `${formatCount(found.records)} records are intact, ${signed}${rest}\nhead ${found.head}`
+    const earlier = found.continues ? `\nearlier records, up to ${found.continues}, are no longer here` : ''
+    return `${formatCount(found.records)} records are intact, ${signed}${rest}${earlier}\nhead ${found.head}`
   })
 }
 

@@ -21,7 +21,11 @@ export async function runTimes(directory: string, model: string, signal: AbortSi
   for await (const event of existsSync(events) ? readEvents(events, signal) : []) {
     began = Math.min(began, event.time)
     if (event.type === 'peer') site = event.name
-    if (event.type === 'step') stepMs += (event.stepMs - stepMs) / ++steps
+    if (event.type === 'step') {
+      const { merged = 1 } = event
+      steps += merged
+      stepMs += (merged * (event.stepMs - stepMs)) / steps
+    }
     if (event.type === 'report' && event.model === model)
       return { site, ended: event.time, ms: event.time - began, stepMs }
   }

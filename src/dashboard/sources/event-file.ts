@@ -9,6 +9,8 @@ export interface FilePosition {
   readonly offset: number
   /** Of the latest event before it: a clock that was set back does not turn the order round. */
   readonly time: number
+  /** How often the file had been compacted since it was first read. That moves its lines. @default 0 */
+  readonly compactions?: number
 }
 
 export const FILE_BEGIN: FilePosition = { offset: 0, time: Number.NEGATIVE_INFINITY }
@@ -63,10 +65,10 @@ function parseLines(chunk: Buffer, from: FilePosition, path: string): Omit<ReadP
     const event = end > start ? parseEvent(chunk.toString('utf8', start, end), path) : undefined
     if (event) {
       const time = Math.max(event.time, position.time)
-      position = { offset, time }
+      position = { ...from, offset, time }
       events.push({ event: time === event.time ? event : { ...event, time }, position })
     } else {
-      position = { offset, time: position.time }
+      position = { ...position, offset }
       if (end > start) damaged++
     }
     start = end + 1
@@ -98,12 +100,29 @@ export async function tailPosition(path: string, size: number, bytes: number): P
   return { offset: newline < 0 ? size : start + newline + 1, time: Number.NEGATIVE_INFINITY }
 }
 
+/** The offset after the events up to a time. @throws MurmurError `STORAGE_FAILED` */
+export async function offsetAfter(path: string, size: number, time: number): Promise<number> {
+  let [low, high] = [0, size]
+  while (high - low > MAX_LINE) {
+    const offset = Math.floor((low + high) / 2)
+    const [next] = (await readPart(path, { ...FILE_BEGIN, offset }, MAX_LINE)).events
+    if (next && next.event.time <= time) low = next.position.offset
+    else high = offset
+  }
+  const { events } = await readPart(path, { ...FILE_BEGIN, offset: low }, 2 * MAX_LINE)
+  return events.findLast(({ event }) => event.time <= time)?.position.offset ?? low
+}
+
 /** Bytes; 0 for a file that was removed, which has nothing more. @throws MurmurError `STORAGE_FAILED` */
 export async function fileSize(path: string): Promise<number> {
+  return (await fileStatus(path))?.size ?? 0
+}
+
+export async function fileStatus(path: string): Promise<{ size: number; ino: number } | undefined> {
   try {
-    return (await stat(path)).size
+    return await stat(path)
   } catch (error) {
-    if (isErrno(error, 'ENOENT')) return 0
+    if (isErrno(error, 'ENOENT')) return undefined
     throw storageError('open', path, error)
   }
 }

@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Observation } from '../timeline/observation.ts'
 import type { ObservationLog } from '../timeline/observation-log.ts'
-import { FILE_BEGIN, type FilePosition, fileSize, type ReadEvent, readPart } from './event-file.ts'
+import { FILE_BEGIN, type FilePosition, fileStatus, offsetAfter, type ReadEvent, readPart } from './event-file.ts'
 
 /** Where each file was read up to; the beginning, for those that are not there. */
 export type FilesPosition = ReadonlyMap<string, FilePosition>
@@ -42,6 +42,7 @@ export class FileLog implements ObservationLog<FilesPosition> {
   readonly #authors = new Map<string, string>()
   readonly #damaged = new Map<string, { count: number; upTo: number }>()
   readonly #held = new Map<string, Held>()
+  readonly #files = new Map<string, { ino: number; compactions: number }>()
 
   holds(): boolean {
     return true
@@ -113,7 +114,7 @@ export class FileLog implements ObservationLog<FilesPosition> {
     if (!held || cursor.read.offset < held.begin) return false
     const rest = held.events.filter(({ position }) => position.offset > cursor.read.offset)
     const last = rest.at(-1)
-    if (!last) return false
+    if (!last || last.position.compactions !== cursor.read.compactions) return false
     cursor.waiting = rest
     cursor.read = last.position
     return true
@@ -121,8 +122,9 @@ export class FileLog implements ObservationLog<FilesPosition> {
 
   /** @returns bytes read */
   async #fill(cursor: Cursor, chunk: number): Promise<number> {
+    const size = await this.#relocate(cursor)
     const begin = cursor.read.offset
-    if ((await fileSize(cursor.path)) <= begin) {
+    if (size <= begin) {
       cursor.ended = true
       return 0
     }
@@ -137,6 +139,21 @@ export class FileLog implements ObservationLog<FilesPosition> {
       this.#countDamaged(cursor.path, before, damaged, position.offset)
     }
     return cursor.read.offset - begin
+  }
+
+  /** Finds the cursor's place again, if the peer has replaced the file by a compacted one. @returns its size */
+  async #relocate(cursor: Cursor): Promise<number> {
+    const { path, read } = cursor
+    const status = await fileStatus(path)
+    if (!status) return 0
+    const known = this.#files.get(path)
+    const compactions = known ? known.compactions + Number(known.ino !== status.ino) : 0
+    this.#files.set(path, { ino: status.ino, compactions })
+    if (compactions !== (read.compactions ?? 0)) {
+      cursor.read = { ...read, offset: await offsetAfter(path, status.size, read.time), compactions }
+      cursor.taken = cursor.read
+    }
+    return status.size
   }
 
   /** What is read again is not counted again. */

@@ -56,11 +56,12 @@ export class CurveBuckets {
     const index = this.#markPresent(bucket, by)
     switch (observation.type) {
       case 'step': {
-        bucket.stepMs += observation.stepMs
-        bucket.wallMs += observation.wallMs
+        const { merged = 1 } = observation
+        bucket.stepMs += merged * observation.stepMs
+        bucket.wallMs += merged * observation.wallMs
         bucket.step = Math.max(bucket.step, observation.step)
         addLoss(bucket, index, observation.loss)
-        this.#addTokens(by, observation.tokens, time, observation.wallMs)
+        this.#addTokens(by, observation.tokens, time, merged * observation.wallMs)
         return
       }
       case 'heartbeat': {
@@ -187,8 +188,8 @@ export class CurveBuckets {
     const ok = event.outcome === 'ok'
     // What was published is tried once, however many receive it.
     if (initiated || !this.#reporters.publishes(event.partner)) {
-      bucket.tried++
-      if (ok) bucket.ok++
+      bucket.tried += event.merged ?? 1
+      if (ok) bucket.ok += event.merged ?? 1
     }
     if (!ok || event.partner === ALL_PEERS) return
     addTo(bucket.squaredDistance, event.distance ** 2)

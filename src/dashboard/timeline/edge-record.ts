@@ -76,20 +76,20 @@ export function addCalls(edge: EdgeRecord | undefined, event: Recorded<CallsEven
 export function addAnswer(edge: EdgeRecord | undefined, event: Recorded<AnswerEvent>): EdgeRecord {
   const before = withRoute(edge ?? newEdge(event), event)
   const isOk = event.outcome === 'ok'
-  const latest = { failed: isOk ? 0 : 1, ms: isOk ? [event.ms] : [], bytes: 0 }
+  const latest = { failed: isOk ? 0 : (event.merged ?? 1), ms: isOk ? [event.ms] : [], bytes: 0 }
   return { ...before, answers: addToReports(before, before.answers, event, latest) }
 }
 
 function addToReports(
   { a }: EdgeRecord,
   reports: CallReports,
-  { role, by, time }: Recorded<AnswerEvent | CallsEvent>,
+  { role, by, time, merged }: Recorded<AnswerEvent | CallsEvent>,
   latest: { failed: number; ms: readonly number[]; bytes: number },
 ): CallReports {
   const reporter: CallReporter = `${role} ${by === a ? 'a' : 'b'}`
   const { ok, failed, bytes, ms } = reports[reporter] ?? { ok: 0, failed: 0, bytes: 0, ms: 0 }
   const report: CallReport = {
-    ok: ok + latest.ms.length,
+    ok: ok + (latest.ms.length && (merged ?? latest.ms.length)),
     failed: failed + latest.failed,
     bytes: bytes + latest.bytes,
     lastAt: time,
@@ -118,7 +118,7 @@ function eachOnce(reports: CallReports): CallReport[] {
 function addToReport(report: Report | undefined, event: Recorded<ExchangeEvent>): Report {
   const { outcome, ms, staleness, distance, time } = event
   return {
-    counts: addOutcome(report?.counts ?? noExchanges, outcome),
+    counts: addOutcome(report?.counts ?? noExchanges, outcome, event.merged),
     bytes: (report?.bytes ?? 0) + event.bytesSent + event.bytesReceived,
     lastAt: time,
     // A peer that sent nothing back made no round trip.

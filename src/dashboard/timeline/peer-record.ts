@@ -68,7 +68,7 @@ export interface PeerRecord {
   /** Of its own events. */
   readonly summary: PeerSummary | undefined
   readonly trainer: TrainerEvent | undefined
-  readonly memory: MemoryEvent | undefined
+  readonly memory: Recorded<MemoryEvent> | undefined
   readonly heartbeat: Published | undefined
   /** What it last told another peer, or an observer. */
   readonly told?: { readonly time: number; readonly delivery: SiteDelivery }
@@ -184,10 +184,11 @@ function addRecentExchange(record: PeerRecord, event: Extract<Observation, { typ
   return {
     ...record,
     shards: withShard(record.shards, event.shard),
-    ...(initiated && {
-      recentOutcomes: latest(record.recentOutcomes, ok),
-      exchangeSteps: latest(record.exchangeSteps, record.summary?.step ?? record.heartbeat?.status.step ?? 0),
-    }),
+    ...(initiated &&
+      !event.windowMs && {
+        recentOutcomes: latest(record.recentOutcomes, ok),
+        exchangeSteps: latest(record.exchangeSteps, record.summary?.step ?? record.heartbeat?.status.step ?? 0),
+      }),
     ...(initiated && ok && paired && { recentMs: latest(record.recentMs, event.ms) }),
     ...(ok && stale && { recentStaleness: latest(record.recentStaleness, event.staleness) }),
     ...(ok &&
@@ -247,7 +248,7 @@ export function addWitnessed(record: PeerRecord, event: Recorded<ExchangeEvent |
   let { exchanges, distances, sent, received } = record.witnessed
   if (event.type === 'exchange') {
     const { role, outcome, time, distance } = event
-    if (role === 'responder') exchanges = addOutcome(exchanges, outcome)
+    if (role === 'responder') exchanges = addOutcome(exchanges, outcome, event.merged)
     if (outcome === 'ok' && Number.isFinite(distance)) {
       distances = [{ time, distance }, ...distances]
         .sort((a, b) => b.time - a.time || b.distance - a.distance)

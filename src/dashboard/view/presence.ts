@@ -51,8 +51,9 @@ function lostFrom(swarm: Swarm, record: PeerRecord, at: number, timeoutMs: numbe
   )
 }
 
-function patience({ heartbeat }: PeerRecord, timeoutMs: number): number {
-  return heartbeat?.direct ? allowedSilence(heartbeat.status, timeoutMs) : Math.max(timeoutMs, RECORDS_MS)
+function patience({ heartbeat, memory }: PeerRecord, timeoutMs: number): number {
+  const recordsMs = RECORDS_MS + 2 * (memory?.windowMs ?? 0)
+  return heartbeat?.direct ? allowedSilence(heartbeat.status, timeoutMs) : Math.max(timeoutMs, recordsMs)
 }
 
 /** A peer known from others' records alone is what they last saw. Once these peers have ended, it counts as left. */

@@ -1,11 +1,13 @@
 import { appendFile, open, stat, truncate } from 'node:fs/promises'
 import type { Clock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
+import { renameFile } from '../../core/rename-file.ts'
 import { isErrno, storageError } from '../../core/storage.ts'
+import { FORMAT_VERSIONS } from '../../core/stored-formats.ts'
 import type { Recorded } from '../../core/telemetry.ts'
 import type { RecordSink } from '../records/recorder.ts'
 import { repairLastLine } from '../records/repair-last-line.ts'
-import { type AuditContent, FIRST, hashOf, signedBytes } from './audit-record.ts'
+import { type AuditContent, FIRST, hashOf, rotatedPath, signedBytes } from './audit-record.ts'
 import { AuditSummary } from './audit-summary.ts'
 
 export interface AuditLogComponents {
@@ -20,6 +22,8 @@ export interface AuditLogInit {
   path: string
   peer: string
   run: string
+  /** Size at which the file is rotated. @default 128 MiB */
+  maxBytes?: number
 }
 
 /** Milliseconds between two writes: with bounded records, at most 2.5 MB an hour. */
@@ -86,10 +90,11 @@ export class AuditLog implements RecordSink {
 
   async #writeWaiting(): Promise<void> {
     if (this.#waiting.length === 0) return
-    const { path } = this.#init
+    const { path, maxBytes = 128 * 2 ** 20 } = this.#init
     try {
       // Read each time: whatever happened to the file, the next record follows its last whole line.
       await repairLastLine(path)
+      if ((await sizeOf(path)) >= maxBytes) await renameFile(path, rotatedPath(path))
       const lines = await this.#chained(await lastLine(path))
       await appendWhole(path, lines.map(line => `${line}\n`).join(''))
       this.#waiting = []
@@ -101,15 +106,20 @@ export class AuditLog implements RecordSink {
   async #chained(last: string | undefined): Promise<string[]> {
     const { clock, sign } = this.#c
     let previous = last === undefined ? FIRST : hashOf(last)
-    const chain = (content: AuditContent): string => {
+    const chain = (content: AuditContent & { version?: number }): string => {
       const line = JSON.stringify({ previous, time: clock.date(), ...content })
       previous = hashOf(line)
       return line
     }
-    const lines = this.#waiting.map(chain)
+    const { path, peer, run } = this.#init
+    const rotated = last === undefined && (await lastLine(rotatedPath(path)))
+    const lines = rotated
+      ? [chain({ version: FORMAT_VERSIONS.audit, type: 'session', peer, run, continues: hashOf(rotated) })]
+      : []
+    lines.push(...this.#waiting.map(chain))
     if (!sign) return lines
     const signature = Buffer.from(await sign(signedBytes(previous))).toString('base64')
-    return [...lines, chain({ type: 'signature', peer: this.#init.peer, signature })]
+    return [...lines, chain({ type: 'signature', peer, signature })]
   }
 }
 
@@ -129,12 +139,15 @@ async function lastLine(path: string): Promise<string | undefined> {
   }
 }
 
-/** All of it or nothing: a full disk may take a part. */
-async function appendWhole(path: string, text: string): Promise<void> {
-  const before = await stat(path).then(
+const sizeOf = (path: string): Promise<number> =>
+  stat(path).then(
     ({ size }) => size,
     () => 0,
   )
+
+/** All of it or nothing: a full disk may take a part. */
+async function appendWhole(path: string, text: string): Promise<void> {
+  const before = await sizeOf(path)
   try {
     await appendFile(path, text, { mode: 0o600 })
   } catch (error) {

@@ -40,8 +40,8 @@ const answers = z.strictObject({
 const transfers = z.strictObject({ partner: name, address: name, content: name, count, bytes: count })
 
 const content = z.discriminatedUnion('type', [
-  /** A peer begins to work on a run. Its configuration is run.yaml, whose hash is the run's id. */
-  z.strictObject({ type: z.literal('session'), peer: name, run: name }),
+  /** A peer begins to work on a run. Its configuration is run.yaml, whose hash is the run's id. A file that follows a full one names the head that it `continues`. */
+  z.strictObject({ type: z.literal('session'), peer: name, run: name, continues: sha256.optional() }),
   z.strictObject({ type: z.literal('membership'), ...counted(change) }),
   z.strictObject({ type: z.literal('exchanges'), ...counted(exchanges) }),
   z.strictObject({ type: z.literal('answers'), ...counted(answers) }),
@@ -56,6 +56,9 @@ export const auditRecord = z.object({ previous: sha256, time: z.number() }).and(
 
 export type AuditContent = z.infer<typeof content>
 export type AuditRecord = z.infer<typeof auditRecord>
+
+/** Where a full log is moved, in place of the one before. */
+export const rotatedPath = (path: string): string => path.replace(/(\.jsonl)?$/, '.1$1')
 
 export const hashOf = (line: string): string => sha256Of(line)
 

@@ -1,8 +1,8 @@
-import { createReadStream } from 'node:fs'
+import { createReadStream, existsSync } from 'node:fs'
 import { MurmurError } from '../../core/errors.ts'
 import { storageError } from '../../core/storage.ts'
 import { parseStored } from '../../core/stored-formats.ts'
-import { type AuditRecord, auditRecord, FIRST, hashOf, signedBytes } from './audit-record.ts'
+import { type AuditRecord, auditRecord, FIRST, hashOf, rotatedPath, signedBytes } from './audit-record.ts'
 
 /** Whether a peer made a signature. */
 export type VerifySignature = (peer: string, data: Uint8Array, signature: Uint8Array) => Promise<boolean>
@@ -16,11 +16,25 @@ export interface AuditEntry {
 }
 
 /**
- * Reads the records of an audit log, each once it is checked.
+ * Reads the records of an audit log, each once it is checked, beginning with its rotated file.
  * @throws MurmurError `RECORD_INVALID` at the first line that does not follow the one before, or whose signature is not its peer's;
  * `STORAGE_FAILED`
  */
 export async function* readAudit(path: string, verify: VerifySignature): AsyncGenerator<AuditEntry> {
+  const rotated = rotatedPath(path)
+  let last: AuditEntry | undefined
+  if (existsSync(rotated)) for await (last of readFile(rotated, verify)) yield last
+  for await (const entry of readFile(path, verify)) {
+    if (last && entry.line === 1 && continuedBy(entry.record) !== last.hash)
+      throw invalid(path, 1, `does not follow the last line of ${rotated}`)
+    yield { ...entry, line: entry.line + (last?.line ?? 0) }
+  }
+}
+
+const continuedBy = (record: AuditRecord): string | undefined =>
+  record.type === 'session' ? record.continues : undefined
+
+async function* readFile(path: string, verify: VerifySignature): AsyncGenerator<AuditEntry> {
   let previous = FIRST
   let peer: string | undefined
   let line = 0
@@ -50,6 +64,8 @@ export interface VerifiedAudit {
   peers: string[]
   /** The SHA-256 of the last line. */
   head: string
+  /** The head of earlier records that are no longer there. */
+  continues?: string
 }
 
 /**
@@ -66,11 +82,17 @@ export async function verifyAudit(path: string, verify: VerifySignature, known?:
       found.signed = line
       peers.add(record.peer)
     }
-    hasKnown ||= hash === known
+    const continues = continuedBy(record)
+    if (line === 1 && continues) found.continues = continues
+    hasKnown ||= hash === known || continues === known
     found.records = line
     found.head = hash
   }
   if (found.records === 0) throw invalid(path, 1, 'is missing')
+  if (!hasKnown && found.continues) {
+    const message = `The audit log ${path} lacks the head ${known}: that is older than the records that are kept, or the log has been altered`
+    throw new MurmurError({ code: 'RECORD_INVALID', message, details: { path } })
+  }
   if (!hasKnown) throw invalid(path, found.records, `is the last one, but the chain once had the head ${known}`)
   return { ...found, peers: [...peers] }
 }

@@ -4,6 +4,7 @@ import { withDeadline } from '../../core/deadline.ts'
 import { MurmurError, messageOf } from '../../core/errors.ts'
 import { storageError } from '../../core/storage.ts'
 import type { Recorded } from '../../core/telemetry.ts'
+import { compactEvents } from './compact-events.ts'
 import type { RecordSink } from './recorder.ts'
 import { repairLastLine } from './repair-last-line.ts'
 
@@ -14,6 +15,8 @@ export interface EventLogInit {
   flushEveryMs?: number
   /** Most events waiting for the disk; further events are lost and counted. Must be >= 1. @default 10_000 */
   maxPending?: number
+  /** Size of the file at which its older events are merged. @default 64 MiB */
+  maxBytes?: number
 }
 
 export interface EventLogComponents {
@@ -32,6 +35,8 @@ export class EventLog implements RecordSink {
   readonly #path: string
   readonly #flushEveryMs: number
   readonly #maxPending: number
+  readonly #maxBytes: number
+  #compactsAt: number
   readonly #components: EventLogComponents
   readonly #closing = new AbortController()
   #file: FileHandle | undefined
@@ -51,6 +56,8 @@ export class EventLog implements RecordSink {
     this.#path = init.path
     this.#flushEveryMs = atLeastOne('flushEveryMs', init.flushEveryMs ?? 250)
     this.#maxPending = atLeastOne('maxPending', init.maxPending ?? 10_000)
+    this.#maxBytes = atLeastOne('maxBytes', init.maxBytes ?? 64 * 2 ** 20)
+    this.#compactsAt = this.#maxBytes
   }
 
   /** Events that did not reach the disk. */
@@ -82,7 +89,7 @@ export class EventLog implements RecordSink {
 
   /** Resolves when all events written so far are on the disk or counted as lost. Never rejects. */
   flush(): Promise<void> {
-    this.#writing = this.#writing.then(() => this.#append())
+    this.#writing = this.#writing.then(() => this.#append()).then(() => this.#compactIfDue())
     return this.#writing
   }
 
@@ -120,6 +127,16 @@ export class EventLog implements RecordSink {
       this.#loseTo(events.length, error)
       await this.#cutTornLine()
     }
+  }
+
+  async #compactIfDue(): Promise<void> {
+    const { signal } = this.#closing
+    if ((this.#size ?? 0) < this.#compactsAt || signal.aborted) return
+    // Windows does not replace an open file.
+    await this.#file?.close().catch(() => {})
+    await compactEvents(this.#path, this.#maxBytes, signal).catch(() => {}) // the file is whole, and is tried again later
+    await this.start().catch(error => this.#loseTo(1, error))
+    this.#compactsAt = Math.max(this.#maxBytes, this.#size! + this.#maxBytes / 8)
   }
 
   /** One write at a time and one timer, however slow the disk is. */

@@ -44,7 +44,7 @@ export const resultSchema = z.object({
   refusedMean: text.optional(),
 })
 
-const stamp = { time: z.number(), by: text }
+const stamp = { time: z.number(), by: text, merged: count.optional(), windowMs: count.optional() }
 
 /**
  * A line of events.jsonl. Unknown keys are dropped, so that an older reader understands a newer writer. An event of an

@@ -1,5 +1,6 @@
 import { addOutcome, type ExchangeCounts, noExchanges } from '../../core/exchange-counts.ts'
 import { ALL_PEERS, type ExchangeEvent } from '../../core/telemetry.ts'
+import { countOf } from './merge-events.ts'
 import { countStaleness, noStaleness, type StalenessCounts } from './staleness-counts.ts'
 
 /** What exchange events add up to: of one peer, or of all peers of a run. */
@@ -34,9 +35,9 @@ export function addExchange(totals: ExchangeTotals, event: ExchangeEvent): Excha
   return {
     exchanges: totals.exchanges,
     answered: totals.answered,
-    [role]: addOutcome(totals[role], event.outcome),
+    [role]: addOutcome(totals[role], event.outcome, countOf(event)),
     publishes,
-    staleness: stale ? countStaleness(totals.staleness, event.staleness) : totals.staleness,
+    staleness: stale ? countStaleness(totals.staleness, event.staleness, countOf(event)) : totals.staleness,
     bytesSent: totals.bytesSent + event.bytesSent,
     bytesReceived: totals.bytesReceived + event.bytesReceived,
   }

@@ -40,8 +40,8 @@ export function parseEvent(line: string, path = 'events.jsonl'): Recorded | unde
   return recordedSchema.safeParse(parseStored('events', path, line)).data
 }
 
-/** Lines without their newlines; undefined for one that is too long. Empty lines are left out. */
-async function* lines(path: string, signal?: AbortSignal): AsyncGenerator<string | undefined> {
+/** Lines without their newlines; undefined for one that is too long. Empty lines are left out. @param last offset of the last byte to read */
+export async function* lines(path: string, signal?: AbortSignal, last?: number): AsyncGenerator<string | undefined> {
   let held: Buffer[] = []
   let length = 0
   const take = (): string | undefined => {
@@ -50,7 +50,7 @@ async function* lines(path: string, signal?: AbortSignal): AsyncGenerator<string
     length = 0
     return line
   }
-  for await (const chunk of chunks(path, signal)) {
+  for await (const chunk of chunks(path, signal, last)) {
     let start = 0
     for (let end = chunk.indexOf(NEWLINE); end >= 0; end = chunk.indexOf(NEWLINE, start)) {
       held.push(chunk.subarray(start, end))
@@ -65,9 +65,9 @@ async function* lines(path: string, signal?: AbortSignal): AsyncGenerator<string
   if (length > 0) yield take()
 }
 
-async function* chunks(path: string, signal?: AbortSignal): AsyncGenerator<Buffer> {
+async function* chunks(path: string, signal?: AbortSignal, end?: number): AsyncGenerator<Buffer> {
   try {
-    yield* createReadStream(path, { signal })
+    yield* createReadStream(path, { signal, end })
   } catch (cause) {
     signal?.throwIfAborted()
     throw storageError('read the events', path, cause)

@@ -28,7 +28,7 @@ export async function repairLastLine(path: string): Promise<void> {
 }
 
 /** Offset after the last newline: the file's size if the last line is whole. */
-async function lastLineStart(file: FileHandle, size: number): Promise<number> {
+export async function lastLineStart(file: FileHandle, size: number): Promise<number> {
   const chunk = Buffer.alloc(CHUNK)
   for (let end = size; end > 0; ) {
     const start = Math.max(0, end - CHUNK)

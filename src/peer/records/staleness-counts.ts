@@ -10,13 +10,13 @@ const LAST = 1024
 
 export const noStaleness: StalenessCounts = { counts: [], total: 0, max: 0 }
 
-export function countStaleness(state: StalenessCounts, steps: number): StalenessCounts {
+export function countStaleness(state: StalenessCounts, steps: number, times = 1): StalenessCounts {
   if (!Number.isFinite(steps)) return state
   const bin = Math.min(LAST, Math.max(0, Math.round(steps)))
   const counts = state.counts.slice()
   while (counts.length <= bin) counts.push(0)
-  counts[bin]!++
-  return { counts, total: state.total + 1, max: Math.max(state.max, steps) }
+  counts[bin]! += times
+  return { counts, total: state.total + times, max: Math.max(state.max, steps) }
 }
 
 export function mergeStaleness(states: readonly StalenessCounts[]): StalenessCounts {

@@ -6,7 +6,7 @@ import { type Clock, systemClock } from '../../../../src/core/clock.ts'
 import type { TelemetryEvent } from '../../../../src/core/telemetry.ts'
 import { isSignedBy, loadIdentity, signAs } from '../../../../src/network/libp2p/identity.ts'
 import { AuditLog } from '../../../../src/peer/audit/audit-log.ts'
-import { type AuditRecord, MOST_LISTED } from '../../../../src/peer/audit/audit-record.ts'
+import { type AuditRecord, MOST_LISTED, rotatedPath } from '../../../../src/peer/audit/audit-record.ts'
 import { readAudit, verifyAudit } from '../../../../src/peer/audit/verify-audit.ts'
 import { exchangeEvent } from '../records/events.ts'
 
@@ -23,7 +23,7 @@ const checkpoint: TelemetryEvent = {
 }
 
 /** A peer with a key, whose sessions each record some events. */
-async function openPeer(t: ExecutionContext) {
+async function openPeer(t: ExecutionContext, init: { maxBytes?: number } = {}) {
   const folder = await mkdtemp(join(tmpdir(), 'murmur-audit-'))
   t.teardown(() => rm(folder, { recursive: true, force: true }))
   const path = join(folder, 'audit.jsonl')
@@ -33,7 +33,10 @@ async function openPeer(t: ExecutionContext) {
   const session = async (...events: TelemetryEvent[]) => {
     const warnings: Error[] = []
     const components = { clock, sign: (data: Uint8Array) => signAs(key, data) }
-    const log = new AuditLog({ ...components, warn: error => warnings.push(error) }, { path, peer, run: 'run' })
+    const log = new AuditLog(
+      { ...components, warn: error => warnings.push(error) },
+      { path, peer, run: 'run', ...init },
+    )
     await log.start()
     for (const event of events) log.write({ ...event, time: 1, by: peer })
     await log.close()
@@ -152,4 +155,19 @@ test('what a full disk kept back is written at the end, with all that came later
     (await records()).map(({ type }) => type),
     ['session', 'parameters'],
   )
+})
+
+test('a full log is rotated, and both files are verified as one chain', async t => {
+  const { path, session, verify } = await openPeer(t, { maxBytes: 2000 })
+  const heads: string[] = []
+  for (let i = 0; i < 12; i++) {
+    await session(checkpoint)
+    heads.push((await verify(heads.at(-1))).head)
+  }
+  const rotated = await readFile(rotatedPath(path), 'utf8')
+  t.true(rotated.length + (await readFile(path)).length < 6000)
+  t.truthy((await verify()).continues)
+  await t.throwsAsync(verify(heads[0]), { message: /older than the records that are kept/ })
+  await writeFile(rotatedPath(path), rotated.replace(/.*\n$/, ''))
+  await t.throwsAsync(verify(), { message: /does not follow the last line of .*audit\.1\.jsonl/ })
 })

@@ -149,7 +149,7 @@ test('a swarm adds up its peers', t => {
 
 test('staleness quantiles are exact by nearest rank, bounded, and merge', t => {
   const values = Array.from({ length: 100 }, (_, i) => i + 1)
-  const state = values.toReversed().reduce(countStaleness, noStaleness)
+  const state = values.toReversed().reduce((counts, steps) => countStaleness(counts, steps), noStaleness)
   t.deepEqual(stalenessQuantiles(state), { p50: 50, p95: 95, max: 100 })
   t.deepEqual(stalenessQuantiles(noStaleness), { p50: 0, p95: 0, max: 0 })
   const far = countStaleness(countStaleness(noStaleness, 1e9), Number.NaN)
