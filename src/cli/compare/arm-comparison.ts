@@ -29,6 +29,8 @@ const LEAST_LOSS = 0.02
 /** The `--json` object of `murmur compare`. It holds no example text and no path. */
 export interface ArmComparison extends Omit<Comparison, 'samples'> {
   site: string
+  /** Whether the examples are windows of documents, which have no answers to match. */
+  documents?: boolean | undefined
   /** The score of `arm` minus that of `model`. */
   differences: (Difference & { arm: Arm })[]
   /** The arm to use; null with too few examples. */
@@ -39,7 +41,7 @@ export interface ArmComparison extends Omit<Comparison, 'samples'> {
 
 export function compareArms(
   scores: Record<Arm, Scores>,
-  about: Pick<ArmComparison, 'site' | 'skipped' | 'notes'>,
+  about: Pick<ArmComparison, 'site' | 'skipped' | 'notes' | 'documents'>,
 ): ArmComparison {
   const { examples, generated } = scores.together
   return {
@@ -101,7 +103,7 @@ export function armTables(arms: ArmComparison): ReturnType<typeof comparisonTabl
   const differences = arms.differences
     .filter(({ metric }) => metric !== 'ended')
     .map(each => ({ ...each, model: `${each.arm} - ${each.model}` }))
-  const [scores, paired] = comparisonTables({ ...arms, differences })
+  const [scores, paired] = comparisonTables({ ...arms, differences }, !arms.documents)
   return [
     scores!,
     { ...paired!, heading: 'Differences, example by example:', titles: paired!.titles.with(0, 'models') },

@@ -36,7 +36,9 @@ const recordSchema = z.object({
   /** A hash of the examples and options behind `scores`. */
   test: z.string().optional(),
   scores: z.partialRecord(z.enum(ARMS), scores),
-  about: z.object({ site: z.string(), skipped: number, notes: z.array(z.string()) }).optional(),
+  about: z
+    .object({ site: z.string(), skipped: number, notes: z.array(z.string()), documents: z.boolean().optional() })
+    .optional(),
 })
 
 /** How far `murmur compare` has got in a run directory. */

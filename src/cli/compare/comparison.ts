@@ -66,15 +66,13 @@ export const COLUMNS: Readonly<Record<Metric, { title: string; format(value: num
 export const LEAST_PAIRS = 10
 
 /** The same in the terminal and in the page. */
-export function comparisonTables({
-  examples,
-  skipped,
-  generated,
-  models,
-  differences,
-}: Omit<Comparison, 'samples'>): (Omit<ReportTable, 'notes'> & { heading: string })[] {
+export function comparisonTables(
+  { examples, skipped, generated, models, differences }: Omit<Comparison, 'samples'>,
+  hasAnswers = true,
+): (Omit<ReportTable, 'notes'> & { heading: string })[] {
   const shown: Metric[] = ['validationLoss']
-  if (models.some(({ metrics }) => isExactMatchTelling({ ...metrics, generated }))) shown.push('exactMatch')
+  if (hasAnswers && models.some(({ metrics }) => isExactMatchTelling({ ...metrics, generated })))
+    shown.push('exactMatch')
   if (generated) shown.push('chrF', 'ended')
   const scores = {
     heading: `Measured on ${examples} examples${generated ? `, with ${generated} generated answers` : ''}${skipped ? `; ${skipped} skipped` : ''}:`,

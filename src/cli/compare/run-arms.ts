@@ -96,7 +96,7 @@ export async function runArms(context: CommandContext, path: string, options: Ar
     record.trained.push(arm)
   }
   const notes = [...(await startNotes(path, specification, recipes.alone, start)), privacyNote(path)]
-  record.about = { site: times?.site ?? 'this site', skipped: set.skipped, notes }
+  record.about = { site: times?.site ?? 'this site', skipped: set.skipped, notes, documents: set.isText }
   await writeArmRecord(path, record)
   for (const arm of unmeasured) {
     output.line(`Evaluating ${arm} ...`)

@@ -1,5 +1,5 @@
 import test from 'ava'
-import { ARMS, compareArms } from '../../../src/cli/compare/arm-comparison.ts'
+import { ARMS, armTables, compareArms } from '../../../src/cli/compare/arm-comparison.ts'
 
 /** Right answers of base, alone, together and personal. */
 function verdict(right: number[], losses = [1, 1, 1, 1], examples = 40): string {
@@ -21,4 +21,20 @@ test('the advice follows clear differences in the answers, and only then the los
   t.regex(verdict([0, 31, 30, 30], [9, 2, 1, 1]), /no clear gain/)
   t.regex(verdict([0, 40, 40, 40], [9, 0.002, 0.001, 0.001]), /no clear gain/)
   t.regex(verdict([0, 0, 9, 9], undefined, 9), /^null: Too few/)
+})
+
+test('documents have no exact match', t => {
+  const scores = {
+    loss: 1,
+    metrics: { exactMatch: 0 },
+    each: [{ loss: 1, isExact: false }],
+    examples: 1,
+    tokens: 1,
+    answers: [],
+  }
+  for (const documents of [true, false]) {
+    const all = Object.fromEntries(ARMS.map((arm): unknown[] => [arm, scores]))
+    const tables = armTables(compareArms(all, { site: 'a', skipped: 0, notes: [], documents }))
+    t.is(JSON.stringify(tables).includes('exact match'), !documents)
+  }
 })
