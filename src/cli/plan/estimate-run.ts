@@ -10,6 +10,9 @@ const VALUE_BYTES: Readonly<Record<string, number>> = { float32: 4, float16: 2, 
 /** Exchanges that a site begins in a run: usually, and at least, for which it waits. Moments add half to their size. */
 const PAIRWISE = { usual: 50, least: 10, withMoments: 1.5, linkShare: 0.5 }
 
+/** Beside its bytes, an exchange takes the rest of a step, one-way trips, and some milliseconds of work. */
+const EXCHANGE = { trips: 6, ms: 25 }
+
 /** Bytes a parameter in the densest update, and the bounds of the time for sending the rest at the end. */
 const SPARSE = { densest: 1 / 8, flushMs: [20_000, 120_000] } as const
 
@@ -111,6 +114,13 @@ function traffic(
   const isAuto = averaging.every === 'auto'
   const wanted =
     averaging.every === 'auto' ? Math.min(steps / 2, Math.max(PAIRWISE.usual, steps / 100)) : steps / averaging.every
-  const rounds = Math.min(wanted, Math.max(isAuto ? PAIRWISE.least : 0, (PAIRWISE.linkShare * rate * computeMs) / both))
-  return { sent: rounds * both + finalMean, waitMs: Math.max(0, (rounds * both) / rate - computeMs), endMs }
+  // It takes part in one at a time, so fast steps leave room for fewer.
+  const bothMs = 2 * (computeMs / steps + EXCHANGE.trips * sites.latency + EXCHANGE.ms)
+  const fitting = computeMs / Math.max(bothMs, both / (PAIRWISE.linkShare * rate))
+  const rounds = Math.min(wanted, Math.max(isAuto ? PAIRWISE.least : 0, fitting))
+  return {
+    sent: rounds * both + finalMean,
+    waitMs: Math.max(0, rounds * Math.max(bothMs, both / rate) - computeMs),
+    endMs,
+  }
 }
