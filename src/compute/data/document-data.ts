@@ -2,6 +2,7 @@ import { MurmurError } from '../../core/errors.ts'
 import type { Batch } from '../engine/engine.ts'
 import { type ClassSplit, splitTextByClass, textClasses } from './class-partition.ts'
 import { plural } from './files/invalid-data.ts'
+import { rowsSetAside } from './files/unused-rows.ts'
 import type { OpenData, OpenDataInit } from './open-data.ts'
 import { type Documents, openDocuments } from './open-documents.ts'
 import { type Segment, type Split, splitText } from './partition.ts'
@@ -45,10 +46,12 @@ export async function documentData(
 ): Promise<OpenData> {
   const { batchSize, context, paths = config.paths } = init
   const { tokenizer } = input
+  const setAside = await rowsSetAside(found, input.settings)
   const {
     tokens,
     sizes,
     bytes,
+    skipped,
     warnings,
     split,
     partOf,
@@ -74,6 +77,7 @@ export async function documentData(
     share: lengthOf(own) / tokens.length,
     // The documentation of packages is not the user's to mend.
     warnings: paths.length === 0 ? [] : [...new Set([...found.warnings, ...warnings])],
+    skipped: paths.length === 0 ? 0 : skipped + setAside,
     describe: () => ({
       kind: 'text',
       vocabulary: tokenizer.vocabulary,
@@ -101,7 +105,8 @@ async function openWithValidation(
     requireWindow(tokens.length, tokens.length, init)
     const validation = { batches: evenTextBatches(whole(tokens), init, init.validationBatches), tokens: tokens.length }
     const documents = await openDocuments(found.files, input, held)
-    return { ...documents, validation, warnings: [...documents.warnings, ...held.warnings] }
+    const skipped = documents.skipped + held.skipped
+    return { ...documents, validation, skipped, warnings: [...documents.warnings, ...held.warnings] }
   } finally {
     tokens.close()
   }

@@ -112,6 +112,7 @@ test('with a validation file, all other text is trained on', async t => {
   })
   const data = await openFiles(folder, {}, { ...short, validationPaths: [join(folder, 'validation.txt')] })
   t.like(data.describe(), { trainTokens: 300, validationTokens: 40 })
+  t.is(data.skipped, 1)
   t.regex(text(data.validation[0]!.inputs!), /^b+$/)
 })
 
