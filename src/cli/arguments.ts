@@ -95,3 +95,11 @@ export function privacy(text: string): PrivacyOptions {
   if (pairs.every(([, name]) => name) && !Object.values(options).some(Number.isNaN)) return options
   throw new InvalidArgumentError('Expected settings such as epsilon=8 or epsilon=8,clip=0.1.')
 }
+
+/** commander would take a specification or an invitation after `--dashboard` for the optional port, as in `npm start -- run.yaml`. */
+export function withOperandLast(args: readonly string[]): readonly string[] {
+  const at = args.findIndex(
+    (each, i) => /^--(dashboard|web|serve)$/.test(args[i - 1] ?? '') && /^(?!-)(\/.*|.*\.(ya?ml|json))$/i.test(each),
+  )
+  return at < 0 || args.includes('--') ? args : [...args.toSpliced(at, 1), '--', args[at]!]
+}

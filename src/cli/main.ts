@@ -2,6 +2,7 @@ import { setTimeout as delay, setImmediate as immediate } from 'node:timers/prom
 import { type Command, CommanderError } from 'commander'
 import { errorToData, MurmurError, messageOf } from '../core/errors.ts'
 import { countBuffersAsMemory } from '../core/external-memory.ts'
+import { withOperandLast } from './arguments.ts'
 import { runner } from './command.ts'
 import { exitCodeOf, SUCCESS, UNEXPECTED } from './exit-codes.ts'
 import { Interrupt } from './interrupt.ts'
@@ -74,7 +75,7 @@ function endBySignal(): void {
 
 async function execute(program: Command, args: readonly string[], output: Output): Promise<number> {
   try {
-    await program.parseAsync(args, { from: 'user' })
+    await program.parseAsync(withOperandLast(args), { from: 'user' })
     await immediate() // a failed write is reported in the next turn of the event loop
     return brokenPipe(output) ? SUCCESS : checkWritten(output)
   } catch (error) {

@@ -1,5 +1,5 @@
 import test from 'ava'
-import { address, integer, layers, number } from '../../../src/cli/arguments.ts'
+import { address, integer, layers, number, withOperandLast } from '../../../src/cli/arguments.ts'
 
 test('integers and numbers are accepted within their bounds only', t => {
   t.is(integer(1)('12'), 12)
@@ -28,4 +28,11 @@ test('layers are one, or the first and the last of several', t => {
   t.deepEqual(layers('8'), { first: 8, count: 1 })
   for (const text of ['', '9-8', '-8', '8-', '1.5', 'all'])
     t.throws(() => layers(text), { message: /such as 8-29/ }, text)
+})
+
+test('a file or an invitation after --dashboard is not its port', t => {
+  const parsed = (line: string): string => withOperandLast(line.split(' ')).join(' ')
+  t.is(parsed('demo --dashboard run.yaml --data a b'), 'demo --dashboard --data a b -- run.yaml')
+  t.is(parsed('join --serve /ip4/127.0.0.1/tcp/1'), 'join --serve -- /ip4/127.0.0.1/tcp/1')
+  for (const line of ['demo --dashboard 80 run.yaml', 'demo --dashboard --data=a.json']) t.is(parsed(line), line)
 })
