@@ -12,13 +12,13 @@ import { predictsTokens, trainsTogether } from '../peer/specification/sites.ts'
 import { type CommandContext, commandName } from './command.ts'
 import { costText } from './cost-text.ts'
 import { type DashboardOption, openDashboard } from './dashboard-option.ts'
-import { formatBytes, formatCount, formatLoss, formatMetrics, formatPercent } from './format.ts'
+import { formatBytes, formatCount, formatLoss, formatMetrics } from './format.ts'
 import { PeerHealth } from './peer-health.ts'
 import type { PeerOptions } from './peer-options.ts'
 import { type PeerView, silentView } from './progress/peer-view.ts'
 import { privacyText } from './progress/render-peer.ts'
 import { finalMeanText } from './progress/render-plain.ts'
-import { waitedTexts } from './progress/state-text.ts'
+import { TimeSpent } from './progress/time-spent.ts'
 import { noteReach } from './reach-note.ts'
 import { reportText } from './report/report-text.ts'
 import { hasSecretAccess } from './secrets.ts'
@@ -45,6 +45,7 @@ export async function showPeer(
   let view: PeerView = silentView
   let summary: PeerSummary | undefined
   let where: Listening | undefined
+  const time = new TimeSpent()
   const health = new PeerHealth(context.clock)
   context.probes?.add(health)
   await using resources = new AsyncDisposableStack()
@@ -56,6 +57,7 @@ export async function showPeer(
       onStatus: (peer, status) => dashboard?.source.receive(peer, status),
       sinks: [
         health,
+        time,
         {
           write(event) {
             summary = summarize(summary, event)
@@ -108,7 +110,7 @@ export async function showPeer(
     view.stop()
   }
   if (summary && where)
-    output.result({ type: 'summary', ...outcome(summary) }, outcomeText(summary, where, options?.train))
+    output.result({ type: 'summary', ...outcome(summary) }, outcomeText(summary, where, time, options?.train))
   if (options?.failOnInterrupt) signal.throwIfAborted()
 }
 
@@ -182,11 +184,15 @@ function outcome(summary: PeerSummary) {
   }
 }
 
-function outcomeText(summary: PeerSummary, { specification, directory }: Listening, trains = true): () => string {
+function outcomeText(
+  summary: PeerSummary,
+  { specification, directory }: Listening,
+  time: TimeSpent,
+  trains = true,
+): () => string {
   return () => {
     const { shards, validation, exchanges, bytesSent, checkpoint, finalMean } = summary
     const cost = summary.lastStep && summary.cost && costOf(summary.cost)
-    const share = trainingShare(summary)
     return [
       trains ? lengthText(summary, specification) : 'This member kept the model and did not train',
       shards.some(isExpert) && `hosted ${shards.filter(isExpert).join(', ')}`,
@@ -196,8 +202,7 @@ function outcomeText(summary: PeerSummary, { specification, directory }: Listeni
       finalMean && finalMeanText(finalMean),
       exchanges.tried > 0 &&
         `${exchanges.ok} of ${exchanges.tried} exchanges succeeded, ${formatBytes(bytesSent)} sent`,
-      share !== undefined &&
-        [`${formatPercent(share)} of the time in training steps`, ...waitedTexts(summary)].join(', '),
+      time.text,
       cost && costText(cost),
       ...(summary.result ? resultLines(summary.result) : []),
       checkpoint && `checkpoint ${checkpoint.path}`,
