@@ -81,6 +81,19 @@ def test_a_script_without_a_block_reaches_its_end_with_the_stopped_run_s_model()
     swarm.close()
 
 
+def test_a_save_inside_the_block_gets_the_stopped_run_s_model():
+    model, optimizer = with_adam()
+    with murmur_mesh.start(model, optimizer, directory="run", **LOCAL) as swarm:
+        swarm.step(train_step(model, optimizer))
+        assert murmur("stop", "run").returncode == 0
+        until(lambda: swarm.step(train_step(model, optimizer)) or swarm.progress == 1)
+        for _ in range(5):
+            swarm.step(train_step(model, optimizer))
+        torch.save(vector(model), "model.pt")
+    murmur_mesh.load(final := network(), "run")
+    assert torch.equal(torch.load("model.pt"), vector(final))
+
+
 def test_a_loop_that_skipped_steps_has_made_its_plan_and_was_first_measured_untrained():
     model, optimizer = with_adam()
     first = vector(model)

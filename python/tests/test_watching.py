@@ -1,6 +1,7 @@
 """What the client notices about a loop, without a peer."""
 
 import copy
+import gc
 import json
 import re
 from concurrent.futures import ThreadPoolExecutor, wait
@@ -13,6 +14,7 @@ from support import HANG_SECONDS, network, shift, train_step, vector
 from torch import nn
 
 from murmur_mesh import MurmurError, MurmurWarning
+from murmur_mesh._averages import SHARED_AVERAGE, OutsideAverages
 from murmur_mesh._conflict import Conflict
 from murmur_mesh._frozen import Frozen, keep_all_ranks
 from murmur_mesh._model import model_entries
@@ -57,6 +59,27 @@ def test_other_tensors_than_those_that_joined_are_named(change, message):
     frozen.check()
     change(model)
     assert message in frozen.problem()
+
+
+@pytest.mark.parametrize("kind", ["copy", "shadows", "AveragedModel", "snapshot", "teacher"])
+def test_an_average_outside_the_model_is_named_with_a_line_that_shares_it(kind, recwarn):
+    gc.collect()
+    model = network(width=17)
+    ema = torch.optim.swa_utils.AveragedModel(model) if kind == "AveragedModel" else copy.deepcopy(model)
+    shadow = next(ema.requires_grad_(False).parameters()).clone()
+    optimizer, averages = torch.optim.Adam(model.parameters()), OutsideAverages(model, model.parameters)
+    for step in range(16):
+        train_step(model, optimizer)
+        averages.step()
+        if kind == "copy":
+            ema[0].weight.lerp_(model[0].weight.data, 0.001)
+        if kind == "shadows":
+            shadow = 0.9 * shadow + 0.1 * model[0].weight.data
+        if kind == "snapshot" and step % 5 == 0:
+            ema.load_state_dict(model.state_dict())
+    assert any(SHARED_AVERAGE in str(each.message) for each in recwarn) == (kind not in ("snapshot", "teacher"))
+    both, roles = eval(f"(lambda both, _, roles: (both, roles))({SHARED_AVERAGE})", {"nn": nn, **locals()})
+    assert sum(entry.role == "trained" for entry in model_entries(both, Roles(roles=roles))) == 12
 
 
 def test_a_fingerprint_sees_one_value_and_allows_for_rounding():

@@ -1,6 +1,5 @@
-"""A loop that goes on after the organizer has ended the run, with no `with` block to leave."""
+"""A loop that goes on after the organizer has ended the run."""
 
-import traceback
 from pathlib import Path
 
 import torch
@@ -9,14 +8,6 @@ from ._model import Entry
 from ._sharding import local
 from ._stash import Stash
 from ._transfer import BATCH_VALUES, writing
-
-
-def expects_run_ended() -> bool:
-    """Whether a function of the script that is now running names the exception, and so relies on it."""
-    frames = (frame for frame, _ in traceback.walk_stack(None))
-    return any(
-        "RunEnded" in each.f_code.co_names for each in frames if each.f_globals.get("__package__") != __package__
-    )
 
 
 class FinalModel:

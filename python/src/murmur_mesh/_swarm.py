@@ -6,7 +6,7 @@ import os
 import threading
 import time
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -16,7 +16,8 @@ import torch
 from torch import nn
 from typing_extensions import Self, Unpack
 
-from ._ended import FinalModel, expects_run_ended
+from ._averages import OutsideAverages
+from ._ended import FinalModel
 from ._errors import MurmurError, RunEnded, warn
 from ._frozen import keep_all_ranks
 from ._optimizer import Optimizers
@@ -24,6 +25,7 @@ from ._options import Options as Options
 from ._options import take_plan
 from ._peer import Peer
 from ._result import Result, result_of
+from ._script import Script, expects_run_ended
 from ._session import Session
 from ._termination import Preemption, exit_on_sigterm
 from ._training import Training
@@ -34,6 +36,8 @@ LINGER_SECONDS = 600
 FIRST_CHECKS, CHECK_EVERY = 4, 32
 # Share of its steps that a loop may have skipped, and still count as complete.
 MOST_SKIPPED = 0.25
+# After the run, a loop gets this many times its planned steps to end by itself. A resumed one may begin anew.
+OVERRUN = 2
 
 _open: list["Swarm"] = []
 
@@ -48,14 +52,17 @@ class Swarm:
         self._training = training = Training(model, optimizer, options)
         self._site, self._optimizer = training.site, training.optimizer
         self._turns = Turns(training)
+        self._averages = OutsideAverages(training.model, _tensors_in_swarms)
         self._origin = os.getpid(), threading.get_ident(), "invitation" in run
         self._checkpoints = self._calls = 0
         self._stopping = threading.RLock()
         self._session: Session | None = None
         self._final: FinalModel | None = None
+        self._script = Script(has_block=False)
+        self._must_go_on: Callable[[], bool] = lambda: False
         self._accumulated = _Batches()
         self._steps_by_batches: Counter[int] = Counter()
-        self._has_trained = self._is_closed = self._has_averaged = self._is_in_block = self._has_proposed = False
+        self._has_trained = self._is_closed = self._has_averaged = self._has_proposed = False
         self._was_finite = True
         self.steps = 0
         """Optimizer steps so far. A resumed peer begins at its own count; for a late one, see `skip_steps`."""
@@ -126,14 +133,14 @@ class Swarm:
         A call without an optimizer step since the last one is gradient accumulation, and is only counted.
         """
         if self._final:
-            self._training.reshard()
-            self._final.restore()
-            self.steps += 1
+            self._undo_step(self._final)
             return
         if self._is_closed:
             raise MurmurError("The swarm is closed: call step() inside the `with` block")
         self._accumulated.add(float(loss.detach() if isinstance(loss, torch.Tensor) else loss), int(tokens))
         self._calls += 1
+        if self._calls == 1:
+            self._script.read()
         if self._calls <= FIRST_CHECKS or self._calls % CHECK_EVERY == 0:
             self._training.reshard()
             self._training.frozen.check()
@@ -144,7 +151,10 @@ class Swarm:
         self._has_averaged = False
         # A loop that looks at `progress` has had its chance to end by itself.
         is_overdue = self._turns.order is not None
+        self._averages.note()
         self._count_step()
+        if self._has_partners and self._site.is_leader:
+            self._averages.step()
         if is_overdue:
             self._end_loop()
         elif (written := self._turns.known.get("status", {}).get("checkpoints", 0)) != self._checkpoints:
@@ -168,9 +178,7 @@ class Swarm:
         """Waits for the other peers, sets the model to the mean of all, writes a checkpoint and leaves."""
         if self._turns.order == "leave":
             self.leave()
-        if self._final:
-            self._final.close()
-            self._final = None
+        self._stop_undoing()
         if self._is_closed:
             return
         try:
@@ -202,13 +210,14 @@ class Swarm:
             self._stop()
 
     def __enter__(self) -> Self:
-        self._is_in_block = True
+        self._script = Script(has_block=True)
         return self
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> bool | None:
         if kind is None:
             self.close()
         else:
+            self._stop_undoing()
             self._stop()
         return kind is RunEnded and self._turns.order is not None
 
@@ -348,14 +357,38 @@ class Swarm:
 
     def _end_loop(self) -> None:
         self.close()
-        what = "The organizer has ended the run" if self._turns.order == "end" else "This site has left the run"
         if expects_run_ended():
             raise RunEnded
-        if self._is_in_block:
-            warn(f"{what}, so the rest of the `with` block is skipped. The model is saved in {self.directory}")
-            raise RunEnded
-        warn(f"{what}, so further steps are undone until close(). To skip them, loop while swarm.progress < 1")
+        self._must_go_on = self._script.must_go_on()
+        if not self._must_go_on():
+            self._skip_rest()
+        warn(
+            f"{self._why_ended()}. So that the script can save the model, its loop goes on, but further steps are "
+            "undone. To skip them, loop while swarm.progress < 1"
+        )
         self._final = FinalModel(self._training.entries, self.directory)
+
+    def _undo_step(self, final: FinalModel) -> None:
+        self._training.reshard()
+        final.restore()
+        self.steps += 1
+        # A loop that waits for a lower loss would never end.
+        most = OVERRUN * self._plan.get("steps", math.inf) * max(self._steps_by_batches)
+        if self.steps > most or not self._must_go_on():
+            self._skip_rest()
+
+    def _stop_undoing(self) -> None:
+        if self._final:
+            self._final.close()
+        self._final, self._must_go_on = None, lambda: False
+
+    def _skip_rest(self) -> None:
+        rest = "`with` block" if self._script.has_block else "script"
+        warn(f"{self._why_ended()}, so the rest of the {rest} is skipped. The model is saved in {self.directory}")
+        raise RunEnded
+
+    def _why_ended(self) -> str:
+        return "The organizer has ended the run" if self._turns.order == "end" else "This site has left the run"
 
     def _tell(self, message: dict[str, Any]) -> None:
         if self._session:
@@ -399,6 +432,10 @@ class Swarm:
         if self._turns.preemption:
             self._turns.preemption.close()
         self._restore_sigterm()
+
+
+def _tensors_in_swarms() -> list[torch.Tensor]:
+    return [tensor for swarm in _open for tensor in swarm._training.tensors()]
 
 
 @dataclass
