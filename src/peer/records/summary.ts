@@ -21,6 +21,7 @@ import type { Wait } from '../../core/wait.ts'
 import { addCost, type CostTotals, noCost } from './cost-totals.ts'
 import { addToCurve, type Curve, emptyCurve } from './curve.ts'
 import { addExchange, type ExchangeTotals, emptyTotals } from './exchange-totals.ts'
+import { countOf } from './merge-events.ts'
 
 /**
  * A summary of one peer's events. Its size does not grow with the run, so that a progress view, the demo, `inspect` and the
@@ -264,19 +265,20 @@ function afterStep(state: PeerSummary, event: Recorded<StepEvent>): Partial<Peer
 }
 
 function afterStepPace({ pace, tokens, lastStep }: PeerSummary, event: Recorded<StepEvent>): Pace {
-  const steps = pace.steps + 1
+  const count = countOf(event)
+  const steps = pace.steps + count
   // At a log's first step, this session's tokens cannot be separated from those of the checkpoint that it resumed.
-  const tokensPerStep = lastStep ? Math.max(0, event.tokens - tokens) : pace.tokensPerStep
+  const tokensPerStep = lastStep ? Math.max(0, event.tokens - tokens) / count : pace.tokensPerStep
   const recent = pace.recentWallMs ?? event.wallMs
   const counted = steps > WARM_UP_STEPS
-  const waited = counted ? event.waited : undefined
+  const total = (each = 0): number => (counted ? count * each : 0)
   return {
     steps,
-    stepMs: pace.stepMs + (counted ? event.stepMs : 0),
-    wallMs: pace.wallMs + (counted ? event.wallMs : 0),
-    sitesMs: (pace.sitesMs ?? 0) + (waited?.sitesMs ?? 0),
-    networkMs: (pace.networkMs ?? 0) + (waited?.networkMs ?? 0),
-    tokens: pace.tokens + (counted ? tokensPerStep : 0),
+    stepMs: pace.stepMs + total(event.stepMs),
+    wallMs: pace.wallMs + total(event.wallMs),
+    sitesMs: (pace.sitesMs ?? 0) + total(event.waited?.sitesMs),
+    networkMs: (pace.networkMs ?? 0) + total(event.waited?.networkMs),
+    tokens: pace.tokens + total(tokensPerStep),
     recentWallMs: recent + (event.wallMs - recent) / Math.min(steps, RECENT_STEPS),
     tokensPerStep,
     marks: afterStepMarks(pace.marks, event),
@@ -292,14 +294,14 @@ function afterStepMarks(marks: Pace['marks'], { time, step, swarmTokens = 0 }: R
 
 function afterCopy({ renewed, failed, age }: CopySummary = { renewed: 0, failed: 0, age: 0 }, event: CopyEvent) {
   return event.outcome === 'ok'
-    ? { renewed: renewed + 1, failed, age: event.age }
-    : { renewed, failed: failed + 1, age: Math.max(age, event.age) }
+    ? { renewed: renewed + countOf(event), failed, age: event.age }
+    : { renewed, failed: failed + countOf(event), age: Math.max(age, event.age) }
 }
 
 function afterCalls(before: CallSummary = { served: 0, ok: 0, failed: 0, ms: 0 }, event: CallsEvent): CallSummary {
-  if (event.role === 'responder') return { ...before, served: before.served + event.ms.length }
-  const ok = before.ok + event.ms.length
-  const ms = before.ms * before.ok + event.ms.reduce((sum, each) => sum + each, 0)
+  if (event.role === 'responder') return { ...before, served: before.served + countOf(event) }
+  const ok = before.ok + countOf(event)
+  const ms = before.ms * before.ok + event.ms.reduce((sum, each) => sum + each * (countOf(event) / event.ms.length), 0)
   return { ...before, ok, failed: before.failed + event.failed, ms: ms / Math.max(1, ok) }
 }
 
@@ -309,7 +311,7 @@ function afterExchange(state: PeerSummary, event: ExchangeEvent): Partial<PeerSu
 }
 
 function afterMembership(before: MembershipSummary, event: MembershipEvent): MembershipSummary {
-  return { ...before, live: event.live, [event.change]: before[event.change] + 1 }
+  return { ...before, live: event.live, [event.change]: before[event.change] + countOf(event) }
 }
 
 function afterEvaluation(before: ValidationSummary | undefined, event: EvaluationEvent): ValidationSummary {
@@ -322,9 +324,9 @@ function afterWarning(before: WarningSummary, event: WarningEvent): WarningSumma
   const room = known || Object.keys(before.reasons).length < MAX_REASONS
   const reason = room ? event.reason : 'other'
   return {
-    total: before.total + 1,
+    total: before.total + countOf(event),
     last: event,
-    reasons: { ...before.reasons, [reason]: (before.reasons[reason] ?? 0) + 1 },
+    reasons: { ...before.reasons, [reason]: (before.reasons[reason] ?? 0) + countOf(event) },
   }
 }
 
