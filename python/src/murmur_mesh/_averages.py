@@ -75,7 +75,7 @@ class OutsideAverages:
             return False
         before, path, now = (
             torch.stack([*download(dict(enumerate(samples))).values()])
-            for samples in (self._before, self._path, map(_sample, copies))
+            for samples in (self._before, self._path, [*map(_sample, copies)])
         )
         return any(_has_followed(each, before, path) for each in now)
 

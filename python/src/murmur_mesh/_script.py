@@ -31,7 +31,8 @@ class Script:
     def must_go_on(self) -> Callable[[], bool]:
         """Called inside `step`. The result tells, then and in later steps, whether an exception would cost a save."""
         self.read()
-        saves, saving_pass = False, None
+        saves = False
+        saving_pass: Callable[[], bool] | None = None
         for frame in self._frames():
             is_endless = False
             for statement, following in self._enclosing(frame):

@@ -106,7 +106,7 @@ class Training:
         """Parameters, buffers, gradients and the optimizers' state."""
         optimizers = self.optimizer.optimizers if self.optimizer else []
         state = [value for each in optimizers for value in [*each.state.values()] if isinstance(value, dict)]
-        found = [*self.model.buffers(), *(value for each in state for value in [*each.values()])]
+        found: list[object] = [*self.model.buffers(), *(value for each in state for value in [*each.values()])]
         found += [value for each in self.model.parameters() for value in (each, each.grad)]
         return [each for each in found if isinstance(each, torch.Tensor)]
 
