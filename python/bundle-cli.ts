@@ -7,8 +7,13 @@ import { createRequire } from 'node:module'
 import { dirname, join, posix, relative, resolve } from 'node:path'
 import { build, type Plugin } from 'esbuild'
 
-/** Modules that are started by path, in a thread or process. */
-const ENTRIES = ['src/cli/main.ts', 'src/cli/bench/{exchange-peer,memory-reader}.ts', 'src/!(web)/**/worker.ts']
+/** Modules that are started by path, in a thread or process, and what a user's averaging rule imports. */
+const ENTRIES = [
+  'src/cli/main.ts',
+  'src/cli/bench/{exchange-peer,memory-reader}.ts',
+  'src/!(web)/**/worker.ts',
+  'src/index.ts',
+]
 
 /** The dashboard and `serve` send these as they are, and strip the types themselves. */
 const PAGES = ['src/browser', 'src/dashboard/page', 'src/dashboard/view/health.ts', 'src/serve/page']
@@ -75,7 +80,7 @@ async function bundle(): Promise<string[]> {
   })
   for (const entry of entryPoints) {
     const path = inDist(entry.in)
-    write(`dist/${path}`, `export * from '${posix.relative(posix.dirname(path), entry.out)}.js'\n`)
+    write(`dist/${path}`, `export * from './${posix.relative(posix.dirname(path), entry.out)}.js'\n`)
   }
   return Object.keys(metafile.inputs)
 }

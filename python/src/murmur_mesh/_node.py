@@ -1,5 +1,6 @@
 """Locates Node and the murmur CLI, and runs them as the `murmur` console script."""
 
+import json
 import os
 import shutil
 import signal
@@ -13,6 +14,8 @@ _PACKAGE = Path(__file__).resolve().parent
 
 def murmur_command() -> list[str]:
     """The command that runs the CLI: the one bundled in the wheel, or else that of the surrounding checkout."""
+    if command := os.environ.get("MURMUR_COMMAND"):  # the sites of an experiment run its own murmur
+        return [str(part) for part in json.loads(command)]
     bundled = _PACKAGE / "_cli/bin/murmur.js"
     if bundled.exists():
         return [str(_wheel_node()), str(bundled)]

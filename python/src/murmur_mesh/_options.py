@@ -42,6 +42,8 @@ class Options(TypedDict, total=False):
     """False keeps losses from the peer, and so from partners and records. Default: True, except under Opacus."""
     share_metrics: bool
     """False keeps losses and metrics from other sites, but records and reports them here."""
+    rule: str | os.PathLike[str] | None
+    """Your copy of the file that the run's `averaging.module` names."""
     tensorboard: str | os.PathLike[str] | None
     quiet: bool
     """Prints only warnings."""
