@@ -174,6 +174,10 @@ inBrowser('the dashboard opens a finished run on its result, with names as text'
   await page.locator('#result tbody').waitFor()
   t.is(await page.locator('#result tbody th').textContent(), '<b>lab</b>')
   t.regex((await page.locator('#result').textContent())!, /0\/4 \(0%\) → .*Too few validation examples at <b>/)
+  const graphHeight = async () => (await page.locator('#sky').boundingBox())!.height
+  const besideResult = await graphHeight()
+  await page.locator('#result summary').click()
+  t.true(besideResult >= (await graphHeight()), 'the result takes no room from the graph')
 })
 
 test.serial(

@@ -17,7 +17,7 @@ interface Rectangle {
   bottom: number
 }
 
-/** Writes names under the nodes, those picked out first, and leaves out what would cover another. */
+/** Writes names under the nodes, or else above, those picked out first, and leaves out what would cover another. */
 export function paintLabels(painting: SwarmPainting, scene: Scene, emphasis: Emphasis): void {
   const { context } = painting
   const taken: Rectangle[] = []
@@ -40,15 +40,22 @@ function hasRoom({ viewport }: SwarmPainting, scene: Scene): boolean {
 function label(painting: SwarmPainting, node: Node, taken: Rectangle[]): void {
   const { context, viewport, size, palette } = painting
   const x = node.body.x * viewport.scale + viewport.x
-  const y = node.body.y * viewport.scale + viewport.y + node.radius * nodeScale(viewport.scale) * 1.36 + 4
-  if (x < 0 || y < 0 || x > size.width || y > size.height) return
+  const centre = node.body.y * viewport.scale + viewport.y
+  const rim = node.radius * nodeScale(viewport.scale) * 1.36 + 4
+  if (x < 0 || centre + rim < 0 || x > size.width || centre + rim > size.height) return
   const letter = palette.rem * SIZE
   // Letters are a little wider than half their height: measuring each text would cost more than it places better.
   const halfWidth = Math.max(node.name.length, node.caption.length) * letter * 0.28 + 3
-  const bottom = y + letter * (node.caption ? 2.35 : 1.2)
-  const box = { left: x - halfWidth, top: y - 1, right: x + halfWidth, bottom }
-  if (taken.some(other => overlap(box, other))) return
-  taken.push(box)
+  const height = letter * (node.caption ? 2.35 : 1.2)
+  const boxAt = (top: number): Rectangle => ({
+    left: x - halfWidth,
+    top: top - 1,
+    right: x + halfWidth,
+    bottom: top + height,
+  })
+  const y = [centre + rim, centre - rim - height].find(top => !taken.some(other => overlap(boxAt(top), other)))
+  if (y === undefined) return
+  taken.push(boxAt(y))
   context.lineWidth = 3
   context.strokeStyle = palette.paper
   context.fillStyle = palette.ink
