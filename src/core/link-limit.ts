@@ -8,4 +8,4 @@ export const isLinkLimited = (networkMs: number, wallMs: number): boolean => net
 export const linkRemedy = (algorithm: string | undefined): string =>
   algorithm === 'sparse'
     ? 'Use larger batches, or train fewer parameters, as with LoRA'
-    : 'Start the run with averaging.algorithm=sparse, which fits its traffic to the link, or use larger batches'
+    : 'Use larger batches; if bandwidth is the limit rather than latency, start the run with averaging.algorithm=sparse'

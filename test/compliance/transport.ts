@@ -278,6 +278,18 @@ export function transportSuite(test: TestFn, name: string, world: () => Transpor
     t.regex(version?.message ?? '', /supports \/murmuration\/average\/2\.0\.0, this peer .*average\/1\.0\.0/)
   })
 
+  it('carries one exchange after another, also where the first message does not wait for the protocol', async (t, peers) => {
+    const { near, far } = await peers.pair()
+    const protocol = '/murmuration/average/2.0.0'
+    await far.handle(protocol, async (channel, signal) => channel.send(await channel.receive(signal), signal))
+    for (const byte of [1, 2, 3]) {
+      const channel = await near.open(far.id, protocol, peers.signal)
+      await channel.send(Uint8Array.of(byte), peers.signal)
+      t.deepEqual([...(await channel.receive(peers.signal))], [byte])
+      await channel.close()
+    }
+  })
+
   it('an unreachable peer is an error of one line', async (t, peers) => {
     const [near, far] = [await peers.start('near'), await peers.start('far')]
     const address = peers.nowhere()

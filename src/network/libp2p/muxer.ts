@@ -72,7 +72,9 @@ function withWindow(muxer: Muxer): Muxer {
     return stream
   }
   const [create, accept] = [muxer.onCreateStream.bind(muxer), muxer.onRemoteStream.bind(muxer)]
-  muxer.onCreateStream = () => register(create())
+  // libp2p does not negotiate a stream that has its protocol already: see `openStream`.
+  muxer.onCreateStream = ({ protocol, isNegotiated }: { protocol?: string; isNegotiated?: boolean } = {}) =>
+    register(Object.assign(create(), isNegotiated ? { protocol } : {}))
   muxer.onRemoteStream = stream => accept(register(stream))
   return muxer
 }

@@ -39,6 +39,7 @@ import { bestConnection } from './best-connection.ts'
 import { dialAddress } from './dial-address.ts'
 import { Discovery } from './discovery.ts'
 import { watchForDuplicates } from './duplicates.ts'
+import { openStream } from './early-stream.ts'
 import { dialFailure, listenFailure } from './failures.ts'
 import { gossipDirectly, renewGossip } from './gossip-renewal.ts'
 import { DirectConnections } from './ice/direct-connections.ts'
@@ -257,7 +258,7 @@ class Libp2pTransport implements Transport {
     try {
       const until = this.#until(signal)
       const lane = expectedBytes >= LANE_BYTES && (await this.#lanes.open(connection, protocol, until))
-      const stream = lane || (await this.#openStream(connection, protocol, until))
+      const stream = lane || (await openStream(connection, protocol, until))
       return new FramedChannel(peer, connection.remoteAddr.toString(), stream)
     } catch (error) {
       this.#throwIfOver(signal)
@@ -342,11 +343,6 @@ class Libp2pTransport implements Transport {
       else this.#relayed.delete(relayed) // after a relayed invitation, its other addresses are yet to come
     }
     seek().catch(() => {}) // the relay stays
-  }
-
-  async #openStream(connection: Connection, protocol: string, signal: AbortSignal): Promise<ByteStream> {
-    const stream = await connection.newStream(protocol, { signal, runOnLimitedConnection: true })
-    return libp2pByteStream(connection.remotePeer.toString(), stream)
   }
 
   async #answer(handler: ChannelHandler, bytes: ByteStream, connection: Connection): Promise<void> {

@@ -64,6 +64,8 @@ export class HostedAveraging {
   gate = { isApart: (_: PeerId): boolean => false, admits: async (_: PeerId): Promise<boolean> => true }
   /** Called when a partner's values have entered the model. */
   onReceived = (_: PeerId): void => {}
+  /** Called after each exchange that came to pass, in either role. Set by a site that waits for one. */
+  onExchanged: ((exchange: { shard: string; staleness: number; ms: number }) => void) | undefined
   #count = 0
 
   constructor(components: HostedAveragingComponents, init: HostedAveragingInit, shards: readonly Shard[]) {
@@ -151,6 +153,7 @@ export class HostedAveraging {
   #onEvent(event: TelemetryEvent): void {
     this.#c.telemetry.record(event)
     if (event.type !== 'exchange') return
+    if (event.outcome === 'ok') this.onExchanged?.(event)
     if (event.outcome === 'ok' && (event.role === 'responder' || !this.averager.shared)) this.onReceived(event.partner)
     if (event.outcome === 'ok' && this.distances.push(event.weight * event.distance) > RECENT) this.distances.shift()
     if (event.outcome === 'ok' || event.outcome === 'too-far') this.acceptance += (event.weight - this.acceptance) / 4
