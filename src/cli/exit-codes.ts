@@ -27,13 +27,16 @@ const failures: Record<ErrorCode, ExitCode> = {
   MODEL_MISSING: {
     exit: 14,
     meaning:
-      'A model is not on this machine or the Hub, no peer can send it, its path leads out of the run folder, or `join` lacks `--model`.',
+      'A model is not on this machine or the Hub, no peer can send it, its path leads out of the run folder, or `join` lacks `--model` or `--rule`.',
   },
   MODEL_MISMATCH: {
     exit: 15,
-    meaning: "The file of a model differs from the run's, or an adapter belongs to another base.",
+    meaning: "The file of a model or rule differs from the run's, or an adapter belongs to another base.",
   },
-  MODEL_INVALID: { exit: 16, meaning: 'A custom model lacks an export, throws, or returns something unexpected.' },
+  MODEL_INVALID: {
+    exit: 16,
+    meaning: 'A custom model or rule lacks an export, throws, or returns something unexpected.',
+  },
   TOPOLOGY_IMPOSSIBLE: { exit: 17, meaning: 'The topology does not support this number of peers or this algorithm.' },
   DATA_INVALID: {
     exit: 18,

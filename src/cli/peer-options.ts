@@ -20,6 +20,7 @@ export interface TrainingOptions extends ComputeOptions, EnergyOptions {
   data?: readonly string[]
   validation?: readonly string[]
   model?: string
+  rule?: string
   weights?: string
   privacy?: PrivacyOptions
   shareMetrics?: boolean
@@ -46,6 +47,7 @@ export function addPlaceOptions(command: Command): Command {
   return command
     .option('-d, --directory <path>', 'Run directory with identity, records and checkpoints (default: below runs/)')
     .option('--name <name>', "This peer's name, which others see (default: this host's name)", peerName)
+    .option('--rule <file>', "Your copy of the run's own averaging rule (default: what your run.yaml names)")
     .option('--tensorboard <folder>', "Write this peer's curves for TensorBoard while it trains")
     .option(
       '--share-metrics',
@@ -175,6 +177,7 @@ export function peerInit(
     network: { ...networkInit(options), webSockets },
     linger,
     train: options.train,
+    rule: options.rule,
     moments: options.moments,
     finalMean,
     collect: options.collect,

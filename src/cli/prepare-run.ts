@@ -71,7 +71,7 @@ async function ownFiles(
 }
 
 export type StartOptions = SettingOptions &
-  Pick<TrainingOptions, 'directory' | 'data' | 'validation' | 'model' | 'weights' | 'privacy'>
+  Pick<TrainingOptions, 'directory' | 'data' | 'validation' | 'model' | 'rule' | 'weights' | 'privacy'>
 
 /** The command line's settings, on top of those that a PEFT adapter in --weights implies. */
 export async function runOverrides(
@@ -93,13 +93,17 @@ export async function prepareStart(
   context: CommandContext,
   path: string | undefined,
   options: StartOptions,
-): Promise<{ identified: RunSpecification; own: OwnData & { directory: string; model?: string; runKey?: string } }> {
+): Promise<{
+  identified: RunSpecification
+  own: OwnData & { directory: string; model?: string; rule?: string; runKey?: string }
+}> {
   const runKey = readSecret('MURMUR_RUN_KEY')
   const overrides = await runOverrides(context, path, options)
   const loaded = await loadSpecification(path, {
     overrides,
     data: options.data,
     model: options.model,
+    rule: options.rule,
     resumes: {
       directory: options.directory,
       moved: runKey ? directoryOfHost : undefined,
@@ -108,7 +112,7 @@ export async function prepareStart(
   })
   const directory = options.directory ?? (runKey ? directoryOfHost(loaded.directory) : loaded.directory)
   const { identified, files } = await prepareRun(context, loaded.specification, { path, overrides, directory }, options)
-  return { identified, own: { ...files, directory, model: loaded.model, runKey } }
+  return { identified, own: { ...files, directory, model: loaded.model, rule: loaded.rule, runKey } }
 }
 
 const tokenizerFile = ({ data }: RunSpecification): string | undefined =>

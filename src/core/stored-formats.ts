@@ -25,7 +25,7 @@ export const FORMAT_VERSIONS = {
   revocations: 1,
   router: 1,
   source: 1,
-  specification: 3,
+  specification: 4,
   tensors: 2,
   'text-kind': 1,
   ticket: 1,

@@ -167,6 +167,8 @@ export interface AveragerComponents {
   commonMean?: CommonMean | undefined
   /** Told why a round held training up. */
   onWait?: ((cause: keyof Waited, ms: number) => void) | undefined
+  /** Told why a round broke. What it throws ends the training. */
+  onBrokenRound?: ((error: unknown) => void) | undefined
   clock: Clock
   /** Absent where exchanges take no processor time, as in virtual time. */
   processorTime?: (() => ProcessorTime) | undefined

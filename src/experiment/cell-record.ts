@@ -46,6 +46,10 @@ const summarySchema = z.object({
   staleness: z.object({ counts: z.array(count).max(1025), total: count, max: amount }),
   /** Share of their time up in which peers did not compute: mean over the peers, in [0, 1]. */
   idleShare: z.number().min(0).max(1),
+  /** Shares of that time: waiting for exchanges, for sites that were behind, and what a mean site's bytes take on the slowest link. */
+  waited: z.object({ network: amount, sites: amount, transfer: amount.optional() }).optional(),
+  /** The script counted no tokens, so `tokens` are the steps of all sites. */
+  countsSteps: z.boolean().optional(),
   /** Counted by their initiators. */
   exchanges: z.object({ tried: count, ok: count, failed: z.record(z.string(), count) }),
   bytesPerPeerPerStep: amount,

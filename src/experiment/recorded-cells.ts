@@ -84,6 +84,7 @@ export class RecordedCells {
     const name = [arm, ...labels, ...(candidate ? [`candidate ${candidate}`] : []), `seed ${seed}`].join(', ')
     const digest = digestOf({
       ...settings,
+      rule: undefined, // its hash counts, not its place
       cell: this.#measurement,
       files: await this.#files.digest(settings),
     })

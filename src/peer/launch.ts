@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { systemClock } from '../core/clock.ts'
 import { isErrorCode, MurmurError } from '../core/errors.ts'
 import { registerPeer, threadShare } from '../core/machine-share.ts'
+import { noAveraging } from '../exchange/averaging/no-averaging.ts'
 import { ticketForOne } from '../network/access/ticket.ts'
 import { memoryNetwork } from '../network/memory.ts'
 import type { PeerId, Transport } from '../network/transport.ts'
@@ -34,6 +35,7 @@ import { type RunPeerInit, type RunRole, runPeer } from './run-peer.ts'
 import { countParameters } from './setup/count-parameters.ts'
 import { type FirstWeights, openFirstWeights } from './setup/first-weights.ts'
 import { identifyFiles } from './setup/identify-files.ts'
+import { openRule } from './setup/open-rule.ts'
 import { identifyRouter, keepRouter } from './setup/run-router.ts'
 import { keepTokenizer } from './setup/run-tokenizer.ts'
 import { dataFiles } from './specification/data-files.ts'
@@ -41,6 +43,7 @@ import { withDefaultAveraging } from './specification/default-averaging.ts'
 import { divisionOf } from './specification/division.ts'
 import { frozenModels } from './specification/frozen-models.ts'
 import { withModelFile } from './specification/model-file.ts'
+import { withRuleFile } from './specification/rule-file.ts'
 import { runId } from './specification/run-id.ts'
 import type { RunSpecification } from './specification/schema.ts'
 
@@ -52,6 +55,8 @@ export interface LaunchInit extends RunPeerInit, HostingInit, TransportInit, Pic
   partition?: number
   /** Weights to begin with, instead of random ones: opened, or their path. */
   weights?: string | FirstWeights
+  /** This machine's file of the run's `averaging.module`. The specification's own path is never loaded. */
+  rule?: string | undefined
   /** What the path of the tokenizer is relative to. @default the working directory */
   tokenizerFolder?: string | undefined
 }
@@ -83,7 +88,9 @@ export async function startPeer(given: RunSpecification, init: StartInit, signal
   // With bootstrap addresses or a shared key this is one more peer of a run, not its first.
   const isFirst = init.network.bootstrap.length === 0 && init.runKey === undefined
   const mayLackData = divisionOf(given) !== undefined && (!isFirst || init.experts !== undefined)
-  const { router, files, ...own } = await openOwnRun(given, { ...init, mayLackData }, resources, signal)
+  const pinned = withRuleFile(given, init.rule).specification
+  const averager = await openRule(pinned, init.rule)
+  const { router, files, ...own } = await openOwnRun(pinned, { ...init, mayLackData }, resources, signal)
   const { directory, specification } = own
   const run = runId(specification)
   const key = init.public ? undefined : await openRunKey(directory.paths, init.runKey)
@@ -106,7 +113,7 @@ export async function startPeer(given: RunSpecification, init: StartInit, signal
     partition,
     ...hosting,
   }
-  await runPeer({ ...role, stream: transport.id }, { ...init, ...files, onStatus }, signal)
+  await runPeer({ ...role, averager, stream: transport.id }, { ...init, ...files, onStatus }, signal)
 }
 
 /**
@@ -144,6 +151,7 @@ export async function joinPeer(invitation: Invitation, init: JoinInit, signal: A
   init.onFound?.({ run: runId(specification), name: specification.name, ...(await joinerNeeds(specification)) })
   const isKeeper = init.train === false
   if (isKeeper) requireKeepable(specification)
+  const averager = isKeeper ? undefined : await openRule(specification, init.rule)
   const files = isKeeper ? {} : await siteData(directory.paths.root, specification, init)
   const hasText = files.data !== undefined || dataFiles(specification).length === 0
   const place = { specification, directory, transport }
@@ -177,7 +185,7 @@ export async function joinPeer(invitation: Invitation, init: JoinInit, signal: A
     ...hosting,
   }
   await runPeer(
-    { ...role, invitedAt: invitation.address, stream: transport.id },
+    { ...role, averager, invitedAt: invitation.address, stream: transport.id },
     { ...init, ...files, onStatus },
     AbortSignal.any([signal, exclusion.signal]),
   )
@@ -264,7 +272,9 @@ export async function trainAlone(
   // Some models round differently with another number of threads: it stays the same, so that the run can be repeated.
   const compute = { ...init.compute, threads: init.compute.threads ?? (await threadShare()) }
   const partition = init.partition ?? 0
-  await runPeer({ ...own, transport, partition, ...hosting, alone: true }, { ...init, ...files, compute }, signal)
+  const averager = given.averaging.algorithm === 'module' ? noAveraging() : undefined
+  const role = { ...own, transport, partition, ...hosting, averager, alone: true }
+  await runPeer(role, { ...init, ...files, compute }, signal)
 }
 
 type OwnRun = Pick<

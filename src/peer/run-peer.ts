@@ -70,7 +70,7 @@ import type { SwarmMemberInit } from './swarm-member.ts'
 /** A peer's part in a run, found out before it starts. */
 export interface RunRole
   extends Omit<TrainerRole, 'tokenizer' | 'models' | 'partition'>,
-    Pick<SwarmMemberInit, 'keeps'> {
+    Pick<SwarmMemberInit, 'keeps' | 'averager'> {
   directory: RunDirectory
   /** @default the one that the fewest peers train on */
   partition?: number | undefined
@@ -278,6 +278,7 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
     {
       specification,
       resumed,
+      averager: peer.averager,
       // A snapshot and a loop's own checkpoint name no hosts.
       isFounding: !joins && !reportStore.baseline && (peer.continues !== undefined || !resumed?.hosts),
       introducer,

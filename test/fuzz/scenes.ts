@@ -62,4 +62,7 @@ export function scenes(folder: string): Scene[] {
   return [...averaging, ...formed, secure, { name: 'sites', specification: of({ averaging: { every: 2 }, sites: {} }) }]
 }
 
-const algorithms = () => keyTree(createAverager.settings).variants.map(({ discriminator }) => discriminator!.value)
+const algorithms = () =>
+  keyTree(createAverager.settings)
+    .variants.map(({ discriminator }) => discriminator!.value)
+    .filter(name => name !== 'module') // it has no messages of its own

@@ -16,6 +16,8 @@ const placeSchema = z.object({
   waitFor: z.int().min(1),
   /** A folder in which a file, named by the local port of each connection, says which site opened it. */
   callers: z.string(),
+  /** The file of the arm's own averaging rule. */
+  rule: z.string().optional(),
 })
 
 /** What `murmur experiment` puts into MURMUR_EXPERIMENT, as JSON. */
@@ -30,7 +32,7 @@ interface Asked {
 export function inExperiment({ hello, options }: Asked): Asked {
   const { MURMUR_EXPERIMENT, MURMUR_INVITATION } = process.env
   if (!MURMUR_EXPERIMENT || !hello.trainer) return { hello, options }
-  const { callers, ...place } = readVariable('MURMUR_EXPERIMENT', placeSchema)
+  const { callers, rule, ...place } = readVariable('MURMUR_EXPERIMENT', placeSchema)
   const arm = readVariable('MURMUR_SETTINGS', z.record(z.string(), z.unknown()))
   const own = Object.entries(hello.settings ?? {}).filter(([key]) => !(key.split('.')[0]! in arm))
   subscribe('net.client.socket', message => {
@@ -39,7 +41,7 @@ export function inExperiment({ hello, options }: Asked): Asked {
   })
   return {
     hello: { ...hello, invitation: MURMUR_INVITATION || undefined, settings: { ...Object.fromEntries(own), ...arm } },
-    options: { ...options, ...place, bootstrap: [], mdns: false, relay: false, dashboard: undefined },
+    options: { ...options, ...place, rule, bootstrap: [], mdns: false, relay: false, dashboard: undefined },
   }
 }
 

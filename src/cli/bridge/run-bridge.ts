@@ -8,6 +8,7 @@ import { type Invitation, parseInvitation } from '../../peer/joining/invitation.
 import { joinPeer, type LaunchInit, startPeer } from '../../peer/launch.ts'
 import { visit } from '../../peer/observe.ts'
 import type { RecordSink } from '../../peer/records/recorder.ts'
+import { withRuleFile } from '../../peer/specification/rule-file.ts'
 import { markLeft } from '../../peer/steering/left-file.ts'
 import { openGate } from '../admission-options.ts'
 import type { CommandContext } from '../command.ts'
@@ -58,9 +59,9 @@ export async function runBridge(context: CommandContext, flags: PeerOptions & Da
           await hooks.onListening(where)
         },
       }
-      return hello.invitation === undefined
-        ? startPeer(externalSpecification(external, hello.settings), init, over)
-        : joinPeer(parseInvitation(hello.invitation), init, over)
+      if (hello.invitation !== undefined) return joinPeer(parseInvitation(hello.invitation), init, over)
+      const { specification, rule } = withRuleFile(externalSpecification(external, hello.settings), init.rule, '.')
+      return startPeer(specification, { ...init, rule }, over)
     },
     options,
   )

@@ -23,7 +23,7 @@ interface Components {
 
 export type ChaosSwarmInit = Pick<
   SwarmInit,
-  'directory' | 'specificationPath' | 'run' | 'model' | 'data' | 'peers' | 'partitions'
+  'directory' | 'specificationPath' | 'run' | 'model' | 'rule' | 'data' | 'peers' | 'partitions'
 > & {
   /** Whether the run ends by itself, with a common model. */
   finish?: boolean

@@ -29,6 +29,8 @@ export interface ChaosInit {
   specification: RunSpecification
   /** The file of a model that is a module: absolute. */
   model?: string | undefined
+  /** The file of a custom averaging rule. */
+  rule?: string | undefined
   peers: number
   seed: number
   minutes: number
@@ -155,7 +157,7 @@ async function runUndisturbed(
 }
 
 async function swarmInit(
-  { directory, specification, model, peers, finish }: ChaosInit,
+  { directory, specification, model, rule, peers, finish }: ChaosInit,
   name: string,
 ): Promise<ChaosSwarmInit> {
   const folder = join(directory, name)
@@ -164,7 +166,8 @@ async function swarmInit(
   await writeFile(specificationPath, storedYaml(specification))
   const { partitions } = specification.data
   const run = runId(specification)
-  return { directory: folder, specificationPath, run, model, data: dataFiles(specification), peers, partitions, finish }
+  const data = dataFiles(specification)
+  return { directory: folder, specificationPath, run, model, rule, data, peers, partitions, finish }
 }
 
 /** Measures a swarm that has begun to train. @param train resolves when it has trained enough */

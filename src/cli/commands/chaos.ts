@@ -51,7 +51,7 @@ async function chaos(context: CommandContext, options: ChaosOptions, path: strin
   const comparison = options.comparison && !finish
   const length = finish ? setting('time', 60 * minutes + CALM_SECONDS) : setting('steps', ENDLESS)
   const overrides = [...(path === undefined ? TINY : []), ...set, length]
-  const { specification: written, model } = await loadSpecification(path, { overrides })
+  const { specification: written, model, rule } = await loadSpecification(path, { overrides })
   const given = locateFiles(written, { path, overrides }, context.output)
   const fetched = await fetchModels(context, given, { path, overrides }) // while the Hub is in reach
   await moveToOwnNetwork(context.interrupt)
@@ -65,7 +65,7 @@ async function chaos(context: CommandContext, options: ChaosOptions, path: strin
   const known = baseline === undefined ? undefined : await readBaseline(baseline, { run: runId(specification), peers })
   const time = new Date(context.clock.date()).toISOString().slice(0, 19).replaceAll(':', '-')
   await runChaos(context, {
-    ...{ specification, model, seed, minutes, peers, every, comparison, finish },
+    ...{ specification, model, rule, seed, minutes, peers, every, comparison, finish },
     baseline: known,
     directory: await newDirectory(directory ?? join('runs', `chaos-${time}`)),
   })

@@ -83,7 +83,7 @@ async function demo(context: CommandContext, options: DemoOptions, path: string 
       : []),
     { key: 'data.partitions', value: `${fineTune ? 1 : options.peers}`, from: 'murmur demo' },
   ]
-  const { specification: written, model } = await loadSpecification(path, { overrides })
+  const { specification: written, model, rule } = await loadSpecification(path, { overrides })
   const given = locateFiles(written, { path, overrides }, context.output)
   if (expertsOf(given.model) !== undefined) {
     const message =
@@ -102,6 +102,7 @@ async function demo(context: CommandContext, options: DemoOptions, path: string 
     dashboard: options,
     web: options.web === true ? PAGE_PORT : options.web,
     model,
+    rule,
     directory: await newDirectory(options.directory ?? join('runs', `demo-${time}`)),
   })
 }

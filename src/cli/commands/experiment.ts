@@ -106,7 +106,7 @@ async function experiment(context: CommandContext, options: ExperimentOptions, n
     if (signal.aborted && latest) output.line(resumeHint(latest))
   })
   const { question } = plan
-  const { answer, caption, titles, rows, choices, warnings } = renderSummary({
+  const { answer, caption, titles, rows, choices, waits, warnings } = renderSummary({
     specification: { ...plan, timeLabel },
     records,
   })
@@ -120,6 +120,7 @@ async function experiment(context: CommandContext, options: ExperimentOptions, n
       `${caption}:`,
       ...tableWithin(output.columns ?? Infinity, titles, rows),
       '',
+      ...waits,
       ...choices,
       `Report: ${report}`,
     ].join('\n'),

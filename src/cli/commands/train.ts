@@ -38,6 +38,7 @@ async function train(
     overrides,
     data: options.data,
     model: options.model,
+    rule: options.rule,
     resumes: { directory: options.directory, isPrivate: options.privacy !== undefined },
   })
   const origin = { path, overrides, directory: options.directory ?? directory }

@@ -20,6 +20,8 @@ export interface DemoInit {
   specification: RunSpecification
   /** The file of a model that is a module: absolute. */
   model?: string
+  /** The file of a custom averaging rule. */
+  rule?: string | undefined
   /** See `SwarmInit`. */
   sites?: readonly string[]
   peers: number
@@ -70,6 +72,7 @@ export async function trainDemo(
     specificationPath,
     run,
     model,
+    rule: init.rule,
     data: dataFiles(specification),
     sites: init.sites,
     peers: init.peers,

@@ -6,6 +6,7 @@ import { MurmurError, messageOf } from '../../core/errors.ts'
 import { random } from '../../core/random.ts'
 import { makeDirectory, storageError } from '../../core/storage.ts'
 import type { CellRunInit, CellRunner } from '../../experiment/cells/cell-runner.ts'
+import { slowestLink } from '../../experiment/cells/cell-totals.ts'
 import type { CellOutcome } from '../../experiment/cells/outcome.ts'
 import { type CellInit, requirePossible } from '../../experiment/cells/run-cell.ts'
 import { programOutcome } from '../../experiment/real/program-outcome.ts'
@@ -18,6 +19,7 @@ import { externalSpecification } from '../../peer/external/external-specificatio
 import { parseEvent } from '../../peer/records/read-events.ts'
 import type { SitePlace } from '../bridge/experiment-site.ts'
 import { freePort } from '../chaos/free-port.ts'
+import { MURMUR } from '../swarm/child.ts'
 import { runSite } from './site-process.ts'
 import { SlowLinks } from './slow-links.ts'
 
@@ -93,7 +95,7 @@ async function runCell(clock: Clock, settings: Settings, cell: CellInit, init: C
   const { signal } = init
   signal.throwIfAborted()
   const logs = places.map(place => runPaths(place.directory).events)
-  const outcome = await programOutcome({ ...cell, logs, failure, signal })
+  const outcome = await programOutcome({ ...cell, logs, failure, signal, bandwidth: slowestLink(modelled(), names) })
   // A script that fails before it trains would do so in every cell.
   if (failure && !outcome.samples.at(-1)?.steps) throw new MurmurError({ code: 'TRAINER_FAILED', message: failure })
   return outcome
@@ -114,7 +116,7 @@ async function runSites(
     const own = {
       MURMUR_SITE: String(places.indexOf(place)),
       MURMUR_INVITATION: invitation,
-      MURMUR_EXPERIMENT: JSON.stringify(place),
+      MURMUR_EXPERIMENT: JSON.stringify({ ...place, rule: settings.rule }),
     }
     const log = `${place.directory}.log`
     const why = await runSite(settings.program!, { env: { ...environmentOf(settings, cell), ...own }, log }, over)
@@ -148,6 +150,8 @@ function environmentOf(settings: Settings, { seed, samples }: CellInit): NodeJS.
     OMP_NUM_THREADS: '1',
     ...process.env,
     ...Object.fromEntries(Object.entries(environment).map(([name, value]) => [name, String(value)])),
+    // Not the copy in the Python package, which may be another version.
+    MURMUR_COMMAND: JSON.stringify([process.execPath, MURMUR]),
     MURMUR_SITES: String(peers),
     MURMUR_SEED: String(seed),
     MURMUR_STEPS: String(run.steps),
@@ -156,9 +160,10 @@ function environmentOf(settings: Settings, { seed, samples }: CellInit): NodeJS.
 }
 
 /** An arm that names no averaging has the default, not the script's. */
-function armSettings({ program, run }: Settings, samples: number): Record<string, unknown> {
+function armSettings({ program, run, rule }: Settings, samples: number): Record<string, unknown> {
   const { steps: _, ...stated } = program!.settings
-  return { averaging: {}, evaluation: { every: Math.ceil(run.steps! / samples) }, ...stated }
+  const pinned = rule && { averaging: run.averaging }
+  return { averaging: {}, evaluation: { every: Math.ceil(run.steps! / samples) }, ...stated, ...pinned }
 }
 
 /** Undefined until the site has logged it. */

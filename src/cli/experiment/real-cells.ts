@@ -111,6 +111,7 @@ class RealCells implements CellRunner {
         run: runId(specification),
         peers,
         finalMean: false, // the last sample is of the peers' own parameters, as in virtual time
+        rule: settings.rule,
         data: dataFiles(specification),
         partitions: specification.data.partitions,
         ...(settings.links.kind === 'regions' && { regions: settings.links.regions }),

@@ -4,7 +4,7 @@ import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { messageOf } from '../../core/errors.ts'
 
-const MURMUR = fileURLToPath(new URL('../../../bin/murmur.js', import.meta.url))
+export const MURMUR = fileURLToPath(new URL('../../../bin/murmur.js', import.meta.url))
 
 export interface ChildEnd {
   /** Null when a signal ended it. */

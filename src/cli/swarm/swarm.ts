@@ -15,6 +15,8 @@ export interface SwarmInit {
   run: string
   /** The file of a custom model. */
   model?: string
+  /** The file of a custom averaging rule. */
+  rule?: string | undefined
   /** The files that the run trains on; none for text that every peer has. */
   data: readonly string[]
   /** A file for each peer, instead of a partition of `data`. */
@@ -178,13 +180,14 @@ export class Swarm {
 
 /** Options of a peer that shares this machine with others: one thread, and no shared GPU. */
 export function trainingArguments(
-  { model, data }: Pick<SwarmInit, 'model' | 'data'>,
+  { model, rule, data }: Pick<SwarmInit, 'model' | 'rule' | 'data'>,
   partition: number,
   directory: string,
 ): string[] {
   return [
     ...['--partition', `${partition}`, '--backend', 'cpu', '--threads', '1'],
     ...(model ? ['--model', model] : []),
+    ...(rule ? ['--rule', rule] : []),
     ...(data.length > 0 ? ['--data', ...data] : []),
     ...['--directory', directory],
   ]

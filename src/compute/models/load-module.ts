@@ -9,12 +9,14 @@ import { moduleError } from './module-error.ts'
 
 export type ModuleExports = Readonly<Record<string, unknown>>
 
-/** The file of a run's model. */
+/** The file of a run's model or averaging rule. */
 export interface ModuleFile {
   /** Absolute. */
   path: string
   /** The hash in the run's specification, in hexadecimal; empty if it is not known yet. */
   sha256: string
+  /** For messages; also the flag that names it. @default 'model' */
+  kind?: 'model' | 'rule'
 }
 
 /**
@@ -37,12 +39,12 @@ export function locateModule(module: string, folder: string): string {
  * The SHA-256 of a model's file.
  * @throws MurmurError `MODEL_MISSING` if it cannot be read, `MODEL_MISMATCH` if it is not the run's
  */
-export function verifyModule({ path, sha256 }: ModuleFile): string {
-  const found = sha256Of(readModule(path))
+export function verifyModule({ path, sha256, kind = 'model' }: ModuleFile): string {
+  const found = sha256Of(readModule(path, kind))
   if (sha256 === '' || sha256 === found) return found
   throw new MurmurError({
     code: 'MODEL_MISMATCH',
-    message: `The model file ${path} differs from the run's: expected SHA-256 ${sha256}, got ${found}`,
+    message: `The ${kind} file ${path} differs from the run's: expected SHA-256 ${sha256}, got ${found}`,
     details: { path, expected: sha256, found },
   })
 }
@@ -60,7 +62,7 @@ export async function importModule(file: ModuleFile): Promise<ModuleExports> {
     resolve: (specifier, context, next) =>
       context.parentURL === url.href
         ? next(
-            ownCopy(specifier, file.path),
+            ownCopy(specifier, file),
             ownPackage.test(specifier) ? { ...context, parentURL: import.meta.url } : context,
           )
         : next(specifier, context),
@@ -69,7 +71,7 @@ export async function importModule(file: ModuleFile): Promise<ModuleExports> {
     return (await import(url.href)) as ModuleExports
   } catch (error) {
     if (error instanceof MurmurError) throw error
-    throw moduleError(file.path, `it cannot be loaded: ${messageOf(error)}`, error)
+    throw moduleError(file.path, `it cannot be loaded: ${messageOf(error)}`, error, file.kind)
   } finally {
     hooks.deregister()
   }
@@ -78,11 +80,13 @@ export async function importModule(file: ModuleFile): Promise<ModuleExports> {
 const ownPackage = new RegExp(`^@tensorflow/|^(murmur-mesh|${FORMER_PACKAGE})$`)
 
 /** The specifier to resolve instead of the one in the model's file. */
-function ownCopy(specifier: string, path: string): string {
+function ownCopy(specifier: string, { path, kind = 'model' }: ModuleFile): string {
   if (specifier.startsWith('.') || specifier.startsWith('file:') || isAbsolute(specifier)) {
     throw moduleError(
       path,
-      `it imports ${specifier}: a model must be a single file, because peers compare only its SHA-256`,
+      `it imports ${specifier}: a ${kind} must be a single file, because peers compare only its SHA-256`,
+      undefined,
+      kind,
     )
   }
   const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
@@ -90,11 +94,11 @@ function ownCopy(specifier: string, path: string): string {
   return ['murmur-mesh', FORMER_PACKAGE].includes(specifier) ? `../../index.${extension}` : specifier
 }
 
-function readModule(path: string): Buffer {
+function readModule(path: string, kind: string): Buffer {
   try {
     return readFileSync(path)
   } catch (cause) {
-    throw missing(path, (cause as Error).message, cause)
+    throw missing(path, (cause as Error).message, cause, kind)
   }
 }
 
@@ -107,10 +111,10 @@ function realPath(path: string, module: string): string {
   }
 }
 
-function missing(path: string, problem: string, cause?: unknown): MurmurError {
+function missing(path: string, problem: string, cause?: unknown, kind = 'model'): MurmurError {
   return new MurmurError({
     code: 'MODEL_MISSING',
-    message: `The model file ${path} is missing (${problem}): copy it from the peer that started the run, and pass its path with --model`,
+    message: `The ${kind} file ${path} is missing (${problem}): copy it from the peer that started the run, and pass its path with --${kind}`,
     details: { path },
     cause,
   })

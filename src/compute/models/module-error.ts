@@ -1,7 +1,7 @@
 import { MurmurError, messageOf } from '../../core/errors.ts'
 
-export function moduleError(file: string, problem: string, cause?: unknown): MurmurError {
-  const message = `The model ${file}: ${problem.replaceAll(/\s+/g, ' ')}`
+export function moduleError(file: string, problem: string, cause?: unknown, kind = 'model'): MurmurError {
+  const message = `The ${kind} ${file}: ${problem.replaceAll(/\s+/g, ' ')}`
   return new MurmurError({ code: 'MODEL_INVALID', message, details: { file }, cause })
 }
 

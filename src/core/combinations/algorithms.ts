@@ -36,14 +36,22 @@ const ALGORITHMS = {
   moshpit: { ending: 'mean', synchronous: true, secure: true },
   'd-psgd': { ending: 'mean', synchronous: true },
   choco: { ending: 'mean', synchronous: true },
+  module: { ending: 'mean', synchronous: true },
 } satisfies Record<string, AlgorithmTraits>
 
 export type AlgorithmName = keyof typeof ALGORITHMS
 
 export const ALGORITHM_NAMES = Object.keys(ALGORITHMS) as AlgorithmName[]
 
-export const traitsOf = ({ algorithm, secure }: { algorithm: AlgorithmName; secure?: boolean }): AlgorithmTraits =>
-  secure ? { ...ALGORITHMS[algorithm], weights: true, moments: true } : ALGORITHMS[algorithm]
+export const traitsOf = (run: {
+  algorithm: AlgorithmName
+  secure?: boolean
+  gradients?: boolean
+}): AlgorithmTraits => ({
+  ...ALGORITHMS[run.algorithm],
+  ...(run.secure && { weights: true, moments: true }),
+  ...(run.gradients && { gradients: true }),
+})
 
 /** "pairwise, sparta", for messages. */
 export const algorithmsWith = (trait: keyof AlgorithmTraits): string =>

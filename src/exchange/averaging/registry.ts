@@ -7,6 +7,7 @@ import { diloco } from './diloco.ts'
 import { easgd } from './easgd.ts'
 import { fragments } from './fragments.ts'
 import { localSgd } from './local-sgd.ts'
+import { moduleRule } from './module-rule.ts'
 import { moshpit } from './moshpit.ts'
 import { noAveraging } from './no-averaging.ts'
 import { noloco } from './noloco.ts'
@@ -35,6 +36,7 @@ export const createAverager = oneOf(
     moshpit,
     'd-psgd': dPsgd,
     choco,
+    module: moduleRule,
   } satisfies Record<AlgorithmName, unknown>,
   'pairwise',
 )

@@ -28,7 +28,7 @@ export interface RoundsInit {
 
 type RoundsComponents = Pick<
   AveragerComponents,
-  'transport' | 'clock' | 'run' | 'telemetry' | 'aggregate' | 'recheck' | 'reputation' | 'onWait'
+  'transport' | 'clock' | 'run' | 'telemetry' | 'aggregate' | 'recheck' | 'reputation' | 'onWait' | 'onBrokenRound'
 > & {
   /** The other peers that train. */
   others(): readonly string[]
@@ -162,6 +162,7 @@ export class Rounds {
       )
     } catch (error) {
       outcome = cancelled.aborted ? 'cancelled' : failureOf(error)
+      if (outcome === 'broken') this.#components.onBrokenRound?.(error)
       if (isErrorCode(error, 'TOPOLOGY_IMPOSSIBLE')) this.#warn(error.message)
     }
     if (outcome === 'ok') this.#usual = Math.max(this.#usual / 2, clock.now() - this.#ended)

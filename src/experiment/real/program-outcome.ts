@@ -8,6 +8,8 @@ export interface ProgramOutcomeInit {
   /** The event log of each site. */
   logs: readonly string[]
   samples: number
+  /** Of the slowest link, in bytes a millisecond. */
+  bandwidth?: number
   target?: number | undefined
   /** Why the cell ended early, in one line. */
   failure?: string | undefined
@@ -69,7 +71,8 @@ export async function programOutcome(init: ProgramOutcomeInit): Promise<CellOutc
     ...(failure ? { status: 'failed', reason: failure } : { status: judged.status }),
     samples,
     summary: {
-      ...history.ledger.summary(history.upMs, bytes),
+      ...history.ledger.summary(history.upMs, bytes, init.bandwidth),
+      ...(sites.every(site => !site.steps.at(-1)?.tokens) && { countsSteps: true }),
       bytesPerToken: bytes / (samples.at(-1)?.tokens || 1),
       ...judged.summary,
     },

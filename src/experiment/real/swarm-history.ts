@@ -35,7 +35,7 @@ export async function readSwarmHistory(
     let began: number | undefined
     let last: number | undefined
     for await (const event of eventsOf(log, signal)) {
-      ledger.record(event)
+      ledger.record(event, true, log)
       if (isTraining(event)) began ??= event.time
       else if (event.type === 'step') {
         steps.push(event.time)

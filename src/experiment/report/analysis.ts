@@ -53,8 +53,9 @@ export function analyse(specification: ReportSpecification, records: readonly Ce
   const inOrder = groups.flatMap(group =>
     group.records.toSorted((a, b) => names.indexOf(a.arm) - names.indexOf(b.arm) || a.seed - b.seed),
   )
+  const countsSteps = records.length > 0 && records.every(({ summary }) => summary.countsSteps)
   return {
-    specification,
+    specification: { ...specification, countsSteps },
     records: inOrder,
     common,
     varying,

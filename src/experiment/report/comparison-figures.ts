@@ -17,7 +17,7 @@ import type { Ratio } from '../statistics/ratio.ts'
 import type { GroupResult, MetricResult } from './analysis.ts'
 import { describeAbsence } from './arm-result.ts'
 import { type Comparison, endedEarlier, type LossDifference, type RatioName } from './comparison.ts'
-import { lossUnit, type ReportSpecification } from './report-specification.ts'
+import { inUnit, lossUnit, type ReportSpecification } from './report-specification.ts'
 
 const amounts: Readonly<Record<Currency, (value: number) => string>> = {
   tokens: value => `${formatCount(value)} tokens`,
@@ -40,7 +40,7 @@ export function differenceFigure(
   if (used.length === 0) return undefined
   const levels = used.map(({ differences }) => differences[currency].level!)
   return {
-    title: `At equal ${currency}: ${name} minus that of ${specification.baseline}`,
+    title: `At equal ${inUnit(specification, currency)}: ${name} minus that of ${specification.baseline}`,
     label: `difference${metric ? '' : lossUnit(specification, ' (*)')}; ${better === 'lower' ? 'left' : 'right'} is better`,
     kind: margin === undefined ? 'linear' : { symlog: margin },
     format: value => (value === 0 ? '0' : formatDifferenceTick(value)),
@@ -50,7 +50,7 @@ export function differenceFigure(
     ],
     rows: comparisons.map(({ arm, differences }) => differenceRow(arm, differences[currency])),
     notes: [
-      `Compared at ${amounts[currency](Math.max(...levels))}${reach}. ${PAIRED}`,
+      `Compared at ${inUnit(specification, amounts[currency](Math.max(...levels)))}${reach}. ${PAIRED}`,
       ...(margin === undefined ? [] : ['The axis is logarithmic beyond the margin.']),
     ],
   }
@@ -106,13 +106,13 @@ export const ratioTitles: Readonly<Record<RatioName, string>> = {
 /** Ratios of the baseline to each arm. Undefined if none is known. */
 export function ratioFigure(
   { comparisons }: GroupResult,
-  { baseline }: ReportSpecification,
+  specification: ReportSpecification,
   name: RatioName,
 ): ForestPlot | undefined {
   if (comparisons.every(({ ratios }) => ratios[name].kind === 'unknown')) return undefined
   const bounded = comparisons.some(({ ratios }) => ratios[name].kind.startsWith('at-'))
   return {
-    title: `${ratioTitles[name]} than ${baseline}`,
+    title: `${inUnit(specification, ratioTitles[name])} than ${specification.baseline}`,
     label: 'ratio (logarithmic); right is better',
     kind: 'log',
     format: ratio => `${formatCount(ratio)}×`,

@@ -13,7 +13,7 @@ import type { Analysis, GroupResult } from './analysis.ts'
 import { type ArmResult, censoredMedian, finalEstimate } from './arm-result.ts'
 import { CONSENSUS, consensusOf, meanRounds, mixesAlone } from './consensus.ts'
 import { ROUNDING } from './curve-figures.ts'
-import { lossUnit, VIRTUAL } from './report-specification.ts'
+import { inUnit, lossUnit, VIRTUAL } from './report-specification.ts'
 
 /** A condition whose values are numbers and fit on an axis: 64, "10%", "5x". */
 interface Scaled {
@@ -48,7 +48,7 @@ export function conditionFigures(analysis: Analysis): [id: string, chart: LineCh
       'difference',
       chart(
         scaled,
-        `Loss minus that of ${baseline} at equal tokens`,
+        `Loss minus that of ${baseline} at equal ${inUnit(analysis.specification, 'tokens')}`,
         differenceAtEqualTokens,
         linear(`difference${nats}`),
       ),

@@ -32,6 +32,12 @@ export const overTokens: Horizontal = {
   axis: () => ({ label: 'tokens, all peers', format: formatCount }),
 }
 
+export const overAllSteps: Horizontal = {
+  ...overTokens,
+  title: 'steps of all sites',
+  axis: () => ({ label: 'steps, all sites', format: formatCount }),
+}
+
 export const overSteps: Horizontal = {
   title: 'steps',
   pick: sample => sample.steps ?? 0,
@@ -66,12 +72,17 @@ export const overBytes: Horizontal = {
 const BAND = 'Line: mean over seeds. Band: from the lowest to the highest seed.'
 
 /** Validation loss of the averaged model against a cost. Undefined if there is nothing to draw. */
-export function lossFigure(group: GroupResult, over: Horizontal, target: number | undefined): LineChart | undefined {
+export function lossFigure(
+  group: GroupResult,
+  over: Horizontal,
+  target: number | undefined,
+  showsStart = false,
+): LineChart | undefined {
   const { lines, absent } = linesOf(group, over, sample => sample.lossMean)
   const x = horizontal(lines, over)
   if (!x) return undefined
   const begun = group.arms.flatMap(({ complete }) => [...complete.values()].map(cell => cell.samples[0]!.lossMean))
-  const { domain, cut } = lossDomain(lines, Math.max(...begun), target)
+  const { domain, cut } = lossDomain(lines, Math.max(...begun), target, showsStart)
   return {
     title: `Loss against ${over.title}`,
     x,
@@ -193,16 +204,18 @@ function horizontal(lines: readonly Line[], over: Horizontal): ChartAxis | undef
  * From the lowest loss to the highest value after the first fifth of any line: the steep first steps would flatten the rest. Lines
  * that rise are shown up to a little above the initial loss. Failed runs do not stretch the axis, unless there are no others.
  * @param start the highest loss with which a run began; not finite if all failed
+ * @param showsStart includes the first fifth, as for a script, whose few evaluations all count
  */
 function lossDomain(
   lines: readonly Line[],
   start: number,
   target: number | undefined,
+  showsStart: boolean,
 ): { domain: Domain; cut: boolean } {
   const complete = lines.filter(line => line.points.length > 0).map(line => line.points)
   const broken = lines.flatMap(line => line.broken ?? []).map(run => run.map(({ x, y }) => ({ x, y, low: y, high: y })))
   const runs = complete.length > 0 ? complete : broken
-  const later = runs.flatMap(run => run.slice(Math.floor(run.length / 5)))
+  const later = runs.flatMap(run => run.slice(showsStart ? 0 : Math.floor(run.length / 5)))
   const low = Math.min(...runs.flat().map(point => point.low), target ?? Number.POSITIVE_INFINITY)
   const most = Number.isFinite(start) ? low + (start - low) * 1.25 : Number.POSITIVE_INFINITY
   const high = Math.min(Math.max(...later.map(point => point.high)), most)

@@ -13,6 +13,7 @@ import {
   consensusFigure,
   lossFigure,
   metricFigure,
+  overAllSteps,
   overBytes,
   overSteps,
   overTime,
@@ -45,13 +46,17 @@ export function groupFigures(group: GroupResult, specification: ReportSpecificat
   const rows = (id: string, chart: RowChart | undefined) => figure(id, chart, rowChart)
   if (mixesAlone(group)) return lines('consensus-distance', mixingFigure(group))
   const losses = (id: string, over: typeof overSteps) => {
-    const chart = lossFigure(group, over, target)
+    const chart = lossFigure(group, over, target, command !== undefined)
     return lines(
       id,
       chart && command ? { ...chart, y: { ...chart.y, label: 'validation loss, mean over sites' } } : chart,
     )
   }
-  const costs = { tokens: overTokens, time: overTime(timeLabel), bytes: overBytes }
+  const costs = {
+    tokens: specification.countsSteps ? overAllSteps : overTokens,
+    time: overTime(timeLabel),
+    bytes: overBytes,
+  }
   const measured = measuredScore(specification)
   const metrics = group.metrics.flatMap(metric => [
     ...currencies.flatMap(cost => lines(`metric-${metric.name}-${cost}`, metricFigure(group, costs[cost], metric))),

@@ -18,11 +18,11 @@ import { currencies } from './comparison.ts'
 import { describeDifference, describeRatio, describeVerdict } from './comparison-figures.ts'
 import { mixesAlone } from './consensus.ts'
 import { consensusColumns } from './consensus-tables.ts'
-import { lossUnit, type ReportSpecification, VIRTUAL } from './report-specification.ts'
+import { inUnit, lossUnit, type ReportSpecification, VIRTUAL } from './report-specification.ts'
 import type { Column, Table } from './table.ts'
 
 const lossCaption = (specification: ReportSpecification): string =>
-  `Final loss${lossUnit(specification, ' in *')}, and difference to the baseline at equal tokens`
+  `Final loss${lossUnit(specification, ' in *')}, and difference to the baseline at equal ${inUnit(specification, 'tokens')}`
 const ROUNDS_CAPTION = 'Rounds to consensus: means over seeds'
 
 /** Tables of losses, costs and exchanges; for a group without training, one table of rounds. */
@@ -54,7 +54,7 @@ export function groupTables(group: GroupResult, specification: ReportSpecificati
       table(`Final ${metric.name}, and difference to ${baseline}`, [
         { title: metric.name, cell: arm => describeFinal(arm, metric) },
         ...currencies.map(cost => ({
-          title: `at equal ${cost}`,
+          title: `at equal ${inUnit(specification, cost)}`,
           cell: differenceCell([group], baseline, metric, cost),
         })),
       ]),
@@ -68,7 +68,7 @@ export function groupTables(group: GroupResult, specification: ReportSpecificati
               title: 'times faster',
               cell: (_, comparison) => (comparison ? describeRatio(comparison.ratios.timeToTarget) : NOTHING),
             },
-            { title: 'tokens', cell: arm => spent(arm, 'tokens', formatCount) },
+            { title: inUnit(specification, 'tokens'), cell: arm => spent(arm, 'tokens', formatCount) },
             { title: 'bytes', cell: arm => spent(arm, 'bytes', formatBytes) },
             {
               title: 'times fewer bytes',
@@ -78,7 +78,7 @@ export function groupTables(group: GroupResult, specification: ReportSpecificati
         ]),
     table('Traffic, idle time and consensus distance', [
       { title: 'bytes per peer and step', cell: arm => mean(arm.bytesPerPeerPerStep, formatBytes) },
-      { title: 'bytes per token', cell: arm => mean(arm.bytesPerToken, formatBytes) },
+      { title: inUnit(specification, 'bytes per token'), cell: arm => mean(arm.bytesPerToken, formatBytes) },
       { title: 'idle', cell: arm => mean(arm.idleShare, formatPercent) },
       { title: 'exchanges', cell: describeExchanges },
       { title: 'staleness, median / 95% / max', cell: describeStaleness },
@@ -108,13 +108,13 @@ export function summaryRows({ groups, specification }: Analysis): {
     ...(target === undefined
       ? []
       : [{ title: 'time to target', cell: (arm: ArmResult) => spent(arm, 'time', formatDuration) }]),
-    { title: 'bytes/token', cell: arm => mean(arm.bytesPerToken, formatBytes) },
+    { title: inUnit(specification, 'bytes/token'), cell: arm => mean(arm.bytesPerToken, formatBytes) },
     { title: 'idle', cell: arm => mean(arm.idleShare, formatPercent) },
     ...metrics.filter(column => !measured.includes(column)),
   ]
   const caption =
     leading.length > 0
-      ? `Final values, and differences to ${baseline} (of the loss at equal tokens, unless named)`
+      ? `Final values, and differences to ${baseline} (of the loss at equal ${inUnit(specification, 'tokens')}, unless named)`
       : lossCaption(specification)
   const untrained = groups.length > 0 && groups.every(mixesAlone)
   const columns: Column[] = [{ title: 'runs', cell: describeRuns }, ...(untrained ? consensusColumns : trained)]
@@ -141,7 +141,7 @@ function measureColumns(groups: readonly GroupResult[], specification: ReportSpe
   if (score.name === LOSS.name && currency === 'tokens') return []
   return [
     {
-      title: `Δ ${score.name} at equal ${currency}`,
+      title: `Δ ${score.name} at equal ${inUnit(specification, currency)}`,
       cell: differenceCell(groups, specification.baseline, score, currency),
     },
   ]

@@ -5,7 +5,7 @@ import type { Censored } from '../statistics/ratio.ts'
 import type { ArmResult } from './arm-result.ts'
 import { endedEarlier, scoresAt } from './comparison.ts'
 import { consensusOf } from './consensus.ts'
-import { lossUnit, type ReportSpecification } from './report-specification.ts'
+import { inUnit, lossUnit, type ReportSpecification } from './report-specification.ts'
 
 /** What an experiment's answer compares. Lower is better. */
 export interface Measure {
@@ -63,7 +63,7 @@ export function measureOf(
 
 function atEqualCost(arms: readonly ArmResult[], specification: ReportSpecification): Measure {
   const { currency, ...score } = measuredScore(specification)
-  const noun = `${score.name} at equal ${currency}`
+  const noun = `${score.name} at equal ${inUnit(specification, currency)}`
   const unit = score.name === LOSS.name ? lossUnit(specification, '*', 'nats') : ''
   const rises = score.better === 'higher'
   const read = scoresAt(arms, specification.seeds, score, currency)

@@ -15,6 +15,7 @@ import { pageScript, pageStyle } from './page-style.ts'
 import { lossUnit } from './report-specification.ts'
 import type { Table } from './table.ts'
 import { tuningNotes, tuningTables } from './tuning-notes.ts'
+import { waitNotes } from './wait-notes.ts'
 
 /** A figure and the path of its file. */
 export type PageFigure = Figure & { readonly path: string }
@@ -50,7 +51,7 @@ export function page(analysis: Analysis, { across, groups }: PageFigures): strin
     `<h1>${escapeText(specification.question)}</h1>`,
     `<p class="answer">${escapeText(answer(analysis))}</p>`,
     specification.description ? `<p>${escapeText(specification.description)}</p>` : '',
-    findings([...(specification.findings ?? []), ...tuningNotes(analysis).warnings]),
+    findings([...(specification.findings ?? []), ...tuningNotes(analysis).warnings, ...waitNotes(analysis)]),
     facts(analysis),
     groups.length === 0 ? '<p>No cell has finished yet.</p>' : '',
     acrossSection(across, analysis),

@@ -8,6 +8,10 @@ export function lossUnit({ command }: ReportSpecification, form: string, unit = 
   return command ? '' : form.replace('*', unit)
 }
 
+/** One of the report's own phrases, with "steps" for "tokens" where a script counted none. */
+export const inUnit = ({ countsSteps }: ReportSpecification, phrase: string): string =>
+  countsSteps ? phrase.replace('token', 'step') : phrase
+
 /** The part of an experiment's specification that its report needs. */
 export interface ReportSpecification extends Measured {
   readonly name: string
@@ -38,6 +42,8 @@ export interface ReportSpecification extends Measured {
   readonly timeLabel?: string
   /** The user's own script, whose `evaluate` measured the losses. */
   readonly command?: string
+  /** Found in the records by `analyse`. */
+  readonly countsSteps?: boolean
   /** Sentences below the answer. */
   readonly findings?: readonly string[]
 }

@@ -12,6 +12,7 @@ import { summaryRows } from './group-tables.ts'
 import { type PageFigure, page } from './page.ts'
 import type { ReportSpecification } from './report-specification.ts'
 import { tuningNotes } from './tuning-notes.ts'
+import { waitNotes } from './wait-notes.ts'
 
 export interface ReportInit {
   specification: ReportSpecification
@@ -59,7 +60,7 @@ export function renderReport({ specification, records }: ReportInit): ReportFile
   const prefixes = filePrefixes(analysis.groups)
   const groups = analysis.groups.map(result => ({
     result,
-    figures: placed(prefixes.get(result)!, groupFigures(result, specification)),
+    figures: placed(prefixes.get(result)!, groupFigures(result, analysis.specification)),
   }))
   const across = placed('across', acrossFigures(analysis))
   const figures = [...across, ...groups.flatMap(group => group.figures)]
@@ -99,9 +100,9 @@ function cellsJson({ records }: Analysis): string {
 /** The answer and the results in a few columns, for a terminal. */
 export function renderSummary(
   init: ReportInit,
-): { answer: string } & ReturnType<typeof summaryRows> & ReturnType<typeof tuningNotes> {
+): { answer: string; waits: string[] } & ReturnType<typeof summaryRows> & ReturnType<typeof tuningNotes> {
   const analysis = analyse(init.specification, init.records)
-  return { answer: answer(analysis), ...summaryRows(analysis), ...tuningNotes(analysis) }
+  return { answer: answer(analysis), waits: waitNotes(analysis), ...summaryRows(analysis), ...tuningNotes(analysis) }
 }
 
 /** "churn 10%, data dirichlet(0.1)" as part of a file's name. */

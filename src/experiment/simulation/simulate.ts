@@ -8,17 +8,19 @@ import type { TrainerPool } from '../../compute/trainer/trainer-pool.ts'
 import { expertName } from '../../core/expert-layout.ts'
 import { type Random, random } from '../../core/random.ts'
 import { VirtualTime } from '../../core/virtual-time.ts'
+import type { AveragerFactory } from '../../exchange/averager.ts'
 import { type ChurnInit, churnSchedule } from '../../network/simulation/churn.ts'
 import { type ComputeTimeInit, computeTime } from '../../network/simulation/compute-time.ts'
 import { DisturbedLinks } from '../../network/simulation/disturbed-links.ts'
 import { createLinks, type LinksInit } from '../../network/simulation/links.ts'
 import { type SimulatedNetwork, simulatedNetwork } from '../../network/simulation/simulated-network.ts'
+import { openRule } from '../../peer/setup/open-rule.ts'
 import { divisionOf } from '../../peer/specification/division.ts'
 import type { RunSpecification } from '../../peer/specification/schema.ts'
 import { type AttackInit, attacks } from '../attacks/attacks.ts'
 import { type Disguise, disguise } from '../attacks/disguise.ts'
 import type { CellRecord, CellSample } from '../cell-record.ts'
-import { CellTotals } from '../cells/cell-totals.ts'
+import { CellTotals, slowestLink } from '../cells/cell-totals.ts'
 import { type CellOutcome, judgeTarget } from '../cells/outcome.ts'
 import { type FaultsInit, faultSchedule } from '../faults/fault-schedule.ts'
 import { absoluteLinks, type RelativeLinks } from '../specification/relative-links.ts'
@@ -37,6 +39,8 @@ export interface Scenario {
    * the swarm make `peers` times as many, counted exactly, so that algorithms are compared at equal tokens.
    */
   run: RunSpecification
+  /** The file of the run's `averaging.module`. */
+  rule?: string
   compute: ComputeTimeInit
   links: LinksInit | RelativeLinks
   /** @default no failures */
@@ -82,10 +86,11 @@ const STEPS_WITHOUT_END = 1_000_000_000
 export async function simulate(scenario: Scenario, init: SimulateInit = {}): Promise<CellOutcome> {
   const { run, seed } = scenario
   const specification = { ...run, seed }
+  const averager = await openRule(run, scenario.rule)
   await using folder = usesDrawnDigits(run) ? await mkdtempDisposable(join(tmpdir(), 'murmur-digits-')) : undefined
   const pool = await openPool(specification, { ...scenario, data: folder && (await writeDrawnDigits(folder.path)) })
   try {
-    return await new Simulation(pool, scenario, init).run()
+    return await new Simulation(pool, scenario, init, averager).run()
   } finally {
     await pool.close()
   }
@@ -108,6 +113,7 @@ class Simulation {
   readonly #init: SimulateInit
   readonly #time = new VirtualTime()
   readonly #random: Random
+  readonly #bandwidth: number
   readonly #links: DisturbedLinks
   readonly #network: SimulatedNetwork
   readonly #ledger: CellTotals
@@ -126,7 +132,7 @@ class Simulation {
   #started: number | undefined
   #sampling = false
 
-  constructor(pool: TrainerPool, scenario: Scenario, init: SimulateInit) {
+  constructor(pool: TrainerPool, scenario: Scenario, init: SimulateInit, averager: AveragerFactory | undefined) {
     const { run, seed, attack, ownSteps = false } = scenario
     const honest = scenario.peers - (attack?.attackers ?? 0)
     const { steps: share = 0, tokens } = run
@@ -149,6 +155,7 @@ class Simulation {
     const linksInit = absoluteLinks(scenario, pool.layout.length)
     const links = new DisturbedLinks(this.#time, createLinks(linksInit, ids, this.#random.fork('links')))
     this.#links = links
+    this.#bandwidth = slowestLink(links, ids)
     this.#network = simulatedNetwork({ time: this.#time, random: this.#random.fork('network'), links })
     const times = computeTime(scenario.compute, this.#random.fork('compute'), ids)
     const specification = { ...run, seed, ...(!endThemselves && { steps: STEPS_WITHOUT_END }) }
@@ -159,6 +166,7 @@ class Simulation {
           {
             id,
             specification,
+            averager,
             partition: i % run.data.partitions,
             expert: i % (expertsOf(run.model) ?? 1),
             part: i % (division?.count ?? 1),
@@ -175,7 +183,7 @@ class Simulation {
             disguise: i < honest ? undefined : this.#disguise(),
             onEvent: event => {
               if (i >= honest) return
-              this.#ledger.record(event, this.#peers[i]!.hasText)
+              this.#ledger.record(event, this.#peers[i]!.hasText, id)
               if (event.type === 'step') this.#onStep()
               else if (event.type === 'state' && event.state === 'training') this.#onTraining()
             },
@@ -346,7 +354,7 @@ class Simulation {
   #summary(): CellOutcome['summary'] {
     for (const id of [...this.#upSince.keys()]) this.#wentDown(id)
     return {
-      ...this.#ledger.summary(this.#upMs, this.#bytesSent()),
+      ...this.#ledger.summary(this.#upMs, this.#bytesSent(), this.#bandwidth),
       ...judgeTarget(this.#samples, this.#scenario.target).summary,
       started: (this.#started ?? 0) / 1000,
     }

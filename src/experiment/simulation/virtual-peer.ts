@@ -8,6 +8,7 @@ import type { Random } from '../../core/random.ts'
 import { SecretRandom } from '../../core/secret-random.ts'
 import type { TelemetryEvent } from '../../core/telemetry.ts'
 import type { VirtualTime } from '../../core/virtual-time.ts'
+import type { AveragerFactory } from '../../exchange/averager.ts'
 import { withReplaceableHandlers } from '../../network/replaceable-handlers.ts'
 import type { SimulatedNetwork } from '../../network/simulation/simulated-network.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
@@ -32,6 +33,7 @@ export interface VirtualPeerComponents {
 export interface VirtualPeerInit {
   id: PeerId
   specification: RunSpecification
+  averager?: AveragerFactory | undefined
   partition: number
   /** Index of the expert that it hosts, if the model has some. */
   expert: number
@@ -144,6 +146,7 @@ export class VirtualPeer {
       },
       {
         specification,
+        averager: this.#init.averager,
         region,
         resumed: this.#checkpoint,
         introducer,

@@ -8,6 +8,7 @@ import { sha256Of } from '../../core/sha256.ts'
 import type { computeTimeSchema } from '../../network/simulation/compute-time.ts'
 import type { linksSchema } from '../../network/simulation/links.ts'
 import { type Override, overridden, overrideError } from '../../peer/specification/overrides.ts'
+import { withRuleFile } from '../../peer/specification/rule-file.ts'
 import { checkSpecification, type RunSpecification } from '../../peer/specification/schema.ts'
 import { yamlSource } from '../../peer/specification/yaml-source.ts'
 import { LOSS, measuredScore, OTHER_MEASURES } from '../score.ts'
@@ -28,6 +29,8 @@ export interface Settings extends Omit<z.output<typeof settingsSchema>, 'run' | 
   compute: z.output<typeof computeTimeSchema>
   links: z.output<typeof linksSchema> | RelativeLinks
   program?: Program
+  /** Where the file of `averaging.module` is. `run` has its hash. */
+  rule?: string
 }
 
 /** The user's own training script. */
@@ -130,7 +133,7 @@ export function parseExperiment(
           const whole = all.map(({ changes }) => changes).reduce<unknown>(merged, {})
           const forArm = overrides.map(override => ({ ...override, from: `${override.from} for arm ${arm.name}` }))
           const checked = checkSettings(whole, recordings, forArm, program)
-          if ('settings' in checked) return checked.settings
+          if ('settings' in checked) return withRule(checked.settings, dirname(path))
           throw source.problem(checked.problems.map(found => ({ ...found, path: placeOf(found.path, all) })))
         }),
       })),
@@ -157,6 +160,11 @@ export function onlyArms(experiment: Experiment, wanted: readonly string[]): Exp
 /** Identifies a cell's settings. 16 hexadecimal digits. */
 export function digestOf(settings: object): string {
   return sha256Of(JSON.stringify(settings)).slice(0, 16)
+}
+
+function withRule(settings: Settings, folder: string): Settings {
+  const { specification: run, rule } = withRuleFile(settings.run, undefined, folder)
+  return rule ? { ...settings, run, rule } : settings
 }
 
 type Checked = { settings: Settings } | { problems: Problem[] }

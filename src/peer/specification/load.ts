@@ -3,13 +3,14 @@ import { readEditedFile } from '../../compute/data/files/read-edited-file.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { isMapping } from '../../core/settings/merge.ts'
 import { withoutVersion } from '../../core/stored-formats.ts'
-import { mayBeReceived, readRunSpecification, runPaths } from '../checkpoint/run-directory.ts'
+import { isInRunDirectory, mayBeReceived, readRunSpecification, runPaths } from '../checkpoint/run-directory.ts'
 import { bringsOwnData, dataFiles } from './data-files.ts'
 import { isEarlierRun } from './earlier-run.ts'
 import { withModelFile } from './model-file.ts'
 import type { Override } from './overrides.ts'
 import { parseSpecification } from './parse.ts'
 import { hasFrozenA } from './private-defaults.ts'
+import { withRuleFile } from './rule-file.ts'
 import { MAXIMUM_BYTES, type RunSpecification } from './schema.ts'
 import { storedYaml } from './stored-yaml.ts'
 import { yamlSource } from './yaml-source.ts'
@@ -21,6 +22,8 @@ export interface LoadSpecificationInit {
   data?: readonly string[]
   /** The file of a model that is a module. @default where the specification says */
   model?: string
+  /** The same for an averaging rule, which a file in a run directory cannot name. */
+  rule?: string | undefined
   /** For a command that resumes the run in its directory, by default the one below runs/. @default it begins a new run */
   resumes?: {
     directory?: string | undefined
@@ -38,8 +41,8 @@ export interface LoadSpecificationInit {
  */
 export async function loadSpecification(
   path: string | undefined,
-  { overrides, data, model: modelPath, resumes }: LoadSpecificationInit = {},
-): Promise<{ specification: RunSpecification; directory: string; model?: string }> {
+  { overrides, data, model: modelPath, rule, resumes }: LoadSpecificationInit = {},
+): Promise<{ specification: RunSpecification; directory: string; model?: string; rule?: string }> {
   const own = path === undefined ? '' : await read(path)
   const mayResume = resumes !== undefined && !overrides?.some(({ key }) => key === 'name')
   const text = (mayResume ? await earlierText(own, path, resumes.directory) : undefined) ?? own
@@ -54,8 +57,10 @@ export async function loadSpecification(
     ...(round && (!parent || isSet('round')) && { round }),
   }
   if (path !== undefined && data === undefined) await requireOwnPaths(path, parsed)
-  const { specification, model } = withModelFile(parsed, modelPath, path === undefined ? '.' : dirname(path))
-  return { specification, model, directory: defaultDirectory(specification.name) }
+  const folder = path === undefined ? '.' : dirname(path)
+  const { specification, model } = withModelFile(parsed, modelPath, folder)
+  const ruleFolder = isSet('averaging.module') ? '.' : path !== undefined && isInRunDirectory(path) ? undefined : folder
+  return { ...withRuleFile(specification, rule, ruleFolder), model, directory: defaultDirectory(specification.name) }
 }
 
 function defaultDirectory(name: string): string {

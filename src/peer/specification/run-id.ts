@@ -23,6 +23,7 @@ export function canonicalSpecification(specification: StoredSpecification): stri
 export function withVersion(value: unknown): unknown {
   if (!isMapping(value)) return value
   const patience = isMapping(value.evaluation) ? value.evaluation.patience : undefined
+  if (isMapping(value.averaging) && value.averaging.algorithm === 'module') return { ...value, version: 4 }
   if (isMapping(value.averaging) && value.averaging.algorithm === 'sparse') return { ...value, version: 3 }
   return (value.sites ?? value.time ?? value.round ?? patience) !== undefined ? { ...value, version: 2 } : value
 }

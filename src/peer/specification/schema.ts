@@ -314,7 +314,7 @@ function asWritten(problem: Problem, given: unknown): Problem {
 export function withoutShorthands(specification: unknown): unknown {
   if (!isMapping(specification)) return specification
   const { adapter, ...rest } = specification
-  const { model, data, tokens, base, teacher } = rest
+  const { model, data, tokens, base, teacher, averaging } = rest
   return {
     ...rest,
     ...(typeof base === 'string' && { base: { file: base } }),
@@ -322,6 +322,7 @@ export function withoutShorthands(specification: unknown): unknown {
     ...(typeof rest.time === 'string' && { time: fullTime(rest.time) }),
     ...(typeof tokens === 'string' && { tokens: fullCount(tokens) }),
     ...(isMapping(model) && 'module' in model && { model: { kind: 'module', ...model } }),
+    ...(isMapping(averaging) && 'module' in averaging && { averaging: { algorithm: 'module', ...averaging } }),
     ...(adapter !== undefined && {
       model: isMapping(adapter) ? { kind: 'adapter', ...(isMapping(model) && model), ...adapter } : adapter,
     }),

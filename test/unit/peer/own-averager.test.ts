@@ -1,31 +1,36 @@
-import { readFileSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
-import { importModule } from '../../../src/compute/models/load-module.ts'
-import type { AveragerFactory } from '../../../src/exchange/averager.ts'
 import { createAverager } from '../../../src/exchange/averaging/registry.ts'
+import { runCell } from '../../../src/experiment/cells/run-cell.ts'
+import { RecordedCells } from '../../../src/experiment/recorded-cells.ts'
+import { type Experiment, parseExperiment } from '../../../src/experiment/specification/experiment.ts'
+import { openRule } from '../../../src/peer/setup/open-rule.ts'
+import { loadSpecification } from '../../../src/peer/specification/load.ts'
+import { canonicalSpecification } from '../../../src/peer/specification/run-id.ts'
 import { SwarmInProcess, tinySpecification } from '../../support/swarm-in-process.ts'
 import { processFolder, tinyTextFile } from '../../support/tiny-text.ts'
 
 const folder = processFolder()
 const text = tinyTextFile(folder)
-const page = readFileSync(new URL('../../../docs/averaging.md', import.meta.url), 'utf8')
-const examples = [...page.matchAll(/<!-- test: (\S+) -->\n```ts\n(.*?)```/gs)].map(([, name, code]) => [name!, code!])
 
-test('docs/averaging.md has both kinds of example', t => {
-  t.deepEqual(
-    examples.map(([name]) => name),
-    ['own-parts.ts', 'own-algorithm.ts'],
-  )
-})
+function example(page: string, name: string): string {
+  const markdown = readFileSync(new URL(`../../../docs/${page}`, import.meta.url), 'utf8')
+  return markdown.split(`: ${name} -->`)[1]!.split(/```\w*\n/)[1]!
+}
 
-for (const [name, code] of examples) {
+function saved(name: string, content: string): string {
+  writeFileSync(join(folder, name), content)
+  return join(folder, name)
+}
+
+const RULE = example('own-rule.md', 'rule.mjs')
+
+for (const [name, code] of Object.entries({ 'parts.ts': example('averaging.md', 'own-parts.ts'), 'rule.mjs': RULE })) {
   test(`peers average by the example ${name}, as documented`, async t => {
-    const path = join(folder, name!)
-    writeFileSync(path, code!)
-    const { averager } = (await importModule({ path, sha256: '' })) as { averager: AveragerFactory }
-    // By the specification no exchange would ever be due.
-    const swarm = new SwarmInProcess(t, tinySpecification(text, { averaging: { every: 1_000_000 }, steps: 30 }))
+    const specification = tinySpecification(text, { averaging: { module: name, every: 5 }, steps: 30 })
+    const averager = await openRule(specification, saved(name, code))
+    const swarm = new SwarmInProcess(t, specification)
     const peers = [
       await swarm.add('a', { quorum: 2, averager }),
       await swarm.add('b', { quorum: 2, averager, partition: 1, dials: ['a'] }),
@@ -37,6 +42,66 @@ for (const [name, code] of examples) {
     }
   })
 }
+
+test('a rule is loaded only if its user names it and it has the hash of the run', async t => {
+  const path = saved('loud.mjs', 'throw new Error("loaded")')
+  const yaml = JSON.stringify({ averaging: { module: path } })
+  const { specification, rule } = await loadSpecification(saved('own.yaml', yaml))
+  t.like(JSON.parse(canonicalSpecification(specification)), { version: 4, averaging: { module: 'loud.mjs' } })
+  await t.throwsAsync(openRule(specification, rule), { code: 'MODEL_INVALID', message: /^The rule .*: loaded/ })
+  await t.throwsAsync(openRule(specification, saved('other.mjs', RULE)), { code: 'MODEL_MISMATCH' })
+  await t.throwsAsync(openRule(tinySpecification(text), path), { code: 'USAGE' })
+
+  mkdirSync(join(folder, 'joined'))
+  saved('joined/identity.key', '')
+  const received = await loadSpecification(saved('joined/run.yaml', yaml))
+  await t.throwsAsync(openRule(received.specification, received.rule), { code: 'MODEL_MISSING', message: /--rule/ })
+})
+
+function experimentOf(...rules: object[]): Experiment {
+  const run = {
+    model: { layers: 1, width: 16, heads: 2, context: 8 },
+    data: { paths: [text] },
+    evaluation: { batches: 1 },
+    steps: 8,
+    schedule: { warmup: 0 },
+  }
+  const arms = rules.map((rule, i) => ({ name: `${i}`, run: { averaging: { every: 2, ...rule } } }))
+  const definition = { name: 'own', question: '?', baseline: '0', peers: 2, run, arms }
+  return parseExperiment(JSON.stringify(definition), join(folder, 'experiment.yaml'))
+}
+
+const simulated = (rule: object) =>
+  runCell(experimentOf(rule).treatments[0]!.candidates[0]!, { seed: 1, samples: 1, timeLimit: 1000 })
+
+test('a simulated rule gets its options: with a gain of 1 the example is local SGD', async t => {
+  saved('gain.mjs', RULE)
+  const loss = async (rule: object) => (await simulated(rule)).samples.at(-1)!.lossMean
+  const local = await loss({ algorithm: 'local-sgd' })
+  t.true(Math.abs((await loss({ module: 'gain.mjs', options: { gain: 1 } })) - local) < 1e-4)
+  t.true((await loss({ module: 'gain.mjs' })) < local - 1e-3)
+})
+
+test('a bug in a rule ends its cell, with the line', async t => {
+  saved('bug.mjs', RULE.replace('next.set', 'nxet.set'))
+  t.regex((await simulated({ module: 'bug.mjs' })).reason!, /bug\.mjs: line 13 failed: nxet is not defined/)
+})
+
+test('an edit to a rule invalidates only the cells of its arm', async t => {
+  const paths = async (code: string) => {
+    saved('edited.mjs', code)
+    const experiment = experimentOf({}, { module: 'edited.mjs' })
+    const { signal } = new AbortController()
+    const init = { directory: folder, parallel: 1, versions: { murmur: '1' }, signal, onProgress() {} }
+    const cells = new RecordedCells(experiment, init)
+    return await Promise.all(
+      experiment.treatments.map(async arm => (await cells.cell(arm, arm.candidates[0]!, 1)).path),
+    )
+  }
+  const [before, after] = [await paths(RULE), await paths(RULE.replace('1.5', '2'))]
+  t.is(after[0], before[0])
+  t.not(after[1], before[1])
+})
 
 test('peers that average by an averager of their own linger, whatever the specification names', async t => {
   const swarm = new SwarmInProcess(t, tinySpecification(text, { averaging: { algorithm: 'none' }, steps: 1 }))
