@@ -7,7 +7,7 @@ import { MurmurError } from './errors.ts'
  * first version is left unmarked where a mark would change a hash, or make released readers reject the file.
  */
 export const FORMAT_VERSIONS = {
-  audit: 1,
+  audit: 2,
   baseline: 1,
   cell: 1,
   checkpoint: 2,

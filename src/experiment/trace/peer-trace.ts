@@ -42,7 +42,7 @@ export async function readPeerTrace(path: string, signal?: AbortSignal): Promise
   let events = 0
   for await (const event of reader) {
     events += 1
-    collector.add(event)
+    if (!event.merged) collector.add(event)
   }
   if (reader.damaged > Math.max(1, TOLERATED_DAMAGE * events)) {
     throw unusable(path, `${reader.damaged} of ${events + reader.damaged} lines are damaged`)
