@@ -16,8 +16,11 @@ const RULE = {
   /** It exceeds `safe` only as far as the usual period then changes a matrix by this share of its norm. */
   safe: 1.75,
   trusted: 0.7,
-  /** Where less is delivered, sites that agree get up to this rate in all directions: the few entries must stand in for the rest. */
-  starved: { delivered: 0.75, rate: 2 },
+  /**
+   * Where less is delivered, sites that agree get up to this rate in all directions: the few entries must stand in for the rest.
+   * Leading directions overshoot first, so they have a lower `trusted`. Not in a short run, which gains more than that costs.
+   */
+  starved: { delivered: 0.75, rate: 2, trusted: 0.04 },
   /** Cosines at which sites begin to agree, and agree fully. */
   agreed: { from: 0.03, fully: 1 / 3 },
 }
@@ -70,7 +73,8 @@ export class Influence {
    */
   rates(steps: number): (matrix: Measured) => OuterRate {
     if (!this.isAutomatic) return () => ({ rate: 1, leading: 1, discount: 1 })
-    const { sites, sum } = this.#c
+    const { contribution, sites, sum } = this.#c
+    const isShort = (contribution?.period() ?? Infinity) < USUAL_PERIOD
     const others = 1 / this.#shares().reduce((all, share) => all + share ** 2, 0) - 1
     // In a longer period, sites get near to their own optima in more directions than are damped.
     const period = Math.max(1, median([steps, ...sites().flatMap(site => sum.claimsOf(site)?.steps ?? [])]))
@@ -79,7 +83,7 @@ export class Influence {
     return ({ cosine, relative, delivered }) => {
       const agreement = cosine < RULE.agreed.from ? 0 : Math.min(1, cosine / RULE.agreed.fully)
       const starved = Math.min(RULE.starved.rate, 1 + others, RULE.starved.delivered / delivered)
-      const leading = 1 + agreement * excessOf(starved)
+      const leading = 1 + agreement * excessOf(isShort ? starved : Math.min(starved, RULE.starved.trusted / relative))
       const overlap = 1 + Math.min(RULE.agreeing, others) * Math.max(0, cosine)
       const trusted = Math.max(RULE.safe, RULE.trusted / relative)
       const rate = Math.max(leading, 1 + excessOf(Math.min(trusted, most / overlap ** RULE.caution)))
