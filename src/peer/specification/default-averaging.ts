@@ -20,6 +20,8 @@ export function leaveAveragingOpen(run: RunSpecification): void {
   unchosen.add(run.averaging)
 }
 
+export const isAveragingOpen = (run: RunSpecification): boolean => unchosen.has(run.averaging)
+
 /**
  * Chooses the algorithm by the model's size, unless the user has chosen.
  * @param earlier the runs in its directory: the same command must resume them, whatever the default was at their start
@@ -30,7 +32,7 @@ export async function withDefaultAveraging(
   earlier: readonly RunSpecification[],
   countParameters: () => Promise<number>,
 ): Promise<RunSpecification> {
-  if (!unchosen.has(run.averaging)) return run
+  if (!isAveragingOpen(run)) return run
   const sparse = { ...run, averaging: createAverager.settings.parse({ algorithm: 'sparse' }) }
   if (conflictsOf(runFeatures(sparse)).length > 0 || expectedScope(sparse)) return run
   if (earlier.length > 0 && earlier.every(({ averaging }) => averaging.algorithm !== 'sparse')) return run

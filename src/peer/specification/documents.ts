@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { dataKindOf, type ModelKind } from '../../compute/models/registry.ts'
 import { chosenVariant, type Key, keyTree, type Variant } from '../../core/settings/key-tree.ts'
+import { isAveragingOpen } from './default-averaging.ts'
 import { derivedDefaults } from './derived-defaults.ts'
 import type { Override } from './overrides.ts'
 import { parseSpecification } from './parse.ts'
@@ -37,11 +38,19 @@ export function commentedSpecification(specification: RunSpecification = example
   ]
   const values: Readonly<Record<string, unknown>> = specification
   const derived: Readonly<Record<string, unknown>> = derivedDefaults(specification)
-  const lines = keyTree(specificationSchema).variants[0]!.keys.flatMap(key => [
-    '',
-    ...yamlLines(key, values[key.name], derived[key.name]),
-  ])
+  const lines = keyTree(specificationSchema).variants[0]!.keys.flatMap(key => {
+    const section = yamlLines(key, values[key.name], derived[key.name])
+    return ['', ...(key.name === 'averaging' && isAveragingOpen(specification) ? leftOpen(section) : section)]
+  })
   return `${[...head, ...lines].join('\n')}\n`
+}
+
+/** Written out, the section would count as the user's choice of an algorithm. */
+function leftOpen(averaging: readonly string[]): string[] {
+  return [
+    '# Without this section, a large model gets `sparse` and a small one `pairwise`. To choose, uncomment `averaging:` and its keys.',
+    ...averaging.map(line => line.replace(/^( *)(?=[^ #])/, '$1# ')),
+  ]
 }
 
 /**

@@ -1,6 +1,7 @@
 import test from 'ava'
 import { countParameters } from '../../../../src/peer/setup/count-parameters.ts'
 import { withDefaultAveraging } from '../../../../src/peer/specification/default-averaging.ts'
+import { commentedSpecification, exampleSpecification } from '../../../../src/peer/specification/documents.ts'
 import { parseSpecification } from '../../../../src/peer/specification/parse.ts'
 import { canonicalSpecification } from '../../../../src/peer/specification/run-id.ts'
 import { storedYaml } from '../../../../src/peer/specification/stored-yaml.ts'
@@ -18,6 +19,13 @@ test('new runs of over 10 M parameters average sparsely', async t => {
   t.is(await algorithmOf(LARGE), 'sparse')
   t.is(await algorithmOf(LARGE.replace('layers: 6', 'layers: 5')), 'pairwise')
   t.is(await algorithmOf('{model: {kind: mlp, hidden: [4000, 4000]}, data: {kind: images, images: a}}'), 'sparse')
+})
+
+test('a file from murmur init leaves the choice open, unless a flag has made it', async t => {
+  const enlarged = (text: string) => text.replace('width: 128', 'width: 512')
+  t.is(await algorithmOf(enlarged(commentedSpecification())), 'sparse')
+  const chosen = exampleSpecification('gpt', [{ key: 'averaging.algorithm', value: 'pairwise', from: '--set' }])
+  t.is(await algorithmOf(enlarged(commentedSpecification(chosen))), 'pairwise')
 })
 
 test('other choices, split models and stored runs keep pairwise', async t => {
