@@ -13,10 +13,20 @@ const THREE = { a: {}, b: {}, c: {} }
 const train = (sites: Record<string, VirtualSite>, settings = {}) => trainSites(sites, { ...SPARSE, ...settings })
 type Run = Awaited<ReturnType<typeof train>>
 
-/** A site alone knows less than half of the digits. */
-function endAlike(t: ExecutionContext, run: Run, { above = 0.65, sites = 'abc', fetched = '' } = {}) {
-  t.log(run.accuracy.a, run.seconds, [...sites].map(id => run.warnings(id).join()).join(' | '))
-  t.true(run.accuracy.a! > above)
+/** The control: three equal sites without faults, beside one alone. */
+const [undisturbed, alone] = [await train(THREE), await train({ a: {} })]
+
+const gainOf = (run: Run) => run.accuracy.a! - alone.accuracy.a!
+
+/** Unequal speeds, faults and attacks may cost half of what joining gains without them. */
+function endAlike(t: ExecutionContext, run: Run, { sites = 'abc', fetched = '' } = {}) {
+  t.log(run.accuracy.a, alone.accuracy.a, [...sites].map(id => run.warnings(id).join()).join(' | '))
+  t.true(gainOf(undisturbed) > 0.15)
+  t.true(gainOf(run) > gainOf(undisturbed) / 2)
+  shareModel(t, run, sites, fetched)
+}
+
+function shareModel(t: ExecutionContext, run: Run, sites = 'abc', fetched = '') {
   for (const id of sites) {
     t.like(run.result(id), { model: run.result('a').model, finalMean: true })
     t.deepEqual(run.parameters(id), run.parameters('a'))
@@ -37,10 +47,9 @@ function waited(run: Run, id: string, cause: 'sitesMs' | 'networkMs') {
   )
 }
 
-test('equal sites learn each other’s classes without a warning', async t => {
-  const run = await train(THREE)
-  endAlike(t, run)
-  t.deepEqual([...'abc'].flatMap(run.warnings), [])
+test('equal sites learn each other’s classes without a warning', t => {
+  endAlike(t, undisturbed)
+  t.deepEqual([...'abc'].flatMap(undisturbed.warnings), [])
 })
 
 test('a fast site waits for the slow one, and not for the network', async t => {
@@ -115,14 +124,13 @@ test('sites that all crash go on from the best checkpoint', async t => {
 })
 
 test('a site alone trains as it would without averaging', async t => {
-  const [sparse, pairwise] = [await train({ a: {} }), await trainSites({ a: {} })]
-  t.is(sparse.result('a').model, pairwise.result('a').model)
+  t.is(alone.result('a').model, (await trainSites({ a: {} })).result('a').model)
 })
 
 test('on a slow link, dense averaging names the network and its remedy, and sparse keeps training', async t => {
-  const onLink = (settings: object, megabits = 0.3) =>
+  const onLink = (settings: object, megabits = 0.3, sites = 'abc') =>
     trainSites(
-      { a: { step: 0.04 }, b: { step: 0.04 }, c: { step: 0.04 } },
+      Object.fromEntries([...sites].map(id => [id, { step: 0.04 }])),
       {
         model: { kind: 'mlp', hidden: [1024] },
         optimizer: { kind: 'adamw', learningRate: 0.01 },
@@ -141,7 +149,13 @@ test('on a slow link, dense averaging names the network and its remedy, and spar
   const [slow, fast] = [await onLink(SPARSE), await onLink(SPARSE, 100)]
   const sent = (run: Run) => run.all('a', 'exchange').reduce((sum, { bytesSent }) => sum + bytesSent, 0)
   t.log(sent(slow), sent(fast), fast.accuracy.a)
-  endAlike(t, slow, { above: 0.5 }) // on so starved a link, seeds give 0.35 to 0.69
+  shareModel(t, slow)
+  for (const seed of [1, 2, 3]) {
+    const together = seed === 1 ? slow : await onLink({ ...SPARSE, seed })
+    const lone = await onLink({ ...SPARSE, seed }, 0.3, 'a')
+    t.log(together.accuracy.a, lone.accuracy.a)
+    t.true(together.accuracy.a! > lone.accuracy.a! + 0.1, `seed ${seed}`)
+  }
   t.true(waited(slow, 'a', 'networkMs') + waited(slow, 'a', 'sitesMs') < 0.1)
   t.true(sent(slow) > (0.6 * 10 * 0.3e6) / 8, 'it uses most of the link')
   t.true(sent(slow) < (slow.seconds * 0.3e6) / 8, 'and no more')
@@ -176,14 +190,14 @@ for (let seed = 0; seed < Number(process.env.MURMUR_TEST_SEEDS ?? 4); seed++) {
     const dies = 5 + stream.integer(5000) / 100
     const c = { ...site('c'), dies, restarts: dies + 1 + stream.integer(30) }
     const d = { ...site('d'), dies: 5 + stream.integer(5000) / 100 }
-    endAlike(t, await train({ a: site('a'), b: site('b'), c, d }), { above: 0.55, fetched: 'c' })
+    endAlike(t, await train({ a: site('a'), b: site('b'), c, d }), { fetched: 'c' })
   })
 }
 
-for (const attack of ['stalling', 'rushing', 'false-moments', 'stale-replay', 'scaling'] as const) {
+for (const attack of ['stalling', 'rushing', 'false-moments', 'stale-replay', 'scaling', 'sign-flip'] as const) {
   test(`${attack} neither splits nor ruins the honest sites`, async t => {
     const run = await train({ ...THREE, d: { attack } })
-    endAlike(t, run, { above: 0.55 })
+    endAlike(t, run)
     t.is(run.warnings('d').includes('updates-clipped'), ['stale-replay', 'scaling'].includes(attack))
   })
 }

@@ -131,8 +131,13 @@ test('a site that signs two updates with one number does not split the others', 
   }))
 
 test('values beyond the range of the grid end as one model too', t =>
-  inSwarm({ initial: (_, length) => noise(length, 'start', 100), stepScale: 5 }, async swarm => {
+  inSwarm({ initial: (_, length) => noise(length, 'start', 100), stepScale: 5 }, async (swarm, time) => {
     await swarm.train(40)
+    await time.sleep(60_000)
+    const sums = swarm.peers.map(() => new Float32Array(swarm.layout.length))
+    const versions = await Promise.all(swarm.peers.map(({ averager }, i) => averager.shared!.copy(sums[i]!)))
+    t.is(new Set(versions.map(updatesIn)).size, 1)
+    t.true(new Set(sums.map(String)).size > 1, 'the same updates gave different sums, so a repair is needed')
     t.is(await swarm.end(), 1)
   }))
 
