@@ -2,18 +2,21 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
+import { addPythonFacts } from './python-facts.ts'
 import { addRuntimeFacts } from './runtime-facts.ts'
 import { addSourceFacts, openSource } from './source-facts.ts'
 import { Surface } from './surface.ts'
 
+const ROOT = join(import.meta.dirname, '../..')
 const RECORD = join(import.meta.dirname, 'record.txt')
 
 const { values } = parseArgs({ options: { update: { type: 'boolean' }, accept: { type: 'string', multiple: true } } })
-const source = openSource(join(import.meta.dirname, '../..'))
+const source = openSource(ROOT)
 
 async function derive(earlier?: Surface): Promise<Surface> {
   const surface = new Surface()
   addSourceFacts(surface, source, earlier)
+  addPythonFacts(surface, ROOT)
   await addRuntimeFacts(surface)
   return surface
 }
