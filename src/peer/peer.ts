@@ -1,5 +1,4 @@
 import type { Evaluation, StepReport } from '../compute/trainer/trainer.ts'
-import { withDeadline } from '../core/deadline.ts'
 import { isErrorCode } from '../core/errors.ts'
 import { median } from '../core/median.ts'
 import { SingleFlight } from '../core/single-flight.ts'
@@ -9,6 +8,7 @@ import type { Status } from '../network/membership/status.ts'
 import type { PeerId } from '../network/transport.ts'
 import { type AsideFolder, type CheckpointStore, pagedStore } from './checkpoint/checkpoint-store.ts'
 import { CheckpointWriter } from './checkpoint/checkpoint-writer.ts'
+import { withLastCheckpointDeadline } from './checkpoint/last-checkpoint.ts'
 import type { ModelState } from './checkpoint/model-state.ts'
 import { warnIfRelayed } from './connection/relay-warning.ts'
 import { withSparseState } from './connection/sparse-state.ts'
@@ -23,9 +23,10 @@ import type { Throttle } from './limits/cpu-throttle.ts'
 import { nextReason, type PauseReason, untilPause } from './limits/pauses.ts'
 import { awaitExperts, awaitQuorum } from './progress/await-start.ts'
 import { Budget } from './progress/budget.ts'
+import { contributionOf } from './progress/contribution.ts'
 import type { PrivacyBudget } from './progress/privacy-budget.ts'
 import { ProgressMeter } from './progress/progress-meter.ts'
-import { contributionOf, RunProgress } from './progress/run-progress.ts'
+import { RunProgress } from './progress/run-progress.ts'
 import { quorumWaiver } from './progress/start-rule.ts'
 import { Recovery } from './recovery/recovery.ts'
 import { Scorecard, type ScorecardComponents, type ScorecardInit } from './report/scorecard.ts'
@@ -33,7 +34,7 @@ import { Validation } from './report/validation.ts'
 import { Incidents } from './rollback/incidents.ts'
 import { KeptModels } from './rollback/kept-models.ts'
 import { confined } from './secure/boundary.ts'
-import { SecureCourse } from './secure/secure-course.ts'
+import { SecureRun } from './secure/secure-run.ts'
 import { Steering } from './steering/steering.ts'
 import { SwarmMember } from './swarm-member.ts'
 
@@ -78,20 +79,6 @@ export function createPeer(components: PeerComponents, init: PeerInit): Peer & P
   return new TrainingPeer({ ...components, transport }, init)
 }
 
-/**
- * Milliseconds for the last checkpoint. With the rest of a polite leave it takes less than the 5 seconds that a user waits. A
- * large checkpoint gets more: to cut it short would lose the work since the one before.
- */
-const LAST_CHECKPOINT_MS = 2000
-/** The same at the end of a run, where nobody has asked to stop and a busy disk must not cost the result. */
-const FINAL_CHECKPOINT_MS = 60_000
-
-/** Minimum write throughput, bytes a millisecond: a slower disk counts as hung. */
-const SLOWEST_DISK = 20_000
-
-/** Milliseconds of this time that count, at most, while the process stands still: on a busy machine its checkpoint waits too. */
-const NAP_MS = 100
-
 /** A member of the swarm that trains: steps, barriers, evaluations and checkpoints. */
 class TrainingPeer implements Peer {
   readonly #c: PeerComponents
@@ -109,7 +96,7 @@ class TrainingPeer implements Peer {
   readonly #keptModels: KeptModels
   readonly #steering: Steering
   readonly #recovery: Recovery
-  readonly #secure: SecureCourse | undefined
+  readonly #secure: SecureRun | undefined
   readonly #checkpoint: SingleFlight
   readonly #writer: CheckpointWriter
   /** The user's wish to stop, once training has begun. */
@@ -136,7 +123,7 @@ class TrainingPeer implements Peer {
     this.#collection = new PartCollection(components, this.#member, init)
     this.#progress = new RunProgress(components, this.#member, init, lingerMs(init))
 
-    this.#member.course = this.#progress
+    this.#member.pace = this.#progress.pace
     this.#budget = new Budget({ ...components, plan: this.#progress.plan }, this.#member, init.specification)
     this.#scorecard = new Scorecard(components, this.#member, this.#progress, init)
     this.#validation = new Validation(
@@ -152,7 +139,7 @@ class TrainingPeer implements Peer {
       init,
     )
     const site = { ...parts, recovery: this.#recovery }
-    this.#secure = mean && new SecureCourse({ ...site, mean }, init.waitTimeout)
+    this.#secure = mean && new SecureRun({ ...site, mean }, init.waitTimeout)
     const { concerns } = this.#progress.comparison
     this.#incidents = new Incidents({ ...site, concerns, scores: this.#scorecard.scores })
     this.#writer = new CheckpointWriter({ ...site, scorecard: this.#scorecard })
@@ -454,15 +441,7 @@ class TrainingPeer implements Peer {
   }
 
   async #finishCheckpoints(writeLast: boolean): Promise<void> {
-    const { clock, trainer } = this.#c
-    const bytes = trainer.layout.length * 12 // parameters and two moments
-    const ms = Math.ceil(
-      (writeLast && !this.#interrupted?.aborted ? FINAL_CHECKPOINT_MS : LAST_CHECKPOINT_MS) + bytes / SLOWEST_DISK,
-    )
-    const naps = async (ms: number, signal?: AbortSignal) => {
-      for (let left = ms; left > 0; left -= NAP_MS) await clock.sleep(Math.min(left, NAP_MS), signal)
-    }
-    await withDeadline({ sleep: naps }, ms, 'the last checkpoint', undefined, async () => {
+    await withLastCheckpointDeadline(this.#c, { isFinal: writeLast && !this.#interrupted?.aborted }, async () => {
       await this.#checkpoint.idle()
       if (writeLast) await this.#writer.save()
     })

@@ -19,7 +19,7 @@ import { isEstablished, type Status } from '../network/membership/status.ts'
 import { withReplaceableHandlers } from '../network/replaceable-handlers.ts'
 import type { PeerId, Transport } from '../network/transport.ts'
 import { MixtureHosting } from './copies/mixture-hosting.ts'
-import { type Circle, circlesOf, inPieces } from './ending/circles.ts'
+import { inPieces, type ShardGroup, shardGroupsOf } from './ending/shard-groups.ts'
 import { HostedAveraging } from './hosting/hosted-averaging.ts'
 import { hostedLayout } from './hosting/hosted-layout.ts'
 import { PartHosting } from './hosting/part-hosting.ts'
@@ -114,7 +114,7 @@ export class SwarmMember {
   /** What the other peers have trained on. */
   readonly others: SwarmTokens
   /** Set before `join`, by a peer that trains. */
-  course: { pace: Pace } | undefined
+  pace: Pace | undefined
   /** See `withdraw`. */
   isLeftOut = false
   /** Whether its step has ever fallen in this session. */
@@ -301,6 +301,12 @@ export class SwarmMember {
     return replaced
   }
 
+  /** Tells the others that it has made its last step. */
+  announceFinished(): void {
+    this.#c.telemetry.record({ type: 'state', state: 'lingering' })
+    this.membership.update({ state: 'lingering' })
+  }
+
   /** Sets its step, without having trained. */
   moveTo(step: number): void {
     this.hasGoneBack ||= step < this.progress.step
@@ -339,12 +345,12 @@ export class SwarmMember {
   }
 
   /** This peer's shards by the peers that host them too. */
-  get circles(): readonly Circle[] {
-    const circles = circlesOf(this.shards, {
+  get shardGroups(): readonly ShardGroup[] {
+    const groups = shardGroupsOf(this.shards, {
       peers: () => this.membership.peers().filter(({ peer }) => !this.averaging.gate.isApart(peer)),
     })
-    // Released peers expect the circles of built-in models whole.
-    return this.#init.specification.model.kind === 'external' ? circles.flatMap(inPieces) : circles
+    // Released peers expect the groups of built-in models whole.
+    return this.#init.specification.model.kind === 'external' ? groups.flatMap(inPieces) : groups
   }
 
   /** Those of them that have proven that they take part: nobody else is waited for. */

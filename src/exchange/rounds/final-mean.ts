@@ -6,8 +6,8 @@ import type { GroupMean } from './peer-group.ts'
 import { ringAllReduce } from './ring-all-reduce.ts'
 import { Rounds } from './rounds.ts'
 
-/** Its own, because a synchronous algorithm has rounds too, and one for each circle of peers. */
-const protocolOf = (circle: string): string => `/murmuration/final-mean/${circle}/1.0.0`
+/** Its own, because a synchronous algorithm has rounds too, and one for each group of peers. */
+const protocolOf = (group: string): string => `/murmuration/final-mean/${group}/1.0.0`
 
 /** Milliseconds for a round, and for each value over a link of 2 Mb/s. */
 const TIMEOUT = { start: 30_000, value: 4 / 250 }
@@ -35,17 +35,17 @@ export class FinalMean {
 
   /**
    * @param others the peers that have finished
-   * @param circle names those who take the mean of the same values
+   * @param group names those who take the mean of the same values
    */
   constructor(
     components: Pick<AveragerComponents, 'transport' | 'clock' | 'run' | 'telemetry' | 'recheck' | 'reputation'> & {
       others(): readonly string[]
     },
-    { circle, length }: { circle: string; length: number },
+    { group, length }: { group: string; length: number },
   ) {
     const timeout = Math.ceil(TIMEOUT.start + TIMEOUT.value * length)
     this.#rounds = new Rounds(components, {
-      protocol: protocolOf(circle),
+      protocol: protocolOf(group),
       timeout,
       longest: length,
       counters: zeroCounters(),

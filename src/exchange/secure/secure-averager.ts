@@ -42,7 +42,7 @@ interface SecureInit {
 }
 
 /** What the site's run adds to its position. */
-export type Stance = Pick<Position, 'remaining' | 'share' | 'isFinished' | 'awaitsSite'>
+export type RemainingWork = Pick<Position, 'remaining' | 'share' | 'isFinished' | 'awaitsSite'>
 
 export interface Meeting {
   outcome: ExchangeOutcome
@@ -54,7 +54,7 @@ export interface Meeting {
   steps: number
 }
 
-const OPEN_ENDED: Stance = { remaining: -1, share: 0, isFinished: false, awaitsSite: false }
+const OPEN_ENDED: RemainingWork = { remaining: -1, share: 0, isFinished: false, awaitsSite: false }
 
 /** Rounds of secure sums of changes to the whole model. A site sends its position, masked values and the common mean, and nothing else. */
 export class SecureAverager implements Averager {
@@ -127,17 +127,17 @@ export class SecureAverager implements Averager {
   }
 
   /** Takes part in one round. The trainer must be idle. @throws MurmurError `VALUES_INVALID` if its parameters cannot be masked */
-  meet(stance: () => Stance, signal: AbortSignal): Promise<Meeting> {
+  meet(remainingWork: () => RemainingWork, signal: AbortSignal): Promise<Meeting> {
     return this.#turns.run(async () => {
       let positions: Position[] = []
       const outcome = await this.#rounds.runRound(async group => {
         const before = this.#mean.values
-        positions = await swapPositions(group, await this.#position(stance(), group.members.length))
+        positions = await swapPositions(group, await this.#position(remainingWork(), group.members.length))
         await this.#mix(group, positions)
         // Heartbeats publish this distance, so it is between two means.
         return before ? distanceBetween(before, this.#mean.values!) / Math.sqrt(before.length) : 0
       }, signal)
-      if (outcome !== 'ok') positions = outcome === 'no-partner' ? [await this.#position(stance(), 1)] : []
+      if (outcome !== 'ok') positions = outcome === 'no-partner' ? [await this.#position(remainingWork(), 1)] : []
       const own = positions.find(({ peer }) => peer === this.#c.transport.id)
       const steps = own ? stepsOfTurn(own, positions) : this.#init.every
       this.#turn = { from: this.#step, to: this.#step + steps }
@@ -147,7 +147,7 @@ export class SecureAverager implements Averager {
     })
   }
 
-  async #position(stance: Stance, members: number): Promise<Position> {
+  async #position(remainingWork: RemainingWork, members: number): Promise<Position> {
     const { transport, parameters, contribution } = this.#c
     const { every } = this.#init
     const { own, values } = this.#buffers
@@ -157,7 +157,7 @@ export class SecureAverager implements Averager {
     const fitsFine = origin && this.#summands.encode(own, 1, { origin, scale: 2 * FINE_SCALE, members }, values)
     const sharesMoments = contribution !== undefined && contribution.moments !== 'none' && this.#fresh.moments > 0
     return {
-      ...stance,
+      ...remainingWork,
       peer: transport.id,
       fingerprint: this.#mean.fingerprint,
       generation: this.#mean.values ? this.#mean.generation : -1,

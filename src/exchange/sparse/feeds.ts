@@ -150,7 +150,7 @@ export class Feeds {
   async #keepFeeding(site: PeerId, feed: Feed): Promise<void> {
     const { signal } = feed.over
     while (!signal.aborted) {
-      if (feed.confirmed >= this.#published) await this.#sum.news.next(SILENCE_MS, signal)
+      if (feed.confirmed >= this.#published) await this.#sum.changed.wait(SILENCE_MS, signal)
       else if (!(await this.#feed(site, feed)))
         await this.#c.clock.sleep(Math.min(RETRY_MS.most, RETRY_MS.first * 2 ** (feed.failures - 1)), signal)
     }
@@ -191,7 +191,7 @@ export class Feeds {
         tally?.end('ok')
         this.#traffic.record('initiator', site, { outcome: failureOf(error) })
       }
-      this.#sum.news.announce()
+      this.#sum.changed.notifyAll()
       return false
     } finally {
       tally?.end('ok')
@@ -201,7 +201,7 @@ export class Feeds {
   /** Sends without waiting for confirmations. Ends when it is idle for long, or when a better path has opened. */
   async #stream(channel: Channel, feed: Feed, tally: StreamTally): Promise<void> {
     const { clock, transport } = this.#c
-    const { own, store, news } = this.#sum
+    const { own, store, changed } = this.#sum
     const { signal } = feed.over
     const path = transport.pathTo?.(channel.peer)
     let confirming = Promise.resolve()
@@ -213,17 +213,17 @@ export class Feeds {
       Object.assign(feed, { confirmed: number + 1, confirmedAt: clock.now(), failures: 0, hasRefused: false })
       window = Math.min(MOST_MEASURED, window + 1)
       tally.count({ log: own, number }, feed.meter?.confirmed(number, clock.now()))
-      news.announce()
+      changed.notifyAll()
     }
     const fail = (): void => {
       hasFailed = true
-      news.announce()
+      changed.notifyAll()
     }
     try {
       for (let [next, sentAt] = [feed.confirmed, clock.now()]; !hasFailed && !signal.aborted; ) {
         if (clock.now() - sentAt > SILENCE_MS / 2 || transport.pathTo?.(channel.peer) !== path) break
         if (next >= Math.min(this.#published, feed.confirmed + window)) {
-          await news.next(SILENCE_MS / 4, signal)
+          await changed.wait(SILENCE_MS / 4, signal)
           continue
         }
         const update = store.get(own.id, next++)

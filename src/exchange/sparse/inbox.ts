@@ -91,7 +91,7 @@ export class Inbox {
     const update = await decodeUpdate(signed.body, parts, clock)
     update.scale = Math.min(update.scale, influence.largestFactor * growthOver(schedule.longestPeriod))
     const init = { isRelayed: sender !== author, isFirst: signed.number === 0, modelNorm: sum.norm }
-    for (const end = clock.now() + DOUBT_MS; ; await sum.news.next(DOUBT_MS, signal)) {
+    for (const end = clock.now() + DOUBT_MS; ; await sum.changed.wait(DOUBT_MS, signal)) {
       signal.throwIfAborted()
       if (signed.number < sum.count(id)) return
       if (version !== sum.version || signed.number > sum.count(id)) throw new ExchangeRefused('mismatch')

@@ -75,7 +75,7 @@ export class Publisher {
     this.step = step
     if (this.#hurry.signal.aborted) this.#hurry = new AbortController()
     for (const part of schedule.onStep(step)) this.#makeDue(part)
-    sum.news.announce()
+    sum.changed.notifyAll()
     this.advance()
   }
 
@@ -177,7 +177,7 @@ export class Publisher {
     const release = (): void => {
       this.#busy.delete(part)
       this.#free.push(buffers)
-      sum.news.announce()
+      sum.changed.notifyAll()
       this.advance()
     }
     this.#busy.set(part, task(buffers).catch(report).then(release))
@@ -217,7 +217,7 @@ export class Publisher {
     const end = clock.now() + (DELAY + 1) * schedule.intervalMs
     const late = (): PeerId[] => this.#unheard(part, training(shards[0]!.name))
     while (!signal.aborted && this.step < last && clock.now() < end && late().length > 0)
-      await sum.news.next(Math.ceil(end - clock.now()), signal)
+      await sum.changed.wait(Math.ceil(end - clock.now()), signal)
     if (late().length > 0 && !signal.aborted) this.#late.set(part, late())
   }
 

@@ -1,7 +1,7 @@
+import { Condition } from '../../core/condition.ts'
 import { freeBytes } from '../../core/free-bytes.ts'
 import { LOGS, type LogCounts, retireLogs } from '../../core/log-counts.ts'
 import { type LongSource, type LongVector, readRange, writeRange } from '../../core/long-vector.ts'
-import { News } from '../../core/news.ts'
 import { sharedFloats } from '../../core/parameters.ts'
 import { rawBytes } from '../../core/raw-bytes.ts'
 import { remember } from '../../core/remember.ts'
@@ -37,7 +37,7 @@ export class SharedSum {
   readonly values: Float32Array<SharedArrayBuffer>
   readonly pending: (Update & { author: PeerId })[][]
   /** Announced at each update, and whenever something else happens that a task of `sparse` may wait for. */
-  readonly news: News
+  readonly changed: Condition
   /** With the updates in `pending`. The base is empty before `reset`. */
   version: LogCounts = { base: '', counts: {} }
   store = new UpdateStore(0)
@@ -56,7 +56,7 @@ export class SharedSum {
     this.values = sharedFloats(parts.reduce((sum, { length }) => sum + length, 0))
     this.pending = parts.map(() => [])
     this.#notes = parts.map(() => new Map())
-    this.news = new News(clock)
+    this.changed = new Condition(clock)
   }
 
   count(log: string): number {
@@ -105,7 +105,7 @@ export class SharedSum {
     const entries = update.chunks.reduce((all, { count }) => all + count, 0)
     remember(notes, author, { entries, statistics, change, sketches, directions, sums }, MOST_SITES)
     remember(this.#claims, author, { weight, affordable, steps }, MOST_SITES)
-    this.news.announce()
+    this.changed.notifyAll()
   }
 
   claimsOf(site: PeerId): Claims | undefined {
@@ -122,7 +122,7 @@ export class SharedSum {
     return this.#turns.run(async () => {
       const updates = this.pending[part.index]!.splice(0)
       await this.#addUp(part, this.of(part), updates)
-      this.news.announce()
+      this.changed.notifyAll()
       return updates
     })
   }

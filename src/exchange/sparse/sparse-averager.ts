@@ -46,6 +46,15 @@ const MOST_LAG = 2
 export const sparseBytes = (length: number): number =>
   6 * length + storedBytes(length) + 7 * 4 * Math.ceil(partLength(length))
 
+/**
+ * The shared model's relation to the trainer, which publishes nothing until another site comes.
+ * - `current`: it has just been reset.
+ * - `held-for-joiner`: the trainer has moved on, but a joiner may just have got the shared model as it is.
+ * - `outdated`: the trainer has moved on, and the shared model will start again from there.
+ * - `partnered`: it has trained beside a site. A large model's first update takes long, and a missed heartbeat must not fork it meanwhile.
+ */
+type SharingState = 'current' | 'held-for-joiner' | 'outdated' | 'partnered'
+
 /** Runs `sparse` at one site. Unlike other averagers it can start again after `stop`, because it holds the shared model. */
 export class SparseAverager implements Averager, SharedModel {
   readonly hosts: readonly string[]
@@ -64,12 +73,7 @@ export class SparseAverager implements Averager, SharedModel {
   #running: AbortController | undefined
   #isServing = false
   #isClosed = false
-  /** Whether the trainer has moved on without publishing, as it does until another site comes. */
-  #hasMoved = false
-  /** The same, unless a joiner may just have got the shared model as it is. */
-  #isOutdated = true
-  /** Whether it has trained beside a site. A large model's first update takes long, and a missed heartbeat must not fork it meanwhile. */
-  #hasPartnered = false
+  #state: SharingState = 'outdated'
   #resetting: Promise<void> | undefined
   /** Whether most sites refuse one of its updates, which blocks all later ones of its log. */
   #isRefused = false
@@ -102,7 +106,7 @@ export class SparseAverager implements Averager, SharedModel {
   }
 
   get isBehindTrainer(): boolean {
-    return this.#isOutdated || (this.#hasMoved && !this.#isShared)
+    return this.#isOutdated || (this.#state === 'held-for-joiner' && !this.#isShared)
   }
 
   get delivery(): Delivery | undefined {
@@ -111,8 +115,12 @@ export class SparseAverager implements Averager, SharedModel {
     return { ...(this.#lastSchedule ?? this.#c.schedule.state), delivered: delivered * this.#feeds.confirmedShare }
   }
 
+  get #isOutdated(): boolean {
+    return this.#state === 'outdated'
+  }
+
   get #isShared(): boolean {
-    return !this.#isOutdated && (this.#hasPartnered || updatesIn(this.#c.sum.version) > 0)
+    return !this.#isOutdated && (this.#state === 'partnered' || updatesIn(this.#c.sum.version) > 0)
   }
 
   async start(): Promise<void> {
@@ -140,12 +148,11 @@ export class SparseAverager implements Averager, SharedModel {
     this.#publisher.step = step
     this.#firstStepAt ??= clock.now()
     if (sites().length === 0 && !joining?.() && !this.#isShared) {
-      this.#hasMoved = true
-      this.#isOutdated ||= clock.now() > this.#lentAt + MS.joiner
+      this.#state = this.#isOutdated || clock.now() > this.#lentAt + MS.joiner ? 'outdated' : 'held-for-joiner'
     } else if (this.#isOutdated)
       this.#renew().catch(() => {}) // the trainer says why
     else {
-      this.#hasPartnered ||= sites().length > 0
+      if (sites().length > 0) this.#state = 'partnered'
       this.#feeds.follow(sites())
       this.#steps++
       this.#publisher.onStep(step)
@@ -200,7 +207,8 @@ export class SparseAverager implements Averager, SharedModel {
       this.#resetting = undefined
     })
     this.#publisher.forget()
-    this.#hasMoved = this.#isOutdated = this.#hasPartnered = this.#isRefused = false
+    this.#state = 'current'
+    this.#isRefused = false
   }
 
   copy(into: LongVector): Promise<LogCounts> {
@@ -208,7 +216,7 @@ export class SparseAverager implements Averager, SharedModel {
   }
 
   async lend(into: LongVector): Promise<LogCounts> {
-    this.#isOutdated = this.isBehindTrainer
+    if (this.isBehindTrainer) this.#state = 'outdated'
     await this.#renew()
     this.#lentAt = this.#c.clock.now()
     return await this.copy(into)
@@ -238,7 +246,7 @@ export class SparseAverager implements Averager, SharedModel {
 
   async agree(sites: () => readonly PeerId[], waitMs: number, signal: AbortSignal): ReturnType<SharedModel['agree']> {
     await this.stop(signal)
-    this.#isOutdated = this.isBehindTrainer
+    if (this.isBehindTrainer) this.#state = 'outdated'
     await this.#renew()
     this.#isClosed = true
     const agreed = await this.#agreement.agree(sites, waitMs, signal)
@@ -317,7 +325,7 @@ export class SparseAverager implements Averager, SharedModel {
   /** Keeps publishing while no steps are made. Never rejects. */
   async #await(isDone: () => boolean, ms: number, signal: AbortSignal): Promise<void> {
     const { clock, sum, sites } = this.#c
-    for (const end = clock.now() + ms; !signal.aborted && clock.now() < end; await sum.news.next(MS.look, signal)) {
+    for (const end = clock.now() + ms; !signal.aborted && clock.now() < end; await sum.changed.wait(MS.look, signal)) {
       if (this.#running) this.#feeds.follow(sites())
       this.#publisher.advance()
       if (isDone()) return

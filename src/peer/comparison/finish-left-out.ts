@@ -16,14 +16,13 @@ export async function finishLeftOut(
 ): Promise<Ending> {
   const { telemetry, clock } = components
   const { roster, pacer } = init.progress
-  telemetry.record({ type: 'state', state: 'lingering' })
-  member.membership.update({ state: 'lingering' })
+  member.announceFinished()
   if (init.finalMean === false) return ENDS_ALONE
   await pacer.awaitEnd(signal)
   const others = (): Site[] => roster.followed().filter(site => !isLeftOut(site))
   const end = clock.now() + lingerMs(init)
   while (others().some(({ report }) => !report?.result) && clock.now() < end && !signal.aborted)
-    await roster.news.next(LOOK_MS, signal)
+    await roster.changed.wait(LOOK_MS, signal)
   signal.throwIfAborted()
   const byModel = Map.groupBy(others(), ({ report }) => report?.result?.model)
   byModel.delete(undefined)

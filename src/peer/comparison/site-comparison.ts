@@ -190,7 +190,7 @@ export class SiteComparison {
   #noteOutcome(): void {
     const { roster, member } = this.#c
     // Peers that split one data set have nothing to compare.
-    if (member.course?.pace.sites === 'replaceable' || !member.averages || roster.sites.length === 0) return
+    if (member.pace?.sites === 'replaceable' || !member.averages || roster.sites.length === 0) return
     for (const concern of ['conflict', 'loss'] as const) this.concerns.set(concern, this.#outcome[concern].holds)
   }
 

@@ -179,7 +179,7 @@ async function askOthers(
     while ((await streams.run(swap)) && !site.report?.result) {
       const next = clock.now() + ASKING.everyMs
       while (!site.report?.result && clock.now() < next && !signal.aborted)
-        await roster.news.next(ASKING.everyMs, signal)
+        await roster.changed.wait(ASKING.everyMs, signal)
       if (site.report?.result) return
     }
   }

@@ -4,7 +4,7 @@ import type { Keepers } from '../keeping/keepers.ts'
 import { buildReport, mergeReports, reportEvent } from '../report/build-report.ts'
 import type { Scorecard, ScorecardComponents } from '../report/scorecard.ts'
 import type { KeptModels } from '../rollback/kept-models.ts'
-import type { SecureCourse } from '../secure/secure-course.ts'
+import type { SecureRun } from '../secure/secure-run.ts'
 import type { SwarmMember, SwarmMemberInit } from '../swarm-member.ts'
 import { conclude } from './conclude.ts'
 import { ENDS_ALONE, type Ending, type FinishSettings, finishTogether, lingerMs } from './finish.ts'
@@ -17,7 +17,7 @@ interface EndInit extends FinishSettings, Pick<SwarmMemberInit, 'name'> {
   scorecard: Scorecard
   keepers: Keepers
   keptModels: KeptModels
-  secure: SecureCourse | undefined
+  secure: SecureRun | undefined
 }
 
 /** After a site's last step: arrives at the final model, measures it, and shares the result. Rejects with the signal's reason. */

@@ -17,13 +17,9 @@ export async function finishShared(
   init: FinishSettings & { shared: SharedModel },
   signal: AbortSignal,
 ): Promise<Ending> {
-  const { trainer, telemetry, clock } = components
+  const { trainer, clock } = components
   const { shared } = init
   const expectsMean = init.finalMean !== false
-  const announce = async (): Promise<void> => {
-    telemetry.record({ type: 'state', state: 'lingering' })
-    member.membership.update({ state: 'lingering' })
-  }
   // Sites that are through sooner must not give this one up.
   await shared.flush(signal, Math.max(lingerMs(init), 1000 * init.specification.heartbeat.timeout) / 2)
   init.progress.deliveries.onFlushed()
@@ -34,12 +30,12 @@ export async function finishShared(
     () => {},
   )
   try {
-    await linger(components, member, { ...init, ms: lingerMs(init), announce, save: async () => {} }, signal)
+    await linger(components, member, { ...init, ms: lingerMs(init), save: async () => {} }, signal)
   } finally {
     over.abort('the wait is over')
     await saving
   }
-  const sites = (): PeerId[] => (expectsMean ? member.circles[0]!.finished() : [])
+  const sites = (): PeerId[] => (expectsMean ? member.shardGroups[0]!.finished() : [])
   if (sites().length === 0 && shared.isBehindTrainer) return { ...ENDS_ALONE, expectsMean }
   const members = await shared.agree(sites, Math.max(LEAST_AGREEMENT_MS, lingerMs(init)), signal)
   await restoreModel(trainer, await stateToKeep(trainer, shared))

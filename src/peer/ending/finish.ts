@@ -8,8 +8,8 @@ import { runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { trainsTogether } from '../specification/sites.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
-import { CircleMean, takeAll } from './circle-mean.ts'
 import { type LingerInit, linger } from './linger.ts'
+import { ShardGroupMean, takeAll } from './shard-group-mean.ts'
 
 /** Seconds. */
 export const DEFAULT_LINGER = 30
@@ -75,17 +75,15 @@ export async function finishTogether(
 ): Promise<Ending> {
   const { specification } = init
   const expectsMean = init.finalMean !== false && specification.heartbeat.scope !== 'neighbours'
-  const means: CircleMean[] = []
-  const announce = async (): Promise<void> => {
-    components.telemetry.record({ type: 'state', state: 'lingering' })
-    member.membership.update({ state: 'lingering' })
+  const means: ShardGroupMean[] = []
+  const onAnnounced = async (): Promise<void> => {
     await member.mixture?.settle()
-    for (const circle of expectsMean ? member.circles : [])
-      means.push(new CircleMean(components, member, circle, runId(specification)))
+    for (const group of expectsMean ? member.shardGroups : [])
+      means.push(new ShardGroupMean(components, member, group, runId(specification)))
     for (const mean of means) await mean.start() // others may be ready before this peer
   }
   try {
-    const isEarly = await linger(components, member, { ...init, ms: lingerMs(init), announce }, signal)
+    const isEarly = await linger(components, member, { ...init, ms: lingerMs(init), onAnnounced }, signal)
     await member.mixture?.renew(signal)
     const taken =
       expectsMean &&
@@ -99,14 +97,14 @@ export async function finishTogether(
 
 /** Where all finish at one time, a peer that does not is not waited for. */
 function isTogether(member: SwarmMember, { specification, progress: { plan } }: FinishSettings): boolean {
-  if (member.circles.every(circle => circle.finished().length === 0)) return false
+  if (member.shardGroups.every(group => group.finished().length === 0)) return false
   return member.stragglers() === 0 || plan.pace.mode !== 'free' || specification.tokens !== undefined
 }
 
 async function takeMeans(
   { trainer, telemetry }: SwarmMemberComponents,
   member: SwarmMember,
-  init: FinishSettings & { means: readonly CircleMean[]; isEarly: boolean },
+  init: FinishSettings & { means: readonly ShardGroupMean[]; isEarly: boolean },
   signal: AbortSignal,
 ): Promise<Partial<Ending>> {
   const { means, evaluate } = init
@@ -124,7 +122,7 @@ async function takeMeans(
 }
 
 interface Installing extends FinishSettings {
-  means: readonly CircleMean[]
+  means: readonly ShardGroupMean[]
   isEarly: boolean
   /** Becomes the mean. */
   state: ModelState<LongVector>

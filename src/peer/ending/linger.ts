@@ -23,7 +23,7 @@ export interface LingerInit {
 export async function linger(
   { clock, trainer }: SwarmMemberComponents,
   member: SwarmMember,
-  init: LingerInit & { ms: number; announce(): Promise<void> },
+  init: LingerInit & { ms: number; onAnnounced?(): Promise<void> },
   signal: AbortSignal,
 ): Promise<boolean> {
   const { plan, roster, pacer, reports, models } = init.progress
@@ -40,7 +40,8 @@ export async function linger(
   )
   // The wait may be long, and the machine may not survive it.
   if (roster.sites.length > 0) await init.save(own)
-  await init.announce()
+  member.announceFinished()
+  await init.onAnnounced?.()
   const end = clock.now() + init.ms
   await init.recovery.settle(async interrupted => {
     if (plan.pace.sites === 'needed') return await pacer.awaitEnd(interrupted)

@@ -176,7 +176,7 @@ export class Pacer {
         limitMs: away[0] && this.#awayLimit(),
       })
       const began = clock.now()
-      await roster.news.next(TICK_MS, signal)
+      await roster.changed.wait(TICK_MS, signal)
       const ms = Math.min(2 * TICK_MS, clock.now() - began) // any more, and it was this machine that slept
       waitedMs += ms
       for (const site of sites.filter(each => !this.#pleads(each, ms))) {

@@ -1,6 +1,6 @@
 import type { Clock } from '../../core/clock.ts'
+import { Condition } from '../../core/condition.ts'
 import { lowerMedian } from '../../core/median.ts'
-import { News } from '../../core/news.ts'
 import { distinctName, PEER_ID } from '../../core/peer-name.ts'
 import type { NamedSite } from '../../core/telemetry.ts'
 import { isEstablished, type Status } from '../../network/membership/status.ts'
@@ -38,7 +38,7 @@ interface RosterComponents {
 
 /** The other sites of a run. Unlike membership, it remembers those that are gone, since the model still needs their data. */
 export class Roster {
-  readonly news: News
+  readonly changed: Condition
   readonly #c: RosterComponents
   readonly #most: number
   readonly #sites = new Map<PeerId, Site>()
@@ -49,7 +49,7 @@ export class Roster {
   ) {
     this.#c = components
     this.#most = most
-    this.news = new News(components.clock)
+    this.changed = new Condition(components.clock)
     for (const site of known)
       this.#sites.set(site.peer, { ...site, seenAt: components.clock.now(), counts: true, heldMs: 0 })
   }
@@ -77,7 +77,7 @@ export class Roster {
   release(peer: PeerId, gone: NonNullable<Site['gone']>): void {
     const site = this.#sites.get(peer)
     if (site) Object.assign(site, { gone, isExcused: true })
-    this.news.announce()
+    this.changed.notifyAll()
   }
 
   /** What this site tells the others about those that it goes on without. */
@@ -105,7 +105,7 @@ export class Roster {
       site.hasFinished = status.state === 'lingering'
       site.seenAt = this.#c.clock.now()
     }
-    if (isNews) this.news.announce()
+    if (isNews) this.changed.notifyAll()
     return isNews
   }
 
@@ -115,7 +115,7 @@ export class Roster {
     site.report = report
     if (report.progress) site.done = report.progress.done
     site.counts ||= report.progress !== undefined
-    this.news.announce()
+    this.changed.notifyAll()
   }
 
   /** Whether it is live and holds the swarm's parameters. */

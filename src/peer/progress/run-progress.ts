@@ -1,9 +1,7 @@
 import type { StepReport } from '../../compute/trainer/trainer.ts'
 import { traitsOf } from '../../core/combinations/algorithms.ts'
-import { MurmurError } from '../../core/errors.ts'
 import { median } from '../../core/median.ts'
 import { type RunResult, warn } from '../../core/telemetry.ts'
-import type { Contribution, SharedMoments } from '../../exchange/averager.ts'
 import type { Status } from '../../network/membership/status.ts'
 import { Quota } from '../../network/quota.ts'
 import type { PeerId } from '../../network/transport.ts'
@@ -12,12 +10,12 @@ import { isLeftOut } from '../comparison/vitals.ts'
 import { History, isForgotten } from '../recovery/history.ts'
 import { Models } from '../recovery/models.ts'
 import { runId } from '../specification/run-id.ts'
-import type { RunSpecification } from '../specification/schema.ts'
 import { type Pace, trainsTogether } from '../specification/sites.ts'
 import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../swarm-member.ts'
 import { CurrentWait } from './current-wait.ts'
 import { Deliveries } from './deliveries.ts'
 import { EarlyStopping, type SiteLoss } from './early-stopping.ts'
+import { Lockstep } from './lockstep.ts'
 import { Mixing } from './mixing.ts'
 import { PACE_POLICIES, type PacePolicy } from './pace-policies.ts'
 import { Pacer } from './pacer.ts'
@@ -33,12 +31,6 @@ import { WeightWarnings } from './weight-warnings.ts'
 /** A model is stale if it is behind by this share of the run or these steps, plus two. */
 const STALE = { share: 0.05, steps: 64 }
 
-/** Exchanges of each shard that a site begins over a run, at least, if its link allows; but only one in so many steps. */
-const EXCHANGES = { least: 50, steps: 2 }
-
-/** Under a deadline a fast site has to follow a slow one almost all the way: docs/decisions/unequal-sites.md. */
-const FURTHEST = { paced: 0.5, deadline: 0.9 }
-
 /** In the final mean, a site's weight is within this factor of the median. */
 const WEIGHT_RANGE = 16
 
@@ -53,29 +45,6 @@ const FORK_STEPS = 50
 
 const FIRST_REPORTS_MS = 5000
 
-const HOLD_LOOK_MS = 100
-
-/** @param plan is asked only after the averager was created */
-export function contributionOf(
-  run: RunSpecification,
-  moments: SharedMoments,
-  plan: () => SitePlan,
-): Contribution | undefined {
-  if (!trainsTogether(run)) return undefined
-  return {
-    weight: () => plan().weight,
-    furthest: (run.time ?? run.tokens) === undefined ? FURTHEST.paced : FURTHEST.deadline,
-    period: () => Math.max(EXCHANGES.steps, Math.floor(plan().stepsPerRun / EXCHANGES.least)),
-    hasEqualSteps: run.steps !== undefined && run.sites?.weights === 'equal',
-    get isCoordinated() {
-      return plan().pace.mode !== 'free'
-    },
-    get moments() {
-      return plan().pace.sites === 'needed' ? moments : 'none'
-    },
-  }
-}
-
 /** A site's place in its run: connects its own plan with what the other sites report. */
 export class RunProgress {
   readonly plan: SitePlan
@@ -85,6 +54,7 @@ export class RunProgress {
   readonly roster: Roster
   readonly reports: SiteReports
   readonly pacer: Pacer
+  readonly lockstep: Lockstep
   readonly comparison: SiteComparison
   readonly deliveries: Deliveries
   readonly history: History
@@ -120,8 +90,6 @@ export class RunProgress {
   #phase: 'joining' | 'training' | 'finished' = 'joining'
   #isAway = false
   #diverged: SiteReport['diverged']
-  /** Milliseconds for which all-reduce has held still for each site that is not level yet. */
-  #heldMs = new Map<PeerId, number>()
   #overrunAt: number | undefined
   #rejoinedAt = -Infinity
   #reported = { done: 0, step: 0 }
@@ -215,6 +183,8 @@ export class RunProgress {
     )
     const parts = { plan, roster, member, pacer: this.pacer, mixing: this.#mixing }
     this.#policy = PACE_POLICIES[plan.pace.mode](parts)
+    const { models, waiting, waits } = this
+    this.lockstep = new Lockstep({ ...components, ...parts, models, waiting, waits })
     membership.watch(() => this.#follow())
   }
 
@@ -233,7 +203,7 @@ export class RunProgress {
       this.roster.followed().some(({ report }) => !report?.progress) &&
       clock.now() < end
     ) {
-      await this.roster.news.next(Math.ceil(end - clock.now()), signal)
+      await this.roster.changed.wait(Math.ceil(end - clock.now()), signal)
       signal.throwIfAborted()
     }
   }
@@ -267,17 +237,6 @@ export class RunProgress {
     if (!diverged.recovers) await telling
   }
 
-  /** Every all-reduce step needs all sites. @throws MurmurError `RUN_MISMATCH` */
-  requireEqualPlans(): void {
-    const { plan, roster } = this
-    if (!plan.isOwnLoop || !this.#member.averaging.averager.reduceGradient || plan.steps === undefined) return
-    const planned = roster.followed().filter(({ report }) => report?.plan.steps)
-    const [other] = planned
-    if (!other || planned.some(({ report }) => report!.plan.steps === plan.steps)) return
-    const message = `all-reduce needs the same total_steps= at every site, but this one plans ${plan.steps} and ${roster.named(other.peer).name} ${other.report!.plan.steps}. Make them equal, or use sparse averaging`
-    throw new MurmurError({ code: 'RUN_MISMATCH', message })
-  }
-
   /** It holds the swarm's parameters. */
   onJoined(): void {
     const { plan } = this
@@ -301,7 +260,7 @@ export class RunProgress {
     if (this.pace.mode !== 'free') this.#keepUp()
     const last = await this.#policy.permit(signal)
     if (this.models.checksum === undefined) return shared ? Math.min(last, progress.step + FORK_STEPS) : last
-    await this.#holdStill(signal)
+    await this.lockstep.holdStill(signal)
     return progress.step + 1
   }
 
@@ -331,35 +290,6 @@ export class RunProgress {
       Math.abs(plan.done - this.#rejoinedAt) > this.#tolerance / 2
     )
       this.onLagging?.('slow')
-  }
-
-  /** An all-reduce site needs exactly the others' model. Its download costs them about as much as two steps. */
-  async #holdStill(signal: AbortSignal): Promise<void> {
-    const { clock } = this.#c
-    const { models, roster, pacer, plan } = this
-    // A newcomer does not know the absent sites for which the others wait.
-    const awaitsThird = (peer: PeerId): boolean =>
-      roster.followed().some(site => site.peer === peer && site.report?.wait?.reason === 'away')
-    for (let ms = 0; !signal.aborted && !plan.cut.aborted; ) {
-      const coming = this.#member.membership
-        .peers()
-        .filter(({ peer, state }) =>
-          state === 'training'
-            ? !models.hasAsked(peer) || models.isApart(peer) || awaitsThird(peer)
-            : state === 'joining',
-        )
-      this.#heldMs = new Map(coming.map(({ peer }) => [peer, (this.#heldMs.get(peer) ?? 0) + ms]))
-      const awaited = [...this.#heldMs].filter(([, heldMs]) => heldMs < pacer.awayMs)
-      if (awaited.length === 0) break
-      for (const { peer, state } of coming) if (state === 'training' && !models.hasAsked(peer)) models.check(peer)
-      const sites = awaited.map(([peer]) => roster.named(peer))
-      this.waiting.set({ reason: 'behind', sites, waitedMs: awaited[0]![1], limitMs: pacer.awayMs })
-      const began = clock.now()
-      await roster.news.next(HOLD_LOOK_MS, signal)
-      ms = clock.now() - began
-      this.waits.add('sitesMs', ms)
-    }
-    this.waiting.set(undefined)
   }
 
   onStep(report: StepReport): void {

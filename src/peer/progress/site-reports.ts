@@ -1,7 +1,7 @@
 import * as z from 'zod'
 import type { Clock } from '../../core/clock.ts'
+import { Condition } from '../../core/condition.ts'
 import { withDeadline } from '../../core/deadline.ts'
-import { News } from '../../core/news.ts'
 import { receiveMessage, sendMessage } from '../../network/messages.ts'
 import { Quota } from '../../network/quota.ts'
 import { request } from '../../network/request.ts'
@@ -30,7 +30,7 @@ interface SiteReportsComponents {
 /** Carries site reports on direct streams. Heartbeats would not do: one of them is hundreds of steps of a fast site. */
 export class SiteReports {
   readonly #c: SiteReportsComponents
-  readonly #news: News
+  readonly #changed: Condition
   readonly #quota: Quota
   readonly #stopped = new AbortController()
   readonly #followed = new Map<PeerId, AbortController>()
@@ -40,7 +40,7 @@ export class SiteReports {
 
   constructor(components: SiteReportsComponents) {
     this.#c = components
-    this.#news = new News(components.clock)
+    this.#changed = new Condition(components.clock)
     this.#quota = new Quota(components.clock, { most: 20, ms: 1000 })
   }
 
@@ -58,7 +58,7 @@ export class SiteReports {
   /** Sends this site's report to its followers. */
   publish(): void {
     this.#edition++
-    this.#news.announce()
+    this.#changed.notifyAll()
   }
 
   /** From now on receives the reports of these sites. */
@@ -140,7 +140,7 @@ export class SiteReports {
         const edition = this.#edition
         await send()
         await clock.sleep(MS.least, signal)
-        if (edition === this.#edition) await this.#news.next(MS.most, signal)
+        if (edition === this.#edition) await this.#changed.wait(MS.most, signal)
       }
     } finally {
       if (this.#followers.get(peer) === channel) this.#followers.delete(peer)

@@ -53,7 +53,7 @@ export class CatchUp {
     const { introducer, resumed, hasModel } = this.#init
     await this.#download.awaitHosts(this.#signal)
     await progress.hear(this.#signal)
-    if (this.#init.introducer) progress.requireEqualPlans()
+    if (this.#init.introducer) progress.lockstep.requireEqualPlans()
     if (this.#download.isNewPart) return false
     try {
       return await this.#follow(await this.#findLeaders())

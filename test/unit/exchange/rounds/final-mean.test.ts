@@ -47,7 +47,7 @@ async function inSwarm<T>(ids: readonly string[], task: (swarm: Swarm) => Promis
     const values = Float32Array.from({ length: LENGTH }, () => own.normal())
     const ports = { transport, clock: time, run: 'run', telemetry: { record() {} } }
     const components = { ...ports, others: () => peer.view, recheck() {}, reputation: new Reputation(time) }
-    const mean = new FinalMean(components, { circle: 'all', length: LENGTH })
+    const mean = new FinalMean(components, { group: 'all', length: LENGTH })
     const peer = { id, mean, view: ids.filter(other => other !== id), values }
     await mean.start()
     return peer

@@ -1,7 +1,7 @@
 import type { Clock } from './clock.ts'
 
-/** Wakes those who wait for something to change. */
-export class News {
+/** A condition variable: wakes those who wait for something to change. */
+export class Condition {
   readonly #clock: Pick<Clock, 'sleep'>
   readonly #waiting = new Set<() => void>()
 
@@ -9,12 +9,12 @@ export class News {
     this.#clock = clock
   }
 
-  announce(): void {
+  notifyAll(): void {
     for (const wake of this.#waiting) wake()
   }
 
-  /** Resolves at the next announcement, after `ms`, or when the signal fires. */
-  async next(ms: number, signal: AbortSignal): Promise<void> {
+  /** Resolves at the next notification, after `ms`, or when the signal fires. */
+  async wait(ms: number, signal: AbortSignal): Promise<void> {
     if (signal.aborted) return
     const alarm = new AbortController()
     const wake = (): void => alarm.abort('woken')

@@ -4,31 +4,36 @@ import { rootMeanSquare } from '../../core/vector.ts'
 import type { RefusedPartners } from '../../exchange/aggregation/refused-partners.ts'
 import { FinalMean, type FinalMeanOutcome } from '../../exchange/rounds/final-mean.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
-import type { Circle } from './circles.ts'
+import type { ShardGroup } from './shard-groups.ts'
 
 /** The mean of some shards over the peers that host them. */
-export class CircleMean {
-  readonly #circle: Circle
+export class ShardGroupMean {
+  readonly #group: ShardGroup
   readonly #length: number
   readonly #mean: FinalMean
 
-  constructor(components: SwarmMemberComponents, { membership, reputation }: SwarmMember, circle: Circle, run: string) {
-    this.#circle = circle
-    this.#length = circle.shards.reduce((sum, { length }) => sum + length, 0)
+  constructor(
+    components: SwarmMemberComponents,
+    { membership, reputation }: SwarmMember,
+    group: ShardGroup,
+    run: string,
+  ) {
+    this.#group = group
+    this.#length = group.shards.reduce((sum, { length }) => sum + length, 0)
     this.#mean = new FinalMean(
       {
         ...components,
         run,
-        others: () => circle.finished(),
+        others: () => group.finished(),
         recheck: peers => membership.recheck(peers),
         reputation,
       },
-      { circle: circle.name, length: this.#length },
+      { group: group.name, length: this.#length },
     )
   }
 
   get isPiece(): boolean {
-    return this.#circle.isPiece ?? false
+    return this.#group.isPiece ?? false
   }
 
   start(): Promise<void> {
@@ -40,7 +45,7 @@ export class CircleMean {
   }
 
   exclude(refused: RefusedPartners, signal: AbortSignal): Promise<void> {
-    const peers = this.#circle.finished().filter(peer => refused.has(peer))
+    const peers = this.#group.finished().filter(peer => refused.has(peer))
     return this.#mean.exclude(peers, signal)
   }
 
@@ -50,7 +55,7 @@ export class CircleMean {
     { furthest, weight }: { furthest: number; weight: number | undefined },
     signal: AbortSignal,
   ): Promise<FinalMeanOutcome> {
-    if (this.#circle.finished().length === 0) return { outcome: 'no-partner', peers: 1, members: [], distance: 0 }
+    if (this.#group.finished().length === 0) return { outcome: 'no-partner', peers: 1, members: [], distance: 0 }
     if (this.#length > MOST_IN_MEMORY) collectGarbage() // the last piece's vectors
     const values = new Float32Array(this.#length)
     for (const [offset, part] of this.#parts(values)) await readRange(parameters, offset, part)
@@ -64,7 +69,7 @@ export class CircleMean {
 
   *#parts(values: Float32Array): Generator<[offset: number, values: Float32Array]> {
     let at = 0
-    for (const { offset, length } of this.#circle.shards.toSorted((a, b) => a.offset - b.offset)) {
+    for (const { offset, length } of this.#group.shards.toSorted((a, b) => a.offset - b.offset)) {
       yield [offset, values.subarray(at, at + length)]
       at += length
     }
@@ -76,8 +81,8 @@ export class CircleMean {
  * @returns that failure, or the means that had partners
  */
 export async function takeAll(
-  means: readonly Pick<CircleMean, 'take' | 'isPiece'>[],
-  ...taking: Parameters<CircleMean['take']>
+  means: readonly Pick<ShardGroupMean, 'take' | 'isPiece'>[],
+  ...taking: Parameters<ShardGroupMean['take']>
 ): Promise<{ taken: FinalMeanOutcome[]; failure?: string }> {
   const taken: FinalMeanOutcome[] = []
   for (const mean of means) {

@@ -5,7 +5,7 @@ import { warn } from '../../core/telemetry.ts'
 import type { Barriers } from '../../exchange/averager.ts'
 import type { CommonMean } from '../../exchange/secure/common-mean.ts'
 import { LEAST_MEMBERS } from '../../exchange/secure/round-plan.ts'
-import type { Meeting, SecureAverager, Stance } from '../../exchange/secure/secure-averager.ts'
+import type { Meeting, RemainingWork, SecureAverager } from '../../exchange/secure/secure-averager.ts'
 import type { PeerId } from '../../network/transport.ts'
 import { restoreModel, stateToKeep } from '../checkpoint/model-state.ts'
 import { ENDS_ALONE, type Ending, type FinishSettings } from '../ending/finish.ts'
@@ -22,7 +22,7 @@ const UNMIXED_TURNS = 4
 /** Share of its steps that a site may lose at the end without a warning. */
 const NEGLIGIBLE = 0.1
 
-interface SecureCourseComponents extends SwarmMemberComponents {
+interface SecureRunComponents extends SwarmMemberComponents {
   member: SwarmMember
   progress: RunProgress
   mean: CommonMean
@@ -30,8 +30,8 @@ interface SecureCourseComponents extends SwarmMemberComponents {
 }
 
 /** Takes a site through a secure run: it trains only while enough others do, and ends with their last mean. */
-export class SecureCourse implements Barriers {
-  readonly #c: SecureCourseComponents
+export class SecureRun implements Barriers {
+  readonly #c: SecureRunComponents
   readonly #patienceMs: number
   /** Once no further sum can come: the sites that hold the last one. */
   #holders: readonly PeerId[] | undefined
@@ -43,7 +43,7 @@ export class SecureCourse implements Barriers {
   #warnedAt: number | undefined
 
   /** @param waitTimeout seconds to wait for a group */
-  constructor(components: SecureCourseComponents, waitTimeout: number | undefined) {
+  constructor(components: SecureRunComponents, waitTimeout: number | undefined) {
     this.#c = components
     this.#patienceMs = waitTimeout === undefined ? MS.patience : 1000 * waitTimeout
   }
@@ -67,12 +67,11 @@ export class SecureCourse implements Barriers {
 
   /** After the last step. Rejects with the signal's reason. */
   async finish(init: FinishSettings, signal: AbortSignal): Promise<Ending> {
-    const { member, mean, trainer, telemetry } = this.#c
+    const { member, mean, trainer } = this.#c
     const expectsMean = init.finalMean !== false
     this.#isFinished = true
     await init.save()
-    telemetry.record({ type: 'state', state: 'lingering' })
-    member.membership.update({ state: 'lingering' })
+    member.announceFinished()
     if (expectsMean && !this.#holders)
       await init.recovery.during(interrupted => this.synchronize(0, interrupted), signal)
     signal.throwIfAborted()
@@ -80,7 +79,7 @@ export class SecureCourse implements Barriers {
     if (!mean.values) return { ...ENDS_ALONE, expectsMean }
     await restoreModel(trainer, { ...(await stateToKeep(trainer, undefined)), parameters: mean.values })
     // Also those that left the last round before this site was through. Their results show whether they hold the same.
-    const members = expectsMean ? [...new Set([...(this.#holders ?? []), ...member.circles[0]!.finished()])] : []
+    const members = expectsMean ? [...new Set([...(this.#holders ?? []), ...member.shardGroups[0]!.finished()])] : []
     const isMean = members.length > 1
     if (isMean) await init.evaluate()
     return { ...ENDS_ALONE, expectsMean, members, isMean }
@@ -98,17 +97,17 @@ export class SecureCourse implements Barriers {
     while (!signal.aborted && !this.#holders && !member.isLeftOut) {
       const present = member.membership.hosts(member.hosts[0]!)
       const isEnding =
-        this.#stance().isFinished || present.some(peer => member.membership.get(peer)?.state === 'lingering')
+        this.#remainingWork().isFinished || present.some(peer => member.membership.get(peer)?.state === 'lingering')
       const meeting =
         isEnding || present.length + 1 >= LEAST_MEMBERS
-          ? await this.#averager.meet(() => this.#stance(), signal)
+          ? await this.#averager.meet(() => this.#remainingWork(), signal)
           : undefined
       const positions = meeting?.positions ?? []
       // A round hides why it failed. A trainer that has met NaN says so again.
       if (meeting && positions.length === 0) await this.#c.trainer.snapshot(0, sharedFloats(1))
       if (positions.length > 0) this.#met = positions.map(({ peer }) => peer)
       const training = positions.filter(({ isFinished }) => !isFinished).length
-      if (training >= LEAST_MEMBERS && meeting!.steps > 0 && !this.#stance().isFinished) return
+      if (training >= LEAST_MEMBERS && meeting!.steps > 0 && !this.#remainingWork().isFinished) return
       const isOver = training < Math.min(LEAST_MEMBERS, positions.length) && !positions.some(each => each.awaitsSite)
       if (isOver && meeting!.isSettled) return await this.#end(meeting)
       if (mean.generation !== generation) {
@@ -127,7 +126,7 @@ export class SecureCourse implements Barriers {
     }
   }
 
-  #stance(): Stance {
+  #remainingWork(): RemainingWork {
     const { member, progress, clock } = this.#c
     const { plan, pacer, roster } = progress
     // A dispute keeps a site out of the rounds for some minutes, and it should still get the last mean.

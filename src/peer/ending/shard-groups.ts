@@ -6,17 +6,17 @@ import { sameItems } from '../../network/membership/status.ts'
 import type { PeerId } from '../../network/transport.ts'
 
 /** Shards that the same peers host, which average them together at the end. */
-export interface Circle {
+export interface ShardGroup {
   name: string
   shards: readonly Shard[]
-  /** Whether its mean is worth nothing without that of the other circles. */
+  /** Whether its mean is worth nothing without that of the other groups. */
   isPiece?: boolean
   /** Its other members that are live and have finished the run. */
   finished(): PeerId[]
 }
 
 /** A peer's shards by their hosts: of a model with experts, the trunk and each hosted expert. */
-export function circlesOf(shards: readonly Shard[], membership: Pick<Membership, 'peers'>): Circle[] {
+export function shardGroupsOf(shards: readonly Shard[], membership: Pick<Membership, 'peers'>): ShardGroup[] {
   const finished = (hosts: (theirs: readonly string[]) => boolean) => () =>
     membership
       .peers()
@@ -43,7 +43,7 @@ export const shardsPerPiece = (shards: readonly Shard[]): number =>
   shards.length < MAX_SHARDS ? PIECE.shards : Math.min(PIECE.shards, Math.ceil(PIECE.values / shards[0]!.length))
 
 /** The final mean needs several copies of what it averages, so a large model goes piece by piece. */
-export function inPieces(circle: Circle): Circle[] {
-  const pieces = Map.groupBy(circle.shards, (_, i) => Math.floor(i / shardsPerPiece(circle.shards)))
-  return [...pieces].map(([i, shards]) => ({ ...circle, name: `${circle.name}-${i}`, shards, isPiece: true }))
+export function inPieces(group: ShardGroup): ShardGroup[] {
+  const pieces = Map.groupBy(group.shards, (_, i) => Math.floor(i / shardsPerPiece(group.shards)))
+  return [...pieces].map(([i, shards]) => ({ ...group, name: `${group.name}-${i}`, shards, isPiece: true }))
 }

@@ -1,0 +1,73 @@
+import type { Clock } from '../../core/clock.ts'
+import { MurmurError } from '../../core/errors.ts'
+import type { PeerId } from '../../network/transport.ts'
+import type { Models } from '../recovery/models.ts'
+import type { SwarmMember } from '../swarm-member.ts'
+import type { CurrentWait } from './current-wait.ts'
+import type { Pacer } from './pacer.ts'
+import type { Roster } from './roster.ts'
+import type { SitePlan } from './site-plan.ts'
+import type { WaitTimes } from './wait-times.ts'
+
+const HOLD_LOOK_MS = 100
+
+interface LockstepComponents {
+  clock: Clock
+  member: SwarmMember
+  models: Models
+  plan: SitePlan
+  roster: Roster
+  pacer: Pacer
+  waiting: CurrentWait
+  waits: WaitTimes
+}
+
+/** Keeps the sites of an all-reduce run at one step. */
+export class Lockstep {
+  readonly #c: LockstepComponents
+  /** Milliseconds for which all-reduce has held still for each site that is not level yet. */
+  #heldMs = new Map<PeerId, number>()
+
+  constructor(components: LockstepComponents) {
+    this.#c = components
+  }
+
+  /** Every all-reduce step needs all sites. @throws MurmurError `RUN_MISMATCH` */
+  requireEqualPlans(): void {
+    const { plan, roster, member } = this.#c
+    if (!plan.isOwnLoop || !member.averaging.averager.reduceGradient || plan.steps === undefined) return
+    const planned = roster.followed().filter(({ report }) => report?.plan.steps)
+    const [other] = planned
+    if (!other || planned.some(({ report }) => report!.plan.steps === plan.steps)) return
+    const message = `all-reduce needs the same total_steps= at every site, but this one plans ${plan.steps} and ${roster.named(other.peer).name} ${other.report!.plan.steps}. Make them equal, or use sparse averaging`
+    throw new MurmurError({ code: 'RUN_MISMATCH', message })
+  }
+
+  /** An all-reduce site needs exactly the others' model. Its download costs them about as much as two steps. */
+  async holdStill(signal: AbortSignal): Promise<void> {
+    const { models, roster, pacer, plan, clock, member, waiting, waits } = this.#c
+    // A newcomer does not know the absent sites for which the others wait.
+    const awaitsThird = (peer: PeerId): boolean =>
+      roster.followed().some(site => site.peer === peer && site.report?.wait?.reason === 'away')
+    for (let ms = 0; !signal.aborted && !plan.cut.aborted; ) {
+      const coming = member.membership
+        .peers()
+        .filter(({ peer, state }) =>
+          state === 'training'
+            ? !models.hasAsked(peer) || models.isApart(peer) || awaitsThird(peer)
+            : state === 'joining',
+        )
+      this.#heldMs = new Map(coming.map(({ peer }) => [peer, (this.#heldMs.get(peer) ?? 0) + ms]))
+      const awaited = [...this.#heldMs].filter(([, heldMs]) => heldMs < pacer.awayMs)
+      if (awaited.length === 0) break
+      for (const { peer, state } of coming) if (state === 'training' && !models.hasAsked(peer)) models.check(peer)
+      const sites = awaited.map(([peer]) => roster.named(peer))
+      waiting.set({ reason: 'behind', sites, waitedMs: awaited[0]![1], limitMs: pacer.awayMs })
+      const began = clock.now()
+      await roster.changed.wait(HOLD_LOOK_MS, signal)
+      ms = clock.now() - began
+      waits.add('sitesMs', ms)
+    }
+    waiting.set(undefined)
+  }
+}
