@@ -150,7 +150,7 @@ class TrainingPeer implements Peer {
       this.#meter = new ProgressMeter()
       this.#incidents.onRollback()
     }
-    this.#steering = new Steering(site, init.specification)
+    this.#steering = new Steering({ ...site, writer: this.#writer }, init.specification)
   }
 
   async run(stop: AbortSignal): Promise<number | undefined> {

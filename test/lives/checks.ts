@@ -1,3 +1,4 @@
+import { LOGS } from '../../src/core/log-counts.ts'
 import { median } from '../../src/core/median.ts'
 import { savedProgress } from '../../src/peer/progress/saved-progress.ts'
 import { calmAt, type Fault } from './life.ts'
@@ -144,6 +145,8 @@ const CHECKS: Record<string, (play: Play) => Iterable<string>> = {
     for (const [id, { progress }] of Object.entries(checkpoints)) {
       const text = JSON.stringify(progress)
       if (!savedProgress.safeParse(JSON.parse(text)).success) yield `${id} cannot read its checkpoint`
+      const logs = Object.keys(progress?.version?.counts ?? {}).length
+      if (logs > LOGS.listed) yield `${id} lists ${logs} logs of updates`
       if (text.length > 1000 * Object.keys(life.sites).length) yield `${id} stores ${text.length} bytes of progress`
     }
   },

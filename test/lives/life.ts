@@ -10,7 +10,7 @@ interface Site {
   /** Mb/s. */
   up?: number | undefined
   down?: number | undefined
-  /** Steps that it announces, and after which its loop ends. Never drawn. @default the run's */
+  /** Steps that it announces (0 for none), and after which its loop ends. Never drawn. @default the run's */
   plans?: number
   makes?: number
 }
@@ -18,7 +18,7 @@ interface Site {
 export interface Fault {
   /**
    * `kill` and `stop` end the sites until `to`, when they return in the order given. `late` ones first start at `at`. `firewall`: they
-   * accept no connections. `partition` parts them from the rest, and `cut` from each other.
+   * accept no connections. `partition` parts them from the rest, and `cut` from each other. `reload` is never drawn.
    */
   kind:
     | 'kill'
@@ -31,6 +31,7 @@ export interface Fault {
     | 'leave'
     | 'remove'
     | 'nan'
+    | 'reload'
     | 'rollback'
   sites: string
   at: number

@@ -1,6 +1,6 @@
 import type { Clock } from '../../src/core/clock.ts'
 import { random } from '../../src/core/random.ts'
-import type { ExternalTrainer } from '../../src/peer/external/external-trainer.ts'
+import type { ExternalTrainer, LoopListener } from '../../src/peer/external/external-trainer.ts'
 
 // A loop whose work can be recognized in any model. Every few steps it takes a value that nobody has moved, and raises it.
 
@@ -49,12 +49,15 @@ interface LoopInit {
   steps: number | undefined
   isOver(): boolean
   meetsNaN(): boolean
+  /** Whether it loads the starting model now. */
+  reloads(): boolean
 }
 
 export function markingLoop(init: LoopInit): ExternalTrainer {
   const { site, clock, values, marks, steps } = init
   const gradient = new Float32Array(values.length)
   let mark: Mark | undefined
+  let peer: LoopListener
   let made = 0
   const began = clock.now()
   const differentiate = (): void => {
@@ -73,6 +76,9 @@ export function markingLoop(init: LoopInit): ExternalTrainer {
     plan: { steps, skips: true },
     gradients: true,
     recover() {},
+    connect(listener) {
+      peer = listener
+    },
     read: (offset, into) => into.set(values.subarray(offset, offset + into.length)),
     write(offset, given) {
       values.set(given, offset)
@@ -84,6 +90,11 @@ export function markingLoop(init: LoopInit): ExternalTrainer {
     async run({ from, until, averageGradient }, onStep, signal) {
       for (let step = from + 1; step <= Math.min(until, steps ?? Infinity); step++) {
         if (signal.aborted || init.isOver()) return
+        if (init.reloads()) {
+          values.set(startingModel())
+          mark = undefined
+          return peer.discard('reload')
+        }
         // Alone, a fast site would make thousands of steps, which cost time and show nothing new.
         const isFarAhead = made++ > 40 + (clock.now() - began) / (1000 * init.sustainedSeconds)
         await clock.sleep(1000 * (isFarAhead ? init.sustainedSeconds : init.seconds))

@@ -66,6 +66,7 @@ export class Play {
   /** Faults that keep each site down. */
   readonly #down: Record<string, number> = {}
   readonly #finished = new Set<string>()
+  readonly #reloading = new Set<string>()
   readonly #poisoned = new Set<string>()
 
   constructor(life: Life) {
@@ -161,6 +162,7 @@ export class Play {
       this.#down[id] = (this.#down[id] ?? 0) + by
     }
     if (kind === 'firewall') this.#network.firewall(id)
+    if (kind === 'reload') this.#at(at, () => this.#reloading.add(id))
     if (kind === 'nan') this.#at(at, () => this.#poisoned.add(id))
     if (kind === 'leave' || kind === 'remove') this.#at(at, () => void this.#depart(id, kind))
     if (kind === 'late') hold(1)
@@ -245,8 +247,9 @@ export class Play {
       ...{ site, clock, values, seconds, marks: this.marks, isOver: () => isOver },
       sustainedSeconds: Math.max(seconds, hasDeadline ? 0 : this.slowestStep / 2),
       meetsNaN: () => this.#poisoned.delete(site),
+      reloads: () => this.#reloading.delete(site),
       stepsPerMark: Math.ceil(hasDeadline ? (4 * this.slowestStep) / seconds : 4),
-      steps: hasDeadline ? undefined : (sites[site]!.plans ?? length),
+      steps: hasDeadline ? undefined : (sites[site]!.plans ?? length) || undefined,
     })
     const layout = layoutOfList(tensorListSchema.parse({ tensors: TENSORS }), specification)
     const need = new MemoryNeed({ record() {} }, { specification, layout, free: { memory: 1e12, disk: 1e12 } })

@@ -1,4 +1,6 @@
 import test from 'ava'
+import { LOGS } from '../../src/core/log-counts.ts'
+import { median } from '../../src/core/median.ts'
 import { findingsOf } from '../lives/checks.ts'
 import { drawLife, type Fault, type Life } from '../lives/life.ts'
 import { weightIn } from '../lives/marking-loop.ts'
@@ -90,4 +92,57 @@ test.serial('under all-reduce, a few skipped steps do not make a site missing, b
     const played = await play('all-reduce', [], { sites: { a: { step: 1 }, b: { step: 1, makes } }, length: 20 })
     t.is(played.all('result', 'a')[0]!.missing.length, missing)
   }
+})
+
+const weightsBetween = (played: Play, from: number, to: number): number[] =>
+  played.marks.filter(({ at }) => at > from && at < to).map(mark => weightIn(played.models.b!, mark))
+
+test.serial('a reload under pairwise holds if all sites make it, and is refused otherwise', async t => {
+  const all = await play('pairwise', [{ kind: 'reload', sites: 'abc', at: 40, to: 40 }])
+  t.deepEqual([all.failures, warned(all, 'reload-refused')], [[], ''])
+  t.true(Math.max(...weightsBetween(all, 0, 25)) < 0.02)
+  for (const sites of ['b', 'bc']) {
+    const some = await play('pairwise', [{ kind: 'reload', sites, at: 40, to: 40 }])
+    t.deepEqual([some.failures, warned(some, 'reload-refused').includes('b')], [[], true])
+    t.true(median(weightsBetween(some, 0, 25)) > 0.3)
+  }
+})
+
+test.serial('a restart of loops without a plan keeps the most work', async t => {
+  const free = { step: 1, plans: 0 }
+  const faults: Fault[] = [
+    { kind: 'full-disk', sites: 'bc', at: 25, to: 160 },
+    { kind: 'kill', sites: 'bca', at: 160, to: 165 },
+  ]
+  const played = await play('pairwise', faults, { sites: { a: free, b: free, c: free } })
+  t.true(median(weightsBetween(played, 60, 120)) > 0.3)
+})
+
+test.serial('a secure group that trained apart saves its model before it gives way', async t => {
+  const sites = Object.fromEntries([...'abcdefgh'].map(id => [id, { step: 1 }]))
+  const played = await play('secure', [{ kind: 'partition', sites: 'efgh', at: 20, to: 140 }], { sites })
+  t.deepEqual(findingsOf(played), {})
+  t.regex(warned(played, 'work-given-up'), /^(abcd|efgh)$/)
+})
+
+test.serial('a departure outlasts a crash of all other sites', async t => {
+  const faults: Fault[] = [
+    { kind: 'leave', sites: 'c', at: 34, to: 34 },
+    { kind: 'kill', sites: 'ab', at: 40, to: 42 },
+  ]
+  const played = await play('pairwise', faults, { checkpointEvery: 25 })
+  t.is(warned(played, 'site-dropped'), '')
+})
+
+test.serial('a version stays bounded however often a site restarts', async t => {
+  const usual = { ...LOGS }
+  t.teardown(() => void Object.assign(LOGS, usual))
+  Object.assign(LOGS, { listed: 8, offered: 4 })
+  const faults = Array.from(
+    { length: 10 },
+    (_, i): Fault => ({ kind: 'stop', sites: 'c', at: 25 + 20 * i, to: 27 + 20 * i }),
+  )
+  const played = await play('sparse', faults)
+  t.deepEqual(findingsOf(played), {})
+  t.true(played.checkpoints.a!.progress!.version!.retired!.logs > 0)
 })

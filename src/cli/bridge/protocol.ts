@@ -103,7 +103,7 @@ export type PeerMessage =
   | { type: 'specification'; specification: RunSpecification }
   | { type: 'listening'; run: string; directory: string; invitation: string | null }
   | { type: 'fixed'; data: Record<string, string> }
-  | { type: 'ready'; step: number; gradients?: true; sparse?: true; secure?: true }
+  | { type: 'ready'; step: number; gradients?: true; sparse?: true; pairwise?: true; secure?: true }
   | ({ type: 'model'; id: number; step?: number } & OptimizerNews)
   | { type: 'hold'; id: number }
   | { type: 'proposed' }

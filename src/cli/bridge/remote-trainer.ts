@@ -132,6 +132,7 @@ export class RemoteTrainer implements ExternalTrainer {
       step,
       ...(run?.averagesGradients && { gradients: true }),
       ...(run?.isSparse && { sparse: true }),
+      ...(run?.isPairwise && this.recover && { pairwise: true }),
       ...(run?.isSecure && { secure: true }),
     })
   }

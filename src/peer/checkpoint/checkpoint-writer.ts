@@ -35,6 +35,11 @@ export class CheckpointWriter {
     return this.#c.clock.now() >= this.#dueAt
   }
 
+  /** Something has happened that a crash should not undo. */
+  markDue(): void {
+    this.#dueAt = -Infinity
+  }
+
   get hasTimeForBest(): boolean {
     return this.#c.clock.now() >= this.#nextBestAt
   }
@@ -67,7 +72,7 @@ export class CheckpointWriter {
       step: state.step,
       ...(await pagedStore(checkpoints).write({ ...state, ...(member.hasGoneBack && { replacesNewer: true }) })),
     }))
-    this.#dueAt = start + Math.max(CHECKPOINTS.ms, (clock.now() - start) / CHECKPOINTS.share)
+    this.#dueAt += Math.max(0, (clock.now() - start) / CHECKPOINTS.share - CHECKPOINTS.ms)
     await scorecard.save()
     telemetry.record({ type: 'checkpoint', ...written, ms: clock.now() - start })
     return written.step

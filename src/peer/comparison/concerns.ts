@@ -22,7 +22,7 @@ const WORDS: Record<Concern, { reason: string; text: string }> = {
   },
   reload: {
     reason: 'reload-refused',
-    text: 'the loop loaded other weights, which sparse updates cannot carry, so it got the common model back. To return all sites to an earlier model, use `murmur rollback`',
+    text: 'the loop loaded other weights, which the other sites cannot follow, so it got the common model back. To return all sites to an earlier model, use `murmur rollback`',
   },
 }
 

@@ -104,8 +104,10 @@ export class ExternalHost implements PeerTrainer {
       step: trainer.progress?.step ?? 0,
       read: (offset, into) =>
         this.#turns.run(() => this.#spans.read(offset, into, (own, part) => trainer.read(own, part))),
-      write: (offset, values) =>
-        this.#turns.run(() => this.#spans.write(offset, values, (own, part) => trainer.write(own, part))),
+      write: (offset, values) => {
+        if (offset === 0 && this.#diverged.signal.reason?.details.cause === 'reload') this.#note({ hasReloaded: true })
+        return this.#turns.run(() => this.#spans.write(offset, values, (own, part) => trainer.write(own, part)))
+      },
     }
     const { backend = 'external', plan } = trainer
     const data = { data: 'its own', dataShare: 1, lossTolerance: LOSS_TOLERANCE }
@@ -139,6 +141,7 @@ export class ExternalHost implements PeerTrainer {
     this.#trainer.onReady?.(this.paged.step, {
       averagesGradients: this.#gradient !== undefined,
       isSparse: averaging?.algorithm === 'sparse',
+      isPairwise: averaging?.algorithm === 'pairwise',
       isSecure: averaging !== undefined && 'secure' in averaging && Boolean(averaging.secure),
     })
   }
@@ -149,7 +152,6 @@ export class ExternalHost implements PeerTrainer {
     this.#diverged.abort(
       new MurmurError({ code: 'VALUES_INVALID', message, details: cause === 'nan' ? {} : { cause } }),
     )
-    if (cause === 'reload') this.#note({ hasReloaded: true })
   }
 
   async run(

@@ -67,7 +67,7 @@ interface ExternalSteps {
 /** What a loop may tell its peer at any time. */
 export interface LoopListener {
   note(notes: LoopNotes): void
-  /** Its parameters must not be shared. The peer writes the common model and calls `recover`, or else fails. */
+  /** Its parameters must not be shared. The peer writes the common model and calls `recover`, or else fails. Under `pairwise`, a reload at all sites holds. */
   discard(cause: 'nan' | 'reload'): void
 }
 
@@ -111,7 +111,10 @@ export interface ExternalTrainer extends ExternalModel {
   /** Called before `onReady` with the `data` of the run's fixed tensors, by name. */
   onFixed?(data: Record<string, string>): void
   /** Called once the parameters are those to train from: the swarm's, a checkpoint's, or still its own. */
-  onReady?(step: number, run?: { averagesGradients: boolean; isSparse?: boolean; isSecure?: boolean }): void
+  onReady?(
+    step: number,
+    run?: { averagesGradients: boolean; isSparse?: boolean; isPairwise?: boolean; isSecure?: boolean },
+  ): void
   /** Resets the optimizer, after the peer has written another model. @default NaN ends the peer */
   recover?: (() => void | Promise<void>) | undefined
   /** Called when `mixMoment` has replaced all moments by those of a site that has made these steps. @default they are never replaced */

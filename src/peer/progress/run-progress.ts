@@ -65,6 +65,7 @@ export class RunProgress {
   result: RunResult | undefined
   /** Set for the others to read, when this site has its final model. */
   outcome: SiteReport['result']
+  reloadedAt: SiteReport['reloadedAt']
   /** Whether this site first joined when the run was almost over. */
   isLate = false
   /** Hash of the run's starting model, if this site has had it. */
@@ -434,6 +435,7 @@ export class RunProgress {
       start,
       vitals: this.comparison.vitals,
       diverged: this.#diverged,
+      reloadedAt: this.reloadedAt,
       validation: this.#member.isLeftOut ? undefined : this.#validation,
       stoppedAt,
       isOrdered: this.isOrdered,

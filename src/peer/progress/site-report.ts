@@ -45,6 +45,8 @@ export const siteReport = z.object({
     .optional(),
   /** Only in a request to compare models, and in its answer. */
   model: claimSchema.optional().catch(undefined),
+  /** Where its loop last loaded other weights: a share of the run, or a step where sites train freely. */
+  reloadedAt: z.number().min(0).optional().catch(undefined),
   /** Its latest step with NaN, and whether it went on from the common model. */
   diverged: z
     .object({ step: z.int().min(0), recovers: z.boolean() })

@@ -10,7 +10,7 @@ import { Download } from '../joining/download.ts'
 import { fetchFile } from '../joining/file-protocol.ts'
 import type { SwarmMemberInit } from '../swarm-member.ts'
 import { type AdoptComponents, adopt, giveUp } from './adopt.ts'
-import type { Holder } from './claim.ts'
+import { DILUTING, type Holder } from './claim.ts'
 import { loadOptimizer } from './optimizer-state.ts'
 import { objectionTo } from './vet-model.ts'
 
@@ -19,9 +19,6 @@ const FREE_LAG = { periods: 5, steps: 20 }
 
 /** Milliseconds between two questions whether an all-reduce step is over, and in all. */
 const STEP_MS = { look: 250, most: 60_000 }
-
-/** Share of the others' work below which a returning site takes their model in any case. */
-const DILUTING = 0.8
 
 export interface CatchUpInit extends Pick<SwarmMemberInit, 'specification' | 'introducer' | 'resumed'> {
   /** False if this site's own parameters are of no use. */
@@ -142,7 +139,7 @@ export class CatchUp {
     const hasOwn = hasModel && resumed !== undefined && this.#download.added.length === 0
     const lost = hasOwn && leaders[0] ? progress.models.stepsLostTo(leaders[0].version, leaders) : 0
     const isRollback = (leaders[0]?.version.rollbacks ?? 0) > progress.history.rollbacks
-    const isDoubted = hasOwn && !isRollback && (leaders.length === 1 || this.#goesByLoss)
+    const isDoubted = hasOwn && !isRollback && (leaders.length === 1 || this.#goesByLoss(leaders))
     const own = lost > 0 || isDoubted ? await saveModel(trainer) : undefined
     let parameters: LongSource | undefined
     try {
@@ -173,13 +170,15 @@ export class CatchUp {
     }
   }
 
-  get #goesByLoss(): boolean {
-    return this.#c.progress.pace.mode === 'free' && !this.#c.member.shared
+  /** Whether nothing but their step counters speaks for these sites' model. */
+  #goesByLoss(holders: readonly Holder[]): boolean {
+    const { pace, models } = this.#c.progress
+    return pace.mode === 'free' && !this.#c.member.shared && !holders.some(({ peer }) => models.isApart(peer))
   }
 
   async #passes(theirs: LongSource, own: ModelState, holders: readonly Holder[]): Promise<boolean> {
     const { trainer, telemetry, member, progress } = this.#c
-    const hasOwnData = !this.#goesByLoss
+    const hasOwnData = !this.#goesByLoss(holders)
     const needsProof = hasOwnData && own.step > 0 && member.membership.peers().length > 1
     const objection = await objectionTo(trainer, theirs, { own, hasOwnData, needsProof }, this.#signal).catch(messageOf)
     if (!objection) return true

@@ -1,8 +1,18 @@
 import * as z from 'zod'
-import { modelVersion, outranks, workIn } from '../../core/model-version.ts'
+import { modelVersion, outranks, stepsOf, workIn } from '../../core/model-version.ts'
+import { LEAST_MEMBERS } from '../../exchange/secure/round-plan.ts'
 import type { PeerId } from '../../network/transport.ts'
 
 export const MOST_REFUSED = 16
+
+/** Steps of a site that may not have been counted yet. */
+export const UNCOUNTED = 8
+
+/** Share of another model's work below which a model would dilute it. */
+export const DILUTING = 0.8
+
+/** Steps of each site that a model may lack in any case, where sites train freely. */
+const FREE_STEPS = 64
 
 const lineage = z.string().max(64)
 
@@ -16,6 +26,8 @@ export const claimSchema = z.object({
   tolerance: z.number().min(0).max(1),
   /** Whether it has been level with the other site up to now. */
   wasLevel: z.boolean(),
+  /** Of a site that trains freely on its own data: its model may be far ahead or behind, which only the work in it shows. */
+  hasRestarted: z.boolean().optional(),
   /** Models that failed its check. */
   refuses: z.array(lineage).max(MOST_REFUSED),
   /** Under all-reduce, where models must be equal: of all gradients so far, and whether a step is under way. */
@@ -40,9 +52,21 @@ export interface Holder extends Claim {
 /** Whether averaging the two models sets neither back. */
 export function areLevel(a: Claim, b: Claim): boolean {
   if (a.version.rollbacks !== b.version.rollbacks) return false
-  if (a.lineage === b.lineage || a.version.done === undefined || b.version.done === undefined) return true
+  if (a.lineage === b.lineage) return true
+  if (hasOwnSums(a, b) && hasOwnSums(b, a)) return false
+  if (a.version.done === undefined || b.version.done === undefined)
+    return !(a.hasRestarted || b.hasRestarted) || !(dilutes(a, b) || dilutes(b, a))
   return a.checksum === b.checksum && Math.abs(a.version.done - b.version.done) <= Math.max(a.tolerance, b.tolerance)
 }
+
+/** Whether a group of a secure run has trained `a` without `b`. A round would keep one of their means, and save nothing of the other. */
+function hasOwnSums(a: Claim, b: Claim): boolean {
+  const isAhead = (site: string): boolean => stepsOf(a.version, site) - stepsOf(b.version, site) > UNCOUNTED
+  return a.generation !== undefined && Object.keys(a.version.sites).filter(isAhead).length >= LEAST_MEMBERS
+}
+
+const dilutes = ({ version: a }: Claim, { version: b }: Claim): boolean =>
+  workIn(a) < Math.min(DILUTING * workIn(b), workIn(b) - FREE_STEPS * Object.keys(b.sites).length)
 
 /** The group with the most work. Among about equal ones: the largest, then the furthest. All sites find the same. */
 export function prevailing(groups: readonly (readonly Holder[])[]): Holder[] {

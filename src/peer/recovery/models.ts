@@ -8,7 +8,7 @@ import type { SiteReport } from '../progress/site-report.ts'
 import type { SiteReports } from '../progress/site-reports.ts'
 import type { Pace } from '../specification/sites.ts'
 import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../swarm-member.ts'
-import { areLevel, type Claim, type Holder, MOST_REFUSED, prevailing } from './claim.ts'
+import { areLevel, type Claim, type Holder, MOST_REFUSED, prevailing, UNCOUNTED } from './claim.ts'
 import type { History } from './history.ts'
 
 /** A site that was level with this one so few milliseconds ago has not outworked several sites since. */
@@ -16,9 +16,6 @@ const JUST_NOW_MS = 30_000
 
 /** Of a site's heartbeats while it stays apart: the first ones lead to a survey, and then one in so many. */
 const SURVEYS = { first: 4, every: 8 }
-
-/** Steps of a site that may not have been counted yet. */
-const UNCOUNTED = 8
 
 /** Exchanges with others by which a site's work has arrived through them. */
 const MIXING_EXCHANGES = 16
@@ -56,8 +53,8 @@ export class Models {
   readonly #met = new Map<PeerId, Met | undefined>()
   readonly #asking = new Map<PeerId, Promise<void>>()
   readonly #checking = new Set<PeerId>()
-
-  readonly #levelAt = new Map<PeerId, number>()
+  /** When each site was last level with this one, and `History.newSteps` then. */
+  readonly #levelAt = new Map<PeerId, { time: number; steps: number }>()
   readonly #signal = new AbortController().signal
   #refuses: string[] = []
   /** When this lineage began. */
@@ -91,7 +88,9 @@ export class Models {
   }
 
   claimFor(peer: PeerId): Claim {
-    const { history, member, tolerance } = this.#c
+    const { history, member, tolerance, pace } = this.#c
+    const isFreeGossip =
+      pace.mode === 'free' && pace.sites === 'distinct' && !member.shared && !member.averaging.averager.barriers
     const { lineage, checksum } = this
     return {
       version: history.version,
@@ -99,6 +98,7 @@ export class Models {
       step: member.progress.step,
       tolerance: tolerance(),
       wasLevel: this.#met.get(peer)?.isNear ?? false,
+      ...(isFreeGossip && this.#init.resumed?.progress?.modelVersion && { hasRestarted: true }),
       refuses: this.#refuses,
       ...(checksum !== undefined && { checksum, isStepping: this.isStepping }),
       generation: member.commonMean?.generation,
@@ -214,12 +214,17 @@ export class Models {
 
   /** Steps of all sites that are in this site's model and not in that one. */
   stepsLostTo(version: ModelVersion, holders: readonly Holder[]): number {
-    const own = this.#c.history.version
+    const { version: own, newSteps } = this.#c.history
+    // Whatever a lone site claims, it lacks the steps that this one has made since they were level.
+    const parted = holders.length === 1 ? this.#levelAt.get(holders[0]!.peer) : undefined
     // Steps that were made again after a restart have the same numbers as those of the first time.
     const hasForked = holders.some(({ peer }) => peer in this.#first.sites && !this.#levelAt.has(peer))
     const lost = Object.keys(own.sites).map(site => {
       const common = Math.min(stepsOf(version, site), stepsOf(hasForked ? this.#first : own, site))
-      return stepsOf(own, site) - common
+      return Math.max(
+        stepsOf(own, site) - common,
+        parted && site === this.#c.transport.id ? newSteps - parted.steps : 0,
+      )
     })
     return Math.max(...lost) > UNCOUNTED ? lost.reduce((sum, steps) => sum + steps, 0) : 0
   }
@@ -232,7 +237,7 @@ export class Models {
     if (lone.peer !== transport.id && groups.some(group => group.filter(isRival).length > 1)) {
       if (!hasModel) return false
       const isStranger = !this.#init.resumed && !(lone.peer in history.version.sites)
-      if (isStranger || clock.now() - (this.#levelAt.get(lone.peer) ?? -Infinity) < JUST_NOW_MS) this.refuse(lone)
+      if (isStranger || clock.now() - (this.#levelAt.get(lone.peer)?.time ?? -Infinity) < JUST_NOW_MS) this.refuse(lone)
     }
     const refusing = rivals.filter(({ refuses }) => refuses.includes(lone.lineage))
     return !this.#refuses.includes(lone.lineage) && 2 * refusing.length <= rivals.length
@@ -279,7 +284,7 @@ export class Models {
       rollbacks: 0,
       done: (done && Math.max(done, this.#c.history.done)) || undefined,
     }
-    return { ...own, version, step, lineage: peer.slice(-12), refuses: [], generation: 0 }
+    return { ...own, version, step, lineage: peer.slice(-12), refuses: [], hasRestarted: false, generation: 0 }
   }
 
   #judge(peer: PeerId, claim: Claim): void {
@@ -333,7 +338,7 @@ export class Models {
       return false
     if (member.membership.get(peer)?.state === 'serving') return false // a keeper does not average
     history.credit(peer, stepsOf(met.version, peer) + step - met.step)
-    remember(this.#levelAt, peer, clock.now(), this.#init.specification.limits.peers)
+    remember(this.#levelAt, peer, { time: clock.now(), steps: history.newSteps }, this.#init.specification.limits.peers)
     return true
   }
 }

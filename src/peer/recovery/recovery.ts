@@ -14,6 +14,7 @@ import { runId } from '../specification/run-id.ts'
 import type { SwarmMemberInit } from '../swarm-member.ts'
 import { type AdoptComponents, adopt, giveUp } from './adopt.ts'
 import { CatchUp, type CatchUpInit } from './catch-up.ts'
+import { isJointReload } from './joint-reload.ts'
 import { saveOptimizer } from './optimizer-state.ts'
 
 /** A site that meets NaN more often within so many steps fails. */
@@ -225,10 +226,13 @@ export class Recovery {
       trainer.recover !== undefined &&
       this.#divergedAt.length <= DIVERGENCES.most &&
       (await this.#away('diverged', async () => {
+        const mayKeep = cause === 'reload' && !member.shared && !member.commonMean
+        const keeps = mayKeep && (member.isLeftOut || (await isJointReload(this.#c, signal)))
         const hasCommon =
-          (!member.isLeftOut && (await this.#restoreCommon())) || (await this.#catchUp({ hasModel: false }, signal))
+          !keeps &&
+          ((!member.isLeftOut && (await this.#restoreCommon())) || (await this.#catchUp({ hasModel: false }, signal)))
         if (hasCommon && cause === 'readmission') member.isLeftOut = false
-        if (!hasCommon && cause !== 'readmission') throw error
+        if (!hasCommon && !mayKeep && cause !== 'readmission') throw error
         await trainer.recover?.()
         return hasCommon
       }).then(

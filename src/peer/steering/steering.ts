@@ -1,4 +1,5 @@
 import type { PeerId } from '../../network/transport.ts'
+import type { CheckpointWriter } from '../checkpoint/checkpoint-writer.ts'
 import type { RunProgress } from '../progress/run-progress.ts'
 import type { Departure } from '../progress/site-report.ts'
 import { runId } from '../specification/run-id.ts'
@@ -9,6 +10,7 @@ import { isGenuineDeparture } from './departure.ts'
 interface SteeringComponents extends SwarmMemberComponents {
   member: SwarmMember
   progress: RunProgress
+  writer: CheckpointWriter
 }
 
 /** Carries out at one site what people have decided: the end of the run, a removal, another site's departure. */
@@ -59,6 +61,7 @@ export class Steering {
       if (!roster.get(peer) || roster.get(peer)?.gone) continue
       if (!(await isGenuineDeparture(transport, runId(this.#run), departure))) return
       roster.release(peer, { reason: 'left', signature })
+      this.#c.writer.markDue()
       // One that still runs says so itself.
       if (!member.membership.get(peer)) member.membership.dismiss(peer)
       progress.reports.publish()

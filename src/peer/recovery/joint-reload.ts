@@ -1,0 +1,37 @@
+import type { Site } from '../progress/roster.ts'
+import type { AdoptComponents } from './adopt.ts'
+
+/** Reloads so few steps apart are one. */
+const TOGETHER_STEPS = 3
+
+const LOOK_MS = 250
+
+/**
+ * After this site's loop has loaded other weights: waits until the others have come as far.
+ * @returns whether all of theirs have reloaded too. Otherwise averaging would apply the reload by half
+ */
+export async function isJointReload(
+  { progress, member, clock }: AdoptComponents,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const { plan, roster, reports, pacer } = progress
+  const unit = progress.pace.mode === 'free' ? 'step' : 'done'
+  const at = unit === 'step' ? member.progress.step : plan.done
+  const margin = ({ report }: Site): number =>
+    TOGETHER_STEPS / (unit === 'step' ? 1 : Math.min(plan.stepsPerRun, report?.plan.steps ?? Infinity))
+  const isAwaited = (site: Site): boolean =>
+    site.counts &&
+    member.membership.get(site.peer) !== undefined &&
+    Math.abs((site.report?.reloadedAt ?? Infinity) - at) > margin(site)
+  const hasPassed = (site: Site): boolean =>
+    site.hasFinished || (site.report?.progress?.[unit] ?? 0) > at + margin(site)
+  progress.reloadedAt = at
+  for (const end = clock.now() + pacer.awayMs; clock.now() < end; await clock.sleep(LOOK_MS, signal)) {
+    await Promise.all(roster.sites.filter(isAwaited).map(({ peer }) => reports.swap(peer, signal)))
+    const awaited = roster.sites.filter(isAwaited)
+    if (awaited.length === 0) return true
+    if (awaited.some(hasPassed)) break
+  }
+  progress.reloadedAt = undefined
+  return false
+}
