@@ -26,7 +26,10 @@ export class Incidents {
   readonly #c: IncidentsComponents
   #spike = new LossSpike()
   /** When each peer was last heard, and this site's step then. */
-  readonly #heard = new Map<PeerId, Pick<Status, 'startedAt'> & { at: number; step: number; isLost?: true }>()
+  readonly #heard = new Map<
+    PeerId,
+    Pick<Status, 'startedAt'> & { at: number; step: number; theirStep: number; isLost?: true }
+  >()
   #concerns: ConcernsEvent['concerns'] = []
   #lookedAt = -Infinity
   #healedAt = -Infinity
@@ -52,14 +55,14 @@ export class Incidents {
   }
 
   /** A lost peer that returns without a restart was cut off, or asleep. */
-  onStatus(peer: PeerId, { startedAt }: Status): void {
+  onStatus(peer: PeerId, { startedAt, step: theirStep }: Status): void {
     const { clock, member } = this.#c
     const [before, at] = [this.#heard.get(peer), clock.now()]
-    remember(this.#heard, peer, { startedAt, at, step: member.progress.step }, MOST.peers)
-    // A site's loss on its own classes rises when others' data comes in.
+    remember(this.#heard, peer, { startedAt, at, theirStep, step: member.progress.step }, MOST.peers)
+    // A site's loss on its own classes rises when others' data comes in, whichever side has trained on.
     if (
       (!before || before.isLost || before.startedAt !== startedAt) &&
-      member.progress.step - (before?.step ?? 0) > APART_STEPS &&
+      Math.max(member.progress.step - (before?.step ?? 0), before ? theirStep - before.theirStep : 0) > APART_STEPS &&
       !this.hasSpike
     )
       this.#spike = new LossSpike()
