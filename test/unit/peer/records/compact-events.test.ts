@@ -7,7 +7,7 @@ import { FileLog } from '../../../../src/dashboard/sources/file-log.ts'
 import { RunDirectorySource } from '../../../../src/dashboard/sources/run-directory-source.ts'
 import { EventLog } from '../../../../src/peer/records/event-log.ts'
 import { readEvents } from '../../../../src/peer/records/read-events.ts'
-import { type PeerSummary, summarize } from '../../../../src/peer/records/summary.ts'
+import { type PeerSummary, summarize, tokensPerSecond } from '../../../../src/peer/records/summary.ts'
 import { swarmDirectory } from '../../../support/swarm-events.ts'
 import { exchangeEvent, stepEvent } from './events.ts'
 
@@ -58,7 +58,7 @@ function totalsOf(events: Recorded[]) {
   const summary = events.reduce<PeerSummary | undefined>(summarize, undefined)!
   const { firstTime, step, exchanges, bytesSent, cost, staleness } = summary
   const incidents = events.filter(({ type }) => type === 'incident')
-  return { firstTime, step, exchanges, bytesSent, cost, staleness, incidents }
+  return { firstTime, step, exchanges, bytesSent, cost, staleness, incidents, speed: tokensPerSecond(summary) }
 }
 
 test('a log that reaches its limit keeps its totals, its rare events and its newest', async t => {
