@@ -108,6 +108,11 @@ test.serial('a reload under pairwise holds if all sites make it, and is refused 
   }
 })
 
+test.serial('a lone reload does not hold up a short run', async t => {
+  const played = await play('pairwise', [{ kind: 'reload', sites: 'b', at: 12, to: 12 }], { length: 20 })
+  t.true(played.all('result', 'a')[0]!.at < 45)
+})
+
 test.serial('a restart of loops without a plan keeps the most work', async t => {
   const free = { step: 1, plans: 0 }
   const faults: Fault[] = [

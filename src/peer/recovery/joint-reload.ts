@@ -11,7 +11,7 @@ const LOOK_MS = 250
  * @returns whether all of theirs have reloaded too. Otherwise averaging would apply the reload by half
  */
 export async function isJointReload(
-  { progress, member, clock }: AdoptComponents,
+  { progress, member, clock, transport }: AdoptComponents,
   signal: AbortSignal,
 ): Promise<boolean> {
   const { plan, roster, reports, pacer } = progress
@@ -23,8 +23,11 @@ export async function isJointReload(
     site.counts &&
     member.membership.get(site.peer) !== undefined &&
     Math.abs((site.report?.reloadedAt ?? Infinity) - at) > margin(site)
-  const hasPassed = (site: Site): boolean =>
-    site.hasFinished || (site.report?.progress?.[unit] ?? 0) > at + margin(site)
+  const hasPassed = (site: Site): boolean => {
+    // In a short run, pacing lets it get less far than the margin.
+    const isHeld = site.report?.wait?.sites.some(({ peer }) => peer === transport.id)
+    return site.hasFinished || (site.report?.progress?.[unit] ?? 0) > at + (isHeld ? 0 : margin(site))
+  }
   progress.reloadedAt = at
   for (const end = clock.now() + pacer.awayMs; clock.now() < end; await clock.sleep(LOOK_MS, signal)) {
     await Promise.all(roster.sites.filter(isAwaited).map(({ peer }) => reports.swap(peer, signal)))
