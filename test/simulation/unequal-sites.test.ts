@@ -106,6 +106,12 @@ test('fast sites on slow links wait for exchanges', async t => {
   t.true(run.all('a', 'exchange').length >= 19)
 })
 
+test('two distant sites wait for about one exchange in each twentieth of the run', async t => {
+  const run = await trainSites({ a: { step: 0.05 }, b: { step: 0.05 } }, { steps: 100 }, 150)
+  const { length } = run.all('a', 'exchange')
+  t.true(length >= 17 && length < 35, `${length}`)
+})
+
 test('a late site trains for the rest of the run', async t => {
   const run = await trainSites({ a: {}, b: {}, c: { joins: 10 } })
   endAlike(t, run)

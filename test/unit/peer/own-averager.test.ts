@@ -79,7 +79,8 @@ test('a simulated rule gets its options: with a gain of 1 the example is local S
   const loss = async (rule: object) => (await simulated(rule)).samples.at(-1)!.lossMean
   const local = await loss({ algorithm: 'local-sgd' })
   t.true(Math.abs((await loss({ module: 'gain.mjs', options: { gain: 1 } })) - local) < 1e-4)
-  t.true((await loss({ module: 'gain.mjs' })) < local - 1e-3)
+  const undone = await loss({ module: 'gain.mjs', options: { gain: 0 } })
+  t.true(undone > local + 0.1, 'a gain of 0 undoes the steps')
 })
 
 test('a bug in a rule ends its cell, with the line', async t => {
