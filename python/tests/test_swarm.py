@@ -173,7 +173,8 @@ def test_another_model_is_refused_with_the_first_tensor_that_differs():
         assert "murmur_mesh.join" in murmur("join", founder.invitation, "--listen", LOCAL["listen"], "--no-mdns").stderr
 
 
-@pytest.mark.parametrize(("algorithm", "fault"), [("pairwise", "nan"), ("sparse", "nan"), ("sparse", "reload")])
+@pytest.mark.parametrize("algorithm", ["pairwise", "sparse"])
+@pytest.mark.parametrize("fault", ["nan", "reload"])
 def test_spoilt_weights_never_leave_a_site_which_gets_the_common_model_back(algorithm, fault):
     models = [network(), network()]
     optimizers = [torch.optim.Adam(model.parameters()) for model in models]

@@ -288,7 +288,7 @@ class Swarm:
         training, step_seconds = self._training, time.perf_counter() - self._returned_at
         own, self._accumulated = self._accumulated, _Batches()
         self._steps_by_batches[own.count] += 1
-        has_reloaded = self._take_reload()
+        has_reloaded, is_mid_run = self._take_reload(), self._has_trained
         if not self._has_trained:
             self._wait(Session.may_begin)
             self._has_trained = True
@@ -297,9 +297,9 @@ class Swarm:
         # A loop that does not know its loss passes NaN at every step.
         was_finite, self._was_finite = self._was_finite, math.isfinite(losses)
         if reloads or (was_finite and not self._was_finite):
-            self._vet(has_reloaded=has_reloaded, may_be_nan=not self._was_finite)
+            self._vet(has_reloaded=has_reloaded, may_be_nan=not self._was_finite, is_mid_run=is_mid_run)
         self._has_partners |= self.peers > 1
-        training.reloads.guards_reads = "sparse" in self._turns.known["ready"]
+        training.reloads.guards_reads = any(each in self._turns.known["ready"] for each in ("sparse", "pairwise"))
         now = time.perf_counter()
         measurements = {
             "loss": losses / batches if training.shares_loss and batches else math.nan,
@@ -328,10 +328,11 @@ class Swarm:
         self._training.reloads.note("script")
         return self._training.reloads.is_found() and self._has_partners and self._site.is_leader
 
-    def _vet(self, *, has_reloaded: bool, may_be_nan: bool) -> None:
+    def _vet(self, *, has_reloaded: bool, may_be_nan: bool, is_mid_run: bool = False) -> None:
         """Exchanges weights that must not be shared for the common model."""
         cause = "nan" if may_be_nan and not self._training.is_finite() else None
-        if has_reloaded and "sparse" in self._turns.known["ready"]:
+        ready = self._turns.known["ready"] if has_reloaded else {}
+        if "sparse" in ready or ("pairwise" in ready and is_mid_run):
             cause = cause or "reload"
         elif has_reloaded:
             warn(
