@@ -123,9 +123,12 @@ const CHECKS: Record<string, (play: Play) => Iterable<string>> = {
 
   *'the step follows the model'(play) {
     if (!endsTogether(play) || play.life.hasDeadline || play.life.length < 5000) return
+    // In a large run, the pace is passed on from site to site, and leads add up.
+    const others = Object.keys(play.life.sites).length - 1
+    const hops = others > 8 ? Math.log2(others) : 1
     const reached = (id: string): number => play.life.length * (play.checkpoints[id]?.progress?.stoppedAt ?? 0)
     for (const id of sitesOf(play))
-      if (Math.abs(reached(id) - reached('a')) > LEVEL)
+      if (Math.abs(reached(id) - reached('a')) > hops * LEVEL)
         yield `${id} ends at step ${Math.round(reached(id))} of the run, and a at ${Math.round(reached('a'))}`
   },
 
