@@ -38,5 +38,10 @@ export function sidesOf(views: Views): PeerId[][] {
     if (side) side.push(peer)
     else sides.push([peer])
   }
-  return sides
+  // Sites that were down at the same time also miss each other, but not those that stayed.
+  const isCutOff = (side: PeerId[]): boolean =>
+    side.every(peer =>
+      sides.every(other => other === side || other.some(each => missed(peer, each) && missed(each, peer))),
+    )
+  return sides.every(isCutOff) ? sides : [sides.flat()]
 }
