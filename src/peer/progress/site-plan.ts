@@ -37,6 +37,7 @@ export class SitePlan {
   readonly pace: Pace
   /** Whether the run is measured in time or tokens, and not in steps. */
   readonly #hasDeadline: boolean
+  readonly #isResumed: boolean
   readonly #c: SitePlanComponents
   readonly #run: RunSpecification
   readonly #cut = new AbortController()
@@ -49,6 +50,7 @@ export class SitePlan {
   constructor(components: SitePlanComponents, run: RunSpecification, saved?: SavedProgress) {
     this.#c = components
     this.#run = run
+    this.#isResumed = saved !== undefined
     this.#hasDeadline = (run.time ?? run.tokens) !== undefined
 
     if (saved?.isCut) this.#cut.abort('the run is over')
@@ -146,7 +148,7 @@ export class SitePlan {
   }
 
   /**
-   * Goes on from this share of the run. A running loop cannot skip steps, and spreads its remaining ones over the rest.
+   * Goes on from this share of the run. A running loop spreads its remaining steps over the rest, unless it may have resumed from an old checkpoint.
    * @returns the step to go on from
    */
   moveTo(done: number): number {
@@ -154,7 +156,7 @@ export class SitePlan {
     if (this.cut.aborted || Math.abs(done - this.done) * this.stepsPerRun < ROUNDING) return step()
     const { time } = this.#origin
     const planned = Math.floor(done * (this.steps ?? 0) + ROUNDING)
-    const loopFollows = trainer.description.skipsSteps && (time === undefined || planned < step())
+    const loopFollows = trainer.description.skipsSteps && (time === undefined || this.#isResumed || planned < step())
     const follows = !this.#hasDeadline && (!this.isOwnLoop || loopFollows)
     // Only `begin` starts the clock: a joiner may still have to wait for the founder's quorum.
     const now = time === undefined ? undefined : clock.now()
