@@ -457,6 +457,9 @@ export class RunProgress {
     roster.onReport(peer, report)
     if (isNewPlan) this.#fitPlan()
     this.models.onReport(peer, report)
+    // A site that has yet to follow a rollback is not ahead: this one would repeat all those steps on its own data alone.
+    if (known?.done && (this.models.get(peer)?.version.rollbacks ?? Infinity) < this.history.rollbacks)
+      known.done = Math.min(known.done, this.history.rolledBackTo)
     this.comparison.onReport(peer)
     this.#weights.checkPlans()
     this.deliveries.onReport(peer)

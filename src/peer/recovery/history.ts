@@ -30,6 +30,8 @@ export class History {
   done: number
   /** This site's steps since it started or took a model. */
   newSteps = 0
+  /** `done` when it followed a rollback in this session. */
+  rolledBackTo = 1
   readonly #c: HistoryComponents
   #sites: ModelVersion['sites']
   /** The position before which nothing is known. */
@@ -88,6 +90,7 @@ export class History {
   adopt(version: ModelVersion, done: number, keepsOwn: boolean): void {
     const own = this.version
     this.newSteps = 0
+    if (version.rollbacks > this.rollbacks) this.rolledBackTo = done
     this.rollbacks = version.rollbacks
     this.done = done
     this.#sites = structuredClone(version.sites)
