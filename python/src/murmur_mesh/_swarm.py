@@ -150,7 +150,7 @@ class Swarm:
             warn("all-reduce cannot average this step, which did not call optimizer.step(), as in a CUDA graph")
         self._has_averaged = False
         # A loop that looks at `progress` has had its chance to end by itself.
-        is_overdue = self._turns.order is not None
+        is_overdue = self._is_over()
         self._averages.note()
         self._count_step()
         if self._has_partners and self._site.is_leader:
@@ -219,7 +219,7 @@ class Swarm:
         else:
             self._stop_undoing()
             self._stop()
-        return kind is RunEnded and self._turns.order is not None
+        return kind is RunEnded and self._is_over()
 
     def _replace_earlier(self) -> None:
         """A notebook's cell that is run again finds the swarm of its first run still open."""
@@ -388,7 +388,14 @@ class Swarm:
         warn(f"{self._why_ended()}, so the rest of the {rest} is skipped. The model is saved in {self.directory}")
         raise RunEnded
 
+    def _is_over(self) -> bool:
+        """A loop over a range misses that its step was moved, and would train on alone."""
+        is_through = self._turns.has_moved_step and self.steps >= self._plan.get("steps", math.inf)
+        return is_through or self._turns.order is not None
+
     def _why_ended(self) -> str:
+        if self._turns.order is None:
+            return "This site has skipped to the others' step, and the run is over"
         return "The organizer has ended the run" if self._turns.order == "end" else "This site has left the run"
 
     def _tell(self, message: dict[str, Any]) -> None:

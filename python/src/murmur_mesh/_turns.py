@@ -39,6 +39,8 @@ class Turns:
         self.has_started = False
         self.has_new_optimizer = False
         """Whether the peer has replaced or reset the optimizer's state."""
+        self.has_moved_step = False
+        """Whether the peer has set the step of the running loop."""
         self.steps = 0
         self.known: dict[str, dict[str, Any]] = {}
         self.order: str | None = None
@@ -126,6 +128,7 @@ class Turns:
     def _follow(self, model: dict[str, Any]) -> None:
         """The peer has written another model. Moments that came with it are committed in the next turn."""
         training, steps = self._training, model.get("momentSteps")
+        self.has_moved_step |= self.has_started and "step" in model
         if not (steps or model.get("reset")):
             return
         self.has_new_optimizer = True
