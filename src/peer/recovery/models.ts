@@ -1,4 +1,4 @@
-import { type ModelVersion, outranks, stepsOf } from '../../core/model-version.ts'
+import { type ModelVersion, outranks, stepsOf, workIn } from '../../core/model-version.ts'
 import { remember } from '../../core/remember.ts'
 import { sha256Of } from '../../core/sha256.ts'
 import { isEstablished, type Status } from '../../network/membership/status.ts'
@@ -8,7 +8,7 @@ import type { SiteReport } from '../progress/site-report.ts'
 import type { SiteReports } from '../progress/site-reports.ts'
 import type { Pace } from '../specification/sites.ts'
 import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../swarm-member.ts'
-import { areLevel, type Claim, type Holder, MOST_REFUSED, prevailing, UNCOUNTED } from './claim.ts'
+import { areLevel, type Claim, DILUTING, type Holder, MOST_REFUSED, prevailing, UNCOUNTED } from './claim.ts'
 import type { History } from './history.ts'
 
 /** A site that was level with this one so few milliseconds ago has not outworked several sites since. */
@@ -209,7 +209,9 @@ export class Models {
 
   /** Whether a site holds less work, and not just because it has yet to count this one's latest steps. */
   isOlder({ peer, version }: Holder): boolean {
-    return !this.#levelAt.has(peer) && outranks(this.#c.history.version, version)
+    const lacksCheckpoint =
+      this.#init.resumed && outranks(this.#first, version) && workIn(version) < DILUTING * workIn(this.#first)
+    return lacksCheckpoint || (!this.#levelAt.has(peer) && outranks(this.#c.history.version, version))
   }
 
   /** Steps of all sites that are in this site's model and not in that one. */
