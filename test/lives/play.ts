@@ -137,14 +137,14 @@ export class Play {
       this.#at(at, () => network.partition([sites, Object.keys(this.life.sites).filter(id => !sites.includes(id))]))
       this.#at(to, () => {
         network.heal()
-        // Real peers keep dialling the members in their run directory. The simulated network knows only those of one process.
-        for (const { transport } of this.running.values())
-          for (const id of sites)
-            if (id !== transport.id) transport.dial(`/simulated/${id}`, new AbortController().signal).catch(() => {})
+        this.#redial()
       })
     } else if (kind === 'cut' && sites.length === 2) {
       this.#at(at, () => network.cut(sites[0]!, sites[1]!))
-      this.#at(to, () => network.mend(sites[0]!, sites[1]!))
+      this.#at(to, () => {
+        network.mend(sites[0]!, sites[1]!)
+        this.#redial()
+      })
     } else if (kind === 'rollback')
       this.#at(at / 2, () => {
         const kept = this.checkpoints[sites[0]!]
@@ -155,6 +155,13 @@ export class Play {
           })
       })
     else for (const [i, id] of sites.entries()) this.#planAt(id, { kind, at, to: to + i * STAGGER })
+  }
+
+  /** Real peers keep dialling the members in their run directory. The simulated network knows only those of one process. */
+  #redial(): void {
+    for (const { transport } of this.running.values())
+      for (const id of this.running.keys())
+        if (id !== transport.id) transport.dial(`/simulated/${id}`, new AbortController().signal).catch(() => {})
   }
 
   #planAt(id: string, { kind, at, to }: Omit<Fault, 'sites'>): void {
