@@ -17,6 +17,7 @@ const SEEDS = {
   3120: 'after a partition, a site is level with only one of two others',
   4009: 'sites stop just after a partition, before their updates have crossed',
   4026: 'a site joins all-reduce while the others wait for a third',
+  5196: 'a site that met NaN does not blame its partner at the end',
   5204: 'a resumed site meets NaN before a level one has got its model',
 }
 

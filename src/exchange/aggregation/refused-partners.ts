@@ -30,6 +30,11 @@ export class RefusedPartners {
     return (this.#shards.get(peer)?.size ?? 0) > 0
   }
 
+  /** When this peer's own values were to blame, and have been replaced. */
+  forget(): void {
+    for (const shards of this.#shards.values()) shards.clear()
+  }
+
   note({ partner, shard, outcome }: Pick<ExchangeEvent, 'partner' | 'shard' | 'outcome'>): void {
     const shards = this.#shards.get(partner)
     if (outcome === 'ok') shards?.delete(shard)

@@ -233,6 +233,7 @@ export class Recovery {
           ((!member.isLeftOut && (await this.#restoreCommon())) || (await this.#catchUp({ hasModel: false }, signal)))
         if (hasCommon && cause === 'readmission') member.isLeftOut = false
         if (!hasCommon && !mayKeep && cause !== 'readmission') throw error
+        if (cause !== 'readmission') member.averaging.refused.forget()
         await trainer.recover?.()
         return hasCommon
       }).then(
