@@ -22,6 +22,9 @@ const DIVERGENCES = { most: 3, steps: 100 }
 
 const LOOK_MS = 1000
 
+/** For a site that has missed a probe to answer two more. The others' final mean waits longer than this. */
+const SILENT_MS = 25_000
+
 interface KeptModel {
   parameters: LongSource
   version: ModelVersion
@@ -108,6 +111,7 @@ export class Recovery {
         await wait(interrupted)
         if (interrupted.aborted || !models.areCompared) return
         end ??= clock.now() + pacer.awayMs
+        if (isFirst) await this.#awaitSilent(signal)
         if (isFirst) await abortable(models.survey(), signal)
         if (clock.now() > end || !member.membership.peers().some(isComing)) return
         await clock.sleep(LOOK_MS, signal)
@@ -117,6 +121,18 @@ export class Recovery {
     signal.throwIfAborted()
     this.close()
     await this.#c.checkpoint.idle() // it reads what the ending changes
+  }
+
+  /** A busy site can miss a probe while its heartbeats arrive. It would then be neither awaited nor part of the ending. */
+  async #awaitSilent(signal: AbortSignal): Promise<void> {
+    const { member, progress, clock } = this.#c
+    const { roster, pacer } = progress
+    for (const end = clock.now() + Math.min(SILENT_MS, pacer.awayMs); clock.now() < end; ) {
+      const answering = new Set(member.membership.peers().map(({ peer }) => peer))
+      const due = roster.sites.filter(site => site.counts && site.hasFinished && roster.isPresent(site))
+      if (due.every(({ peer, report }) => answering.has(peer) || report?.result)) return
+      await clock.sleep(LOOK_MS, signal)
+    }
   }
 
   /** From now on, only the ending changes the model. */
