@@ -208,6 +208,7 @@ export class SparseAverager implements Averager, SharedModel {
     })
     this.#publisher.forget()
     this.#state = 'current'
+    this.#steps = 0
     this.#isRefused = false
   }
 

@@ -75,6 +75,8 @@ export class Deliveries {
     const { measure, clock, telemetry, self, publish } = this.#c
     const exact = measure()
     const own = exact && deliverySchema.safeParse({ ...rounded(exact), isLow: exact.delivered < least }).data
+    // After a rollback or a fetched model the measurement begins anew, and lags as at the start.
+    if (!own && this.own) this.#steps = 0
     if (!own) return false
     this.own = own
     this.#renewedAt = clock.now()

@@ -38,6 +38,9 @@ function site(delivered: number) {
   })
   return {
     asked,
+    deliver(share: number) {
+      delivered = share
+    },
     recorded: () => events.flatMap(event => (event.type === 'delivery' ? event.delivery.delivered : [])),
     warnings: () => events.flatMap(event => (event.type === 'warning' ? event.message : [])),
     train(steps: number) {
@@ -63,6 +66,15 @@ test('a starved run warns once after 100 steps, in one line for all sites', t =>
     a.warnings().map(line => /: (.*) Use larger batches/.exec(line)?.[1]),
     ["12% from lab-c, 20% from a. Updates are limited by lab-b's link."],
   )
+})
+
+test('the lag after a rollback is no cause for a warning', t => {
+  const a = site(0.9)
+  for (const share of [0.9, 0.9, 0.9, Number.NaN, 0.2]) {
+    a.deliver(share)
+    a.train(40)
+  }
+  t.deepEqual(a.warnings(), [])
 })
 
 test('less than half is too little only at the end', t => {
