@@ -1,7 +1,7 @@
 import type { SiteLoss } from '../progress/early-stopping.ts'
 
-/** A kept model is worth mentioning if the final one's joint loss is higher by this share. */
-const NOTABLE = 0.02
+/** A kept model is worth mentioning if the final one's joint loss is higher by this share. The sites' own copies vary by less. */
+const NOTABLE = 0.1
 
 /** A kept model's validation loss, by peer id. */
 export type Losses = Record<string, number>
