@@ -135,7 +135,7 @@ class Run:
             "listen": "127.0.0.1:0",
             "mdns": False,
         }
-        options |= {"total_steps": PLANNED, "skip_steps": True, "wait_for": SITES}
+        options |= {"total_steps": PLANNED, "skip_steps": True, "wait_for": SITES, "wait_timeout": "10m"}
         invitation = self.folder / "invitation"
         if site:
             while not (invitation.exists() and invitation.read_text()):
