@@ -12,7 +12,7 @@ import { type ModelState, stateToKeep } from './model-state.ts'
 const CHECKPOINTS = { ms: 300_000, share: 0.05 }
 
 /** Beyond these milliseconds each, writes of the best model get the same share. */
-const QUICK_MS = 1000
+const QUICK_MS = 5000
 
 interface WriterComponents extends SwarmMemberComponents {
   checkpoints: CheckpointStore
