@@ -1,7 +1,7 @@
 import { median } from '../../core/median.ts'
 
 /** Steps: of the median that ignores single bad batches, before the usual loss is known, over which that is averaged, and over which the limit may rise. */
-const STEPS = { recent: 9, least: 20, usual: 50, limit: 500 }
+const STEPS = { recent: 9, least: 40, usual: 50, limit: 500 }
 
 /** A spike exceeds the usual loss by all of these: standard deviations, a share of itself, and a share of its fall so far. */
 const RISE = { deviations: 4, ofUsual: 0.5, ofFall: 0.5 }
