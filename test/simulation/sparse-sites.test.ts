@@ -198,6 +198,6 @@ for (const attack of ['stalling', 'rushing', 'false-moments', 'stale-replay', 's
   test(`${attack} neither splits nor ruins the honest sites`, async t => {
     const run = await train({ ...THREE, d: { attack } })
     endAlike(t, run)
-    t.is(run.warnings('d').includes('updates-clipped'), ['stale-replay', 'scaling'].includes(attack))
+    t.is(run.warnings('d').includes('updates-clipped'), ['stale-replay', 'scaling', 'sign-flip'].includes(attack))
   })
 }
