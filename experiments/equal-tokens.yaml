@@ -5,7 +5,7 @@ question: Does gossip learn as much as synchronous all-reduce from the same toke
 description: >-
   The default model, 0.83 M parameters with a context of 64, on Moby-Dick: four peers on links of 100 Mb/s and 50 ms. Gossip with
   the default settings, the same on a LAN, gossip that sends a hundredth of the bytes of all-reduce, and both with AdamW. Muon has
-  its default learning rates, AdamW the best of those tried (docs/results.md).
+  its default learning rates, AdamW the best of those tried.
 measure: loss at equal tokens
 baseline: all-reduce
 margin: 0.01

@@ -1,5 +1,5 @@
 # Claim: where tokens prefer a peer's own experts, half as many pass copies and half as many updates of the copies are needed, for at
-# most 0.01 nats. The mean meets that for 16 experts without feedback. It does not for eight, nor with feedback (docs/results.md).
+# most 0.01 nats. The mean meets that for 16 experts without feedback. It does not for eight, nor with feedback.
 name: local-preference
 question: Does it cost loss to prefer a peer's own experts, and to update the copies half as often?
 description: >-

@@ -1,6 +1,6 @@
 # Claim: gossip is within 0.01 nats of synchronous all-reduce at equal tokens, with at least 100 times fewer bytes. The model is
 # tiny, and a peer's batch is large for it. Where the batch of one peer is mostly noise, eight of them together learn more from
-# each token, whatever the algorithm (docs/results.md).
+# each token, whatever the algorithm.
 name: sync-vs-gossip
 question: Which algorithm reaches the lowest loss in equal time on links of the internet?
 description: >-

@@ -2,9 +2,9 @@
 
 python hospitals.py heart.csv
 
-The table has the columns site, split (train or test), the features, and label; docs/pytorch.md says how to make
-it from UCI Heart Disease (CC BY 4.0; Janosi, Steinbrunn, Pfisterer and Detrano). Each hospital is a process on this
-machine, and standardizes by its own training rows.
+The table has the columns site, split (train or test), the features, and label; experiments/README.md says how to
+make it from UCI Heart Disease (CC BY 4.0; Janosi, Steinbrunn, Pfisterer and Detrano). Each hospital is a process on
+this machine, and standardizes by its own training rows.
 """
 
 import argparse
