@@ -78,7 +78,7 @@ async function triangle(t: ExecutionContext, topic: string) {
   for (const node of [author, near, far]) await node.dial(relay.getMultiaddrs())
   await near.dial(author.getMultiaddrs())
   const mesh = (node: MurmurNode): number => Reflect.get(node.services.pubsub, 'mesh').get(topic).size
-  await until(async () => mesh(relay) === 3 && mesh(author) === 2)
+  await until(async () => mesh(relay) === 3 && mesh(author) === 2 && mesh(near) === 2 && mesh(far) === 1)
   return { author, relay, near, far, heard }
 }
 
@@ -128,12 +128,13 @@ test.serial('heartbeats get around a connection that has died unnoticed', async 
   const { author, relay, near, far, heard } = await triangle(t, STATUS)
   await far.stop()
   loseAll(author, near)
-  // Leaves the relay one neighbour to draw.
-  ;(Reflect.get(relay.services.pubsub, 'streamsOutbound') as Map<string, unknown>).delete(author.peerId.toString())
-  ;(Reflect.get(relay.services.pubsub, 'mesh') as Map<string, Set<string>>).set(STATUS, new Set(idsOf(near)))
-  await say(author, STATUS, 'hello')
-  await until(async () => heard.near.length > 0)
-  t.deepEqual(heard.near, ['hello'])
+  t.false((await nextForwards(author, relay, STATUS)).includes(near.peerId.toString()))
+  // The relay offers each heartbeat to a random neighbour, so a single one may never arrive.
+  await until(async () => {
+    await say(author, STATUS, 'hello')
+    return heard.near.length > 0
+  })
+  t.is(heard.near[0], 'hello')
 })
 
 test.serial('a small message is one write to the socket, and gets no window update', async t => {
