@@ -9,8 +9,9 @@ const MESSAGES = 25_000
 /**
  * Protocols that open connections of their own, which no network within a process has: TLS for large transfers, and WebRTC between pages
  * (`test/e2e/page-network.test.ts` sends a page offers that make no sense). `detour` and `instance` need two real connections to one peer.
+ * `relay` and `tunnel` carry a libp2p connection, and `member-relay.test.ts` sends them nonsense.
  */
-const ONLY_LIBP2P = ['lane', 'webrtc', 'detour', 'instance']
+const ONLY_LIBP2P = ['lane', 'webrtc', 'detour', 'instance', 'relay', 'tunnel']
 
 test('changed messages over all protocols harm no peer, and nobody believes them', async t => {
   const corpora = await fuzz({ messages: MESSAGES, seed: 'ci', folder: processFolder() })

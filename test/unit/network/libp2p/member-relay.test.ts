@@ -77,3 +77,17 @@ test.serial('a relay is no way to a peer that wants none, or denies the address 
   for (const init of [{ relay: { client: false } }, { admission }])
     await t.throwsAsync(download(t, caller, await member(t, [hub], init)), UNREACHABLE)
 })
+
+test.serial('nonsense on the relay protocols ends its own stream, and the relay goes on', async t => {
+  const hub = await member(t, [], OPEN)
+  const [a, b] = [await member(t, [hub]), await member(t, [hub])]
+  for (const protocol of ['relay', 'tunnel'])
+    for (const text of ['', '[', 'null', '{"target":7}', '{"target":"x"}', '{"peer":"../","address":"x"}'])
+      await t.throwsAsync(
+        request(a.open(hub.id, `/murmuration/${protocol}/1.0.0`, signal), async channel => {
+          await channel.send(new TextEncoder().encode(text), signal)
+          await channel.receive(signal)
+        }),
+      )
+  await download(t, a, b)
+})
