@@ -4,7 +4,7 @@ import type { PeerId } from '../../network/transport.ts'
 import type { Models } from '../recovery/models.ts'
 import type { SwarmMember } from '../swarm-member.ts'
 import type { CurrentWait } from './current-wait.ts'
-import type { Pacer } from './pacer.ts'
+import { NEEDED_MS, type Pacer } from './pacer.ts'
 import type { Roster } from './roster.ts'
 import type { SitePlan } from './site-plan.ts'
 import type { WaitTimes } from './wait-times.ts'
@@ -24,6 +24,8 @@ interface LockstepComponents {
 
 /** Keeps the sites of an all-reduce run at one step. */
 export class Lockstep {
+  /** Whether this site's last step was part of a round. */
+  wasInRound = true
   readonly #c: LockstepComponents
   /** Milliseconds for which all-reduce has held still for each site that is not level yet. */
   #heldMs = new Map<PeerId, number>()
@@ -43,8 +45,25 @@ export class Lockstep {
     throw new MurmurError({ code: 'RUN_MISMATCH', message })
   }
 
+  /** Waits until the next step may begin. @param since when this site was ready for it */
+  async permit(since: number, signal: AbortSignal): Promise<void> {
+    await this.#holdStill(since, signal)
+    if (!this.wasInRound) await this.#keepPace(since, signal)
+  }
+
+  /** A fast site that is excluded from rounds would outwork the group, and its lone model would prevail. It learns of its return only by trying. */
+  async #keepPace(since: number, signal: AbortSignal): Promise<void> {
+    const { roster, plan, clock, waits } = this.#c
+    const began = clock.now()
+    const isAhead = (): boolean =>
+      roster.followed().filter(({ done = 1, hasFinished }) => !hasFinished && done < plan.done).length > 1
+    while (isAhead() && clock.now() - since < NEEDED_MS && !signal.aborted && !plan.cut.aborted)
+      await roster.changed.wait(HOLD_LOOK_MS, signal)
+    waits.add('sitesMs', clock.now() - began)
+  }
+
   /** An all-reduce site needs exactly the others' model. Its download costs them about as much as two steps. */
-  async holdStill(signal: AbortSignal): Promise<void> {
+  async #holdStill(since: number, signal: AbortSignal): Promise<void> {
     const { models, roster, pacer, plan, clock, member, waiting, waits } = this.#c
     // A newcomer does not know the absent sites for which the others wait.
     const awaitsThird = (peer: PeerId): boolean =>
@@ -59,7 +78,7 @@ export class Lockstep {
         )
       this.#heldMs = new Map(coming.map(({ peer }) => [peer, (this.#heldMs.get(peer) ?? 0) + ms]))
       const awaited = [...this.#heldMs].filter(([, heldMs]) => heldMs < pacer.awayMs)
-      if (awaited.length === 0) break
+      if (awaited.length === 0 || pacer.isNeeded(clock.now() - since)) break
       for (const { peer, state } of coming) if (state === 'training' && !models.hasAsked(peer)) models.check(peer)
       const sites = awaited.map(([peer]) => roster.named(peer))
       waiting.set({ reason: 'behind', sites, waitedMs: awaited[0]![1], limitMs: pacer.awayMs })

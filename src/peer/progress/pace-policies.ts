@@ -9,8 +9,8 @@ import type { SiteReport } from './site-report.ts'
 /** A site reports after this share of the run or these steps. Both are well within the lead, or two sites could wait for each other. */
 const REPORTED = { share: 0.002, steps: 8 }
 
-/** A site looks at the others after this share of the run or these steps at the latest, since one may join. */
-const LOOKS = { inRun: 50, steps: 100 }
+/** A site looks at the others after this share of the run, these steps or this time at the latest, since one may join. */
+const LOOKS = { inRun: 50, steps: 100, ms: 10_000 }
 
 /** What differs between the modes of `Pace`. */
 export interface PacePolicy {
@@ -71,4 +71,4 @@ export const PACE_POLICIES: Record<Pace['mode'], (components: PolicyComponents) 
 }
 
 const nextLook = (plan: SitePlan, step: number): number =>
-  step + Math.ceil(Math.min(LOOKS.steps, step + 1, plan.stepsPerRun / LOOKS.inRun))
+  step + Math.ceil(Math.min(LOOKS.steps, step + 1, plan.stepsPerRun / LOOKS.inRun, LOOKS.ms / (plan.stepMs || 1)))

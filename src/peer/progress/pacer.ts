@@ -28,7 +28,7 @@ const NEAR = { share: 0.1, steps: 128 }
 const COMING_MS = 30_000
 
 /** An all-reduce step that another site has begun ends a wait after this long, well before its round would exclude this site. */
-const NEEDED_MS = 12_000
+export const NEEDED_MS = 12_000
 
 const TICK_MS = 500
 
@@ -111,6 +111,13 @@ export class Pacer {
   expected(): Site[] {
     const { roster } = this.#c
     return roster.sites.filter(site => !roster.isPresent(site) && this.#isAwaitedAtEnd(site))
+  }
+
+  /** Whether a wait must end, because another site's all-reduce step needs this one. */
+  isNeeded(waitedMs: number): boolean {
+    const { roster, plan } = this.#c
+    const isStepping = (site: Site): boolean => site.report?.progress?.isStepping === true && !roster.isApart(site)
+    return plan.done < 1 && waitedMs > NEEDED_MS && roster.followed().some(isStepping)
   }
 
   #isAwaitedAtEnd(site: Site): boolean {
@@ -210,10 +217,8 @@ export class Pacer {
 
   /** To wait for a site that most others have given up would only make them wait for this one. */
   #isGivenUp({ peer }: Site, waitedMs: number): boolean {
-    const { roster, plan } = this.#c
-    const others = roster.followed()
-    const isNeeded = plan.done < 1 && others.some(site => site.report?.progress?.isStepping && !roster.isApart(site))
-    if (isNeeded && waitedMs > NEEDED_MS) return true
+    const others = this.#c.roster.followed()
+    if (this.isNeeded(waitedMs)) return true
     return 2 * others.filter(({ report }) => report?.dropped?.includes(peer)).length > others.length
   }
 
@@ -233,7 +238,7 @@ export class Pacer {
       this.#excusedAt.set(site, site.done ?? 0)
       const why = isPresent
         ? 'is too slow to wait for; a run with --time waits for nobody'
-        : 'did not come back in time; --linger sets that time'
+        : `did not ${site.status?.state === 'joining' ? 'finish rejoining' : 'come back'} in time; --linger sets that time`
       warn(telemetry, 'site-dropped', `The run goes on without ${who}, which ${why}`)
       return false
     }

@@ -259,9 +259,10 @@ export class RunProgress {
     if (this.plan.cut.aborted) return Infinity
     const { shared, progress } = this.#member
     if (this.pace.mode !== 'free') this.#keepUp()
+    const since = this.#c.clock.now()
     const last = await this.#policy.permit(signal)
     if (this.models.checksum === undefined) return shared ? Math.min(last, progress.step + FORK_STEPS) : last
-    await this.lockstep.holdStill(signal)
+    await this.lockstep.permit(since, signal)
     return progress.step + 1
   }
 

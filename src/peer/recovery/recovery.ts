@@ -41,7 +41,6 @@ export class Recovery {
   #order: (KeptModel & { resolve(isDone: boolean): void }) | undefined
   #divergedAt: number[] = []
   #isClosed = false
-  #wasInRound = true
 
   constructor(components: AdoptComponents & { checkpoint: SingleFlight }, init: SwarmMemberInit) {
     this.#c = components
@@ -169,7 +168,7 @@ export class Recovery {
 
   /** The averager's, with a note of what each round gave. A site compares anew when it drops out of the rounds, and when it is back. */
   get reduceGradient(): GradientReducer | undefined {
-    const { models } = this.#c.progress
+    const { models, lockstep } = this.#c.progress
     const { reduceGradient, counters } = this.#c.member.averaging.averager
     if (!reduceGradient || models.checksum === undefined) return reduceGradient
     return async (gradient, ...rest) => {
@@ -178,8 +177,8 @@ export class Recovery {
       const sample = Float32Array.from({ length: 1024 }, (_, i) => gradient[Math.floor((i * gradient.length) / 1024)]!)
       models.checksum = (31 * models.checksum! + (fingerprint(sample) % 2 ** 32)) % 2 ** 32
       const wasInRound = counters.ok > ok
-      if (wasInRound !== this.#wasInRound) models.forget()
-      this.#wasInRound = wasInRound
+      if (wasInRound !== lockstep.wasInRound) models.forget()
+      lockstep.wasInRound = wasInRound
     }
   }
 
