@@ -13,6 +13,8 @@ interface Site {
   /** Steps that it announces (0 for none), and after which its loop ends. Never drawn. @default the run's */
   plans?: number
   makes?: number
+  /** Whether it has validation data. Never drawn. */
+  validates?: boolean
 }
 
 export interface Fault {

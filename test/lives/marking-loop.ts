@@ -47,6 +47,7 @@ interface LoopInit {
   sustainedSeconds: number
   stepsPerMark: number
   steps: number | undefined
+  validates: boolean | undefined
   isOver(): boolean
   meetsNaN(): boolean
   /** Whether it loads the starting model now. */
@@ -71,11 +72,16 @@ export function markingLoop(init: LoopInit): ExternalTrainer {
     for (let i = 0; i < PULLED; i++) gradient[i] = values[i]! - TARGET[i]!
     if (init.meetsNaN()) gradient[0] = Number.NaN
   }
+  /** The loss is the number of this site's marks that the model lacks. */
+  const evaluate = async () => ({
+    loss: marks.filter(each => each.site === site && weightIn(values, each) < 0.002).length,
+  })
   return {
     tensors: TENSORS,
     plan: { steps, skips: true },
     gradients: true,
     recover() {},
+    ...(init.validates && { evaluate }),
     connect(listener) {
       peer = listener
     },

@@ -253,6 +253,7 @@ export class Play {
     const loop = markingLoop({
       ...{ site, clock, values, seconds, marks: this.marks, isOver: () => isOver },
       sustainedSeconds: Math.max(seconds, hasDeadline ? 0 : this.slowestStep / 2),
+      validates: sites[site]!.validates,
       meetsNaN: () => this.#poisoned.delete(site),
       reloads: () => this.#reloading.delete(site),
       stepsPerMark: Math.ceil(hasDeadline ? (4 * this.slowestStep) / seconds : 4),

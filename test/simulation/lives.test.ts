@@ -1,6 +1,7 @@
 import test from 'ava'
 import { LOGS } from '../../src/core/log-counts.ts'
 import { median } from '../../src/core/median.ts'
+import { Models } from '../../src/peer/recovery/models.ts'
 import { findingsOf } from '../lives/checks.ts'
 import { drawLife, type Fault, type Life } from '../lives/life.ts'
 import { weightIn } from '../lives/marking-loop.ts'
@@ -19,6 +20,8 @@ const SEEDS = {
   4026: 'a site joins all-reduce while the others wait for a third',
   5196: 'a site that met NaN does not blame its partner at the end',
   5204: 'a resumed site meets NaN before a level one has got its model',
+  5234: 'sites return to all-reduce one by one, while the first is in a step',
+  5409: 'a site with long steps is far behind when a partition heals',
 }
 
 for (const [seed, title] of Object.entries(SEEDS))
@@ -62,6 +65,31 @@ for (const algorithm of ['pairwise', 'sparse', 'all-reduce', 'secure'] as const)
     t.is(played.checkpoints.c!.progress!.modelVersion!.rollbacks, 1)
   })
 }
+
+for (const algorithm of ['pairwise', 'sparse'] as const)
+  test.serial(
+    `${algorithm}: a lone site's step count does not prevail over a group that finds its model worse`,
+    async t => {
+      const { claimFor } = Models.prototype
+      t.teardown(() => void Object.assign(Models.prototype, { claimFor }))
+      Models.prototype.claimFor = function (peer) {
+        const claim = claimFor.call(this, peer)
+        const { a, c } = claim.version.sites
+        if (a && c && c.steps > a.steps + 64) c.steps += 10_000
+        return claim
+      }
+      for (const [validates, losers] of [
+        [false, 'ab'],
+        [true, 'c'],
+      ] as const) {
+        const sites = { a: { step: 1, validates }, b: { step: 1, validates }, c: { step: 0.2 } }
+        const faults: Fault[] = [{ kind: 'partition', sites: 'c', at: 20, to: 220 }]
+        const played = await play(algorithm, faults, { sites, hasSmallStore: true })
+        t.is(warned(played, 'work-given-up'), losers)
+        t.deepEqual(played.models.c, played.models.a)
+      }
+    },
+  )
 
 test.serial('a site that meets NaN goes on, and all hear of it', async t => {
   const played = await play('sparse', [{ kind: 'nan', sites: 'b', at: 20, to: 20 }])

@@ -180,7 +180,13 @@ export class CatchUp {
     const { trainer, telemetry, member, progress } = this.#c
     const hasOwnData = !this.#goesByLoss(holders)
     const needsProof = hasOwnData && own.step > 0 && member.membership.peers().length > 1
-    const objection = await objectionTo(trainer, theirs, { own, hasOwnData, needsProof }, this.#signal).catch(messageOf)
+    const init = {
+      own,
+      hasOwnData,
+      needsProof,
+      isContested: holders.some(({ peer }) => progress.models.hasGoneOnWithout(peer)),
+    }
+    const objection = await objectionTo(trainer, theirs, init, this.#signal).catch(messageOf)
     if (!objection) return true
     await restoreModel(trainer, own)
     this.#signal.throwIfAborted()

@@ -214,6 +214,12 @@ export class Models {
     return lacksCheckpoint || (!this.#levelAt.has(peer) && outranks(this.#c.history.version, version))
   }
 
+  /** Whether this site has trained with others since it was last level with that one, and has lost nothing in a restart. */
+  hasGoneOnWithout(peer: PeerId): boolean {
+    const parted = this.#levelAt.get(peer)?.steps ?? Infinity
+    return this.#levelAt.values().some(({ steps }) => steps - parted > UNCOUNTED)
+  }
+
   /** Steps of all sites that are in this site's model and not in that one. */
   stepsLostTo(version: ModelVersion, holders: readonly Holder[]): number {
     const { version: own, newSteps } = this.#c.history

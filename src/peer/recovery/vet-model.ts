@@ -9,22 +9,32 @@ const CLEARLY = 1.05
 /** Training on from a model keeps this cosine to it, and grows it at most so much. */
 const RELATED = { cosine: 0.2, growth: 10 }
 
+interface VetInit {
+  own: ModelState
+  /** Its own model then fits that data best, so a higher loss alone is no evidence. */
+  hasOwnData: boolean
+  /** Whether an unrelated model that cannot be measured fails. */
+  needsProof: boolean
+  /** Whether a group has trained on without the holder. Its lead is then only in its own step count, so the loss decides. */
+  isContested?: boolean
+}
+
 /**
  * Checks a model for which only its holder vouches. Leaves any parameters in the trainer.
- * @param init `hasOwnData`: its own model then fits that data best, so a higher loss alone is no evidence. `needsProof`: whether a model
- *   that cannot be measured fails
  * @returns what is wrong with it
  */
 export async function objectionTo(
   trainer: PeerTrainer,
   theirs: LongSource,
-  { own, hasOwnData, needsProof }: { own: ModelState; hasOwnData: boolean; needsProof: boolean },
+  { own, hasOwnData, needsProof, isContested }: VetInit,
   signal: AbortSignal,
 ): Promise<string | undefined> {
-  if (hasOwnData && (await areRelated(own.parameters, theirs))) return undefined
+  const isRelated = hasOwnData && (await areRelated(own.parameters, theirs))
+  if (isRelated && !isContested) return undefined
   const before = await lossOf(trainer, own, signal)
   const after = await lossOf(trainer, { ...own, parameters: theirs }, signal)
-  if (before === undefined || after === undefined) return needsProof ? 'they are unrelated to its own' : undefined
+  if (before === undefined || after === undefined)
+    return needsProof && !isRelated ? 'they are unrelated to its own' : undefined
   if (after <= CLEARLY * before + ((hasOwnData && trainer.description.lossTolerance) || 0)) return undefined
   return `the loss on local data is ${after.toFixed(2)} with the swarm's and ${before.toFixed(2)} with its own`
 }
