@@ -93,12 +93,15 @@ const CHECKS: Record<string, (play: Play) => Iterable<string>> = {
     const share = (id: string): number => steps(id) / tolerance(play, id)
     const most = Math.max(...Object.keys(play.life.sites).map(share))
     const isEven = !play.life.hasDeadline && !has(play, 'partition', 'firewall', 'cut')
+    // The others have then trained without it, even if it made up its steps afterwards.
+    const wasDropped = (id: string): boolean =>
+      play.all('warning').some(({ reason, message }) => reason === 'site-dropped' && message.includes(`without ${id} `))
     for (const by of sitesOf(play))
       for (const { id, missing, steps: said } of play.all('report', by).at(-1)?.sites ?? []) {
         const allowed = 0.2 * steps(id) + tolerance(play, id) * play.life.faults.length
         if (Math.abs((said ?? 0) - steps(id)) > allowed)
           yield `${by} reports ${said} steps of ${id}, and holds ${steps(id)}`
-        if (isEven && (missing ? share(id) === most : share(id) < 0.1 * most))
+        if (isEven && (missing ? share(id) === most && !wasDropped(id) : share(id) < 0.1 * most))
           yield `${by} calls ${id} ${missing ?? 'included'}, with ${steps(id)} steps in the model`
       }
   },

@@ -75,7 +75,9 @@ export class Play {
     this.slowestStep = Math.max(...Object.values(sites).map(({ step }) => step))
     // A site that leaves while it is down or cut off tells nobody.
     const lingers = life.faults.some(({ kind }) => kind === 'leave')
-    this.orderAt = calmAt(life) + 50 + (lingers ? LINGER : 0)
+    // A site that returns to a secure run waits for the next round.
+    const recovery = Math.max(50, algorithm === 'secure' ? 15 * this.slowestStep : 0)
+    this.orderAt = calmAt(life) + recovery + (lingers ? LINGER : 0)
     const links = {
       ...createLinks({ kind: 'uniform', latency: 10 }, Object.keys(sites), random(seed)),
       bandwidth: (id: string) => ({ up: 125 * (sites[id]!.up ?? 100), down: 125 * (sites[id]!.down ?? 100) }),
