@@ -28,7 +28,7 @@ class Arm:
 
 
 def arms_of(task: str) -> list[Arm]:
-    """On the slow link, rivals communicate about as much as the time limit allows."""
+    """On the slow link, Flower and torchft run twice: in murmur's time, and with all that the time limit allows."""
     arm, served = partial(Arm, task), SITES + 1
     own = [
         arm("slow", "murmur, sparse", partial(murmur, algorithm="sparse"), is_synchronous=False),
@@ -38,6 +38,8 @@ def arms_of(task: str) -> list[Arm]:
     if task == "digits":
         return [
             *own,
+            # Its one upload and download leave time for a quarter of the steps.
+            arm("slow", "Flower FedAvg, 1 round", partial(fedavg, rounds=1), SGD_RATE, served, STEPS // 4),
             arm("slow", "Flower FedAvg, 4 rounds", partial(fedavg, rounds=4), SGD_RATE, served),
             arm("fast", "Flower FedAvg, 100 rounds", partial(fedavg, rounds=100), SGD_RATE, served),
             arm("none", "pooled data", partial(alone, pooled=True), hosts=1),
@@ -46,6 +48,8 @@ def arms_of(task: str) -> list[Arm]:
         *own,
         arm("slow", "DDP, PowerSGD rank 1", partial(power_sgd, rank=1)),
         arm("fast", "DDP, PowerSGD rank 8", partial(power_sgd, rank=8)),
+        # The link carries each fragment once, while training goes on.
+        arm("slow", "torchft, once", partial(streaming_diloco, every=STEPS, delay=90, local_share=0.8), hosts=served),
         arm("slow", "torchft, every 80", partial(streaming_diloco, every=80, delay=5), hosts=served),
         arm("fast", "torchft, every 20", partial(streaming_diloco, every=20, delay=1), hosts=served),
         arm("none", "alone", alone, hosts=1),

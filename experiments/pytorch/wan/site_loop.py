@@ -116,7 +116,7 @@ def power_sgd(site: Site, *, rank: int) -> None:
     site.finish()
 
 
-def streaming_diloco(site: Site, *, every: int, delay: int) -> None:
+def streaming_diloco(site: Site, *, every: int, delay: int, local_share: float = 0) -> None:
     """torchft, with four fragments. Its quantization needs a GPU.
 
     In runs this short, an outer rate of 1 with momentum 0.5 beats the usual 0.4 and 0.7 with 0.9 on validation data.
@@ -150,9 +150,8 @@ def streaming_diloco(site: Site, *, every: int, delay: int) -> None:
     )
     optimizer, fragments = site.adamw(), list(site.model.parts)
     outer = [torch.optim.SGD(each.parameters(), 1.0, momentum=0.5, nesterov=True) for each in fragments]
-    with DiLoCo(
-        manager, fragments, optimizer, outer, every, pin_memory=False, use_bucketization=True, fragment_sync_delay=delay
-    ):
+    overlap = {"fragment_sync_delay": delay, "fragment_update_alpha": local_share}
+    with DiLoCo(manager, fragments, optimizer, outer, every, pin_memory=False, use_bucketization=True, **overlap):
         site.begin()
         for _ in site.train(site.model, optimizer):
             pass
