@@ -141,8 +141,11 @@ const CHECKS: Record<string, (play: Play) => Iterable<string>> = {
       ['kill', 'stop'].includes(kind) ? sites.length : Number(!['full-disk', 'leave', 'remove'].includes(kind)),
     )
     for (const id of sitesOf(play)) {
-      const count = play.all('state', id).filter(({ state, detail }) => state === 'fetching' && !detail).length
+      const downloads = play.all('state', id).filter(({ state, detail }) => state === 'fetching' && !detail)
       const failed = play.failures.filter(({ site }) => site === id).length
+      // The order to end may find only some all-reduce sites in a step. The others then fetch its result.
+      const missesLast = play.life.algorithm === 'all-reduce' && downloads.some(({ at }) => at > play.orderAt)
+      const count = downloads.length - Number(missesLast)
       if (count - failed > causes.reduce((sum, each) => sum + each, 1)) yield `${id} downloads the model ${count} times`
     }
   },
