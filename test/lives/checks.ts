@@ -129,9 +129,11 @@ const CHECKS: Record<string, (play: Play) => Iterable<string>> = {
     // In a large run, the pace is passed on from site to site, and leads add up.
     const others = Object.keys(play.life.sites).length - 1
     const hops = others > 8 ? Math.log2(others) : 1
+    // Between rounds, a fast site is a period ahead: once when sites compare, and again when the run ends.
+    const inRound = play.life.algorithm === 'secure' ? 20 : 0
     const reached = (id: string): number => play.life.length * (play.checkpoints[id]?.progress?.stoppedAt ?? 0)
     for (const id of sitesOf(play))
-      if (Math.abs(reached(id) - reached('a')) > hops * LEVEL)
+      if (Math.abs(reached(id) - reached('a')) > hops * LEVEL + inRound)
         yield `${id} ends at step ${Math.round(reached(id))} of the run, and a at ${Math.round(reached('a'))}`
   },
 
