@@ -116,14 +116,17 @@ export async function showPeer(
 
 function invitationText({ specification, directory }: Listening, invitation: string): string {
   if (hasSecretAccess()) return `The invitation is in ${runPaths(directory).invitations}`
+  // A placeholder: at a joiner, the file's name is another peer's text.
+  const hasRule = specification.averaging.algorithm === 'module'
   const keywords = [
+    hasRule ? ', rule=rule_file' : '',
     trainsTogether(specification) && specification.time === undefined ? ', total_steps=total_steps' : '',
     specification.sites?.weights === 'examples' ? ', examples=examples' : '',
   ].join('')
   const line =
     specification.model.kind === 'external'
       ? `murmur_mesh.join(model, optimizer, '${invitation}'${keywords})`
-      : `${commandName()} join '${invitation}'`
+      : `${commandName()} join '${invitation}'${hasRule ? ' --rule RULE_FILE' : ''}`
   return `To join from another machine:\n  ${line}`
 }
 

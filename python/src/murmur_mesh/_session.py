@@ -10,8 +10,9 @@ from ._requests import Requests
 
 FIRST_RETRY_SECONDS = 1.0
 LONGEST_RETRY_SECONDS = 60.0
-# With TOPOLOGY_IMPOSSIBLE and NOT_ADMITTED: a new process would fare no better, and the site would train alone.
-FINAL_EXIT_CODES = 17, 28, VALUES_INVALID
+# With MODEL_MISMATCH and MODEL_INVALID (of an averaging rule), TOPOLOGY_IMPOSSIBLE and NOT_ADMITTED:
+# a new process would fare no better, and the site would train alone.
+FINAL_EXIT_CODES = 15, 16, 17, 28, VALUES_INVALID
 
 
 class Session:

@@ -40,11 +40,16 @@ export function locateModule(module: string, folder: string): string {
  * @throws MurmurError `MODEL_MISSING` if it cannot be read, `MODEL_MISMATCH` if it is not the run's
  */
 export function verifyModule({ path, sha256, kind = 'model' }: ModuleFile): string {
-  const found = sha256Of(readModule(path, kind))
+  const content = readModule(path, kind)
+  const found = sha256Of(content)
   if (sha256 === '' || sha256 === found) return found
+  const [ending] = Object.entries({ LF: '\n', CRLF: '\r\n' }).flatMap(([name, end]) =>
+    sha256Of(new TextDecoder().decode(content).replaceAll(/\r?\n/g, end)) === sha256 ? name : [],
+  )
+  const remedy = ending && `save it with ${ending} line endings, and without a byte order mark`
   throw new MurmurError({
     code: 'MODEL_MISMATCH',
-    message: `The ${kind} file ${path} differs from the run's: expected SHA-256 ${sha256}, got ${found}`,
+    message: `The ${kind} file ${path} differs from the run's: ${remedy ?? `expected SHA-256 ${sha256}, got ${found}`}`,
     details: { path, expected: sha256, found },
   })
 }
@@ -71,10 +76,17 @@ export async function importModule(file: ModuleFile): Promise<ModuleExports> {
     return (await import(url.href)) as ModuleExports
   } catch (error) {
     if (error instanceof MurmurError) throw error
-    throw moduleError(file.path, `it cannot be loaded: ${messageOf(error)}`, error, file.kind)
+    throw moduleError(file.path, `it cannot be loaded: ${messageOf(error)}${placeOf(error)}`, error, file.kind)
   } finally {
     hooks.deregister()
   }
+}
+
+/** Node gives the line of a syntax error only for TypeScript. */
+function placeOf(error: unknown): string {
+  if (!(error instanceof SyntaxError)) return ''
+  const line = /^.*:(\d+)\n/.exec(error.stack ?? '')?.[1]
+  return line ? ` (line ${line})` : ' (`node --check` shows the line)'
 }
 
 const ownPackage = new RegExp(`^@tensorflow/|^(murmur-mesh|${FORMER_PACKAGE})$`)

@@ -2,6 +2,7 @@ import { inSlices } from '../../core/in-slices.ts'
 import type { GradientReducer } from '../../core/parameters.ts'
 import { Semaphore } from '../../core/semaphore.ts'
 import { keyDocumentation, seconds } from '../../core/settings/setting.ts'
+import { type Telemetry, warn } from '../../core/telemetry.ts'
 import { addScaled, copyVector, roughSumOfSquares } from '../../core/vector.ts'
 import { requireFinite, requirePlausible } from '../aggregation/plausible.ts'
 import {
@@ -36,6 +37,9 @@ export const OUT_OF_STEP = Symbol('out of step')
 
 /** Members at a barrier give way after one round, so more would only serve one that lies. */
 const GRADIENT_ATTEMPTS = 3
+
+/** Rounds with unusable values after which a peer warns. One may be a member's passing fault. */
+const DISCARDED_ROUNDS = 3
 
 /** What a synchronous algorithm makes of the parameters at a barrier. */
 export interface Mixing {
@@ -74,6 +78,7 @@ class SynchronousAverager implements Averager {
   readonly barriers: Barriers
   readonly reduceGradient?: GradientReducer
   readonly outer?: OuterOptimizer
+  readonly #telemetry: Telemetry
   readonly #hosted: HostedValues
   readonly #rounds: Rounds
   readonly #mixing: Mixing
@@ -85,6 +90,7 @@ class SynchronousAverager implements Averager {
   #isPostponed = false
   /** The step from which barriers are counted. */
   #origin = 0
+  #discarded = 0
 
   constructor(
     components: AveragerComponents,
@@ -92,6 +98,7 @@ class SynchronousAverager implements Averager {
     createMixing: (allocate: Allocate) => Mixing,
   ) {
     this.hosts = components.shards.map(shard => shard.name)
+    this.#telemetry = components.telemetry
     this.#hosted = new HostedValues(components.parameters, components.shards)
     const allocate = () => this.#hosted.allocate()
     this.#own = allocate()
@@ -138,10 +145,21 @@ class SynchronousAverager implements Averager {
     return this.#turns.run(() => this.#average(new AbortController().signal))
   }
 
+  /** A failed round blames no partner, and the final mean would hide that the sites trained alone. */
+  async #runRound(task: (group: PeerGroup) => Promise<number>, signal: AbortSignal): Promise<ExchangeOutcome> {
+    const outcome = await this.#rounds.runRound(task, signal)
+    if ((outcome === 'not-finite' || outcome === 'invalid') && ++this.#discarded === DISCARDED_ROUNDS) {
+      const values = outcome === 'invalid' ? 'invalid or far too large values' : 'NaN or infinity'
+      const message = `Rounds of averaging keep giving ${values}, and are discarded, so this site trains alone. Check the averaging rule and its settings`
+      warn(this.#telemetry, 'rounds-discarded', message)
+    }
+    return outcome
+  }
+
   async #average(signal: AbortSignal): Promise<ExchangeOutcome> {
     await this.#hosted.snapshot(this.#own)
     this.#isPostponed = false
-    const outcome = await this.#rounds.runRound(async group => {
+    const outcome = await this.#runRound(async group => {
       copyVector(this.#values, this.#own)
       this.#isPostponed = (await this.#mixing.mix(group, this.#values)) === OUT_OF_STEP
       return this.#isPostponed ? 0 : subtract(this.#values, this.#own)
@@ -155,7 +173,7 @@ class SynchronousAverager implements Averager {
   async #reduce(reduce: NonNullable<Mixing['reduce']>, gradient: Float32Array, signal: AbortSignal): Promise<void> {
     for (let attempt = 0; attempt < GRADIENT_ATTEMPTS; attempt++) {
       let isOutOfStep = false
-      const outcome = await this.#rounds.runRound(async group => {
+      const outcome = await this.#runRound(async group => {
         this.#hosted.read(gradient, this.#values)
         isOutOfStep = (await reduce(group, this.#values)) === OUT_OF_STEP
         requireFinite(this.#values)

@@ -78,7 +78,9 @@ export function groupTables(group: GroupResult, specification: ReportSpecificati
         ]),
     table('Traffic, idle time and consensus distance', [
       { title: 'bytes per peer and step', cell: arm => mean(arm.bytesPerPeerPerStep, formatBytes) },
-      { title: inUnit(specification, 'bytes per token'), cell: arm => mean(arm.bytesPerToken, formatBytes) },
+      ...(specification.countsSteps
+        ? []
+        : [{ title: 'bytes per token', cell: (arm: ArmResult) => mean(arm.bytesPerToken, formatBytes) }]),
       { title: 'idle', cell: arm => mean(arm.idleShare, formatPercent) },
       { title: 'exchanges', cell: describeExchanges },
       { title: 'staleness, median / 95% / max', cell: describeStaleness },

@@ -6,7 +6,7 @@ import type { ArmResult } from './arm-result.ts'
 /** Share of the time from which a wait is worth a sentence. */
 const NOTABLE = 0.1
 
-/** A sentence for each arm that waited much, with the cause, and for each whose runs or exchanges all failed. */
+/** A sentence for each arm that waited much, with the cause, and for each whose runs or exchanges failed. */
 export function waitNotes({ groups }: Analysis): string[] {
   return groups.flatMap(({ label, arms }) =>
     arms.flatMap(arm => {
@@ -19,7 +19,10 @@ export function waitNotes({ groups }: Analysis): string[] {
 function whyFailed({ complete, failed: [run], exchanges: { ok, failed } }: ArmResult): string | undefined {
   if (run && complete.size === 0) return `failed: ${run.reason}`
   const reasons = Object.keys(failed).filter(reason => !['no-partner', 'cancelled'].includes(reason))
-  return ok === 0 && reasons.length > 0 ? `never averaged: its exchanges ended as ${reasons.join(', ')}.` : undefined
+  if (ok === 0 && reasons.length > 0) return `never averaged: its exchanges ended as ${reasons.join(', ')}.`
+  const discarded = (failed['not-finite'] ?? 0) + (failed.invalid ?? 0)
+  if (discarded === 0) return undefined
+  return `discarded ${discarded} of ${ok + discarded} exchanges, which gave NaN, invalid or far too large values.`
 }
 
 function whyWaited({ complete }: ArmResult): string | undefined {

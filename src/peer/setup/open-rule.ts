@@ -1,3 +1,4 @@
+import { readFile } from 'node:fs/promises'
 import { importModule } from '../../compute/models/load-module.ts'
 import { moduleError } from '../../compute/models/module-error.ts'
 import { messageOf } from '../../core/errors.ts'
@@ -21,6 +22,10 @@ export async function openRule(run: RunSpecification, named: string | undefined)
   const invalid = (problem: string, cause?: unknown): Error => moduleError(path, problem, cause, 'rule')
   const { averager: create } = await importModule({ path, sha256, kind: 'rule' })
   if (typeof create !== 'function') throw invalid('expected it to export a function `averager`')
+  // A misspelt option would leave its default in force, and two arms would tie.
+  const source = await readFile(path, 'utf8')
+  const unknown = Object.keys(options).find(name => !source.includes(name))
+  if (unknown) throw invalid(`it never names the option ${JSON.stringify(unknown)}`)
 
   const lineOf = (error: unknown): string | undefined =>
     error instanceof Error ? error.stack?.match(`sha256=${sha256}:(\\d+)`)?.[1] : undefined

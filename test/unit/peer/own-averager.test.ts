@@ -1,6 +1,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
+import { sha256Of } from '../../../src/core/sha256.ts'
 import { createAverager } from '../../../src/exchange/averaging/registry.ts'
 import { runCell } from '../../../src/experiment/cells/run-cell.ts'
 import { RecordedCells } from '../../../src/experiment/recorded-cells.ts'
@@ -26,7 +27,11 @@ function saved(name: string, content: string): string {
 
 const RULE = example('own-rule.md', 'rule.mjs')
 
-for (const [name, code] of Object.entries({ 'parts.ts': example('averaging.md', 'own-parts.ts'), 'rule.mjs': RULE })) {
+for (const [name, code] of Object.entries({
+  'parts.ts': example('averaging.md', 'own-parts.ts'),
+  'rule.mjs': RULE,
+  'median.mjs': example('own-rule.md', 'median.mjs'),
+})) {
   test(`peers average by the example ${name}, as documented`, async t => {
     const specification = tinySpecification(text, { averaging: { module: name, every: 5 }, steps: 30 })
     const averager = await openRule(specification, saved(name, code))
@@ -57,6 +62,29 @@ test('a rule is loaded only if its user names it and it has the hash of the run'
   const received = await loadSpecification(saved('joined/run.yaml', yaml))
   await t.throwsAsync(openRule(received.specification, received.rule), { code: 'MODEL_MISSING', message: /--rule/ })
 })
+
+test('other line endings and a misspelt option are named', async t => {
+  const run = (averaging: object) => tinySpecification(text, { averaging: { module: 'typo.mjs', ...averaging } })
+  const path = saved('typo.mjs', `\ufeff${RULE.replaceAll('\n', '\r\n')}`)
+  await t.throwsAsync(openRule(run({ sha256: sha256Of(RULE) }), path), { message: /with LF line endings/ })
+  await t.throwsAsync(openRule(run({ options: { gian: 2 } }), path), { message: /never names the option "gian"/ })
+})
+
+for (const value of ['NaN', '1e9'])
+  test(`peers warn of a rule that gives ${value}`, async t => {
+    const specification = tinySpecification(text, { averaging: { module: 'wild.mjs', every: 2 }, steps: 12 })
+    const averager = await openRule(
+      specification,
+      saved(`${value}.mjs`, RULE.replace('next.set(values)', `values[3] = ${value}`)),
+    )
+    const swarm = new SwarmInProcess(t, specification)
+    const peers = [
+      await swarm.add('a', { quorum: 2, averager }),
+      await swarm.add('b', { quorum: 2, averager, partition: 1, dials: ['a'] }),
+    ]
+    await Promise.all(peers.map(({ ended }) => ended))
+    t.true(peers.flatMap(peer => peer.all('warning')).some(({ reason }) => reason === 'rounds-discarded'))
+  })
 
 function experimentOf(...rules: object[]): Experiment {
   const run = {

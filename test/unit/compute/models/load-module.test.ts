@@ -92,7 +92,7 @@ for (const [name, text, message] of [
   ['relative', "import './layers.ts'", /it imports \.\/layers\.ts: a model must be a single file/],
   ['absolute', "import '/etc/layers.ts'", /it imports \/etc\/layers\.ts: a model must be a single file/],
   ['package', "import 'no-such-package'", /cannot be loaded: .*no-such-package/],
-  ['syntax', 'export const = 3', /cannot be loaded: /],
+  ['syntax', '\nexport const = 3', /cannot be loaded: .*\(line 2\)/],
   ['throw', "throw new Error('no luck')", /cannot be loaded: no luck/],
   ['enum', 'export enum Kind { a }', /cannot be loaded: .*enum/],
 ] as const) {
