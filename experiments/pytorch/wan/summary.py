@@ -78,5 +78,5 @@ def draw(results: dict[Arm, Result], path: Path) -> None:
                     markevery=[-1],
                     label=None if seed else arm.name,
                 )
-        axes.legend(loc="lower right", frameon=False)
+        axes.legend(loc="lower right", frameon=False, ncols=1 + len(shown) // 5)
     figure.savefig(path, metadata={"Date": None})
