@@ -1,13 +1,17 @@
 import type { Clock } from '../../core/clock.ts'
 import { DELIVERY_RENEWAL_MS, type Delivery, type SiteDelivery } from '../../core/delivery.ts'
+import { median } from '../../core/median.ts'
 import { type Telemetry, warn } from '../../core/telemetry.ts'
 import type { PeerId } from '../../network/transport.ts'
-import { undeliveredText } from '../records/delivery-text.ts'
+import { undeliveredText, weakLinkText } from '../records/delivery-text.ts'
 import { deliverySchema } from '../records/report-schema.ts'
 import type { Roster, Site } from './roster.ts'
 
 /** Shares that are too little. Delivery lags while a site trains, and most of all in its first steps. */
 const LOW = { atEnd: 0.5, meanwhile: 0.25, afterSteps: 100 }
+
+/** A weak link matters below this delivered share, and this share of the usual density. */
+const WEAK = { delivered: 0.85, density: 0.25 }
 
 interface DeliveriesComponents {
   self: PeerId
@@ -107,8 +111,22 @@ export class Deliveries {
     const { roster, self } = this.#c
     const nameOf = (peer: PeerId): string => roster.named(peer).name
     const others = roster.sites.map(({ peer, report }) => ({ name: nameOf(peer), delivery: report?.delivery }))
-    return undeliveredText([{ name: nameOf(self), delivery: this.own }, ...others], nameOf)
+    const sites = [{ name: nameOf(self), delivery: this.own }, ...others]
+    const weak = this.#steps >= LOW.afterSteps ? weakLink(sites.flatMap(({ delivery }) => delivery ?? [])) : undefined
+    return undeliveredText(sites, nameOf) ?? (weak && weakLinkText(nameOf(weak)))
   }
+}
+
+/** The site whose link limits most sites, or makes its own updates far sparser than theirs. That costs accuracy long before delivery is low. */
+function weakLink(all: readonly Delivery[]): PeerId | undefined {
+  if (all.length < 3) return undefined // either end may be the slow one
+  const usual = median(all.map(({ density }) => density))
+  const limitsMost = (peer: PeerId): boolean =>
+    2 * all.filter(({ limitedBy }) => limitedBy === peer).length > all.length
+  return all.find(
+    ({ limitedBy, delivered, density }) =>
+      limitedBy && delivered < WEAK.delivered && (limitsMost(limitedBy) || density < WEAK.density * usual),
+  )?.limitedBy
 }
 
 function rounded({ density, period, delivered, ...limit }: Delivery): Delivery {

@@ -33,3 +33,6 @@ export function undeliveredText(
     .filter(Boolean)
     .join(' ')
 }
+
+export const weakLinkText = (name: string): string =>
+  `${name}'s link is much slower than the others, which makes the shared model worse for all. ${linkRemedy('sparse')}, or get a faster link.`

@@ -68,6 +68,20 @@ test('a starved run warns once after 100 steps, in one line for all sites', t =>
   )
 })
 
+test('one weak link is named although most of each change arrives', t => {
+  const warnings = (b: object, c: object) => {
+    const a = site(0.95)
+    a.hear('b', { delivered: 0.7, isLow: false, ...b })
+    a.hear('c', { delivered: 0.7, isLow: false, ...c })
+    a.train(200)
+    return a.warnings().join()
+  }
+  t.regex(warnings({}, {}), /^lab-b's link is much slower/)
+  t.regex(warnings({ limitedBy: 'a' }, { limitedBy: 'c', density: 0.00005 }), /^lab-c's link is much slower/)
+  t.is(warnings({ limitedBy: 'a' }, { limitedBy: 'c' }), '')
+  t.is(warnings({ delivered: 0.95 }, { delivered: 0.95 }), '')
+})
+
 test('the lag after a rollback is no cause for a warning', t => {
   const a = site(0.9)
   for (const share of [0.9, 0.9, 0.9, Number.NaN, 0.2]) {
