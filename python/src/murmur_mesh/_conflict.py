@@ -17,6 +17,8 @@ STEPS, EXAMPLES, ROWS = 16, 384, 64
 FIRST_MEASUREMENTS, PAUSE = 12, 200
 # A step keeps this share of the other sites' earlier changes.
 DECAY = 0.97
+# Steps before a measurement in which those changes are followed, at the cost of a copy of the last layer each.
+REMEMBERED = 64
 MOST_OUTPUTS = 4096
 
 
@@ -40,12 +42,13 @@ class Conflict:
     def following(self, *, gradient: bool = False) -> Iterator[None]:
         """Surrounds whatever lets the swarm change the weights, or their gradient."""
         value = None if self._head is None else self._head.weight.grad if gradient else self._head.weight.detach()
-        if value is None:
+        if value is None or self._pause > REMEMBERED:
             yield
             return
         before = value.clone()
         yield
-        self._foreign = self._foreign.to(value.device).add(value - before, alpha=-1 if gradient else 1)
+        with torch.inference_mode():  # allows changes in place, in whichever mode the tensors were made
+            self._foreign = self._foreign.to(value.device).add_(before.sub_(value), alpha=1 if gradient else -1)
 
     def forget(self) -> None:
         self._foreign, self._batch, self._rows = torch.zeros_like(self._foreign), None, []
@@ -59,7 +62,8 @@ class Conflict:
             (inputs, errors), self._batch = self._batch, None
             shifts = inputs.float() @ self._foreign.to(inputs.device).T
             self._rows.append(torch.stack([errors.float(), shifts.float()]))
-        self._foreign = DECAY * self._foreign
+        with torch.inference_mode():
+            self._foreign.mul_(DECAY)
         self._pause -= 1
         if self._layers and has_partners and self._pause <= 0:
             # Unlike a hook on the layer, this one is not copied, pickled or scripted with the model.
