@@ -71,7 +71,7 @@ test('what cannot be shown is reported in one line', async t => {
     [['dashboard', `${folder}/nowhere`], 31, /^murmur: Could not open .*nowhere/],
     [['status', '/ip4/127.0.0.1/tcp/1'], 20, /^murmur: .*\/ip4\/127\.0\.0\.1\/tcp\/1/],
     [['dashboard', '--port', '70000'], 2, /^murmur: .*--port/],
-    [['start', '--dashboard', 'run.yaml'], 2, /^murmur: .*--dashboard/],
+    [['start', '--dashboard', '70000'], 2, /^murmur: .*--dashboard/],
   ]
   for (const [args, code, message] of cases) {
     const ended = await spawnMurmur(t, args, { cwd: folder }).ended
