@@ -111,6 +111,14 @@ test('a simulated rule gets its options: with a gain of 1 the example is local S
   t.true(undone > local + 0.1, 'a gain of 0 undoes the steps')
 })
 
+test('the documented median of two sites is their mean', async t => {
+  saved('middle.mjs', example('own-rule.md', 'median.mjs'))
+  const loss = async (rule: object) => (await simulated(rule)).samples.at(-1)!.lossMean
+  // Trims nothing from two, and sends the same messages.
+  const mean = await loss({ algorithm: 'local-sgd', aggregation: 'trimmed-mean' })
+  t.true(Math.abs((await loss({ module: 'middle.mjs' })) - mean) < 1e-4)
+})
+
 test('a bug in a rule ends its cell, with the line', async t => {
   saved('bug.mjs', RULE.replace('next.set', 'nxet.set'))
   t.regex((await simulated({ module: 'bug.mjs' })).reason!, /bug\.mjs: line 13 failed: nxet is not defined/)
