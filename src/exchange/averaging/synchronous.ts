@@ -150,7 +150,7 @@ class SynchronousAverager implements Averager {
     const outcome = await this.#rounds.runRound(task, signal)
     if ((outcome === 'not-finite' || outcome === 'invalid') && ++this.#discarded === DISCARDED_ROUNDS) {
       const values = outcome === 'invalid' ? 'invalid or far too large values' : 'NaN or infinity'
-      const message = `Rounds of averaging keep giving ${values}, and are discarded, so this site trains alone. Check the averaging rule and its settings`
+      const message = `${DISCARDED_ROUNDS} rounds of averaging were discarded, the last for ${values}. If that goes on, this site trains alone. Check the averaging rule and its settings`
       warn(this.#telemetry, 'rounds-discarded', message)
     }
     return outcome
