@@ -865,3 +865,175 @@ export function accumulateUnsent(unsent: usize, change: usize, count: i32, kept:
     change += 4
   }
 }
+
+/** See src/exchange/sparse/unsent.ts. `count` is a multiple of eight. */
+export function narrowUnsent(values: usize, into: usize, count: i32, added: i32): void {
+  const dither = i32x4.splat(added)
+  for (let i = 0; i < count; i += 8) {
+    const low = i32x4.shr_u(i32x4.add(v128.load(values + 4 * i), dither), 16)
+    const high = i32x4.shr_u(i32x4.add(v128.load(values + 4 * i, 16), dither), 16)
+    v128.store(into + 2 * i, i16x8.narrow_i32x4_u(low, high))
+  }
+}
+
+/** See src/exchange/sums/packed-integers.ts. `count` is a multiple of 4. */
+export function packRounded(
+  values: usize,
+  words: usize,
+  count: i32,
+  factor: f32,
+  limit: f32,
+  shift: i32,
+  keep: f32,
+  unit: f32,
+): f32 {
+  const factors = f32x4.splat(factor)
+  const highs = f32x4.splat(limit)
+  const lows = f32x4.splat(-limit)
+  const keeps = f32x4.splat(keep)
+  const units = f32x4.splat(unit)
+  const rounders = f32x4.splat(rounder)
+  const unsigned = i32x4.splat(magnitudes)
+  let most = f32x4.splat(0)
+  for (let at: usize = 0; at < <usize>count * 4; at += 16) {
+    const four = v128.load(values + at)
+    const rounded = f32x4.add(f32x4.pmax(lows, f32x4.pmin(highs, f32x4.mul(four, factors))), rounders)
+    most = f32x4.pmax(most, v128.and(four, unsigned))
+    v128.store(words + at, i32x4.add(v128.load(words + at), i32x4.shl(i32x4.sub(rounded, rounders), shift)))
+    v128.store(values + at, f32x4.sub(f32x4.mul(keeps, four), f32x4.mul(f32x4.sub(rounded, rounders), units)))
+  }
+  const front = max<f32>(f32x4.extract_lane(most, 0), f32x4.extract_lane(most, 1))
+  return max<f32>(front, max<f32>(f32x4.extract_lane(most, 2), f32x4.extract_lane(most, 3)))
+}
+
+/** See src/exchange/sums/packed-integers.ts. `count` is a multiple of 4. */
+export function unpackLowest(words: usize, into: usize, count: i32, bits: i32, unit: f32): void {
+  const units = f32x4.splat(unit)
+  for (let at: usize = 0; at < <usize>count * 4; at += 16) {
+    const four = v128.load(words + at)
+    const lowest = i32x4.shr_s(i32x4.shl(four, 32 - bits), 32 - bits)
+    v128.store(words + at, i32x4.shr_s(i32x4.sub(four, lowest), bits))
+    v128.store(into + at, f32x4.mul(f32x4.convert_i32x4_s(lowest), units))
+  }
+}
+
+/** See src/exchange/power-sgd/matrix.ts. `byRow` and `byTerm` are the strides of `a`. */
+export function addProduct(
+  target: usize,
+  rows: i32,
+  columns: i32,
+  a: usize,
+  byRow: i32,
+  byTerm: i32,
+  b: usize,
+  terms: i32,
+): void {
+  const width = <usize>columns * 4
+  const down = <usize>byRow * 4
+  const along = <usize>byTerm * 4
+  while (rows > 0) {
+    const height = rows >= 4 ? 4 : 1
+    let tiled: usize = 0
+    for (; height === 4 && tiled + 32 <= width; tiled += 32)
+      addTile(target + tiled, width, a, down, along, b + tiled, terms)
+    for (let row = 0; row < height; row++) {
+      addRowProduct(target, tiled, width, a, along, b, terms)
+      target += width
+      a += down
+    }
+    rows -= height
+  }
+}
+
+/** Four rows of eight values, which stay in registers. */
+function addTile(target: usize, width: usize, a: usize, down: usize, along: usize, b: usize, terms: i32): void {
+  let left0 = v128.load(target)
+  let right0 = v128.load(target, 16)
+  let left1 = v128.load(target + width)
+  let right1 = v128.load(target + width, 16)
+  let left2 = v128.load(target + 2 * width)
+  let right2 = v128.load(target + 2 * width, 16)
+  let left3 = v128.load(target + 3 * width)
+  let right3 = v128.load(target + 3 * width, 16)
+  for (; terms > 0; terms--) {
+    const left = v128.load(b)
+    const right = v128.load(b, 16)
+    let factor = v128.load32_splat(a)
+    left0 = f32x4.add(left0, f32x4.mul(factor, left))
+    right0 = f32x4.add(right0, f32x4.mul(factor, right))
+    factor = v128.load32_splat(a + down)
+    left1 = f32x4.add(left1, f32x4.mul(factor, left))
+    right1 = f32x4.add(right1, f32x4.mul(factor, right))
+    factor = v128.load32_splat(a + 2 * down)
+    left2 = f32x4.add(left2, f32x4.mul(factor, left))
+    right2 = f32x4.add(right2, f32x4.mul(factor, right))
+    factor = v128.load32_splat(a + 3 * down)
+    left3 = f32x4.add(left3, f32x4.mul(factor, left))
+    right3 = f32x4.add(right3, f32x4.mul(factor, right))
+    a += along
+    b += width
+  }
+  v128.store(target, left0)
+  v128.store(target, right0, 16)
+  v128.store(target + width, left1)
+  v128.store(target + width, right1, 16)
+  v128.store(target + 2 * width, left2)
+  v128.store(target + 2 * width, right2, 16)
+  v128.store(target + 3 * width, left3)
+  v128.store(target + 3 * width, right3, 16)
+}
+
+/** One row, from the byte `at` on. */
+function addRowProduct(row: usize, at: usize, width: usize, a: usize, along: usize, b: usize, terms: i32): void {
+  for (; at + 16 <= width; at += 16) {
+    let sums = v128.load(row + at)
+    for (let k: usize = 0; k < <usize>terms; k++)
+      sums = f32x4.add(sums, f32x4.mul(v128.load32_splat(a + k * along), v128.load(b + k * width + at)))
+    v128.store(row + at, sums)
+  }
+  for (; at < width; at += 4) {
+    let sum = load<f32>(row + at)
+    for (let k: usize = 0; k < <usize>terms; k++) sum += load<f32>(a + k * along) * load<f32>(b + k * width + at)
+    store<f32>(row + at, sum)
+  }
+}
+
+/** See src/exchange/power-sgd/matrix.ts. */
+export function scaleRowsAndColumns(matrix: usize, rows: i32, columns: i32, factors: usize): void {
+  const width = <usize>columns * 4
+  for (let row = factors + width; rows > 0; rows--) {
+    const ofRow = v128.load32_splat(row)
+    let at: usize = 0
+    for (; at + 16 <= width; at += 16)
+      v128.store(matrix + at, f32x4.mul(v128.load(matrix + at), f32x4.mul(v128.load(factors + at), ofRow)))
+    for (; at < width; at += 4)
+      store<f32>(matrix + at, load<f32>(matrix + at) * (load<f32>(factors + at) * load<f32>(row)))
+    matrix += width
+    row += 4
+  }
+}
+
+/** See src/exchange/power-sgd/matrix.ts. */
+export function addSquares(matrix: usize, rows: i32, columns: i32, sums: usize): void {
+  const width = <usize>columns * 4
+  for (let row = sums + width; rows > 0; rows--) {
+    let lanes = f32x4.splat(0)
+    let at: usize = 0
+    for (; at + 16 <= width; at += 16) {
+      const four = v128.load(matrix + at)
+      const squares = f32x4.mul(four, four)
+      lanes = f32x4.add(lanes, squares)
+      v128.store(sums + at, f32x4.add(v128.load(sums + at), squares))
+    }
+    let first = f32x4.extract_lane(lanes, 0)
+    for (; at < width; at += 4) {
+      const square = load<f32>(matrix + at) * load<f32>(matrix + at)
+      first += square
+      store<f32>(sums + at, load<f32>(sums + at) + square)
+    }
+    const front = load<f32>(row) + first + f32x4.extract_lane(lanes, 1)
+    store<f32>(row, front + f32x4.extract_lane(lanes, 2) + f32x4.extract_lane(lanes, 3))
+    matrix += width
+    row += 4
+  }
+}

@@ -21,6 +21,8 @@ export type ErrorCode =
   | 'PEER_UNREACHABLE' // no peer answered at the invitation's addresses
   | 'BUSY' // all peers that could do it have no room now; `details.retryAfter` says in how many seconds they may
   | 'RUN_MISMATCH' // the run differs from the expected one, or from the one in the run directory
+  | 'TERMS_REFUSED' // the run's settings are not those that this site agreed to
+  | 'PRIVACY_SPENT' // earlier rounds left too little of the privacy budget for this one
   | 'PROTOCOL_MISMATCH' // the other peer uses another protocol version
   | 'STATE_UNAVAILABLE' // no live peer could transfer its parameters
   | 'CHECKPOINT_INVALID' // truncated, modified or of another model

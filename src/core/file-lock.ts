@@ -133,6 +133,7 @@ async function isLive(path: string, found: LockFile, signal?: AbortSignal): Prom
 function endIfLost(path: string, text: string): () => void {
   let looked = Date.now()
   let isSuspect = false
+  let isReading = false
   const timer = setInterval(() => {
     const wasPaused = Date.now() - looked > SHORTEST_WATCH_MS
     looked = Date.now()
@@ -142,12 +143,19 @@ function endIfLost(path: string, text: string): () => void {
       const message = `Another process took over ${dirname(path)} while this one was paused or cut off from it, so this one stops without saving: run only one of them`
       throw new MurmurError({ code: 'STORAGE_FAILED', message, details: { path } })
     }
-    read(path).then(
-      found => {
-        isSuspect = found !== undefined && found.text !== text
-      },
-      () => {}, // the next look may succeed
-    )
+    // While a file server pauses, each further read would hold another of libuv's four threads.
+    if (isReading) return
+    isReading = true
+    void read(path)
+      .then(
+        found => {
+          isSuspect = found !== undefined && found.text !== text
+        },
+        () => {}, // the next look may succeed
+      )
+      .finally(() => {
+        isReading = false
+      })
   }, RENEWAL_MS).unref()
   return () => clearInterval(timer)
 }

@@ -1,21 +1,42 @@
+import { resolve } from 'node:path'
 import { Worker } from 'node:worker_threads'
 
 /** Milliseconds between two renewals of a lock's modification time. */
 export const RENEWAL_MS = 1000
 
-/** As text, so that the thread loads no module and no bundle needs an entry for it. */
+/** Failed renewals in a row that are reported. One may be a virus scanner's doing. */
+const FAILURES = 3
+
+/**
+ * As text, so that the thread loads no module and no bundle needs an entry for it. It writes the same content again, because only a file's
+ * owner may set its times, and an SMB mount gives all files one fixed owner.
+ */
 const PROGRAM = `
 const fs = require('node:fs')
+const { parentPort } = require('node:worker_threads')
 let locks = []
-require('node:worker_threads').parentPort.on('message', held => (locks = held))
+parentPort.on('message', held => (locks = held))
+function renew({ path, text }) {
+  const file = fs.openSync(path, 'r+')
+  try {
+    if (fs.readFileSync(file, 'utf8') === text) fs.writeSync(file, text, 0)
+  } finally {
+    fs.closeSync(file) // which sends the write to a file server
+  }
+}
 setInterval(() => {
-  for (const { path, text } of locks) {
+  for (const lock of locks) {
     try {
-      if (fs.readFileSync(path, 'utf8') === text) fs.utimesSync(path, new Date(), new Date())
-    } catch {} // the next attempt may succeed
+      renew(lock)
+      lock.failures = 0
+    } catch ({ code }) {
+      lock.failures = (lock.failures ?? 0) + 1
+      if (lock.failures === ${FAILURES}) parentPort.postMessage({ path: lock.path, code })
+    }
   }
 }, ${RENEWAL_MS})`
 
+const listeners = new Map<string, (code: string) => void>()
 const held = new Set<{ path: string; text: string }>()
 let thread: Worker | undefined
 
@@ -26,7 +47,10 @@ let thread: Worker | undefined
 export function keepRenewed(path: string, text: string): () => void {
   const lock = { path, text }
   held.add(lock)
-  thread ??= new Worker(PROGRAM, { eval: true, execArgv: [], env: {}, resourceLimits: { codeRangeSizeMb: 8 } })
+  thread ??= new Worker(PROGRAM, { eval: true, execArgv: [], env: {}, resourceLimits: { codeRangeSizeMb: 8 } }).on(
+    'message',
+    ({ path, code }) => listeners.get(path)?.(code),
+  )
   thread.unref()
   thread.postMessage(held)
   return () => {
@@ -36,4 +60,11 @@ export function keepRenewed(path: string, text: string): () => void {
     void thread?.terminate()
     thread = undefined
   }
+}
+
+/** @param listener gets the system's error code when this lock cannot be renewed @returns a function that removes it */
+export function onRenewalFailure(file: string, listener: (code: string) => void): () => void {
+  const path = resolve(file)
+  listeners.set(path, listener)
+  return () => void listeners.delete(path)
 }

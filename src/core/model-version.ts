@@ -31,9 +31,12 @@ export const modelVersion = z.object({
   done: z.number().min(0).max(1).optional(),
   /** The same in its holder's steps, unless the run has a deadline. Gaps have this unit. */
   position,
-  /** By peer id: its steps in the model, and the latest stretch that it missed. */
+  /** By peer id: its steps in the model, the latest stretch that it missed, and whether a majority is going on without it. */
   sites: z
-    .record(z.string().max(128), z.object({ steps: count, gap: gapSchema.optional().catch(undefined) }))
+    .record(
+      z.string().max(128),
+      z.object({ steps: count, gap: gapSchema.optional().catch(undefined), isLeftBehind: z.boolean().optional() }),
+    )
     .refine(sites => Object.keys(sites).length <= MOST_AUTHORS),
 })
 
@@ -45,6 +48,15 @@ export const stepsOf = ({ sites }: ModelVersion, site: string): number => sites[
 
 export const workIn = ({ sites }: ModelVersion): number =>
   Object.values(sites).reduce((sum, { steps }) => sum + steps, 0)
+
+/** The `later` version, with no more steps than `held` has. */
+export function withStepsOf(held: ModelVersion, later: ModelVersion): ModelVersion {
+  const sites = Object.entries(later.sites).map(([site, entry]) => [
+    site,
+    { ...entry, steps: Math.min(entry.steps, stepsOf(held, site)) },
+  ])
+  return { ...later, sites: Object.fromEntries(sites) }
+}
 
 const onlyIn = (a: ModelVersion, b: ModelVersion): number =>
   Object.keys(a.sites).reduce((sum, site) => sum + Math.max(0, stepsOf(a, site) - stepsOf(b, site)), 0)

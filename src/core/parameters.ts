@@ -65,7 +65,7 @@ export interface Trial {
 
 /**
  * Replaces the gradient of a step by the swarm's average, before clipping and the update. Training waits for it. Never
- * rejects: if the reduction fails, the gradient is unchanged.
+ * rejects: if the reduction fails, the gradient is unchanged, or zero in a secure run.
  * @param step number of local steps finished before
  */
 export type GradientReducer = (

@@ -4,10 +4,15 @@ import { layoutParameters, type ParameterLayout, type TensorSpec } from './layou
 export interface Division {
   kind: 'stage' | 'slice'
   count: number
+  /** Of a base in each stage. @default stages take about equal time */
+  blocks?: readonly number[] | undefined
 }
 
 /** The shard of a stage or slice; of several, the first one. */
 export const partName = (kind: Division['kind'], index: number): string => `${kind}-${index}`
+
+/** Whether this names a whole stage, slice or expert. */
+export const isPart = (name: string): boolean => /^(stage|slice|expert)-\d+$/.test(name)
 
 /** By index. */
 export const partNames = ({ kind, count }: Division): string[] =>

@@ -25,6 +25,9 @@ const PATIENCE = { least: 2000, factor: 8, remembered: 16, mostDoublings: 5 }
 /** A peer is silent that has not answered for so many milliseconds, and for so many times as long as the slowest of the latest answers took. */
 const SILENT = { ms: 500, factor: 2 }
 
+/** Milliseconds in which a peer may take up an invitation. */
+const INVITED_MS = 60_000
+
 /** Offers withdrawn in a row that count as a failure: two peers whose offers cross withdraw one now and then. */
 const MOST_WITHDRAWN = 3
 
@@ -40,6 +43,8 @@ export class Reputation {
   readonly #resting = new Map<string, { failures: number; until: number; since: number }>()
   /** Those that wasted this peer's time, and until when it refuses them. */
   readonly #refused = new Map<string, number>()
+  /** Until when each is invited. */
+  readonly #invited = new Map<string, number>()
   /** Offers that a peer has withdrawn since it last delivered. */
   readonly #withdrawn = new Map<string, number>()
   /** Those of which a proven peer says that they delivered. */
@@ -102,6 +107,15 @@ export class Reputation {
   /** A peer says that others delivered, which counts if it is proven itself: so peers find each other among many that do nothing. */
   vouched(by: string, peers: readonly string[]): void {
     if (this.isProven(by)) for (const peer of peers) remember(this.#vouchedFor, peer, true, MOST_REMEMBERED)
+  }
+
+  /** This peer asks another to fetch something from it, and may call that off midway. It then neither refuses nor blames that one. */
+  invite(peer: string): void {
+    remember(this.#invited, peer, this.#clock.now() + INVITED_MS, MOST_REMEMBERED)
+  }
+
+  isInvited(peer: string): boolean {
+    return (this.#invited.get(peer) ?? 0) > this.#clock.now()
   }
 
   /** Avoids a peer for a while that did nothing wrong. */

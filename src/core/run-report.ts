@@ -34,6 +34,12 @@ export interface Incident {
   step: number
 }
 
+/** What a site has spent of differential privacy, over all rounds. Null for a user's own loop, whose accountant murmur does not see. */
+export interface PrivacyGuarantee {
+  epsilon: number | null
+  delta: number | null
+}
+
 /** What a site tells the others at the end. */
 export interface SiteScores {
   /** Steps that it computed itself; null if unknown. */
@@ -50,6 +56,8 @@ export interface SiteScores {
   curve: [step: number, loss: number][]
   /** The latest of each kind; absent if there were none. */
   incidents?: Incident[] | undefined
+  /** Absent without differential privacy. */
+  privacy?: PrivacyGuarantee | undefined
 }
 
 export interface ReportedSite extends SiteScores {
@@ -68,15 +76,30 @@ export interface ReportedSite extends SiteScores {
   delivery?: SiteDelivery | undefined
 }
 
+/** A stage, slice, expert or trunk of a split model, as the run ended. */
+export interface ShardResult {
+  name: string
+  /** 0, or the number of the organizer's order that last reset it. */
+  version: number
+  /** Of this version; of a missing shard, as last heard. */
+  steps: number
+  /** SHA-256 of its parameters; null if the model lacks it. */
+  hash: string | null
+  /** Who has it, or last hosted a missing one; null for the trunk, and if unknown. */
+  host: { peer: string; name: string } | null
+}
+
 /** What each site gained from a run: docs/report.md. */
 export interface RunReport {
-  /** SHA-256 of the final parameters. */
+  /** See `RunResult.model`. */
   model: string
   /** Share of the run at which it ended early; null if it did not. */
   stoppedAt: number | null
   /** Absent if early stopping ended it. */
   stoppedBy?: 'organizer' | undefined
   sites: ReportedSite[]
+  /** Only of a split model. */
+  shards?: readonly ShardResult[] | undefined
 }
 
 /** Long answers that are right rarely match exactly, so a share near zero cannot tell a good model from a broken one. */

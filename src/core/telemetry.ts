@@ -1,7 +1,8 @@
 import type { SiteDelivery } from './delivery.ts'
 import { messageOf } from './errors.ts'
-import type { Incident, MissingReason, RunReport } from './run-report.ts'
+import type { Incident, MissingReason, RunReport, ShardResult } from './run-report.ts'
 import type { Wait } from './wait.ts'
+import type { WarningReason } from './warnings.ts'
 
 /**
  * The typed events that a peer records. It writes them to events.jsonl; the progress view, the demo's summary and the dashboard
@@ -11,6 +12,7 @@ export type TelemetryEvent =
   | StepEvent
   | ExchangeEvent
   | CopyEvent
+  | ShardCopyEvent
   | FeedbackEvent
   | CallsEvent
   | AnswerEvent
@@ -129,6 +131,8 @@ export interface ExchangeEvent extends Routed {
   weight: number
   /** Root mean square of (partner's - own) parameters over the shard. */
   distance: number
+  /** Under `sparse`: this site's outer learning rate, as a mean over the parameters that it has changed. */
+  outerRate?: number | undefined
   /** Bytes of this exchange sent by this peer, headers included. */
   bytesSent: number
   bytesReceived: number
@@ -239,6 +243,14 @@ export interface StatusEvent {
   shards?: readonly string[]
 }
 
+/** Where the copy is of a stage, slice or sequence-routed expert that has one host or none. Recorded when that changes. */
+export interface ShardCopyEvent {
+  type: 'shard-copy'
+  shard: string
+  /** Null if no member has a recent one. */
+  holder: string | null
+}
+
 export interface StateEvent {
   type: 'state'
   state:
@@ -320,7 +332,7 @@ export interface MissingSite extends NamedSite {
 
 /** The model that a site ends with. */
 export interface RunResult {
-  /** SHA-256 of its parameters, as little-endian float32. */
+  /** SHA-256 of its parameters, as little-endian float32. Where peers hold different parts, of the lines `<name> <hash>` of `shards`. */
   model: string
   /** Whether it is the mean of several sites' models. */
   finalMean: boolean
@@ -334,6 +346,8 @@ export interface RunResult {
   remedy: string | null
   /** A checkpoint of the mean, if this site refused it. */
   refusedMean?: string | undefined
+  /** Only of a split model. */
+  shards?: readonly ShardResult[] | undefined
 }
 
 /** Without curves, and of a large swarm only the first sites: a line of the event log is bounded. */
@@ -348,7 +362,7 @@ interface ResultEvent extends RunResult {
 
 export interface WarningEvent {
   type: 'warning'
-  /** Stable name, for counting. */
+  /** One of docs/warnings.md. Events of other releases may have others. */
   reason: string
   message: string
 }
@@ -426,6 +440,6 @@ export interface Telemetry {
 
 export const silentTelemetry: Telemetry = { record: () => {} }
 
-export function warn(telemetry: Telemetry, reason: string, error: unknown): void {
+export function warn(telemetry: Telemetry, reason: WarningReason, error: unknown): void {
   telemetry.record({ type: 'warning', reason, message: messageOf(error) })
 }

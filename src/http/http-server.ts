@@ -76,7 +76,7 @@ export class HttpServer {
   readonly #sockets = new Set<Socket>()
   readonly #route: (request: IncomingMessage, response: ServerResponse) => Promise<void>
 
-  constructor(routes: Routes, init: HttpServerInit) {
+  constructor(routes: Pick<Routes, 'fetch'>, init: HttpServerInit) {
     const {
       host = '127.0.0.1',
       port,

@@ -1,6 +1,7 @@
+import type { WarningReason } from '../core/warnings.ts'
 /** Something that the user should mend, and that does not stop the transport. */
 export interface NetworkProblem {
-  /** A stable name, for counting. */
+  /** One of docs/warnings.md, unless the transport is a user's own. */
   reason: string
   message: string
 }
@@ -13,7 +14,7 @@ export class Problems {
   readonly #known: NetworkProblem[] = []
   readonly #listeners = new Set<(problem: NetworkProblem) => void>()
 
-  report(reason: string, message: string): void {
+  report(reason: WarningReason, message: string): void {
     const alike = this.#known.filter(each => each.reason === reason)
     if (alike.length >= MOST_PER_REASON || alike.some(each => each.message === message)) return
     this.#known.push({ reason, message })

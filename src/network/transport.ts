@@ -61,6 +61,10 @@ interface RunOrders {
   isRemoved(peer: PeerId): boolean
   /** The highest counter among the rollback orders that this peer holds. */
   rollbacks?(): number
+  /** The number of orders to reset this stage, slice or expert. */
+  resets?(part: string): number
+  /** How the latest of them names its model. */
+  rollbackTarget?(): string | undefined
   /** Calls back with each new order. Returns a function that stops it. */
   watch(listener: () => void): () => void
 }

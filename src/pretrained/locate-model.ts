@@ -12,8 +12,8 @@ export interface LocatedModel {
   source: string
 }
 
-/** Paths by their looks: murmur's own folder, and names of files. */
-const LOCAL = /^runs\/|\.(gguf|safetensors|json|ya?ml|onnx|bin|pt|txt)$/i
+/** Paths by their looks: murmur's own folders, and names of files. */
+const LOCAL = /^runs\/|^rounds\/[\d-]+$|\.(gguf|safetensors|json|ya?ml|onnx|bin|pt|txt)$/i
 
 /**
  * Tells a Hub name from a path. Both look like `a/b`, so it is a path if `a` exists: a typing error must not reach the network.

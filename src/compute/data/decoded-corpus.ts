@@ -2,6 +2,7 @@ import { Corpus } from './corpus.ts'
 import { type DataFile, type ReadSettings, readRecords, readText } from './files/data-file.ts'
 import { conversationOf, textOf } from './files/record-content.ts'
 import type { Split } from './files/split-names.ts'
+import { openRedactor } from './personal/open-redactor.ts'
 import { findTextFiles } from './text-input.ts'
 
 /** Characters that are decoded, of all files together. */
@@ -17,10 +18,12 @@ export async function decodedCorpus(
   purpose: Split = 'train',
 ): Promise<Pick<Corpus, 'bytes' | 'read' | 'close'>> {
   const { files } = await findTextFiles({ paths, directory: process.cwd(), purpose }, settings)
-  if (files.every(({ isVerbatim }) => isVerbatim)) return new Corpus(files)
+  const redactor = settings.redaction?.replace ? await openRedactor(settings.redaction) : undefined
+  if (!redactor && files.every(({ isVerbatim }) => isVerbatim)) return new Corpus(files)
   let text = ''
   for (const [i, file] of files.entries()) {
-    for await (const piece of file.format === 'text' ? readText(file) : recordTexts(file, settings)) {
+    const pieces = file.format === 'text' ? readText(file) : recordTexts(file, settings)
+    for await (const piece of redactor?.pieces(pieces) ?? pieces) {
       if (text.length > (MOST * (i + 1)) / files.length) break
       text += piece
     }

@@ -14,6 +14,7 @@ import {
   fingerprint,
   splitInit,
 } from './peer-partition.ts'
+import { sumDetails } from './personal/detail-counts.ts'
 import { expertBatches, sortBatches } from './routing/expert-batches.ts'
 import { Router } from './routing/router.ts'
 import { shippedText } from './shipped-text.ts'
@@ -53,6 +54,7 @@ export async function documentData(
     bytes,
     skipped,
     warnings,
+    details,
     split,
     partOf,
     validation: given,
@@ -78,6 +80,7 @@ export async function documentData(
     // The documentation of packages is not the user's to mend.
     warnings: paths.length === 0 ? [] : [...new Set([...found.warnings, ...warnings])],
     skipped: paths.length === 0 ? 0 : skipped + setAside,
+    details: sumDetails(details),
     describe: () => ({
       kind: 'text',
       vocabulary: tokenizer.vocabulary,
@@ -106,7 +109,8 @@ async function openWithValidation(
     const validation = { batches: evenTextBatches(whole(tokens), init, init.validationBatches), tokens: tokens.length }
     const documents = await openDocuments(found.files, input, held)
     const skipped = documents.skipped + held.skipped
-    return { ...documents, validation, skipped, warnings: [...documents.warnings, ...held.warnings] }
+    const details = sumDetails(documents.details, held.details)
+    return { ...documents, validation, skipped, details, warnings: [...documents.warnings, ...held.warnings] }
   } finally {
     tokens.close()
   }

@@ -1,7 +1,7 @@
-import { type DataFile, type ReadSettings, readRecords, readText } from './files/data-file.ts'
+import type { DataFile, ReadSettings } from './files/data-file.ts'
 import type { Place } from './files/invalid-data.ts'
 import { readsBefore, rulesOf } from './files/reader-version.ts'
-import { textOf } from './files/record-content.ts'
+import { readDocuments } from './read-documents.ts'
 import { type TemplateMarks, templateMarks } from './template-marks.ts'
 import { textChunks } from './text-chunks.ts'
 import type { TextFormat } from './text-format.ts'
@@ -43,6 +43,7 @@ export function documentSource(
   }
   return {
     files,
+    redaction: settings.redaction,
     id: JSON.stringify([
       'documents',
       tokenizer.id,
@@ -54,14 +55,25 @@ export function documentSource(
     ]),
     vocabulary: tokenizer.vocabulary,
     async write(file, sink) {
-      if (file.format === 'text') return await writeDocument(readText(file, sink.onRead), { path: file.path }, sink)
-      for await (const { values, schema, place, unread, doubt } of readRecords(file, settings, sink.onRead)) {
+      for await (const { pieces, place, unread, doubt } of readDocuments(file, settings, sink)) {
         sink.noteUnread(unread)
         if (doubt) await sink.note(doubt, place)
-        const text = textOf(values[schema.columns.text!], schema.columns.text!, place)
-        if (text.trim() === '') await sink.note('empty', place)
-        else await writeDocument([text], place, sink)
+        await (pieces ? writeDocument(pieces, place, sink) : sink.note('empty', place))
       }
+    },
+  }
+}
+
+/** Only counts the personal details of files whose bytes are read in place, whatever they hold. */
+export function scanSource(files: readonly DataFile[], settings: ReadSettings): TokenSource {
+  return {
+    files,
+    redaction: settings.redaction,
+    id: 'scan',
+    vocabulary: 1,
+    async write(file, sink) {
+      for await (const { pieces = [] } of readDocuments({ ...file, isRaw: true }, settings, sink))
+        for await (const _ of pieces) await sink.add(new Int32Array())
     },
   }
 }

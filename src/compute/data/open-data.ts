@@ -1,6 +1,8 @@
 import type { Batch } from '../engine/engine.ts'
 import type { BatchSource } from './batches.ts'
 import type { TokenizerPlace } from './open-tokenizer.ts'
+import type { DetailCount } from './personal/detail-counts.ts'
+import type { Redaction } from './personal/redaction.ts'
 import type { TextFormat } from './text-format.ts'
 import type { TokenCacheInit } from './token-cache.ts'
 
@@ -30,6 +32,8 @@ export interface OpenData {
   readonly lengths?: ExampleLengths | undefined
   /** Files and records that were left out, a line each. */
   readonly warnings?: readonly string[]
+  /** Of text: the personal details in training and validation data. */
+  readonly details?: readonly DetailCount[]
   /** The `contentHash` of each example that is not held out. */
   trainedHashes?(): number[]
   /** The same of each that is, in random order. */
@@ -58,6 +62,8 @@ export interface OpenDataInit extends TokenizerPlace {
   paths?: readonly string[]
   /** Paths of this machine's validation data. @default a share of the data is held out */
   validationPaths?: readonly string[] | undefined
+  /** @default nothing is scanned */
+  redaction?: Redaction | undefined
   /** That of the base. @default no chat template, and the tokenizer's end token */
   format?: TextFormat | undefined
   /** In a browser, which has no paths: text in the order of the run's documents, instead of `paths`. None may be empty. */

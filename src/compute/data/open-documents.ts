@@ -1,14 +1,18 @@
 import { byteTokenizer } from './byte-tokenizer.ts'
 import { Corpus } from './corpus.ts'
-import { documentSource } from './document-source.ts'
+import { documentSource, scanSource } from './document-source.ts'
 import { listSome, plural } from './files/invalid-data.ts'
 import type { SurveyedFile } from './files/survey-files.ts'
 import type { Segment } from './partition.ts'
+import type { DetailCount } from './personal/detail-counts.ts'
 import type { TextInput } from './text-input.ts'
 import { tokenisedCorpus } from './token-cache.ts'
 import { hashDocuments, markRepeats } from './token-hashes.ts'
 import { byteSequence, joinedTokens, type TokenisedCorpus, type TokenSequence } from './token-sequence.ts'
-import { noteWarnings } from './tokenise.ts'
+import { noteWarnings, tokenise } from './tokenise.ts'
+
+/** Bytes of text from which the result of a scan is worth a file in the cache. */
+const LONG_SCAN = 8e6
 
 /** The caller closes `tokens`. */
 export interface Documents {
@@ -22,6 +26,7 @@ export interface Documents {
   /** Empty records and copies. */
   skipped: number
   warnings: string[]
+  details?: DetailCount[] | undefined
 }
 
 /**
@@ -43,6 +48,7 @@ export async function openDocuments(
     bytes: notes.bytes,
     skipped: notes.empty?.count ?? 0,
     warnings: noteWarnings(notes),
+    details: notes.details,
   }
   // Only documents of equal size need to be read.
   const isShared = new Map(held?.sizes.map(size => [size, false]))
@@ -84,13 +90,26 @@ async function tokensOf(
   files: readonly SurveyedFile[],
   { tokenizer, format, settings, cache }: TextInput,
 ): Promise<TokenisedCorpus> {
-  if (tokenizer !== byteTokenizer || !files.every(({ isVerbatim }) => isVerbatim)) {
+  if (tokenizer !== byteTokenizer || settings.redaction?.replace || !files.every(({ isVerbatim }) => isVerbatim)) {
     return await tokenisedCorpus(documentSource(files, tokenizer, format, settings), cache)
   }
+  const details = settings.redaction && (await scan(files, { settings, cache }))
   const corpus = new Corpus(files)
   return {
     ...byteSequence(corpus),
     tokens: files.map(({ bytes }) => bytes),
-    notes: { counts: files.map(() => 1), bytes: corpus.bytes },
+    notes: { counts: files.map(() => 1), bytes: corpus.bytes, details },
   }
+}
+
+async function scan(
+  files: readonly SurveyedFile[],
+  { settings, cache }: Pick<TextInput, 'settings' | 'cache'>,
+): Promise<Documents['details']> {
+  const source = scanSource(files, settings)
+  if (files.reduce((sum, { bytes }) => sum + bytes, 0) < LONG_SCAN)
+    return (await tokenise(source, { add: async () => {}, endDocument() {} }, { signal: cache.signal })).details
+  const cached = await tokenisedCorpus(source, cache)
+  cached.close()
+  return cached.notes.details
 }

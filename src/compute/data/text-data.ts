@@ -49,8 +49,9 @@ export async function openText(
 ): Promise<{ found: TextFiles; input: TextInput }> {
   const found = await findTextFiles({ ...init, paths: init.paths ?? config.paths }, config)
   const tokenizer = await textTokenizer(config.tokenizer, init)
+  const settings = { ...config, redaction: init.redaction }
   return {
     found,
-    input: { tokenizer, format: init.format ?? formatOfTokenizer(tokenizer), settings: config, cache: init.cache },
+    input: { tokenizer, format: init.format ?? formatOfTokenizer(tokenizer), settings, cache: init.cache },
   }
 }

@@ -1,13 +1,14 @@
 import { randomUUID } from 'node:crypto'
 import { statSync } from 'node:fs'
-import { type FileHandle, open, readdir, rm, stat, utimes } from 'node:fs/promises'
-import { basename, join } from 'node:path'
+import { chmod, type FileHandle, open, readdir, rm, stat, utimes } from 'node:fs/promises'
+import { basename, join, resolve } from 'node:path'
 import { type Clock, systemClock } from '../../core/clock.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { madeOnce } from '../../core/made-once.ts'
 import { renameFile } from '../../core/rename-file.ts'
 import { startSha256 } from '../../core/sha256.ts'
 import { storageError } from '../../core/storage.ts'
+import { openRedactor } from './personal/open-redactor.ts'
 import { openTokenFile, type TokenFile, TokenFileWriter } from './token-file.ts'
 import type { TokenisedCorpus } from './token-sequence.ts'
 import { type TokeniseInit, type TokenSource, tokenise } from './tokenise.ts'
@@ -36,7 +37,8 @@ const PARTIAL = '.partial'
  *   signal's reason
  */
 export async function tokenisedCorpus(source: TokenSource, init: TokenCacheInit): Promise<TokenisedCorpus> {
-  return await new TokenCache(source, init).open()
+  const id = source.id + ((await openRedactor(source.redaction))?.id ?? '')
+  return await new TokenCache({ ...source, id }, init).open()
 }
 
 class TokenCache {
@@ -71,6 +73,8 @@ class TokenCache {
         onProgress?.({ done: 0, total: this.#source.files.reduce((sum, { bytes }) => sum + bytes, 0), process }),
     }
     const tokens = await madeOnce(this.#clock, file, signal)
+    // Closing the folder also covers what earlier releases wrote. Some file systems have no modes.
+    await chmod(this.#init.directory, 0o700).catch(() => {})
     const now = new Date(this.#clock.date())
     await utimes(this.#path, now, now).catch(() => {}) // it is removed earlier, and made again
     return tokens
@@ -101,7 +105,7 @@ class TokenCache {
   }
 
   async #write(path: string): Promise<void> {
-    const file = await open(path, 'wx')
+    const file = await open(path, 'wx', 0o600)
     try {
       await this.#tokenise(file)
       await file.sync()
@@ -112,7 +116,8 @@ class TokenCache {
 
   async #tokenise(file: FileHandle): Promise<void> {
     const writer = new TokenFileWriter(file, this.#identity, this.#source.vocabulary)
-    await writer.finish(await tokenise(this.#source, writer, this.#init))
+    const sources = this.#source.files.map(({ path }) => resolve(path))
+    await writer.finish(await tokenise(this.#source, writer, this.#init), sources)
   }
 
   /** Removes the files of processes that were killed. */

@@ -21,6 +21,8 @@ interface TokenFileDescription {
   /** Number of tokens of each document, in their order. */
   tokens: number[]
   notes?: TokenNotes | undefined
+  /** Paths of the documents; absent in the files of earlier releases. */
+  sources?: string[] | undefined
   /** CRC-32 of the tokens; absent in the files of earlier releases. */
   crc?: number
 }
@@ -87,9 +89,9 @@ export class TokenFileWriter implements TokenWriter {
   }
 
   /** Writes the buffered tokens and the description. */
-  async finish(notes?: TokenNotes): Promise<void> {
+  async finish(notes?: TokenNotes, sources?: string[]): Promise<void> {
     await this.#flush()
-    const json = Buffer.from(JSON.stringify({ ...this.#description, notes }))
+    const json = Buffer.from(JSON.stringify({ ...this.#description, notes, sources }))
     const suffix = Buffer.alloc(SUFFIX_BYTES)
     suffix.writeBigUInt64LE(BigInt(json.length))
     await this.#file.writeFile(Buffer.concat([json, suffix]))
@@ -104,8 +106,18 @@ export class TokenFileWriter implements TokenWriter {
   }
 }
 
-/** The number of tokens of each document, if the file is complete and matches `identity`. */
-function readDescription(path: string, descriptor: number, identity: string, vocabulary: number): Contents | undefined {
+/** The files that a file of tokens was made of, if it says so. */
+export function readTokenSources(path: string): string[] | undefined {
+  const descriptor = openSync(path, 'r')
+  try {
+    return readEnd(descriptor)?.found?.sources
+  } finally {
+    closeSync(descriptor)
+  }
+}
+
+/** The description, and where it starts. */
+function readEnd(descriptor: number): { found: Partial<TokenFileDescription> | undefined; start: number } | undefined {
   const { size } = fstatSync(descriptor)
   if (size < SUFFIX_BYTES) return undefined
   const suffix = Buffer.alloc(SUFFIX_BYTES)
@@ -115,7 +127,12 @@ function readDescription(path: string, descriptor: number, identity: string, voc
   const json = Buffer.alloc(Number(length))
   const start = size - SUFFIX_BYTES - json.length
   readSync(descriptor, json, 0, json.length, start)
-  const found = parse(json.toString())
+  return { found: parse(json.toString()), start }
+}
+
+/** The number of tokens of each document, if the file is complete and matches `identity`. */
+function readDescription(path: string, descriptor: number, identity: string, vocabulary: number): Contents | undefined {
+  const { found, start = 0 } = readEnd(descriptor) ?? {}
   checkTag('tokens', path, String(found?.format))
   if (found?.format !== FORMAT || found.identity !== identity || found.vocabulary !== vocabulary) return undefined
   if (found.crc !== undefined && found.crc !== fileCrc(descriptor, 0, start)) return undefined

@@ -1,5 +1,6 @@
 import { type Corpus, indexAt, startsOf } from './corpus.ts'
 import type { Segment } from './partition.ts'
+import type { DetailCount } from './personal/detail-counts.ts'
 
 /** A corpus as one sequence of tokens, read from disk by position. */
 export interface TokenSequence {
@@ -35,6 +36,8 @@ export interface TokenNotes extends Partial<Record<Omission, { count: number; fi
   counts: number[]
   /** Columns, message keys and sheets that were not read. */
   unread?: string[]
+  /** Personal details; absent if none were found. */
+  details?: DetailCount[] | undefined
   /** Of each example's content. */
   hashes?: number[]
   /** Of their text in UTF-8. */

@@ -1,6 +1,8 @@
 import { nextTurn } from '../../core/next-turn.ts'
 import type { DataFile } from './files/data-file.ts'
 import { describePlace, listSome, type Place, plural, withoutEscapes } from './files/invalid-data.ts'
+import { countDetail } from './personal/detail-counts.ts'
+import type { Redaction } from './personal/redaction.ts'
 import type { Omission, TokenNotes } from './token-sequence.ts'
 
 const REPORT_BYTES = 16 * 1024
@@ -34,8 +36,9 @@ export interface TokenWriter {
 /** Files, and how they become documents of tokens. */
 export interface TokenSource {
   files: readonly DataFile[]
-  /** Sources with the same id make the same tokens of the same files. */
+  /** Sources with the same id and redaction make the same tokens of the same files. */
   id: string
+  redaction?: Redaction | undefined
   vocabulary: number
   write(file: DataFile, sink: TokenSink): Promise<void>
 }
@@ -46,6 +49,7 @@ export interface TokenSink {
   /** @param example the tokens that the loss counts, and the hash of its content */
   endDocument(example?: { trained: number; hash: number }): void
   noteUnread(names: readonly string[]): void
+  noteDetail(detail: { kind: string }, place: Place): void
   /** @param length tokens of context that the record needs */
   note(omission: Omission, place: Place, length?: number): Promise<void>
   /** Takes the bytes of the current file that have been read. */
@@ -86,6 +90,10 @@ export async function tokenise(
     },
     noteUnread(names) {
       for (const name of names) if (unread.size < MOST_UNREAD) unread.add(name.slice(0, 200))
+    },
+    noteDetail({ kind }, place) {
+      notes.details ??= []
+      countDetail(notes.details, kind, place)
     },
     async note(omission, place, length = 0) {
       const { count = 0, first = withoutEscapes(describePlace(place)), longest = 0 } = notes[omission] ?? {}

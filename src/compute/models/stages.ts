@@ -22,11 +22,12 @@ export interface Stage {
 /**
  * Cuts a model into stages that take about equal time. The first has at least the first and the last part, each other one at least
  * one between them.
+ * @param blocks of a base in each stage, instead
  */
-export function cutStages(model: Model, count: number): Stage[] {
+export function cutStages(model: Model, count: number, blocks?: readonly number[]): Stage[] {
   const { parts = [] } = model
   const bases = parts.flatMap(part => (part as Partial<AdaptedPart>).base ?? [])
-  const adaptedEnds = bases.length > 0 ? baseEnds(bases, count) : undefined
+  const adaptedEnds = bases.length > 0 ? baseEnds(bases, count, blocks) : undefined
   if (parts.length < count + 1) {
     throw new RangeError(`Expected at least ${count + 1} parts for ${count} stages, got ${parts.length}`)
   }
@@ -53,19 +54,24 @@ export function cutStages(model: Model, count: number): Stage[] {
  * The parts of a base that each stage of a LoRA run reads.
  * @throws MurmurError `SPECIFICATION_INVALID` if it has too few blocks
  */
-export function baseStages({ parts = [] }: Model, count: number): ModelPart[][] {
-  return baseEnds(parts, count).map((end, i, ends) =>
+export function baseStages({ parts = [] }: Model, count: number, blocks?: readonly number[]): ModelPart[][] {
+  return baseEnds(parts, count, blocks).map((end, i, ends) =>
     i === 0 ? [...parts.slice(0, end), parts.at(-1)!] : parts.slice(ends[i - 1], end),
   )
 }
 
 /** The base's weights determine the work. Each stage gets a block, because only blocks have an adapter to train. */
-function baseEnds(parts: readonly ModelPart[], count: number): number[] {
+function baseEnds(parts: readonly ModelPart[], count: number, blocks?: readonly number[]): number[] {
   const layers = parts.length - 2
   if (count > layers) {
     const message = `Expected \`stages\` to be at most ${layers}, the layers of the base, got ${count}`
     throw new MurmurError({ code: 'SPECIFICATION_INVALID', message, details: { stages: count, layers } })
   }
+  if (blocks && sum(blocks) !== layers) {
+    const message = `Expected \`stageBlocks\` to add up to ${layers}, the layers of the base, got ${sum(blocks)}`
+    throw new MurmurError({ code: 'SPECIFICATION_INVALID', message, details: { blocks, layers } })
+  }
+  if (blocks) return blocks.map((_, i) => 1 + sum(blocks.slice(0, i + 1)))
   const parameters = parts.flatMap(({ name, parameters }) => parameters.map(each => ({ ...each, part: name })))
   return [...stageEnds(parts, parameters, count).map((end, i) => Math.max(end, i + 2)), parts.length - 1]
 }

@@ -7,13 +7,15 @@ import { RecentCalls } from './recent-calls.ts'
 /** A step that waits for its micro-batches. */
 interface Waiting {
   micro: number
-  loss: PromiseWithResolvers<number>
+  gathered: PromiseWithResolvers<{ micro: number; loss: number }>
 }
 
 interface GatheredGradientsComponents {
   clock: Pick<Clock, 'now'>
   /** Computes them. */
   queue: Pick<ComputingQueue, 'busyMs'>
+  /** See `StageRow`. */
+  collect?: (() => Promise<void>) | undefined
 }
 
 /** The gradients of micro-batches, added up until there are enough of them for a step. */
@@ -47,16 +49,28 @@ export class GatheredGradients {
    * @throws the signal's reason; the error given to `fail`
    */
   async step(micro: number, signal?: AbortSignal): Promise<number> {
+    const gathered = await this.#gather(micro, signal)
+    await this.#c.collect?.().catch((error: unknown) => {
+      this.updated() // or passes would wait for ever
+      throw error
+    })
+    blend(this.#gradients, 1 / gathered.micro, this.#gradients, 0)
+    // Values of another peer can make them overflow, which costs a step. A model that has diverged shows it in its loss.
+    if (!allFinite(this.#gradients)) this.#gradients.fill(0)
+    return gathered.loss / gathered.micro
+  }
+
+  async #gather(micro: number, signal: AbortSignal | undefined): Promise<{ micro: number; loss: number }> {
     const failure = this.#failure
     this.#failure = undefined
     if (failure) throw failure.error
     const { clock, queue } = this.#c
     const [start, busyBefore] = [clock.now(), queue.busyMs]
-    const waiting: Waiting = { micro, loss: Promise.withResolvers() }
+    const waiting: Waiting = { micro, gathered: Promise.withResolvers() }
     this.#waiting = waiting
     this.#endStep()
     try {
-      return await (signal ? abortable(waiting.loss.promise, signal) : waiting.loss.promise)
+      return await (signal ? abortable(waiting.gathered.promise, signal) : waiting.gathered.promise)
     } finally {
       this.#waiting = undefined
       this.waitedMs += Math.max(0, clock.now() - start - (queue.busyMs - busyBefore))
@@ -65,7 +79,7 @@ export class GatheredGradients {
 
   /** Ends the step that waits, or else the next one. */
   fail(error: unknown): void {
-    if (this.#waiting) this.#waiting.loss.reject(error)
+    if (this.#waiting) this.#waiting.gathered.reject(error)
     else this.#failure = { error }
   }
 
@@ -97,18 +111,15 @@ export class GatheredGradients {
     this.#endStep()
   }
 
-  /** Gives the step under way the mean of the gradients, if there are enough micro-batches. */
+  /** Gives the step under way the gradients, if there are enough micro-batches. */
   #endStep(): void {
     const { micro, loss } = this.#gathered
     if (!this.#waiting || micro < this.#waiting.micro) return
-    blend(this.#gradients, 1 / micro, this.#gradients, 0)
-    // Values of another peer can make them overflow, which costs a step. A model that has diverged shows it in its loss.
-    if (!allFinite(this.#gradients)) this.#gradients.fill(0)
     this.#gathered = { micro: 0, loss: 0 }
     const { promise, resolve } = Promise.withResolvers<void>()
     this.#update = promise
     this.#endUpdate = resolve
-    this.#waiting.loss.resolve(loss / micro)
+    this.#waiting.gathered.resolve({ micro, loss })
     this.#waiting = undefined
   }
 }

@@ -1,17 +1,15 @@
 import type { Clock } from '../../core/clock.ts'
-import { requireCombinable } from '../../core/combinations/conflicts.ts'
-import type { Division } from '../../core/part-layout.ts'
 import type { StageHost } from '../../core/stage-host.ts'
-import type { TrainingMemory } from '../engine/engine.ts'
+import type { BackendName, Batch, TracedBackend, TrainingMemory } from '../engine/engine.ts'
 import { onnxEngine } from '../engine/onnx-engine.ts'
 import { Orthogonalizers } from '../engine/orthogonalize.ts'
 import { openHead } from '../engine/stage/head-graph.ts'
 import { openRow } from '../engine/stage/row-graph.ts'
+import { zeroBatch } from '../engine/zero-batch.ts'
 import type { Stage } from '../models/stages.ts'
 import { createOptimizer } from '../optim/registry.ts'
 import { HostReplica } from '../replica/host-replica.ts'
 import type { OpenReplicaInit } from '../replica/open-replica.ts'
-import type { ComputeInit } from '../trainer/trainer-config.ts'
 import type { Compute } from './computing-queue.ts'
 import { StageGraph, type StageGraphComponents } from './stage-graph.ts'
 import { ownRow } from './stage-row.ts'
@@ -27,6 +25,8 @@ export interface OpenStageInit
   compute?: Compute | undefined
   /** Trains exactly like a peer with the whole model, but idles at the end of each step. @default false */
   lockstep?: boolean
+  /** Cancels the opening. */
+  signal?: AbortSignal | undefined
 }
 
 export interface OpenedStage {
@@ -55,29 +55,38 @@ export function microBatchesOf(batchSize: number, most = MOST_MICRO_BATCHES): nu
 
 /**
  * Opens the replica of a peer that hosts one stage of a model.
- * @throws MurmurError `KERNEL_UNSUPPORTED`
+ * @throws MurmurError `KERNEL_UNSUPPORTED`, `BACKEND_UNAVAILABLE`
  */
-export async function openStage(stage: Stage & Pick<StageHost, 'layouts'>, init: OpenStageInit): Promise<OpenedStage> {
-  const { layout, parameters, arena, threads, count } = init
+export async function openStage(
+  stage: Stage & Pick<StageHost, 'layouts'>,
+  init: OpenStageInit & { backend: TracedBackend },
+): Promise<OpenedStage> {
+  const { layout, parameters, arena, threads, count, backend } = init
   const microBatches = microBatchesOf(init.batchSize)
   const slots = Math.min(inFlight(count), microBatches)
   const batchSize = init.batchSize / microBatches
   const memory = { layout, parameters, gradients: arena.floats(layout.length) }
-  const row = ownRow(await openRow(stage, memory, { batchSize, slots, threads, arena }))
-  const head = stage.head && (await openHead(stage.head, memory, { batchSize, threads }))
-  return assembleStage(stage, { memory, row, head }, { ...init, microBatches })
+  const row = ownRow(await openRow(stage, memory, { batchSize, slots, threads, arena, backend }))
+  const head = stage.head && (await openHead(stage.head, memory, { batchSize, threads, backend }))
+  const { shape, dtype } = stage.row[0]!.input
+  const largest = zeroBatch([
+    ...(stage.head?.inputs(batchSize) ?? []),
+    { name: 'inputs', shape: [batchSize, ...shape], dtype },
+  ])
+  return await assembleStage(stage, { memory, row, head }, { ...init, microBatches, largest })
 }
 
-/** The replica around a stage's graphs. */
-export function assembleStage(
+/** The replica around a stage's graphs. A device rehearses the `largest` micro-batch. */
+export async function assembleStage(
   stage: Stage & Pick<StageHost, 'layouts'>,
   graphs: Pick<StageGraphComponents, 'row' | 'head' | 'divide'> & { memory: TrainingMemory },
-  init: OpenStageInit & { microBatches: number },
-): OpenedStage {
-  const { arena, threads, clock, compute, index, count, microBatches } = init
+  init: OpenStageInit & { microBatches: number; backend: BackendName; largest: Batch },
+): Promise<OpenedStage> {
+  const { arena, threads, clock, compute, index, count, microBatches, backend } = init
   const { memory, row } = graphs
+  const engine = onnxEngine({ threads, backend: backend === 'cuda' || backend === 'webgpu' ? backend : 'cpu' })
   const host = new StageGraph(
-    { ...graphs, clock, compute, orthogonalizers: new Orthogonalizers(onnxEngine({ threads })) },
+    { ...graphs, clock, compute, orthogonalizers: new Orthogonalizers(engine) },
     {
       index,
       count,
@@ -86,32 +95,18 @@ export function assembleStage(
       microBatches,
       overlap: init.lockstep ? 0 : Math.min(row.slots.length, microBatches - 1),
       threads,
+      backend,
     },
   )
+  if (backend !== 'cpu') {
+    await host.rehearse(init.largest, init.signal).catch(async (error: unknown) => {
+      await host.release()
+      throw error
+    })
+  }
   const replica = new HostReplica(
     { graph: host, optimizer: createOptimizer(init.optimizer), memory, arena },
     { microBatches: 1, gradientClip: init.gradientClip },
   )
   return { replica, host }
-}
-
-/**
- * Stages and slices run on the CPU in float32, and the run says how many micro-batches they have.
- * @throws MurmurError `USAGE`
- */
-export function requirePlainCompute(
-  { kind }: Division,
-  { backend = 'cpu', precision = 'float32', microBatches = 1 }: ComputeInit,
-): void {
-  const form = { stages: kind === 'stage', slices: kind === 'slice' }
-  if (backend !== 'auto')
-    requireCombinable({ ...form, [backend]: true }, { option: '--backend', expected: 'cpu', got: backend })
-  requireCombinable(
-    { ...form, mixed: precision === 'mixed' },
-    { option: '--precision', expected: 'float32', got: precision },
-  )
-  requireCombinable(
-    { ...form, microBatches: microBatches !== 1 },
-    { option: '--micro-batches', expected: 1, got: microBatches },
-  )
 }

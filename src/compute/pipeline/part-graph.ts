@@ -1,9 +1,10 @@
 import type { Clock } from '../../core/clock.ts'
 import type { StageHost } from '../../core/stage-host.ts'
-import type { TrainingMemory } from '../engine/engine.ts'
+import type { BackendName, TrainingMemory } from '../engine/engine.ts'
 import type { Orthogonalizers } from '../engine/orthogonalize.ts'
 import { type Compute, ComputingQueue } from './computing-queue.ts'
 import { GatheredGradients } from './gathered-gradients.ts'
+import type { StageRow } from './stage-row.ts'
 
 export interface PartGraphComponents {
   clock: Pick<Clock, 'now' | 'turn'>
@@ -12,6 +13,7 @@ export interface PartGraphComponents {
   orthogonalizers: Pick<Orthogonalizers, 'run' | 'release'>
   /** Computations add up gradients here, and a step leaves their mean. */
   memory: Pick<TrainingMemory, 'layout' | 'gradients'>
+  row?: Pick<StageRow, 'collect'>
 }
 
 export interface PartGraphInit extends Pick<StageHost, 'index' | 'count' | 'activations' | 'layouts'> {
@@ -23,11 +25,13 @@ export interface PartGraphInit extends Pick<StageHost, 'index' | 'count' | 'acti
    */
   overlap: number
   threads: number
+  /** @default 'cpu' */
+  backend?: BackendName | undefined
 }
 
 /** What the training graphs of a stage and of a slice share: a queue of computations, and gradients that add up to those of a step. */
 export class PartGraph {
-  readonly backend = 'cpu'
+  readonly backend: BackendName
   readonly threads: number
   readonly index: number
   readonly count: number
@@ -46,6 +50,7 @@ export class PartGraph {
   constructor(components: PartGraphComponents, init: PartGraphInit, places: number) {
     const { clock, memory, compute = (_, task) => task() } = components
     this.#c = components
+    this.backend = init.backend ?? 'cpu'
     this.threads = init.threads
     this.#microBatches = init.microBatches
     this.#overlap = init.overlap
@@ -55,7 +60,10 @@ export class PartGraph {
     this.places = places
     this.layouts = init.layouts
     this.queue = new ComputingQueue(clock, compute)
-    this.gathered = new GatheredGradients({ clock, queue: this.queue }, memory.gradients)
+    this.gathered = new GatheredGradients(
+      { clock, queue: this.queue, collect: components.row?.collect },
+      memory.gradients,
+    )
   }
 
   get isWaiting(): boolean {

@@ -1,4 +1,5 @@
-import { MurmurError } from '../../core/errors.ts'
+import { abortable } from '../../core/abortable.ts'
+import { isErrorCode, MurmurError } from '../../core/errors.ts'
 import { randomId } from '../../core/random-id.ts'
 import { Semaphore } from '../../core/semaphore.ts'
 import type { StageCall, StageHost, StageLink } from '../../core/stage-host.ts'
@@ -6,8 +7,9 @@ import type { Batch, GradientInit, TrainingGraph } from '../engine/engine.ts'
 import { type Measurement, meanMeasurement } from '../engine/measurement.ts'
 import { microBatches } from '../engine/micro-batches.ts'
 import type { HeadGraph } from '../engine/stage/head-graph.ts'
+import { rehearse } from '../replica/rehearse.ts'
 import { PartGraph, type PartGraphComponents, type PartGraphInit } from './part-graph.ts'
-import type { Pass, StageRow, StageSlot, Turn } from './stage-row.ts'
+import type { BackwardPass, Pass, StageRow, StageSlot, Turn } from './stage-row.ts'
 
 export interface StageGraphComponents extends PartGraphComponents {
   row: StageRow
@@ -53,6 +55,21 @@ export class StageGraph extends PartGraph implements TrainingGraph, StageHost {
 
   connect(next: StageLink): void {
     this.#next = next
+  }
+
+  /**
+   * Runs all passes of a micro-batch without other peers, while another backend can still take over. It leaves no gradients.
+   * @throws MurmurError `BACKEND_UNAVAILABLE`
+   */
+  async rehearse(batch: Batch, signal: AbortSignal = this.#stop.signal): Promise<void> {
+    const { row, head } = this.#c
+    const slot = row.slots[0]!
+    const turn: Turn = task => abortable(this.#onDevice(task), signal)
+    const pass = { turn, trains: true, signal }
+    await slot.forward(batch.inputs!, pass)
+    await turn(async () => void (await head?.lossAndGradients({ ...batch, inputs: slot.output })))
+    await slot.backward({ ...pass, loss: 0, lastTurn: task => turn(() => task(false)) }, undefined)
+    this.updated()
   }
 
   async lossAndGradients(batch: Batch, { signal }: GradientInit = {}): Promise<number> {
@@ -147,10 +164,12 @@ export class StageGraph extends PartGraph implements TrainingGraph, StageHost {
     return await this.queue.run('head', async () => {
       const batch = { ...own.batch, inputs }
       if (!call.trains) {
-        own.measured = await head!.evaluate(batch)
+        own.measured = await this.#onDevice(() => head!.evaluate(batch))
         return own.measured.loss
       }
-      const found = await this.gathered.add(own.measured === undefined, () => head!.lossAndGradients(batch))
+      const found = await this.gathered.add(own.measured === undefined, () =>
+        this.#onDevice(() => head!.lossAndGradients(batch)),
+      )
       if (!Number.isFinite(found.loss)) {
         const message = `The loss of a micro-batch is ${found.loss}: lower the learning rate`
         throw new MurmurError({ code: 'VALUES_INVALID', message })
@@ -179,12 +198,12 @@ export class StageGraph extends PartGraph implements TrainingGraph, StageHost {
   ): Promise<void> {
     const pass = this.#pass('backward', true, signal)
     let isNew: boolean | undefined
-    const add = (task: () => Promise<void>) => {
+    const add = (task: (counts: boolean) => Promise<void>) => {
       isNew ??= this.gathered.claim(id)
-      return this.gathered.add(isNew, task)
+      return this.gathered.add(isNew, () => task(isNew!))
     }
     const turn: Turn = task => pass.turn(() => add(task))
-    const lastTurn: Turn = task =>
+    const lastTurn: BackwardPass['lastTurn'] = task =>
       pass.turn(async () => {
         await add(task)
         if (isNew) this.gathered.count(loss)
@@ -196,9 +215,18 @@ export class StageGraph extends PartGraph implements TrainingGraph, StageHost {
     const turn: Turn = task =>
       this.queue.run(kind, async () => {
         signal.throwIfAborted()
-        await task()
+        await this.#onDevice(task)
       })
     return { turn, trains, signal }
+  }
+
+  /** A device that fails ends the peer. To refuse every call instead would keep others from taking over its stage. */
+  async #onDevice<T>(task: () => Promise<T>): Promise<T> {
+    if (this.backend === 'cpu') return await task()
+    return await rehearse(this.backend, 'float32', task).catch((error: unknown) => {
+      if (isErrorCode(error, 'BACKEND_UNAVAILABLE')) this.gathered.fail(error)
+      throw error
+    })
   }
 
   async #inSlot<T>(signal: AbortSignal, task: (slot: StageSlot) => Promise<T>): Promise<T> {

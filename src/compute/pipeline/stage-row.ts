@@ -13,8 +13,8 @@ export interface Pass {
 }
 
 export interface BackwardPass extends Pass {
-  /** For the last computation: the gradients of the micro-batch are complete. */
-  lastTurn: Turn
+  /** For the last computation: the gradients of the micro-batch are complete. They do not count if it is a replay. */
+  lastTurn(task: (counts: boolean) => Promise<void>): Promise<void>
   loss: number
 }
 
@@ -28,6 +28,8 @@ export interface StageSlot extends Pick<RowSlot, 'output' | 'outputGradient'> {
 
 export interface StageRow extends Pick<RowGraph, 'keptBytes' | 'release'> {
   readonly slots: readonly StageSlot[]
+  /** Moves the sum of the gradients that count from a device into the stage's memory. @default passes add them there */
+  collect?: (() => Promise<void>) | undefined
 }
 
 /** A row that the peer computes alone: each pass takes one turn. */

@@ -9,7 +9,7 @@ import {
 import { checkPrivacy, type PrivacyOptions, type PrivacySettings, unsuited } from './privacy-settings.ts'
 
 /** The settings for some data and a run's length. */
-export interface PrivacyPlan extends Required<PrivacySettings>, PrivateStep {
+export interface PrivacyPlan extends Required<Omit<PrivacySettings, 'rounds'>>, PrivateStep {
   /** Number of examples that the peer trains on. */
   examples: number
   /** What earlier rounds spent of the budget. @default nothing */
@@ -31,7 +31,7 @@ export function planPrivacy(
   options: PrivacyOptions,
   { examples, batch, steps, earlier }: PrivacyPlanInit,
 ): PrivacyPlan {
-  const settings = checkPrivacy(options)
+  const { rounds = 1, ...settings } = checkPrivacy(options)
   const { epsilon, delta = 0.1 / examples } = settings
   if (batch > examples) throw unsuited(`a batch of at most ${examples}, the examples of this peer's data, got ${batch}`)
   if (delta >= 1 / examples) {
@@ -41,7 +41,8 @@ export function planPrivacy(
   const cost = (noise: number, count: number) => epsilonOf(scaled(divergencesOf({ rate, noise }), count), delta)
   // The last crumbs of a budget would buy a whole round of pure noise. With the usual noise, the peer stops instead.
   const counted = isUsedUp({ epsilon, delta, earlier }) ? [] : earlier
-  const { noise = noiseFor({ epsilon, delta, rate, earlier: counted }, steps) } = settings
+  const ofShare = (): number => (rounds > 1 ? noiseFor({ epsilon, delta, rate }, rounds * steps) : 0)
+  const { noise = Math.max(ofShare(), noiseFor({ epsilon, delta, rate, earlier: counted }, steps)) } = settings
   const first = cost(noise, settings.noise === undefined ? steps : 1)
   if (first > epsilon) {
     const what = settings.noise === undefined ? `${steps} steps` : `one step with noise ${noise}`

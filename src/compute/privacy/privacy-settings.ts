@@ -12,6 +12,8 @@ export const privacySettings = z.strictObject({
   clip: z.number().gt(0).max(1e6).default(0.1),
   /** Standard deviation of the noise, in units of `clip`. @default the least for which epsilon lasts for the run */
   noise: z.number().gt(0).max(1000).optional(),
+  /** Rounds for which the budget must last. @default 1 */
+  rounds: z.int().min(1).max(10_000).optional(),
 })
 
 export type PrivacySettings = z.output<typeof privacySettings>

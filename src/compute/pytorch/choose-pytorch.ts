@@ -18,24 +18,28 @@ export interface GpuProblem {
   remedy: string
 }
 
+export interface DeviceReport {
+  problem?: GpuProblem | null
+  /** Of a GPU with memory of its own. */
+  freeBytes?: number | null
+}
+
 export const gpuWarning = ({ cause, remedy }: GpuProblem): string => `${cause}. To use the GPU, ${remedy}`
 
-export async function probePytorch(
-  signal?: AbortSignal,
-): Promise<Omit<BackendProbe, 'name'> & { problem?: GpuProblem | null }> {
+export async function probePytorch(signal?: AbortSignal): Promise<Omit<BackendProbe, 'name'> & DeviceReport> {
   let installed = false
   try {
     await using worker = await PythonWorker.start(signal)
     installed = true
-    const { device, accelerated, problem } = await withDeadline(
+    const { device, accelerated, problem, freeBytes } = await withDeadline(
       systemClock,
       PROBE_MS,
       'looking for a GPU',
       signal,
-      () => worker.request<{ device: string; accelerated: boolean; problem?: GpuProblem | null }>('probe'),
+      () => worker.request<{ device: string; accelerated: boolean } & DeviceReport>('probe'),
     )
     const versions = Object.entries(worker.versions).map(entry => entry.join(' '))
-    return { installed, works: true, accelerated, problem, found: `${device}; ${versions.join(', ')}` }
+    return { installed, works: true, accelerated, problem, freeBytes, found: `${device}; ${versions.join(', ')}` }
   } catch (error) {
     signal?.throwIfAborted()
     return { installed, works: false, accelerated: false, found: messageOf(error) }
@@ -70,7 +74,7 @@ export async function choosePytorch(
 }
 
 /** Spares most machines without one the seconds that importing torch takes. */
-function mayHaveGpu(): boolean {
+export function mayHaveGpu(): boolean {
   const { existsSync } = process.getBuiltinModule('node:fs')
   return process.platform !== 'linux' || Boolean(process.env.MURMUR_PYTHON) || GPU_DEVICES.some(existsSync)
 }

@@ -1,12 +1,14 @@
 import { MurmurError } from '../../core/errors.ts'
 import { obtainableMemory } from '../../core/free-memory.ts'
 import type { TransformersModel } from '../models/frozen-model.ts'
-import { type GpuProblem, gpuWarning } from './choose-pytorch.ts'
-import { PythonWorker } from './python-worker.ts'
+import { type DeviceReport, gpuWarning } from './choose-pytorch.ts'
+import { INSTALL_PYTORCH, PythonWorker } from './python-worker.ts'
 
-interface LoadBaseInit {
+export interface LoadBaseInit {
   /** Its parameters are A and B of each layer in turn. */
   lora?: { rank: number; alpha: number; layers: readonly string[]; frozen?: boolean } | undefined
+  /** Loads only these blocks, with room for `slots` micro-batches in flight. */
+  stage?: { blocks: readonly number[]; slots: number }
   threads: number
   /** Bytes of the device's memory. @default all that are free */
   memory?: number | undefined
@@ -29,9 +31,11 @@ export interface LoadedBase {
   summary: string
   /** The format in which the base is held. */
   weights: string
+  /** What a GPU with memory of its own had free before. */
+  deviceBytes?: number | undefined
 }
 
-type LoadReply = Omit<LoadedBase, 'worker'> & { problem?: GpuProblem | null }
+type LoadReply = Omit<LoadedBase, 'worker'> & DeviceReport
 
 /** Starts a worker with a model. @throws MurmurError `BACKEND_UNAVAILABLE`, `CHECKPOINT_INVALID`, `MODEL_MISMATCH` */
 export async function loadBase(
@@ -44,11 +48,15 @@ export async function loadBase(
   }
   const worker = await PythonWorker.start(signal)
   try {
+    if (init.stage && worker.revision < 4) {
+      const message = `The Python package murmur-mesh is too old to compute a stage: ${INSTALL_PYTORCH}`
+      throw new MurmurError({ code: 'BACKEND_UNAVAILABLE', message })
+    }
     const memory = { limit, free: obtainableMemory(), used: process.memoryUsage.rss() }
     const fields = { ...model, ...init, memory, ...(worker.revision >= 2 && { trained, float16 }) }
-    const { summary, weights, problem } = await worker.request<LoadReply>('load', fields, { signal })
+    const { summary, weights, freeBytes, problem } = await worker.request<LoadReply>('load', fields, { signal })
     if (problem) onWarning?.(gpuWarning(problem))
-    return { worker, summary, weights }
+    return { worker, summary, weights, deviceBytes: freeBytes ?? undefined }
   } catch (error) {
     await worker.close()
     throw error

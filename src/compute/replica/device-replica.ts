@@ -189,6 +189,10 @@ class DeviceReplica implements Replica {
     for (const [name, vector] of Object.entries(this.#state)) await vector.read(0, into.optimizer[name]!.values)
   }
 
+  write(parameters: Float32Array): void {
+    this.#parameters.fill(parameters)
+  }
+
   async restore(parameters: Float32Array, optimizer?: ReplicaVectors['optimizer']): Promise<void> {
     this.#parameters.fill(parameters)
     for (const [name, vector] of Object.entries(this.#state)) vector.fill(optimizer?.[name]?.values)

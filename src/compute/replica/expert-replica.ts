@@ -36,6 +36,8 @@ export class ExpertReplica implements Replica {
   readonly #copy: ReplicaVectors | undefined
   /** The place of the loaded expert among the hosted ones. */
   #loaded = 0
+  /** Around a step in which the trunk has a lower learning rate. */
+  #trunk: { before: Float32Array; after: Float32Array } | undefined
 
   /**
    * All experts begin with the values of the one in the path.
@@ -83,7 +85,19 @@ export class ExpertReplica implements Replica {
   async update(batch: Batch, init: UpdateInit): Promise<UpdateReport> {
     const { inputs, expert } = fromBatch(batch)
     await this.#load(expert)
-    return await this.#path.update(inputs, init)
+    const { trunkRate = 1 } = init
+    if (trunkRate === 1) return await this.#path.update(inputs, init)
+    // Taking part of the step back works with every optimizer and backend.
+    const { trunk } = this.#sizes[PARAMETERS]!
+    this.#trunk ??= { before: new Float32Array(trunk), after: new Float32Array(trunk) }
+    const { before, after } = this.#trunk
+    await this.#path.read(0, before)
+    const report = await this.#path.update(inputs, init)
+    await this.#path.read(0, after)
+    // In this order, a rate of 0 restores every bit.
+    await this.#path.add(0, after, trunkRate - 1)
+    await this.#path.add(0, before, 1 - trunkRate)
+    return report
   }
 
   async evaluate(batch: Batch): Promise<Measurement> {

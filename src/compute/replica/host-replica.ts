@@ -183,6 +183,10 @@ export class HostReplica implements Replica {
     this.#trained.save(into.optimizer)
   }
 
+  write(parameters: Float32Array): void {
+    this.#memory.parameters.set(parameters)
+  }
+
   async restore(parameters: Float32Array, optimizer?: ReplicaVectors['optimizer']): Promise<void> {
     this.#memory.parameters.set(parameters)
     this.#trained.restore(optimizer)

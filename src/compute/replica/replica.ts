@@ -26,6 +26,8 @@ export interface StateRange {
 
 export interface UpdateInit {
   learningRate: number
+  /** Its factor for the trunk of sequence-routed experts, in [0, 1]. @default 1 */
+  trunkRate?: number
   /** Updates made since the optimizer's state was zero. */
   age: number
   /** Seed of random operations in this step, such as dropout masks: an integer. */
@@ -74,6 +76,8 @@ export interface Replica {
   evaluate(batch: Batch): Promise<Measurement>
   /** Copies `into.length` parameters from `offset`. */
   read(offset: number, into: Float32Array): Promise<void>
+  /** Sets all parameters, and leaves the optimizer alone. Absent where other peers hold some of them. */
+  write?(parameters: Float32Array): void
   /** Adds `scale * delta` to the parameters from `offset`. */
   add(offset: number, delta: Float32Array, scale: number): Promise<void>
   /**

@@ -2,7 +2,6 @@ import type { Arena } from '../../core/arena.ts'
 import type { Clock } from '../../core/clock.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
 import { random } from '../../core/random.ts'
-import type { BasePlan } from '../blockwise/prepare-base.ts'
 import { epochSteps, type OpenData } from '../data/open-data.ts'
 import { batchesOf } from '../data/routing/routed-batch.ts'
 import type { Model } from '../models/model.ts'
@@ -13,7 +12,7 @@ import type { Replica } from '../replica/replica.ts'
 import { ReplicaMoments } from '../replica/replica-moments.ts'
 import { labelCheck } from './foreign-labels.ts'
 import { LocalTrainer, type LocalTrainerComponents } from './local-trainer.ts'
-import type { Trainer } from './trainer.ts'
+import type { Trainer, TrainerDescription } from './trainer.ts'
 import type { TrainerConfig } from './trainer-config.ts'
 
 /**
@@ -36,7 +35,7 @@ export interface AssembleTrainerComponents {
   position?: () => number
   /** What makes the replica's gradients private. */
   protection?: Protection | undefined
-  plan?: Pick<BasePlan, 'summary' | 'warning'> | undefined
+  plan?: TrainerDescription['memory']
   stage?: LocalTrainerComponents['stage']
   slice?: LocalTrainerComponents['slice']
 }
@@ -77,6 +76,7 @@ export function assembleTrainer(
         data: description.summary,
         dataShare: data.share,
         dataWarnings: data.warnings,
+        ...(config.own.redaction && { details: data.details }),
         epochSteps: epochSteps(data, meanBatch(config, data)),
         examples: data.examples?.count,
         ...(data.answers && { validationExamples: data.answers.length }),
@@ -86,7 +86,7 @@ export function assembleTrainer(
         tokensPerStep,
         bytesPerToken: description.kind === 'text' ? description.bytesPerToken : undefined,
         feedback: replica.feedback !== undefined,
-        ...(plan && { memory: { summary: plan.summary, warning: plan.warning } }),
+        ...(plan && { memory: { summary: plan.summary, warning: plan.warning, deviceBytes: plan.deviceBytes } }),
         privacy: protection?.plan,
         ...(protection && config.model.kind === 'adapter' && { privacyWarning: noiseWarning(protection.plan, length) }),
       },

@@ -11,7 +11,6 @@ import type { BackendChoice, BackendName } from '../engine/engine.ts'
 import { type BackendNotice, type BackendOrder, onFirstBackend } from '../engine/fallback.ts'
 import type { ModelFactory } from '../models/model-kind.ts'
 import { mixtureOf } from '../models/registry.ts'
-import { requirePlainCompute } from '../pipeline/open-stage.ts'
 import type { PytorchChoice } from '../pytorch/choose-pytorch.ts'
 import { packingOf } from '../replica/example-graph.ts'
 import { ExpertReplica } from '../replica/expert-replica.ts'
@@ -19,7 +18,7 @@ import { type OpenReplicaInit, openReplica } from '../replica/open-replica.ts'
 import { assembleTrainer, initialParameters } from './assemble-trainer.ts'
 import { requireTrainingMemory } from './estimate-memory.ts'
 import { type OpenRun, openRun } from './open-run.ts'
-import { partTrainer } from './part-trainer.ts'
+import { partTrainer, requirePlainCompute } from './part-trainer.ts'
 import { planBase } from './plan-base.ts'
 import { protectedData } from './protected-data.ts'
 import { pytorchFor, pytorchReplica } from './pytorch-replica.ts'
@@ -73,17 +72,19 @@ async function buildOn(
   const { arena = createArena() } = init
   const feedback = mixtureOf(config.model)?.feedback
   const { backend = 'cpu', threads, precision = 'float32', microBatches = 1, strict } = compute
-  const order = stage || slice ? undefined : await backendsFor(backend, pytorch, { threads, signal: init.signal })
+  const order = slice ? undefined : await backendsFor(backend, pytorch, { threads, signal: init.signal })
   const isOnGpu = ['cuda', 'webgpu', 'tensorflow', 'pytorch'].includes(order?.names[0] ?? 'cpu')
   await requireTrainingMemory(run, config, !isOnGpu && !init.evaluatesOnly && !isBlockwise(model))
   const parameters = initialParameters(slice ?? model, layout, config.seed, arena)
-  if (!order) {
+  if (stage || !order) {
     const cores = threads ?? (await threadShare())
     return await partTrainer(run, config, {
       arena,
       parameters,
       clock: systemClock,
       threads: cores,
+      order,
+      onNotice: init.onNotice,
       signal: init.signal,
     })
   }
@@ -108,8 +109,8 @@ async function buildOn(
   const components = { config, model, data, arena, protection, clock: systemClock }
   const { path, plan } = await onFirstBackend(order, { strict, onNotice: init.onNotice }, async name => {
     if (name === 'pytorch') {
-      const { replica, summary } = await pytorchReplica(config, replicaInit, { ...init, ...pytorch })
-      return { plan: { summary }, path: replica }
+      const { replica, plan } = await pytorchReplica(config, replicaInit, { ...init, ...pytorch })
+      return { plan, path: replica }
     }
     const plan = await planBase(run, config, { ...init, backend: name })
     return { plan, path: await openReplica(name, { ...replicaInit, plan }) }

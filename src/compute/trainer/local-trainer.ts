@@ -19,7 +19,15 @@ import type { Replica, ReplicaVectors, UpdateInit } from '../replica/replica.ts'
 import type { ReplicaMoments } from '../replica/replica-moments.ts'
 import { BoundaryTasks } from './boundary-tasks.ts'
 import { SteadyParameters } from './steady-parameters.ts'
-import type { EvaluateInit, Evaluation, StepReport, Trainer, TrainerDescription, TrainerState } from './trainer.ts'
+import type {
+  EvaluateInit,
+  Evaluation,
+  ScoreInit,
+  StepReport,
+  Trainer,
+  TrainerDescription,
+  TrainerState,
+} from './trainer.ts'
 import { ValidationSet, type ValidationSetComponents } from './validation-set.ts'
 
 export interface LocalTrainerComponents extends ValidationSetComponents {
@@ -64,6 +72,7 @@ export class LocalTrainer implements Trainer {
   #step = 0
   /** Steps by which the schedule is ahead of `#step`. */
   #lead = 0
+  #trunkLead = 0
   #scale = 1
   #steps: number | undefined
   #optimizerAge = 0
@@ -157,7 +166,15 @@ export class LocalTrainer implements Trainer {
     this.#lastBatch = batches.next()
     this.steady?.hold(this.#step)
     const beforeChange = () => this.steady?.release()
-    const init = { learningRate, age: this.#optimizerAge, seed, reduce, beforeChange, signal }
+    const init = {
+      learningRate,
+      trunkRate: this.#trunkRate(),
+      age: this.#optimizerAge,
+      seed,
+      reduce,
+      beforeChange,
+      signal,
+    }
     const update = replica.update(this.#lastBatch, init).finally(beforeChange)
     // The step waits for other peers and may never end without them: tasks that came since the last boundary run now.
     if (replica.isWaiting) void this.#boundary.drain()
@@ -183,10 +200,18 @@ export class LocalTrainer implements Trainer {
     return { step: this.#step, loss, learningRate, gradientNorm }
   }
 
-  leadSchedule(lead: number, steps?: number, scale = 1): void {
+  #trunkRate(): number {
+    if (this.#trunkLead === 0) return 1
+    if (this.#trunkLead === Infinity) return 0
+    const rateAt = (lead: number): number => this.#c.schedule(this.#step + this.#lead + lead, this.#steps)
+    return Math.min(1, rateAt(this.#trunkLead) / rateAt(0) || 0)
+  }
+
+  leadSchedule(lead: number, steps?: number, scale = 1, trunkLead = 0): void {
     this.#scale = scale
     this.#steps = steps
     this.#lead = lead
+    this.#trunkLead = trunkLead
   }
 
   allocate(length: number): Float32Array<SharedArrayBuffer> {
@@ -262,6 +287,21 @@ export class LocalTrainer implements Trainer {
 
   evaluate(signal?: AbortSignal, init: EvaluateInit = {}): Promise<Evaluation> {
     return this.#atBoundary(async () => ({ ...(await this.#validation.evaluate(init, signal)), step: this.#step }))
+  }
+
+  score(parameters: Float32Array, { captures }: ScoreInit, signal: AbortSignal): Promise<Evaluation | undefined> {
+    return this.#atBoundary(async () => {
+      const { replica } = this.#c
+      if (!replica.write) return undefined
+      const own = captures ? parameters : new Float32Array(parameters.length)
+      await replica.read(0, own)
+      try {
+        if (!captures) replica.write(parameters)
+        return { ...(await this.#validation.evaluate({}, signal)), step: this.#step }
+      } finally {
+        if (!captures) replica.write(own)
+      }
+    })
   }
 
   save(): Promise<TrainerState> {

@@ -99,14 +99,14 @@ async function taught(model: Model, { distillation, own }: TrainerConfig): Promi
 /** What this peer computes of a model that is cut. */
 export function hostedPart(
   model: Model,
-  { kind, count }: Division,
+  { kind, count, blocks }: Division,
   { own, shards }: Pick<TrainerConfig, 'own' | 'shards'>,
 ): Pick<OpenRun, 'layout' | 'stage' | 'slice'> {
   const index = own.part ?? 0
   const layoutsOf = (parts: readonly Pick<Model, 'parameters'>[]) =>
     parts.map(({ parameters }, i) => layoutPart(parameters, partName(kind, i), shards))
   if (kind === 'stage') {
-    const stages = cutStages(model, count)
+    const stages = cutStages(model, count, blocks)
     const layouts = layoutsOf(stages)
     return { layout: layouts[index]!, stage: { ...stages[index]!, layouts } }
   }
@@ -158,6 +158,7 @@ export function dataInit(
     directory: own.directory,
     paths: own.data,
     validationPaths: own.validation,
+    redaction: own.redaction,
     format: own.format,
     files: own.files,
     tokenizer: own.tokenizer,

@@ -1,29 +1,36 @@
 import { abortable } from '../../core/abortable.ts'
 import { conflictsOf, requireCombinable } from '../../core/combinations/conflicts.ts'
+import type { ParameterLayout } from '../../core/layout.ts'
 import { threadShare } from '../../core/machine-share.ts'
 import { exampleBatch } from '../data/examples/example-batch.ts'
 import type { Batch } from '../engine/engine.ts'
 import type { FallbackInit } from '../engine/fallback.ts'
 import { zeroBatch } from '../engine/zero-batch.ts'
-import type { AdapterSettings } from '../models/adapter.ts'
+import type { AdaptedModel, AdapterSettings } from '../models/adapter.ts'
 import type { StoredBase } from '../models/frozen-model.ts'
+import type { Model } from '../models/model.ts'
 import { needsPytorch } from '../models/outline.ts'
+import type { Stage } from '../models/stages.ts'
 import { createOptimizer } from '../optim/registry.ts'
+import type { SequenceGraphs, SequenceLoad } from '../pipeline/adapted-stage.ts'
 import { privateGraph } from '../privacy/private-graph.ts'
 import { choosePytorch, type PytorchChoice } from '../pytorch/choose-pytorch.ts'
-import { loadBase } from '../pytorch/load-base.ts'
+import { type LoadBaseInit, loadBase } from '../pytorch/load-base.ts'
 import { pytorchGraph } from '../pytorch/pytorch-graph.ts'
+import { pytorchStage } from '../pytorch/pytorch-stage.ts'
 import type { ExamplePacking } from '../replica/example-graph.ts'
 import { HostReplica } from '../replica/host-replica.ts'
 import type { OpenReplicaInit } from '../replica/open-replica.ts'
 import type { Replica } from '../replica/replica.ts'
+import type { TrainerDescription } from './trainer.ts'
 import type { TrainerConfig } from './trainer-config.ts'
 
+type Plan = TrainerDescription['memory']
 type PytorchInit = FallbackInit & { signal?: AbortSignal; evaluatesOnly?: boolean }
 
 /** Whether PyTorch computes a run. @throws MurmurError `USAGE` if it must and cannot, or if another backend is asked for in vain */
 export async function pytorchFor(
-  { model, division, distillation, own }: TrainerConfig,
+  { model, distillation, own }: TrainerConfig,
   { signal, onNotice }: PytorchInit,
 ): Promise<PytorchChoice | undefined> {
   const base = own.models?.base
@@ -31,7 +38,6 @@ export async function pytorchFor(
   const used = {
     pytorch: true,
     promptTuning: model.virtualTokens !== undefined,
-    stages: division !== undefined,
     teacher: distillation !== undefined,
   }
   const choice = await choosePytorch(
@@ -53,20 +59,13 @@ export async function pytorchReplica(
   config: TrainerConfig,
   { model, layout, parameters, arena, packing, protection, ...init }: OpenReplicaInit,
   { why, signal, onNotice, evaluatesOnly }: Pick<PytorchChoice, 'why'> & PytorchInit,
-): Promise<{ replica: Replica; summary: string }> {
-  const { rank, alpha, context, frozenA } = config.model as AdapterSettings
+): Promise<{ replica: Replica; plan: Plan }> {
+  const { context } = config.model as AdapterSettings
   const threads = init.threads ?? (await threadShare())
   const onWarning = warnerOf(onNotice)
-  let { worker, summary } = await loadBase((config.own.models!.base as StoredBase).transformers, {
-    lora: {
-      rank,
-      alpha,
-      layers: layout.tensors.flatMap(({ name }) => /.*(?=\.lora_A)/.exec(name) ?? []),
-      ...(frozenA && { frozen: true }),
-    },
+  let { worker, summary, deviceBytes } = await loadBase((config.own.models!.base as StoredBase).transformers, {
+    ...loadSettings(config, layout),
     threads,
-    memory: config.own.compute.memory,
-    weights: init.precision === 'mixed' ? 'bfloat16' : undefined,
     rows: init.batchSize / init.microBatches,
     tokens: packing?.lengths.longest ?? context,
     trained: packing?.lengths.mostTrained,
@@ -101,7 +100,50 @@ export async function pytorchReplica(
     },
     { microBatches: 1, gradientClip: init.gradientClip },
   )
-  return { replica, summary: why ? `${why} ${summary}` : summary }
+  return { replica, plan: { summary: why ? `${why} ${summary}` : summary, deviceBytes } }
+}
+
+/** A stage's blocks of a base, in PyTorch. The others need not be on this machine. @throws MurmurError see `loadBase` */
+export async function loadPytorchStage(
+  config: TrainerConfig,
+  model: Model,
+  stage: Stage,
+  { memory, slots, tokens, trained }: SequenceLoad,
+  { threads, signal, onNotice }: PytorchInit & { threads: number },
+): Promise<{ graphs: SequenceGraphs; plan: Plan }> {
+  const { parts } = model as AdaptedModel
+  const whole = (config.own.models!.base as StoredBase).transformers
+  const names = parts
+    .filter(part => stage.row.includes(part) || (stage.head && part === parts.at(-1)))
+    .flatMap(({ base }) => base.parameters.map(({ name }) => name))
+  const own = whole && { ...whole, tensors: Object.fromEntries(names.map(name => [name, whole.tensors[name]!])) }
+  const onWarning = warnerOf(onNotice)
+  const { worker, summary, deviceBytes } = await loadBase(own, {
+    ...loadSettings(config, memory.layout),
+    stage: { blocks: parts.slice(1, -1).flatMap((part, i) => (stage.row.includes(part) ? [i] : [])), slots },
+    threads,
+    rows: 1,
+    tokens,
+    trained,
+    // An overflow loads the base again, which another peer's activations must not be able to cause.
+    float16: false,
+    onWarning,
+    signal,
+  })
+  return { graphs: pytorchStage(worker, memory, onWarning), plan: { summary, deviceBytes } }
+}
+
+function loadSettings(
+  { model, own }: TrainerConfig,
+  layout: ParameterLayout,
+): Pick<LoadBaseInit, 'lora' | 'memory' | 'weights'> {
+  const { rank, alpha, frozenA } = model as AdapterSettings
+  const layers = layout.tensors.flatMap(({ name }) => /.*(?=\.lora_A)/.exec(name) ?? [])
+  return {
+    lora: { rank, alpha, layers, ...(frozenA && { frozen: true }) },
+    memory: own.compute.memory,
+    weights: own.compute.precision === 'mixed' ? 'bfloat16' : undefined,
+  }
 }
 
 /** No example needs more memory. A batch of them can be split when it comes. */

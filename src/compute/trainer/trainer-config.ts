@@ -1,6 +1,7 @@
 import type { Division } from '../../core/part-layout.ts'
 import type { ExpertData } from '../data/open-data.ts'
 import type { TokenizerConfig } from '../data/open-tokenizer.ts'
+import type { Redaction } from '../data/personal/redaction.ts'
 import type { DataConfig } from '../data/registry.ts'
 import type { TextFormat } from '../data/text-format.ts'
 import type { WeightFormat } from '../decoder/weight-format.ts'
@@ -54,6 +55,8 @@ export interface TrainerConfig {
     data?: readonly string[]
     /** Paths of its validation data. @default a share of the data is held out */
     validation?: readonly string[] | undefined
+    /** What becomes of personal details in both. @default nothing is scanned */
+    redaction?: Redaction | undefined
     /** The chat template and end tokens of the run's base. @default those of the tokenizer */
     format?: TextFormat | undefined
     /** In a browser, which has no paths: text in the order of the run's documents, instead of `data`. None may be empty. */

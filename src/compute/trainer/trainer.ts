@@ -1,9 +1,10 @@
 import type { ParameterLayout } from '../../core/layout.ts'
-import type { PagedVector } from '../../core/long-vector.ts'
+import type { LongVector, PagedVector } from '../../core/long-vector.ts'
 import type { GradientReducer, ParameterHost } from '../../core/parameters.ts'
 import type { RandomState } from '../../core/random.ts'
 import type { SliceHost } from '../../core/slice-host.ts'
 import type { StageHost } from '../../core/stage-host.ts'
+import type { DetailCount } from '../data/personal/detail-counts.ts'
 import type { Measurement } from '../engine/measurement.ts'
 import type { PrivacyPlan } from '../privacy/privacy-plan.ts'
 import type { ReplicaVectors } from '../replica/replica.ts'
@@ -51,10 +52,31 @@ export interface PeerTrainer extends ParameterHost, Partial<Scheduling & Evaluat
   adopt(parameters: Float32Array, step: number): Promise<void>
   /** Called after its parameters were replaced by a model that its optimizer's state does not fit. Present if it can go on after NaN. */
   recover?(): Promise<void>
+  /**
+   * Evaluates other parameters between two steps, and goes on with its own. One call at a time.
+   * @returns undefined if it has no validation data
+   */
+  score?(parameters: LongVector, init: ScoreInit, signal: AbortSignal): Promise<Evaluation | undefined>
+  readonly siteState?: SiteState | undefined
   /** Its optimizer's state for another site of an `all-reduce` run; undefined if it has none. Not while running. */
   saveOptimizer?(): Promise<Uint8Array | undefined>
   /** Not while running. @throws MurmurError `MESSAGE_INVALID` if the state does not fit */
   loadOptimizer?(state: Uint8Array): Promise<void>
+}
+
+export interface ScoreInit {
+  /** Whether the vector is first filled with the trainer's own parameters. */
+  captures: boolean
+  /** A trainer with `siteState` awaits this before its next step. */
+  whileHeld?: (() => Promise<void>) | undefined
+}
+
+/** What a loop keeps to itself, such as local tensors. Both take effect between two steps, in the order of their calls. */
+export interface SiteState {
+  /** Writes files into this folder, unless it has been removed meanwhile. */
+  save(folder: string): Promise<void>
+  /** Reads them back. It may resolve sooner, as long as no step comes first. */
+  load(folder: string): Promise<void>
 }
 
 /** Unlike a snapshot, `read` accepts NaN, which a joiner's uninitialized memory may hold. */
@@ -68,8 +90,9 @@ interface Scheduling {
    * @param lead an integer; 0 at first
    * @param steps the length of the schedule. @default the configured one
    * @param scale a factor of the learning rate. @default 1
+   * @param trunkLead steps by which the trunk of sequence-routed experts is further ahead; Infinity freezes it. @default 0
    */
-  leadSchedule(lead: number, steps?: number, scale?: number): void
+  leadSchedule(lead: number, steps?: number, scale?: number, trunkLead?: number): void
 }
 
 interface Evaluating {
@@ -126,6 +149,8 @@ export interface TrainerDescription {
   dataShare: number
   /** Files and records that were left out, a line each. */
   dataWarnings?: readonly string[] | undefined
+  /** The personal details in its text. No other peer may get these counts. */
+  details?: readonly DetailCount[] | undefined
   /** Steps in which it sees its data once; 0 if that is unknown. */
   epochSteps?: number
   /** Training examples, windows of text or images. @default unknown */
@@ -156,8 +181,8 @@ export interface TrainerDescription {
   privacy?: PrivacyPlan | undefined
   /** Why that protection leaves little to learn. */
   privacyWarning?: string | undefined
-  /** How a LoRA base and its activations are held. */
-  memory?: { summary: string; warning?: string | undefined }
+  /** How a LoRA base and its activations are held, and the memory that a GPU had free for them. */
+  memory?: { summary: string; warning?: string | undefined; deviceBytes?: number | undefined }
 }
 
 export interface StepReport {

@@ -1,12 +1,18 @@
 import { createArena } from '../../core/arena.ts'
+import { systemClock } from '../../core/clock.ts'
 import { layoutParameters } from '../../core/layout.ts'
 import { median } from '../../core/median.ts'
 import { random } from '../../core/random.ts'
-import { sumOfSquares } from '../../core/vector.ts'
-import type { BuiltInBackend } from '../engine/engine.ts'
+import { addScaled, sumOfSquares } from '../../core/vector.ts'
+import type { BuiltInBackend, TracedBackend } from '../engine/engine.ts'
 import { gpt } from '../models/gpt.ts'
+import type { Model } from '../models/model.ts'
+import { cutStages } from '../models/stages.ts'
 import { createOptimizer } from '../optim/registry.ts'
+import { openStage } from '../pipeline/open-stage.ts'
+import { tensorValues } from '../replica/named-tensors.ts'
 import { openReplica } from '../replica/open-replica.ts'
+import type { Replica } from '../replica/replica.ts'
 import { initialParameters } from './assemble-trainer.ts'
 
 /** A GPU shows its speed only on the large GPT, for which a software adapter would need minutes. */
@@ -44,11 +50,17 @@ export interface Comparison {
 
 /**
  * Trains the same GPT on the same batch with a backend and with `cpu`.
+ * @param inStages as a pipeline of two stages, which needs a traced backend
  * @public called in a child process by `murmur doctor --verify`
  */
-export async function compareWithCpu(backend: BuiltInBackend, size: TrialSize, threads: number): Promise<Comparison> {
-  const trial = await runTrial(backend, size, threads)
-  const cpu = await runTrial('cpu', size, threads)
+export async function compareWithCpu(
+  backend: BuiltInBackend,
+  size: TrialSize,
+  threads: number,
+  inStages = false,
+): Promise<Comparison> {
+  const trial = await runTrial(backend, size, threads, inStages)
+  const cpu = await runTrial('cpu', size, threads, inStages)
   return {
     parameters: cpu.updates.values().reduce((sum, { length }) => sum + length, 0),
     worst: worstDeviation(trial, cpu),
@@ -71,35 +83,53 @@ export function worstDeviation(trial: Trial, reference: Trial): Deviation {
   return broken ? { of: broken.of, error: null } : deviations.reduce((a, b) => (b.error > a.error ? b : a))
 }
 
-async function runTrial(backend: BuiltInBackend, size: TrialSize, threads: number): Promise<Trial> {
-  const model = gpt(MODELS[size])
-  const layout = layoutParameters(model.parameters)
+async function openReplicas(
+  model: Model,
+  backend: BuiltInBackend,
+  threads: number,
+  inStages: boolean,
+): Promise<Replica[]> {
   const arena = createArena()
-  const parameters = initialParameters(model, layout, 1, arena)
-  const before = parameters.slice()
+  const initOf = (part: Pick<Model, 'parameters'>) => {
+    const layout = layoutParameters(part.parameters)
+    const parameters = initialParameters(model, layout, 1, arena)
+    // Muon, or Adam with its usual epsilon, would magnify the rounding errors of small gradients.
+    const optimizer = createOptimizer.settings.parse({ kind: 'adamw', epsilon: 1e-3, weightDecay: 0 })
+    return { layout, parameters, arena, threads, batchSize: BATCH_SIZE, optimizer, gradientClip: 1 }
+  }
+  if (!inStages) return [await openReplica(backend, { ...initOf(model), model, microBatches: 1, precision: 'float32' })]
+  const pipeline = { backend: backend as TracedBackend, count: 2, clock: systemClock, lockstep: true }
+  const stages = []
+  for (const [index, stage] of cutStages(model, 2).entries())
+    stages.push(await openStage({ ...stage, layouts: [] }, { ...initOf(stage), ...pipeline, index }))
+  for (const [index, { host }] of stages.entries()) host.connect(stages[1 - index]!.host)
+  return stages.map(({ replica }) => replica)
+}
+
+async function tensorsOf(replicas: readonly Replica[]): Promise<Map<string, Float32Array>> {
+  const tensors: [string, Float32Array][] = []
+  for (const replica of replicas) {
+    const values = new Float32Array(replica.layout.length)
+    await replica.read(0, values)
+    tensors.push(...tensorValues({ tensors: replica.layout.tensors, values }))
+  }
+  return new Map(tensors)
+}
+
+async function runTrial(backend: BuiltInBackend, size: TrialSize, threads: number, inStages: boolean): Promise<Trial> {
+  const model = gpt(MODELS[size])
   const stream = random('trial')
   const tokens = () =>
     Int32Array.from({ length: model.tokens(BATCH_SIZE) }, () => stream.integer(MODELS[size].vocabulary))
   const batch = { inputs: tokens(), targets: tokens() }
-  const replica = await openReplica(backend, {
-    model,
-    layout,
-    parameters,
-    arena,
-    threads,
-    batchSize: BATCH_SIZE,
-    microBatches: 1,
-    // Muon, or Adam with its usual epsilon, would magnify the rounding errors of small gradients.
-    optimizer: createOptimizer.settings.parse({ kind: 'adamw', epsilon: 1e-3, weightDecay: 0 }),
-    gradientClip: 1,
-    precision: 'float32',
-  })
+  const replicas = await openReplicas(model, backend, threads, inStages)
   try {
-    const step = (age: number) => replica.update(batch, { learningRate: 0.01, age, seed: 0 })
-    const report = await step(0)
-    const after = new Float32Array(layout.length)
-    await replica.read(0, after)
-    const update = after.map((value, i) => value - before[i]!)
+    const step = (age: number) =>
+      Promise.all(replicas.map(each => each.update(batch, { learningRate: 0.01, age, seed: 0 })))
+    const before = await tensorsOf(replicas)
+    const reports = await step(0)
+    const updates = await tensorsOf(replicas)
+    for (const [name, values] of updates) addScaled(values, before.get(name)!, -1)
 
     const seconds: number[] = []
     for (let age = 1; age <= TIMED_STEPS; age++) {
@@ -108,13 +138,12 @@ async function runTrial(backend: BuiltInBackend, size: TrialSize, threads: numbe
       seconds.push((performance.now() - start) / 1000)
     }
     return {
-      ...report,
-      updates: new Map(
-        layout.tensors.map(({ name, offset, length }) => [name, update.subarray(offset, offset + length)]),
-      ),
+      loss: reports[0]!.loss,
+      gradientNorm: Math.hypot(...reports.map(({ gradientNorm }) => gradientNorm)),
+      updates,
       tokensPerSecond: model.tokens(BATCH_SIZE) / median(seconds),
     }
   } finally {
-    await replica.release()
+    for (const replica of replicas) await replica.release()
   }
 }

@@ -33,7 +33,8 @@ export interface TrainerCalls {
   }
   readMoments: { request: MomentsLocation; reply: boolean }
   mixMoments: { request: MomentsLocation & { shares: MomentShares }; reply: null }
-  leadSchedule: { request: { lead: number; steps: number | undefined; scale: number }; reply: null }
+  leadSchedule: { request: { lead: number; steps: number | undefined; scale: number; trunkLead: number }; reply: null }
+  score: { request: { parameters: Float32Array; captures: boolean }; reply: Evaluation | undefined }
   evaluate: { request: EvaluateInit; reply: Evaluation }
   save: { request: null; reply: TrainerState }
   restore: { request: TrainerState; reply: null }

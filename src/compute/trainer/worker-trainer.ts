@@ -11,7 +11,15 @@ import type { BuildTrainerInit } from './build-trainer.ts'
 import { frozenViews } from './frozen-views.ts'
 import { LinkAnswers, type PartCall } from './part-port.ts'
 import { SteadyParameters } from './steady-parameters.ts'
-import type { EvaluateInit, Evaluation, StepReport, Trainer, TrainerDescription, TrainerState } from './trainer.ts'
+import type {
+  EvaluateInit,
+  Evaluation,
+  ScoreInit,
+  StepReport,
+  Trainer,
+  TrainerDescription,
+  TrainerState,
+} from './trainer.ts'
 import type { TrainerConfig } from './trainer-config.ts'
 import type { ToTrainer, TrainerCalls, TrainerMessage, TrainerMethod, TrainerWorkerData } from './worker-protocol.ts'
 
@@ -153,6 +161,7 @@ class WorkerTrainer implements Trainer {
   /** Deltas that are not applied yet: a copy that is asked for later has them. */
   #applying = 0
   #lead = 0
+  #trunkLead = 0
   #scale = 1
   #steps: number | undefined
   #closing: Promise<void> | undefined
@@ -200,12 +209,13 @@ class WorkerTrainer implements Trainer {
     }
   }
 
-  leadSchedule(lead: number, steps?: number, scale = 1): void {
-    if (lead === this.#lead && steps === this.#steps && scale === this.#scale) return
+  leadSchedule(lead: number, steps?: number, scale = 1, trunkLead = 0): void {
+    if (lead === this.#lead && steps === this.#steps && scale === this.#scale && trunkLead === this.#trunkLead) return
     this.#scale = scale
     this.#steps = steps
     this.#lead = lead
-    this.#calls.call('leadSchedule', { lead, steps, scale }).catch(() => {}) // `run` reports a thread that died
+    this.#trunkLead = trunkLead
+    this.#calls.call('leadSchedule', { lead, steps, scale, trunkLead }).catch(() => {}) // `run` reports a thread that died
   }
 
   allocate(length: number): Float32Array<SharedArrayBuffer> {
@@ -256,6 +266,12 @@ class WorkerTrainer implements Trainer {
   async evaluate(signal?: AbortSignal, init: EvaluateInit = {}): Promise<Evaluation> {
     signal?.throwIfAborted()
     return await this.#calls.call('evaluate', init, signal)
+  }
+
+  /** @param parameters in shared memory */
+  async score(parameters: Float32Array, { captures }: ScoreInit, signal: AbortSignal): Promise<Evaluation | undefined> {
+    signal.throwIfAborted()
+    return await this.#calls.call('score', { parameters, captures }, signal)
   }
 
   async save(): Promise<TrainerState> {

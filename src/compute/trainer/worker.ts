@@ -128,8 +128,10 @@ function responder(trainer: Trainer, arena: Arena, { onStep, reduceGradient }: S
         return await trainer.stage!.pass(call, values, answer, signal)
       }
       case 'leadSchedule':
-        trainer.leadSchedule(request.lead, request.steps, request.scale)
+        trainer.leadSchedule(request.lead, request.steps, request.scale, request.trunkLead)
         return null
+      case 'score':
+        return await trainer.score?.(request.parameters, request, signal)
       case 'evaluate':
         return await trainer.evaluate(signal, request)
       case 'save':

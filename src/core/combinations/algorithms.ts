@@ -16,6 +16,8 @@ interface AlgorithmTraits {
   partialView?: true
   /** Averages gradients instead of parameters. */
   gradients?: true
+  /** Adds them up as integers, together with the changes of batch statistics. */
+  sums?: true
   /** A site that most others refuse starts again from their model. */
   rejoinsOutcasts?: true
 }
@@ -29,7 +31,7 @@ const ALGORITHMS = {
   easgd: { ending: 'mean', shardwise: true },
   'parameter-server': { ending: 'mean' },
   none: { ending: 'alone', shardwise: true },
-  'all-reduce': { ending: 'mean', synchronous: true, gradients: true },
+  'all-reduce': { ending: 'mean', synchronous: true, gradients: true, secure: true },
   'local-sgd': { ending: 'mean', synchronous: true, secure: true },
   diloco: { ending: 'mean', synchronous: true },
   noloco: { ending: 'mean', synchronous: true },
@@ -45,11 +47,13 @@ export const ALGORITHM_NAMES = Object.keys(ALGORITHMS) as AlgorithmName[]
 
 export const traitsOf = (run: {
   algorithm: AlgorithmName
-  secure?: boolean
+  secure?: boolean | undefined
+  compressor?: string
   gradients?: boolean
 }): AlgorithmTraits => ({
   ...ALGORITHMS[run.algorithm],
-  ...(run.secure && { weights: true, moments: true }),
+  ...(run.secure && { weights: true, ...(run.algorithm === 'all-reduce' ? { sums: true } : { moments: true }) }),
+  ...(run.compressor === 'powersgd' && { weights: true, sums: true }),
   ...(run.gradients && { gradients: true }),
 })
 

@@ -110,23 +110,28 @@ export const RULES: readonly Rule[] = [
         : 'webgpu does not support quantization-aware training: pass --backend cpu or cuda',
   },
   {
-    any: ['stages', 'slices'],
+    any: ['slices'],
     with: ['webgpu', 'cuda', 'tensorflow', 'javascript'],
-    reason: 'Split models run on the CPU.',
-    message: (_, backend) => `Expected --backend cpu for a model in stages or slices, got ${backend}`,
+    reason: 'Slices run on the CPU.',
+    message: (_, backend) => `Expected --backend cpu for a model in slices, got ${backend}`,
   },
   {
-    any: ['promptTuning', 'teacher', 'stages', 'slices'],
+    any: ['stages'],
+    with: ['tensorflow', 'javascript'],
+    reason: 'These backends cannot pause between the forward and the backward pass.',
+    message: (_, backend) => `Expected --backend cpu, webgpu, cuda or pytorch for a model in stages, got ${backend}`,
+  },
+  {
+    any: ['promptTuning', 'teacher', 'slices'],
     with: ['pytorch'],
-    reason: 'This backend trains only LoRA, on a whole base.',
-    message: feature =>
-      `The PyTorch backend trains only LoRA on a whole base, so it does not work with ${FEATURES[feature].by}`,
+    reason: 'This backend trains only LoRA.',
+    message: feature => `The PyTorch backend trains only LoRA, so it does not work with ${FEATURES[feature].by}`,
   },
   {
-    any: ['stages', 'slices'],
+    any: ['builtInStages', 'slices'],
     with: ['mixed'],
-    reason: 'Split models compute in float32.',
-    message: () => 'Expected --precision float32 for a model in stages or slices, got mixed',
+    reason: 'Built-in backends compute split models in float32.',
+    message: () => 'Expected --precision float32 for stages or slices on a built-in backend, got mixed',
   },
   {
     any: ['stages', 'slices'],
@@ -233,5 +238,11 @@ export const RULES: readonly Rule[] = [
     with: ['secure'],
     reason: 'Browsers do not implement the masking.',
     message: () => 'This run uses secure aggregation, which browsers do not support: use murmur join instead.',
+  },
+  {
+    any: ['browser'],
+    with: ['powerSgd'],
+    reason: 'Browsers do not implement its sums.',
+    message: () => 'This run uses PowerSGD, which browsers do not support: use murmur join instead.',
   },
 ]

@@ -73,6 +73,30 @@ export interface Loops {
   multiplyBothSides(matrix: number, rows: number, columns: number, pair: number, products: number): void
   addOuterProducts(matrix: number, rows: number, columns: number, a: number, b: number): void
   accumulateUnsent(unsent: number, change: number, count: number, kept: number, faint: number): void
+  narrowUnsent(values: number, into: number, count: number, added: number): void
+  packRounded(
+    values: number,
+    words: number,
+    count: number,
+    factor: number,
+    limit: number,
+    shift: number,
+    keep: number,
+    unit: number,
+  ): number
+  unpackLowest(words: number, into: number, count: number, bits: number, unit: number): void
+  addProduct(
+    target: number,
+    rows: number,
+    columns: number,
+    a: number,
+    byRow: number,
+    byTerm: number,
+    b: number,
+    terms: number,
+  ): void
+  scaleRowsAndColumns(matrix: number, rows: number, columns: number, factors: number): void
+  addSquares(matrix: number, rows: number, columns: number, sums: number): void
   expandHalves(bytes: number, into: number, count: number, isBrain: boolean): void
   expandBytes(bytes: number, into: number, count: number): void
   expandNibbles(bytes: number, into: number, count: number, fifth: boolean, minimum: boolean): void

@@ -19,11 +19,27 @@ export type Revocations = z.infer<typeof revocationsSchema>
 /** The entry that ends a run. In this list it reaches every member at its next connection, also through earlier releases. */
 export const endOf = (run: string): string => `end ${run}`
 
-/** The entry that orders a run's first, second or later rollback. */
-export const rollbackOf = (run: string, number: number): string => `rollback ${run} ${number}`
+/** The entry that orders a run's first, second or later rollback. @param target names the model */
+export const rollbackOf = (run: string, number: number, target: string): string => `rollback ${run} ${number} ${target}`
 
-export const rollbacksIn = (list: Revocations | undefined, run: string): number =>
-  list?.revoked.filter(entry => entry.startsWith(`rollback ${run} `)).length ?? 0
+const rollbackEntries = (list: Revocations | undefined, run: string): string[] =>
+  list?.revoked.filter(entry => entry.startsWith(`rollback ${run} `)) ?? []
+
+export const rollbacksIn = (list: Revocations | undefined, run: string): number => rollbackEntries(list, run).length
+
+/** Of the latest rollback. Earlier releases named none. */
+export const rollbackTargetIn = (list: Revocations | undefined, run: string): string | undefined =>
+  rollbackEntries(list, run).at(-1)?.split(' ')[3]
+
+/** The entry that lets a lost stage, slice or expert begin anew, for the first, second or later time. */
+export const resetOf = (run: string, part: string, number: number): string => `reset ${run} ${part} ${number}`
+
+export const resetsIn = (list: Revocations | undefined, run: string, part: string): number =>
+  list?.revoked.filter(entry => entry.startsWith(`reset ${run} ${part} `)).length ?? 0
+
+/** Peers and tickets, without the orders, which concern one run only. */
+export const excludedBy = (list: Revocations | undefined): string[] =>
+  list?.revoked.filter(entry => !entry.includes(' ')) ?? []
 
 /** The list with another entry. @throws MurmurError `USAGE` if it is full */
 export function revoke(key: SigningKey, run: string, before: readonly string[], entry: string): Revocations {

@@ -10,7 +10,16 @@ import { deriveTransport } from '../derived-transport.ts'
 import { receiveMessage, sendMessage } from '../messages.ts'
 import type { Channel, PeerId, TopicValidator, Transport } from '../transport.ts'
 import { type Admitted, checkCredential, credentialLength, makeCredential } from './credential.ts'
-import { endOf, isGenuine, isRevoked, type Revocations, revocationsSchema, rollbacksIn } from './revocations.ts'
+import {
+  endOf,
+  isGenuine,
+  isRevoked,
+  type Revocations,
+  resetsIn,
+  revocationsSchema,
+  rollbacksIn,
+  rollbackTargetIn,
+} from './revocations.ts'
 import { isExpired, notAdmitted, requireUsable, serialOf, type Ticket } from './ticket.ts'
 
 /** One question, one answer. The peer that asks shows its credential, and gets that of the other if it is admitted. */
@@ -120,7 +129,9 @@ export class RunAccess {
     return deriveTransport(transport, {
       orders: ticket && {
         hasEnded: () => this.#revocations?.revoked.includes(endOf(ticket.run)) ?? false,
+        rollbackTarget: () => rollbackTargetIn(this.#revocations, ticket.run),
         rollbacks: () => rollbacksIn(this.#revocations, ticket.run),
+        resets: part => resetsIn(this.#revocations, ticket.run, part),
         isRemoved: peer => isRevoked(this.#revocations, peer, this.#members.get(peer)?.serial ?? peer),
         watch: listener => {
           this.#listeners.add(listener)

@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs'
-import { writeFile } from 'node:fs/promises'
+import { mkdir, writeFile } from 'node:fs/promises'
 import { join, posix } from 'node:path'
 import { listSome } from '../../compute/data/files/invalid-data.ts'
 import { splitOfName } from '../../compute/data/files/split-names.ts'
@@ -7,7 +7,7 @@ import { systemClock as clock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { sha256Of } from '../../core/sha256.ts'
-import { storageError } from '../../core/storage.ts'
+import { makeDirectory, storageError } from '../../core/storage.ts'
 import type { FetchInit } from '../model-progress.ts'
 import { downloadFile } from './download-file.ts'
 import { HubCache } from './hub-cache.ts'
@@ -47,8 +47,11 @@ export async function downloadDataSet(address: string, init: FetchInit): Promise
     const { commit, files } = await (cached
       ? withDeadline(clock, UPDATE_CHECK_MS, 'listing files', signal, list)
       : list(signal))
-    for (const file of chooseFiles(files, { address, path }, init))
-      await downloadFile({ ...init, repository, cache, clock }, file)
+    const chosen = chooseFiles(files, { address, path }, init)
+    await makeDirectory(settings.cache)
+    // What a login fetches may be private.
+    if (settings.token) await mkdir(join(cache.snapshot(commit), '../..'), { recursive: true, mode: 0o700 })
+    for (const file of chosen) await downloadFile({ ...init, repository, cache, clock }, file)
     await writeFile(markOf(commit), '')
     await cache.setCommit(name.revision, commit)
     return join(cache.snapshot(commit), path)

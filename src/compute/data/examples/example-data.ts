@@ -7,6 +7,7 @@ import { columnsRead } from '../files/record-schema.ts'
 import { rowsSetAside } from '../files/unused-rows.ts'
 import type { Examples, OpenData, OpenDataInit } from '../open-data.ts'
 import { batchOrder, describePartition, fingerprint, splitInit } from '../peer-partition.ts'
+import { sumDetails } from '../personal/detail-counts.ts'
 import { textBytes } from '../text-format.ts'
 import type { TextFiles, TextInput } from '../text-input.ts'
 import { answerText, hasLongAnswers } from './answers.ts'
@@ -51,7 +52,8 @@ export async function exampleData(
     const warnings = [...new Set([...found.warnings, ...set.warnings, ...(own?.warnings ?? []), ...split.warnings])]
     const ofValidation = own ? own.skipped + set.sizes.length - split.train.length : 0
     const skipped = set.skipped + ofValidation + (await rowsSetAside(found, input.settings))
-    return { ...viewOf({ set, heldSet: own ?? set, ...split, warnings }, found, input, init), skipped }
+    const details = sumDetails(set.notes.details, own?.notes.details)
+    return { ...viewOf({ set, heldSet: own ?? set, ...split, warnings }, found, input, init), skipped, details }
   } catch (error) {
     set.close()
     throw error
@@ -92,7 +94,12 @@ function viewOf(
   init: OpenDataInit,
 ): OpenData {
   const { batchSize, partition } = init
-  if (train.length < partition.count) throw tooFew(train.length, partition.count, warnings)
+  if (train.length < partition.count) {
+    const hints = settings.redaction?.replace
+      ? ['Examples that differ only in what --redact replaces are duplicates']
+      : []
+    throw tooFew(train.length, partition.count, [...warnings, ...hints])
+  }
   // With ranges, an example that is too long at one peer only does not move all others to another partition.
   const partitionAt = (i: number): number =>
     readsBefore(3, settings) ? i % partition.count : Math.floor((i * partition.count) / train.length)

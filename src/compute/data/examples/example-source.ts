@@ -38,6 +38,7 @@ export async function exampleSource(
   const encode = await encoderOf(input, context)
   return {
     files,
+    redaction: settings.redaction,
     id: JSON.stringify([
       'examples',
       tokenizer.id,
@@ -84,7 +85,11 @@ function encodeGroup(group: readonly Conversation[], encode: Encode): Encoded[] 
   }
 }
 
-async function encoderOf({ tokenizer, format, settings }: TextInput, context: number): Promise<Encode> {
+/** Turns a conversation into the tokens that are trained on. */
+export async function encoderOf(
+  { tokenizer, format, settings }: Omit<TextInput, 'cache'>,
+  context: number,
+): Promise<Encode> {
   const encoder = await ConversationEncoder.open(tokenizer, format, readsBefore(3, settings))
   const isCurrent = !readsBefore(4, settings)
   const marks = await templateMarks(format)
@@ -129,6 +134,7 @@ async function writeExample(
   sink.noteUnread(example.unread)
   for (const note of notes.concat(example.doubt ?? [])) await sink.note(note, example.place, needed)
   if (tokens.length === 0) return
+  for (const detail of example.details ?? []) sink.noteDetail(detail, example.place)
   await sink.add(
     new Int32Array(tokens.map((token, i) => 2 * token + (trained[i] ? 1 : 0))),
     example.turns.map(({ content }) => content).join(''),

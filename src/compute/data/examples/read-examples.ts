@@ -9,6 +9,8 @@ import { requireWithinLimits } from '../files/record-limits.ts'
 import { findColumn, normalised } from '../files/record-schema.ts'
 import { toolsOf, withoutForeignArguments } from '../files/record-tools.ts'
 import { isBadRating, verdictOf, wordOf } from '../files/row-marks.ts'
+import { openRedactor } from '../personal/open-redactor.ts'
+import type { Detail } from '../personal/redactor.ts'
 import { withNumbers } from '../written-numbers.ts'
 
 /** An example before any template is applied. */
@@ -22,6 +24,8 @@ export interface Conversation extends Pick<ChatOptions, 'variables'>, Pick<DataR
   hasStructure: boolean
   /** Columns and message keys that have no part in it. */
   unread: string[]
+  /** As they were written; absent if nothing is scanned. */
+  details?: Detail[]
 }
 
 /** @throws MurmurError `DATA_INVALID` */
@@ -31,6 +35,7 @@ export async function* readExamples(
   onRead?: (bytes: number) => void,
 ): AsyncGenerator<Conversation> {
   const isEarlier = readsBefore(3, settings)
+  const redactor = await openRedactor(settings.redaction)
   for await (const record of readRecords(file, settings, onRead)) {
     const values = isEarlier || file.format === 'json' ? record.values : withParsedLists(record, settings)
     const example = exampleOf({ ...record, values }, settings)
@@ -42,7 +47,8 @@ export async function* readExamples(
       example.turns.some(({ isTrained }) => isTrained),
     )
     const unread = example.unread.filter(name => name !== record.schema.rating || isGood === undefined)
-    yield { ...example, unread, isRejected: isGood === false }
+    const read = { ...example, unread, isRejected: isGood === false }
+    yield redactor ? Object.assign(read, redactor.conversation(read)) : read
   }
 }
 

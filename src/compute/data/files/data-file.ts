@@ -2,6 +2,7 @@ import type { MurmurError } from '../../../core/errors.ts'
 import { isMapping } from '../../../core/settings/merge.ts'
 import { Corpus } from '../corpus.ts'
 import type { CorpusDocument } from '../corpus-document.ts'
+import type { Redaction } from '../personal/redaction.ts'
 import { parseAsWritten } from '../written-numbers.ts'
 import { decodeText, type Encoding, encodingOf, startsWith } from './decode-text.ts'
 import { filePieces, PIECE_BYTES } from './file-pieces.ts'
@@ -24,6 +25,8 @@ export interface ReadSettings {
   trainLabels?: boolean | undefined
   /** For stored runs: the rules of an earlier release (docs/data.md#stored-runs). */
   reader?: number | undefined
+  /** Applied by `readExamples` and `readDocuments`. @default nothing is scanned */
+  redaction?: Redaction | undefined
 }
 
 export interface DataFile extends CorpusDocument, RowMarks {

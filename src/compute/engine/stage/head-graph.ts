@@ -1,5 +1,5 @@
 import type { Model } from '../../models/model.ts'
-import type { Batch, TrainingMemory } from '../engine.ts'
+import type { Batch, TracedBackend, TrainingMemory } from '../engine.ts'
 import { evaluationGraph, measurementOf } from '../evaluation-graph.ts'
 import type { Measurement } from '../measurement.ts'
 import { openSession } from '../open-session.ts'
@@ -25,15 +25,15 @@ export interface HeadGraph {
 export async function openHead(
   head: Model,
   memory: TrainingMemory,
-  { batchSize, threads }: { batchSize: number; threads: number },
+  { batchSize, threads, backend = 'cpu' }: { batchSize: number; threads: number; backend?: TracedBackend },
 ): Promise<HeadGraph> {
   const layout = layoutRead(memory.layout, head.parts!)
   const inputs = head.inputs(batchSize)
   const joint = await jointGraph({ layout, inputs, outputShape: [], run: head.loss })
   const evaluationSource = await evaluationGraph(head, layout, batchSize)
   const parameters = views(layout, memory.parameters, parameterName)
-  const init = { provider: 'cpu', threads } as const
-  const graph = accumulate(optimize(joint, { threads }), layout)
+  const init = { provider: backend, threads }
+  const graph = accumulate(optimize(joint, { threads, backend }), layout)
   const training = await openSession(graph, { ...parameters, ...sumsIn(layout, memory.gradients) }, init)
   let evaluation: Promise<Session> | undefined
   return {
@@ -42,7 +42,7 @@ export async function openHead(
       return { loss: loss![0]!, gradient: gradient as Float32Array }
     },
     evaluate: async batch => {
-      evaluation ??= openSession(optimize(evaluationSource, { threads }), parameters, init)
+      evaluation ??= openSession(optimize(evaluationSource, { threads, backend }), parameters, init)
       return measurementOf(await (await evaluation).run(feedsOf(batch)))
     },
     release: async () => {

@@ -1,10 +1,10 @@
 import type { Arena } from '../../../core/arena.ts'
 import type { Stage } from '../../models/stages.ts'
-import type { TrainingMemory } from '../engine.ts'
+import type { TracedBackend, TrainingMemory } from '../engine.ts'
 import { type Graph, sizeOf } from '../graph.ts'
 import { openSession } from '../open-session.ts'
 import { optimize } from '../optimize.ts'
-import type { Bindings, Elements, Session } from '../session.ts'
+import type { Bindings, Elements, Session, SessionInit } from '../session.ts'
 import { feedsOf, parameterName, views } from '../signature.ts'
 import { verify } from '../verify.ts'
 import { accumulate, sumsIn } from './accumulate.ts'
@@ -19,6 +19,8 @@ export interface RowGraphInit {
   slots: number
   /** Threads inside one operation. */
   threads: number
+  /** @default 'cpu' */
+  backend?: TracedBackend
   /** For activations. */
   arena: Arena
 }
@@ -53,7 +55,7 @@ export interface RowGraph {
 export async function openRow(
   { row, output }: Pick<Stage, 'row' | 'output'>,
   memory: TrainingMemory,
-  { batchSize, slots: count, threads, arena }: RowGraphInit,
+  { batchSize, slots: count, threads, arena, backend = 'cpu' }: RowGraphInit,
 ): Promise<RowGraph> {
   const layout = layoutRead(memory.layout, row)
   const { shape, dtype } = row[0]!.input
@@ -65,7 +67,7 @@ export async function openRow(
     outputShape,
     run: (parameters, batch) => row.reduce((x, part) => part.run(parameters, x), batch.inputs!),
   })
-  const { forward, backward, kept } = splitGraph(optimize(joint, { threads }), OUTPUT, OUTPUT_GRADIENT)
+  const { forward, backward, kept } = splitGraph(optimize(joint, { threads, backend }), OUTPUT, OUTPUT_GRADIENT)
   const sizes = [...kept].map(([name, value]) => [name, sizeOf(value.shape)] as const)
   const passes = { forward: verify(forward, 'the cut'), backward: verify(accumulate(backward, layout), 'the cut') }
   const bound = {
@@ -80,7 +82,7 @@ export async function openRow(
       [OUTPUT]: arena.floats(sizeOf(outputShape)),
       [OUTPUT_GRADIENT]: arena.floats(sizeOf(outputShape)),
     }
-    slots.push(await Slot.open(passes, { ...bound, ...own }, threads))
+    slots.push(await Slot.open(passes, { ...bound, ...own }, { provider: backend, threads }))
   }
   return {
     slots,
@@ -100,8 +102,7 @@ class Slot implements RowSlot {
   #input: Elements | undefined
 
   /** Slots of equal graphs share the compiled ones: see `session-cache.ts`. */
-  static async open(passes: { forward: Graph; backward: Graph }, memory: Bindings, threads: number): Promise<Slot> {
-    const init = { provider: 'cpu', threads } as const
+  static async open(passes: { forward: Graph; backward: Graph }, memory: Bindings, init: SessionInit): Promise<Slot> {
     const forward = await openSession(passes.forward, memory, init)
     return new Slot(forward, await openSession(passes.backward, memory, init), memory)
   }
