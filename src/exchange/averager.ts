@@ -43,9 +43,9 @@ export interface Averager {
 }
 
 export interface SavedOuterState {
-  /** The parameters after the last outer step. */
+  /** The parameters after the last outer step; for a user's rule, all its vectors in a row. */
   phi: Float32Array
-  /** Their momentum. */
+  /** Their momentum; empty for a user's rule. */
   velocity: Float32Array
   /** Outer steps so far. */
   age: number
@@ -78,6 +78,12 @@ export interface SharedModel {
   copy(into: LongVector): Promise<LogCounts>
   /** The same for another member, with all that the trainer has learned alone. */
   lend(into: LongVector): Promise<LogCounts>
+  /**
+   * Copies the model as it is or was at a version, as far as the stored updates allow. Sites then get the same bits, but for statistics
+   * and very large values.
+   * @param version @default the latest
+   */
+  copyAt?(into: LongVector, version: LogCounts | undefined, signal: AbortSignal): Promise<LogCounts>
   /** Groups this site and those that answer by the model to which stored updates can take them. It is in none if most refuse its updates. @default there is one */
   branches?(sites: readonly PeerId[], signal: AbortSignal): Promise<PeerId[][]>
   /**
@@ -126,6 +132,13 @@ export interface AveragingCounters extends ExchangeCounts {
 
 const RECENT_STALENESS = 256
 
+export interface LastStep {
+  /** Local steps finished. */
+  step: number
+  /** NaN before a session's first step, and for a loop that does not say. */
+  learningRate: number
+}
+
 export interface AveragerComponents {
   transport: Transport
   parameters: ParameterHost
@@ -133,10 +146,15 @@ export interface AveragerComponents {
   shards: readonly Shard[]
   /** Of the whole model. @default one for each shard */
   tensors?: readonly TensorSlot[]
+  /** This peer's latest step. Every peer that trains passes it. */
+  lastStep?: (() => LastStep) | undefined
   /** Whether some peer is about to get the swarm's parameters. @default never */
   joining?(): boolean
   /** Whether this site must keep its values to itself for now. Pairs and `sparse` obey. @default never */
   isHeld?(): boolean
+  /** Under all-reduce: a number that is equal for equal models, and a call for each member of a round that had another. @default unchecked */
+  checksum?(): number | undefined
+  onOtherModel?(peer: PeerId): void
   /** Whether this site has found its setup to be like the others', so that large updates are due to its data. @default false */
   isAlike?(): boolean
   /** The run's id: partners of another run are refused. */
@@ -183,6 +201,8 @@ export type SharedMoments = 'both' | 'second' | 'none'
 export interface Contribution {
   /** In a mean: its share of the model over its number of steps. Undefined if unknown, and then it counts like its partner. */
   weight(): number | undefined
+  /** In a sum of gradients; 0 if unknown. @default it counts like the others */
+  share?(): number
   /** Most of the way to a partner that one exchange moves it, whatever weight that partner claims: in [1/2, 1). */
   readonly furthest: number
   /** Local steps after which `every: auto` exchanges a shard, even if that takes more of the processor than usual. */

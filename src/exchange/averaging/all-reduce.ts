@@ -1,10 +1,15 @@
-import { settings } from '../../core/settings/setting.ts'
+import * as z from 'zod'
+import { count, keyDocumentation, settings } from '../../core/settings/setting.ts'
 import { groupAggregation, groupRule, requireWholeValues } from '../aggregation/group-aggregation.ts'
+import type { AveragerComponents } from '../averager.ts'
 import { codec } from '../compression/codecs.ts'
-import { compressor, deltaFormat, fraction } from '../compression/compressor.ts'
+import { deltaFormat, fraction } from '../compression/compressor.ts'
+import { rankSetting } from '../power-sgd/ranks.ts'
+import { SummingAverager } from '../power-sgd/summing-averager.ts'
 import { allGather } from '../rounds/all-gather.ts'
 import { groupMean } from '../rounds/group-mean.ts'
 import type { GroupMean, PeerGroup } from '../rounds/peer-group.ts'
+import { BONAWITZ } from '../secure/round-plan.ts'
 import { algorithm } from './algorithm.ts'
 import { every } from './due-shards.ts'
 import { barrierTimeout, OUT_OF_STEP, synchronousAverager } from './synchronous.ts'
@@ -17,30 +22,52 @@ const options = settings(
   {
     every: every(200, 'Time between two averagings of the parameters, which repair failed rounds.'),
     codec: codec('float32'),
-    compressor: compressor(),
+    compressor: z.enum(['none', 'top-k', 'random-k', 'powersgd']).default('none').register(keyDocumentation, {
+      description: 'Sparse or low-rank gradients, with error feedback; `powersgd` is the default with `secure`.',
+      source: 'Stich et al. 2018; Vogels et al. 2019, arXiv:1905.13727',
+    }),
+    rank: count(4096).optional().register(keyDocumentation, {
+      description: 'Rank of `powersgd`. If unset, it follows the link, up to whole gradients.',
+    }),
+    secure: z.boolean().optional().register(keyDocumentation, {
+      description: 'Secure aggregation: at least 4 peers learn only the sum of their gradients.',
+      source: BONAWITZ,
+    }),
     fraction: fraction(),
     aggregation: groupAggregation(),
     timeout: barrierTimeout(),
   },
-).superRefine(requireWholeValues)
+)
+  .superRefine(requireWholeValues)
+  .superRefine(({ compressor, rank, codec }, context) => {
+    const refuse = (key: string, value: unknown, message: string): void =>
+      context.addIssue({ code: 'custom', path: [key], message, params: { value } })
+    if (compressor !== 'powersgd' && rank !== undefined) refuse('rank', rank, 'left out without `compressor: powersgd`')
+    if (compressor === 'powersgd' && codec !== 'float32')
+      refuse('codec', codec, 'left out with `powersgd` or `secure`, which choose their own integers')
+  })
 
 /**
  * Synchronous data-parallel SGD: every step takes the mean of all peers' gradients, by ring all-reduce, so that all hold the
  * same parameters. x <- x - eta (1/n) sum g_i. Sends 2 P (n-1)/n values a step, and is as fast as the slowest peer. With a
  * compressor each sends few values of its gradient to all others, and the rest in later steps (Aji and Heafield 2017,
- * arXiv:1704.05021).
+ * arXiv:1704.05021). PowerSGD and secure aggregation use sliced sums instead of the ring.
  */
 export const allReduce = algorithm(options, init => {
-  const { codec } = init
-  const formatOf = deltaFormat(init)
+  const { codec, compressor, secure = false } = init
+  if (compressor === 'powersgd' || secure)
+    return components => new SummingAverager(components, { ...init, secure, rank: rankSetting(init) })
+  const formatOf = deltaFormat({ ...init, compressor })
   const rule = groupRule(init.aggregation)
   return components =>
     synchronousAverager(components, init, allocate => {
       const parameters = groupMean(allocate, 'float32', rule)
       const gradients = formatOf ? allGather(allocate, formatOf) : groupMean(allocate, codec, rule)
+      // Under a rule, each member keeps what a lossy codec left out of its own gradient, so models differ anyway.
+      const areEqual = !rule || codec === 'float32'
       return {
         mix: marked(parameters, PARAMETERS, GRADIENT),
-        reduce: marked(gradients, GRADIENT, PARAMETERS),
+        reduce: marked(gradients, GRADIENT, PARAMETERS, areEqual ? components : {}),
         commitGradient: gradients.commit,
       }
     })
@@ -50,16 +77,30 @@ export const allReduce = algorithm(options, init => {
 const GRADIENT = 1
 const PARAMETERS = 2
 
-/** Both kinds of round have the same messages, so only the note keeps one member's gradient out of another's parameters. */
-function marked({ mean }: GroupMean, own: number, other: number) {
+/**
+ * Both kinds of round have the same messages, so only the first note keeps one member's gradient out of another's parameters.
+ * The second is the model's checksum: a round that breaks at its very end counts for some members, and the others are then a step behind.
+ */
+function marked(
+  { mean }: GroupMean,
+  own: number,
+  other: number,
+  model: Pick<AveragerComponents, 'checksum' | 'onOtherModel'> = {},
+) {
   return async (group: PeerGroup, values: Float32Array): Promise<typeof OUT_OF_STEP | undefined> => {
+    const checksum = model.checksum?.()
+    const differing = new Set<string>()
+    const send: PeerGroup['send'] = (to, part, sent, format, notes, until) =>
+      group.send(to, part, sent, format, checksum === undefined ? notes : [notes?.[0] ?? 0, checksum], until)
     let isMixed = false
     const receive: PeerGroup['receive'] = async (...message) => {
       const notes = await group.receive(...message)
       isMixed ||= notes[0] === other
+      if (checksum !== undefined && (notes[1] ?? checksum) !== checksum) differing.add(message[0])
       return notes
     }
-    await mean({ ...group, receive }, values, own)
+    await mean({ ...group, send, receive }, values, own)
+    for (const peer of differing) model.onOtherModel?.(peer)
     return isMixed ? OUT_OF_STEP : undefined
   }
 }

@@ -15,7 +15,6 @@ const SEEN = { alike: 0, differs: 1, unknown: 2 }
 
 const NOTHING = new Float32Array()
 const EXACT = wireFormat('float32')
-const VECTORS = ['phi', 'velocity'] as const
 
 const markOf = ({ phi, velocity }: OuterState): number => fingerprint(phi) - fingerprint(velocity)
 
@@ -42,48 +41,74 @@ export function compareOuter(group: PeerGroup, outer: OuterStep): Comparison {
       },
     },
     align() {
-      aligned ??= seen === SEEN.differs ? handOver(group, outer, mark) : Promise.resolve(seen === SEEN.alike)
+      aligned ??= seen === SEEN.differs ? alignOuter(group, outer, mark) : Promise.resolve(seen === SEEN.alike)
       return aligned
     },
   }
 }
 
-/** The state that most members hold prevails, and between as many the one with more steps. */
-async function handOver(group: PeerGroup, outer: OuterStep, mark: number): Promise<boolean> {
+async function alignOuter(group: PeerGroup, outer: OuterStep, mark: number): Promise<boolean> {
+  const state = prevailingState(await swapClaims(group, [mark, outer.state.age]))
+  if (!state) return false
+  const isHolder = state.holders.includes(group.self)
+  const { phi, velocity } = isHolder ? outer.state : outer.spare
+  await spreadState(group, state.holders, { phi, velocity })
+  if (isHolder) return true
+  if (markOf(outer.spare) !== state.mark)
+    throw new MurmurError({ code: 'MESSAGE_INVALID', message: 'Expected the outer state that its holders announced' })
+  requirePlausible('the outer momentum', rootMeanSquare(velocity), rootMeanSquare(outer.state.phi))
+  plausibleDistance('the other peers', phi, outer.state.phi)
+  outer.resume({ phi, velocity, age: state.age }, true)
+  return true
+}
+
+/** A state's fingerprint, the number of its updates, and up to two more integers. */
+type Claim = readonly number[]
+
+/** @returns the claims of all members, in their order */
+export async function swapClaims(group: PeerGroup, own: Claim): Promise<Map<PeerId, Claim>> {
   const { self, members } = group
-  const claims = new Map<PeerId, { mark: number; age: number }>([[self, { mark, age: outer.state.age }]])
+  const claims = new Map(members.map(peer => [peer, own]))
   await group.all(
     members
       .filter(peer => peer !== self)
       .flatMap(peer => [
-        group.send(peer, 'outer', NOTHING, EXACT, [mark, outer.state.age]),
-        group
-          .receive(peer, 'outer', NOTHING, EXACT)
-          .then(([mark = 0, age = 0]) => claims.set(peer, { mark, age: Math.min(age, 2 ** 40) })),
+        group.send(peer, 'outer', NOTHING, EXACT, own),
+        group.receive(peer, 'outer', NOTHING, EXACT).then(claim => claims.set(peer, claim)),
       ]),
   )
-  const ageOf = (peer: PeerId): number => claims.get(peer)!.age
-  const states = Map.groupBy(
-    members.filter(peer => ageOf(peer) > 0),
-    peer => claims.get(peer)!.mark,
-  )
-  const [holders] = [...states.values()].sort((a, b) => b.length - a.length || ageOf(b[0]!) - ageOf(a[0]!))
-  if (!holders) return false
-  const wanted = claims.get(holders[0]!)!
+  return claims
+}
+
+/** The state that most members hold, and between as many the one with more updates. Undefined before the first update. */
+export function prevailingState(
+  claims: ReadonlyMap<PeerId, Claim>,
+): { holders: PeerId[]; mark: number; age: number } | undefined {
+  const updated = Array.from(claims, ([peer, [mark = 0, age = 0]]) => ({
+    peer,
+    mark,
+    age: Math.min(age, 2 ** 40),
+  })).filter(({ age }) => age > 0)
+  return Array.from(
+    Map.groupBy(updated, ({ mark }) => mark),
+    ([mark, alike]) => ({ holders: alike.map(({ peer }) => peer), mark, age: alike[0]!.age }),
+  ).sort((a, b) => b.holders.length - a.holders.length || b.age - a.age)[0]
+}
+
+/** The holders take turns to send their vectors, which the other members receive into theirs. */
+export async function spreadState(
+  group: PeerGroup,
+  holders: readonly PeerId[],
+  vectors: Readonly<Record<string, Float32Array>>,
+): Promise<void> {
+  const { self, members } = group
   const transfers = members
     .filter(peer => !holders.includes(peer))
-    .flatMap(to => VECTORS.map(vector => ({ to, vector })))
-    .map(({ to, vector }, i) => {
+    .flatMap(to => Object.entries(vectors).map(([name, values]) => ({ to, name, values })))
+    .map(({ to, name, values }, i) => {
       const from = holders[i % holders.length]!
-      if (from === self) return group.send(to, vector, outer.state[vector], EXACT)
-      return to === self ? group.receive(from, vector, outer.spare[vector], EXACT) : Promise.resolve()
+      if (from === self) return group.send(to, name, values, EXACT)
+      return to === self ? group.receive(from, name, values, EXACT) : Promise.resolve()
     })
   await group.all(transfers)
-  if (holders.includes(self)) return true
-  if (markOf(outer.spare) !== wanted.mark)
-    throw new MurmurError({ code: 'MESSAGE_INVALID', message: 'Expected the outer state that its holders announced' })
-  requirePlausible('the outer momentum', rootMeanSquare(outer.spare.velocity), rootMeanSquare(outer.state.phi))
-  plausibleDistance('the other peers', outer.spare.phi, outer.state.phi)
-  outer.resume({ ...outer.spare, age: wanted.age }, true)
-  return true
 }

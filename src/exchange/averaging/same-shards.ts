@@ -1,3 +1,4 @@
+import { warn } from '../../core/telemetry.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { AveragerComponents } from '../averager.ts'
 
@@ -28,7 +29,7 @@ export function sameShards({ shards, training, shardsOf, telemetry }: Components
     for (const peer of different) {
       if (before.includes(peer)) continue
       const message = `Synchronous averaging needs peers that train the same shards: expected ${own.join(', ')}, but peer ${peer} trains ${shardsOf(peer).join(', ')}`
-      telemetry.record({ type: 'warning', reason: 'other-shards', message })
+      warn(telemetry, 'other-shards', message)
     }
     return same
   }

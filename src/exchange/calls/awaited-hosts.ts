@@ -1,11 +1,18 @@
 import type { Clock } from '../../core/clock.ts'
-import type { Telemetry } from '../../core/telemetry.ts'
+import { type Telemetry, warn } from '../../core/telemetry.ts'
 import type { PeerId } from '../../network/transport.ts'
 
 /** Milliseconds between two looks at whether a part has a host again. */
 const PAUSE = 250
 
-interface AwaitedHostsComponents {
+export interface HostNaming {
+  /** For warnings. @default its id */
+  nameOf?(peer: PeerId): string
+  /** Whether a part has lost a host, of which the peer says more itself. @default false */
+  hadHost?(part: string): boolean
+}
+
+interface AwaitedHostsComponents extends HostNaming {
   clock: Clock
   telemetry: Telemetry
   /** Live peers that host a part of the model. */
@@ -33,9 +40,9 @@ export class AwaitedHosts {
       const said = this.#missing
       this.#missing = missing.join(', ')
       if (missing.length === 0) return
-      if (this.#missing !== said) {
+      if (this.#missing !== said && !missing.every(name => this.#c.hadHost?.(name))) {
         const message = `Waiting for a host of ${this.#missing}: start more peers, with --host ${missing[0]}`
-        telemetry.record({ type: 'warning', reason: 'part-missing', message })
+        warn(telemetry, 'part-missing', message)
       }
       await clock.sleep(PAUSE, signal)
     }

@@ -14,35 +14,39 @@ export function placesLength(k: number, n: number): number {
 /** @param places ascending, below `n` */
 export function encodePlaces(places: Uint32Array, n: number): Uint8Array {
   const k = places.length
-  const bytes = new Uint8Array(placesLength(k, n))
+  const length = placesLength(k, n)
+  const words = wordsFor(length)
   const lower = lowerBits(k, n)
   const upperAt = 8 * Math.ceil((k * lower) / 8)
-  const mask = 2 ** lower - 1
-  for (let i = 0; i < k; i++) {
+  const mask = (2 ** lower - 1) | 0
+  for (let i = 0, first = 0; i < k; i++, first += lower) {
     const low = places[i]! & mask
-    const first = i * lower
-    let at = first >>> 3
-    bytes[at]! |= low << (first & 7)
-    for (let rest = low >>> (8 - (first & 7)); rest !== 0; rest >>>= 8) bytes[++at] = rest
+    words[first >>> 5]! |= low << first
+    words[(first >>> 5) + 1]! |= (low >>> 1) >>> ~first
     const bit = upperAt + (places[i]! >>> lower) + i
-    bytes[bit >>> 3]! |= 1 << (bit & 7)
+    words[bit >>> 5]! |= 1 << bit
   }
-  return bytes
+  return new Uint8Array(words.buffer, 0, length)
 }
 
 /** @throws MurmurError `MESSAGE_INVALID` unless these are `k` ascending places below `n` */
 export function decodePlaces(bytes: Uint8Array, k: number, n: number): Uint32Array {
   const places = new Uint32Array(k)
+  const words = wordsFor(bytes.length)
+  new Uint8Array(words.buffer).set(bytes)
   const lower = lowerBits(k, n)
   const upperAt = 8 * Math.ceil((k * lower) / 8)
-  const unit = 2 ** lower
+  const mask = (2 ** lower - 1) | 0
+  const highest = (n - 1) >>> lower
   let found = 0
   let before = -1
-  for (let at = upperAt / 8; at < bytes.length; at++) {
-    for (let bits = bytes[at]!; bits !== 0; bits &= bits - 1) {
-      const upper = 8 * at + 31 - Math.clz32(bits & -bits) - upperAt - found
-      const place = upper * unit + (bitsFrom(bytes, found * lower, lower) & (unit - 1))
-      if (found === k || place <= before || place >= n) throw invalidPlaces(k, n)
+  for (let at = upperAt >>> 5, wanted = -1 << upperAt; at < words.length; at++, wanted = -1) {
+    for (let bits = words[at]! & wanted; bits !== 0; bits &= bits - 1) {
+      const upper = (32 * at + 31 - Math.clz32(bits & -bits) - upperAt - found) | 0
+      const first = found * lower
+      const low = (words[first >>> 5]! >>> first) | ((words[(first >>> 5) + 1]! << 1) << ~first)
+      const place = ((upper << lower) | (low & mask)) >>> 0
+      if (found === k || upper > highest || place <= before || place >= n) throw invalidPlaces(k, n)
       places[found++] = place
       before = place
     }
@@ -51,13 +55,11 @@ export function decodePlaces(bytes: Uint8Array, k: number, n: number): Uint32Arr
   return places
 }
 
-/** At least `count` bits, from the bit `first` on. */
-function bitsFrom(bytes: Uint8Array, first: number, count: number): number {
-  let at = first >>> 3
-  let bits = bytes[at]! >>> (first & 7)
-  for (let have = 8 - (first & 7); have < count; have += 8) bits |= bytes[++at]! << have
-  return bits
-}
+/**
+ * Room for these bytes and a spare word, so that lower bits can always span two words, without a branch. Shifts count modulo 32:
+ * one by 1 and then by `~first` is one by the bits that are left in the word.
+ */
+const wordsFor = (bytes: number): Int32Array<ArrayBuffer> => new Int32Array(Math.ceil(bytes / 4) + 1)
 
 function lowerBits(k: number, n: number): number {
   let bits = 0

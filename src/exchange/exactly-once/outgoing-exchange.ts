@@ -2,6 +2,7 @@ import { settledDeadline, withDeadline } from '../../core/deadline.ts'
 import { asError } from '../../core/errors.ts'
 import { progressClock } from '../../core/progress-clock.ts'
 import { uuid } from '../../core/random.ts'
+import { warn } from '../../core/telemetry.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { AveragerComponents, ExchangeOutcome } from '../averager.ts'
 import { type ExchangeReport, exchangeEvent } from '../exchange-event.ts'
@@ -193,11 +194,11 @@ export class OutgoingExchange {
   }
 
   #warn(): void {
-    this.#components.telemetry.record({
-      type: 'warning',
-      reason: 'exchange-in-doubt',
-      message: `Peer ${this.#subject.partner} did not answer whether it applied exchange ${this.id}`,
-    })
+    warn(
+      this.#components.telemetry,
+      'exchange-in-doubt',
+      `Peer ${this.#subject.partner} did not answer whether it applied exchange ${this.id}`,
+    )
   }
 }
 

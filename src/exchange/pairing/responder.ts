@@ -1,4 +1,5 @@
 import { remember } from '../../core/remember.ts'
+import { warn } from '../../core/telemetry.ts'
 import type { Channel, PeerId } from '../../network/transport.ts'
 import type { StalenessPolicy } from '../aggregation/staleness.ts'
 import type { AveragerComponents } from '../averager.ts'
@@ -195,11 +196,11 @@ export class Responder {
   #unknown(peer: PeerId, id: string): CommitAnswer {
     const reason = this.#refused.get(id)
     if (reason) return { type: 'refused', reason }
-    this.#components.telemetry.record({
-      type: 'warning',
-      reason: 'commit-unknown',
-      message: `Peer ${peer} committed exchange ${id}, which is not prepared here: neither side applies it`,
-    })
+    warn(
+      this.#components.telemetry,
+      'commit-unknown',
+      `Peer ${peer} committed exchange ${id}, which is not prepared here: neither side applies it`,
+    )
     return { type: 'unknown' }
   }
 }

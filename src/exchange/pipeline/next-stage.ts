@@ -4,10 +4,11 @@ import { isErrorCode, MurmurError } from '../../core/errors.ts'
 import { partName, partNames } from '../../core/part-layout.ts'
 import type { Reputation } from '../../core/reputation.ts'
 import type { StageCall, StageHost, StageLink } from '../../core/stage-host.ts'
+import { warn } from '../../core/telemetry.ts'
 import { allFinite } from '../../core/vector.ts'
 import type { Channel, PeerId, Transport } from '../../network/transport.ts'
 import { UsualSize } from '../aggregation/usual-size.ts'
-import { AwaitedHosts } from '../calls/awaited-hosts.ts'
+import { AwaitedHosts, type HostNaming } from '../calls/awaited-hosts.ts'
 import { HostChoice } from '../calls/host-choice.ts'
 import { CallRefused, LONGEST_CALL } from '../calls/protocol.ts'
 import { CallTally, type CallTallyComponents } from '../calls/tally.ts'
@@ -15,7 +16,7 @@ import { receiveValues, sendValues } from '../compression/streaming.ts'
 import { whileThere } from '../while-there.ts'
 import { type ActivationFormat, STAGE_CODECS, STAGE_PROTOCOL, stageMessages } from './protocol.ts'
 
-export interface NextStageComponents extends CallTallyComponents {
+export interface NextStageComponents extends CallTallyComponents, HostNaming {
   transport: Transport
   clock: Clock
   reputation: Reputation
@@ -117,7 +118,7 @@ export class NextStage implements StageLink {
   #blame(peer: PeerId, { message }: Error): void {
     const { telemetry } = this.#c
     const text = `${peer} announces ${this.#next}, but did not finish a micro-batch: ${message}`
-    telemetry.record({ type: 'warning', reason: 'part-failed', message: text })
+    warn(telemetry, 'part-failed', text.replaceAll(peer, this.#c.nameOf?.(peer) ?? peer))
   }
 
   /** Avoids a peer whose gradient is too large to be an accident. */
@@ -162,7 +163,7 @@ export class NextStage implements StageLink {
     const since = this.#choice.begin(peer)
     try {
       const loss = await whileThere(clock, host, signal, present =>
-        settledDeadline(clock, deadline, `a micro-batch at ${peer}`, present, call),
+        settledDeadline(clock, deadline, `a micro-batch at ${this.#c.nameOf?.(peer) ?? peer}`, present, call),
       )
       this.#choice.succeed(peer, since)
       return loss

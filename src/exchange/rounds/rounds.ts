@@ -1,6 +1,6 @@
 import { settledDeadline } from '../../core/deadline.ts'
 import { isErrorCode, MurmurError } from '../../core/errors.ts'
-import { ALL_SHARDS } from '../../core/telemetry.ts'
+import { ALL_SHARDS, warn } from '../../core/telemetry.ts'
 import { mean } from '../aggregation/aggregation-rule.ts'
 import type { AveragerComponents, AveragingCounters, ExchangeOutcome } from '../averager.ts'
 import { countOutcome } from '../averager.ts'
@@ -24,6 +24,8 @@ export interface RoundsInit {
   counters: AveragingCounters
   /** Members without whom a round is useless. It then does not pay to leave out a slow one early, or at all. */
   fewest?: number
+  /** Members below which a round ends at once, as 'no-partner'. @default 2 */
+  smallest?: number
 }
 
 type RoundsComponents = Pick<
@@ -132,6 +134,12 @@ export class Rounds {
     this.#mailbox.stop()
   }
 
+  /** Of a round that began now. Those that were absent are asked again, since no round may come to do that. */
+  countMembers(): number {
+    this.#rollCall.recall(this.#stopping.signal)
+    return this.#others().length + 1
+  }
+
   /** See `Disputes.refuse`. */
   async exclude(peers: readonly string[], signal: AbortSignal): Promise<void> {
     await this.#disputes.refuse(peers, signal)
@@ -180,7 +188,7 @@ export class Rounds {
     let broken = 0
     for (let waits = new Waits(); ; waits = new Waits(waits)) {
       const others = this.#others()
-      if (others.length === 0) return 'no-partner'
+      if (others.length + 1 < (this.#init.smallest ?? 2)) return 'no-partner'
       const failure = await this.#attempt(task, others, waits, signal)
       if (!failure) return 'ok'
       // Attempts that break at once never last until their own roll call.
@@ -314,7 +322,7 @@ export class Rounds {
   #warn(message: string): void {
     if (message === this.#warned) return
     this.#warned = message
-    this.#components.telemetry.record({ type: 'warning', reason: 'topology-impossible', message })
+    warn(this.#components.telemetry, 'topology-impossible', message)
   }
 
   #countBytes(peer: string, { sent, received }: { sent: number; received: number }): void {

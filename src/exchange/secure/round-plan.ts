@@ -14,11 +14,13 @@ export const LEAST_MEMBERS = 4
 /** The default of `every`, which a short run of sites with their own data shortens. */
 export const USUAL_PERIOD = 20
 
+export const BONAWITZ = 'Bonawitz et al. 2017, doi:10.1145/3133956.3133982'
+
 /** The setting `secure` of algorithms whose peers meet in groups. */
 export const secure = () =>
   z.boolean().default(false).register(keyDocumentation, {
     description: 'Secure aggregation: a group of at least 4 peers learns only the sum of its parameters.',
-    source: 'Bonawitz et al. 2017, doi:10.1145/3133956.3133982',
+    source: BONAWITZ,
   })
 
 const count = z.int().min(0)
@@ -83,11 +85,16 @@ export function contributors(all: readonly Position[]): Position[] {
 
 /** In (0, 1]: its share over its steps, so that more steps buy no influence (Wang et al. 2020, arXiv:2007.07481). */
 export function weightOf(peer: PeerId, group: readonly Position[]): number {
+  const weights = boundedWeights(group)
+  return weights[group.findIndex(each => each.peer === peer)]! / Math.max(...weights)
+}
+
+/** Relative to the median. */
+export function boundedWeights(group: readonly Pick<Position, 'share' | 'fresh'>[]): number[] {
   const usualShare = median(group.flatMap(({ share }) => share || [])) || 1
   const raw = group.map(({ share, fresh }) => (share || usualShare) / fresh)
   const usual = median(raw)
-  const weights = raw.map(each => Math.min(WEIGHT_RANGE, Math.max(1 / WEIGHT_RANGE, each / usual)))
-  return weights[group.findIndex(each => each.peer === peer)]! / Math.max(...weights)
+  return raw.map(each => Math.min(WEIGHT_RANGE, Math.max(1 / WEIGHT_RANGE, each / usual)))
 }
 
 /** Steps until the next round. All take the same fraction of what they have left, so their last steps fall into one sum. */

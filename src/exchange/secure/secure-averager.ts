@@ -1,3 +1,4 @@
+import * as z from 'zod'
 import { Semaphore } from '../../core/semaphore.ts'
 import { triad } from '../../core/vector.ts'
 import { distanceBetween } from '../aggregation/distances.ts'
@@ -11,6 +12,7 @@ import {
 import { decodeAsReceived, wireFormat } from '../compression/wire-format.ts'
 import type { PeerGroup } from '../rounds/peer-group.ts'
 import { Rounds } from '../rounds/rounds.ts'
+import { OPENING_WORDS, SECURE_PROTOCOL, SlicedSums } from '../sums/sliced-sums.ts'
 import type { Grouping } from '../topology/mixing.ts'
 import { CommonMean } from './common-mean.ts'
 import {
@@ -23,14 +25,18 @@ import {
   USUAL_PERIOD,
   weightOf,
 } from './round-plan.ts'
-import { secureMean } from './secure-mean.ts'
-import { decodeRoots, encodeRoots, FINE_SCALE, type FixedPoint, overflowError, Summands } from './summands.ts'
+import {
+  decodeRoots,
+  encodeRoots,
+  FINE_SCALE,
+  type FixedPoint,
+  fixedPointMean,
+  overflowError,
+  Summands,
+} from './summands.ts'
 
-/** Its own, so that a secure run can refuse the protocol of unmasked rounds. */
-const SECURE_PROTOCOL = '/murmuration/secure/2.0.0'
-
-/** Values that any message may have: the secret shares of a large group outweigh a tiny model. */
-const SHARES = 8192
+/** The positions have said it all. */
+const opening = z.object({})
 
 interface SecureInit {
   /** Most local steps between two rounds. */
@@ -71,8 +77,9 @@ export class SecureAverager implements Averager {
   readonly #init: SecureInit
   readonly #mean: CommonMean
   readonly #rounds: Rounds
+  readonly #sums: SlicedSums
   readonly #summands: Summands
-  readonly #buffers: Record<'own' | 'values' | 'masked' | 'received', Float32Array<SharedArrayBuffer>>
+  readonly #buffers: Record<'own' | 'values' | 'received', Float32Array<SharedArrayBuffer>>
   readonly #turns = new Semaphore(1)
   #step = 0
   #turn = { from: 0, to: 0 }
@@ -88,15 +95,16 @@ export class SecureAverager implements Averager {
     this.hosts = shards.map(({ name }) => name)
     this.#mean = components.commonMean ?? new CommonMean()
     this.#summands = new Summands(length, tensors)
+    this.#sums = new SlicedSums(components.clock, { isMasked: true, longest: this.#summands.length })
     const allocate = (): Float32Array<SharedArrayBuffer> => parameters.allocate(this.#summands.length)
-    this.#buffers = { own: parameters.allocate(length), values: allocate(), masked: allocate(), received: allocate() }
+    this.#buffers = { own: parameters.allocate(length), values: allocate(), received: allocate() }
     this.#rounds = new Rounds(
       // Also sites that have finished, which need the last mean.
       { ...components, others: () => partners(this.hosts[0]!) },
       {
         protocol: SECURE_PROTOCOL,
         timeout: 1000 * init.timeout,
-        longest: Math.max(SHARES, this.#summands.length),
+        longest: Math.max(OPENING_WORDS, this.#summands.length),
         counters: this.counters,
         fewest: LEAST_MEMBERS,
       },
@@ -221,14 +229,13 @@ export class SecureAverager implements Averager {
   }
 
   async #sum(group: PeerGroup, mates: readonly Position[]): Promise<Float32Array> {
-    const { parameters, clock } = this.#c
+    const { parameters } = this.#c
     const { own, values, received } = this.#buffers
     const fixedPoint = await this.#fixedPoint(group, mates)
-    const sum = (subject: 'parameters' | 'moments', members: readonly string[]): Promise<void> => {
-      const onReveal = (): void => {
-        this.#fresh[subject] = 0
-      }
-      return secureMean({ ...group, members }, values, { ...this.#buffers, clock, subject, onReveal })
+    const sum = async (subject: 'parameters' | 'moments', members: readonly string[]): Promise<void> => {
+      const sums = await this.#sums.open({ ...group, members }, opening, {})
+      this.#fresh[subject] = 0
+      await fixedPointMean(values, sums, members.length)
     }
     const sharing = mates.flatMap(({ peer, hasMoments }) => (hasMoments ? peer : []))
     if (sharing.length >= LEAST_MEMBERS && sharing.includes(group.self)) {

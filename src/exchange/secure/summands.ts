@@ -1,9 +1,15 @@
 import { MurmurError } from '../../core/errors.ts'
 import type { TensorSlot } from '../../core/layout.ts'
 import { plausibleDistance, requireFinite } from '../aggregation/plausible.ts'
-import { largestSummand, RESOLUTION } from './secure-member.ts'
+import type { OpenSums } from '../sums/sliced-sums.ts'
+import { wordsOf } from '../sums/words.ts'
 
 // A secure sum adds fixed-point numbers of a narrow range. This fits changes and moments into it.
+
+export const RESOLUTION = 2 ** -20
+
+/** Values must be below this, so that their sum has 32 bits. */
+const largestSummand = (members: number): number => ((2 ** 31 - members) * RESOLUTION) / members
 
 /** A running variance may be in the millions, so a statistic travels as its quotient and remainder by this. */
 const RADIX = 8
@@ -74,8 +80,16 @@ export class Summands {
   }
 }
 
+/** Replaces what `encode` or `encodeRoots` wrote by the mean of all members'. */
+export async function fixedPointMean(values: Float32Array, sums: OpenSums, members: number): Promise<void> {
+  const words = wordsOf(values)
+  for (let i = 0; i < values.length; i++) words[i] = Math.round(values[i]! / RESOLUTION)
+  await sums.sum(words)
+  for (let i = 0; i < values.length; i++) values[i] = (words[i]! * RESOLUTION) / members
+}
+
 export function overflowError(members: number): MurmurError {
-  const message = `A parameter of this site changed too much for a secure sum of ${members} sites, which takes changes below ${Math.floor(largestSummand(members))} a round: check the learning rate and the scale of the inputs`
+  const message = `A parameter of this site changed too much for a secure sum of ${members} sites, which takes changes below ${Math.round(largestSummand(members))} a round: check the learning rate and the scale of the inputs`
   return new MurmurError({ code: 'VALUES_INVALID', message })
 }
 

@@ -5,10 +5,11 @@ import type { ParameterHost } from '../../core/parameters.ts'
 import { partName, partNames } from '../../core/part-layout.ts'
 import type { Reputation } from '../../core/reputation.ts'
 import type { SliceCall, SliceHost, SliceLink } from '../../core/slice-host.ts'
+import { warn } from '../../core/telemetry.ts'
 import { addScaled, allFinite } from '../../core/vector.ts'
 import type { Channel, PeerId, Transport } from '../../network/transport.ts'
 import { UsualSize } from '../aggregation/usual-size.ts'
-import { AwaitedHosts } from '../calls/awaited-hosts.ts'
+import { AwaitedHosts, type HostNaming } from '../calls/awaited-hosts.ts'
 import { HostChoice } from '../calls/host-choice.ts'
 import { CallRefused } from '../calls/protocol.ts'
 import { CallTally, type CallTallyComponents } from '../calls/tally.ts'
@@ -16,7 +17,7 @@ import { receiveValues, sendValues } from '../compression/streaming.ts'
 import { whileThere } from '../while-there.ts'
 import { SLICE_PROTOCOL, sliceMessages, VALUES } from './protocol.ts'
 
-export interface SliceGroupComponents extends CallTallyComponents {
+export interface SliceGroupComponents extends CallTallyComponents, HostNaming {
   transport: Transport
   clock: Clock
   reputation: Reputation
@@ -159,7 +160,7 @@ export class SliceGroup implements SliceLink {
     if (calls !== MEASURED || ms < FAR_MS) return
     const waits = `each micro-batch waits for that ${2 * slice.layers} times`
     const message = `${peer} has a round trip of ${ms.toFixed(0)} ms, and ${waits}: slices need a local network (see \`murmur plan\`)`
-    telemetry.record({ type: 'warning', reason: 'form', message })
+    warn(telemetry, 'form', message)
   }
 
   /** What travels in one stream, both ways. */
@@ -173,7 +174,7 @@ export class SliceGroup implements SliceLink {
     const { telemetry } = this.#c
     if (choice.fail(peer, since) > 1) return
     const text = `${peer} announces a slice, but did not finish a micro-batch: ${message}`
-    telemetry.record({ type: 'warning', reason: 'part-failed', message: text })
+    warn(telemetry, 'part-failed', text.replaceAll(peer, this.#c.nameOf?.(peer) ?? peer))
   }
 
   async #exchange(member: Member, loss: number | undefined, values: Float32Array, signal: AbortSignal): Promise<void> {

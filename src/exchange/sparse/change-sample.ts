@@ -30,6 +30,10 @@ export class ChangeSample {
     this.#places = Uint32Array.from(this.#latest, (_, i) => start + ((i + scramble(i)) * (end - start)) / SAMPLED)
   }
 
+  get hasChanged(): boolean {
+    return this.#changed.some(Boolean)
+  }
+
   /** The projection of all that was sent on the whole change, as a share of that. Undefined while nothing has changed. */
   get delivered(): number | undefined {
     const squares = sumOfSquares(this.#changed)

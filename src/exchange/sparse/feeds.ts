@@ -99,6 +99,12 @@ export class Feeds {
     return budgets.length > 0 ? Math.min(...budgets) : undefined
   }
 
+  /** From 0, if updates fill some path, to 1, if none is known to be more than half full. */
+  headroom(intervalMs: number, updates: number): number {
+    const growths = [...this.#feeds.values()].flatMap(({ meter }) => meter?.growth(intervalMs, updates) ?? [])
+    return Math.max(0, Math.min(2, ...growths) - 1)
+  }
+
   /** Whether all paths are known to have much room. */
   hasRoom(intervalMs: number): boolean {
     return this.#feeds.values().every(({ meter }) => meter?.isMeasured && !meter.isBusy(intervalMs))

@@ -1,4 +1,4 @@
-import { lowerMedian, median } from '../../core/median.ts'
+import { lowerMedian } from '../../core/median.ts'
 import { USUAL_PERIOD } from './schedule.ts'
 import type { SharedSum, SparseComponents } from './shared-sum.ts'
 
@@ -40,6 +40,8 @@ export interface OuterRate {
   leading: number
   /** Multiple of the others' updates that is taken off the unsent change: see `discount`. */
   discount: number
+  /** Share of the unsent change that stays in the trainer: what the sites have in common, at the length that it had there. */
+  kept: number
 }
 
 /** How much a site's change counts in the shared model. */
@@ -56,9 +58,13 @@ export class Influence {
     return this.#rate === 'auto'
   }
 
+  get explicitRate(): number | undefined {
+    return this.#rate === 'auto' ? undefined : this.#rate
+  }
+
   /** This site's share of all weights, times a rate that the user has set. */
   get factor(): number {
-    return this.#shares()[0]! * (this.#rate === 'auto' ? 1 : this.#rate)
+    return this.#shares()[0]! * (this.explicitRate ?? 1)
   }
 
   /** Of an honest site's `factor`. */
@@ -67,28 +73,23 @@ export class Influence {
     return this.#rate === 'auto' ? 1 : Math.max(1, share * this.#rate)
   }
 
-  /**
-   * The automatic outer learning rate of a matrix: unrelated changes add up, and equal ones are averaged.
-   * @param steps that this site's change took
-   */
-  rates(steps: number): (matrix: Measured) => OuterRate {
-    if (!this.isAutomatic) return () => ({ rate: 1, leading: 1, discount: 1 })
-    const { contribution, sites, sum } = this.#c
-    const isShort = (contribution?.period() ?? Infinity) < USUAL_PERIOD
+  /** The automatic outer learning rate of a matrix: unrelated changes add up, and equal ones are averaged. */
+  rates(): (matrix: Measured) => OuterRate {
+    if (!this.isAutomatic) return () => ({ rate: 1, leading: 1, discount: 1, kept: 1 })
+    const isShort = (this.#c.contribution?.period() ?? Infinity) < USUAL_PERIOD
     const others = 1 / this.#shares().reduce((all, share) => all + share ** 2, 0) - 1
-    // In a longer period, sites get near to their own optima in more directions than are damped.
-    const period = Math.max(1, median([steps, ...sites().flatMap(site => sum.claimsOf(site)?.steps ?? [])]))
-    const excessOf = (rate: number): number => Math.max(0, rate - 1) * Math.min(1, USUAL_PERIOD / period)
     const most = Math.min(RULE.most, 1 + RULE.perSite * others)
     return ({ cosine, relative, delivered }) => {
       const agreement = cosine < RULE.agreed.from ? 0 : Math.min(1, cosine / RULE.agreed.fully)
       const starved = Math.min(RULE.starved.rate, 1 + others, RULE.starved.delivered / delivered)
-      const leading = 1 + agreement * excessOf(isShort ? starved : Math.min(starved, RULE.starved.trusted / relative))
+      const allowed = isShort ? starved : Math.min(starved, RULE.starved.trusted / relative)
+      const leading = 1 + agreement * Math.max(0, allowed - 1)
       const overlap = 1 + Math.min(RULE.agreeing, others) * Math.max(0, cosine)
       const trusted = Math.max(RULE.safe, RULE.trusted / relative)
-      const rate = Math.max(leading, 1 + excessOf(Math.min(trusted, most / overlap ** RULE.caution)))
+      const rate = Math.max(leading, Math.min(trusted, most / overlap ** RULE.caution))
       // A matrix that changes so fast has soon outrun what is unsent, however little the sites agree.
-      return { rate, leading, discount: Math.max(trusted > RULE.safe ? 0 : 1, agreement * (rate - 1)) }
+      const discount = Math.max(trusted > RULE.safe ? 0 : 1, agreement * (rate - 1))
+      return { rate, leading, discount, kept: agreement / rate }
     }
   }
 

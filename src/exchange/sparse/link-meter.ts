@@ -65,8 +65,12 @@ export class LinkMeter {
     if (!this.isMeasured) return undefined
     const { bytes, ms } = this.#mean
     const perInterval = bytes * Math.min(1, intervalMs / ms)
-    // A shaper lets a short burst through at any speed, so the link may be slower than it seems.
-    return perInterval * Math.min(2, this.#goalMs(intervalMs) / ms / updates)
+    return perInterval * this.growth(intervalMs, updates)
+  }
+
+  /** By which updates could grow. At most 2: a shaper lets a short burst through at any speed, so the link may be slower than it seems. */
+  growth(intervalMs: number, updates: number): number {
+    return Math.min(2, this.#goalMs(intervalMs) / this.#mean.ms / updates)
   }
 
   /** Whether updates take a good share of their time. If not, the budget is low only because little was sent. */

@@ -61,8 +61,9 @@ function meansOf(block: Block, values: Float32Array): Float64Array {
   for (let row = 0, at = start; row < rows; row++) {
     let sum = 0
     for (let column = 0; column < columns && at < end; column++, at++) {
-      sum += values[at]!
-      sums[column]! += values[at]!
+      const value = values[at]!
+      sum += value
+      sums[column]! += value
     }
     sums[columns + row] = sum
   }

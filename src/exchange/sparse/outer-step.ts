@@ -36,7 +36,7 @@ export class OuterStep {
       sample: new ChangeSample(span),
       cosine: { sum: 0, weight: 0 },
       peak: 0,
-      ...components.influence.rates(1)({ cosine: 1, relative: 1, delivered: 1 }),
+      ...components.influence.rates()({ cosine: 1, relative: 1, delivered: 1 }),
     }))
     this.#matrices = part.matrices.map(index => this.tensors[index]!)
   }
@@ -48,7 +48,7 @@ export class OuterStep {
   /** Before each update. @param notes of all sites, this one included @param steps that this site's change took */
   prepare(own: Float32Array, notes: readonly Notes[], steps: number, isStarved: boolean): void {
     const memory = MEMORY.cosine ** (steps / USUAL_PERIOD)
-    const rateAt = this.#c.influence.rates(steps)
+    const rateAt = this.#c.influence.rates()
     this.#heard = notes.map(({ directions }) => directions).filter(({ length }) => length > 0)
     for (const [i, matrix] of this.#matrices.entries()) {
       const cosine = meanCosine(
@@ -104,10 +104,14 @@ export class OuterStep {
 }
 
 /** Weighted by the tensors' lengths; undefined if none has changed. */
-export function meanOver(tensors: readonly TensorState[], measure: 'delivered' | 'remainder'): number | undefined {
+export function meanOver(
+  tensors: readonly TensorState[],
+  measure: (tensor: TensorState) => number,
+): number | undefined {
   let [sum, length] = [0, 0]
-  for (const { span, sample } of tensors.filter(each => each.sample.delivered !== undefined)) {
-    sum += (span.end - span.start) * sample[measure]!
+  for (const tensor of tensors.filter(({ sample }) => sample.hasChanged)) {
+    const { span } = tensor
+    sum += (span.end - span.start) * measure(tensor)
     length += span.end - span.start
   }
   return length > 0 ? sum / length : undefined

@@ -39,6 +39,8 @@ type Vector = Float32Array<SharedArrayBuffer>
 interface Account {
   /** Error feedback. */
   unsent: Uint16Array
+  /** The share of it that the last rebase left in the trainer, by tensor. */
+  kept: (Range & { share: number })[]
   outer: OuterStep
   /** Of the latest update during training. */
   steps: number
@@ -54,7 +56,8 @@ export class OwnChange {
   readonly #c: SparseComponents & SparseState
   readonly #selector: Selector
   readonly #change: Vector
-  readonly #rounded: Vector
+  readonly #baseChunk: Vector
+  readonly #keptChunk: Vector
   readonly #directions: Directions
   /** A site that trains alone needs none. */
   readonly #accounts = new Map<Part, Account>()
@@ -75,13 +78,17 @@ export class OwnChange {
     const blocks = components.parts.flatMap(part => part.blocks)
     this.#change = allocate(blocks.reduce((most, { start, end }) => Math.max(most, end - start), 1))
     this.#directions = new Directions(components.parts, allocate)
-    this.#rounded = allocate(CHUNK)
+    this.#baseChunk = allocate(CHUNK)
+    this.#keptChunk = allocate(CHUNK)
   }
 
   /** See `Delivery.delivered`. */
   get delivered(): number | undefined {
-    const tensors = [...this.#accounts.values()].flatMap(({ outer }) => outer.tensors)
-    return meanOver(tensors, 'delivered')
+    return meanOver(this.#tensors, ({ sample }) => sample.delivered!)
+  }
+
+  get #tensors(): OuterStep['tensors'] {
+    return [...this.#accounts.values()].flatMap(({ outer }) => outer.tensors)
   }
 
   forget(): void {
@@ -105,6 +112,7 @@ export class OwnChange {
       account.outer.prepare(own, sum.notesOf(part, [transport.id, ...sites()]), steps, this.#c.schedule.isStarved)
       const directions = new Int8Array(proposes ? directionsLength(part) : 0)
       const norm = await this.#accumulate(part, own, proposes ? directions : undefined)
+      this.#c.traffic.latest.outerRate = influence.explicitRate ?? meanOver(this.#tensors, ({ rate }) => rate) ?? 1
       account.change = norm / growthOver(steps)
       account.outer.onUnsent(unsent, 0)
       const selected = await this.#selector.select(part, unsent, density)
@@ -131,7 +139,7 @@ export class OwnChange {
     return (
       account !== undefined &&
       account.phase !== 'flushed' &&
-      (meanOver(account.outer.tensors, 'remainder') ?? 0) > REMAINDER
+      (meanOver(account.outer.tensors, ({ sample }) => sample.remainder) ?? 0) > REMAINDER
     )
   }
 
@@ -169,51 +177,60 @@ export class OwnChange {
   }
 
   /**
-   * Moves the trainer to the shared model with all that has arrived, plus its change since it had these values.
+   * Moves the trainer to its base with all that has arrived, plus its change since it had these values.
    * @param values are overwritten
    * @returns the step at which that happened
    */
   async rebase(part: Part, values: Vector): Promise<number> {
-    const { sum, clock, parameters, transport } = this.#c
+    const { sum, clock, parameters, transport, schedule } = this.#c
     const others = (await sum.fold(part)).filter(({ author }) => author !== transport.id)
     const account = this.#accounts.get(part)
+    if (account?.phase === 'training')
+      await inTurns(
+        clock,
+        others.flatMap(({ chunks }) => chunks),
+        chunk => {
+          const scale = account.outer.discountAt(chunk)
+          if (scale > 0) discount(account.unsent, chunk, scale)
+        },
+      )
+    // Where the unsent change waits for long, a site that kept it would train a model of its own.
+    const { ease } = schedule
+    if (account) account.kept = account.outer.tensors.map(({ span, kept }) => ({ ...span, share: ease * kept }))
     await inTurns(clock, cutRange({ start: 0, end: part.length }, CHUNK), range =>
-      addScaled(values.subarray(range.start, range.end), this.#shared(part, range), -1),
+      addScaled(values.subarray(range.start, range.end), this.#base(part, range), -1),
     )
-    const [{ step }] = await Promise.all([
-      parameters.apply(part.offset, values, -1),
-      account?.phase === 'training' &&
-        inTurns(
-          clock,
-          others.flatMap(({ chunks }) => chunks),
-          chunk => {
-            const scale = account.outer.discountAt(chunk)
-            if (scale > 0) discount(account.unsent, chunk, scale)
-          },
-        ),
-    ])
+    const { step } = await parameters.apply(part.offset, values, -1)
     return step
   }
 
   /** Adds what has arrived to the trainer, which keeps all of its own change. */
   async follow(part: Part, buffer: Vector): Promise<void> {
     await inTurns(this.#c.clock, cutRange({ start: 0, end: part.length }, CHUNK), range =>
-      copyVector(buffer.subarray(range.start), this.#shared(part, range)),
+      copyVector(buffer.subarray(range.start), this.#base(part, range)),
     )
     await this.rebase(part, buffer)
   }
 
   /**
-   * At most a chunk of the shared model, as the trainer would hold it; valid until the next call. Published as a site's own change, the
-   * rounding to 16 bits would undo every update below that resolution.
+   * At most a chunk of what the trainer goes on from; valid until the next call. It is the shared model with a share of the unsent change:
+   * without that, the trainer learns the same again while it waits, and all of it arrives in the end.
    */
-  #shared(part: Part, { start, end }: Range): Float32Array {
+  #base(part: Part, range: Range): Float32Array {
     const { sum, parameters } = this.#c
-    const exact = sum.of(part).subarray(start, end)
-    const rounded = this.#rounded.subarray(0, end - start)
-    copyVector(rounded, exact) // into reach of the SIMD loops
-    parameters.round?.(part.offset + start, rounded)
-    return rounded
+    const account = this.#accounts.get(part)
+    const base = this.#baseChunk.subarray(0, range.end - range.start)
+    copyVector(base, sum.of(part).subarray(range.start, range.end)) // into reach of the SIMD loops
+    for (const kept of account?.kept ?? []) {
+      const [start, end] = [Math.max(kept.start, range.start), Math.min(kept.end, range.end)]
+      if (start >= end || kept.share === 0) continue
+      const unsent = this.#keptChunk.subarray(0, end - start)
+      widen(account!.unsent.subarray(start, end), unsent)
+      addScaled(base.subarray(start - range.start, end - range.start), unsent, kept.share)
+    }
+    // Published as a site's own change, a trainer's rounding to 16 bits would undo every update below that resolution.
+    parameters.round?.(part.offset + range.start, base)
+    return base
   }
 
   #withUnsent(part: Part, task: (unsent: Vector, account: Account) => Promise<Extracted>): Promise<Extracted> {
@@ -246,7 +263,7 @@ export class OwnChange {
       const change = this.#change.subarray(0, block.end - block.start)
       for (const { start, end } of cutRange(block, CHUNK)) {
         const into = change.subarray(start - block.start, end - block.start)
-        triad(into, own.subarray(start, end), this.#shared(part, { start, end }), -1)
+        triad(into, own.subarray(start, end), this.#base(part, { start, end }), -1)
       }
       const added = roughSumOfSquares(change)
       // The trainer reports its own divergence, and the others must not get it.
@@ -332,6 +349,7 @@ export class OwnChange {
 
 const newAccount = (part: Part, outer: OuterStep): Account => ({
   unsent: new Uint16Array(part.length),
+  kept: [],
   outer,
   steps: 0,
   change: 0,

@@ -44,7 +44,7 @@ const SPREAD = 3 / 4
 
 interface ScheduleComponents extends SparseComponents {
   sum: Pick<SharedSum, 'claimsOf'>
-  feeds: Pick<Feeds, 'budget' | 'hasRoom' | 'roundTripMs' | 'bottleneck'>
+  feeds: Pick<Feeds, 'budget' | 'headroom' | 'hasRoom' | 'roundTripMs' | 'bottleneck'>
 }
 
 /** How often a site publishes, and how much: first denser and then more often, until its link or its processor is the limit. */
@@ -94,6 +94,11 @@ export class Schedule {
     return this.#bytes < bytesFor(this.#longest, Math.min(DENSITY.most / 2, BASIC.entries / this.#longest.length))
   }
 
+  /** From 0 to 1: how far link and processor are from holding updates back. */
+  get ease(): number {
+    return (this.#headroom * this.density(this.#longest, Infinity)) / DENSITY.most
+  }
+
   /** Over which an update may leave for the other sites. */
   get spreadMs(): number {
     return this.#isSlow ? SPREAD * Math.min(FLUSH_INTERVAL_MS, (this.#stepMs * this.period) / this.#c.parts.length) : 0
@@ -130,7 +135,9 @@ export class Schedule {
     const wanted = this.#budget ?? this.#bytes * (sites().length > 0 ? 1 : GROWTH_ALONE)
     // The measurement follows what is sent, so it must not count while less is sent on purpose.
     if (joining?.()) return Math.max(BYTES.least, Math.min(wanted, this.#bytes / WHILE_JOINING))
-    this.#bytes = Math.max(BYTES.least, Math.min(this.#longest.length, wanted))
+    // Nor must an empty update, as the first ones are, make a fast link seem slow.
+    const least = this.#headroom === 1 ? this.#bytes : BYTES.least
+    this.#bytes = Math.max(least, Math.min(this.#longest.length, wanted))
     return this.#bytes
   }
 
@@ -148,7 +155,16 @@ export class Schedule {
   }
 
   get #budget(): number | undefined {
-    return this.#c.feeds.budget(this.intervalMs, Math.max(1, this.#c.parts.length / this.period))
+    return this.#c.feeds.budget(this.intervalMs, this.#updates)
+  }
+
+  get #headroom(): number {
+    return this.#c.feeds.headroom(this.intervalMs, this.#updates)
+  }
+
+  /** In `intervalMs`. */
+  get #updates(): number {
+    return Math.max(1, this.#c.parts.length / this.period)
   }
 
   /** The longest gap may have been a pause. */

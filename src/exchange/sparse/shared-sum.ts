@@ -29,7 +29,7 @@ export interface SparseComponents extends AveragerComponents {
 export type Notes = Pick<Update, 'statistics' | 'change' | 'sketches' | 'directions' | 'sums'> & { entries: number }
 
 /** What a site's latest update said about the site. */
-type Claims = Pick<Update, 'weight' | 'affordable' | 'steps'>
+type Claims = Pick<Update, 'weight' | 'affordable'>
 
 /** The shared model as this site knows it: the start plus all updates that it holds. They stay sparse until their part is folded. */
 export class SharedSum {
@@ -101,10 +101,10 @@ export class SharedSum {
     const notes = this.#notes[update.part.index]!
     const sums = (update.sums.length === 0 && notes.get(author)?.sums) || update.sums.slice()
     const directions = (update.directions.length === 0 && notes.get(author)?.directions) || update.directions
-    const { statistics, change, sketches, weight, affordable, steps } = update
+    const { statistics, change, sketches, weight, affordable } = update
     const entries = update.chunks.reduce((all, { count }) => all + count, 0)
     remember(notes, author, { entries, statistics, change, sketches, directions, sums }, MOST_SITES)
-    remember(this.#claims, author, { weight, affordable, steps }, MOST_SITES)
+    remember(this.#claims, author, { weight, affordable }, MOST_SITES)
     this.changed.notifyAll()
   }
 

@@ -12,6 +12,7 @@ import { answerFormerRelease } from './former-release.ts'
 import { branchesOf, Gaps } from './gaps.ts'
 import { Inbox, type SparseState } from './inbox.ts'
 import { Influence } from './influence.ts'
+import { copyModelAt } from './model-at.ts'
 import { cutParts, partLength } from './parts.ts'
 import { type Holdings, requestSchema, SILENCE_MS, SPARSE_PROTOCOL, whileMoving } from './protocol.ts'
 import { Publisher } from './publisher.ts'
@@ -214,6 +215,10 @@ export class SparseAverager implements Averager, SharedModel {
 
   copy(into: LongVector): Promise<LogCounts> {
     return this.#c.sum.copy(into)
+  }
+
+  copyAt(into: LongVector, version: LogCounts | undefined, signal: AbortSignal): Promise<LogCounts> {
+    return copyModelAt(this.#c, into, version, signal)
   }
 
   async lend(into: LongVector): Promise<LogCounts> {

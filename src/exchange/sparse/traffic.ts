@@ -20,7 +20,7 @@ export interface StreamTally {
 export class Traffic {
   readonly counters: AveragingCounters = zeroCounters()
   /** Of the latest rebase. */
-  latest = { staleness: 0, distance: 0 }
+  latest: Pick<ExchangeEvent, 'staleness' | 'distance' | 'outerRate'> = { staleness: 0, distance: 0 }
   readonly #c: SparseComponents
 
   constructor(components: SparseComponents) {

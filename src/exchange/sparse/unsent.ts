@@ -1,4 +1,6 @@
 import { simdFor } from '../../core/arena.ts'
+import { copyBytes } from '../../core/copy-bytes.ts'
+import { rawBytes } from '../../core/raw-bytes.ts'
 import { type CodedChunk, entriesOf } from './update.ts'
 
 // What a site has not published yet, in bfloat16: the upper half of a float32.
@@ -7,16 +9,27 @@ const HALF = 0x8000
 
 const bitsOf = ({ buffer, byteOffset, length }: Float32Array): Int32Array => new Int32Array(buffer, byteOffset, length)
 
+/** At most a chunk. */
 export function widen(unsent: Uint16Array, into: Float32Array): void {
-  const bits = bitsOf(into)
-  for (let i = 0; i < bits.length; i++) bits[i] = unsent[i]! << 16
+  const [simd, bits] = [simdFor(0, into), bitsOf(into)]
+  const whole = simd ? into.length & ~3 : 0
+  if (simd) {
+    copyBytes(simd.scratch, 0, rawBytes(unsent))
+    simd.loops.expandHalves(simd.scratch.byteOffset, into.byteOffset, whole, true)
+  }
+  for (let i = whole; i < bits.length; i++) bits[i] = unsent[i]! << 16
 }
 
-/** @param dither in [0, 1); a random one keeps changes that are below the resolution, on average */
+/** At most a chunk. @param dither in [0, 1); a random one keeps changes that are below the resolution, on average */
 export function narrow(values: Float32Array, unsent: Uint16Array, dither = 1 / 2): void {
-  const bits = bitsOf(values)
+  const [simd, bits] = [simdFor(0, values), bitsOf(values)]
   const added = (2 * HALF * dither) | 0
-  for (let i = 0; i < bits.length; i++) unsent[i] = (bits[i]! + added) >> 16
+  const whole = simd ? values.length & ~7 : 0
+  if (simd) {
+    simd.loops.narrowUnsent(values.byteOffset, simd.scratch.byteOffset, whole, added)
+    copyBytes(rawBytes(unsent), 0, simd.scratch.subarray(0, 2 * whole))
+  }
+  for (let i = whole; i < bits.length; i++) unsent[i] = (bits[i]! + added) >> 16
 }
 
 /**

@@ -39,7 +39,7 @@ export interface Update {
   part: Part
   /** The author's `Contribution.weight`; 0 if unknown. */
   weight: number
-  /** The author's `Schedule.affordable`, and the steps that this change took; up to 255. */
+  /** The author's `Schedule.affordable`, and the steps that this change took, which only earlier releases read; up to 255. */
   affordable: number
   steps: number
   /** See `UpdateBound`. */
@@ -148,9 +148,13 @@ export function normOf({ chunks }: Update): number {
   return Math.sqrt(squares)
 }
 
+/** Set bits of each number below 16. */
+const ONES = Uint8Array.of(0, 1, 1, 2, 1, 2, 2, 3, 1, 2, 2, 3, 2, 3, 3, 4)
+
 export function countHigh(codes: Uint8Array, count: number): number {
   let highs = 0
-  for (let i = 0; i < count; i++) highs += (codes[i >> 2]! >> (4 + (i & 3))) & 1
+  for (let i = 0; i < count >> 2; i++) highs += ONES[codes[i]! >> 4]!
+  for (let i = count & ~3; i < count; i++) highs += (codes[i >> 2]! >> (4 + (i & 3))) & 1
   return highs
 }
 

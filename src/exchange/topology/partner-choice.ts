@@ -2,6 +2,7 @@ import type * as z from 'zod'
 import { isErrorCode } from '../../core/errors.ts'
 import { oneOf } from '../../core/settings/configurable.ts'
 import { keyDocumentation } from '../../core/settings/setting.ts'
+import { warn } from '../../core/telemetry.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { AveragerComponents } from '../averager.ts'
 import { createTopology, partnerTopologies } from './topologies.ts'
@@ -43,7 +44,7 @@ export function partnerChoice(init: z.output<typeof settings> | Topology, compon
     } catch (error) {
       if (!isErrorCode(error, 'TOPOLOGY_IMPOSSIBLE')) throw error
       const { message } = error
-      if (message !== impossible) components.telemetry.record({ type: 'warning', reason: 'no-topology', message })
+      if (message !== impossible) warn(components.telemetry, 'no-topology', message)
       impossible = message // reported once, until it changes
       return []
     }

@@ -6,8 +6,7 @@ import {
   stepsOfTurn,
   weightOf,
 } from '../../../../src/exchange/secure/round-plan.ts'
-import { RESOLUTION } from '../../../../src/exchange/secure/secure-member.ts'
-import { FINE_SCALE, Summands } from '../../../../src/exchange/secure/summands.ts'
+import { FINE_SCALE, RESOLUTION, Summands } from '../../../../src/exchange/secure/summands.ts'
 import { parseSpecification } from '../../../../src/peer/specification/parse.ts'
 
 const USUAL = { fingerprint: 0, generation: 0, fresh: 1, remaining: -1, period: 20, share: 1 }

@@ -5,7 +5,7 @@ import { dotProduct, sumOfSquares } from '../../../../src/core/vector.ts'
 import { ChangeSample, meanCosine } from '../../../../src/exchange/sparse/change-sample.ts'
 import { Directions, directionsLength } from '../../../../src/exchange/sparse/directions.ts'
 import { cutParts } from '../../../../src/exchange/sparse/parts.ts'
-import { accumulate } from '../../../../src/exchange/sparse/unsent.ts'
+import { accumulate, narrow, widen } from '../../../../src/exchange/sparse/unsent.ts'
 import { noise } from '../../../support/sparse-updates.ts'
 
 const [ROWS, COLUMNS] = [61, 83]
@@ -50,13 +50,16 @@ test('a change of zeros stays finite', t => {
   t.is(sumOfSquares(separate(plainly(part.length)).whole), 0)
 })
 
-test('SIMD and plain loops separate and accumulate to the same bits', t => {
+test('SIMD and plain loops separate, accumulate and round to the same bits', t => {
   const arena = createArena()
   const [simd, plain] = [(length: number) => arena.floats(length), plainly].map(allocate => {
     const [unsent, change] = [allocate(part.length), allocate(part.length)]
     unsent.set(noise(part.length, 'unsent'))
     change.set(noise(part.length, 'change'))
     accumulate(unsent, change, 0.95, 0.003)
+    const halves = new Uint16Array(part.length)
+    narrow(unsent, halves, 0.3)
+    widen(halves, unsent)
     return separate(unsent, [], allocate)
   })
   t.deepEqual(simd, plain)

@@ -1,6 +1,6 @@
 import test from 'ava'
 import { random } from '../../../../src/core/random.ts'
-import { addScaled, dotProduct, sumOfSquares } from '../../../../src/core/vector.ts'
+import { addScaled, blend, dotProduct, sumOfSquares } from '../../../../src/core/vector.ts'
 import { VirtualTime } from '../../../../src/core/virtual-time.ts'
 import { sparse } from '../../../../src/exchange/averaging/sparse.ts'
 import { createLinks } from '../../../../src/network/simulation/links.ts'
@@ -17,9 +17,10 @@ const OWN = IDS.map(pull)
 
 /**
  * Three sites add their own pull to two matrices at each step of a second.
- * @param init `link`: of the last site, in bytes a millisecond; `busy`: share of the time that each peer's thread computes
+ * @param init `link`: of the last site, in bytes a millisecond; `busy`: share of the time that each peer's thread computes;
+ *   `curvature`: makes the steps gradient descent, with the optimum at the pull over this
  */
-async function train(pulls: Float32Array[], { steps = 60, settings = {}, link = {}, busy = 0 } = {}) {
+async function train(pulls: Float32Array[], { steps = 60, settings = {}, link = {}, busy = 0, curvature = 0 } = {}) {
   const time = new VirtualTime()
   const links = {
     ...createLinks({ kind: 'uniform', latency: 10 }, IDS, random(0)),
@@ -47,6 +48,7 @@ async function train(pulls: Float32Array[], { steps = 60, settings = {}, link = 
     })
     for (let step = 0; step < steps; step++) {
       for (const [i, { host, averager }] of peers.entries()) {
+        if (curvature > 0) blend(host.values, 1 - curvature, start, curvature)
         addScaled(host.values, pulls[i]!, 1)
         averager.onStep(++host.step)
       }
@@ -60,7 +62,8 @@ async function train(pulls: Float32Array[], { steps = 60, settings = {}, link = 
     await stop()
     /** How many times the shared model holds all steps of this pull. */
     const holds = (of: Float32Array) => dotProduct(of, moved) / (steps * sumOfSquares(of))
-    return { deliveries, holds }
+    const { outerRate } = peers[0]!.events.findLast(event => event.type === 'exchange')!
+    return { deliveries, holds, outerRate }
   }
   return await time.run(run())
 }
@@ -75,15 +78,29 @@ test('equal changes are averaged, and even a run of one period delivers them', a
   }
 })
 
+test('on a fast link, what waits to be sent is not learned twice', async t => {
+  const [steps, curvature] = [30, 0.3]
+  const { holds } = await train(SAME, { steps, curvature, settings: { every: 10 } })
+  const ofOptimum = holds(SAME[0]!) * steps * curvature
+  t.true(isNear(ofOptimum, 1, 0.1), `${ofOptimum}`)
+})
+
+test('the empty first update does not make a fast link seem slow', async t => {
+  const { deliveries } = await train(OWN, { steps: 3, settings: { every: 1, outerLearningRate: 1 } })
+  t.is(deliveries[0]!.density, 1 / 8)
+})
+
 test('unrelated changes add up', async t => {
-  const { holds } = await train(OWN, { steps: 200 })
+  const { holds, outerRate } = await train(OWN, { steps: 200 })
+  t.true(isNear(outerRate!, IDS.length, 0.35), `${outerRate}`)
   for (const own of OWN) t.true(isNear(holds(own), 1, 0.3), `${holds(own)}`)
 })
 
 test('an explicit outer learning rate is the factor on the mean change', async t => {
   for (const outerLearningRate of [0.5, 1]) {
     const apart = OWN.map((own, site) => own.map((value, i) => (i % IDS.length === site ? value : 0)))
-    const { holds } = await train(apart, { settings: { outerLearningRate } })
+    const { holds, outerRate } = await train(apart, { settings: { outerLearningRate } })
+    t.is(outerRate, outerLearningRate)
     t.true(isNear(holds(apart[0]!), outerLearningRate / IDS.length, 0.1), `${holds(apart[0]!)}`)
   }
 })

@@ -1,0 +1,87 @@
+import { MurmurError } from '../../core/errors.ts'
+import { median } from '../../core/median.ts'
+import { requireFinite } from '../aggregation/plausible.ts'
+import type { LastStep, SavedOuterState } from '../averager.ts'
+import { fingerprint } from '../rounds/fingerprint.ts'
+import type { PeerGroup } from '../rounds/peer-group.ts'
+import { prevailingState, spreadState, swapClaims } from './outer-handover.ts'
+
+const markOf = (vectors: readonly Float32Array[]): number =>
+  fingerprint(new Float32Array(Float64Array.from(vectors, fingerprint).buffer))
+
+// A claim carries only integers.
+const toBits = (value: number): number => new Int32Array(Float32Array.of(value).buffer)[0]!
+const fromBits = (bits: number): number => new Float32Array(Int32Array.of(bits).buffer)[0]!
+
+/** The vectors that a user's rule declares to be the same at all sites. */
+export class RuleState {
+  /** Results that the rule has committed. */
+  age = 0
+  readonly #vectors: readonly Float32Array[]
+
+  /** @param longest values that a message of a round may have. @throws TypeError */
+  constructor(declared: Readonly<Record<string, Float32Array>>, longest: number) {
+    for (const [name, vector] of Object.entries(declared))
+      if (!(vector instanceof Float32Array) || vector.length > longest)
+        throw new TypeError(`Expected sharedState.${name} to be a Float32Array of at most ${longest} values`)
+    this.#vectors = Object.values(declared)
+  }
+
+  /**
+   * Gives all members of a round one state.
+   * @returns their median step and learning rate: a site that resumed counts other steps, and its own would part the states again
+   * @throws MurmurError `MESSAGE_INVALID`, `VALUES_INVALID`
+   */
+  async align(group: PeerGroup, own: LastStep): Promise<LastStep> {
+    const claims = await swapClaims(group, [markOf(this.#vectors), this.age, own.step, toBits(own.learningRate)])
+    const state = prevailingState(claims)
+    if (state) {
+      const isHolder = state.holders.includes(group.self)
+      const vectors = isHolder ? this.#vectors : this.#vectors.map(({ length }) => new Float32Array(length))
+      await spreadState(group, state.holders, Object.fromEntries(vectors.map((each, i) => [`shared-state-${i}`, each])))
+      if (!isHolder) this.#adopt(vectors, state)
+    }
+    const rates = Array.from(claims.values(), claim => fromBits(claim[3] ?? 0)).filter(Number.isFinite)
+    return {
+      step: median(Array.from(claims.values(), claim => claim[2] ?? 0)),
+      learningRate: rates.length > 0 ? median(rates) : Number.NaN,
+    }
+  }
+
+  save(): SavedOuterState {
+    const phi = new Float32Array(this.#length)
+    for (const [i, piece] of this.#pieces(phi).entries()) piece.set(this.#vectors[i]!)
+    return { phi, velocity: new Float32Array(), age: this.age }
+  }
+
+  restore({ phi, age }: SavedOuterState): void {
+    if (phi.length === this.#length) this.#set(this.#pieces(phi), age) // else it hosts other shards now
+  }
+
+  #adopt(vectors: readonly Float32Array[], { mark, age }: { mark: number; age: number }): void {
+    if (markOf(vectors) !== mark)
+      throw new MurmurError({
+        code: 'MESSAGE_INVALID',
+        message: "Expected the rule's state that its holders announced",
+      })
+    for (const vector of vectors) requireFinite(vector)
+    this.#set(vectors, age)
+  }
+
+  #set(vectors: readonly Float32Array[], age: number): void {
+    for (const [i, vector] of vectors.entries()) this.#vectors[i]!.set(vector)
+    this.age = age
+  }
+
+  get #length(): number {
+    return this.#vectors.reduce((sum, { length }) => sum + length, 0)
+  }
+
+  #pieces(joined: Float32Array): Float32Array[] {
+    let end = 0
+    return this.#vectors.map(({ length }) => {
+      end += length
+      return joined.subarray(end - length, end)
+    })
+  }
+}
