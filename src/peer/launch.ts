@@ -1,17 +1,22 @@
-import { mkdtemp, rm } from 'node:fs/promises'
+import { copyFile, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { systemClock } from '../core/clock.ts'
 import { isErrorCode, MurmurError } from '../core/errors.ts'
-import { registerPeer, threadShare } from '../core/machine-share.ts'
+import { threadShare } from '../core/machine-share.ts'
 import { noAveraging } from '../exchange/averaging/no-averaging.ts'
 import { ticketForOne } from '../network/access/ticket.ts'
 import { memoryNetwork } from '../network/memory.ts'
 import type { PeerId, Transport } from '../network/transport.ts'
 import { listCheckpoints } from './checkpoint/checkpoint.ts'
-import { placeRun } from './checkpoint/place-run.ts'
-import { openRunDirectory, type RunDirectory, readRunSpecification, runPaths } from './checkpoint/run-directory.ts'
+import { readRound } from './checkpoint/kept-rounds.ts'
+import { type RunDirectory, readRunSpecification, runPaths } from './checkpoint/run-directory.ts'
 import { type NetworkInit, openTransport, signerOf, type TransportInit } from './connection/open-transport.ts'
+import { readAnnouncement } from './enrolment/announcement.ts'
+import type { Announcer } from './enrolment/announcer.ts'
+import { enrol, isStanding, readEnrolment } from './enrolment/enrolment.ts'
+import { leadRound, prepareToLead } from './enrolment/lead-round.ts'
+import { startAnnouncer } from './enrolment/organize.ts'
 import { type HostingInit, openHosting } from './hosting/hosted-experts.ts'
 import { choosePart } from './hosting/hosted-part.ts'
 import { fetchFile } from './joining/file-protocol.ts'
@@ -22,27 +27,23 @@ import { type JoinerNeeds, joinerNeeds } from './joining/needs.ts'
 import { checkOwnData, requireOwnFiles } from './joining/own-files.ts'
 import { openRunKey, readRevocations, shownTicket } from './joining/run-key.ts'
 import { requireKeepable } from './keeping/keep-run.ts'
-import { allowCopies } from './model-files/allowed-copies.ts'
-import { beginRound, recordData } from './next-round/begin-round.ts'
+import { type RoundRequest, recordData } from './next-round/begin-round.ts'
 import { followRun, joinerDirectory } from './next-round/follow-run.ts'
+import { pruneRounds } from './next-round/prune-rounds.ts'
+import { tellRefusal } from './next-round/refusals.ts'
 import { completeReplacement } from './next-round/replace-run.ts'
+import { type Objection, UNMASKED } from './next-round/terms.ts'
 import { dataFingerprint } from './own-data/data-fingerprint.ts'
-import { type FounderInit, founderData } from './own-data/founder-data.ts'
-import { sharedSpecification } from './own-data/shared-specification.ts'
-import type { SiteData } from './own-data/site-data.ts'
+import type { FounderInit } from './own-data/founder-data.ts'
 import { siteData } from './own-data/stored-data.ts'
-import { type RunPeerInit, type RunRole, runPeer } from './run-peer.ts'
-import { countParameters } from './setup/count-parameters.ts'
-import { type FirstWeights, openFirstWeights } from './setup/first-weights.ts'
-import { identifyFiles } from './setup/identify-files.ts'
+import { type RunPeerInit, type RunRole, runPeer, siteName } from './run-peer.ts'
+import { requireSecure } from './secure/boundary.ts'
+import type { FirstWeights } from './setup/first-weights.ts'
 import { openRule } from './setup/open-rule.ts'
-import { identifyRouter, keepRouter } from './setup/run-router.ts'
-import { keepTokenizer } from './setup/run-tokenizer.ts'
+import { joinMachine, openDirectory, openOwnRun } from './setup/own-run.ts'
+import { keepRouter } from './setup/run-router.ts'
 import { dataFiles } from './specification/data-files.ts'
-import { withDefaultAveraging } from './specification/default-averaging.ts'
 import { divisionOf } from './specification/division.ts'
-import { frozenModels } from './specification/frozen-models.ts'
-import { withModelFile } from './specification/model-file.ts'
 import { withRuleFile } from './specification/rule-file.ts'
 import { runId } from './specification/run-id.ts'
 import type { RunSpecification } from './specification/schema.ts'
@@ -61,7 +62,9 @@ export interface LaunchInit extends RunPeerInit, HostingInit, TransportInit, Pic
   tokenizerFolder?: string | undefined
 }
 
-export interface StartInit extends LaunchInit {
+export interface StartInit extends LaunchInit, RoundRequest {
+  /** Earlier rounds that an organizer of announced rounds keeps. @default 13 */
+  keepRounds?: number | undefined
   /** Everybody who knows the run's id may join. @default false: only with an invitation */
   public?: boolean
   /** 32 bytes in base64. Peers that start with the same key and settings form one swarm. @default a key of its own */
@@ -71,6 +74,8 @@ export interface StartInit extends LaunchInit {
 export interface JoinInit extends LaunchInit, Pick<FindRunInit, 'onWaiting' | 'waitTimeout'> {
   /** False: brings no data, and keeps the model for sites that are away, until the signal fires. @default true */
   train?: boolean | undefined
+  /** Refuses a run without secure aggregation. @default false */
+  secure?: boolean | undefined
   /** Called with the run and what it needs from this machine, before anything else happens. */
   onFound?(run: JoinerNeeds & { run: string; name: string }): void
 }
@@ -86,16 +91,25 @@ const KNOWN_RUN_MS = 3000
 export async function startPeer(given: RunSpecification, init: StartInit, signal: AbortSignal): Promise<void> {
   await using resources = new AsyncDisposableStack()
   // With bootstrap addresses or a shared key this is one more peer of a run, not its first.
-  const isFirst = init.network.bootstrap.length === 0 && init.runKey === undefined
+  const isFirst = init.nextRound || (init.network.bootstrap.length === 0 && init.runKey === undefined)
+  const isUnique = init.nextRound || (!init.public && init.runKey === undefined)
+  const announcement = await prepareToLead(runPaths(init.directory), init, signal)
   const mayLackData = divisionOf(given) !== undefined && (!isFirst || init.experts !== undefined)
   const pinned = withRuleFile(given, init.rule).specification
   const averager = await openRule(pinned, init.rule)
-  const { router, files, ...own } = await openOwnRun(pinned, { ...init, mayLackData }, resources, signal)
+  const { router, files, ...own } = await openOwnRun(
+    pinned,
+    { ...init, mayLackData, isUnique, announcement },
+    resources,
+    signal,
+  )
   const { directory, specification } = own
   const run = runId(specification)
   const key = init.public ? undefined : await openRunKey(directory.paths, init.runKey)
   const ticketOf = (peer: PeerId) => key && ticketForOne(key, run, peer)
-  const transport = await openTransport(directory.paths, { ticketOf }, init.network, init, resources)
+  if (init.nextRound) await enrol(directory.paths)
+  const { onStarted, announcer } = await passAnnouncements(directory, init, resources)
+  const transport = await openTransport(directory.paths, { ticketOf, onStarted }, init.network, init, resources)
   const onStatus = await followMembers({ directory, transport }, init, resources, signal)
   const ticket = key && shownTicket(key, run, (await readRevocations(directory.paths))?.revoked)
   const sign = signerOf(directory.paths)
@@ -113,7 +127,28 @@ export async function startPeer(given: RunSpecification, init: StartInit, signal
     partition,
     ...hosting,
   }
-  await runPeer({ ...role, averager, stream: transport.id }, { ...init, ...files, onStatus }, signal)
+  const train = (lead: Partial<RunPeerInit>, until: AbortSignal): Promise<void> =>
+    runPeer({ ...role, averager, stream: transport.id }, { ...init, ...files, onStatus, ...lead }, until)
+  const quorum = Math.max(init.quorum ?? 1, init.minSites ?? 1)
+  if (!key || !announcer() || (await readRound(directory.paths.root))?.model) return await train({ quorum }, signal)
+  await pruneRounds(directory.paths.root, init.keepRounds)
+  await leadRound({ announcer: announcer()!, paths: directory.paths, key }, init, train, signal)
+}
+
+/** An enrolled site goes on passing announcements while it trains. */
+async function passAnnouncements(
+  { paths }: RunDirectory,
+  init: LaunchInit,
+  resources: AsyncDisposableStack,
+): Promise<{ onStarted(unguarded: Transport): Promise<void>; announcer(): Announcer | undefined }> {
+  const enrolment = await readEnrolment(paths)
+  let announcer: Announcer | undefined
+  return {
+    announcer: () => announcer,
+    async onStarted(unguarded) {
+      announcer = enrolment && (await startAnnouncer(unguarded, { paths, enrolment, name: siteName(init) }, resources))
+    },
+  }
 }
 
 /**
@@ -126,7 +161,12 @@ export async function createRun(
   signal: AbortSignal,
 ): Promise<string> {
   await using resources = new AsyncDisposableStack()
-  const { directory } = await openOwnRun(given, { ...init, mayLackData: true }, resources, signal)
+  const { directory } = await openOwnRun(
+    given,
+    { ...init, mayLackData: true, isUnique: init.runKey === undefined },
+    resources,
+    signal,
+  )
   await openRunKey(directory.paths, init.runKey)
   return directory.paths.root
 }
@@ -137,6 +177,11 @@ export async function createRun(
  * `MODEL_MISMATCH`, `STATE_UNAVAILABLE`; see `startPeer`
  */
 export async function joinPeer(invitation: Invitation, init: JoinInit, signal: AbortSignal): Promise<void> {
+  if (isStanding(invitation))
+    throw new MurmurError({
+      code: 'USAGE',
+      message: 'This invitation is for all rounds: enrol with `murmur join --stay`',
+    })
   await using resources = new AsyncDisposableStack()
   const path = await joinerDirectory(init.directory, invitation.run, () => previewRun(invitation, init, signal))
   await completeReplacement(path)
@@ -144,10 +189,20 @@ export async function joinPeer(invitation: Invitation, init: JoinInit, signal: A
   const bootstrap = [...init.network.bootstrap, ...introducersOf(invitation)]
   const { ticket } = invitation
   const exclusion = new AbortController()
-  const own = { ticketOf: () => ticket, onExcluded: (error: MurmurError) => exclusion.abort(error) }
+  const { onStarted, announcer } = await passAnnouncements(directory, init, resources)
+  const own = { ticketOf: () => ticket, onStarted, onExcluded: (error: MurmurError) => exclusion.abort(error) }
   const transport = await openTransport(directory.paths, own, { ...init.network, bootstrap }, init, resources)
   const onStatus = await followMembers({ directory, transport }, init, resources, signal)
   const { introducer, specification } = await runOf(directory, transport, invitation, init, signal)
+  const refuse = async (error: unknown, objections: readonly Objection[]): Promise<never> => {
+    await tellRefusal({ transport, clock: systemClock }, siteName(init), objections, signal)
+    throw error
+  }
+  try {
+    if (init.secure) requireSecure(specification)
+  } catch (error) {
+    await refuse(error, [UNMASKED])
+  }
   init.onFound?.({ run: runId(specification), name: specification.name, ...(await joinerNeeds(specification)) })
   const isKeeper = init.train === false
   if (isKeeper) requireKeepable(specification)
@@ -159,7 +214,13 @@ export async function joinPeer(invitation: Invitation, init: JoinInit, signal: A
   if (!shared?.part && !isKeeper) requireOwnFiles(specification, { ...init, ...files })
   await checkOwnData(specification, files, init.reading?.fields)
   const fingerprint = shared?.part ? undefined : await dataFingerprint(directory.paths, specification, files, signal)
-  const continues = await followRun(directory.paths, specification, init.privacy)
+  const terms = { privacy: init.privacy, key: ticket?.runKey, isEnrolled: announcer() !== undefined }
+  const continues = await followRun(directory.paths, specification, terms).catch((error: unknown) => {
+    if (isErrorCode(error, 'TERMS_REFUSED')) return refuse(error, error.details.objections as Objection[])
+    throw error
+  })
+  const { round } = (await readAnnouncement(directory.paths)) ?? {}
+  const minSites = round?.run === runId(specification) ? round.minimum : undefined
   await directory.claim(specification)
   const dataWarning = await recordData(directory.paths, specification, { ...files, fingerprint })
   await joinMachine(resources)
@@ -186,17 +247,25 @@ export async function joinPeer(invitation: Invitation, init: JoinInit, signal: A
   }
   await runPeer(
     { ...role, averager, invitedAt: invitation.address, stream: transport.id },
-    { ...init, ...files, onStatus },
+    { ...init, ...files, onStatus, minSites },
     AbortSignal.any([signal, exclusion.signal]),
   )
   exclusion.signal.throwIfAborted() // alone, it would go on as if nothing had happened
 }
 
-/** The run of an invitation, fetched under a passing identity: which one this site has depends on the answer. */
-async function previewRun(invitation: Invitation, init: JoinInit, signal: AbortSignal): Promise<RunSpecification> {
+/**
+ * The run of an invitation, fetched under a passing identity: which one this site has depends on the answer.
+ * @param init `identity` is the key file of the one peer that the invitation is for
+ */
+export async function previewRun(
+  invitation: Invitation,
+  init: Pick<JoinInit, 'admission' | 'waitTimeout' | 'onWaiting' | 'network'> & { identity?: string | undefined },
+  signal: AbortSignal,
+): Promise<RunSpecification> {
   await using resources = new AsyncDisposableStack()
   const folder = await mkdtemp(join(tmpdir(), 'murmur-'))
   resources.defer(() => rm(folder, { recursive: true, force: true }))
+  if (init.identity) await copyFile(init.identity, runPaths(folder).identity)
   const {
     admission,
     waitTimeout,
@@ -260,7 +329,7 @@ async function runOf(
  */
 export async function trainAlone(
   given: RunSpecification,
-  init: Omit<LaunchInit, 'network' | 'admission'>,
+  init: Omit<LaunchInit, 'network' | 'admission'> & RoundRequest,
   signal: AbortSignal,
 ): Promise<void> {
   await using resources = new AsyncDisposableStack()
@@ -277,67 +346,6 @@ export async function trainAlone(
   await runPeer(role, { ...init, ...files, compute }, signal)
 }
 
-type OwnRun = Pick<
-  RunRole,
-  'specification' | 'directory' | 'continues' | 'continuedBy' | 'tokenizerSource' | 'weights' | 'dataWarning'
-> & { router: Uint8Array | undefined; files: SiteData }
-
-/** The run of this user's own specification, in its directory. */
-async function openOwnRun(
-  given: RunSpecification,
-  init: FounderInit &
-    Pick<LaunchInit, 'weights' | 'tokenizerFolder' | 'privacy' | 'hosts' | 'external'> & { mayLackData?: boolean },
-  resources: AsyncDisposableStack,
-  signal: AbortSignal,
-): Promise<OwnRun> {
-  const here = init.tokenizerFolder ?? process.cwd()
-  await completeReplacement(init.directory)
-  const { own, named, history } = await founderData(given, init)
-  const files = { ...own, model: own.model ?? withModelFile(given, undefined, '.').model }
-  const place = { paths: runPaths(init.directory), data: files.data }
-  const { specification: local, router } = await identifyRouter(
-    await identifyFiles(given, here, signal, { ...init, ...files }),
-    place,
-    signal,
-  )
-  // Checked before anything is written.
-  const weights = typeof init.weights === 'string' ? await openFirstWeights(init.weights, local) : init.weights
-  const fingerprint = await dataFingerprint(place.paths, local, files, signal).catch((error: unknown) => {
-    if (init.mayLackData && isErrorCode(error, 'CORPUS_MISSING')) return undefined
-    throw error
-  })
-  // A model that cannot be counted cannot be trained either, and the trainer says better why.
-  const size = async (): Promise<number> =>
-    init.hosts
-      ? 0
-      : Math.max(
-          init.external?.totalParameters ?? 0,
-          await countParameters(local, { ...files, folder: here }).catch(() => 0),
-        )
-  const asked = await sharedSpecification(await withDefaultAveraging(local, history.runs, size), files, history)
-  const round = { data: files.data, fingerprint, hasOtherPaths: !history.sameData, privacy: init.privacy }
-  const placed = (await beginRound(init.directory, asked, round)) ?? (await placeRun(init.directory, asked))
-  const { specification, directory: path, continues, continuedBy } = placed
-  const directory = await openDirectory(path, resources)
-  await directory.claim(specification)
-  const dataWarning = await recordData(directory.paths, specification, { ...files, named, fingerprint })
-  await keepTokenizer(directory.paths, local, { directory: here })
-  await joinMachine(resources)
-  if (router) await keepRouter(directory.paths, specification, async () => router)
-  for (const { file } of frozenModels(specification)) await allowCopies(directory.paths, file.sha256)
-  return {
-    specification,
-    directory,
-    continues,
-    continuedBy,
-    dataWarning,
-    tokenizerSource: { directory: here },
-    weights,
-    router,
-    files,
-  }
-}
-
 async function fileOf(
   transport: Transport,
   introducer: PeerId | undefined,
@@ -346,16 +354,4 @@ async function fileOf(
 ): Promise<Uint8Array> {
   if (introducer) return await fetchFile({ transport, clock: systemClock }, introducer, file, signal)
   throw new MurmurError({ code: 'PEER_UNREACHABLE', message: `Found no peer to fetch the run's ${file} from` })
-}
-
-async function openDirectory(path: string, resources: AsyncDisposableStack): Promise<RunDirectory> {
-  const directory = await openRunDirectory(path)
-  resources.defer(() => directory.close())
-  return directory
-}
-
-/** From now on other peers on this machine leave this one its share of the cores. */
-async function joinMachine(resources: AsyncDisposableStack): Promise<void> {
-  const registration = await registerPeer()
-  resources.defer(() => registration?.release())
 }

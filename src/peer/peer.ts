@@ -3,6 +3,7 @@ import { isErrorCode } from '../core/errors.ts'
 import { median } from '../core/median.ts'
 import { SingleFlight } from '../core/single-flight.ts'
 import { type StateEvent, warn } from '../core/telemetry.ts'
+import type { WarningReason } from '../core/warnings.ts'
 import type { SharedMoments } from '../exchange/averager.ts'
 import type { Status } from '../network/membership/status.ts'
 import type { PeerId } from '../network/transport.ts'
@@ -18,6 +19,7 @@ import { saveWhenThereIsSpace } from './ending/await-space.ts'
 import { endRun } from './ending/end-run.ts'
 import { DEFAULT_LINGER, type FinishInit, lingerMs } from './ending/finish.ts'
 import { type CollectionComponents, PartCollection } from './hosting/part-collection.ts'
+import { SplitModel } from './hosting/split-model.ts'
 import { Keepers } from './keeping/keepers.ts'
 import type { Throttle } from './limits/cpu-throttle.ts'
 import { nextReason, type PauseReason, untilPause } from './limits/pauses.ts'
@@ -35,6 +37,8 @@ import { Incidents } from './rollback/incidents.ts'
 import { KeptModels } from './rollback/kept-models.ts'
 import { confined } from './secure/boundary.ts'
 import { SecureRun } from './secure/secure-run.ts'
+import { SecureSteps } from './secure/secure-steps.ts'
+import { runId } from './specification/run-id.ts'
 import { Steering } from './steering/steering.ts'
 import { SwarmMember } from './swarm-member.ts'
 
@@ -56,6 +60,8 @@ export interface PeerInit extends ScorecardInit, FinishInit {
   quorum?: number
   /** Which optimizer moments it sends to partners, where sites train together. @default 'both' */
   moments?: SharedMoments | undefined
+  /** Fewer peers do not begin the run, and fail with `TIMED_OUT`. @default 1 */
+  minSites?: number | undefined
   /** Seconds to wait for the quorum instead. */
   waitTimeout?: number | undefined
   /** Others are there already, as far as it knows: says so if it finds none. @default false */
@@ -96,7 +102,9 @@ class TrainingPeer implements Peer {
   readonly #keptModels: KeptModels
   readonly #steering: Steering
   readonly #recovery: Recovery
+  readonly #split: SplitModel | undefined
   readonly #secure: SecureRun | undefined
+  readonly #secureSteps: SecureSteps | undefined
   readonly #checkpoint: SingleFlight
   readonly #writer: CheckpointWriter
   /** The user's wish to stop, once training has begun. */
@@ -127,28 +135,35 @@ class TrainingPeer implements Peer {
     this.#budget = new Budget({ ...components, plan: this.#progress.plan }, this.#member, init.specification)
     this.#scorecard = new Scorecard(components, this.#member, this.#progress, init)
     this.#validation = new Validation(
-      { ...components, member: this.#member, plan: this.#progress.plan, onResult: each => this.#onValidation(each) },
+      {
+        ...components,
+        member: this.#member,
+        plan: this.#progress.plan,
+        onResult: each => this.#onValidation(each),
+        onDue: signal => this.#keptModels.onValidationDue(signal),
+      },
       init.specification,
     )
     this.#keepers = new Keepers(components, this.#member, this.#progress, init.specification)
     const { commonMean: mean } = this.#member
     this.#checkpoint = new SingleFlight(() => this.#warnIfFailing('checkpoint-failed', () => this.#writer.save()))
     const parts = { ...components, transport, member: this.#member, progress: this.#progress }
-    this.#recovery = new Recovery(
-      { ...parts, checkpoint: this.#checkpoint, keep: (...aside) => this.#keep(...aside) },
-      init,
-    )
+    const [{ specification }, keep] = [init, this.#keep.bind(this)]
+    this.#split =
+      this.#member.parts &&
+      new SplitModel({ ...parts, parts: this.#member.parts, keep, specification, run: runId(specification) }, init)
+    this.#recovery = new Recovery({ ...parts, checkpoint: this.#checkpoint, keep, split: this.#split }, init)
     const site = { ...parts, recovery: this.#recovery }
     this.#secure = mean && new SecureRun({ ...site, mean }, init.waitTimeout)
+    this.#secureSteps = this.#member.secureSums && new SecureSteps(site, init.waitTimeout)
     const { concerns } = this.#progress.comparison
     this.#incidents = new Incidents({ ...site, concerns, scores: this.#scorecard.scores })
     this.#writer = new CheckpointWriter({ ...site, scorecard: this.#scorecard })
-    this.#keptModels = new KeptModels({ ...site, writing: this.#checkpoint, writer: this.#writer }, init.specification)
+    this.#keptModels = new KeptModels({ ...site, scorecard: this.#scorecard }, init.specification)
     this.#recovery.onAdopted = cause => {
-      this.#keptModels.onValidation()
       if (cause !== 'rollback') return
       this.#meter = new ProgressMeter()
-      this.#incidents.onRollback()
+      this.#onRollback()
     }
     this.#steering = new Steering({ ...site, writer: this.#writer }, init.specification)
   }
@@ -168,7 +183,7 @@ class TrainingPeer implements Peer {
       this.#progress.onJoined()
       this.#noteRestart()
       this.#steering.start()
-      await this.#keptModels.start()
+      await this.#keptModels.start(signal)
       this.#watch(training.signal)
       await this.#train(signal).finally(async () => {
         training.abort()
@@ -198,7 +213,12 @@ class TrainingPeer implements Peer {
     // A snapshot and the start of a new round name no hosts, or have no steps.
     if (!resumed?.hosts || resumed.step === 0 || result) return
     this.#incidents.note('restart')
-    if (history.rollbacks > (resumed.progress?.modelVersion?.rollbacks ?? 0)) this.#incidents.onRollback()
+    if (history.rollbacks > (resumed.progress?.modelVersion?.rollbacks ?? 0)) this.#onRollback()
+  }
+
+  #onRollback(): void {
+    this.#incidents.onRollback()
+    this.#keptModels.onRollback()
   }
 
   /** Not after catching up: the other sites then have a newer state, and hand it over. */
@@ -213,11 +233,13 @@ class TrainingPeer implements Peer {
     const { part } = this.#member
     const { moves, joins, quorum = 1, specification } = this.#init
     const { interval, timeout } = specification.heartbeat
+    const mayTrainAlone = quorum === 1 && !this.#secure && !this.#secureSteps
     const watching = [
       warnIfRelayed(this.#c, signal),
+      this.#split?.watch(signal),
       part?.watchText(timeout, signal),
       moves && part?.watchOthers(moves, this.#c.random.fork('move'), interval, signal),
-      joins && quorum === 1 && warnIfAlone({ ...this.#c, membership: this.#member.membership }, timeout, signal),
+      joins && mayTrainAlone && warnIfAlone({ ...this.#c, membership: this.#member.membership }, timeout, signal),
     ]
     for (const each of watching) if (each) each.catch(() => {}) // training is over
   }
@@ -291,13 +313,16 @@ class TrainingPeer implements Peer {
 
   async #takeSteps(signal: AbortSignal): Promise<void> {
     const { privacy } = this.#c
-    await this.#recovery.during(interrupted => this.#stepUntil(interrupted, this.#over(signal)), signal)
+    const steps = (interrupted: AbortSignal) => this.#stepUntil(interrupted, this.#over(signal))
+    await this.#recovery.during(interrupted => this.#split?.train(steps, interrupted) ?? steps(interrupted), signal)
     if (privacy && this.#budget.endsEarly) this.#sayPrivacySpent(privacy)
   }
 
   /** @param interrupted ends waits at once, and training as soon as no step is cut short by that */
   async #stepUntil(interrupted: AbortSignal, over: AbortSignal): Promise<void> {
-    const { reduceGradient } = this.#recovery
+    await this.#keptModels.restoring
+    const reduce = this.#recovery.reduceGradient
+    const reduceGradient = reduce && (this.#secureSteps?.guard(reduce) ?? reduce)
     const { models } = this.#progress
     const barriers = this.#secure ?? this.#member.averaging.averager.barriers
     const finished = () => this.#member.progress.step
@@ -309,19 +334,14 @@ class TrainingPeer implements Peer {
       const affordable = finished() + ((await privacy?.reserve()) ?? Infinity)
       const until = Math.min(barrier, this.#budget.lastStep(), affordable, permitted)
       const signal = Math.min(barrier, permitted) === Infinity ? either : over
-      models.isStepping = true
-      await trainer
-        .run(until, report => this.#onStep(report), signal, reduceGradient)
-        .finally(() => {
-          models.isStepping = false
-        })
+      await models.whileStepping(() => trainer.run(until, report => this.#onStep(report), signal, reduceGradient))
       if (finished() !== barrier || either.aborted) return
       await barriers?.synchronize(barrier, either)
       this.#validation.onRound(barrier)
     }
     if (finished() < this.#budget.lastStep()) await this.#secure?.synchronize(finished(), either)
     do {
-      const permitted = await this.#progress.permit(either)
+      const permitted = await (this.#secureSteps ?? this.#progress).permit(either)
       if (interrupted.aborted) return
       await (throttle ? throttle(() => advance(finished() + 1), over) : advance(permitted))
     } while (finished() < this.#budget.lastStep() && !either.aborted)
@@ -342,6 +362,7 @@ class TrainingPeer implements Peer {
   #onStatus(peer: PeerId, status: Status): void {
     this.#c.onStatus?.(peer, status)
     this.#progress.onStatus(peer, status)
+    this.#split?.onStatus(peer, status)
     this.#incidents.onStatus(peer, status)
     if (status.state === 'serving' && this.#init.finalMean !== false) this.#keepers.onKeeper(peer)
     if (this.#interrupted || this.#pause) this.#budget.followSwarm()
@@ -368,26 +389,28 @@ class TrainingPeer implements Peer {
     membership.update({
       step,
       tokens,
-      // The training loss has no noise, so a site that protects its data never publishes it.
-      loss: privacy || this.#scorecard.scores.withheld ? null : this.#meter.loss,
+      loss: this.#progress.disclosure.allows('training') ? this.#meter.loss : null,
       staleness: median(averaging.averager.counters.staleness),
       tokensPerSecond: (own * 1000) / this.#meter.wallMs,
     })
-    this.#progress.comparison.onStep(report.loss, this.#scorecard.scores.withheld)
+    this.#progress.comparison.onStep(report.loss)
     this.#progress.onStep(report)
-    this.#member.onStep(step)
+    this.#member.onStep(step, report.learningRate)
+    this.#split?.onStep()
     this.#scorecard.onStep()
     this.#validation.onStep(step)
     if (step % checkpoint.every === 0 || this.#writer.isOverdue) this.#checkpoint.start()
     if (this.#member.hasText) this.#incidents.onStep(report.loss)
-    this.#keptModels.onStep(this.#incidents.hasSpike)
   }
 
   /** Still a partner for the others. */
   async #finish(signal: AbortSignal): Promise<void> {
     if (signal.aborted) return
     const progress = this.#progress
+    await this.#secureSteps?.undoOverrun()
     progress.onFinished()
+    await progress.lockstep.awaitLastRound(signal)
+    this.#keptModels.onFinished()
     await this.#checkpoint.idle() // it reads the state that the final mean changes
 
     // Peers without text train on until those with text have finished.
@@ -400,6 +423,7 @@ class TrainingPeer implements Peer {
       progress,
       scorecard: this.#scorecard,
       keepers: this.#keepers,
+      collection: this.#collection,
       keptModels: this.#keptModels,
       secure: this.#secure,
     }
@@ -415,17 +439,22 @@ class TrainingPeer implements Peer {
 
   async #keep(state: ModelState, folder: AsideFolder): Promise<string | undefined> {
     const failed = (error: unknown): undefined => void warn(this.#c.telemetry, 'checkpoint-failed', error)
-    return (await pagedStore(this.#c.checkpoints).writeAside?.(state, folder).catch(failed))?.path
+    await this.#keptModels.reserveState()
+    const written =
+      folder === 'own-model' && this.#keptModels.isOrderedBack
+        ? this.#writer.saveAbandoned(state)
+        : pagedStore(this.#c.checkpoints).writeAside?.(state, folder)
+    return (await written?.catch(failed))?.path
   }
 
   /** @param failure why training ended, if it failed */
   async #leave(failure: unknown): Promise<void> {
     const hasTrained = this.#interrupted !== undefined
+    await this.#keptModels.stop()
     if (failure === undefined) await this.#validation.idle()
     this.#enter('stopping', this.#keptModels.advice)
     this.#progress.reports.stop()
     this.#steering.stop()
-    this.#keptModels.stop()
     this.#recovery.close()
     this.#keepers.stop()
     await this.#member.leave()
@@ -449,11 +478,10 @@ class TrainingPeer implements Peer {
 
   #onValidation(evaluation: Evaluation | undefined): void {
     this.#scorecard.onValidation(evaluation)
-    this.#keptModels.onValidation(evaluation)
-    if (evaluation && !this.#scorecard.scores.withheld) this.#progress.onValidation(evaluation)
+    if (evaluation && this.#progress.disclosure.allows('validation')) this.#progress.onValidation(evaluation)
   }
 
-  async #warnIfFailing(reason: string, task: () => Promise<void>): Promise<void> {
+  async #warnIfFailing(reason: WarningReason, task: () => Promise<void>): Promise<void> {
     await task().catch(error => {
       if (!this.#interrupted?.aborted || !isErrorCode(error, 'CANCELLED')) warn(this.#c.telemetry, reason, error)
     })

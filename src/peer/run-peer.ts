@@ -21,7 +21,7 @@ import type { PeerId, Transport } from '../network/transport.ts'
 import type { AuditLogComponents } from './audit/audit-log.ts'
 import { withTransferEvents } from './audit/transfers.ts'
 import { versionNear } from './checkpoint/checkpoint.ts'
-import { partStore } from './checkpoint/collected-parts.ts'
+import { copyStore, keepFormerParts, partStore } from './checkpoint/collected-parts.ts'
 import { checkpointStore } from './checkpoint/directory-store.ts'
 import type { Continuation, Successor } from './checkpoint/place-run.ts'
 import { openPrivacy, spentInEarlierRounds } from './checkpoint/privacy-file.ts'
@@ -30,6 +30,7 @@ import { withSparseState } from './connection/sparse-state.ts'
 import { CostMeter } from './cost/cost-meter.ts'
 import type { EnergyInit } from './cost/energy-meter.ts'
 import { withTrainingCost } from './cost/training-cost.ts'
+import { type GuaranteeSources, guaranteeOf } from './disclosure/guarantee.ts'
 import type { ExternalTrainer } from './external/external-trainer.ts'
 import { openExternal, serveAdapterList } from './external/open-external.ts'
 import { spareTime } from './external/spare-time.ts'
@@ -44,6 +45,8 @@ import { type LimitsInit, openLimits } from './limits/open-limits.ts'
 import { MODEL_PROTOCOL } from './model-files/model-protocol.ts'
 import { openRunModels } from './model-files/run-models.ts'
 import { warnOfAbsentSites } from './next-round/earlier-sites.ts'
+import { hearRefusals } from './next-round/refusals.ts'
+import { noteDetails } from './own-data/note-details.ts'
 import { createPeer, type PeerInit } from './peer.ts'
 import { PrivacyBudget } from './progress/privacy-budget.ts'
 import { ownMemory, recordMemory } from './records/memory-samples.ts'
@@ -108,7 +111,10 @@ export interface RunPeerInit
     LimitsInit,
     Pick<EnergyInit, 'watts'>,
     Pick<SwarmMemberInit, 'hosts' | 'region'>,
-    Pick<PeerInit, 'linger' | 'finalMean' | 'collect' | 'quorum' | 'waitTimeout' | 'moments' | 'shareMetrics'> {
+    Pick<
+      PeerInit,
+      'linger' | 'finalMean' | 'collect' | 'quorum' | 'minSites' | 'waitTimeout' | 'moments' | 'shareMetrics'
+    > {
   /** What others call it: letters, digits, `.`, `_`, `-` and spaces, 64 at most. @default the host's name */
   name?: string
   /** The user's own training loop, in place of the built-in trainer. `onReady` is then not called. */
@@ -153,7 +159,11 @@ export interface Listening {
   continuedBy?: Successor
   /** One for each address, most useful first. */
   invitations: string[]
+  /** At the organizer of announced rounds: the invitation with which sites enrol. */
+  standing?: string | undefined
 }
+
+export const siteName = ({ name }: Pick<RunPeerInit, 'name'>): string => requirePeerName(name ?? peerNameOf(hostname()))
 
 /**
  * Runs a peer. If another part of the model needs it more than its own, it goes on there: as the same peer, in the same run directory, with
@@ -176,7 +186,7 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
   const { specification, directory, transport } = peer
   const run = runId(specification)
   refuseIfLeft(directory.paths.root, run)
-  const name = requirePeerName(init.name ?? peerNameOf(hostname()))
+  const name = siteName(init)
   const kept = await openPrivacy(directory.paths, init.privacy)
   if (kept && init.external)
     throw new MurmurError({ code: 'USAGE', message: 'Differential privacy needs the built-in trainer' })
@@ -187,7 +197,10 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
   const reportStore = await openReportStore(directory.paths.root, run)
   await using resources = new AsyncDisposableStack()
   const speed = new ComputingSpeed()
-  const author = { paths: directory.paths, run, peer: transport.id, sign: peer.sign }
+  let started: GuaranteeSources | undefined
+  const masked = Boolean(runFeatures(specification).secure) && !peer.alone
+  const protection = () => ({ masked, privacy: (started && guaranteeOf(started)) ?? null })
+  const author = { paths: directory.paths, run, peer: transport.id, sign: peer.sign, protection }
   const onError = (error: unknown): void => warn(telemetry, 'tensorboard-failed', error)
   const board = init.tensorboard ? [resources.use(await openTensorBoard(init.tensorboard, specification, onError))] : []
   const telemetry: Telemetry = withPaths(
@@ -198,8 +211,13 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
   const assignments = assignmentsOf(peer)
   if (peer.experts) await serveFile({ transport, clock: systemClock }, 'router', peer.experts.router)
   await assignments?.serve(transport)
-  const own = () => ({ memory: init.compute.memory ?? ownMemory(), tokensPerSecond: speed.tokensPerSecond })
+  let deviceBytes: number | undefined
+  const own = () => ({
+    memory: Math.min(init.compute.memory ?? deviceBytes ?? ownMemory(), deviceBytes ?? Infinity),
+    tokensPerSecond: speed.tokensPerSecond,
+  })
   await serveJoiners({ transport, specification, tokenizer: tokenizer?.content, own }) // before the invitation is shown
+  await hearRefusals({ transport, clock: systemClock }, telemetry)
   const invitations = peer.alone ? [] : await ownInvitations(transport, { ...peer, run }, signal)
   await directory.announce(invitations)
   await init.onListening?.({
@@ -214,9 +232,9 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
   })
   telemetry.record({ type: 'peer', name })
   // Not sooner: a terminal shows events only from `onListening` on.
-  resources.defer(transport.watchProblems?.(problem => telemetry.record({ type: 'warning', ...problem })) ?? (() => {}))
+  resources.defer(transport.watchProblems?.(problem => telemetry.record({ ...problem, type: 'warning' })) ?? (() => {}))
   telemetry.record({ type: 'state', state: 'starting' })
-  if (peer.dataWarning) telemetry.record({ type: 'warning', reason: 'data-changed', message: peer.dataWarning })
+  if (peer.dataWarning) warn(telemetry, 'data-changed', peer.dataWarning)
   let starting = true
   resources.defer(() => {
     if (starting) telemetry.record({ type: 'state', state: 'stopped' }) // interrupted or failed: else it would count as lost
@@ -248,6 +266,9 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
         signal,
       )
   const { privacy: plan } = trainer.description
+  const privacy = plan && kept && new PrivacyBudget(plan, kept.ledger)
+  started = { trainer, privacy }
+  deviceBytes = trainer.description.memory?.deviceBytes
   const checkpoints = checkpointStore(trainer, { ...peer, experts }, telemetry)
   const { introducer, alone, joins, keeps, trains } = peer
   const moves = peer.movesTo && roomFor(trainer, specification, peer.movesTo, init.compute.memory)
@@ -266,8 +287,9 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
       checkpoints,
       baseBytesSent: served.bytes,
       reportStore,
+      copies: copyStore(directory.paths.root, specification),
       storePart: partStore(directory.paths.root, specification),
-      privacy: plan && kept && new PrivacyBudget(plan, kept.ledger),
+      privacy,
       clock: systemClock,
       processorTime: init.external ? spareTime(systemClock) : processorTime,
       random: random(transport.id),
@@ -288,6 +310,7 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
       finalMean,
       collect,
       quorum,
+      minSites: init.minSites,
       waitTimeout,
       moments: init.moments,
       shareMetrics: init.shareMetrics,
@@ -323,13 +346,17 @@ async function startBuiltIn(
     models: await openRunModels({ ...places, part: peer.part }, specification, signal),
   }
   const experts = await ownExperts(role, init, signal)
-  const trainer = await openTrainer(trainerConfig({ ...role, experts }, init), telemetry, signal)
+  const config = trainerConfig({ ...role, experts }, init)
+  const trainer = await openTrainer(config, telemetry, signal)
   resources.defer(() => trainer.close())
   await serveAdapterList(peer, trainer)
   const resumed = await resume(trainer, directory, runId(specification), telemetry)
+  await keepFormerParts(directory.paths, specification, trainer, resumed?.hosts)
   if (peer.weights) await loadWeights(peer.weights, trainer, resumed !== undefined, telemetry)
   signal.throwIfAborted()
-  const { dataShare } = trainer.description
+  const { dataShare, details } = trainer.description
+  const hasTrained = Boolean(resumed?.step || peer.continues)
+  await noteDetails({ directory: directory.paths.root, config, details, hasTrained, isFounder: !peer.joins }, telemetry)
   await init.onReady?.({ partition, dataShare, resumedStep: resumed?.step, trainer, tokenizer, transport, telemetry })
   return { trainer, resumed, experts }
 }

@@ -12,6 +12,7 @@ import { Reputation } from '../core/reputation.ts'
 import type { Telemetry } from '../core/telemetry.ts'
 import type { AveragerComponents, AveragerFactory, SharedModel } from '../exchange/averager.ts'
 import { createAverager } from '../exchange/averaging/registry.ts'
+import { SummingAverager } from '../exchange/power-sgd/summing-averager.ts'
 import { CommonMean } from '../exchange/secure/common-mean.ts'
 import { SecureAverager } from '../exchange/secure/secure-averager.ts'
 import { Membership } from '../network/membership/membership.ts'
@@ -20,16 +21,20 @@ import { withReplaceableHandlers } from '../network/replaceable-handlers.ts'
 import type { PeerId, Transport } from '../network/transport.ts'
 import { MixtureHosting } from './copies/mixture-hosting.ts'
 import { inPieces, type ShardGroup, shardGroupsOf } from './ending/shard-groups.ts'
+import type { CopyStore } from './hosting/copy-store.ts'
 import { HostedAveraging } from './hosting/hosted-averaging.ts'
 import { hostedLayout } from './hosting/hosted-layout.ts'
+import { KeptParts } from './hosting/kept-parts.ts'
 import { PartHosting } from './hosting/part-hosting.ts'
+import { PartVersions, partLayouts } from './hosting/part-versions.ts'
 import { ExpertHosting } from './joining/expert-hosting.ts'
+import { handOver } from './joining/hand-over.ts'
 import { serveState } from './joining/serve-state.ts'
 import { MAX_COUNTS } from './joining/state-protocol.ts'
 import { serveWitness } from './joining/witnesses.ts'
 import type { SavedProgress } from './progress/saved-progress.ts'
 import { SwarmTokens, type TokenCounts } from './progress/swarm-tokens.ts'
-import { declareCommon, shownParameters } from './secure/boundary.ts'
+import { declareCommon, reshuffle, shownParameters } from './secure/boundary.ts'
 import { membershipOf } from './specification/heartbeat-scope.ts'
 import { runFeatures } from './specification/run-features.ts'
 import { runId } from './specification/run-id.ts'
@@ -46,6 +51,8 @@ export interface SwarmMemberComponents {
   processorTime?: () => ProcessorTime
   /** Bytes of the frozen base that joiners have fetched from this peer. @default 0 */
   baseBytesSent?(): number
+  /** For other hosts' stages, slices or experts. @default memory */
+  copies?: CopyStore | undefined
   random: Random
   telemetry: Telemetry
   /** Called with every status that another peer published. Must return at once and never throw. */
@@ -99,7 +106,7 @@ const isAwaited = ({ state }: Status): boolean => !['lingering', 'paused', 'serv
 export class SwarmMember {
   readonly membership: Membership
   readonly averaging: HostedAveraging
-  /** Undefined without secure aggregation. */
+  /** Undefined without secure aggregation of parameters. */
   readonly commonMean: CommonMean | undefined
   /** Where a peer holds only the experts that it hosts; else undefined. */
   readonly experts: ExpertHosting | undefined
@@ -107,6 +114,11 @@ export class SwarmMember {
   mixture: MixtureHosting | undefined
   /** Undefined for a model that is not cut into stages or slices. */
   readonly part: PartHosting | undefined
+  /** Both are undefined unless peers hold different parts of the model. */
+  readonly parts: PartVersions | undefined
+  readonly kept: KeptParts | undefined
+  /** Whether it also sends the experts of a mixture that it does not train, as the ending needs. */
+  sendsCopies = false
   /** What the other peers have proven to this one. */
   readonly reputation: Reputation
   /** Kept up to date by the peer that trains. */
@@ -115,6 +127,8 @@ export class SwarmMember {
   readonly others: SwarmTokens
   /** Set before `join`, by a peer that trains. */
   pace: Pace | undefined
+  /** See `Manifest`. Set by a site that compares versions. */
+  checksum = (): number | null | undefined => undefined
   /** See `withdraw`. */
   isLeftOut = false
   /** Whether its step has ever fallen in this session. */
@@ -129,6 +143,7 @@ export class SwarmMember {
   /** Holds the swarm's parameters, or its own where there was no swarm. */
   #ready = false
   #paused = false
+  #learningRate = Number.NaN
 
   /** @throws MurmurError `USAGE` if `hosts` is empty or names a shard that the layout lacks */
   constructor(
@@ -154,10 +169,18 @@ export class SwarmMember {
       membership: this.membership,
       run: this.#run,
       layout: this.#layout,
+      nameOf: (peer: PeerId) => this.averaging.nameOf(peer),
+      step: () => this.progress.step,
+      lastStep: () => ({ step: this.progress.step, learningRate: this.#learningRate }),
     }
+    const layouts = init.alone ? [] : partLayouts(components.trainer, init.specification)
+    const held = this.hosts.filter(name => init.resumed && init.resumed.hosts?.includes(name) !== false)
+    const saved = init.resumed?.progress?.parts
+    this.parts = layouts.length > 0 ? new PartVersions(hosting, { layouts, held, saved }) : undefined
+    this.kept = this.parts && new KeptParts({ ...hosting, parts: this.parts })
     this.experts = experts === undefined ? undefined : new ExpertHosting(hosting, experts)
     this.mixture = this.#createMixture()
-    this.part = PartHosting.of({ ...hosting, specification: init.specification })
+    this.part = PartHosting.of({ ...hosting, parts: this.parts, specification: init.specification })
     // A shared model would only cost memory where nobody can come.
     const isIdle =
       init.alone &&
@@ -187,6 +210,11 @@ export class SwarmMember {
     return this.#layout
   }
 
+  /** False while it joins, pauses or replaces its parameters. */
+  get isReady(): boolean {
+    return this.#ready
+  }
+
   /** Those that this peer hosts. */
   get shards(): readonly Shard[] {
     return this.#layout.shards
@@ -200,6 +228,12 @@ export class SwarmMember {
   /** Undefined unless the algorithm keeps a model that all sites share. */
   get shared(): SharedModel | undefined {
     return this.averaging.averager.shared
+  }
+
+  /** Undefined without secure aggregation of gradients. */
+  get secureSums(): SummingAverager | undefined {
+    const { averager } = this.averaging
+    return averager instanceof SummingAverager && averager.isSecure ? averager : undefined
   }
 
   /** False for a peer that trains on the text of others alone. */
@@ -222,11 +256,13 @@ export class SwarmMember {
     telemetry.record({ type: 'state', state: 'connecting' })
     this.membership.update({ state: 'joining', shards: this.hosts, backend: trainer.description.backend, region, name })
     if (resumed?.progress?.version) await this.shared?.reset(resumed.progress.version)
-    await this.experts?.kept.start()
+    await this.kept?.start()
     await this.part?.start()
-    const layout = () => this.#layout
+    const layout = () => (this.sendsCopies ? trainer.layout : this.#layout)
     const generation = resumed?.step && !this.#init.isFounding ? resumed.progress?.generation : 0
     if (generation !== undefined) await declareCommon(trainer, this.commonMean, generation)
+    if ((resumed || this.#init.introducer) && (this.commonMean || this.secureSums))
+      await reshuffle(trainer, this.#c.random.fork(clock.date()))
     const parameters = shownParameters(trainer, this.commonMean)
     await serveState({
       transport,
@@ -237,9 +273,9 @@ export class SwarmMember {
       run: this.#run,
       clock,
       shared: this.shared,
-      kept: (this.experts ?? this.part)?.kept,
+      kept: this.kept,
       reputation: this.reputation,
-      progress: () => ({ ...this.progress, counts: this.#counts() }),
+      progress: () => ({ ...this.progress, counts: this.#counts(), checksum: this.checksum() }),
       // Old parameters are better than none, while the whole swarm is paused.
       ready: () =>
         !this.commonMean?.isEmpty &&
@@ -315,7 +351,8 @@ export class SwarmMember {
   }
 
   /** Called when local steps are finished, `step` in all. Starts what is due and returns at once. */
-  onStep(step: number): void {
+  onStep(step: number, learningRate = Number.NaN): void {
+    this.#learningRate = learningRate
     this.averaging.averager.onStep(step)
     this.mixture?.onStep(step)
   }
@@ -335,7 +372,15 @@ export class SwarmMember {
 
   async #handOver(): Promise<void> {
     await this.mixture?.stop()
-    if (this.#ready) await (this.experts ?? this.mixture ?? this.part)?.handOver()
+    const { parts, kept, membership } = this
+    if (this.#ready && parts) {
+      const held = parts.names.filter(name => parts.own(name) || kept?.isNeeded(name))
+      await handOver(
+        { ...this.#c, membership, reputation: this.reputation, run: this.#run },
+        held.map(name => parts.layouts.get(name)!.shards),
+        parts.names,
+      )
+    } else if (this.#ready) await this.mixture?.handOver()
     this.#ready = false
   }
 

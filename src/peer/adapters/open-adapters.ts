@@ -14,14 +14,14 @@ import { storedSystemMessage } from './stored-system-message.ts'
 import { trainedChat } from './trained-chat.ts'
 
 type Base = Omit<OpenedLanguageModel, 'memory'>
-type ServedAdapter = Pick<OpenedAdapter, 'name' | 'changes'> & Pick<ModelTokens, 'chat' | 'ends'>
+type ServedAdapter = Pick<OpenedAdapter, 'name' | 'changes'> & Pick<ModelTokens, 'chat' | 'ends'> & { round?: number }
 type OnProblem = (problem: { message: string }) => void
 
 /**
  * Opens several adapters for one model.
  * @param paths run directories, checkpoints or PEFT folders
  * @param onProblem called for each damaged checkpoint that was passed over, and for a doubtful base
- * @returns them by the names of their runs or folders
+ * @returns them by the names of their runs or folders; a further round of a run is called `<name>@<round>`
  * @throws MurmurError `USAGE` for two models with the same name; see `openAdapter`
  */
 export async function openAdapters(
@@ -35,6 +35,7 @@ export async function openAdapters(
     const { name, changes, ...run } = await openAdapter(place, { ...base, sha256 }, onProblem)
     return {
       name,
+      round: run.specification.round ?? 1,
       changes,
       chat: trainedChat(base, run.specification, await storedSystemMessage(run)),
       ends: base.ends,
@@ -44,9 +45,11 @@ export async function openAdapters(
   for (const place of paths) {
     const peft = await describePeft(place)
     const adapter = await (peft ? openPeft(peft, base, onProblem) : openRun(place))
-    if (adapter.name === base.name || adapters.has(adapter.name))
-      throw usage(`Expected models of different names, got two that are called ${adapter.name}`)
-    adapters.set(adapter.name, adapter)
+    const isOtherRound = adapter.round && (adapters.get(adapter.name)?.round ?? adapter.round) !== adapter.round
+    const name = isOtherRound ? `${adapter.name}@${adapter.round}` : adapter.name
+    if (name === base.name || adapters.has(name))
+      throw usage(`Expected models of different names, got two that are called ${name}`)
+    adapters.set(name, adapter)
   }
   return adapters
 }

@@ -1,19 +1,21 @@
 import { appendFile, open, stat, truncate } from 'node:fs/promises'
+import { isDeepStrictEqual } from 'node:util'
 import type { Clock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
 import { renameFile } from '../../core/rename-file.ts'
 import { isErrno, storageError } from '../../core/storage.ts'
-import { FORMAT_VERSIONS } from '../../core/stored-formats.ts'
 import type { Recorded } from '../../core/telemetry.ts'
 import type { RecordSink } from '../records/recorder.ts'
 import { repairLastLine } from '../records/repair-last-line.ts'
-import { type AuditContent, FIRST, hashOf, rotatedPath, signedBytes } from './audit-record.ts'
+import { type AuditContent, FIRST, hashOf, type Protection, rotatedPath, signedBytes } from './audit-record.ts'
 import { AuditSummary } from './audit-summary.ts'
 
 export interface AuditLogComponents {
   clock: Clock
   /** Signs with the peer's key. @default its records are not signed */
   sign?: ((data: Uint8Array) => Promise<Uint8Array>) | undefined
+  /** Asked at each write, and recorded when it has changed. @default none */
+  protection?: (() => Protection) | undefined
   /** Called when records could not be written. They are kept, and written later. */
   warn(error: Error): void
 }
@@ -30,6 +32,9 @@ export interface AuditLogInit {
 const EVERY_MS = 60_000
 const CLOSE_MS = 2000
 
+/** The format that a record needs. Earlier releases can read a log without such records. */
+const VERSIONS = { continues: 2, protection: 3 }
+
 /** Longer than any record. */
 const TAIL = 128 * 1024
 
@@ -41,6 +46,7 @@ export class AuditLog implements RecordSink {
   #summary = new AuditSummary()
   /** Records that could not be written yet. No others join them: the summary goes on counting. */
   #waiting: AuditContent[] = []
+  #protection: Protection = { masked: false, privacy: null }
   #writing: Promise<void> = Promise.resolve()
 
   constructor(components: AuditLogComponents, init: AuditLogInit) {
@@ -83,9 +89,16 @@ export class AuditLog implements RecordSink {
 
   async #append(): Promise<void> {
     await this.#writeWaiting()
-    this.#waiting = this.#summary.records()
+    this.#waiting = [...this.#changedProtection(), ...this.#summary.records()]
     this.#summary = new AuditSummary()
     await this.#writeWaiting()
+  }
+
+  #changedProtection(): (AuditContent & { version: number })[] {
+    const now = this.#c.protection?.()
+    if (!now || isDeepStrictEqual(now, this.#protection)) return []
+    this.#protection = now
+    return [{ version: VERSIONS.protection, type: 'protection', ...now }]
   }
 
   async #writeWaiting(): Promise<void> {
@@ -114,7 +127,7 @@ export class AuditLog implements RecordSink {
     const { path, peer, run } = this.#init
     const rotated = last === undefined && (await lastLine(rotatedPath(path)))
     const lines = rotated
-      ? [chain({ version: FORMAT_VERSIONS.audit, type: 'session', peer, run, continues: hashOf(rotated) })]
+      ? [chain({ version: VERSIONS.continues, type: 'session', peer, run, continues: hashOf(rotated) })]
       : []
     lines.push(...this.#waiting.map(chain))
     if (!sign) return lines

@@ -1,5 +1,6 @@
 import * as z from 'zod'
 import { sha256Of } from '../../core/sha256.ts'
+import { guaranteeSchema } from '../records/report-schema.ts'
 
 /**
  * A line of audit.jsonl: JSON that begins with the SHA-256 of the line before, without its newline. To change, remove or move a line
@@ -46,6 +47,8 @@ const content = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('exchanges'), ...counted(exchanges) }),
   z.strictObject({ type: z.literal('answers'), ...counted(answers) }),
   z.strictObject({ type: z.literal('transfers'), ...counted(transfers) }),
+  /** Whether its updates are `masked`, and what it has spent of differential privacy. A session without this record had neither. */
+  z.strictObject({ type: z.literal('protection'), masked: z.boolean(), privacy: guaranteeSchema.nullable() }),
   /** A checkpoint, and the hash of all that is in it. */
   z.strictObject({ type: z.literal('parameters'), step: count, file: name, sha256 }),
   /** The peer's signature of `previous`, and so of all lines before this one. */
@@ -55,6 +58,7 @@ const content = z.discriminatedUnion('type', [
 export const auditRecord = z.object({ previous: sha256, time: z.number() }).and(content)
 
 export type AuditContent = z.infer<typeof content>
+export type Protection = Omit<Extract<AuditContent, { type: 'protection' }>, 'type'>
 export type AuditRecord = z.infer<typeof auditRecord>
 
 /** Where a full log is moved, in place of the one before. */

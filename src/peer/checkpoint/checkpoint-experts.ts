@@ -72,7 +72,7 @@ export async function withExperts(
   names: readonly string[] | undefined,
   from: readonly string[] = [],
   signal: AbortSignal,
-): Promise<OpenedCheckpoint & { hosted: readonly number[] }> {
+): Promise<OpenedCheckpoint & { hosted: readonly number[]; absent: string[] }> {
   const { state, specification } = opened
   const held = heldExperts(opened)
   const collected = await collectedParts(opened.path)
@@ -87,7 +87,10 @@ export async function withExperts(
     missing = await complete({ connect, run: state.runId, layout, missing, into: whole.values }, place, signal)
   }
   if (missing.length > 0) throw lacking(opened, missing, held)
-  return { ...opened, hosted, state: { ...state, tensors: layout.tensors, parameters: whole.values } }
+  const absent = namedExperts([ALL_EXPERTS], expertsOf(specification.model))
+    .filter(index => !hosted.includes(index))
+    .map(expertName)
+  return { ...opened, hosted, absent, state: { ...state, tensors: layout.tensors, parameters: whole.values } }
 }
 
 interface Incomplete extends Components {
@@ -123,7 +126,7 @@ async function chosenExpert(opened: OpenedCheckpoint, { expert, prompt }: Expert
   if (prompt === undefined || !state.router) {
     const held = heldExperts(opened).join(', ')
     const message = `Expected --expert, as this model has several; the checkpoint holds ${held}`
-    throw new MurmurError({ code: 'USAGE', message, details: { path: opened.path } })
+    throw new MurmurError({ code: 'USAGE', message, details: { path: opened.path, needs: 'expert' } })
   }
   const tokenizer = await openTokenizer(config ?? { kind: 'bytes' }, process.cwd())
   return new Router(state.router, tokenizer).route(tokenizer.encode(prompt))

@@ -29,9 +29,9 @@ export async function allParts(
 ): Promise<OpenedCheckpoint> {
   const division = divisionOf(opened.specification)
   if (!division) return opened
-  const { stages, slices, ...specification } = opened.specification
+  const { stages, stageBlocks, slices, ...specification } = opened.specification
   const model = await wholeModel(opened)
-  const parts = (stages === undefined ? cutSlices : cutStages)(model, division.count)
+  const parts = stages === undefined ? cutSlices(model, division.count) : cutStages(model, stages, stageBlocks)
   const names = partNames(division)
   const found = new Map([heldPart(opened)])
   const missing = () => [...parts.keys()].filter(index => !found.has(index))

@@ -15,6 +15,17 @@ interface PeerProgress {
   replacesNewer?: boolean
 }
 
+/** Keeps a loop's own state with its models. */
+export interface KeptSiteState {
+  /** Apart from saving, so that no loop is held while a file server pauses. @returns saves the state for the next best model */
+  prepareCandidate(): Promise<() => Promise<void>>
+  dropCandidate(): Promise<void>
+  /** Sets aside the state that belongs to the model of this order. */
+  reserve(rollbacks: number, target: string | undefined): Promise<void>
+  /** Gives the loop what was set aside. */
+  restore(): Promise<void>
+}
+
 /** Where a peer's progress survives it. */
 export interface CheckpointStore extends StoreOf<TrainerState> {}
 
@@ -29,6 +40,7 @@ export interface StoreOf<State> {
   readonly kept?: {
     writeBest(state: ModelState & PeerProgress): Promise<unknown>
     read(which: 'best' | 'rollback'): Promise<(ModelState & Pick<PeerProgress, 'progress'>) | undefined>
+    readonly siteState?: KeptSiteState | undefined
   }
   /** For the state of an outer optimizer, which belongs to the checkpoint of `step`. @default it is not kept */
   readonly outer?: {

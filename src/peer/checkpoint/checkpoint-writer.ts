@@ -2,7 +2,6 @@ import { MurmurError } from '../../core/errors.ts'
 import { release } from '../../core/long-vector.ts'
 import { allFinite } from '../../core/vector.ts'
 import type { RunProgress } from '../progress/run-progress.ts'
-import type { SavedProgress } from '../progress/saved-progress.ts'
 import type { Scorecard } from '../report/scorecard.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
 import { type CheckpointStore, pagedStore, type StoreOf } from './checkpoint-store.ts'
@@ -10,9 +9,6 @@ import { type ModelState, stateToKeep } from './model-state.ts'
 
 /** However few the steps, a checkpoint follows the last after this long, unless writing would take more than this share of the time. */
 const CHECKPOINTS = { ms: 300_000, share: 0.05 }
-
-/** Beyond these milliseconds each, writes of the best model get the same share. */
-const QUICK_MS = 5000
 
 interface WriterComponents extends SwarmMemberComponents {
   checkpoints: CheckpointStore
@@ -25,7 +21,6 @@ interface WriterComponents extends SwarmMemberComponents {
 export class CheckpointWriter {
   readonly #c: WriterComponents
   #dueAt = Infinity
-  #nextBestAt = -Infinity
 
   constructor(components: WriterComponents) {
     this.#c = components
@@ -40,10 +35,6 @@ export class CheckpointWriter {
     this.#dueAt = -Infinity
   }
 
-  get hasTimeForBest(): boolean {
-    return this.#c.clock.now() >= this.#nextBestAt
-  }
-
   /** @param taken @default the current state */
   async save(taken?: ModelState): Promise<void> {
     const [{ outer }, store] = [this.#c.member.averaging.averager, this.#c.checkpoints.outer]
@@ -51,16 +42,11 @@ export class CheckpointWriter {
     else await outer.hold(async state => await store.write(state, await this.#write(taken)))
   }
 
-  /** Keeps the common model as the best so far. @returns its step */
-  async saveBest(validation: SavedProgress['validation']): Promise<number> {
-    const { clock } = this.#c
-    const start = clock.now()
-    return await this.#withState(undefined, async state => {
-      await this.#c.checkpoints.kept?.writeBest({ ...state, progress: { sites: [], ...state.progress, validation } })
-      return state.step
-    }).finally(() => {
-      this.#nextBestAt = start + (clock.now() - start - QUICK_MS) / CHECKPOINTS.share
-    })
+  /** Sets aside a whole checkpoint of the model that a rollback gives up, so that another order can return to it. */
+  async saveAbandoned(own: ModelState): Promise<{ path: string } | undefined> {
+    const { checkpoints, member } = this.#c
+    const taken = member.shared && !member.shared.isBehindTrainer ? undefined : own
+    return await this.#withState(taken, async state => await pagedStore(checkpoints).writeAside?.(state, 'own-model'))
   }
 
   /** @returns the checkpoint's step */

@@ -158,6 +158,9 @@ function fileName(step: number): string {
   return `checkpoint-${String(step).padStart(10, '0')}.safetensors`
 }
 
+/** Where a site's local tensors and declared state lie beside a checkpoint. */
+export const stateFolderOf = (checkpoint: string): string => `${checkpoint.replace(/\.safetensors$/, '')}.local`
+
 /** Newest first. A folder that is not there has none. */
 export async function listCheckpoints(directory: string): Promise<{ name: string; step: number }[]> {
   const names = await readdir(directory).catch((error: unknown) => {
@@ -209,7 +212,8 @@ async function prune(
   const newer = all.filter(checkpoint => replacesNewer && checkpoint.step > step)
   for (const { name } of [...newer, ...older.slice(keep - 1)]) {
     const path = join(directory, name)
-    await rm(path, { force: true }).catch((error: unknown) => {
+    const state = rm(stateFolderOf(path), { force: true, recursive: true, maxRetries: 3 })
+    await Promise.all([state, rm(path, { force: true })]).catch((error: unknown) => {
       const problem = storageError('remove the old checkpoint', path, error)
       if (!(problem instanceof MurmurError)) throw problem
       problems.push(problem)

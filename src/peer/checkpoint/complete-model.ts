@@ -1,3 +1,4 @@
+import { dirname } from 'node:path'
 import { openTokenizer } from '../../compute/data/open-tokenizer.ts'
 import type { Model } from '../../compute/models/model.ts'
 import { createModel } from '../../compute/models/registry.ts'
@@ -6,7 +7,8 @@ import { layoutParameters } from '../../core/layout.ts'
 import { sharedFloats } from '../../core/parameters.ts'
 import { createDescribed } from '../../pretrained/load-model.ts'
 import { describeBase } from '../model-files/kept-model.ts'
-import { type OpenedCheckpoint, openCheckpoint } from './open-checkpoint.ts'
+import { keptRounds } from './kept-rounds.ts'
+import { isDirectory, type OpenedCheckpoint, openCheckpoint } from './open-checkpoint.ts'
 
 // What completes a checkpoint that holds only a part of its run's model.
 
@@ -23,7 +25,8 @@ export async function wholeModel({ specification, tokenizer }: OpenedCheckpoint)
 
 /** Opens the checkpoint of another peer of the run. @throws MurmurError `RUN_MISMATCH`; see `openCheckpoint` */
 export async function openFromRun(place: string, run: string): Promise<OpenedCheckpoint> {
-  const opened = await openCheckpoint(place, () => {})
+  const kept = (await isDirectory(place)) ? (await keptRounds(place)).findLast(each => each.run === run) : undefined
+  const opened = await openCheckpoint(kept?.checkpoint ? dirname(kept.checkpoint) : place, () => {})
   const { runId } = opened.state
   if (runId === run) return opened
   const message = `Expected a checkpoint of run ${run} at ${place}, got one of run ${runId}`

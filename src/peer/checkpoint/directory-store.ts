@@ -7,6 +7,7 @@ import { latestCheckpoint, latestPaged, writeCheckpoint } from './checkpoint.ts'
 import type { StoreOf } from './checkpoint-store.ts'
 import { bareState, type ModelState } from './model-state.ts'
 import type { RunDirectory } from './run-directory.ts'
+import { SiteStateFolders } from './site-state.ts'
 
 interface StoreInit {
   directory: RunDirectory
@@ -28,15 +29,19 @@ export function checkpointStore(
     router: experts?.router,
   }
   const outerFolder = join(directory.paths.root, 'outer')
+  const siteState = trainer.siteState && new SiteStateFolders(trainer.siteState, directory.paths.root, telemetry)
   return {
     isPaged: true,
     kept: {
-      writeBest: state =>
-        writeCheckpoint(
+      siteState,
+      async writeBest(state) {
+        const { path } = await writeCheckpoint(
           join(directory.paths.root, 'best'),
           { ...constant, ...state, ...bareState(state.step) },
           { keep: 1, replacesNewer: true },
-        ),
+        )
+        await siteState?.keepCandidate(path)
+      },
       read: async which => (await latestPaged(join(directory.paths.root, which), constant))?.state,
     },
     outer: {
@@ -46,7 +51,7 @@ export function checkpointStore(
         const state = {
           tensors,
           parameters: phi,
-          optimizer: { velocity: { tensors, values: velocity } },
+          optimizer: { ...(velocity.length > 0 && { velocity: { tensors, values: velocity } }) },
           optimizerAge: age,
         }
         await writeCheckpoint(
@@ -66,22 +71,26 @@ export function checkpointStore(
           optimizerAge: age,
           step,
         } = found.state
-        return velocity && { phi, velocity: velocity.values, age, step }
+        return { phi, velocity: velocity?.values ?? new Float32Array(), age, step }
       },
     },
-    writeAside: (state, folder) =>
-      writeCheckpoint(
+    async writeAside(state, folder) {
+      const written = await writeCheckpoint(
         join(directory.paths.root, folder),
-        { ...constant, ...state, tokens: 0 },
+        { ...constant, tokens: 0, ...state },
         { keep: 1, replacesNewer: true },
-      ),
+      )
+      await siteState?.saveBeside(written.path)
+      return written
+    },
     async write({ replacesNewer, ...state }) {
       const { problems, ...written } = await writeCheckpoint(
         directory.paths.checkpoints,
         { ...constant, ...state },
         { keep, replacesNewer },
       )
-      for (const { message } of problems) telemetry.record({ type: 'warning', reason: 'checkpoint-kept', message })
+      await siteState?.saveBeside(written.path)
+      for (const { message } of problems) warn(telemetry, 'checkpoint-kept', message)
       return written
     },
   }

@@ -2,10 +2,10 @@ import { withDeadline } from '../../core/deadline.ts'
 import type { SwarmMemberComponents } from '../swarm-member.ts'
 
 /**
- * Milliseconds for the last checkpoint. With the rest of a polite leave it takes less than the 5 seconds that a user waits. A
+ * Milliseconds for the last checkpoint. A busy machine needs several seconds, and a second Ctrl-C ends the wait. A
  * large checkpoint gets more: to cut it short would lose the work since the one before.
  */
-const LAST_CHECKPOINT_MS = 2000
+const LAST_CHECKPOINT_MS = 10_000
 /** The same at the end of a run, where nobody has asked to stop and a busy disk must not cost the result. */
 const FINAL_CHECKPOINT_MS = 60_000
 

@@ -1,10 +1,13 @@
+import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { copyFile } from 'node:fs/promises'
 import { sharesState } from '../../compute/optim/registry.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { type Change, changesBetween, listChanges } from '../../core/settings/changes.ts'
 import { storageError } from '../../core/storage.ts'
+import { inheritRevocations } from '../joining/run-key.ts'
 import { inheritSites } from '../next-round/earlier-sites.ts'
+import { readPersonalDetails, writePersonalDetails } from '../own-data/details-record.ts'
 import { canonicalSpecification, runId } from '../specification/run-id.ts'
 import { MOST_ANCESTORS, type RunSpecification } from '../specification/schema.ts'
 import { latestPaged, listCheckpoints, writeCheckpoint } from './checkpoint.ts'
@@ -36,6 +39,8 @@ export interface Continuation {
   changes: readonly Change[]
   /** The round that begins; undefined if only settings have changed. */
   round?: number | undefined
+  /** The round whose model it starts from, if that is not the last one. */
+  from?: number | undefined
   /** Where the earlier run's results are, if this run has taken over its directory. */
   earlier?: string | undefined
 }
@@ -44,10 +49,11 @@ export interface Continuation {
  * Finds the directory for a run with these settings. A run with other settings continues the last one from its newest checkpoint, as a
  * run of its own in the next directory: `runs/a`, `runs/a-2`, `runs/a-3`. See docs/decisions/changed-settings.md.
  * @param path the directory of the first run
+ * @param isUnique see `newAttempt`
  * @throws MurmurError `RUN_MISMATCH` when the last run cannot continue with these settings; `CHECKPOINT_INVALID`, `STORAGE_FAILED`,
  * `SPECIFICATION_INVALID`
  */
-export async function placeRun(path: string, given: RunSpecification): Promise<PlacedRun> {
+export async function placeRun(path: string, given: RunSpecification, isUnique = false): Promise<PlacedRun> {
   const { round: _, ...asked } = given // only `beginRound` changes it
   const { runs, next } = await runsFrom(runPaths(path).root)
   const same = runs.findLast(({ specification }) => changesOf(specification, asked).length === 0)
@@ -55,7 +61,9 @@ export async function placeRun(path: string, given: RunSpecification): Promise<P
   const last = runs.at(-1)
   if (!last) return { directory: path, specification: asked }
   const isTrained = (await listCheckpoints(runPaths(last.directory).checkpoints)).length > 0
-  return isTrained ? await continueRun(last, asked, next) : { directory: last.directory, specification: asked }
+  return isTrained
+    ? await continueRun(last, asked, next, isUnique)
+    : { directory: last.directory, specification: asked }
 }
 
 function successorOf({ specification }: PlacedRun, runs: readonly PlacedRun[]): Successor | undefined {
@@ -75,7 +83,12 @@ export async function runsFrom(path: string): Promise<{ runs: PlacedRun[]; next:
   }
 }
 
-async function continueRun(last: PlacedRun, asked: RunSpecification, directory: string): Promise<PlacedRun> {
+async function continueRun(
+  last: PlacedRun,
+  asked: RunSpecification,
+  directory: string,
+  isUnique: boolean,
+): Promise<PlacedRun> {
   const run = runId(last.specification)
   const changes = changesOf(last.specification, asked)
   requireContinuable(last, changes)
@@ -83,7 +96,9 @@ async function continueRun(last: PlacedRun, asked: RunSpecification, directory: 
   try {
     const { state } = (await latestPaged(source.paths.checkpoints, { runId: run }))!
     requireUnfinished(last, state, asked)
-    const specification = { ...asked, ...lineageAfter(last.specification, last.specification.round) }
+    const { round, origin: before } = last.specification
+    const origin = isUnique && { origin: { attempt: newAttempt(), ...(before?.trial && { trial: before.trial }) } }
+    const specification = { ...asked, ...lineageAfter(last.specification, round), ...origin }
     await writeStart(directory, specification, stateFor(state, last.specification, specification), {
       paths: source.paths,
       state,
@@ -93,6 +108,12 @@ async function continueRun(last: PlacedRun, asked: RunSpecification, directory: 
     await source.close()
   }
 }
+
+/**
+ * Tells a training from an earlier one with the same settings and parent, as after a restored backup. Peers that start a run together,
+ * by a shared key or in public, must arrive at one id and have none.
+ */
+export const newAttempt = (): string => randomBytes(8).toString('hex')
 
 /** The specification comes last: a directory that has one is complete. */
 async function writeStart(
@@ -104,6 +125,8 @@ async function writeStart(
   const directory = await openRunDirectory(path)
   try {
     await inheritSite(source, directory.paths)
+    if (existsSync(source.paths.runKey)) await copyFile(source.paths.runKey, directory.paths.runKey)
+    await inheritRevocations([source.paths], directory.paths, runId(specification))
     await writeCheckpoint(directory.paths.checkpoints, state, { keep: 1 })
     await directory.claim(specification)
   } finally {
@@ -121,6 +144,8 @@ export async function inheritSite({ paths, state }: Source, to: RunPaths): Promi
   try {
     if (existsSync(paths.identity)) await copyFile(paths.identity, to.identity)
     await inheritPrivacy(paths, to)
+    const details = await readPersonalDetails(paths.root)
+    if (details) await writePersonalDetails(to.root, { ...details, completed: undefined })
     await inheritSites(paths, state, to)
   } catch (error) {
     throw storageError('write', to.root, error)
@@ -164,7 +189,7 @@ function earlierTokens(state: PagedCheckpoint): Record<string, number> {
 export function changesOf(before: RunSpecification, after: RunSpecification): Change[] {
   // The command that began a run before there were `sites` still resumes it.
   const isImplied = !before.sites && after.sites?.pace === 'auto' && after.sites.weights === 'equal'
-  const lineage = { parent: undefined, round: undefined, ancestors: undefined }
+  const lineage = { parent: undefined, round: undefined, ancestors: undefined, origin: undefined }
   return changesBetween({ ...before, ...lineage }, { ...after, ...lineage, ...(isImplied && { sites: undefined }) })
 }
 

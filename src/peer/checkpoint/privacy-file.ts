@@ -1,4 +1,4 @@
-import { readdir, readFile, writeFile } from 'node:fs/promises'
+import { readFile, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import * as z from 'zod'
 import {
@@ -11,9 +11,11 @@ import {
 import { MurmurError } from '../../core/errors.ts'
 import { replaceFile } from '../../core/replace-file.ts'
 import { isErrno, storageError, syncDirectory } from '../../core/storage.ts'
-import { parseStored } from '../../core/stored-formats.ts'
+import { FORMAT_VERSIONS, parseStored } from '../../core/stored-formats.ts'
+import { maySend } from '../disclosure/categories.ts'
 import type { PrivacyLedger } from '../progress/privacy-budget.ts'
 import { listCheckpoints } from './checkpoint.ts'
+import { earlierRoundNames } from './kept-rounds.ts'
 import { ROUNDS, type RunPaths, runPaths } from './run-directory.ts'
 
 const contents = z.strictObject({
@@ -48,6 +50,14 @@ export async function openPrivacy(
   return { settings, ledger: { spent: kept?.spent ?? [], write } }
 }
 
+/** For a site that is about to offer its data files. @throws MurmurError `USAGE`, also if only its directory remembers `--privacy` */
+export async function refuseFilesIfPrivate(paths: RunPaths, given: PrivacyOptions | undefined): Promise<void> {
+  const isPrivate = Boolean(given ?? (await readPrivacy(paths.privacy)))
+  if (maySend('files', { isPrivate, sharesMetrics: true })) return
+  const message = "--share-text hands out this site's data files, which --privacy is meant to protect: leave it out"
+  throw new MurmurError({ code: 'USAGE', message })
+}
+
 /** What a run has spent counts for the one that continues it with other settings, too. */
 export async function inheritPrivacy(from: RunPaths, to: RunPaths): Promise<void> {
   const kept = await readPrivacy(from.privacy)
@@ -56,15 +66,12 @@ export async function inheritPrivacy(from: RunPaths, to: RunPaths): Promise<void
 
 /** What was spent when the current round began. It only guides the choice of noise: the ledger enforces the budget. */
 export async function spentInEarlierRounds({ root }: RunPaths): Promise<PrivacyLedger['spent'] | undefined> {
-  const names = await readdir(join(root, ROUNDS)).catch(() => [])
-  const last = names
-    .filter(name => /^\d+(-\d+)?$/.test(name))
-    .sort(new Intl.Collator('en', { numeric: true }).compare)
-    .at(-1)
+  const last = (await earlierRoundNames(root)).at(-1)
   return last ? (await readPrivacy(runPaths(join(root, ROUNDS, last)).privacy))?.spent : undefined
 }
 
-async function readPrivacy(path: string): Promise<z.output<typeof contents> | undefined> {
+/** @throws MurmurError `RECORD_INVALID`, `STORAGE_FAILED` */
+export async function readPrivacy(path: string): Promise<z.output<typeof contents> | undefined> {
   try {
     return contents.parse(parseStored('privacy', path, await readFile(path, 'utf8')))
   } catch (error) {
@@ -79,7 +86,8 @@ async function readPrivacy(path: string): Promise<z.output<typeof contents> | un
 
 async function writePrivacy(path: string, value: z.output<typeof contents>): Promise<void> {
   try {
-    const text = `${JSON.stringify(value, undefined, 2)}\n`
+    const version = value.settings.rounds === undefined ? undefined : FORMAT_VERSIONS.privacy
+    const text = `${JSON.stringify({ version, ...value }, undefined, 2)}\n`
     await replaceFile(path, temporary => writeFile(temporary, text, { flush: true }))
     await syncDirectory(dirname(path))
   } catch (error) {

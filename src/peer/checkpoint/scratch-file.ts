@@ -1,9 +1,15 @@
 import { randomUUID } from 'node:crypto'
-import { statfsSync } from 'node:fs'
-import { type FileHandle, open, rm } from 'node:fs/promises'
+import { type FileHandle, open, rm, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import { freeMemory } from '../../core/free-memory.ts'
-import { type LongVector, MOST_IN_MEMORY, type PagedVector } from '../../core/long-vector.ts'
+import {
+  type LongVector,
+  MOST_IN_MEMORY,
+  type PagedVector,
+  readRange,
+  release,
+  writeRange,
+} from '../../core/long-vector.ts'
 import { sharedFloats } from '../../core/parameters.ts'
 import { rawBytes } from '../../core/raw-bytes.ts'
 import { storageError } from '../../core/storage.ts'
@@ -11,9 +17,9 @@ import { readAll } from '../../pretrained/huggingface/safetensors-file.ts'
 import { writeAll } from './checkpoint-file.ts'
 
 /** Infinity where the file system does not say. */
-export function freeDisk(folder: string): number {
+export async function freeDisk(folder: string): Promise<number> {
   try {
-    const { bavail, bsize, blocks } = statfsSync(folder)
+    const { bavail, bsize, blocks } = await statfs(folder)
     return blocks > 0 ? bavail * bsize : Infinity
   } catch {
     return Infinity
@@ -22,9 +28,18 @@ export function freeDisk(folder: string): number {
 
 /** Zeros for a temporary copy of a model. They go into the run directory, because /tmp is often memory. */
 export function scratchVector(folder: string, length: number): LongVector {
+  if (length <= MOST_IN_MEMORY) return sharedFloats(length)
   // A full disk must not cost the final mean while memory is free.
-  const staysInMemory = length <= MOST_IN_MEMORY || (freeDisk(folder) < 8 * length && freeMemory() > 8 * length)
-  return staysInMemory ? sharedFloats(length) : new ScratchFile(folder, length)
+  const vector = freeDisk(folder).then(free =>
+    free < 8 * length && freeMemory() > 8 * length ? sharedFloats(length) : new ScratchFile(folder, length),
+  )
+  vector.catch(() => {}) // reported at the first use
+  return {
+    length,
+    read: async (offset, into) => await readRange(await vector, offset, into),
+    write: async (offset, values) => await writeRange(await vector, offset, values),
+    release: () => void vector.then(release, () => {}),
+  }
 }
 
 const close = (file: Promise<FileHandle>): void => void file.then(handle => handle.close()).catch(() => {})

@@ -1,24 +1,17 @@
 import { type ConcernsEvent, type Telemetry, warn } from '../../core/telemetry.ts'
+import type { WarningReason } from '../../core/warnings.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { Roster, Site } from '../progress/roster.ts'
 import { CONCERNS, type Concern } from './vitals.ts'
 
-const WORDS: Record<Concern, { reason: string; text: string }> = {
+const WORDS: Record<Concern, { reason: WarningReason; text: string }> = {
   spike: {
     reason: 'loss-spike',
-    text: 'the training loss has spiked. While the run lasts, `murmur rollback` returns all sites to a kept model. Check learning rates and data first',
+    text: 'the training loss has spiked, and has not recovered. Check learning rates and data',
   },
   answers: {
     reason: 'served-badly',
     text: 'the common model answers with labels that this site never uses. Compare how the sites spell their labels',
-  },
-  conflict: {
-    reason: 'served-badly',
-    text: "the other sites' updates keep undoing what the model learns, more than different classes would explain. Compare how the sites number their labels, and the order and units of their features",
-  },
-  loss: {
-    reason: 'served-badly',
-    text: "the common model does badly on the site's own data. Compare the sites' labels, features, units and learning rates",
   },
   reload: {
     reason: 'reload-refused',

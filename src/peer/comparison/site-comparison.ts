@@ -3,6 +3,7 @@ import type { Clock } from '../../core/clock.ts'
 import { traitsOf } from '../../core/combinations/algorithms.ts'
 import { type Telemetry, warn } from '../../core/telemetry.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
+import type { Disclosure } from '../disclosure/disclosure.ts'
 import type { Roster, Site } from '../progress/roster.ts'
 import type { SiteReports } from '../progress/site-reports.ts'
 import { DEFAULT_TOLERANCE } from '../specification/sites.ts'
@@ -10,11 +11,9 @@ import type { SwarmMember, SwarmMemberInit } from '../swarm-member.ts'
 import { Concerns } from './concerns.ts'
 import { differenceText, findDifference, hasEnded, mayBeLeftOut } from './difference.ts'
 import { FrozenTensors } from './frozen-tensors.ts'
-import { Outcome } from './outcome.ts'
 import { StopVote } from './stop-vote.ts'
 import {
   type Difference,
-  followsLoss,
   isLeftOut,
   type LoopNotes,
   OPENING_STEPS,
@@ -33,7 +32,6 @@ const RETRY_STEPS = 60
 interface Loop {
   /** Of its latest step. */
   readonly readings: readonly Reading[]
-  readonly conflict: number | undefined
   readonly notes: LoopNotes
   recover(): Promise<void>
   onNotes: (() => void) | undefined
@@ -49,6 +47,7 @@ interface ComparisonComponents {
   member: SwarmMember
   roster: Roster
   reports: SiteReports
+  disclosure: Disclosure
 }
 
 /** Finds honest mistakes: each site compares its own training with the others', and withdraws if it is the odd one. */
@@ -56,7 +55,6 @@ export class SiteComparison {
   readonly concerns: Concerns
   readonly frozen: FrozenTensors
   readonly stopVote: StopVote
-  readonly #outcome = new Outcome()
   readonly #c: ComparisonComponents
   readonly #init: SwarmMemberInit
   #own = new OwnReadings()
@@ -68,7 +66,6 @@ export class SiteComparison {
   #difference: Difference | undefined
   #steps = 0
   #doubtedAt: number | undefined
-  #withholdsLoss = true
   #isOver = false
 
   constructor(components: ComparisonComponents, init: SwarmMemberInit) {
@@ -91,12 +88,11 @@ export class SiteComparison {
 
   /** What may leave this site. */
   get vitals(): Vitals | undefined {
-    const readings = this.#own.all.filter(reading => !(this.#withholdsLoss && followsLoss(reading)))
-    const { trainer } = this.#c
+    const { trainer, disclosure } = this.#c
     const { fingerprint, wantsToStop } = trainer.notes ?? {}
-    const outcome = this.#withholdsLoss ? {} : { concerns: this.concerns.own, lossLeft: this.#outcome.lossLeft }
+    const [readings, concerns] = [this.#own.all, this.concerns.own]
     const steps = trainer.readings ? this.#steps : OPENING_STEPS
-    return { steps, readings, difference: this.#difference, fingerprint, wantsToStop, ...outcome }
+    return disclosure.vitals({ steps, readings, difference: this.#difference, fingerprint, wantsToStop, concerns })
   }
 
   /** What to do about the first site that differs, this one included. */
@@ -111,34 +107,25 @@ export class SiteComparison {
     return text && `${text}.`
   }
 
-  onStep(loss: number, withholdsLoss: boolean): void {
-    const { trainer, reports, member } = this.#c
-    this.#withholdsLoss = withholdsLoss
+  onStep(loss: number): void {
+    const { trainer, reports, member, disclosure } = this.#c
     if (trainer.notes?.wantsToStop) this.stopVote.count()
     if (member.isLeftOut) this.#considerReturn()
     if (!trainer.readings || member.isLeftOut) return
     if (this.#difference?.isLeftOut) this.#beginAgain()
-    if (!trainer.evaluate) this.#outcome.onTrainingLoss(member.progress.step, loss, () => this.#othersLossLeft())
-    if (trainer.conflict !== undefined) this.#outcome.onConflict(trainer.conflict)
-    this.#noteOutcome()
     const { averaging } = this.#init.specification
     const isSecure = 'secure' in averaging && averaging.secure
     const isOpening = this.#steps < OPENING_STEPS
     const isDoubted = this.#doubtedAt !== undefined
     if (!isOpening && !isDoubted && trainer.readings.length === 0) return
-    const readings = trainer.readings.filter(({ measure }) => !isSecure || measure === 'rate')
+    // A finding travels with its ratio, which would give the reading away.
+    const comparesAll = !isSecure && disclosure.allows('statistics')
+    const readings = trainer.readings.filter(({ measure }) => comparesAll || measure === 'rate')
     // A fast site keeps its first readings until slow ones have theirs.
     if (isOpening || !this.#isHeld()) this.#own.add(readings, loss)
     if (isOpening) this.#steps++
     this.#judge()
     reports.publish()
-  }
-
-  /** @param first the same measurement of the run's starting model, if this site has made it */
-  onValidation(loss: number, first?: number): void {
-    if (this.#c.member.isLeftOut) return
-    this.#outcome.onLoss(loss, first, this.#othersLossLeft(), this.#isOver)
-    this.#noteOutcome()
   }
 
   onReport(peer: PeerId): void {
@@ -181,17 +168,6 @@ export class SiteComparison {
     if (!wantsToStop) return
     this.#broadcast()
     this.stopVote.count()
-  }
-
-  #othersLossLeft(): number[] {
-    return this.#others().flatMap(({ lossLeft }) => lossLeft ?? [])
-  }
-
-  #noteOutcome(): void {
-    const { roster, member } = this.#c
-    // Peers that split one data set have nothing to compare.
-    if (member.pace?.sites === 'replaceable' || !member.averages || roster.sites.length === 0) return
-    for (const concern of ['conflict', 'loss'] as const) this.concerns.set(concern, this.#outcome[concern].holds)
   }
 
   #considerReturn(): void {

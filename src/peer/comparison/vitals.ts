@@ -27,7 +27,7 @@ export const readingsSchema = z
 const difference = subject.extend({ ratio: size, isLeftOut: z.boolean() })
 
 /** The most specific comes first. */
-export const CONCERNS = ['spike', 'answers', 'conflict', 'loss', 'reload'] as const
+export const CONCERNS = ['spike', 'answers', 'reload'] as const
 
 /** Of the tensors that are neither averaged nor local. */
 export const fingerprintSchema = z.object({
@@ -47,9 +47,13 @@ export const vitalsSchema = z.object({
   readings: readingsSchema,
   /** Its own finding: no site can accuse another. */
   difference: difference.optional(),
-  concerns: z.array(z.enum(CONCERNS)).max(CONCERNS.length).optional().catch(undefined),
-  /** See `Outcome`. */
-  lossLeft: size.optional(),
+  /** Other releases name more, which are ignored. */
+  concerns: z
+    .array(z.string())
+    .max(8)
+    .transform(names => CONCERNS.filter(each => names.includes(each)))
+    .optional()
+    .catch(undefined),
   fingerprint: fingerprintSchema.optional(),
   wantsToStop: z.boolean().optional(),
 })
@@ -67,13 +71,17 @@ export interface LoopNotes {
   wantsToStop?: boolean | undefined
   /** Whether it has loaded other weights, which were refused. */
   hasReloaded?: boolean | undefined
+  /** Whether from now on it goes on from any step that the peer names. */
+  followsSteps?: boolean | undefined
+  /** Whether it trains with differential privacy, so that the peer sends only what a private site may. */
+  isPrivate?: boolean | undefined
 }
 
 /** Whether another site has found that it differs, and has withdrawn from averaging. */
 export const isLeftOut = (site: { report?: { vitals?: Vitals | undefined } }): boolean =>
   site.report?.vitals?.difference?.isLeftOut === true
 
-export const followsLoss = ({ measure }: Reading): boolean => measure !== 'rate' && measure !== 'statistic'
+const followsLoss = ({ measure }: Reading): boolean => measure !== 'rate' && measure !== 'statistic'
 
 /** Sums up a session's readings: each value is the lower of its first steps' peak and the latest, each ceiling the highest so far. */
 export class OwnReadings {

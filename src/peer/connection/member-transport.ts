@@ -13,10 +13,12 @@ export async function memberTransport(
   ticketOf: (peer: PeerId) => Ticket | undefined,
   init: Omit<Libp2pTransportInit, 'isMember'>,
   resources: AsyncDisposableStack,
+  onStarted?: (unguarded: Transport) => Promise<void>,
 ): Promise<Transport> {
   const transport = await libp2pTransport({ ...init, isMember: peer => access.admits(peer) })
   resources.defer(() => transport.stop())
   const guarded = await access.guard(transport, ticketOf(transport.id))
   await guarded.start()
+  await onStarted?.(transport)
   return guarded
 }

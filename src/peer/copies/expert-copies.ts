@@ -1,7 +1,7 @@
 import type { Clock } from '../../core/clock.ts'
 import type { Shard } from '../../core/layout.ts'
 import type { Random } from '../../core/random.ts'
-import type { ExchangeOutcome, Telemetry } from '../../core/telemetry.ts'
+import { type ExchangeOutcome, type Telemetry, warn } from '../../core/telemetry.ts'
 import { ExchangeRefused, failureOf } from '../../exchange/failure.ts'
 import type { PeerId } from '../../network/transport.ts'
 import { CopyFetcher, type CopyFetcherComponents, type Fetched } from './copy-fetcher.ts'
@@ -16,7 +16,7 @@ export interface ExpertCopiesComponents extends CopyFetcherComponents {
   /** Live peers, this one not among them, that train an expert. */
   hosts(expert: string): readonly PeerId[]
   /** Live peers, this one not among them, and the steps that they say they have finished. */
-  peers(): readonly { peer: PeerId; step: number }[]
+  peers(): readonly { peer: PeerId; step: number; name?: string | undefined }[]
 }
 
 /** A peer's values of an expert that others train. */
@@ -268,7 +268,8 @@ export class ExpertCopies {
 
   #warnIfOld(expert: string, host: PeerId): void {
     if (!this.isOld(expert)) return
-    const message = `The copy of ${expert} is ${this.#age(expert)} steps old: ${host} claims to train it, but sends no new one`
-    this.#c.telemetry.record({ type: 'warning', reason: 'copy-old', message })
+    const name = this.#c.peers().find(({ peer }) => peer === host)?.name ?? host
+    const message = `The copy of ${expert} is ${this.#age(expert)} steps old: ${name} claims to train it, but sends no new one`
+    warn(this.#c.telemetry, 'copy-old', message)
   }
 }

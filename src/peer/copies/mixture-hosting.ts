@@ -1,6 +1,7 @@
 import type { Trainer } from '../../compute/trainer/trainer.ts'
 import { expertName, isExpert, trainedShards } from '../../core/expert-layout.ts'
 import type { ParameterHost } from '../../core/parameters.ts'
+import { warn } from '../../core/telemetry.ts'
 import type { Membership } from '../../network/membership/membership.ts'
 import { handOver, serveKeeping } from '../joining/hand-over.ts'
 import { ExpertCopies, type ExpertCopiesComponents } from './expert-copies.ts'
@@ -88,6 +89,11 @@ export class MixtureHosting {
     await this.#sharing
   }
 
+  /** See `ExpertCopies.madeAt`. */
+  madeAt(expert: string): number | undefined {
+    return this.#copies.madeAt(expert)
+  }
+
   /** Gets the newest copies of the other experts. Never rejects. */
   async renew(signal: AbortSignal): Promise<void> {
     await this.#copies.renew(signal)
@@ -104,7 +110,8 @@ export class MixtureHosting {
     const own = this.#c.trained()
     await handOver(
       this.#c,
-      this.#c.layout.shards.filter(({ name }) => own.includes(name)),
+      this.#c.layout.shards.filter(({ name }) => own.includes(name)).map(shard => [shard]),
+      this.#all,
     )
   }
 
@@ -150,7 +157,7 @@ export class MixtureHosting {
         const detail = `trains ${trained().join(', ')}${isOrphan ? `; nobody trained ${changed}` : ''}`
         telemetry.record({ type: 'state', state: 'training', detail, shards: trainedShards(layout, next) })
       } catch (error) {
-        telemetry.record({ type: 'warning', reason: 'experts-not-shared', message: (error as Error).message })
+        warn(telemetry, 'experts-not-shared', (error as Error).message)
       }
     }
   }

@@ -1,14 +1,15 @@
-import type { ReportedSite, RunReport, SiteScores } from '../../core/run-report.ts'
+import type { ReportedSite, RunReport, ShardResult, SiteScores } from '../../core/run-report.ts'
 import { Semaphore } from '../../core/semaphore.ts'
 import { type MissingSite, type NamedSite, type RunResult, warn } from '../../core/telemetry.ts'
 import { hashToKeep } from '../checkpoint/model-state.ts'
 import { isLeftOut } from '../comparison/vitals.ts'
+import { shareable } from '../disclosure/disclosure.ts'
 import type { Site } from '../progress/roster.ts'
 import type { RunProgress } from '../progress/run-progress.ts'
 import { MOST_LISTED } from '../progress/site-report.ts'
-import { missingText, namesText } from '../records/result-text.ts'
-import { shareable } from '../report/build-report.ts'
+import { missingText, namesText, shardNotes } from '../records/result-text.ts'
 import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../swarm-member.ts'
+import { assembledHash } from './assemble.ts'
 import type { Ending } from './finish.ts'
 import { remedyFor } from './remedy.ts'
 import { type Lack, sidesOf, type Views, verdictOf } from './verdict.ts'
@@ -29,6 +30,7 @@ interface ConcludeInit extends Pick<SwarmMemberInit, 'specification' | 'name'> {
   scores: SiteScores
   /** The report that came with the model, if this site got it from a keeper. */
   kept: RunReport | undefined
+  shards: readonly ShardResult[] | undefined
   /** Longest wait for the others' results. */
   waitMs: number
 }
@@ -41,9 +43,9 @@ export async function conclude(
   signal: AbortSignal,
 ): Promise<RunResult> {
   const { telemetry, transport } = components
-  const { progress, ending } = init
+  const { progress, ending, shards } = init
   const { roster } = progress
-  const model = await hashToKeep(components, member.shared)
+  const model = shards && member.parts ? assembledHash(shards) : await hashToKeep(components, member.shared)
   const isDistinct = progress.pace.sites !== 'replaceable'
   const own = isDistinct
     ? [...ownAbsence(transport.id, member, init), ...missingOthers(member, init)].slice(0, MOST_LISTED)
@@ -58,24 +60,26 @@ export async function conclude(
   progress.deliveries.conclude()
   // A finished run that is started again has met nobody, and its model is what it was.
   const earlier = progress.result?.model === model ? progress.result : undefined
-  const isWhole = !member.part && !member.experts && !member.mixture
-  // A mean reaches all its members, but a site may fail to complete a shared model.
-  const presumesShared = ending.isMean && (!member.shared || ending.members.length > ALL_ASKED)
+  // A mean reaches all its members, but a site may fail to complete a shared or split model.
+  const presumesShared = ending.isMean && (!(member.shared || shards) || ending.members.length > ALL_ASKED)
+  // Earlier releases hash only their own part of a model.
+  const resultOf = (report: Site['report']) => (member.parts && !report?.finalShards ? undefined : report?.result)
   const hasHash = ({ peer, report }: Site): boolean =>
-    report?.result && isWhole
-      ? report.result.model === model
+    resultOf(report)
+      ? resultOf(report)?.model === model
       : (presumesShared && ending.members.includes(peer)) ||
         member.shared?.final?.holders?.includes(peer) ||
         (earlier?.sharedWith.some(site => site.peer === peer) ?? false)
   const shares = (site: Site): boolean => hasHash(site) && progress.comparison.frozen.agreesWith(site)
   const matters = (site: Site): boolean =>
-    isWhole &&
     (site.counts || member.averaging.refused.has(site.peer)) &&
     !site.gone &&
     (isDistinct || roster.isPresent(site) || ending.members.includes(site.peer))
   // Silence is no evidence of another model.
   const isUnheard = (site: Site): boolean =>
-    ending.isMean && ending.members.includes(site.peer) && !site.report?.result && !hasHash(site)
+    (shards ? site.hasFinished : ending.isMean && ending.members.includes(site.peer)) &&
+    !resultOf(site.report) &&
+    !hasHash(site)
   const views = new Map<string, readonly (Lack & { name?: string | undefined })[]>([[transport.id, own]])
   for (const { peer, report } of roster.sites)
     if (isDistinct && report?.result?.model === model) views.set(peer, report.result.missing)
@@ -97,6 +101,7 @@ export async function conclude(
       .map(({ peer }) => roster.named(peer)),
     missing: earlier && views.size <= earlier.sharedWith.length ? earlier.missing : verdictOf(views).flatMap(named),
     refusedMean: ending.refusedMean ?? earlier?.refusedMean,
+    ...(shards && { shards }),
   }
   const found = init.kept ? resultOfReport(init.kept, transport.id, init) : seen
   // What people have decided needs no warning.
@@ -109,9 +114,10 @@ export async function conclude(
     const message = `There is no common final mean with ${namesText(found.notSharedWith)}, so the sites end with different models`
     warn(telemetry, 'final-mean-missed', lost.length > 0 ? message : `${message}. ${remedy}`)
   }
+  if (shards?.some(({ hash }) => hash === null)) warn(telemetry, 'parts-missing', `${shardNotes(shards)[0]} ${remedy}`)
   if (lost.length > 0) warn(telemetry, 'site-missing', `The model may lack the data of ${missingText(lost)}. ${remedy}`)
   const [first = Infinity, last = -Infinity] = [init.scores.before?.loss, init.scores.after?.loss]
-  if (isDistinct && !member.isLeftOut && roster.sites.length > 0 && last > WORSE * first) {
+  if (isDistinct && !member.isLeftOut && roster.sites.length > 0 && last - first > (WORSE - 1) * Math.abs(first)) {
     const losses = `its validation loss rose from ${first.toFixed(3)} to ${last.toFixed(3)}`
     const scores = roster.sites.flatMap(({ report }) => report?.result?.scores ?? [])
     const improved = scores.filter(({ before, after }) => before && after && after.loss < before.loss)
@@ -163,11 +169,12 @@ function partitionText(views: Views, { progress: { roster } }: ConcludeInit): st
 
 async function askOthers(
   { clock }: SwarmMemberComponents,
-  { progress, ending, waitMs }: ConcludeInit,
+  { progress, ending, shards, waitMs }: ConcludeInit,
   signal: AbortSignal,
 ): Promise<void> {
   const { roster, reports } = progress
-  const asked = ending.members.length > ALL_ASKED && ending.isMean ? roster.followed() : roster.sites
+  const asked =
+    (shards ? roster.sites : ending.isMean ? ending.members : []).length > ALL_ASKED ? roster.followed() : roster.sites
   const end = clock.now() + waitMs
   const streams = new Semaphore(ASKING.atOnce)
   const ask = async (site: Site): Promise<void> => {
@@ -187,5 +194,5 @@ async function askOthers(
     ending.expectsMean
       ? ending.members.includes(site.peer) || (isLeftOut(site) && site.hasFinished)
       : site.hasFinished && site.counts
-  await Promise.all(asked.filter(isEnding).map(ask))
+  await Promise.all(asked.filter(site => (shards ? site.hasFinished : isEnding(site))).map(ask))
 }

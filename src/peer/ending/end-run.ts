@@ -1,11 +1,14 @@
 import { stepsOf } from '../../core/model-version.ts'
 import { finishLeftOut } from '../comparison/finish-left-out.ts'
+import type { PartCollection } from '../hosting/part-collection.ts'
+import { transferTimeout } from '../joining/state-protocol.ts'
 import type { Keepers } from '../keeping/keepers.ts'
 import { buildReport, mergeReports, reportEvent } from '../report/build-report.ts'
 import type { Scorecard, ScorecardComponents } from '../report/scorecard.ts'
 import type { KeptModels } from '../rollback/kept-models.ts'
 import type { SecureRun } from '../secure/secure-run.ts'
 import type { SwarmMember, SwarmMemberInit } from '../swarm-member.ts'
+import { assemble } from './assemble.ts'
 import { conclude } from './conclude.ts'
 import { ENDS_ALONE, type Ending, type FinishSettings, finishTogether, lingerMs } from './finish.ts'
 import { finishShared } from './finish-shared.ts'
@@ -16,6 +19,7 @@ const LEAST_RESULTS_MS = 5000
 interface EndInit extends FinishSettings, Pick<SwarmMemberInit, 'name'> {
   scorecard: Scorecard
   keepers: Keepers
+  collection: PartCollection
   keptModels: KeptModels
   secure: SecureRun | undefined
 }
@@ -44,14 +48,23 @@ export async function endRun(
   init.recovery.close()
   const wantsKept = !ending.isMean && !ending.refusedMean
   const kept = wantsKept ? await keepers.adoptFinal(init.recovery, signal) : undefined
-  if (!ending.isMean) await init.evaluate()
+  // A mixture's peers stay until the others have fetched their experts.
+  const waitMs = Math.max(
+    LEAST_RESULTS_MS,
+    lingerMs(init),
+    member.mixture ? transferTimeout(components.trainer.layout.length) : 0,
+  )
+  const shards = await assemble({ ...components, member, progress }, { ...init, waitMs }, signal)
+  if (shards) init.collection.expect(shards)
+  if (!ending.isMean || member.mixture) await init.evaluate()
   progress.onFinished()
   await scorecard.measureAfter(signal)
   const { scores } = scorecard
   const version = progress.pace.sites !== 'replaceable' && !kept ? progress.history.version : undefined
   if (version) scores.steps = stepsOf(version, transport.id)
-  const waitMs = Math.max(LEAST_RESULTS_MS, lingerMs(init))
-  const result = await conclude(components, member, { ...init, ending, scores, kept, waitMs }, signal)
+  // A later stage works on the others' batches, which they count.
+  if (!member.hasText) scores.steps = null
+  const result = await conclude(components, member, { ...init, ending, scores, kept, shards, waitMs }, signal)
   const own = { id: transport.id, name: progress.roster.named(transport.id).name, ...scores }
   const report = buildReport(progress, result, own, kept ?? reportStore?.report)
   // Holders of the model have said how many of their steps it has.

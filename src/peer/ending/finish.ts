@@ -20,7 +20,7 @@ const SITE_LINGER = 600
 export interface FinishInit {
   /**
    * Seconds that a peer waits for others. Where sites train together: for one that is away or makes no progress. Elsewhere: after its
-   * last step, in all. @default 600 with a base or where sites train together, else 30
+   * last step, in all, or with a split model since another's last step. @default 600 with a base or where sites train together, else 30
    */
   linger?: number
   /** Ends with the mean of the parameters of all peers, if they finish together. @default true */
@@ -35,6 +35,9 @@ export function lingerMs({ specification, linger }: FinishInit & { specification
 
 /** A final mean whose loss is this many times one's own is suspect: somebody may have lied, and a ring does not say who. */
 const WORSE = 1.1
+
+/** The same for an expert that had ended already: the others have its trunk, unless they trained on without it. */
+const WORSE_THAN_FINISHED = 1.005
 
 /** Without a validation loss, the mean may be this share of the parameters' size away: that of two unrelated models is 0.7. */
 const FURTHEST_UNCHECKED = 0.5
@@ -156,7 +159,9 @@ async function installMean(
   await restoreModel(trainer, state)
   const after = await evaluate()
   const { lossTolerance = 0 } = trainer.description
-  const isWorse = own && before !== null && after !== null && after > WORSE * before + lossTolerance
+  const limit = member.experts && init.progress.result ? WORSE_THAN_FINISHED : WORSE
+  const isWorse =
+    own && before !== null && after !== null && after - before > (limit - 1) * Math.abs(before) + lossTolerance
   if (!isWorse || Math.max(...taken.map(mean => mean.distance)) <= honestDistance(member, init, await sizeOf(own))) {
     telemetry.record({ type: 'final-mean', peers, distance, before, after })
     return { members, isMean: true }

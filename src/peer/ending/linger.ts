@@ -42,11 +42,18 @@ export async function linger(
   if (roster.sites.length > 0) await init.save(own)
   member.announceFinished()
   await init.onAnnounced?.()
-  const end = clock.now() + init.ms
+  let end = clock.now() + init.ms
+  const hasAdvanced = stepWatch(member, plan.steps)
   await init.recovery.settle(async interrupted => {
     if (plan.pace.sites === 'needed') return await pacer.awaitEnd(interrupted)
-    while (clock.now() < end && member.unfinished() > 0 && !interrupted.aborted)
+    while (
+      clock.now() < end &&
+      (member.unfinished() > 0 || (!plan.cut.aborted && lacksHost(member, init))) &&
+      !interrupted.aborted
+    ) {
       await clock.sleep(init.specification.heartbeat.interval * 500, signal)
+      if (hasAdvanced()) end = clock.now() + init.ms
+    }
   }, signal)
   if (!own) return false
   const before = await Promise.all(steps)
@@ -63,4 +70,25 @@ export async function linger(
   }
   release(own.parameters)
   return isEarly
+}
+
+/** A split model is finished only with its slowest host. @returns whether one has come closer to its last step since the last call */
+function stepWatch({ parts, mixture, membership, reputation }: SwarmMember, steps = 0): () => boolean {
+  const reached = new Map<string, number>()
+  return () => {
+    const hosts = parts || mixture ? membership.peers() : []
+    const advanced = hosts.filter(
+      ({ peer, step }) => Math.min(step, steps) > (reached.get(peer) ?? 0) && (parts || reputation.isProven(peer)),
+    )
+    for (const { peer, step } of advanced) reached.set(peer, step)
+    return advanced.length > 0
+  }
+}
+
+/** Whether the model would be incomplete if the run ended now. */
+function lacksHost({ parts, membership }: SwarmMember, { progress: { result, roster } }: LingerInit): boolean {
+  const final = [...(result?.shards ?? []), ...roster.sites.flatMap(({ report }) => report?.finalShards ?? [])]
+  const isThere = (name: string): boolean =>
+    membership.hosts(name).length > 0 || final.some(shard => shard.name === name && shard.hash)
+  return parts?.names.some(name => !parts.own(name) && !isThere(name)) ?? false
 }

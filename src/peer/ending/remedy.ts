@@ -12,7 +12,7 @@ interface RemedyInit {
 
 /** What to do about a result. It follows the cause, and names no option that was given already. */
 export function remedyFor(
-  { missing, notSharedWith, sharedWith, refusedMean }: Omit<RunResult, 'remedy'>,
+  { missing, notSharedWith, sharedWith, refusedMean, shards }: Omit<RunResult, 'remedy'>,
   { progress: { plan }, ending, specification, quorum = 1 }: RemedyInit,
 ): string | null {
   const sites = 1 + sharedWith.length + notSharedWith.length
@@ -28,6 +28,9 @@ export function remedyFor(
     slow: 'give the slow site smaller batches or a faster machine',
     'stopped-early': 'let every site train to the end',
   }
+  const lacking = shards?.find(({ hash }) => hash === null)
+  if (lacking)
+    return `To complete it, run the same command again at every site. A new peer with --host ${lacking.name} can replace ${lacking.host?.name ?? 'its host'}.`
   if (refusedMean) return `Compare this model with the refused mean, ${refusedMean}, on data of all sites.`
   if (missing.length > 0) {
     const again = plan.isOwnLoop ? 'train again' : `begin the next round with --round ${(specification.round ?? 1) + 1}`

@@ -2,15 +2,18 @@ import type {
   Evaluation,
   PagedParameters,
   PeerTrainer,
+  ScoreInit,
   StepReport,
   TrainerDescription,
   TrainerState,
 } from '../../compute/trainer/trainer.ts'
+import { abortable } from '../../core/abortable.ts'
 import { createArena } from '../../core/arena.ts'
 import type { Clock } from '../../core/clock.ts'
+import { traitsOf } from '../../core/combinations/algorithms.ts'
 import { MurmurError } from '../../core/errors.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
-import type { LongVector } from '../../core/long-vector.ts'
+import { copyLong, type LongVector, type PagedVector, release } from '../../core/long-vector.ts'
 import {
   type GradientReducer,
   type MomentShares,
@@ -19,11 +22,13 @@ import {
   sharedFloats,
 } from '../../core/parameters.ts'
 import { Semaphore } from '../../core/semaphore.ts'
-import { allFinite, sumOfSquares } from '../../core/vector.ts'
+import { addScaled, allFinite, sumOfSquares } from '../../core/vector.ts'
 import { bareState } from '../checkpoint/model-state.ts'
 import type { LoopNotes, Reading } from '../comparison/vitals.ts'
 import type { RunSpecification } from '../specification/schema.ts'
+import { CommonStatistics } from './common-statistics.ts'
 import type { ExternalStep, ExternalTrainer } from './external-trainer.ts'
+import { LoopRests } from './loop-rests.ts'
 import type { Span } from './match-tensors.ts'
 import type { MemoryNeed } from './memory-need.ts'
 import { roundingOf } from './rounding.ts'
@@ -58,12 +63,15 @@ export class ExternalHost implements PeerTrainer {
   readonly description: TrainerDescription
   readonly evaluate?: (signal?: AbortSignal) => Promise<Evaluation>
   readonly round: PeerTrainer['round']
+  readonly siteState: PeerTrainer['siteState']
   /** Of the latest step. */
   readings: readonly Reading[] = []
-  conflict: number | undefined
   readonly notes: LoopNotes = {}
   onNotes: (() => void) | undefined
   readonly recover?: () => Promise<void>
+  /** Where they are summed with the gradient. Must be started before the peer. */
+  readonly statistics: CommonStatistics | undefined
+  readonly #isSecure: boolean
   readonly #averaging: HostComponents['averaging']
   readonly paged: PagedParameters
   readonly scratch: HostComponents['scratch']
@@ -75,6 +83,9 @@ export class ExternalHost implements PeerTrainer {
   /** In the run's order. */
   readonly #gradient: Float32Array<SharedArrayBuffer> | undefined
   readonly #turns = new Semaphore(1)
+  /** A validation must not see the parameters that `score` has put in. */
+  readonly #evaluations = new Semaphore(1)
+  readonly #rests = new LoopRests()
   readonly #finished = new AbortController()
   #diverged = new AbortController()
   #reports = 0
@@ -87,12 +98,18 @@ export class ExternalHost implements PeerTrainer {
     this.layout = layout
     this.round = roundingOf(trainer, spans)
     this.#trainer = trainer
+    this.siteState = trainer.siteState
     this.#clock = clock
     this.#spans = new SpanMap(spans)
     this.scratch = scratch
     this.#need = need
     this.#averaging = averaging
-    trainer.connect?.({ note: notes => this.#note(notes), discard: cause => this.discard(cause) })
+    this.#isSecure = averaging !== undefined && 'secure' in averaging && Boolean(averaging.secure)
+    if (averaging && traitsOf(averaging).sums)
+      this.statistics = new CommonStatistics(layout, {
+        read: (offset, into) => this.#spans.read(offset, into, (own, part) => trainer.read(own, part)),
+        add: (offset, delta) => this.#spans.write(offset, delta, (own, part) => trainer.add(own, part, 1)),
+      })
     if (trainer.recover)
       this.recover = async () => {
         this.#diverged = new AbortController()
@@ -102,10 +119,11 @@ export class ExternalHost implements PeerTrainer {
     this.paged = {
       length: layout.length,
       step: trainer.progress?.step ?? 0,
-      read: (offset, into) =>
-        this.#turns.run(() => this.#spans.read(offset, into, (own, part) => trainer.read(own, part))),
-      write: (offset, values) => {
+      read: (offset, into) => this.#turns.run(() => this.#read(offset, into)),
+      write: async (offset, values) => {
+        await this.#rests.end()
         if (offset === 0 && this.#diverged.signal.reason?.details.cause === 'reload') this.#note({ hasReloaded: true })
+        this.statistics?.overlap(offset, values, (part, common) => common.set(part))
         return this.#turns.run(() => this.#spans.write(offset, values, (own, part) => trainer.write(own, part)))
       },
     }
@@ -121,13 +139,8 @@ export class ExternalHost implements PeerTrainer {
       evaluatesFirst: trainer.evaluatesFirst,
       skipsSteps: plan?.skips,
     }
-    const evaluate = trainer.evaluate?.bind(trainer)
-    if (evaluate)
-      this.evaluate = async signal => {
-        const result = await evaluate(signal)
-        const { loss, count, metrics = {} } = typeof result === 'number' ? { loss: result } : result
-        return { loss, metrics, ...(count !== undefined && { count }), step: this.paged.step, tokens: 0 }
-      }
+    trainer.connect?.({ note: notes => this.#note(notes), discard: cause => this.discard(cause) })
+    if (trainer.evaluate) this.evaluate = signal => this.#evaluations.run(() => this.#evaluate(signal), signal)
   }
 
   get finished(): AbortSignal {
@@ -142,7 +155,7 @@ export class ExternalHost implements PeerTrainer {
       averagesGradients: this.#gradient !== undefined,
       isSparse: averaging?.algorithm === 'sparse',
       isPairwise: averaging?.algorithm === 'pairwise',
-      isSecure: averaging !== undefined && 'secure' in averaging && Boolean(averaging.secure),
+      isSecure: this.#isSecure,
     })
   }
 
@@ -163,9 +176,76 @@ export class ExternalHost implements PeerTrainer {
     const over = AbortSignal.any([signal, this.#diverged.signal])
     this.#previousEnd ??= this.#clock.now()
     const averaging = reduce && { averageGradient: (own: Float32Array) => this.#average(own, reduce, over) }
-    await this.#trainer.run({ from: this.paged.step, until, ...averaging }, step => onStep(this.#count(step)), over)
+    let wasPaused: boolean
+    do wasPaused = await this.#runToRest({ until, ...averaging }, onStep, over)
+    while (wasPaused && this.paged.step < until && !over.aborted)
     this.#diverged.signal.throwIfAborted()
     if (this.paged.step < until && !over.aborted) this.#finished.abort('the loop has finished')
+  }
+
+  /** @returns whether the loop was asked to stop early, for `score` */
+  async #runToRest(
+    steps: Omit<Parameters<ExternalTrainer['run']>[0], 'from'>,
+    onStep: (report: StepReport) => void,
+    over: AbortSignal,
+  ): Promise<boolean> {
+    const [trainer, rests, paused] = [this.#trainer, this.#rests, new AbortController()]
+    const pause = (): void => {
+      if (!paused.signal.aborted) trainer.pause?.()
+      paused.abort('paused')
+    }
+    const count = (step: ExternalStep): void => {
+      onStep(this.#count(step))
+      if (rests.isWanted) pause()
+      else if (trainer.pause) rests.onWanted = pause
+    }
+    await rests.end()
+    await trainer.run(
+      { ...steps, from: this.paged.step },
+      count,
+      trainer.pause ? over : AbortSignal.any([over, paused.signal]),
+    )
+    rests.onWanted = undefined
+    if (!over.aborted && (paused.signal.aborted || this.paged.step >= steps.until)) rests.begin()
+    return paused.signal.aborted
+  }
+
+  /** Needs only `read`, `write` and `evaluate` of the loop. Exchanges wait meanwhile, as they do for the built-in trainer's validation. */
+  score(
+    parameters: LongVector,
+    { captures, whileHeld }: ScoreInit,
+    signal: AbortSignal,
+  ): Promise<Evaluation | undefined> {
+    const score = async (): Promise<Evaluation | undefined> => {
+      const evaluation = this.evaluate && (await this.#evaluateAt(parameters, captures, signal))
+      if (whileHeld) await abortable(whileHeld(), signal)
+      return evaluation
+    }
+    return this.#rests.during(() => this.#evaluations.run(() => this.#turns.run(score, signal), signal), signal)
+  }
+
+  async #evaluateAt(parameters: LongVector, captures: boolean, signal: AbortSignal): Promise<Evaluation> {
+    const loop: PagedVector = {
+      length: this.layout.length,
+      read: (offset, into) => this.#read(offset, into),
+      write: (offset, values) => this.#spans.write(offset, values, (own, part) => this.#trainer.write(own, part)),
+    }
+    if (captures) return await copyLong(parameters, loop).then(() => this.#evaluate(signal))
+    const own = this.scratch(loop.length)
+    try {
+      await copyLong(own, loop)
+      return await copyLong(loop, parameters)
+        .then(() => this.#evaluate(signal))
+        .finally(() => copyLong(loop, own))
+    } finally {
+      release(own)
+    }
+  }
+
+  async #evaluate(signal: AbortSignal | undefined): Promise<Evaluation> {
+    const result = await this.#trainer.evaluate!(signal)
+    const { loss, count, metrics = {} } = typeof result === 'number' ? { loss: result } : result
+    return { loss, metrics, ...(count !== undefined && { count }), step: this.paged.step, tokens: 0 }
   }
 
   allocate(length: number): Float32Array<SharedArrayBuffer> {
@@ -177,16 +257,22 @@ export class ExternalHost implements PeerTrainer {
   async snapshot(offset: number, into: Float32Array, signal?: AbortSignal): Promise<Stamp> {
     const step = this.paged.step
     await this.#turns.run(async () => {
-      await this.#spans.read(offset, into, (own, part) => this.#trainer.read(own, part))
+      await this.#read(offset, into)
       this.#noteDivergence(offset, into)
       this.#diverged.signal.throwIfAborted()
     }, signal)
     return { step }
   }
 
+  async #read(offset: number, into: Float32Array): Promise<void> {
+    await this.#spans.read(offset, into, (own, part) => this.#trainer.read(own, part))
+    this.statistics?.overlap(offset, into, (part, common) => part.set(common))
+  }
+
   async apply(offset: number, delta: Float32Array, scale: number): Promise<Stamp> {
     if (!allFinite(delta) || !Number.isFinite(scale))
       throw new MurmurError({ code: 'VALUES_INVALID', message: 'Expected a delta of finite values' })
+    this.statistics?.overlap(offset, delta, (part, common) => addScaled(common, part, scale))
     await this.#turns.run(() => this.#spans.write(offset, delta, (own, part) => this.#trainer.add(own, part, scale)))
     return { step: this.paged.step }
   }
@@ -232,6 +318,7 @@ export class ExternalHost implements PeerTrainer {
 
   #note(notes: LoopNotes): void {
     Object.assign(this.notes, notes)
+    if (notes.followsSteps) this.description.skipsSteps = true
     this.onNotes?.()
   }
 
@@ -253,9 +340,12 @@ export class ExternalHost implements PeerTrainer {
   async #average(own: Float32Array, reduce: GradientReducer, signal: AbortSignal): Promise<void> {
     const gradient = this.#gradient!
     await this.#spans.read(0, gradient, (at, part) => part.set(own.subarray(at, at + part.length)))
+    await this.statistics?.addTo(gradient)
     this.#noteDivergence(0, gradient, 'The gradient of ')
+    if (signal.aborted && this.#isSecure) own.fill(0)
     if (signal.aborted) return
     await reduce(gradient, this.paged.step, signal)
+    await this.statistics?.takeFrom(gradient)
     await this.#spans.write(0, gradient, (at, part) => own.set(part, at))
   }
 
@@ -265,7 +355,6 @@ export class ExternalHost implements PeerTrainer {
     const { wallMs = now - this.#previousEnd!, stepMs = wallMs } = report
     this.#previousEnd = now
     this.readings = report.readings ?? []
-    this.conflict = report.conflict
     this.paged.step = step
     this.description.tokensPerStep += (tokens - this.description.tokensPerStep) / ++this.#reports
     return { step, loss, tokens, learningRate, gradientNorm, stepMs, wallMs }

@@ -1,4 +1,4 @@
-import type { StepReport } from '../../compute/trainer/trainer.ts'
+import type { SiteState, StepReport } from '../../compute/trainer/trainer.ts'
 import type { Moments } from '../../core/parameters.ts'
 import type { LoopNotes, Reading } from '../comparison/vitals.ts'
 
@@ -49,7 +49,7 @@ export type ExternalStep = Pick<StepReport, 'step' | 'loss'> &
   Partial<StepReport> & {
     /** What the loop measured in this step, for the sites to compare (docs/mistakes.md). @default none */
     readings?: readonly Reading[] | undefined
-    /** From -1 to 1: how consistently the other sites' updates have lately raised its loss, beyond what its classes explain. */
+    /** @deprecated Ignored. */
     conflict?: number | undefined
   }
 
@@ -59,7 +59,7 @@ interface ExternalSteps {
   until: number
   /**
    * Given under `all-reduce`. Await it before each update: it replaces the gradient, laid out like the tensors, by the mean of all sites'.
-   * If the round fails, the gradient is unchanged.
+   * If the round fails, the gradient is unchanged, or zero in a secure run.
    */
   averageGradient?: ((gradient: Float32Array) => Promise<void>) | undefined
 }
@@ -104,6 +104,10 @@ export interface ExternalTrainer extends ExternalModel {
    * Makes the steps after `from` up to `until`, and reports each. Resolves early when the signal fires, or when the loop has finished.
    */
   run(steps: ExternalSteps, onStep: (step: ExternalStep) => void, signal: AbortSignal): Promise<void>
+  /** Asks `run` to resolve soon, with the loop at rest between two steps. @default its signal fires when it reports a step */
+  pause?(): void
+  /** Goes with each kept model, and comes back on a rollback. @default it has none */
+  readonly siteState?: SiteState | undefined
   /** The validation loss, alone or with metrics for the report. With it, the peer refuses a final mean or a catch-up that is worse than its own parameters. */
   evaluate?: ((signal?: AbortSignal) => number | ExternalEvaluation | Promise<number | ExternalEvaluation>) | undefined
   /** Whether `evaluate` may measure the starting model before `onReady`. @default false */

@@ -9,7 +9,7 @@ import { obtainableMemory } from '../../core/free-memory.ts'
 import { replaceFile } from '../../core/replace-file.ts'
 import { sha256Of } from '../../core/sha256.ts'
 import { storageError } from '../../core/storage.ts'
-import type { Telemetry } from '../../core/telemetry.ts'
+import { type Telemetry, warn } from '../../core/telemetry.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
 import type { RunDirectory } from '../checkpoint/run-directory.ts'
 import { freeDisk, scratchVector } from '../checkpoint/scratch-file.ts'
@@ -67,8 +67,7 @@ export async function openExternal(
   const list = await keepList(trainer, place, telemetry, signal)
   const own = specification.model.kind === 'adapter' ? withAdapterNames(trainer) : trainer
   const layout = layoutOfList(list, specification)
-  for (const message of matchMeanings(list, own))
-    telemetry.record({ type: 'warning', reason: 'meanings-unchecked', message })
+  for (const message of matchMeanings(list, own)) warn(telemetry, 'meanings-unchecked', message)
   const spans = matchTensors(layout, own)
   requireSameConstants(list, own)
   const copies = matchFixed(list, own)
@@ -79,7 +78,7 @@ export async function openExternal(
   const need = new MemoryNeed(telemetry, {
     specification,
     layout,
-    free: { memory: obtainableMemory(), disk: freeDisk(root) },
+    free: { memory: obtainableMemory(), disk: await freeDisk(root) },
   })
   const host = new ExternalHost(
     {
@@ -92,6 +91,7 @@ export async function openExternal(
     },
     { layout, spans },
   )
+  await host.statistics?.start()
   const { backend, threads, tokensPerStep } = host.description
   const shards = layout.shards.map(({ name }) => name)
   const parameters = layout.tensors.reduce((sum, { length }) => sum + length, 0)
@@ -168,5 +168,5 @@ function warnOfOtherBase({ base: own }: ExternalTrainer, { base }: RunSpecificat
       .replace(/^.*:|([.-](i?q\d\w*|b?f\d\d))?\.gguf$/g, '')
   if (stem(own) === stem(base.file)) return
   const message = `The run fine-tunes ${base.file} and this peer ${own}: unless these are one model, averaging harms the adapter`
-  telemetry.record({ type: 'warning', reason: 'base-differs', message })
+  warn(telemetry, 'base-differs', message)
 }

@@ -79,12 +79,14 @@ export function layoutOfList(list: TensorList, { model, shards, averaging }: Run
     ...tensor,
     part,
     statistic: role === 'statistic',
+    frozen: model.kind === 'adapter' && model.frozenA === true && tensor.name.includes('.lora_A.'),
   }))
   if (model.kind !== 'external') return layoutParameters(specs, shards)
   if (!hasRoles(list)) return layoutEvenly(specs, shards)
-  // Fixed-point masking would round scaled statistics to zero, and top-k would never choose them.
+  // A sum of integers would round scaled statistics to zero, and top-k would never choose them.
   const needsTrueValues =
-    ('secure' in averaging && averaging.secure) || ('compressor' in averaging && averaging.compressor === 'top-k')
+    ('secure' in averaging && averaging.secure) ||
+    ('compressor' in averaging && ['top-k', 'powersgd'].includes(averaging.compressor))
   return layoutAligned(specs, { shards, block: BOUND_BLOCK, statisticScale: needsTrueValues ? 1 : STATISTIC_SCALE })
 }
 

@@ -18,7 +18,7 @@ import { withReplaceableHandlers } from '../../network/replaceable-handlers.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
 import { withPaths } from '../records/with-paths.ts'
 
-interface HostedAveragingComponents extends Pick<AveragerComponents, 'contribution' | 'onWait'> {
+interface HostedAveragingComponents extends Pick<AveragerComponents, 'contribution' | 'onWait' | 'lastStep'> {
   transport: Transport
   trainer: PeerTrainer
   clock: Clock
@@ -62,8 +62,10 @@ export class HostedAveraging {
   nameOf = (peer: PeerId): string => peer
   /** Keeps peers with an older or newer model out. Set by a site that compares versions. */
   gate = { isApart: (_: PeerId): boolean => false, admits: async (_: PeerId): Promise<boolean> => true }
+  /** See `AveragerComponents.checksum`. Set by the same. */
+  model = { checksum: (): number | undefined => undefined, onOther: (_: PeerId): void => {} }
   /** Called when a partner's values have entered the model. */
-  onReceived = (_: PeerId): void => {}
+  onReceived = (_: PeerId, _staleness: number): void => {}
   /** Called after each exchange that came to pass, in either role. Set by a site that waits for one. */
   onExchanged: ((exchange: { shard: string; staleness: number; ms: number }) => void) | undefined
   #count = 0
@@ -96,10 +98,9 @@ export class HostedAveraging {
     if (!this.averager.shared) this.#vectors.release()
   }
 
-  /** A shared model needs no gate, as its updates name the start that they belong to. */
   #gated(transport: Transport): Transport {
     const admit = async (peer: PeerId, signal: AbortSignal): Promise<void> => {
-      if (!this.averager.shared && !(await abortable(this.gate.admits(peer), signal)))
+      if (!(await abortable(this.gate.admits(peer), signal)))
         throw new MurmurError({ code: 'CHANNEL_BROKEN', message: `Peer ${peer} holds another version of the model` })
     }
     return deriveTransport(transport, {
@@ -131,6 +132,8 @@ export class HostedAveraging {
       tensors: this.#c.trainer.layout.tensors,
       joining: () => membership.peers().some(({ state }) => state === 'joining'),
       isAlike: () => this.isAlike,
+      checksum: () => this.model.checksum(),
+      onOtherModel: peer => this.model.onOther(peer),
       isHeld: () => this.isHeld(),
       run,
       partners: shard => this.#level(membership.hosts(shard)),
@@ -141,6 +144,7 @@ export class HostedAveraging {
       recheck: peers => membership.recheck(peers),
       reputation,
       contribution: this.#c.contribution,
+      lastStep: this.#c.lastStep,
       onWait: this.#c.onWait,
       clock,
       processorTime,
@@ -154,7 +158,8 @@ export class HostedAveraging {
     this.#c.telemetry.record(event)
     if (event.type !== 'exchange') return
     if (event.outcome === 'ok') this.onExchanged?.(event)
-    if (event.outcome === 'ok' && (event.role === 'responder' || !this.averager.shared)) this.onReceived(event.partner)
+    if (event.outcome === 'ok' && (event.role === 'responder' || !this.averager.shared))
+      this.onReceived(event.partner, event.staleness)
     if (event.outcome === 'ok' && this.distances.push(event.weight * event.distance) > RECENT) this.distances.shift()
     if (event.outcome === 'ok' || event.outcome === 'too-far') this.acceptance += (event.weight - this.acceptance) / 4
     // Not rounds, which name no shard: they fail for all members, whoever is to blame.

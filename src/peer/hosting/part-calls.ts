@@ -10,7 +10,7 @@ import { SliceGroup } from '../../exchange/slices/slice-group.ts'
 import { SliceServer } from '../../exchange/slices/slice-server.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
 
-interface PartCallsComponents extends Pick<NextStageComponents, 'format' | 'fineTunes'> {
+interface PartCallsComponents extends Pick<NextStageComponents, 'format' | 'fineTunes' | 'nameOf' | 'hadHost'> {
   transport: Transport
   clock: Clock
   telemetry: Telemetry

@@ -1,21 +1,18 @@
 import * as z from 'zod'
-import { expertsOf } from '../../compute/models/registry.ts'
 import { withDeadline } from '../../core/deadline.ts'
 import { messageOf } from '../../core/errors.ts'
-import { expertLayout, expertName } from '../../core/expert-layout.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
-import { sharedFloats } from '../../core/parameters.ts'
+import type { ShardResult } from '../../core/run-report.ts'
 import { Semaphore } from '../../core/semaphore.ts'
 import { warn } from '../../core/telemetry.ts'
 import { receiveMessage, sendMessage } from '../../network/messages.ts'
 import { request } from '../../network/request.ts'
 import type { Channel, PeerId } from '../../network/transport.ts'
 import { type FinishInit, lingerMs } from '../ending/finish.ts'
-import { fetchState } from '../joining/fetch-state.ts'
 import { ANSWER_TIMEOUT, transferTimeout } from '../joining/state-protocol.ts'
 import { runId } from '../specification/run-id.ts'
-import type { RunSpecification } from '../specification/schema.ts'
-import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
+import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../swarm-member.ts'
+import { fetchPart } from './fetch-part.ts'
 
 /** A host that has finished offers its part. A peer that wants it says so, fetches it as a joiner would, and then lets the host go. */
 const PROTOCOL = '/murmuration/collect/1.0.0'
@@ -38,7 +35,7 @@ export interface CollectionComponents extends SwarmMemberComponents {
   storePart?: PartStore | undefined
 }
 
-type CollectionInit = FinishInit & { specification: RunSpecification }
+type CollectionInit = FinishInit & Pick<SwarmMemberInit, 'specification' | 'resumed'>
 
 /** Brings the stages, slices or experts of a model together at the end of a run, one at a time, so the whole model need not fit in memory. */
 export class PartCollection {
@@ -50,6 +47,7 @@ export class PartCollection {
   readonly #wanted: Set<string>
   /** Part -> hosts that it accepted an offer from: each gets one turn. */
   readonly #tried = new Map<string, Set<PeerId>>()
+  readonly #chosen = new Map<string, PeerId>()
   readonly #turns = new Semaphore(1)
   #hasFinished = false
 
@@ -57,8 +55,7 @@ export class PartCollection {
     this.#c = components
     this.#member = member
     this.#init = init
-    const layouts = components.storePart ? partLayouts(components, init.specification) : []
-    this.#parts = new Map(layouts.map(layout => [layout.shards[0]!.name, layout]))
+    this.#parts = (components.storePart && member.parts?.layouts) || new Map()
     const names = [...this.#parts.keys()]
     const { collect = member.hosts.includes(names[0] ?? '') } = init
     this.#wanted = new Set(collect ? names.filter(name => !member.hosts.includes(name)) : [])
@@ -70,6 +67,16 @@ export class PartCollection {
     await this.#c.transport.handle(PROTOCOL, (channel, signal) => this.#answer(channel, signal))
   }
 
+  /** From now on takes each part only from the host that the result names. */
+  expect(shards: readonly ShardResult[]): void {
+    for (const { name, hash, host } of shards) {
+      // A finished run that is started again alone has nothing to collect.
+      const isOld = this.#init.resumed?.progress?.result?.shards?.some(shard => shard.hash === hash)
+      if (hash && host && (!isOld || this.#member.membership.get(host.peer))) this.#chosen.set(name, host.peer)
+      else this.#wanted.delete(name)
+    }
+  }
+
   /** Offers this peer's parts, whose parameters must be final, and waits for those that it wants. Rejects with the signal's reason. */
   async finish(signal: AbortSignal): Promise<void> {
     if (this.#parts.size === 0) return
@@ -77,12 +84,12 @@ export class PartCollection {
     const { membership, hosts } = this.#member
     const end = clock.now() + lingerMs(this.#init)
     this.#hasFinished = true
-    membership.update({ state: 'lingering' })
     for (const part of hosts.filter(name => this.#parts.has(name))) {
       const others = membership.peers().filter(({ shards }) => !shards.includes(part))
       await Promise.allSettled(others.map(({ peer }) => this.#offer(peer, part, signal))) // a collector reports what it lacks
     }
-    const isDue = (part: string) => membership.hosts(part).some(peer => !this.#tried.get(part)?.has(peer))
+    const isDue = (part: string) =>
+      membership.hosts(part).some(peer => this.#isChosen(part, peer) && !this.#tried.get(part)?.has(peer))
     while (this.#wanted.values().some(isDue) && clock.now() < end) await clock.sleep(POLL_MS, signal)
     await this.#turns.run(async () => {}, signal)
     if (this.#wanted.size === 0) return
@@ -101,7 +108,7 @@ export class PartCollection {
         return await receiveMessage(channel, answerSchema, inner)
       })
       if (!wanted) return
-      this.#say(`sending ${part} to ${peer}`)
+      this.#say(`sending ${part} to ${this.#member.averaging.nameOf(peer)}`)
       // Every other part may be ahead of this one in the collector's queue.
       const length = this.#parts.values().reduce((sum, layout) => sum + layout.length, 0)
       await within(transferTimeout(length), inner => channel.receive(inner))
@@ -115,7 +122,7 @@ export class PartCollection {
     )
     const tried = this.#tried.get(part) ?? new Set()
     const isHost = this.#member.membership.get(peer)?.shards.includes(part) === true
-    const wanted = isHost && this.#wanted.has(part) && !tried.has(peer)
+    const wanted = isHost && this.#isChosen(part, peer) && this.#wanted.has(part) && !tried.has(peer)
     await sendMessage(channel, { wanted }, signal)
     if (!wanted) return
     this.#tried.set(part, tried.add(peer))
@@ -129,24 +136,19 @@ export class PartCollection {
     if (!this.#wanted.has(name)) return
     const { transport, clock, storePart } = this.#c
     const run = runId(this.#init.specification)
-    const isLast = this.#member.membership.training(name).every(peer => peer === host)
+    const isLast = this.#chosen.has(name) || this.#member.membership.training(name).every(peer => peer === host)
     const layout = this.#parts.get(name)!
-    const parameters = sharedFloats(layout.length)
-    this.#say(`collecting ${name} from ${host}`)
-    const { step } = await withDeadline(clock, transferTimeout(layout.length), `fetching ${name}`, signal, inner =>
-      fetchState({ transport, clock, run, layout, candidates: () => [host] }, parameters, inner),
-    )
+    this.#say(`collecting ${name} from ${this.#member.averaging.nameOf(host)}`)
+    const { parameters, steps: step } = await fetchPart({ transport, clock, run }, layout, [host], signal)
     await storePart?.({ name, layout, parameters, step })
     if (isLast) this.#wanted.delete(name)
+  }
+
+  #isChosen(part: string, peer: PeerId): boolean {
+    return (this.#chosen.get(part) ?? peer) === peer
   }
 
   #say(detail: string): void {
     if (this.#hasFinished) this.#c.telemetry.record({ type: 'state', state: 'lingering', detail })
   }
-}
-
-/** Of each part as a vector of its own; none for a model that every peer holds whole. */
-function partLayouts({ trainer }: SwarmMemberComponents, { model }: RunSpecification): readonly ParameterLayout[] {
-  const expert = (_: unknown, index: number) => expertLayout(trainer.layout, expertName(index))
-  return (trainer.stage ?? trainer.slice)?.layouts ?? Array.from({ length: expertsOf(model) ?? 0 }, expert)
 }

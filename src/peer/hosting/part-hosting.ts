@@ -1,7 +1,5 @@
 import type { PeerTrainer } from '../../compute/trainer/trainer.ts'
 import type { Clock } from '../../core/clock.ts'
-import { layoutShards } from '../../core/expert-layout.ts'
-import type { ParameterLayout } from '../../core/layout.ts'
 import { median } from '../../core/median.ts'
 import { partNames } from '../../core/part-layout.ts'
 import type { Random } from '../../core/random.ts'
@@ -11,10 +9,9 @@ import { AwaitedHosts } from '../../exchange/calls/awaited-hosts.ts'
 import type { ActivationFormat } from '../../exchange/pipeline/protocol.ts'
 import type { Membership } from '../../network/membership/membership.ts'
 import type { Member } from '../../network/membership/membership-view.ts'
-import type { Transport } from '../../network/transport.ts'
-import { handOver } from '../joining/hand-over.ts'
-import { KeptShards } from '../joining/kept-shards.ts'
+import type { PeerId, Transport } from '../../network/transport.ts'
 import { connectPart, type PartCalls } from './part-calls.ts'
+import type { PartVersions } from './part-versions.ts'
 import { starvedPart } from './starved-part.ts'
 
 interface PartHostingComponents {
@@ -26,14 +23,12 @@ interface PartHostingComponents {
   trainer: PeerTrainer
   run: string
   specification?: { activations?: ActivationFormat | undefined; base?: object | undefined }
-  /** Of this peer's part. */
-  layout: ParameterLayout
+  parts?: Pick<PartVersions, 'known' | 'isAvailable'> | undefined
+  nameOf?(peer: PeerId): string
 }
 
 /** A peer's part of a model that is cut into stages or slices. */
 export class PartHosting {
-  /** Other parts that this peer keeps for their next host. */
-  readonly kept: KeptShards
   readonly #c: PartHostingComponents
   readonly #calls: PartCalls
   /** By index. */
@@ -59,27 +54,18 @@ export class PartHosting {
       fineTunes: base !== undefined,
       telemetry,
       hosts,
+      hadHost: hadHost(components),
       stopping: stopping.signal,
     })
     return calls && new PartHosting(components, calls, stopping)
   }
 
   private constructor(components: PartHostingComponents, calls: PartCalls, stopping: AbortController) {
-    const { membership } = components
     const { kind, part } = calls
     this.#c = components
     this.#calls = calls
     this.#stopping = stopping
     this.#names = partNames({ kind, count: part.count })
-    const layoutOf = (shard: string) => {
-      const layout = part.layouts.find(
-        ({ shards }, index) => index !== part.index && shards.some(({ name }) => name === shard),
-      )
-      return layout && layoutShards(layout, [shard]).layout
-    }
-    // The first slice has the embedding, and may be several times as large as the others.
-    const room = Math.max(...part.layouts.map(({ length }) => length))
-    this.kept = new KeptShards({ ...components, room, layoutOf, hosts: shard => membership.hosts(shard) })
   }
 
   /** The first part trains on its own text, all others on what they get. */
@@ -87,15 +73,9 @@ export class PartHosting {
     return this.#calls.part.index === 0
   }
 
-  /** From now on other peers may call this one, and leave their parts to it. */
+  /** From now on other peers may call this one. */
   async start(): Promise<void> {
-    await this.kept.start()
     await this.#calls.server.start()
-  }
-
-  /** Hands the part, and those that it keeps, to a peer that trains on, if no other hosts them. Never rejects. */
-  async handOver(): Promise<void> {
-    await handOver(this.#c, [...this.#c.layout.shards, ...this.kept.shards])
   }
 
   /** Records the last calls. */
@@ -134,9 +114,13 @@ export class PartHosting {
     const { clock, membership, telemetry } = this.#c
     const own = this.#calls.part.index
     const names = this.#names
+    const isOpen = (name: string): boolean =>
+      membership.hosts(name).length > 0 || this.#c.parts?.isAvailable(name) !== false
     while (this.#movesTo === undefined) {
       await clock.sleep(MOVE_HEARTBEATS * heartbeat * 1000, signal)
-      const hosts = names.map((name, part) => (accepts(part) ? membership.hosts(name).length : Infinity))
+      const hosts = names.map((name, part) =>
+        accepts(part) && (part === own || isOpen(name)) ? membership.hosts(name).length : Infinity,
+      )
       hosts[own]!++
       const part = starvedPart(hosts, own)
       if (part === undefined || random.next() * hosts[own]! >= 1) continue
@@ -155,7 +139,10 @@ export class PartHosting {
     if (this.hasText) return
     const { clock, membership } = this.#c
     const name = this.#names[0]!
-    const awaited = new AwaitedHosts({ ...this.#c, hosts: () => membership.hosts(name) }, new Map([[0, name]]))
+    const awaited = new AwaitedHosts(
+      { ...this.#c, hadHost: hadHost(this.#c), hosts: () => membership.hosts(name) },
+      new Map([[0, name]]),
+    )
     await clock.sleep(timeout * 1000, signal)
     while (!this.isOver()) {
       await awaited.complete(signal)
@@ -193,6 +180,11 @@ const MOVE_HEARTBEATS = 30
 
 /** Milliseconds between two looks at who is left. */
 const LOOK_MS = 250
+
+const hadHost =
+  ({ parts }: PartHostingComponents) =>
+  (name: string): boolean =>
+    Boolean(parts?.known(name).steps)
 
 /** Reports the calls that this peer makes to observers too. */
 function reportingCalls({ membership, telemetry }: PartHostingComponents): Telemetry {

@@ -32,6 +32,8 @@ const MIRRORS = { most: 3, values: 2 ** 20 }
 export class Download {
   /** Hosted shards that an earlier session did not host: its values of them are not the swarm's. */
   readonly added: readonly string[]
+  /** The shards that came with the last fetch. */
+  taken: readonly string[] = []
   readonly #c: DownloadComponents
   readonly #init: DownloadInit
   readonly #isNew: boolean
@@ -43,29 +45,10 @@ export class Download {
     this.added = components.member.hosts.filter(name => init.resumed?.hosts?.includes(name) === false)
   }
 
-  /** Whether it needs a stage or slice that no other peer hosts. The last host may have handed a copy to any peer. */
-  get isOrphanedPart(): boolean {
-    const { hosts, membership } = this.#c.member
-    return (
-      (this.#isNew || this.added.length > 0) &&
-      partOf(hosts[0]!) !== undefined &&
-      membership.hosts(hosts[0]!).length === 0
-    )
-  }
-
-  /** In a new run there is no such copy, and the initial parameters are right. */
-  get isNewPart(): boolean {
-    return (
-      this.isOrphanedPart &&
-      !this.#init.specification.round &&
-      this.#c.member.membership.peers().every(({ step }) => step === 0)
-    )
-  }
-
   /** @param holders of the wanted model; none if any peer's will do */
   sources(first: readonly PeerId[], holders: readonly PeerId[]): Sources {
     const { member } = this.#c
-    const invited = this.#isNew && !this.isOrphanedPart ? [this.#init.introducer!] : []
+    const invited = this.#isNew ? [this.#init.introducer!] : []
     return () => {
       // A keeper sends its copy only while no site is there.
       const sites = member.established()
@@ -150,17 +133,20 @@ export class Download {
     const fetched = await this.#fetch(parameters, { sources, alone }, signal)
     for (const name of fetched.missing) {
       restore(name)
-      const message = `${membership.hosts(name).join(', ')} claims to host ${name}, but did not send it`
+      const message = `${membership.hosts(name).map(this.#c.member.averaging.nameOf).join(', ')} claims to host ${name}, but did not send it`
       warn(telemetry, 'expert-not-served', new Error(message))
     }
     const unknown = [...alone, ...fetched.missing].filter(name => !this.#init.resumed || this.added.includes(name))
-    await experts?.begin(unknown, fetched.step === 0, parameters, signal)
+    await experts?.begin(unknown, parameters, signal)
+    const kept = [...alone, ...fetched.missing]
     // No witness contradicts the only host of an expert.
     for (const { name } of oversizedExperts(whole, parameters)) {
       restore(name)
+      kept.push(name)
       const message = `This peer keeps its own ${name}: the values that it received are over ${LARGEST_EXPERT} times as large as the trunk's`
       warn(telemetry, 'expert-refused', new Error(message))
     }
+    this.taken = this.#c.member.hosts.filter(name => !kept.includes(name))
     return fetched
   }
 

@@ -35,6 +35,8 @@ export interface FetchedState {
   counts: Readonly<Record<PeerId, number>>
   /** Of a model that the sites share. */
   version?: LogCounts | undefined
+  /** See `Manifest`. */
+  checksum?: Manifest['checksum']
   /** Peers by whose manifest at least one shard was taken. */
   sources: PeerId[]
   /** Optional shards that no peer sent. */
@@ -117,7 +119,7 @@ class StateFetch implements Wanted {
   /** Takes every missing shard that one peer hosts; nothing if it is busy. */
   async takeFrom(channel: Channel, signal: AbortSignal): Promise<'taken' | 'busy'> {
     const { shards } = this.#components.layout
-    const manifest = await this.#receiver.ask(channel, this.#state.version ? shards : this.#missing, signal)
+    const manifest = await this.#receiver.ask(channel, this.#isVersioned ? shards : this.#missing, signal)
     if (manifest === 'busy') return 'busy'
     this.#offered = new Map(shards.map(shard => [shard, offerOf(manifest, shard)?.sha256]))
     this.#components.onOffer?.(this.#offered, channel.peer)
@@ -135,11 +137,16 @@ class StateFetch implements Wanted {
     return 'taken'
   }
 
-  /** Shards of two versions of a shared model are no version of it, so those that differ are fetched again. */
-  #follow({ version, shards }: Manifest): void {
-    const before = this.#state.version
-    if (!before && !version) return
-    this.#state.version = version
+  get #isVersioned(): boolean {
+    return this.#state.version !== undefined || typeof this.#state.checksum === 'number'
+  }
+
+  /** Shards of two versions of a common model are no version of it, so those that differ are fetched again. */
+  #follow({ version, checksum, shards }: Manifest): void {
+    const wasVersioned = this.#isVersioned
+    if (version || this.#state.version) this.#state.version = version
+    if (checksum !== this.#state.checksum) this.#state.checksum = checksum
+    if (!wasVersioned && !this.#isVersioned) return
     for (const shard of this.#components.layout.shards)
       if (shards.find(({ name }) => name === shard.name)?.sha256 !== this.#hashes.get(shard)) this.#missing.add(shard)
   }

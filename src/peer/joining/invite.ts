@@ -7,11 +7,12 @@ import type { SigningKey } from '../../network/access/signatures.ts'
 import { serialOf, ticketForAll, ticketForOne } from '../../network/access/ticket.ts'
 import type { PeerId } from '../../network/transport.ts'
 import { type RunPaths, readRunSpecification, runPaths } from '../checkpoint/run-directory.ts'
+import { enrol } from '../enrolment/enrolment.ts'
 import { runId } from '../specification/run-id.ts'
 import { addressesOf, formatInvitation, type Invitation, MAX_ADDRESSES, parseInvitation } from './invitation.ts'
 import { readKnownMembers } from './known-members.ts'
 import { withAlternates } from './own-invitations.ts'
-import { meshId, readRevocations, readRunKey, saveRevocations } from './run-key.ts'
+import { groupId, meshId, readRevocations, readRunKey, saveRevocations } from './run-key.ts'
 
 export interface InviteInit {
   /** Seconds since the Unix epoch when the access of all who come with the invitation ends. @default never */
@@ -20,6 +21,8 @@ export interface InviteInit {
   peer?: PeerId
   /** Where peers or bootstrap nodes listen, or will. @default this peer's last addresses and those of some members */
   addresses?: readonly string[]
+  /** It is for all rounds, with `murmur join --stay`. @default false */
+  stay?: boolean | undefined
 }
 
 export interface OwnInvitation {
@@ -32,7 +35,10 @@ export interface OwnInvitation {
  * Makes an invitation to the run in a directory, or to the mesh of a service, whether its peer runs now or not.
  * @throws MurmurError `USAGE` if this is not the directory of the peer that started the run; `STORAGE_FAILED`
  */
-export async function invite(directory: string, { expires, peer, addresses }: InviteInit): Promise<OwnInvitation> {
+export async function invite(
+  directory: string,
+  { expires, peer, addresses, stay }: InviteInit,
+): Promise<OwnInvitation> {
   if (addresses && addresses.length > MAX_ADDRESSES) {
     throw new MurmurError({
       code: 'USAGE',
@@ -40,7 +46,9 @@ export async function invite(directory: string, { expires, peer, addresses }: In
     })
   }
   const paths = runPaths(directory)
-  const { key, run } = await ownRun(paths)
+  const { key, run: present } = await ownRun(paths)
+  const run = stay ? groupId(key.publicKey) : present
+  if (stay) await enrol(paths)
   const ticket = peer === undefined ? ticketForAll(key, run, expires) : ticketForOne(key, run, peer, expires)
   return {
     invitation: formatInvitation(addresses ?? (await knownAddresses(paths)), run, ticket),

@@ -15,6 +15,10 @@ const SILENT_MS = 60_000
 /** Members choose their addresses, and users paste invitations into a shell. */
 const PLAIN_ADDRESS = /^\/(ip|dns)[46]?\/[\w.:-]+\/tcp\/\d+\/p2p\/\w+(\/p2p-circuit\/p2p\/\w+)?$/
 
+/** The address of a peer that most others can use. */
+export const plainAddressOf = (peer: PeerId, addresses: readonly string[]): string | undefined =>
+  addresses.filter(each => PLAIN_ADDRESS.test(each) && each.endsWith(`/${peer}`)).toSorted(byReach)[0]
+
 const fileOf = ({ root }: RunPaths): string => join(root, 'members.txt')
 
 /** Addresses of some members, the latest to join first. Only hints: a missing or damaged file is no error. */
@@ -61,7 +65,7 @@ export class KnownMembers implements AsyncDisposable {
     }
     const known = this.#members.get(peer)
     if (!known && this.#members.size >= MAX_MEMBERS) return
-    const [address] = addresses.filter(each => PLAIN_ADDRESS.test(each) && each.endsWith(`/${peer}`)).toSorted(byReach)
+    const address = plainAddressOf(peer, addresses)
     if (address === undefined) return
     this.#members.set(peer, { address, heardAt: now })
     if (address !== known?.address) this.#save()

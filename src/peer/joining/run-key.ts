@@ -6,7 +6,7 @@ import { replaceFile } from '../../core/replace-file.ts'
 import { sha256Of } from '../../core/sha256.ts'
 import { isErrno, storageError } from '../../core/storage.ts'
 import { checkTag, withoutVersion } from '../../core/stored-formats.ts'
-import { type Revocations, revocationsSchema, revoke } from '../../network/access/revocations.ts'
+import { excludedBy, type Revocations, revocationsSchema, revoke } from '../../network/access/revocations.ts'
 import { KEY_BYTES, SigningKey } from '../../network/access/signatures.ts'
 import { serialOf, type Ticket, ticketForAll } from '../../network/access/ticket.ts'
 import { parseJson } from '../../network/messages.ts'
@@ -48,7 +48,7 @@ export async function openRunKey(paths: RunPaths, shared?: string): Promise<Sign
   return key
 }
 
-function parseRunKey(text: string): Uint8Array {
+export function parseRunKey(text: string): Uint8Array {
   if (/^[\w+/-]{43}=?$/.test(text)) return decodeBase64Url(text)
   const message = `Expected a run key of ${KEY_BYTES} bytes in base64, as \`openssl rand -base64 32\` prints, got ${text.length} characters`
   throw new MurmurError({ code: 'USAGE', message })
@@ -57,6 +57,11 @@ function parseRunKey(text: string): Uint8Array {
 /** Names peers that answer each other's questions, and train nothing together: no specification does. */
 export function meshId(key: SigningKey): string {
   return sha256Of('murmuration mesh', key.publicKey).slice(0, 32)
+}
+
+/** Names the sites that have enrolled for all rounds of a key. Its label differs, so that a mesh's ticket admits nobody to them. */
+export function groupId(publicKey: Uint8Array): string {
+  return sha256Of('murmuration rounds', publicKey).slice(0, 32)
 }
 
 /** The ticket of the invitation that a run shows: the same after every start, until it is revoked. */
@@ -79,8 +84,13 @@ export async function readRevocations({ revocations: path }: RunPaths): Promise<
 }
 
 /** Whom the runs of one round excluded stays out of the next. A list is signed for one run, with the first directory's key. */
-export async function inheritRevocations(from: readonly RunPaths[], to: RunPaths, run: string): Promise<void> {
-  const [first, ...others] = (await Promise.all(from.map(readRevocations))).flatMap(list => list?.revoked ?? [])
+export async function inheritRevocations(
+  from: readonly RunPaths[],
+  to: RunPaths,
+  run: string,
+  more: readonly string[] = [],
+): Promise<void> {
+  const [first, ...others] = [...(await Promise.all(from.map(readRevocations))).flatMap(excludedBy), ...more]
   const key = first && (await readRunKey(from[0]!))
   if (key) await saveRevocations(to, revoke(key, run, others, first))
 }

@@ -8,7 +8,7 @@ import { drainMs } from '../../core/slowest-link.ts'
 import { float32 } from '../../exchange/compression/float32.ts'
 import { sendValues } from '../../exchange/compression/streaming.ts'
 import type { Channel, PeerId, Transport } from '../../network/transport.ts'
-import type { KeptShards } from './kept-shards.ts'
+import type { KeptParts } from '../hosting/kept-parts.ts'
 import { GIVEN_UP, Readers } from './readers.ts'
 import {
   ANSWER_TIMEOUT,
@@ -27,7 +27,7 @@ export interface ServeStateComponents extends SnapshotComponents {
   transport: Transport
   run: string
   /** Shards that it keeps for others. @default none */
-  kept?: KeptShards
+  kept?: KeptParts
   reputation: Reputation
   /** False until this peer has the swarm's parameters: joiners have to wait. */
   ready(): boolean
@@ -61,11 +61,12 @@ class StateSource {
     const ask = await this.#within(ANSWER_TIMEOUT, signal, inner => stateMessages.receive(channel, ['ask'], inner))
     const asked = new Map(ask.shards.map(shard => [shard.name, shard.layout]))
     const shards = layout.shards.filter(shard => asked.get(shard.name) === shardDigest(layout, shard))
-    const copy = ask.run === run && shards.length === 0 ? kept?.find(ask.shards) : undefined
+    const copy = ask.run === run && shards.length === 0 ? await kept?.find(ask.shards) : undefined
     if (copy) return await this.#send(channel, copy, copy.layout.shards, signal)
     if (ask.run !== run || shards.length === 0) return await this.#refuse(channel, 'mismatch', signal)
     if (this.#snapshot.isBusy()) await this.#readers.makeRoom(channel)
-    const isBusy = !ready() || this.#snapshot.isBusy() || reputation.hasWasted(channel.peer)
+    const isShunned = reputation.hasWasted(channel.peer) && !reputation.isInvited(channel.peer)
+    const isBusy = !ready() || this.#snapshot.isBusy() || isShunned
     if (isBusy) return await this.#refuse(channel, 'busy', signal)
     await this.#serve(channel, signal, inner =>
       this.#snapshot.read(async snapshot => {
@@ -89,11 +90,13 @@ class StateSource {
   async #serve(channel: Channel, signal: AbortSignal, send: (signal: AbortSignal) => Promise<void>): Promise<void> {
     const { clock, reputation } = this.#components
     const begun = clock.now()
+    const isInvited = reputation.isInvited(channel.peer)
     try {
       await this.#readers.serve(channel, signal, send)
     } catch (error) {
       const wasCut = isErrorCode(error, 'CHANNEL_BROKEN') && channel.bytesSent > UNDER_WAY_BYTES
-      if (error !== GIVEN_UP && !wasCut) reputation.wasted(channel.peer, Math.min(WANT_MS, clock.now() - begun))
+      if (error !== GIVEN_UP && !wasCut && !isInvited)
+        reputation.wasted(channel.peer, Math.min(WANT_MS, clock.now() - begun))
       throw error
     }
   }

@@ -83,6 +83,8 @@ const manifest = z.object({
   counts: z.record(z.string().max(128), z.int().min(0)).optional(),
   /** Where the sites share a model: the version that these values are. */
   version: logCounts.optional(),
+  /** Under all-reduce: the `Claim.checksum` of these values; null if a step was under way during the copy. */
+  checksum: z.int().min(0).nullish(),
   shards: z.array(z.object({ name: shardName, length: z.int().min(0), sha256 })).max(MAX_SHARDS),
 })
 const want = z.object({

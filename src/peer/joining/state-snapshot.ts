@@ -24,7 +24,7 @@ export interface SnapshotComponents {
   clock: Clock
   /** Is sent in place of the parameters. */
   shared?: SharedModel | undefined
-  progress(): Pick<Manifest, 'tokens' | 'counts'> & { step?: number }
+  progress(): Pick<Manifest, 'tokens' | 'counts' | 'checksum'> & { step?: number }
 }
 
 /** Milliseconds for which new joiners get the same copy: several that come together share it. */
@@ -123,13 +123,25 @@ export class SharedSnapshot {
 
   async #fill(values: LongVector, snapshot: number): Promise<StateSnapshot> {
     const { layout, clock, progress, shared } = this.#components
+    const before = progress().checksum
     const version = await shared?.lend(values)
     const step = version ? (progress().step ?? 0) : await this.#copy(values)
-    const { tokens, counts } = progress()
+    const { tokens, counts, checksum: after } = progress()
+    const checksum = after === before ? after : null
     const shards = await describeShards({ values, layout, clock })
     return {
       values,
-      manifest: shards && { type: 'manifest', compares: true, snapshot, step, tokens, counts, version, shards },
+      manifest: shards && {
+        type: 'manifest',
+        compares: true,
+        snapshot,
+        step,
+        tokens,
+        counts,
+        version,
+        checksum,
+        shards,
+      },
     }
   }
 

@@ -1,5 +1,5 @@
 import { existsSync, globSync } from 'node:fs'
-import { basename, dirname, resolve } from 'node:path'
+import { dirname, resolve } from 'node:path'
 import { MurmurError } from '../../core/errors.ts'
 import { hubHint, locateModel } from '../../pretrained/locate-model.ts'
 import type { FetchInit } from '../../pretrained/model-progress.ts'
@@ -13,7 +13,7 @@ import { readSources } from './model-sources.ts'
  */
 export async function findModel(model: string, init: FetchInit): Promise<string> {
   const { path } = await locateModel(model, init)
-  const hint = existsSync(path) ? '' : hubHint(path)
+  const hint = existsSync(path) ? '' : roundHint(path) || hubHint(path)
   // Beside other runs, the checkpoint reader has the better message: it lists them.
   if (hint && globSync('*/checkpoints', { cwd: dirname(path) }).length === 0) {
     const message = `Could not open ${path}: no such file or folder (ENOENT)${hint}`
@@ -22,6 +22,9 @@ export async function findModel(model: string, init: FetchInit): Promise<string>
   await restoreBase(runDirectoryOf(resolve(path)), init)
   return path
 }
+
+const roundHint = (path: string): string =>
+  /^rounds\/\d/.test(path) ? `; an earlier round lies in its run directory: write <run>/${path}` : ''
 
 async function restoreBase(directory: string, init: FetchInit): Promise<void> {
   const { base } = await readSources(directory)
@@ -35,8 +38,8 @@ async function restoreBase(directory: string, init: FetchInit): Promise<void> {
   })
 }
 
-/** @param path a run directory, its folder of checkpoints, or one of them */
+/** @param path a run directory, one of its folders of checkpoints, such as best/, or a checkpoint */
 function runDirectoryOf(path: string): string {
-  const checkpoints = [path, dirname(path)].find(folder => basename(folder) === 'checkpoints')
-  return checkpoints === undefined ? path : dirname(checkpoints)
+  if (path.endsWith('.safetensors')) return dirname(dirname(path))
+  return globSync('checkpoint-*.safetensors', { cwd: path }).length > 0 ? dirname(path) : path
 }

@@ -26,11 +26,11 @@ export async function identifyModels(
   signal: AbortSignal,
   init: Omit<FetchInit, 'signal'> = {},
 ): Promise<RunSpecification> {
-  const { base, teacher, stages } = specification
+  const { base, teacher } = specification
   const identify = (model: ModelFile) => keepModel(model, cache, { ...init, directory, signal })
   return {
     ...specification,
-    ...(base && { base: await withIndex({ ...base, ...(await identify(base)) }, stages, cache, signal) }),
+    ...(base && { base: await withIndex({ ...base, ...(await identify(base)) }, specification, cache, signal) }),
     ...(teacher && { teacher: { ...teacher, ...(await identify(teacher)) } }),
   }
 }

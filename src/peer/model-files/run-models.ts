@@ -48,7 +48,7 @@ export async function openRunModels(
   if (named.length === 0) return undefined
   const { transport, paths, part, clock = systemClock, cache = new ModelCache() } = components
   const shared = new Map<string, ServedFile | 'soon'>(named.map(({ file }) => [file.sha256, 'soon']))
-  const { base, stages } = specification
+  const { base, stages, stageBlocks } = specification
   const { index }: Partial<BaseFile> = base ?? {}
   // Until the founder has cut its file, it cannot tell which hashes are shards of it.
   let isCutting = index !== undefined && (await allowsCopies(paths, base!.sha256))
@@ -74,7 +74,7 @@ export async function openRunModels(
     const whole = await cache.find(file, signal)
     if (whole && isCutting) for (const served of await servedShards(whole, signal)) shared.set(...served)
     isCutting = false
-    return whole ?? (await obtainStage(supply, { ...file, index }, { stage: part, stages }))
+    return whole ?? (await obtainStage(supply, { ...file, index }, { stage: part, stages, stageBlocks }))
   })
 }
 

@@ -1,5 +1,5 @@
 import { baseStages } from '../../compute/models/stages.ts'
-import { requireCombinable } from '../../core/combinations/conflicts.ts'
+import { MurmurError } from '../../core/errors.ts'
 import { sha256Of } from '../../core/sha256.ts'
 import { indexGguf, readIndex, shardPath } from '../../pretrained/gguf/gguf-file.ts'
 import { type GgufShard, HEADER_SHARD, shardBytes, shardIn, shardOfPart } from '../../pretrained/gguf/gguf-shards.ts'
@@ -8,6 +8,7 @@ import { invalidModel } from '../../pretrained/invalid-model.ts'
 import { createDescribed } from '../../pretrained/load-model.ts'
 import type { OnProgress } from '../joining/fetch-progress.ts'
 import type { BaseFile, ModelFile } from '../specification/model-file-settings.ts'
+import type { RunSpecification } from '../specification/schema.ts'
 import { keptModel } from './kept-model.ts'
 import type { FileContent, ModelCache } from './model-cache.ts'
 import type { ServedFile } from './serve-models.ts'
@@ -19,13 +20,13 @@ import { servedFile } from './served-file.ts'
 /** Fills in the index of a base that this machine has whole. @throws MurmurError see `baseStages` */
 export async function withIndex(
   { index: _, ...base }: BaseFile,
-  stages: number | undefined,
+  { stages, stageBlocks }: Pick<RunSpecification, 'stages' | 'stageBlocks'>,
   cache: ModelCache,
   signal: AbortSignal,
 ): Promise<BaseFile> {
   if (stages === undefined) return base
   const path = await keptModel(base, cache)
-  await stageShards(path, stages)
+  await stageShards(path, stages, stageBlocks)
   const { content } = await indexGguf(path, signal)
   return { ...base, index: { sha256: sha256Of(content), bytes: content.length } }
 }
@@ -61,7 +62,7 @@ export interface ShardSupply {
 export async function obtainStage(
   { cache, obtain, offer, progress }: ShardSupply,
   base: Required<BaseFile>,
-  { stage, stages }: { stage: number; stages: number },
+  { stage, stages, stageBlocks }: { stage: number; stages: number; stageBlocks?: readonly number[] | undefined },
 ): Promise<string> {
   const path = await obtain({ ...base.index, file: `${base.file} (index)` }, cache.indexes)
   const shards = await readIndex(path)
@@ -84,15 +85,19 @@ export async function obtainStage(
     }
   }
   await take([HEADER_SHARD])
-  await take((await stageShards(path, stages))[stage]!)
+  await take((await stageShards(path, stages, stageBlocks))[stage]!)
   return path
 }
 
 const bytesOf = (shards: readonly GgufShard[]): number => shards.reduce((sum, shard) => sum + shardBytes(shard), 0)
 
-async function stageShards(path: string, stages: number): Promise<string[][]> {
+async function stageShards(path: string, stages: number, blocks?: readonly number[]): Promise<string[][]> {
   const described = await describeGguf(path)
-  requireCombinable({ stages: true, pytorch: described.outlined !== undefined })
+  if (described.outlined) {
+    const name = JSON.stringify(described.outlined.model.config.model_type)
+    const message = `The architecture ${name} cannot be split: leave out \`stages\`, or choose a base of a built-in family (docs/models.md)`
+    throw new MurmurError({ code: 'USAGE', message })
+  }
   const { model } = await createDescribed(described)
-  return baseStages(model, stages).map(parts => parts.map(({ name }) => shardOfPart(name)))
+  return baseStages(model, stages, blocks).map(parts => parts.map(({ name }) => shardOfPart(name)))
 }

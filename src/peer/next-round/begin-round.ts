@@ -1,11 +1,14 @@
+import { join, relative, resolve, sep } from 'node:path'
 import type { PrivacyOptions } from '../../compute/privacy/privacy-settings.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { latestPaged, listCheckpoints, writeCheckpoint } from '../checkpoint/checkpoint.ts'
+import { latestPaged, writeCheckpoint } from '../checkpoint/checkpoint.ts'
 import type { PagedCheckpoint } from '../checkpoint/checkpoint-file.ts'
+import { currentRound, type KeptRound, readRound } from '../checkpoint/kept-rounds.ts'
 import {
   changesOf,
   inheritSite,
   lineageAfter,
+  newAttempt,
   type PlacedRun,
   requireContinuable,
   runsFrom,
@@ -13,7 +16,7 @@ import {
   swarmTokens,
 } from '../checkpoint/place-run.ts'
 import { openPrivacy } from '../checkpoint/privacy-file.ts'
-import { openRunDirectory, type RunPaths, runPaths } from '../checkpoint/run-directory.ts'
+import { openRunDirectory, ROUNDS, type RunPaths, runPaths } from '../checkpoint/run-directory.ts'
 import { inheritRevocations } from '../joining/run-key.ts'
 import { type DataChange, dataChange } from '../own-data/data-fingerprint.ts'
 import { type DataRecord, readDataRecord, writeDataRecord } from '../own-data/data-record.ts'
@@ -21,15 +24,29 @@ import { runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { replaceRun } from './replace-run.ts'
 
-interface RoundInit extends Pick<DataRecord, 'data' | 'fingerprint'> {
+/** How a founder asks for a round, beside its number. */
+export interface RoundRequest {
+  /** Resumes an unfinished round, or else begins the next one and announces it to the enrolled sites. @default false */
+  nextRound?: boolean | undefined
+  /** The round's result counts only once it is adopted. @default false */
+  trial?: boolean | undefined
+}
+
+interface RoundInit extends Pick<DataRecord, 'data' | 'fingerprint'>, RoundRequest {
   /** Whether no earlier run names these files. It decides where their contents cannot be compared. */
   hasOtherPaths: boolean
   privacy?: PrivacyOptions | undefined
+  /** See `newAttempt`. */
+  isUnique: boolean
+  /** The folder of a kept round to start from. @default the directory's current model */
+  from?: string | undefined
+  /** What the enrolled sites last heard, perhaps from another holder of the key. */
+  announced?: { round: number; run: string; removed: readonly string[] } | undefined
 }
 
 /**
  * Begins the next round in a founder's directory, if its data is new or `round` asks for it. A round is a run of its own, from step 0,
- * whose first parameters are the last run's.
+ * whose first parameters are an earlier run's.
  * @returns undefined if this start belongs to the present round
  * @throws MurmurError `RUN_MISMATCH`, `CHECKPOINT_INVALID`, `STORAGE_FAILED`, `USAGE`
  */
@@ -40,38 +57,106 @@ export async function beginRound(
 ): Promise<PlacedRun | undefined> {
   const paths = runPaths(path)
   const { runs } = await runsFrom(paths.root)
-  const last = runs.at(-1)
-  const isTrained = last && (await listCheckpoints(runPaths(last.directory).checkpoints)).length > 0
-  const present = isTrained ? (last.specification.round ?? 1) : 0
-  requireRound(path, present, asked.round ?? (isTrained ? undefined : last?.specification.round))
-  if (!isTrained) return undefined
+  const last = runs.length > 0 ? await readRound(runs.at(-1)!.directory) : undefined
+  const current = last && (await currentRound(last.directory))
+  if (!last || !(last.checkpoint || current)) {
+    if (init.trial || (init.announced?.round ?? 1) > 1) throw noModel(path)
+    requireRound(path, 0, asked.round ?? last?.specification.round)
+    return undefined
+  }
+  const start = await startOf(last, current, init)
+  const isNew = init.nextRound ? !resumes(last, asked, start, init) : await isAskedFor(path, runs, last, asked, init)
+  if (!isNew && init.trial && !last.specification.origin?.trial)
+    throw new MurmurError({ code: 'USAGE', message: '--trial needs a round of its own: add --round next' })
+  if (!isNew && !last.checkpoint) requireRound(path, 0, last.specification.round)
+  if (!isNew) return undefined
+
+  await using locks = new AsyncDisposableStack()
+  for (const each of new Set([paths.root, last.directory])) locks.adopt(await openRunDirectory(each), it => it.close())
+  const source = runPaths(last.directory)
+  const { state } = (await latestPaged(runPaths(start.directory).checkpoints, { runId: start.run }))!
+  const changes = changesOf(start.specification, asked)
+  requireContinuable(start, changes)
+  await openPrivacy(source, init.privacy)
+  const round = 1 + Math.max(last.round, init.announced?.round ?? 0)
+  const origin = {
+    ...(init.isUnique && { attempt: newAttempt() }),
+    ...(start.model && { model: start.model }),
+    ...(init.trial && { trial: true }),
+  }
+  // Peers that share a key may have ended the last round with different models, and must still agree on this one's id.
+  const isNamed = init.isUnique || init.trial || start.directory !== last.directory
+  const specification = { ...asked, ...lineageAfter(last.specification, round), ...(isNamed && { origin }) }
+  const archive = await replaceRun(paths, specification, async next => {
+    await inheritSite({ paths: source, state }, next)
+    await inheritRevocations([paths, source], next, runId(specification), init.announced?.removed)
+    await writeCheckpoint(next.checkpoints, stateFor(state, start.specification, specification), { keep: 1 })
+  })
+  const earlier = source.root === paths.root ? archive : source.root
+  const from = start.directory === last.directory ? undefined : start.round
+  return {
+    directory: path,
+    specification,
+    continues: { run: last.run, step: state.step, changes, round, from, earlier },
+  }
+}
+
+/** A round by its number goes on from an unfinished one, as a user who has interrupted that expects. A timer must not. */
+async function startOf(last: KeptRound, current: KeptRound | undefined, init: RoundInit): Promise<KeptRound> {
+  if (init.from === undefined) {
+    const goesOn = !init.nextRound && last.checkpoint && !last.model && !last.specification.origin?.trial
+    return goesOn ? last : (current ?? last)
+  }
+  const named = await readRound(init.from)
+  if (named?.checkpoint) return named
+  throw new MurmurError({ code: 'USAGE', message: `${init.from} holds no model to begin a round with` })
+}
+
+function resumes(last: KeptRound, asked: RunSpecification, start: KeptRound, init: RoundInit): boolean {
+  const { origin } = last.specification
+  const isReplaced = init.announced && init.announced.round >= last.round && init.announced.run !== last.run
+  return (
+    last.checkpoint !== undefined &&
+    !last.model &&
+    !isReplaced &&
+    changesOf(last.specification, asked).length === 0 &&
+    Boolean(origin?.trial) === Boolean(init.trial) &&
+    (start === last || start.model === (origin?.model ?? start.model))
+  )
+}
+
+/** Whether the round's number or new data asks for another round. */
+async function isAskedFor(
+  path: string,
+  runs: readonly PlacedRun[],
+  last: KeptRound,
+  asked: RunSpecification,
+  init: RoundInit,
+): Promise<boolean> {
+  const present = last.round
+  requireRound(path, present, asked.round)
   const same = runs.findLast(({ specification }) => changesOf(specification, asked).length === 0)
   const change = await changeSince(same ?? last, init)
   if (asked.round === present && change && !same) {
     const message = `Round ${present} in ${path} began on other data: pass --round ${present + 1} to train on this data`
     throw new MurmurError({ code: 'RUN_MISMATCH', message, details: { path, round: present } })
   }
-  if (asked.round === undefined ? !change : asked.round === present) return undefined
-
-  await using locks = new AsyncDisposableStack()
-  for (const each of new Set([paths.root, last.directory])) locks.adopt(await openRunDirectory(each), it => it.close())
-  const source = runPaths(last.directory)
-  const run = runId(last.specification)
-  const { state } = (await latestPaged(source.checkpoints, { runId: run }))!
+  if (asked.round !== undefined) return asked.round !== present
+  if (change !== 'edited' || same !== runs.at(-1)) return Boolean(change)
   // Other sites may still be training: correcting a line must not leave them behind.
-  if (asked.round === undefined && change === 'edited' && same === last && !isFinished(state, same.specification))
-    return undefined
-  const changes = changesOf(last.specification, asked)
-  requireContinuable(last, changes)
-  await openPrivacy(source, init.privacy)
-  const specification = { ...asked, ...lineageAfter(last.specification, present + 1) }
-  const archive = await replaceRun(paths, specification, async next => {
-    await inheritSite({ paths: source, state }, next)
-    await inheritRevocations([paths, source], next, runId(specification))
-    await writeCheckpoint(next.checkpoints, stateFor(state, last.specification, specification), { keep: 1 })
-  })
-  const earlier = source.root === paths.root ? archive : source.root
-  return { directory: path, specification, continues: { run, step: state.step, changes, round: present + 1, earlier } }
+  const found = await latestPaged(runPaths(last.directory).checkpoints, { runId: last.run })
+  return !found || isFinished(found.state, last.specification)
+}
+
+function noModel(path: string): MurmurError {
+  const message = `${path} holds no finished round to start from: train one, or take part in one with \`murmur join\``
+  return new MurmurError({ code: 'RUN_MISMATCH', message, details: { path } })
+}
+
+/** @returns the folder of the kept round that a path lies in, if it does */
+export function keptRoundAt(root: string, path: string): string | undefined {
+  const [first, name] = relative(resolve(root), resolve(path)).split(sep)
+  return first === ROUNDS && name ? join(resolve(root), ROUNDS, name) : undefined
 }
 
 async function changeSince({ directory, specification }: PlacedRun, init: RoundInit): Promise<DataChange> {
@@ -85,7 +170,7 @@ function requireRound(path: string, present: number, asked: number | undefined):
   const message =
     present === 0
       ? `${path} holds no model to begin round ${asked} with: pass the --directory of the earlier round, or use \`murmur join\``
-      : `${path} holds round ${present}, so --round must be ${present} to resume it or ${present + 1} to begin the next, got ${asked}`
+      : `${path} holds round ${present}, so --round must be ${present} to resume it or ${present + 1} to begin the next, got ${asked}. A site that has missed a round uses \`murmur join\``
   throw new MurmurError({ code: 'RUN_MISMATCH', message, details: { path, round: asked } })
 }
 
@@ -105,6 +190,8 @@ export async function recordData(
   // Data that nothing has trained on is still new at the next start.
   if (!isOver)
     await writeDataRecord(paths.root, { ...files, run, fingerprint: files.fingerprint ?? before?.fingerprint })
+  else if (files.reading?.redaction)
+    await writeDataRecord(paths.root, { ...before, reading: { ...before.reading, redaction: files.reading.redaction } })
   if (!found || found.state.step === 0) return undefined
   const effect = isOver
     ? 'this round has finished and does not train on it'

@@ -3,8 +3,11 @@ import { join } from 'node:path'
 import * as z from 'zod'
 import { parseStored } from '../../core/stored-formats.ts'
 import { type NamedSite, type Telemetry, warn } from '../../core/telemetry.ts'
+import type { WarningReason } from '../../core/warnings.ts'
+import { excludedBy } from '../../network/access/revocations.ts'
 import type { PagedCheckpoint } from '../checkpoint/checkpoint-file.ts'
 import type { RunPaths } from '../checkpoint/run-directory.ts'
+import { readRevocations } from '../joining/run-key.ts'
 import type { SavedProgress } from '../progress/saved-progress.ts'
 import { namesText } from '../records/result-text.ts'
 
@@ -19,7 +22,11 @@ export async function readEarlierSites(paths: RunPaths): Promise<NamedSite[]> {
 }
 
 /** Tells the next run which other sites the model has learned from, in any round. */
-export async function inheritSites(from: RunPaths, { progress }: PagedCheckpoint, to: RunPaths): Promise<void> {
+export async function inheritSites(
+  from: RunPaths,
+  { progress }: Pick<PagedCheckpoint, 'progress'>,
+  to: RunPaths,
+): Promise<void> {
   const all = [...(await readEarlierSites(from)), ...(progress?.sites ?? [])]
   const sites = new Map(all.map(({ peer, name }) => [peer, { peer, name: name || peer.slice(-6) }]))
   for (const { peer, gone } of progress?.sites ?? []) if (gone) sites.delete(peer)
@@ -34,7 +41,8 @@ export async function warnOfAbsentSites(
 ): Promise<Telemetry> {
   const absent = new Map((await readEarlierSites(paths)).map(site => [site.peer, site]))
   for (const { peer } of saved?.sites ?? []) absent.delete(peer)
-  const say = (reason: string, advice: string): void => {
+  for (const peer of excludedBy(await readRevocations(paths))) absent.delete(peer)
+  const say = (reason: WarningReason, advice: string): void => {
     const message = `The model may forget the data of earlier sites that are absent: ${namesText([...absent.values()])}`
     if (absent.size > 0) warn(telemetry, reason, `${message}. ${advice}`)
   }

@@ -3,6 +3,8 @@ import { readdir } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import type { PrivacyOptions } from '../../compute/privacy/privacy-settings.ts'
 import { latestPaged, writeCheckpoint } from '../checkpoint/checkpoint.ts'
+import type { PagedCheckpoint } from '../checkpoint/checkpoint-file.ts'
+import { currentRound, type KeptRound, keptRounds, readRound } from '../checkpoint/kept-rounds.ts'
 import { type Continuation, changesOf, requireContinuable, stateFor } from '../checkpoint/place-run.ts'
 import { openPrivacy } from '../checkpoint/privacy-file.ts'
 import { type RunPaths, readRunSpecification, runPaths } from '../checkpoint/run-directory.ts'
@@ -11,37 +13,67 @@ import { runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { inheritSites } from './earlier-sites.ts'
 import { replaceRun } from './replace-run.ts'
+import { keyText, readTerms, requireTerms } from './terms.ts'
 
 /** The ids of the runs that led to this one, the latest first. */
 const lineageOf = ({ parent, ancestors = [] }: RunSpecification): string[] => (parent ? [parent, ...ancestors] : [])
 
+interface FollowInit {
+  privacy: PrivacyOptions | undefined
+  /** The public key in the site's ticket. */
+  key: Uint8Array | undefined
+  isEnrolled: boolean
+}
+
 /**
- * Takes a joiner's locked directory from its run to one that continues it, in a later round or with other settings.
+ * Takes a joiner's locked directory from its run to one that continues it, in a later round or with other settings, if the site's terms
+ * allow that.
  * @returns undefined if it holds no such run
- * @throws MurmurError `RUN_MISMATCH`, `CHECKPOINT_INVALID`, `STORAGE_FAILED`, `USAGE`
+ * @throws MurmurError `TERMS_REFUSED`, `RUN_MISMATCH`, `CHECKPOINT_INVALID`, `STORAGE_FAILED`, `USAGE`
  */
 export async function followRun(
   paths: RunPaths,
   next: RunSpecification,
-  privacy: PrivacyOptions | undefined,
+  { privacy, key, isEnrolled }: FollowInit,
 ): Promise<Continuation | undefined> {
-  const before = await readRunSpecification(paths)
-  if (!before || !lineageOf(next).includes(runId(before))) return undefined
-  const run = runId(before)
+  const present = await readRound(paths.root)
+  const isTrained = present?.checkpoint !== undefined
+  const isSame = present?.run === runId(next)
+  // A founder that restored a backup does not know the rounds since, but it has the same key.
+  const hasSameKey = key !== undefined && (await readTerms(paths.root)).accepted?.key === keyText(key)
+  const follows = present && !isSame && (lineageOf(next).includes(present.run) || (hasSameKey && next.parent))
+  if (isTrained && !isSame && !follows) return undefined // `claim` refuses it
+  await requireTerms(paths.root, { specification: next, key: keyText(key) }, { isEnrolled, isTrained })
+  if (!follows || !(isTrained || (await currentRound(paths.root)))) return undefined
+  const { run, specification: before } = present
   const { state } = (await latestPaged(paths.checkpoints, { runId: run })) ?? {}
-  if (!state) return undefined
   const changes = changesOf(before, next)
   requireContinuable({ directory: paths.root, specification: before }, changes)
   await openPrivacy(paths, privacy)
-  const round = next.round === before.round ? undefined : next.round
-  const { stages, slices, experts } = runFeatures(next)
-  // All begin a round with the founder's model, since this site may have missed the last one's end. But a part may exist only here.
-  const keepsState = next.parent === run && (round === undefined || stages || slices || experts)
+  const round = next.round === before.round && lineageOf(next).includes(run) ? undefined : next.round
+  const start = (await keptRounds(paths.root)).findLast(({ model }) => model && model === next.origin?.model)
+  const from = start && start.round + 1 !== next.round ? start.round : undefined
+  const kept = await stateToKeep(paths, present, next)
   const earlier = await replaceRun(paths, next, async draft => {
-    await inheritSites(paths, state, draft)
-    if (keepsState) await writeCheckpoint(draft.checkpoints, stateFor(state, before, next), { keep: 1 })
+    await inheritSites(paths, state ?? {}, draft)
+    if (kept) await writeCheckpoint(draft.checkpoints, kept, { keep: 1 })
   })
-  return { run, step: state.step, changes, round, earlier }
+  return { run, step: state?.step ?? 0, changes, round, from, earlier }
+}
+
+/** All begin a round with the founder's model, since this site may have missed the last one's end. But a part may exist only here. */
+async function stateToKeep(
+  { root }: RunPaths,
+  present: KeptRound,
+  next: RunSpecification,
+): Promise<PagedCheckpoint | undefined> {
+  const { stages, slices, experts } = runFeatures(next)
+  const isExtended = next.parent === present.run && next.round === present.specification.round
+  if (!(isExtended || stages || slices || experts)) return undefined
+  const start = next.origin?.model
+  const source = (await keptRounds(root)).findLast(({ model, run }) => (start ? model === start : run === next.parent))
+  const found = source && (await latestPaged(runPaths(source.directory).checkpoints, { runId: source.run }))
+  return found && stateFor(found.state, source.specification, next)
 }
 
 /**

@@ -3,6 +3,7 @@ import { copyFile, readdir, rm, rmdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { renameFile } from '../../core/rename-file.ts'
 import { makeDirectory, storageError, syncDirectory } from '../../core/storage.ts'
+import { currentRound, writeAdopted } from '../checkpoint/kept-rounds.ts'
 import { openRunDirectory, ROUNDS, type RunPaths, readRunSpecification, runPaths } from '../checkpoint/run-directory.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { storedYaml } from '../specification/stored-yaml.ts'
@@ -11,6 +12,7 @@ import { storedYaml } from '../specification/stored-yaml.ts'
 const MOVED = [
   'checkpoints',
   'parts',
+  'copies',
   'outer',
   'best',
   'rollback',
@@ -23,7 +25,7 @@ const MOVED = [
 
 /** What both the earlier run and the next one need. */
 const COPIED =
-  /^(run\.yaml|router\.bin|local\.pt|models\.txt|(tokenizer|model-sources|own-data|privacy|tensors-[0-9a-f]+)\.json)$/
+  /^(run\.yaml|router\.bin|(local|state)(-\d+-of-\d+)?\.pt|models\.txt|(tokenizer|model-sources|own-data|personal-details|privacy|tensors-[0-9a-f]+)\.json)$/
 
 /** Holds the next run's first files. Once it exists the change is decided, and a start after a crash completes it. */
 const PENDING = '.next-run'
@@ -43,10 +45,11 @@ export async function replaceRun(
   const draft = runPaths(join(root, `${PENDING}.tmp`))
   try {
     await rm(draft.root, { recursive: true, force: true })
-    await makeDirectory(join(draft.root, EARLIER))
+    await copySiteFiles(root, join(draft.root, EARLIER))
     await makeDirectory(draft.checkpoints)
-    for (const name of await readdir(root))
-      if (COPIED.test(name)) await copyFile(join(root, name), join(draft.root, EARLIER, name))
+    // Round numbers do not say which model is the latest once a founder has restored a backup.
+    const current = await currentRound(root)
+    if (current) await writeAdopted(draft.root, { model: current.model, round: (next.round ?? 1) - 1 })
     await prepare(draft)
     await writeFile(draft.specification, storedYaml(next), { flush: true })
     await renameFile(draft.root, join(root, PENDING))
@@ -57,6 +60,23 @@ export async function replaceRun(
   } catch (error) {
     throw storageError('begin the next round in', root, error)
   }
+}
+
+/** Gives the folder of a round what it needs to be opened like any run. */
+export async function copySiteFiles(root: string, folder: string): Promise<void> {
+  await makeDirectory(folder)
+  for (const name of await readdir(root)) if (COPIED.test(name)) await copyFile(join(root, name), join(folder, name))
+}
+
+/** Moves a run to its place below `rounds/`. @returns that */
+export async function archiveRound(root: string, folder: string): Promise<string> {
+  const round = (await readRunSpecification(runPaths(folder)))?.round ?? 1
+  await makeDirectory(join(root, ROUNDS))
+  // A joiner has several runs of one round if the founder changed its settings.
+  let archive = join(root, ROUNDS, `${round}`)
+  for (let number = 2; existsSync(archive); number++) archive = join(root, ROUNDS, `${round}-${number}`)
+  await renameFile(folder, archive)
+  return archive
 }
 
 /** Completes a `replaceRun` that was cut short. @throws MurmurError `STORAGE_FAILED` */
@@ -78,13 +98,7 @@ async function archiveEarlier(root: string): Promise<string> {
   for (const name of MOVED)
     if (existsSync(join(root, name)) && !existsSync(join(earlier, name)))
       await renameFile(join(root, name), join(earlier, name))
-  const round = (await readRunSpecification(runPaths(earlier)))?.round ?? 1
-  await makeDirectory(join(root, ROUNDS))
-  // A joiner has several runs of one round if the founder changed its settings.
-  let archive = join(root, ROUNDS, `${round}`)
-  for (let number = 2; existsSync(archive); number++) archive = join(root, ROUNDS, `${round}-${number}`)
-  await renameFile(earlier, archive)
-  return archive
+  return await archiveRound(root, earlier)
 }
 
 async function installNext(root: string): Promise<void> {

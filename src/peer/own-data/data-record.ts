@@ -3,6 +3,7 @@ import { readFile, writeFile } from 'node:fs/promises'
 import { join, relative, resolve } from 'node:path'
 import * as z from 'zod'
 import { readSettings } from '../../compute/data/files/read-settings.ts'
+import type { Redaction } from '../../compute/data/personal/redaction.ts'
 import { shippedText } from '../../compute/data/shipped-text.ts'
 import { expandHome } from '../../core/expand-home.ts'
 import { replaceFile } from '../../core/replace-file.ts'
@@ -14,6 +15,10 @@ const FILE = 'own-data.json'
 
 const READER_OF_VERSION: Readonly<Record<number, number>> = { 1: 3, 2: 4 }
 
+/** An earlier release must refuse a record with a redaction, which it would ignore. It can go on reading the others. */
+const VERSION_WITHOUT_REDACTION = 3
+
+const redactionSchema = z.object({ replace: z.boolean(), names: z.string().optional(), rules: z.string().optional() })
 const paths = z.array(z.string()).optional()
 const recordSchema = z.object({
   run: z.string(),
@@ -22,7 +27,10 @@ const recordSchema = z.object({
   data: paths,
   validation: paths,
   model: z.string().optional(),
-  reading: z.object(readSettings).omit({ trainLabels: true }).optional(),
+  reading: z
+    .object({ ...readSettings, redaction: redactionSchema.optional() })
+    .omit({ trainLabels: true })
+    .optional(),
   fingerprint: z.object({ content: z.string(), stamp: z.string() }).optional(),
 })
 
@@ -38,7 +46,8 @@ export interface DataRecord extends SiteData {
 /** @throws MurmurError `STORAGE_FAILED` */
 export async function writeDataRecord(directory: string, record: DataRecord): Promise<void> {
   const path = join(directory, FILE)
-  const stored = { version: FORMAT_VERSIONS['own-data'], directory, ...mapPaths(record, absolutePath) }
+  const version = record.reading?.redaction ? FORMAT_VERSIONS['own-data'] : VERSION_WITHOUT_REDACTION
+  const stored = { version, directory, ...mapPaths(record, absolutePath) }
   await replaceFile(path, temporary => writeFile(temporary, `${JSON.stringify(stored, null, 2)}\n`)).catch(error => {
     throw storageError('write', path, error)
   })
@@ -52,10 +61,19 @@ export async function readDataRecord(
   directory: string,
   run: string,
 ): Promise<(DataRecord & { hasMoved: boolean }) | undefined> {
+  const record = await readRecord(directory)
+  return record?.run === run ? record : undefined
+}
+
+/** Unlike its files, a site's choice holds for every later run in the directory. @throws MurmurError `FORMAT_TOO_NEW` */
+export const readRedaction = async (directory: string): Promise<Redaction | undefined> =>
+  (await readRecord(directory))?.reading?.redaction
+
+async function readRecord(directory: string): Promise<(DataRecord & { hasMoved: boolean }) | undefined> {
   const path = join(directory, FILE)
   const text = await readFile(path, 'utf8').catch(() => '')
   const { data: record } = recordSchema.safeParse(parseStored('own-data', path, text))
-  if (record?.run !== run) return undefined
+  if (!record) return undefined
   // A project folder may have moved, with its runs and data in it.
   const found = mapPaths(record, file => {
     const moved = resolve(directory, relative(record.directory, file))
@@ -71,13 +89,19 @@ export const absolutePath = (path: string): string => (path === shippedText ? pa
 
 function mapPaths(record: DataRecord, map: (path: string) => string): DataRecord {
   const { run, named, data, validation, model, reading, fingerprint } = record
+  const chosen = reading?.redaction
+  const redaction = chosen && {
+    ...chosen,
+    names: chosen.names && map(chosen.names),
+    rules: chosen.rules && map(chosen.rules),
+  }
   return {
     run,
     named,
     data: data?.map(map),
     validation: validation?.map(map),
     model: model && map(model),
-    reading,
+    reading: redaction ? { ...reading, redaction } : reading,
     fingerprint,
   }
 }

@@ -7,7 +7,7 @@ import { runPaths } from '../checkpoint/run-directory.ts'
 import { bringsOwnData, dataFiles } from '../specification/data-files.ts'
 import { runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
-import { absolutePath, type DataRecord, readDataRecord } from './data-record.ts'
+import { absolutePath, type DataRecord, readDataRecord, readRedaction } from './data-record.ts'
 import type { RunHistory } from './shared-specification.ts'
 import { type SiteData, withLabelDefault, withRemembered } from './site-data.ts'
 import { siteData } from './stored-data.ts'
@@ -35,8 +35,12 @@ interface EarlierRun {
  */
 export async function founderData(given: RunSpecification, init: FounderInit): Promise<FounderData> {
   const written = bringsOwnData(given) ? undefined : dataFiles(given)
-  const asked = withRemembered(init, { data: written?.length ? written : undefined })
   const earlier = await earlierRuns(init.directory)
+  const redaction = earlier.at(-1)?.record?.reading?.redaction ?? (await readRedaction(init.directory))
+  const asked = withRemembered(init, {
+    data: written?.length ? written : undefined,
+    reading: redaction && { redaction },
+  })
   const same = earlier.findLast(run => hasSameData(run, given, asked.data))
   const origin = same ?? (init.isStored ? { directory: init.directory, specification: given } : undefined)
   const own = origin ? await siteData(origin.directory, origin.specification, asked) : withLabelDefault(given, asked)

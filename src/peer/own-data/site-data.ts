@@ -1,6 +1,7 @@
 import type { ReadSettings } from '../../compute/data/files/data-file.ts'
 import { mergeFields } from '../../compute/data/files/record-schema.ts'
 import { placeholderContent } from '../../compute/data/own-placeholder.ts'
+import type { Redaction } from '../../compute/data/personal/redaction.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 
 /** The files that a site's own user named for a run. Other members learn none of this. */
@@ -32,10 +33,17 @@ export function withLabelDefault({ base, data }: RunSpecification, own: SiteData
 /** What the user names now has priority. Validation files belong to the data that they were named with. */
 export function withRemembered(given: SiteData, remembered: SiteData): SiteData {
   const fields = mergeFields(remembered.reading?.fields, given.reading?.fields)
+  const redaction = mergeRedaction(given.reading?.redaction, remembered.reading?.redaction)
   return {
     data: given.data ?? remembered.data,
     validation: given.validation ?? (given.data ? undefined : remembered.validation),
     model: given.model ?? remembered.model,
-    reading: { ...remembered.reading, ...given.reading, ...(fields && { fields }) },
+    reading: { ...remembered.reading, ...given.reading, ...(fields && { fields }), ...(redaction && { redaction }) },
   }
+}
+
+/** A bare `--redact` must not drop the names of the last start. `--no-redact` does. */
+function mergeRedaction(given: Redaction | undefined, remembered: Redaction | undefined): Redaction | undefined {
+  if (!given?.replace || !remembered) return given ?? remembered
+  return { replace: true, names: given.names ?? remembered.names, rules: given.rules ?? remembered.rules }
 }

@@ -6,7 +6,7 @@ import { isInRunDirectory, mayBeReceived, runPaths } from '../checkpoint/run-dir
 import { bringsOwnData, dataFiles } from '../specification/data-files.ts'
 import { runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
-import { readDataRecord } from './data-record.ts'
+import { readDataRecord, readRedaction } from './data-record.ts'
 import { earlierReader } from './earlier-reader.ts'
 import { type SiteData, withLabelDefault, withRemembered } from './site-data.ts'
 
@@ -17,7 +17,11 @@ import { type SiteData, withLabelDefault, withRemembered } from './site-data.ts'
 export async function siteData(directory: string, specification: RunSpecification, given: SiteData): Promise<SiteData> {
   const record = await readDataRecord(directory, runId(specification))
   const reader = record ? undefined : await earlierReader(directory, specification, given.data)
-  return withLabelDefault(specification, withRemembered(given, record ?? { reading: { reader } }))
+  const redaction = await readRedaction(directory)
+  return withLabelDefault(
+    specification,
+    withRemembered(given, record ?? { reading: { reader, ...(redaction && { redaction }) } }),
+  )
 }
 
 /**

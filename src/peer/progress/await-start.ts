@@ -1,3 +1,4 @@
+import { MurmurError } from '../../core/errors.ts'
 import { SLOWEST_LINK } from '../../core/slowest-link.ts'
 import { warn } from '../../core/telemetry.ts'
 import type { RunSpecification } from '../specification/schema.ts'
@@ -18,7 +19,9 @@ const HELD_MS = { look: 100, most: 86_400_000 }
 /** See `PeerInit`. */
 interface StartInit {
   specification: RunSpecification
+  resumed?: { step: number; progress?: unknown } | undefined
   quorum?: number
+  minSites?: number | undefined
   introducer?: string | undefined
   waitTimeout?: number | undefined
 }
@@ -34,6 +37,7 @@ export async function awaitQuorum(
 ): Promise<void> {
   await awaitOwnQuorum(components, member, init, signal)
   if (init.introducer && member.progress.step === 0) await awaitOthersQuorum(components, member, init, signal)
+  await requireMinimum(components, member, init, signal)
   init.waiting.set(undefined)
   member.membership.update({ quorum: undefined })
 }
@@ -41,6 +45,23 @@ export async function awaitQuorum(
 /** With this one. A paused peer has come, and may not train for hours. */
 const countPresent = ({ membership }: SwarmMember): number =>
   1 + membership.peers().filter(({ state }) => state !== 'joining' && state !== 'serving').length
+
+/** Each site counts for itself, so that the joiners do not begin when the founder gives up. @throws MurmurError `TIMED_OUT` */
+async function requireMinimum(
+  { clock }: SwarmMemberComponents,
+  member: SwarmMember,
+  { minSites = 1, specification, isOver }: QuorumInit,
+  signal: AbortSignal,
+): Promise<void> {
+  const hasBegun = (): boolean => member.progress.step > 0 || member.membership.peers().some(({ step }) => step > 0)
+  // A joiner may not have heard all whom the founder has.
+  const end = clock.now() + 2000 * specification.heartbeat.timeout
+  while (countPresent(member) < minSites && !hasBegun() && !isOver()) {
+    const message = `Fewer than ${minSites} sites joined in time, so nothing was trained`
+    if (clock.now() >= end) throw new MurmurError({ code: 'TIMED_OUT', message, details: { minSites } })
+    await clock.sleep(HELD_MS.look, signal)
+  }
+}
 
 /** A joiner waits for as long as the founder does. Any member can claim to wait, so the run's first step ends this. */
 async function awaitOthersQuorum(
@@ -111,7 +132,9 @@ export async function awaitExperts(
   signal: AbortSignal,
 ): Promise<void> {
   const { membership, progress } = member
-  const begins = () => progress.step === 0 && membership.peers().every(({ step }) => step === 0)
+  // An extended run begins with the earlier one's step, but without its progress.
+  const first = init.resumed && !init.resumed.progress ? init.resumed.step : 0
+  const begins = () => progress.step === first && membership.peers().every(({ step }) => step <= first)
   const end = clock.now() + HOSTS_MS
   for (let said = ''; begins() && clock.now() < end; ) {
     const missing = member.experts?.orphans().join(', ') ?? ''

@@ -18,6 +18,7 @@ export function contributionOf(
   if (!trainsTogether(run)) return undefined
   return {
     weight: () => plan().weight,
+    share: () => plan().share,
     furthest: (run.time ?? run.tokens) === undefined ? FURTHEST.paced : FURTHEST.deadline,
     period: () => Math.max(EXCHANGES.steps, Math.floor(plan().stepsPerRun / EXCHANGES.least)),
     hasEqualSteps: run.steps !== undefined && run.sites?.weights === 'equal',

@@ -1,5 +1,6 @@
 import type { Clock } from '../../core/clock.ts'
 import { MurmurError } from '../../core/errors.ts'
+import { SLOWEST_LINK } from '../../core/slowest-link.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { Models } from '../recovery/models.ts'
 import type { SwarmMember } from '../swarm-member.ts'
@@ -10,6 +11,9 @@ import type { SitePlan } from './site-plan.ts'
 import type { WaitTimes } from './wait-times.ts'
 
 const HOLD_LOOK_MS = 100
+
+/** A parameter and its two moments. */
+const SNAPSHOT_BYTES = 12
 
 interface LockstepComponents {
   clock: Clock
@@ -27,11 +31,20 @@ export class Lockstep {
   /** Whether this site's last step was part of a round. */
   wasInRound = true
   readonly #c: LockstepComponents
-  /** Milliseconds for which all-reduce has held still for each site that is not level yet. */
-  #heldMs = new Map<PeerId, number>()
+  /** Milliseconds for which all-reduce has held still for each site that is not level yet, by that site's state. */
+  #heldMs = new Map<PeerId, Record<string, number>>()
 
   constructor(components: LockstepComponents) {
     this.#c = components
+  }
+
+  /**
+   * Longest wait for a site in this state to have the others' model. A transfer that stalls fails by itself, so the time of the slowest
+   * link only bounds a peer that claims to be joining.
+   */
+  patienceMs(state: string): number {
+    const { pacer, member } = this.#c
+    return pacer.awayMs + (state === 'joining' ? Math.ceil((SNAPSHOT_BYTES * member.layout.length) / SLOWEST_LINK) : 0)
   }
 
   /** Every all-reduce step needs all sites. @throws MurmurError `RUN_MISMATCH` */
@@ -49,6 +62,16 @@ export class Lockstep {
   async permit(since: number, signal: AbortSignal): Promise<void> {
     await this.#holdStill(since, signal)
     if (!this.wasInRound) await this.#keepPace(since, signal)
+  }
+
+  /** After the last step. The news that this site has finished would break that step's round for those that are still receiving it. */
+  async awaitLastRound(signal: AbortSignal): Promise<void> {
+    const { models, roster, pacer, clock } = this.#c
+    const isUnderWay = (): boolean =>
+      roster.followed().some(({ report }) => report?.progress?.steppingFrom === models.steppedFrom)
+    const end = clock.now() + pacer.awayMs
+    while (models.steppedFrom !== undefined && isUnderWay() && clock.now() < end && !signal.aborted)
+      await roster.changed.wait(HOLD_LOOK_MS, signal)
   }
 
   /** A fast site that is excluded from rounds would outwork the group, and its lone model would prevail. It learns of its return only by trying. */
@@ -76,12 +99,20 @@ export class Lockstep {
             ? !models.hasAsked(peer) || models.isApart(peer) || awaitsThird(peer)
             : state === 'joining',
         )
-      this.#heldMs = new Map(coming.map(({ peer }) => [peer, (this.#heldMs.get(peer) ?? 0) + ms]))
-      const awaited = [...this.#heldMs].filter(([, heldMs]) => heldMs < pacer.awayMs)
+      const heldMs = ({ peer, state }: (typeof coming)[number]): number => this.#heldMs.get(peer)?.[state] ?? 0
+      this.#heldMs = new Map(
+        coming.map(each => [each.peer, { ...this.#heldMs.get(each.peer), [each.state]: heldMs(each) + ms }]),
+      )
+      const awaited = coming.filter(each => heldMs(each) < this.patienceMs(each.state))
       if (awaited.length === 0 || pacer.isNeeded(clock.now() - since)) break
       for (const { peer, state } of coming) if (state === 'training' && !models.hasAsked(peer)) models.check(peer)
-      const sites = awaited.map(([peer]) => roster.named(peer))
-      waiting.set({ reason: 'behind', sites, waitedMs: awaited[0]![1], limitMs: pacer.awayMs })
+      const sites = awaited.map(({ peer }) => roster.named(peer))
+      waiting.set({
+        reason: 'behind',
+        sites,
+        waitedMs: heldMs(awaited[0]!),
+        limitMs: this.patienceMs(awaited[0]!.state),
+      })
       const began = clock.now()
       await roster.changed.wait(HOLD_LOOK_MS, signal)
       ms = clock.now() - began

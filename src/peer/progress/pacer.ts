@@ -45,6 +45,8 @@ interface PacerComponents {
   roster: Roster
   self: string
   waiting: Pick<CurrentWait, 'set'>
+  /** See `Claim`. */
+  checksum?(): number | undefined
   /** Called while this site waits, with the milliseconds since the last call and since the wait began. */
   onWait(slowest: Site, ms: number, waitedMs: number): void
 }
@@ -67,6 +69,8 @@ export class Pacer {
   readonly #excusedAt = new WeakMap<Site, number>()
   readonly #announced = new WeakSet<Site>()
   readonly #pleadedMs = new WeakMap<Site, number>()
+  /** The part of the present wait that is each site's fault. */
+  readonly #blamed = new Map<Site, number>()
   #lastCall = Infinity
 
   constructor(components: PacerComponents, init: PacerInit) {
@@ -80,7 +84,7 @@ export class Pacer {
     const behind = (): Site[] =>
       this.#c.plan.cut.aborted ? [] : this.#pacing().filter(site => this.#limitBy(site) <= step)
     this.#readmit()
-    await this.#await(behind, () => 0, signal)
+    await this.#await(behind, signal)
     return Math.max(step + 1, Math.min(...this.#pacing().map(site => this.#limitBy(site))))
   }
 
@@ -97,7 +101,7 @@ export class Pacer {
           .filter(isAwaited)
           .map(({ done = 1 }) => done),
       )
-    await this.#await(() => roster.sites.filter(isAwaited), progress, signal)
+    await this.#await(() => roster.sites.filter(isAwaited), signal, progress)
   }
 
   /** The run ends now: with all sites that are there, however slow, and soon without the rest. */
@@ -115,9 +119,13 @@ export class Pacer {
 
   /** Whether a wait must end, because another site's all-reduce step needs this one. */
   isNeeded(waitedMs: number): boolean {
-    const { roster, plan } = this.#c
-    const isStepping = (site: Site): boolean => site.report?.progress?.isStepping === true && !roster.isApart(site)
-    return plan.done < 1 && waitedMs > NEEDED_MS && roster.followed().some(isStepping)
+    const { roster, plan, checksum } = this.#c
+    // On a slow link, a site may still be in the step that this one has finished.
+    const hasBegunNext = (site: Site): boolean => {
+      const { isStepping = false, steppingFrom = checksum?.() } = site.report?.progress ?? {}
+      return isStepping && steppingFrom === checksum?.() && !roster.isApart(site)
+    }
+    return plan.done < 1 && waitedMs > NEEDED_MS && roster.followed().some(hasBegunNext)
   }
 
   #isAwaitedAtEnd(site: Site): boolean {
@@ -167,14 +175,15 @@ export class Pacer {
     return plan.stepAt(done + Math.max(lead, least)) + 1
   }
 
-  async #await(awaited: () => Site[], progress: () => number, signal: AbortSignal): Promise<void> {
+  /** @param progress of the awaited sites, once this one has finished */
+  async #await(awaited: () => Site[], signal: AbortSignal, progress?: () => number): Promise<void> {
     const { clock, roster, onWait, waiting } = this.#c
-    let [reached, waitedMs] = [progress(), 0]
-    /** The part of this wait that is each site's fault. */
-    const blamed = new Map<Site, number>()
+    let [reached, waitedMs] = [progress?.() ?? 0, 0]
+    const blamed = this.#blamed
     while (!signal.aborted) {
       const sites = awaited().filter(site => this.#keepsWaiting(site, blamed.get(site) ?? 0))
       if (sites.length === 0) break
+      if (!progress && this.isNeeded(waitedMs)) return waiting.set(undefined) // the wait goes on after that step
       const away = sites.filter(site => !roster.isPresent(site))
       waiting.set({
         reason: away[0] ? 'away' : 'behind',
@@ -183,6 +192,7 @@ export class Pacer {
         limitMs: away[0] && this.#awayLimit(),
       })
       const began = clock.now()
+      const limits = sites.map(site => this.#limitBy(site))
       await roster.changed.wait(TICK_MS, signal)
       const ms = Math.min(2 * TICK_MS, clock.now() - began) // any more, and it was this machine that slept
       waitedMs += ms
@@ -190,15 +200,18 @@ export class Pacer {
         site.heldMs += ms
         blamed.set(site, (blamed.get(site) ?? 0) + ms)
       }
+      // A site that is far behind needs many steps to end this wait, and is no slower for that.
+      for (const [i, site] of sites.entries()) if (!progress && this.#limitBy(site) > limits[i]!) blamed.delete(site)
       onWait(
         sites.reduce((a, b) => ((b.done ?? 0) < (a.done ?? 0) ? b : a)),
         ms,
         waitedMs,
       )
-      if (progress() < reached + this.#progress) continue
+      if (!progress || progress() < reached + this.#progress) continue
       ;[reached, waitedMs] = [progress(), 0]
       blamed.clear()
     }
+    blamed.clear()
     waiting.set(undefined)
   }
 
@@ -216,10 +229,13 @@ export class Pacer {
   }
 
   /** To wait for a site that most others have given up would only make them wait for this one. */
-  #isGivenUp({ peer }: Site, waitedMs: number): boolean {
-    const others = this.#c.roster.followed()
-    if (this.isNeeded(waitedMs)) return true
-    return 2 * others.filter(({ report }) => report?.dropped?.includes(peer)).length > others.length
+  #isGivenUp({ peer, status }: Site, waitedMs: number): boolean {
+    const { roster } = this.#c
+    // After a partition, the other side has given up even the sites that are now taking its model along with this one.
+    if (status?.state === 'joining' && waitedMs < COMING_MS) return false
+    const others = roster.followed().filter(site => !roster.isApart(site))
+    const dropping = others.filter(({ report }) => report?.dropped?.includes(peer)).length
+    return 2 * dropping > others.length || (dropping > 0 && this.isNeeded(waitedMs))
   }
 
   #keepsWaiting(site: Site, waitedMs: number): boolean {

@@ -7,7 +7,9 @@ import { Quota } from '../../network/quota.ts'
 import type { PeerId } from '../../network/transport.ts'
 import { SiteComparison } from '../comparison/site-comparison.ts'
 import { isLeftOut } from '../comparison/vitals.ts'
+import { Disclosure, type DisclosureComponents, type DisclosureInit } from '../disclosure/disclosure.ts'
 import { History, isForgotten } from '../recovery/history.ts'
+import { Majority } from '../recovery/majority.ts'
 import { Models } from '../recovery/models.ts'
 import { runId } from '../specification/run-id.ts'
 import { type Pace, trainsTogether } from '../specification/sites.ts'
@@ -56,15 +58,17 @@ export class RunProgress {
   readonly pacer: Pacer
   readonly lockstep: Lockstep
   readonly comparison: SiteComparison
+  readonly disclosure: Disclosure
   readonly deliveries: Deliveries
   readonly history: History
   readonly models: Models
   /** Called when this site cannot follow the others by averaging. */
-  onLagging: ((cause: 'slow' | 'outcast') => void) | undefined
+  onLagging: ((cause: 'slow' | 'outcast' | 'behind') => void) | undefined
   /** Of this session, or of the checkpoint. */
   result: RunResult | undefined
   /** Set for the others to read, when this site has its final model. */
   outcome: SiteReport['result']
+  finalShards: SiteReport['finalShards']
   reloadedAt: SiteReport['reloadedAt']
   /** Whether this site first joined when the run was almost over. */
   isLate = false
@@ -75,7 +79,6 @@ export class RunProgress {
   isOrdered: boolean | undefined
   /** Called with what another site says about those that have left, unchecked. */
   onDepartures: ((sender: PeerId, departures: readonly Departure[]) => void) | undefined
-  onOthersValidation: (() => void) | undefined
   readonly #stopping: EarlyStopping | undefined
   #validation: SiteReport['validation']
   readonly #c: SwarmMemberComponents
@@ -83,6 +86,8 @@ export class RunProgress {
   readonly #init: SwarmMemberInit
   readonly #policy: PacePolicy
   readonly #mixing: Mixing
+  /** Where sites divide one corpus, it does not matter whose steps a model holds. */
+  readonly #majority: Majority | undefined
   readonly log: ProgressLog
   readonly #weights: WeightWarnings
   /** A site must not be able to fill this one's log. */
@@ -95,7 +100,12 @@ export class RunProgress {
   #rejoinedAt = -Infinity
   #reported = { done: 0, step: 0 }
 
-  constructor(components: SwarmMemberComponents, member: SwarmMember, init: SwarmMemberInit, lingerMs: number) {
+  constructor(
+    components: SwarmMemberComponents & DisclosureComponents,
+    member: SwarmMember,
+    init: SwarmMemberInit & DisclosureInit,
+    lingerMs: number,
+  ) {
     this.#c = components
     this.#member = member
     this.#init = init
@@ -103,7 +113,9 @@ export class RunProgress {
     const saved = init.resumed?.progress
     const { membership, reputation, others, averaging } = member
     const counters = { step: () => member.progress.step, swarmTokens: () => member.progress.tokens + others.total }
-    const plan = new SitePlan({ ...components, ...counters }, run, saved)
+    const disclosure = new Disclosure(components, init)
+    this.disclosure = disclosure
+    const plan = new SitePlan({ ...components, ...counters, disclosure }, run, saved)
     const roster = new Roster(
       {
         self: components.transport.id,
@@ -145,7 +157,9 @@ export class RunProgress {
     )
     const { history, reports, pace } = this
     this.models = new Models({ ...components, member, history, reports, pace, tolerance: () => this.#tolerance }, init)
-    this.comparison = new SiteComparison({ ...components, member, roster, reports: this.reports }, init)
+    if (pace.sites !== 'replaceable')
+      this.#majority = new Majority({ ...components, roster, history }, 1000 * run.heartbeat.interval)
+    this.comparison = new SiteComparison({ ...components, member, roster, reports, disclosure }, init)
     this.comparison.stopVote.onAgreed = () => {
       if (this.#phase !== 'training' || plan.done >= 1) return
       this.stoppedAt = plan.done
@@ -169,6 +183,7 @@ export class RunProgress {
         roster,
         self: components.transport.id,
         waiting: this.waiting,
+        checksum: () => this.models.checksum,
         onWait: (...wait) => this.#onWait(...wait),
       },
       {
@@ -193,6 +208,7 @@ export class RunProgress {
     const { startedAt } = this.roster.get(peer)?.status ?? status
     if (this.roster.onStatus(peer, status)) this.#follow()
     this.models.onStatus(peer, status, startedAt !== status.startedAt)
+    if (this.#phase !== 'joining' && !this.#isAway) this.#majority?.update()
   }
 
   /** Waits a moment for the first reports of the sites that are present. */
@@ -373,9 +389,15 @@ export class RunProgress {
   }
 
   save(): SavedProgress | undefined {
-    const saved = this.#savePlan()
+    const parts = this.#member.parts?.save()
+    const saved = parts ? { sites: [], result: this.result, ...this.#savePlan(), parts } : this.#savePlan()
     return (this.models.areCompared && (saved || !this.#init.alone)) || this.history.rollbacks > 0
-      ? { sites: [], ...saved, modelVersion: this.history.version }
+      ? {
+          sites: [],
+          ...saved,
+          modelVersion: this.history.version,
+          ...(this.history.unshared && { unshared: this.history.unshared }),
+        }
       : saved
   }
 
@@ -426,7 +448,7 @@ export class RunProgress {
         : {
             step: this.#member.progress.step,
             ...this.#policy.progress(),
-            ...(this.models.checksum !== undefined && this.models.isStepping && { isStepping: true }),
+            ...(this.models.isStepping && { isStepping: true, steppingFrom: this.models.steppingFrom }),
           }
     const { start, stoppedAt, outcome: result } = this
     return {
@@ -443,6 +465,8 @@ export class RunProgress {
       wait: this.waiting.value,
       delivery: this.deliveries.own,
       ...this.roster.absences(),
+      parts: this.#member.parts?.claims(),
+      finalShards: this.finalShards,
       result,
     }
   }
@@ -454,8 +478,8 @@ export class RunProgress {
     const known = roster.get(peer)
     if (diverged && known && known.report?.diverged?.step !== diverged.step && this.#divergences.admits(peer))
       warn(this.#c.telemetry, 'site-diverged', divergenceText(roster.named(peer).name, diverged))
-    if (known?.report?.validation?.step !== report.validation?.step) this.onOthersValidation?.()
     roster.onReport(peer, report)
+    this.#member.parts?.onClaims(peer, report.parts)
     if (isNewPlan) this.#fitPlan()
     this.models.onReport(peer, report)
     // A site that has yet to follow a rollback is not ahead: this one would repeat all those steps on its own data alone.

@@ -1,6 +1,7 @@
 import * as z from 'zod'
 import { logCounts } from '../../core/log-counts.ts'
 import { modelVersion } from '../../core/model-version.ts'
+import { savedParts } from '../hosting/part-claims.ts'
 import { resultSchema } from '../records/event-schema.ts'
 import { missingReason } from '../records/report-schema.ts'
 
@@ -34,10 +35,15 @@ export const savedProgress = z.object({
   /** Whether the organizer ended it there instead. */
   isOrdered: z.boolean().optional(),
   sites: z.array(knownSite),
+  parts: savedParts.optional(),
   result: resultSchema.optional(),
   modelVersion: modelVersion.optional().catch(undefined),
+  /** See `History`. */
+  unshared: z.number().min(0).optional(),
   /** Only with the best model: its validation loss, by peer id. */
   validation: z.record(z.string(), z.number()).optional(),
+  /** With it: the hash of the parameters that were scored, and the losses that stand in for absent sites'. */
+  scored: z.object({ model: z.string(), presumed: z.record(z.string(), z.number()) }).optional(),
   /** Present if the checkpoint's parameters are a model that the sites share. */
   version: logCounts.optional(),
   /** Present if they are the common mean of a secure run. */

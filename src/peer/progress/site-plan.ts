@@ -1,5 +1,8 @@
 import type { PeerTrainer, StepReport } from '../../compute/trainer/trainer.ts'
 import type { Clock } from '../../core/clock.ts'
+import { traitsOf } from '../../core/combinations/algorithms.ts'
+import type { Disclosure } from '../disclosure/disclosure.ts'
+import { hasFrozenA } from '../specification/private-defaults.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { type Pace, paceOf } from '../specification/sites.ts'
 import { stepsOfSites } from './epochs.ts'
@@ -21,6 +24,7 @@ interface SitePlanComponents {
   trainer: PeerTrainer
   clock: Clock
   /** The trainer's step counter. */
+  disclosure?: Pick<Disclosure, 'isPrivate'>
   step(): number
   /** Trained on by all sites. */
   swarmTokens(): number
@@ -95,8 +99,8 @@ export class SitePlan {
 
   /** Differential privacy does not cover their exact number. */
   get examples(): number | undefined {
-    const { examples, privacy } = this.#c.trainer.description
-    return examples && privacy ? Number(examples.toPrecision(2)) : examples
+    const { examples } = this.#c.trainer.description
+    return examples && this.#c.disclosure?.isPrivate ? Number(examples.toPrecision(2)) : examples
   }
 
   /** How much it should count in the model; 0 if that is unknown. */
@@ -143,7 +147,10 @@ export class SitePlan {
   /** Lengthens a run of `epochs` for the other sites' numbers of examples. A privacy budget is laid out for the founder's steps. */
   fit(examples: readonly number[]): void {
     this.#mostExamples = LARGEST_SHARE * Math.max(0, ...examples) || Infinity
-    if (this.steps === undefined || this.isOwnLoop || this.#c.trainer.description.privacy) return
+    // Sites that sum their gradients need one schedule, so there the run's private defaults decide for all.
+    const { averaging, model } = this.#run
+    const isFixed = traitsOf(averaging).sums ? hasFrozenA(model) : this.#c.trainer.description.privacy
+    if (this.steps === undefined || this.isOwnLoop || isFixed) return
     this.steps = Math.max(this.steps, stepsOfSites(this.#run, [this.examples ?? 0, ...examples]))
   }
 

@@ -1,5 +1,6 @@
 import * as z from 'zod'
 import { vitalsSchema } from '../comparison/vitals.ts'
+import { finalShards, partClaims } from '../hosting/part-claims.ts'
 import {
   deliverySchema,
   measured,
@@ -39,6 +40,8 @@ export const siteReport = z.object({
       waitsForNetwork: z.boolean().optional(),
       /** Under all-reduce: whether it has begun a step, which needs all others. */
       isStepping: z.boolean().optional(),
+      /** Its `Claim.checksum` before that step. */
+      steppingFrom: z.int().min(0).optional(),
       /** Share of the run that is over there; absent if its loop has no known end. */
       done: z.number().min(0).max(1).optional(),
     })
@@ -68,6 +71,9 @@ export const siteReport = z.object({
   /** Absent sites that it no longer waits for, and sites that have left for good. */
   dropped: z.array(peerId).max(MOST_LISTED).optional(),
   departures: z.array(departure).max(MOST_LISTED).optional(),
+  /** Only where the model is split. */
+  parts: partClaims.optional().catch(undefined),
+  finalShards: finalShards.optional().catch(undefined),
   result: z
     .object({
       model: modelHash,

@@ -1,6 +1,7 @@
 import type { Clock } from '../../core/clock.ts'
 import { isLinkLimited, linkRemedy } from '../../core/link-limit.ts'
 import { type StepEvent, type Telemetry, type Waited, warn } from '../../core/telemetry.ts'
+import { runFeatures } from '../specification/run-features.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 
 /** Collects why a site did not train between two steps, and warns once if its link is the limit. */
@@ -33,7 +34,7 @@ export class WaitTimes {
       warn(
         telemetry,
         'link-limited',
-        `This site mostly waits for the network. ${linkRemedy(this.#run.averaging.algorithm)}`,
+        `This site mostly waits for the network. ${linkRemedy(this.#run.averaging.algorithm, runFeatures(this.#run).secure)}`,
       )
     }
     return waited.sitesMs + waited.networkMs > 0 ? { waited } : {}

@@ -1,7 +1,14 @@
 import * as z from 'zod'
 import { PEER_NAME } from '../../core/peer-name.ts'
 import type { ExchangeFailure, Recorded, TelemetryEvent } from '../../core/telemetry.ts'
-import { deliverySchema, incidentSchema, missingReason, reportSchema, waitSchema } from './report-schema.ts'
+import {
+  deliverySchema,
+  incidentSchema,
+  missingReason,
+  reportSchema,
+  shardResults,
+  waitSchema,
+} from './report-schema.ts'
 
 /** JSON has no NaN and no infinity and writes null for both: a diverged loss stays readable as NaN. */
 const real = z.union([z.number(), z.null().transform(() => Number.NaN)])
@@ -42,6 +49,7 @@ export const resultSchema = z.object({
   missing: z.array(site.extend({ reason: missingReason })).readonly(),
   remedy: text.nullable(),
   refusedMean: text.optional(),
+  shards: shardResults.optional(),
 })
 
 const stamp = { time: z.number(), by: text, merged: count.optional(), windowMs: count.optional() }
@@ -77,6 +85,7 @@ export const recordedSchema = z.discriminatedUnion('type', [
     staleness: real,
     weight: real,
     distance: real,
+    outerRate: real.optional(),
     bytesSent: count,
     bytesReceived: count,
     ms: real,
@@ -160,6 +169,7 @@ export const recordedSchema = z.discriminatedUnion('type', [
   reportSchema.extend({ ...stamp, type: z.literal('report'), omitted: count }),
   resultSchema.extend({ ...stamp, type: z.literal('result') }),
   z.object({ ...stamp, type: z.literal('copy'), ...expertTransfer, age: count }),
+  z.object({ ...stamp, type: z.literal('shard-copy'), shard: text, holder: text.nullable() }),
   z.object({ ...stamp, type: z.literal('feedback'), ...expertTransfer }),
   z.object({
     ...stamp,

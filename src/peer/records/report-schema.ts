@@ -1,5 +1,6 @@
 import * as z from 'zod'
 import type { SiteDelivery } from '../../core/delivery.ts'
+import { MAX_SHARDS } from '../../core/layout.ts'
 import type { RunReport } from '../../core/run-report.ts'
 import { INCIDENTS } from '../../core/run-report.ts'
 import { MOST_AWAITED, type Wait } from '../../core/wait.ts'
@@ -32,12 +33,20 @@ const label = z.string().regex(/^\P{C}{1,128}$/u)
 
 const duration = z.number().min(0).max(1e12)
 
+export const namedSite = z.object({ peer: label, name: label })
+
+export const shardName = z.string().regex(/^(trunk|(stage|slice|expert)-\d{1,4})$/)
+
+export const shardResults = z
+  .array(
+    z.object({ name: shardName, version: count, steps: count, hash: modelHash.nullable(), host: namedSite.nullable() }),
+  )
+  .max(MAX_SHARDS)
+  .readonly()
+
 export const waitSchema = z.object({
   reason: z.enum(['away', 'behind', 'quorum', 'secure-group']),
-  sites: z
-    .array(z.object({ peer: label, name: label }))
-    .max(MOST_AWAITED)
-    .readonly(),
+  sites: z.array(namedSite).max(MOST_AWAITED).readonly(),
   more: count.optional(),
   waitedMs: duration,
   limitMs: duration.optional(),
@@ -63,6 +72,8 @@ export const scoreSchema = z.object({
 
 export const incidentSchema = z.object({ kind: z.enum(INCIDENTS), step: count })
 
+export const guaranteeSchema = z.object({ epsilon: measured.min(0).nullable(), delta: share.nullable() })
+
 export const scoresSchema = z.object({
   steps: count.nullable(),
   skipped: count.optional(),
@@ -72,12 +83,16 @@ export const scoresSchema = z.object({
   withheld: z.boolean(),
   curve: z.array(z.tuple([count, measured])).max(MOST_POINTS),
   incidents: z.array(incidentSchema).max(MOST_POINTS).optional().catch(undefined),
+  privacy: guaranteeSchema.optional().catch(undefined),
 })
 
 /** Stays at its site. */
-export const baselineSchema = scoresSchema
-  .omit({ after: true })
-  .extend({ start: modelHash.optional(), systemMessage: z.string().optional() })
+export const baselineSchema = scoresSchema.omit({ after: true }).extend({
+  start: modelHash.optional(),
+  systemMessage: z.string().optional(),
+  /** Its validation loss with the model in best/, if it withholds that. */
+  bestLoss: measured.optional().catch(undefined),
+})
 
 const site = z.object({
   id: label,
@@ -95,4 +110,5 @@ export const reportSchema = z.object({
   stoppedAt: share.nullable(),
   stoppedBy: z.literal('organizer').optional(),
   sites: z.array(site).max(MOST_SITES),
+  shards: shardResults.optional(),
 }) satisfies z.ZodType<RunReport>

@@ -8,7 +8,7 @@ import {
 } from '../../core/run-report.ts'
 import { limitText, shareText, undeliveredText } from './delivery-text.ts'
 import { MOST_METRICS } from './report-schema.ts'
-import { namesText, REASONS } from './result-text.ts'
+import { namesText, REASONS, shardNotes } from './result-text.ts'
 
 /** A report as plain text, the same in terminals, pages and model cards. */
 export interface ReportTable {
@@ -16,6 +16,9 @@ export interface ReportTable {
   rows: string[][]
   notes: string[]
 }
+
+export const NOT_COMPARED =
+  'Not compared with training alone: a gain over the starting model does not show that joining paid.'
 
 /** With fewer validation examples, one of them is more than three points of exact match. */
 const FEW = 30
@@ -73,6 +76,7 @@ export function reportTable(report: RunReport & { omitted?: number }): ReportTab
     ['examples', ({ examples }) => examples?.toString() ?? null],
     ['skipped', ({ skipped }) => skipped?.toString() ?? null],
     ['share', ({ share }) => (share === null ? null : percent(share))],
+    ['epsilon', ({ privacy }) => (privacy ? `${privacy.epsilon ?? 'unknown'}` : null)],
     ['validated on', site => (site.after?.count && !showsExact(site) ? `${site.after.count}` : null)],
     change('loss', ({ loss }) => decimal(loss)),
     [exactTitle, site => (showsExact(site) ? exact(site) : null)],
@@ -105,7 +109,7 @@ export function overallText({ sites }: RunReport): string | undefined {
     ...overall('loss', score => score.loss),
   ]
   const which = measured.length < sites.length ? `${measured.length} of ${sites.length}` : sites.length
-  return `Overall: ${scores.join(', ')}${sites.length > 1 ? ` (mean of ${which} sites)` : ''}`
+  return `From the starting model to the final one: ${scores.join(', ')}${sites.length > 1 ? ` (mean of ${which} sites)` : ''}`
 }
 
 const hasFew = ({ after }: ReportedSite): boolean => (after?.count ?? FEW) < FEW
@@ -127,10 +131,11 @@ const INCIDENT_WORDS: Record<Incident['kind'], string> = {
   rollback: 'The organizer rolled the model back',
 }
 
-function notesOf({ sites, stoppedAt, stoppedBy, omitted = 0 }: RunReport & { omitted?: number }): string[] {
+function notesOf({ sites, shards, stoppedAt, stoppedBy, omitted = 0 }: RunReport & { omitted?: number }): string[] {
   const about = (applies: (site: ReportedSite) => unknown, sentence: (names: string) => string): string[] =>
     sites.some(applies) ? [sentence(namesText(sites.filter(applies)))] : []
   return [
+    ...shardNotes(shards),
     ...sites
       .filter(decline)
       .map(site => `${site.name} ${hasFew(site) ? 'may have got' : 'got'} worse: its ${decline(site)}.`),

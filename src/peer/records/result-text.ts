@@ -1,3 +1,4 @@
+import type { ShardResult } from '../../core/run-report.ts'
 import type { MissingSite, NamedSite, RunResult } from '../../core/telemetry.ts'
 
 const MOST_NAMED = 8
@@ -24,9 +25,32 @@ export function namesText(sites: readonly Pick<NamedSite, 'name'>[]): string {
 export const missingText = (missing: readonly MissingSite[]): string =>
   namesText(missing.map(({ name, reason }) => ({ name: `${name} (${REASONS[reason]})` })))
 
-export function resultLines({ model, sharedWith, notSharedWith, missing, remedy, refusedMean }: RunResult): string[] {
+/** What a reader of a split model's results must know: a sentence for the shards that it lacks, and one for those that were reset. */
+export function shardNotes(shards: readonly ShardResult[] = []): string[] {
+  const lacking = shards
+    .filter(({ hash }) => hash === null)
+    .map(({ name, host, steps }) => ({ name: host ? `${name} (last at ${host.name}, step ${steps})` : name }))
+  const reset = shards
+    .filter(({ version }) => version > 0)
+    .map(({ name, steps }) => ({ name: `${name} (${steps} steps since)` }))
+  return [
+    lacking.length > 0 && `The model is incomplete: it lacks ${namesText(lacking)}.`,
+    reset.length > 0 && `The organizer reset ${namesText(reset)}.`,
+  ].filter(line => typeof line === 'string')
+}
+
+export function resultLines({
+  model,
+  shards,
+  sharedWith,
+  notSharedWith,
+  missing,
+  remedy,
+  refusedMean,
+}: RunResult): string[] {
   return [
     `model ${model.slice(0, 16)}, ${sharedWith.length > 0 ? `shared with ${namesText(sharedWith)}` : 'at this site only'}`,
+    ...shardNotes(shards),
     notSharedWith.length > 0 && `not shared with ${namesText(notSharedWith)}`,
     missing.length > 0 && `missing from the model: ${missingText(missing)}`,
     refusedMean && `the refused mean is in ${refusedMean}`,

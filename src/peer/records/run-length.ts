@@ -14,8 +14,8 @@ export function servesOthers({ shards }: Pick<PeerSummary, 'shards'>): boolean {
 
 /** The run's length, for one of its peers. */
 export function lengthFor(peer: Pick<PeerSummary, 'shards' | 'progress'>, length: RunLength): RunLength {
-  if (peer.progress?.steps !== undefined) return { steps: peer.progress.steps }
-  return servesOthers(peer) ? {} : length
+  if (servesOthers(peer)) return {}
+  return peer.progress?.steps === undefined ? length : { steps: peer.progress.steps }
 }
 
 /** The share of the run that is done, in [0, 1], as far as this peer knows; undefined before its first step. */

@@ -244,6 +244,7 @@ function changes(state: PeerSummary, event: Recorded): Partial<PeerSummary> {
       return { shards: event.shards }
     case 'answer':
     case 'feedback':
+    case 'shard-copy':
     case 'transfer':
     case 'order':
     case 'incident':

@@ -3,6 +3,7 @@ import type { LongSource } from '../../core/long-vector.ts'
 import { warn } from '../../core/telemetry.ts'
 import type { AsideFolder } from '../checkpoint/checkpoint-store.ts'
 import { adoptModel, inMemory, type ModelState } from '../checkpoint/model-state.ts'
+import type { SplitModel } from '../hosting/split-model.ts'
 import type { RunProgress } from '../progress/run-progress.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
 import type { Claim } from './claim.ts'
@@ -10,6 +11,7 @@ import type { Claim } from './claim.ts'
 export interface AdoptComponents extends SwarmMemberComponents {
   member: SwarmMember
   progress: RunProgress
+  split?: Pick<SplitModel, 'catchUp'> | undefined
   /** Stores a model that this site does not go on with. @returns its path, unless that failed */
   keep(state: ModelState, folder: AsideFolder): Promise<string | undefined>
 }
@@ -24,11 +26,11 @@ interface Adopted extends Partial<Pick<Claim, 'version' | 'generation' | 'checks
 
 /** Makes a model this site's own, under any algorithm: parameters, version and step. Trainer and averager must be idle. */
 export async function adopt({ trainer, member, progress }: AdoptComponents, model: Adopted): Promise<void> {
-  const { history, models } = progress
+  const { history, models, roster } = progress
   const { parameters, version } = model
   const isRollback = (version?.rollbacks ?? 0) > history.rollbacks
   const before = member.progress.step
-  const done = version?.done ?? Math.max(history.done, progress.roster.front())
+  const done = version?.done ?? Math.max(history.done, roster.front())
   const step = progress.moveTo({ done, step: Math.max(model.step ?? before, isRollback ? 0 : before) })
   if (parameters) {
     await adoptModel(trainer, parameters, step)
@@ -39,6 +41,9 @@ export async function adopt({ trainer, member, progress }: AdoptComponents, mode
   member.moveTo(step)
   if (version) history.adopt(version, done, !parameters)
   else history.done = done
+  // Absent sites will go back too, so this one must not repeat all those steps without them.
+  for (const site of isRollback ? roster.sites : [])
+    if (site.done && !roster.isPresent(site)) site.done = Math.min(site.done, done)
   if (models.checksum !== undefined) models.checksum = model.checksum ?? 0
   models.beginLineage()
 }

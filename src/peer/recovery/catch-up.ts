@@ -2,7 +2,7 @@ import { abortable } from '../../core/abortable.ts'
 import { isErrorCode, messageOf } from '../../core/errors.ts'
 import { type LongSource, release } from '../../core/long-vector.ts'
 import { lowerMedian } from '../../core/median.ts'
-import { outranks, workIn } from '../../core/model-version.ts'
+import { outranks, withStepsOf, workIn } from '../../core/model-version.ts'
 import { warn } from '../../core/telemetry.ts'
 import type { PeerId } from '../../network/transport.ts'
 import { type ModelState, restoreModel, saveModel } from '../checkpoint/model-state.ts'
@@ -10,19 +10,29 @@ import { Download } from '../joining/download.ts'
 import { fetchFile } from '../joining/file-protocol.ts'
 import type { SwarmMemberInit } from '../swarm-member.ts'
 import { type AdoptComponents, adopt, giveUp } from './adopt.ts'
-import { DILUTING, type Holder } from './claim.ts'
+import { DILUTING, type Holder, hasRunAhead } from './claim.ts'
 import { loadOptimizer } from './optimizer-state.ts'
 import { objectionTo } from './vet-model.ts'
 
 /** A peer that trains freely is behind by so many exchange periods, which have these steps where peers find them themselves. */
 const FREE_LAG = { periods: 5, steps: 20 }
 
-/** Milliseconds between two questions whether an all-reduce step is over, and in all. */
-const STEP_MS = { look: 250, most: 60_000 }
+/** Milliseconds between two questions whether an all-reduce step is over: at first, and at most. */
+const LOOK_MS = { first: 250, most: 2000 }
+
+/** Downloads after which an all-reduce site goes on without the others' optimizer. */
+const ATTEMPTS = 3
+
+interface FetchedOptimizer {
+  bytes?: Uint8Array
+  problem?: string | undefined
+}
 
 export interface CatchUpInit extends Pick<SwarmMemberInit, 'specification' | 'introducer' | 'resumed'> {
   /** False if this site's own parameters are of no use. */
   hasModel: boolean
+  /** Whether its trainer has stopped at NaN or a reload, and recovers with the new model. */
+  hasDiverged?: boolean
   /** Whether it has been averaging up to now, and only its steps lag. */
   isSlow?: boolean
 }
@@ -33,6 +43,7 @@ export class CatchUp {
   readonly #init: CatchUpInit
   readonly #download: Download
   readonly #signal: AbortSignal
+  #attempts = 0
 
   constructor(components: AdoptComponents, init: CatchUpInit, signal: AbortSignal) {
     this.#c = components
@@ -46,22 +57,24 @@ export class CatchUp {
    * @throws MurmurError `STATE_UNAVAILABLE` if it is new and nobody sends the parameters; the signal's reason
    */
   async run(): Promise<boolean> {
-    const { progress, telemetry } = this.#c
-    const { introducer, resumed, hasModel } = this.#init
+    const { progress, split } = this.#c
     await this.#download.awaitHosts(this.#signal)
     await progress.hear(this.#signal)
     if (this.#init.introducer) progress.lockstep.requireEqualPlans()
-    if (this.#download.isNewPart) return false
+    if (!split) return await this.#catchUp()
+    return await split.catchUp(async () => ((await this.#catchUp()) ? this.#download.taken : []), this.#signal)
+  }
+
+  async #catchUp(): Promise<boolean> {
+    const { member, telemetry } = this.#c
+    const { introducer, resumed, hasModel } = this.#init
     try {
       return await this.#follow(await this.#findLeaders())
     } catch (error) {
       const isUnavailable = isErrorCode(error, 'STATE_UNAVAILABLE')
-      if (isUnavailable && this.#download.isOrphanedPart) {
-        const message = `No live peer has ${this.#c.member.hosts[0]}, so it is reinitialized: its last host may still have a checkpoint`
-        warn(telemetry, 'part-lost', message)
-      } else if ((introducer && !resumed) || !(isUnavailable || (hasModel && isErrorCode(error, 'TIMED_OUT'))))
-        throw error
-      else warn(telemetry, 'catch-up-failed', error) // what this peer has is the best there is
+      const needsOthers = introducer && !resumed && !member.part
+      if (needsOthers || !(isUnavailable || (hasModel && isErrorCode(error, 'TIMED_OUT')))) throw error
+      warn(telemetry, 'catch-up-failed', error) // what this peer has is the best there is
       return false
     }
   }
@@ -70,12 +83,14 @@ export class CatchUp {
   async #findLeaders(): Promise<Holder[]> {
     const { progress, member, clock } = this.#c
     const { hasModel, introducer, resumed } = this.#init
-    for (const end = clock.now() + STEP_MS.most; ; await clock.sleep(STEP_MS.look, this.#signal)) {
+    const end = clock.now() + progress.lockstep.patienceMs('joining')
+    for (let ms = LOOK_MS.first; ; ms = Math.min(LOOK_MS.most, ms + LOOK_MS.first)) {
       const sites = [...new Set([...(introducer && !resumed ? [introducer] : []), ...member.established()])]
       const keepers = member.membership.peers().flatMap(({ peer, state }) => (state === 'serving' ? peer : []))
       await abortable(progress.models.survey(sites.length > 0 ? sites : keepers, hasModel), this.#signal)
       const leaders = progress.models.leaders(hasModel)
-      if (leaders.length === 0 || leaders.some(({ isStepping }) => !isStepping) || clock.now() > end) return leaders
+      if (leaders.every(({ isStepping }) => !isStepping) || clock.now() > end) return leaders
+      await clock.sleep(ms, this.#signal)
     }
   }
 
@@ -94,7 +109,8 @@ export class CatchUp {
       own.done !== undefined && outranks(version, own) && workIn(own) < DILUTING * workIn(version)
     const isOutranked = others.length > 0 && (others.length === leaders.length || others.every(wouldDilute))
     const ahead = isOutranked ? others.map(({ peer }) => peer) : this.#aheadBySteps()
-    if (member.shared && (!isOutranked || others[0]!.branch === 0)) {
+    const canMerge = others[0]?.branch === 0 && !others.some(({ version }) => hasRunAhead(transport.id, own, version))
+    if (member.shared && (!isOutranked || canMerge)) {
       const faster = await member.shared.catchUp(member.progress.step, this.#signal)
       if (faster.length > 0) return await this.#fetch(others, faster)
     } else if (ahead.length > 0 && (!isSlow || outranks(others[0]!.version, own)))
@@ -126,6 +142,11 @@ export class CatchUp {
 
   /** @param first the peers to ask before the other leaders */
   async #fetch(leaders: readonly Holder[], first: readonly PeerId[]): Promise<boolean> {
+    return (await this.#attempt(leaders, first)) ?? (await this.#follow(await this.#findLeaders()))
+  }
+
+  /** Adopts nothing until all has arrived. @returns undefined if parameters, optimizer and version were not of one step */
+  async #attempt(leaders: readonly Holder[], first: readonly PeerId[]): Promise<boolean | undefined> {
     const { trainer, member, progress } = this.#c
     const { hasModel, resumed } = this.#init
     const claims = new Map(leaders.map(leader => [leader.peer, structuredClone(leader)]))
@@ -137,32 +158,42 @@ export class CatchUp {
     )
     if (resumed && sources().length === 0) return false
     const hasOwn = hasModel && resumed !== undefined && this.#download.added.length === 0
-    const lost = hasOwn && leaders[0] ? progress.models.stepsLostTo(leaders[0].version, leaders) : 0
     const isRollback = (leaders[0]?.version.rollbacks ?? 0) > progress.history.rollbacks
-    const isDoubted = hasOwn && !isRollback && (leaders.length === 1 || this.#goesByLoss(leaders))
+    const lost = hasOwn && leaders[0] ? progress.models.stepsLostTo(leaders[0].version, leaders) : 0
+    // Stale experts fit only their own trunk, so their loss says nothing about a newer one. Witnesses decide, as for a joiner.
+    const hasExperts = member.experts !== undefined || member.mixture !== undefined
+    const isDoubted = hasOwn && !hasExperts && !isRollback && (leaders.length === 1 || this.#goesByLoss(leaders))
     const own = lost > 0 || isDoubted ? await saveModel(trainer) : undefined
     let parameters: LongSource | undefined
     try {
       const fetched = await this.#download.fetch(sources, this.#signal)
       parameters = fetched.parameters
+      const sender = claims.get(fetched.sources.at(-1)!)
+      const { checksum = sender?.checksum } = fetched
+      const needsOptimizer = sender?.checksum !== undefined && sender.checksum !== 0 && !progress.hasFinished
+      const optimizer: FetchedOptimizer =
+        needsOptimizer && checksum !== null ? await this.#fetchOptimizer(sender.peer) : {}
+      const problem =
+        optimizer.problem ??
+        ((await this.#hasMovedOn(sender, checksum)) ? 'they did not wait for the download' : undefined)
+      if (problem && ++this.#attempts < ATTEMPTS) return undefined
       if (isDoubted && !(await this.#passes(parameters, own!, holders))) return false
       if (lost > 0) await giveUp(this.#c, own!, { lost, gained: workIn(holders[0]!.version), isRollback })
-      const sender = claims.get(fetched.sources.at(-1)!)
       if (member.shared) {
         // Updates that were published meanwhile come first, so that nobody waits for this site while it adds them.
         await adopt(this.#c, { ...sender, parameters, logs: fetched.version, step: fetched.step })
         await member.shared.catchUp(member.progress.step, this.#signal)
       }
-      const latest = await this.#latest(sender ? [sender, ...holders.filter(each => each !== sender)] : holders)
       await adopt(this.#c, {
-        ...latest,
+        ...(await this.#labelOf(sender, holders)),
+        checksum: checksum ?? 0,
         step: fetched.step,
         ...(!member.shared && { parameters }),
         generation: sender?.generation,
       })
       member.others.adopt(fetched.counts, member.progress.step * trainer.description.tokensPerStep)
-      if (lost > 0 || isRollback) await trainer.recover?.()
-      if (sender?.checksum !== undefined && sender.step > 0) await this.#fetchOptimizer(sender.peer)
+      if (lost > 0 || isRollback || this.#init.hasDiverged) await trainer.recover?.()
+      await this.#loadOptimizer({ ...optimizer, problem })
       return true
     } finally {
       release(parameters)
@@ -216,19 +247,46 @@ export class CatchUp {
     return same.find(({ version }) => (version.done ?? 0) === done) ?? holders[0]
   }
 
-  async #fetchOptimizer(peer: PeerId): Promise<void> {
-    const { trainer, telemetry } = this.#c
-    if (trainer.paged && !trainer.loadOptimizer) return
+  /** What fetched parameters hold, and where in the run this site goes on with them. */
+  async #labelOf(sender: Holder | undefined, holders: readonly Holder[]): Promise<Holder | undefined> {
+    if (sender?.checksum !== undefined) return sender
+    const latest = await this.#latest(sender ? [sender, ...holders.filter(each => each !== sender)] : holders)
+    // Steps that were made during the download count once averaging has brought them.
+    return latest && sender && !this.#c.member.shared
+      ? { ...latest, version: withStepsOf(sender.version, latest.version) }
+      : latest
+  }
+
+  /** Under all-reduce: whether a step has come between the sender's claim and the end of the download. */
+  async #hasMovedOn(sender: Holder | undefined, fetched: number | null | undefined): Promise<boolean> {
+    // A source that was found only during the download has made no claim, which matters once training has begun.
+    if (sender?.checksum === undefined)
+      return this.#c.progress.models.checksum !== undefined && fetched !== undefined && fetched !== 0
+    const { models } = this.#c.progress
+    await abortable(models.survey([sender.peer], false), this.#signal)
+    return fetched !== sender.checksum || (models.get(sender.peer) ?? sender).checksum !== fetched
+  }
+
+  async #fetchOptimizer(peer: PeerId): Promise<FetchedOptimizer> {
+    const { trainer } = this.#c
+    if (trainer.paged && !trainer.loadOptimizer) return {}
     try {
-      const bytes = await fetchFile(this.#c, peer, 'optimizer', this.#signal, 2 ** 20 + 16 * trainer.layout.length)
-      if (bytes.length > 1) await loadOptimizer(trainer, bytes)
+      return { bytes: await fetchFile(this.#c, peer, 'optimizer', this.#signal, 2 ** 20 + 16 * trainer.layout.length) }
     } catch (error) {
       this.#signal.throwIfAborted()
+      return { problem: messageOf(error) }
+    }
+  }
+
+  async #loadOptimizer({ bytes, problem }: FetchedOptimizer): Promise<void> {
+    const { trainer, telemetry } = this.#c
+    const missed = (cause: unknown): void =>
       warn(
         telemetry,
         'optimizer-missed',
-        `This site's steps will differ from the others', as it lacks their optimizer's state: ${messageOf(error)}`,
+        `This site's steps will differ from the others', as it lacks their optimizer's state: ${messageOf(cause)}`,
       )
-    }
+    if (problem) missed(problem)
+    else if (bytes && bytes.length > 1) await loadOptimizer(trainer, bytes).catch(missed)
   }
 }

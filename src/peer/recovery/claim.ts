@@ -1,5 +1,5 @@
 import * as z from 'zod'
-import { modelVersion, outranks, stepsOf, workIn } from '../../core/model-version.ts'
+import { type ModelVersion, modelVersion, outranks, stepsOf, workIn } from '../../core/model-version.ts'
 import { LEAST_MEMBERS } from '../../exchange/secure/round-plan.ts'
 import type { PeerId } from '../../network/transport.ts'
 
@@ -30,9 +30,11 @@ export const claimSchema = z.object({
   hasRestarted: z.boolean().optional(),
   /** Models that failed its check. */
   refuses: z.array(lineage).max(MOST_REFUSED),
-  /** Under all-reduce, where models must be equal: of all gradients so far, and whether a step is under way. */
+  /** Under all-reduce, where models must be equal: of the resumed model and all gradients since, and whether a step is under way. */
   checksum: z.int().min(0).optional(),
   isStepping: z.boolean().optional(),
+  /** The checksum before its last step, if that was part of a round. On a slow link, other members are still in it. */
+  steppedFrom: z.int().min(0).optional(),
   /** See `CommonMean`. */
   generation: z
     .int()
@@ -56,8 +58,11 @@ export function areLevel(a: Claim, b: Claim): boolean {
   if (hasOwnSums(a, b) && hasOwnSums(b, a)) return false
   if (a.version.done === undefined || b.version.done === undefined)
     return !(a.hasRestarted || b.hasRestarted) || !(dilutes(a, b) || dilutes(b, a))
-  return a.checksum === b.checksum && Math.abs(a.version.done - b.version.done) <= Math.max(a.tolerance, b.tolerance)
+  const areEqual = a.checksum === b.checksum || isFinishing(a, b) || isFinishing(b, a)
+  return areEqual && Math.abs(a.version.done - b.version.done) <= Math.max(a.tolerance, b.tolerance)
 }
+
+const isFinishing = (a: Claim, b: Claim): boolean => a.isStepping === true && a.checksum === b.steppedFrom
 
 /** Whether a group of a secure run has trained `a` without `b`. A round would keep one of their means, and save nothing of the other. */
 function hasOwnSums(a: Claim, b: Claim): boolean {
@@ -68,9 +73,34 @@ function hasOwnSums(a: Claim, b: Claim): boolean {
 const dilutes = ({ version: a }: Claim, { version: b }: Claim): boolean =>
   workIn(a) < Math.min(DILUTING * workIn(b), workIn(b) - FREE_STEPS * Object.keys(b.sites).length)
 
-/** The group with the most work. Among about equal ones: the largest, then the furthest. All sites find the same. */
+/** Whether `a` holds the model with which a majority went on without `b`. Not if its sites only repeat steps that `b` has of them. */
+function hasLeftBehind(a: readonly Holder[], b: readonly Holder[]): boolean {
+  const [ours, theirs] = [a[0]!.version, b[0]!.version]
+  const known = b.filter(({ peer }) => peer in ours.sites)
+  const stale = a.filter(({ peer, version }) => stepsOf(theirs, peer) - stepsOf(version, peer) > UNCOUNTED)
+  return (
+    ours.rollbacks === theirs.rollbacks &&
+    2 * stale.length < a.length &&
+    known.length > 0 &&
+    known.every(({ peer }) => a.some(({ version }) => version.sites[peer]?.isLeftBehind))
+  )
+}
+
+/** Whether a site that the majority has left behind has trained further than that. Merged, its work would drown theirs. */
+export const hasRunAhead = (site: PeerId, own: ModelVersion, majority: ModelVersion): boolean =>
+  majority.sites[site]?.isLeftBehind === true && (own.done ?? 0) > (majority.done ?? 1)
+
+const overrules = (a: readonly Holder[], b: readonly Holder[]): boolean =>
+  hasLeftBehind(a, b) && (a.length > b.length || !hasLeftBehind(b, a))
+
+/**
+ * Of the groups that no majority has left behind, the one with the most work. Among about equal ones: the largest, then the furthest.
+ * All sites find the same.
+ */
 export function prevailing(groups: readonly (readonly Holder[])[]): Holder[] {
-  const sorted = groups.map(group => group.toSorted((a, b) => workIn(b.version) - workIn(a.version)))
+  const all = groups.map(group => group.toSorted((a, b) => workIn(b.version) - workIn(a.version)))
+  const standing = all.filter(group => !all.some(other => overrules(other, group)))
+  const sorted = standing.length > 0 ? standing : all
   const first = (group: Holder[]): string => group.map(({ peer }) => peer).sort()[0]!
   const done = (group: Holder[]): number => group[0]!.version.done ?? 0
   const unbeaten = sorted.filter(group => !sorted.some(other => outranks(other[0]!.version, group[0]!.version)))

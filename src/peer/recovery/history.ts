@@ -11,6 +11,9 @@ const MISSED = { share: 0.05, steps: 3, ofRest: 0.6 }
 /** A loss scaler skips steps that overflow, so under all-reduce a loop may end so much earlier. */
 const SKIPPED = { steps: 16, share: 0.25 }
 
+/** Steps that gossip usually has under way. Losing them is worth neither a copy of the model nor a fresh optimizer. */
+const UNDER_WAY = 24
+
 /** @param from @param to shares of the run between which the others trained without it */
 export const isForgotten = (from: number, to: number): boolean =>
   to - from > MISSED.share && to - from > MISSED.ofRest * (1 - from)
@@ -32,6 +35,10 @@ export class History {
   newSteps = 0
   /** `done` when it followed a rollback in this session. */
   rolledBackTo = 1
+  /** Under `pairwise`: this site's steps that no exchange has carried yet. The others count them all the same. */
+  unshared: number | undefined
+  /** Whether it has given those up in this session, so that the others' count of its steps is too high. */
+  isOvercounted = false
   readonly #c: HistoryComponents
   #sites: ModelVersion['sites']
   /** The position before which nothing is known. */
@@ -42,6 +49,7 @@ export class History {
     const { modelVersion: version, sites = [] } = saved ?? {}
     this.#c = components
     this.rollbacks = version?.rollbacks ?? 0
+    this.unshared = saved?.unshared
     this.done = version?.done ?? saved?.stoppedAt ?? plan.done
     // A checkpoint of an earlier release has only its step.
     const guessed = [{ peer: self, gap: undefined }, ...sites].slice(0, MOST_AUTHORS)
@@ -49,12 +57,20 @@ export class History {
       structuredClone(version?.sites) ??
       Object.fromEntries(guessed.map(({ peer, gap }) => [peer, { steps: step(), gap: gap as Gap | undefined }]))
     this.#knownFrom = version ? 0 : this.#position
+    // This site stopped while it was still waiting for these, so they may be the ones that went on.
+    for (const { peer, isExcused } of sites) if (!isExcused) this.setLeftBehind(peer, false)
   }
 
   /** A copy. */
   get version(): ModelVersion {
     const done = this.#c.plan.pace.mode === 'free' ? undefined : this.done
     return { rollbacks: this.rollbacks, done, position: this.#position, sites: structuredClone(this.#sites) }
+  }
+
+  /** Its own steps that any other model lacks, whatever its version says. */
+  get onlyHere(): number {
+    const { unshared = 0 } = this
+    return unshared > UNDER_WAY ? unshared : 0
   }
 
   get #position(): number {
@@ -68,6 +84,7 @@ export class History {
     const from = Math.max(0, this.#position - Number(plan.pace.mode === 'free'))
     this.#entry(self).steps++
     this.newSteps++
+    if (this.unshared !== undefined) this.unshared++
     this.done = done
     const to = this.#position
     for (const site of plan.pace.sites === 'replaceable' ? [] : roster.sites.filter(({ counts }) => counts)) {
@@ -86,6 +103,16 @@ export class History {
     entry.steps = Math.min(2 ** 39, Math.max(entry.steps, steps))
   }
 
+  /** See `Majority`. */
+  isLeftBehind(peer: PeerId): boolean {
+    return this.#sites[peer]?.isLeftBehind === true
+  }
+
+  setLeftBehind(peer: PeerId, isLeftBehind: boolean): void {
+    if (isLeftBehind) this.#entry(peer).isLeftBehind = true
+    else delete this.#sites[peer]?.isLeftBehind
+  }
+
   /** The site has taken this model, and stands at `done`. @param keepsOwn whether its own work has stayed in it */
   adopt(version: ModelVersion, done: number, keepsOwn: boolean): void {
     const own = this.version
@@ -94,10 +121,19 @@ export class History {
     this.rollbacks = version.rollbacks
     this.done = done
     this.#sites = structuredClone(version.sites)
+    this.setLeftBehind(this.#c.self, false)
     const scaled = (at: number): number => this.#position * Math.min(1, at / (version.position || 1))
     for (const entry of Object.values(this.#sites))
       entry.gap &&= { ...entry.gap, from: scaled(entry.gap.from), to: scaled(entry.gap.to) }
     for (const peer of keepsOwn ? Object.keys(own.sites) : []) this.credit(peer, stepsOf(own, peer))
+    if (keepsOwn || !this.unshared) return
+    const [entry, made] = [this.#entry(this.#c.self), stepsOf(own, this.#c.self)]
+    // A higher count means that the site trained on after this checkpoint, and may have shared them then.
+    if (this.onlyHere > 0 && entry.steps <= made) {
+      entry.steps = Math.max(0, Math.min(entry.steps, made - this.onlyHere))
+      this.isOvercounted = true
+    }
+    this.unshared = 0
   }
 
   /** Why the model lacks a site's data, if it does. */

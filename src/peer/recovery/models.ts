@@ -8,7 +8,16 @@ import type { SiteReport } from '../progress/site-report.ts'
 import type { SiteReports } from '../progress/site-reports.ts'
 import type { Pace } from '../specification/sites.ts'
 import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../swarm-member.ts'
-import { areLevel, type Claim, DILUTING, type Holder, MOST_REFUSED, prevailing, UNCOUNTED } from './claim.ts'
+import {
+  areLevel,
+  type Claim,
+  DILUTING,
+  type Holder,
+  hasRunAhead,
+  MOST_REFUSED,
+  prevailing,
+  UNCOUNTED,
+} from './claim.ts'
 import type { History } from './history.ts'
 
 /** A site that was level with this one so few milliseconds ago has not outworked several sites since. */
@@ -34,6 +43,8 @@ interface Met extends Holder {
   checks: number
   /** Exchanges still needed before its work counts as part of this site's model. One with itself is enough. */
   unmixed: number
+  /** This site's steps in that model, if they were more than it knew of when the two met. It may outgrow them before they have mixed. */
+  forgotten?: number
 }
 
 /**
@@ -44,7 +55,9 @@ export class Models {
   /** See `Claim`. */
   lineage = ''
   checksum: number | undefined
-  isStepping = false
+  steppedFrom: number | undefined
+  /** The checksum with which the all-reduce step under way began. */
+  steppingFrom: number | undefined
   /** Called when another model prevails. Unset while this site could not act on that. */
   onBehind: (() => void) | undefined
   readonly #c: ModelsComponents
@@ -69,9 +82,18 @@ export class Models {
     this.#init = init
     this.beginLineage()
     this.lineage = init.resumed?.progress?.result?.model ?? this.lineage
-    if (member.averaging.averager.reduceGradient && pace.sites === 'needed') this.checksum = member.progress.step
+    if (member.averaging.averager.reduceGradient && pace.sites === 'needed') this.checksum = 0
+    member.checksum = () => (this.isStepping ? null : this.checksum)
+    // Shards that a site does not host get its own gradients.
+    const isWhole = member.shards.length === components.trainer.layout.shards.length
+    member.averaging.model = {
+      checksum: () => (isWhole ? this.checksum : undefined),
+      onOther: peer => void this.#met.delete(peer),
+    }
     member.membership.watch(({ change, peer }) => change === 'joined' || this.#met.delete(peer))
-    member.averaging.onReceived = partner => this.#onReceived(partner)
+    member.averaging.onReceived = (partner, staleness) => this.#onReceived(partner, staleness)
+    if (init.specification.averaging.algorithm === 'pairwise' && pace.sites === 'needed')
+      components.history.unshared ??= 0
     member.averaging.gate = { isApart: peer => this.isApart(peer), admits: peer => this.#admits(peer) }
   }
 
@@ -80,6 +102,19 @@ export class Models {
     const { member, pace } = this.#c
     const isCorpus = pace.sites === 'replaceable' && pace.mode === 'free' && !member.shared
     return member.averages && (!isCorpus || this.#ordered > 0)
+  }
+
+  get isStepping(): boolean {
+    return this.steppingFrom !== undefined
+  }
+
+  async whileStepping(task: () => Promise<void>): Promise<void> {
+    this.steppingFrom = this.checksum
+    try {
+      await task()
+    } finally {
+      this.steppingFrom = undefined
+    }
   }
 
   /** A higher counter is believed only with the signed order. */
@@ -100,7 +135,7 @@ export class Models {
       wasLevel: this.#met.get(peer)?.isNear ?? false,
       ...(isFreeGossip && this.#init.resumed?.progress?.modelVersion && { hasRestarted: true }),
       refuses: this.#refuses,
-      ...(checksum !== undefined && { checksum, isStepping: this.isStepping }),
+      ...(checksum !== undefined && { checksum, isStepping: this.isStepping, steppedFrom: this.steppedFrom }),
       generation: member.commonMean?.generation,
     }
   }
@@ -123,6 +158,7 @@ export class Models {
     const { clock, transport, history } = this.#c
     this.lineage = sha256Of(`${this.lineage} ${transport.id} ${clock.date()}`).slice(0, 12)
     this.#first = history.version
+    this.steppedFrom = undefined
     this.#levelAt.clear()
     this.forget()
   }
@@ -222,7 +258,7 @@ export class Models {
 
   /** Steps of all sites that are in this site's model and not in that one. */
   stepsLostTo(version: ModelVersion, holders: readonly Holder[]): number {
-    const { version: own, newSteps } = this.#c.history
+    const { version: own, newSteps, onlyHere } = this.#c.history
     // Whatever a lone site claims, it lacks the steps that this one has made since they were level.
     const parted = holders.length === 1 ? this.#levelAt.get(holders[0]!.peer) : undefined
     // Steps that were made again after a restart have the same numbers as those of the first time.
@@ -232,9 +268,13 @@ export class Models {
       return Math.max(
         stepsOf(own, site) - common,
         parted && site === this.#c.transport.id ? newSteps - parted.steps : 0,
+        site === this.#c.transport.id && stepsOf(version, site) <= stepsOf(own, site) ? onlyHere : 0,
       )
     })
-    return Math.max(...lost) > UNCOUNTED ? lost.reduce((sum, steps) => sum + steps, 0) : 0
+    const total = lost.reduce((sum, steps) => sum + steps, 0)
+    // A rollback can be undone only from the model that it replaces, so that is always worth saving.
+    if (version.rollbacks > own.rollbacks) return Math.max(1, total)
+    return Math.max(...lost) > UNCOUNTED ? total : 0
   }
 
   /** A site that most others refuse gives way, also in its own eyes. */
@@ -267,8 +307,15 @@ export class Models {
   }
 
   async #admits(peer: PeerId): Promise<boolean> {
+    const { member, history } = this.#c
+    // Updates of a shared model name the start that they belong to, and take a site that is behind to the others' model.
+    if (member.shared && (!history.isLeftBehind(peer) || member.membership.get(peer)?.state === 'joining')) return true
     if (this.areCompared && !this.#met.has(peer)) await this.#ask(peer)
-    return !this.isApart(peer)
+    // A site that is replacing its model makes no claim, but may be finishing an exchange of the abandoned one.
+    const isUnknown = this.areCompared && history.rollbacks > 0 && !this.#met.has(peer)
+    if (!member.shared) return !isUnknown && !this.isApart(peer)
+    const met = this.#met.get(peer)
+    return !met || met.isNear || !hasRunAhead(peer, met.version, history.version)
   }
 
   #ask(peer: PeerId): Promise<void> {
@@ -303,9 +350,15 @@ export class Models {
     const hasNews = Object.entries(claim.version.sites).some(
       ([site, { steps }]) => steps - stepsOf(own, site) > UNCOUNTED,
     )
-    const met = Object.assign(goesOn ? before : { peer, checks: 0, unmixed: hasNews ? MIXING_EXCHANGES : 0 }, claim, {
-      isNear,
-    })
+    const met: Met = Object.assign(
+      goesOn ? before : { peer, checks: 0, unmixed: hasNews ? MIXING_EXCHANGES : 0 },
+      claim,
+      {
+        isNear,
+      },
+    )
+    const { id } = this.#c.transport
+    if (stepsOf(claim.version, id) > stepsOf(own, id)) met.forgotten = stepsOf(claim.version, id)
     this.#note(peer, met)
     if (!this.#c.member.shared) this.#merge(met)
   }
@@ -314,7 +367,8 @@ export class Models {
     remember(this.#met, peer, met, this.#init.specification.limits.peers)
   }
 
-  #onReceived(partner: PeerId): void {
+  #onReceived(partner: PeerId, staleness: number): void {
+    this.#c.history.unshared &&= Math.min(this.#c.history.unshared, Math.max(0, staleness))
     const isRound = this.#c.member.averaging.averager.barriers !== undefined
     for (const met of this.#met.values()) {
       if (!met?.unmixed || !this.#isLevel(met.peer)) continue
@@ -329,14 +383,13 @@ export class Models {
   }
 
   /** Sites that are there speak for themselves. This one may have forgotten its last steps before a restart. */
-  #merge({ peer, version, step }: Met): void {
+  #merge({ peer, version, step, forgotten }: Met): void {
     const { history, transport } = this.#c
     if (!this.#credit(peer, step)) return
     const [own, { id }] = [history.version, transport]
     for (const site of Object.keys(own.sites))
       if (site !== id && !this.#isLevel(site)) history.credit(site, stepsOf(version, site))
-    if (this.#init.resumed && stepsOf(version, id) > stepsOf(own, id))
-      history.credit(id, stepsOf(version, id) + history.newSteps)
+    if (this.#init.resumed && forgotten && !history.isOvercounted) history.credit(id, forgotten + history.newSteps)
   }
 
   #credit(peer: PeerId, step: number): boolean {
@@ -346,6 +399,7 @@ export class Models {
       return false
     if (member.membership.get(peer)?.state === 'serving') return false // a keeper does not average
     history.credit(peer, stepsOf(met.version, peer) + step - met.step)
+    history.setLeftBehind(peer, false)
     remember(this.#levelAt, peer, { time: clock.now(), steps: history.newSteps }, this.#init.specification.limits.peers)
     return true
   }

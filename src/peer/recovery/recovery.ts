@@ -7,7 +7,7 @@ import { sha256Of } from '../../core/sha256.ts'
 import type { SingleFlight } from '../../core/single-flight.ts'
 import { fingerprint } from '../../exchange/rounds/fingerprint.ts'
 import type { PeerId } from '../../network/transport.ts'
-import { saveModel } from '../checkpoint/model-state.ts'
+import { hashToKeep, saveModel } from '../checkpoint/model-state.ts'
 import { serveFile } from '../joining/file-protocol.ts'
 import { fetchParameters } from '../keeping/result-protocol.ts'
 import { runId } from '../specification/run-id.ts'
@@ -58,6 +58,12 @@ export class Recovery {
           throw new MurmurError({ code: 'STATE_UNAVAILABLE', message: 'A step is under way' })
         return (await saveOptimizer(trainer)) ?? new Uint8Array(1)
       })
+    // Sites count their own steps, so checkpoints with the same number may hold different models.
+    const isTrained = member.progress.step > 0 || workIn(progress.history.version) > 0
+    if (progress.models.checksum !== undefined && isTrained && !alone) {
+      const hash = await hashToKeep(this.#c, undefined).catch(() => '1') // NaN, from which training recovers
+      progress.models.checksum = Number.parseInt(hash.slice(0, 8), 16)
+    }
     const isNew = introducer !== undefined && !resumed
     // What it did not host in its last session is not the swarm's, even if peers do not average.
     const hostsOthers = member.hosts.some(name => resumed?.hosts?.includes(name) === false)
@@ -98,21 +104,23 @@ export class Recovery {
   /** After the last step: waits for the others, and then until all that are there hold the prevailing model. */
   async settle(wait: (interrupted: AbortSignal) => Promise<void>, signal: AbortSignal): Promise<void> {
     const { member, progress, clock, transport } = this.#c
-    const { models, roster, pacer } = progress
+    const { models, roster, lockstep } = progress
     const isComing = ({ peer, state }: { peer: PeerId; state: string }): boolean =>
       state === 'joining' ? roster.get(peer)?.counts === true : state !== 'serving' && models.isApart(peer)
     // The organizer's order may have woken this site, which has heard nobody yet.
     if (progress.isOrdered && !progress.result && roster.sites.length > 0 && roster.followed().length === 0)
       await clock.sleep(2000 * this.#init.specification.heartbeat.interval, signal)
-    let end: number | undefined
+    let began: number | undefined
     await this.during(async interrupted => {
       for (let isFirst = true; !interrupted.aborted; isFirst = false) {
         await wait(interrupted)
         if (interrupted.aborted || !models.areCompared) return
-        end ??= clock.now() + pacer.awayMs
+        began ??= clock.now()
         if (isFirst) await this.#awaitSilent(signal)
         if (isFirst) await abortable(models.survey(), signal)
-        if (clock.now() > end || !member.membership.peers().some(isComing)) return
+        const waitedMs = clock.now() - began
+        if (!member.membership.peers().some(each => isComing(each) && waitedMs <= lockstep.patienceMs(each.state)))
+          return
         await clock.sleep(LOOK_MS, signal)
         if (isFirst && !models.leaders().some(({ peer }) => peer === transport.id)) this.#due.abort('behind')
       }
@@ -175,8 +183,9 @@ export class Recovery {
       const { ok } = counters
       await reduceGradient(gradient, ...rest)
       const sample = Float32Array.from({ length: 1024 }, (_, i) => gradient[Math.floor((i * gradient.length) / 1024)]!)
-      models.checksum = (31 * models.checksum! + (fingerprint(sample) % 2 ** 32)) % 2 ** 32
       const wasInRound = counters.ok > ok
+      models.steppedFrom = wasInRound ? models.checksum : undefined
+      models.checksum = (31 * models.checksum! + (fingerprint(sample) % 2 ** 32)) % 2 ** 32
       if (wasInRound !== lockstep.wasInRound) models.forget()
       lockstep.wasInRound = wasInRound
     }
@@ -221,7 +230,7 @@ export class Recovery {
     const { progress, trainer, clock, member } = this.#c
     const { version, parameters } = kept
     const lost = progress.models.stepsLostTo(version, [])
-    if (lost > 0) await this.#withOwn(own => giveUp(this.#c, own, { lost, gained: workIn(version), isRollback: true }))
+    await this.#withOwn(own => giveUp(this.#c, own, { lost, gained: workIn(version), isRollback: true }))
     // No update from before the order may fit this start.
     const base = member.shared && sha256Of(`${version.rollbacks} ${await hashLong(parameters, clock)}`).slice(0, 16)
     const done = progress.pace.mode === 'deadline' ? progress.history.done : version.done
@@ -243,13 +252,14 @@ export class Recovery {
       (await this.#away('diverged', async () => {
         const mayKeep = cause === 'reload' && !member.shared && !member.commonMean
         const keeps = mayKeep && (member.isLeftOut || (await isJointReload(this.#c, signal)))
-        const hasCommon =
-          !keeps &&
-          ((!member.isLeftOut && (await this.#restoreCommon())) || (await this.#catchUp({ hasModel: false }, signal)))
+        const hasRestored = !keeps && !member.isLeftOut && (await this.#restoreCommon())
+        const hasFetched =
+          !keeps && !hasRestored && (await this.#catchUp({ hasModel: false, hasDiverged: true }, signal))
+        const hasCommon = hasRestored || hasFetched
         if (hasCommon && cause === 'readmission') member.isLeftOut = false
         if (!hasCommon && !mayKeep && cause !== 'readmission') throw error
         if (cause !== 'readmission') member.averaging.refused.forget()
-        await trainer.recover?.()
+        if (!hasFetched) await trainer.recover?.()
         return hasCommon
       }).then(
         () => true,

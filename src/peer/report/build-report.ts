@@ -1,3 +1,4 @@
+import { partOf } from '../../core/part-layout.ts'
 import type { Incident, ReportedSite, RunReport, SiteScores } from '../../core/run-report.ts'
 import type { ReportEvent, RunResult } from '../../core/telemetry.ts'
 import type { RunProgress } from '../progress/run-progress.ts'
@@ -6,12 +7,6 @@ import { MOST_SITES } from '../records/report-schema.ts'
 const SITES_IN_EVENT = 32
 
 const UNKNOWN: SiteScores = { steps: null, before: null, after: null, measuredLate: false, withheld: false, curve: [] }
-
-/** What may leave a site. */
-export const shareable = <T extends SiteScores>(site: T): T =>
-  site.withheld ? { ...site, before: null, after: null, curve: [], ...(site.incidents && { incidents: [] }) } : site
-
-export const shareableReport = (report: RunReport): RunReport => ({ ...report, sites: report.sites.map(shareable) })
 
 /** @param earlier supplies the sites that are no longer there, if it is about the same model */
 export function buildReport(
@@ -23,6 +18,7 @@ export function buildReport(
   const listed = new Set([...result.sharedWith, ...result.notSharedWith, ...result.missing].map(({ peer }) => peer))
   const others = roster.sites
     .filter(({ peer, report }) => listed.has(peer) || report?.result?.scores?.after)
+    .filter(({ status }) => !partOf(status?.shards[0] ?? '')) // later stages and slices have no data to report on
     .map(({ peer, report, status }) => ({
       id: peer,
       name: roster.named(peer).name,
@@ -42,7 +38,7 @@ export function buildReport(
   const stop = isOrdered
     ? { stoppedAt: Math.max(...points.map(at => at ?? 0)), stoppedBy: 'organizer' as const }
     : { stoppedAt: stoppedAt ?? null }
-  return mergeReports(earlier, { model: result.model, ...stop, sites }, own.id)
+  return mergeReports(earlier, { model: result.model, ...stop, sites, shards: result.shards }, own.id)
 }
 
 /** A report's author is believed about itself, and about sites of which no results are known yet. */
@@ -64,7 +60,13 @@ export function mergeReports(earlier: RunReport | undefined, later: RunReport, a
   }))
   sites.sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }))
   const { stoppedAt, stoppedBy } = known ?? later
-  return { model: later.model, stoppedAt, ...(stoppedBy && { stoppedBy }), sites }
+  return {
+    model: later.model,
+    stoppedAt,
+    ...(stoppedBy && { stoppedBy }),
+    sites,
+    ...(later.shards && { shards: later.shards }),
+  }
 }
 
 const latestOfKinds = (all: readonly Incident[]): Incident[] => [

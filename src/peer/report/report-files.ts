@@ -43,10 +43,10 @@ export async function readBaseline(directory: string, run: string): Promise<Repo
 
 /** Damaged files, and those of another run, count as absent. @throws MurmurError `STORAGE_FAILED`, `FORMAT_TOO_NEW` */
 export async function openReportStore(directory: string, run: string): Promise<ReportStore> {
-  const write = async (name: string, content: object): Promise<void> => {
+  const write = async (name: string, content: object, mode?: number): Promise<void> => {
     const path = join(directory, name)
     const text = `${JSON.stringify({ version: FORMAT_VERSIONS.report, run, ...content })}\n`
-    await replaceFile(path, temporary => writeFile(temporary, text)).catch((error: unknown) => {
+    await replaceFile(path, temporary => writeFile(temporary, text, { mode })).catch((error: unknown) => {
       throw storageError('write', path, error)
     })
   }
@@ -54,7 +54,7 @@ export async function openReportStore(directory: string, run: string): Promise<R
   return {
     baseline: await readBaseline(directory, run),
     report: report?.run === run ? reportSchema.parse(report) : undefined,
-    writeBaseline: content => write(BASELINE, content),
+    writeBaseline: content => write(BASELINE, content, 0o600), // it holds the system message
     writeReport: content => write(REPORT, content),
   }
 }

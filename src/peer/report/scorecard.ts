@@ -4,6 +4,8 @@ import { rawBytes } from '../../core/raw-bytes.ts'
 import type { RunReport, Score, SiteScores } from '../../core/run-report.ts'
 import { sha256Of } from '../../core/sha256.ts'
 import { warn } from '../../core/telemetry.ts'
+import type { DisclosureInit } from '../disclosure/disclosure.ts'
+import { guaranteeOf } from '../disclosure/guarantee.ts'
 import { type FinishInit, lingerMs } from '../ending/finish.ts'
 import type { RunProgress } from '../progress/run-progress.ts'
 import {
@@ -49,10 +51,7 @@ export interface ScorecardComponents extends SwarmMemberComponents {
   reportStore?: ReportStore | undefined
 }
 
-export interface ScorecardInit extends SwarmMemberInit, Pick<FinishInit, 'linger'> {
-  /** Whether other sites get this site's losses and metrics. @default as before a restart; else true, unless it protects its data */
-  shareMetrics?: boolean | undefined
-}
+export interface ScorecardInit extends SwarmMemberInit, DisclosureInit, Pick<FinishInit, 'linger'> {}
 
 export const hashOfModel = (parameters: Float32Array): string => sha256Of(rawBytes(parameters))
 
@@ -61,6 +60,7 @@ export class Scorecard {
   readonly scores: SiteScores
   /** Once the run is over. */
   report: RunReport | undefined
+  bestLoss: Baseline['bestLoss']
   readonly #c: ScorecardComponents & { trainer: PeerTrainer & { judgeAnswers?: JudgeAnswers } }
   readonly #member: SwarmMember
   readonly #progress: RunProgress
@@ -80,17 +80,21 @@ export class Scorecard {
     const saved = components.reportStore?.baseline
     const kept = init.resumed && saved
     const { step } = member.progress
-    const { skipped, privacy } = components.trainer.description
+    const { skipped } = components.trainer.description
     this.scores = {
-      ...(skipped && !privacy ? { skipped } : {}),
+      ...(skipped && progress.disclosure.allows('statistics') ? { skipped } : {}),
       steps: Math.min(step, kept?.steps ?? step),
       before: kept?.before ?? null,
       after: null,
       measuredLate: kept?.measuredLate ?? false,
-      withheld: !(init.shareMetrics ?? !(saved?.withheld || privacy)),
+      get withheld() {
+        return !progress.disclosure.allows('validation')
+      },
       curve: kept?.curve.filter(([at]) => at <= step) ?? [],
       ...(kept?.incidents && { incidents: kept.incidents }),
     }
+    this.#notePrivacy()
+    this.bestLoss = saved?.bestLoss
     progress.start = kept?.start
     progress.log.endingMs = () => this.#endingMs()
   }
@@ -139,6 +143,12 @@ export class Scorecard {
 
   onStep(): void {
     this.scores.steps!++
+    this.#notePrivacy()
+  }
+
+  #notePrivacy(): void {
+    const privacy = guaranteeOf(this.#c)
+    if (privacy) this.scores.privacy = privacy
   }
 
   /** @param evaluation undefined if it failed */
@@ -151,9 +161,6 @@ export class Scorecard {
     const { step } = evaluation
     if (!scores.before && !this.#scoresAnswers && this.#progress.plan.done < 1) scores.before = score
     scores.curve = thinned([...scores.curve.filter(([at]) => at < step), [step, score.loss]])
-    const [firstStep, first] = scores.curve[0]!
-    const starting = firstStep <= 1 ? first : scores.before?.loss
-    this.#progress.comparison.onValidation(score.loss, scores.measuredLate ? undefined : starting)
   }
 
   /** @throws MurmurError `STORAGE_FAILED` */
@@ -162,6 +169,7 @@ export class Scorecard {
     await this.#c.reportStore?.writeBaseline({
       ...baseline,
       start: this.#progress.start,
+      bestLoss: this.bestLoss,
       systemMessage: this.#c.trainer.systemMessage,
     })
     if (this.report) await this.#c.reportStore?.writeReport(this.report)

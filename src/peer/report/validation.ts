@@ -20,6 +20,8 @@ export interface TimedEvaluation {
 interface ValidationComponents extends Pick<SwarmMemberComponents, 'trainer' | 'clock' | 'telemetry'> {
   member: SwarmMember
   plan: SitePlan
+  /** Called when one falls due during training. @returns its result, if the parameters are being measured anyway */
+  onDue?(signal: AbortSignal): Promise<Evaluation | undefined> | undefined
   /** @param evaluation undefined if it failed */
   onResult(evaluation: Evaluation | undefined): void
 }
@@ -28,7 +30,7 @@ interface ValidationComponents extends Pick<SwarmMemberComponents, 'trainer' | '
 export class Validation {
   readonly #c: ValidationComponents
   readonly #run: RunSpecification
-  readonly #flight = new SingleFlight(() => this.#evaluate())
+  readonly #flight = new SingleFlight((isDue?: boolean) => this.#evaluate(isDue))
   #signal: AbortSignal | undefined
   #known: TimedEvaluation | undefined
   #loss: number | null = null
@@ -53,12 +55,12 @@ export class Validation {
   }
 
   onStep(step: number): void {
-    if (!this.#waitsForRound(step) && this.#isDue(step)) this.#flight.start()
+    if (!this.#waitsForRound(step) && this.#isDue(step)) this.#flight.start(true)
   }
 
   /** After a synchronous round of averaging. */
   onRound(step: number): void {
-    if (this.#waitsForRound(step) && this.#isDue(step)) this.#flight.start()
+    if (this.#waitsForRound(step) && this.#isDue(step)) this.#flight.start(true)
   }
 
   /** The loss of the parameters as they are; null if it cannot be measured. */
@@ -89,7 +91,7 @@ export class Validation {
     return this.#spent.ms + ms <= SHORT_RUN.time * (clock.now() - this.#spent.since + ms)
   }
 
-  async #evaluate(): Promise<void> {
+  async #evaluate(isDue = false): Promise<void> {
     const { trainer, telemetry, clock, member, plan, onResult } = this.#c
     if (!member.hasText || !trainer.evaluate) return
     const at = { step: member.progress.step, done: plan.done }
@@ -100,7 +102,8 @@ export class Validation {
     this.#known = undefined
     this.#loss = null
     try {
-      const evaluation = known?.evaluation ?? (await trainer.evaluate(this.#signal))
+      const scored = isDue && this.#signal ? this.#c.onDue?.(this.#signal) : undefined
+      const evaluation = known?.evaluation ?? (scored && (await scored)) ?? (await trainer.evaluate(this.#signal))
       const { count: _, foreignLabels: __, ...recorded } = evaluation
       if (!Number.isFinite(evaluation.loss)) {
         const message = `Expected the validation loss of step ${evaluation.step} to be finite`

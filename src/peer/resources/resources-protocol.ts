@@ -20,7 +20,7 @@ const link = z.strictObject({
 
 const resources = z.strictObject({
   type: z.literal('resources'),
-  /** Bytes for training: what its user allows, or else what is free or its own. */
+  /** Bytes for training: what its user allows, or else what is free or its own. Under PyTorch, of its GPU. */
   memory: z
     .int()
     .min(0)

@@ -5,7 +5,7 @@ import type { Status } from '../../network/membership/status.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { Concerns } from '../comparison/concerns.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
-import { LossSpike } from './loss-spike.ts'
+import { confirmsSpike, LossSpike } from './loss-spike.ts'
 
 const MOST = { ofKind: 12, peers: 256 }
 
@@ -15,7 +15,15 @@ const MS = { look: 2000, partitions: 15_000 }
 /** In more steps without a site, the model fits the others' data alone. */
 const APART_STEPS = 40
 
-interface IncidentsComponents extends Pick<SwarmMemberComponents, 'clock' | 'telemetry'> {
+type Standing = ConcernsEvent['concerns'][number]
+
+/** Only a run that is under way can go back, so its result does not repeat this. */
+const withAdvice = ({ reason, message }: Standing): Standing => ({
+  reason,
+  message: reason === 'loss-spike' ? `${message}. Then \`murmur rollback\` returns all sites to a kept model` : message,
+})
+
+interface IncidentsComponents extends Pick<SwarmMemberComponents, 'clock' | 'telemetry' | 'trainer'> {
   member: SwarmMember
   concerns: Concerns
   scores: SiteScores
@@ -25,6 +33,9 @@ interface IncidentsComponents extends Pick<SwarmMemberComponents, 'clock' | 'tel
 export class Incidents {
   readonly #c: IncidentsComponents
   #spike = new LossSpike()
+  /** The last step without a spike. */
+  #calmAt = 0
+  #isSpikeTold = false
   /** When each peer was last heard, and this site's step then. */
   readonly #heard = new Map<
     PeerId,
@@ -72,11 +83,15 @@ export class Incidents {
   }
 
   onStep(loss: number): void {
-    const { concerns, clock, scores, member } = this.#c
-    const held = this.#spike.holds
+    const { concerns, clock, scores, member, trainer } = this.#c
+    const held = this.#isSpikeTold
     if (!member.isLeftOut) this.#spike.add(loss, scores.before?.loss)
-    const { holds } = this.#spike
-    if (holds && !held) this.note('spike')
+    if (!this.hasSpike) this.#calmAt = member.progress.step
+    // What a user's loop minimizes may rise by design, as in a GAN or a curriculum.
+    const isOwnLoop = trainer.finished !== undefined
+    const holds = this.hasSpike && (held || !isOwnLoop || confirmsSpike(scores.curve, this.#calmAt))
+    this.#isSpikeTold = holds
+    if (holds && !held) this.note('spike', this.#calmAt + 1)
     concerns.set('spike', holds)
     if (holds !== held || clock.now() - this.#lookedAt >= MS.look) this.#look()
   }
@@ -89,12 +104,12 @@ export class Incidents {
 
   #look(): void {
     const { concerns, clock, telemetry } = this.#c
-    const [before, now] = [this.#concerns, concerns.standing]
+    const [before, now] = [this.#concerns, concerns.standing.map(withAdvice)]
     this.#lookedAt = clock.now()
     if (JSON.stringify(before) === JSON.stringify(now)) return
     this.#concerns = now
     telemetry.record({ type: 'concerns', concerns: now })
     const [earlier, spike] = [before, now].map(list => list.find(({ reason }) => reason === 'loss-spike'))
-    if (spike && !earlier) warn(telemetry, spike.reason, spike.message)
+    if (spike && !earlier) warn(telemetry, 'loss-spike', spike.message)
   }
 }

@@ -1,115 +1,189 @@
+import type { Evaluation } from '../../compute/trainer/trainer.ts'
 import { alignStored } from '../../core/aligned-layout.ts'
+import { hashLong, release } from '../../core/long-vector.ts'
 import type { ReportedSite } from '../../core/run-report.ts'
-import type { SingleFlight } from '../../core/single-flight.ts'
 import { warn } from '../../core/telemetry.ts'
 import type { CheckpointStore } from '../checkpoint/checkpoint-store.ts'
-import type { CheckpointWriter } from '../checkpoint/checkpoint-writer.ts'
-import type { SiteLoss } from '../progress/early-stopping.ts'
+import { bareState, stateToKeep } from '../checkpoint/model-state.ts'
 import type { RunProgress } from '../progress/run-progress.ts'
 import type { Recovery } from '../recovery/recovery.ts'
+import type { Scorecard } from '../report/scorecard.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
-import { BestModel, type Losses } from './best-model.ts'
+import { BestModel, type SiteScore, type Standing, weightOf } from './best-model.ts'
+import { type Candidate, JointScoring } from './joint-scoring.ts'
 
 interface KeptModelsComponents extends SwarmMemberComponents {
   checkpoints: CheckpointStore
   member: SwarmMember
   progress: RunProgress
   recovery: Recovery
-  /** Shared with the checkpoints, which use the same vectors. */
-  writing: SingleFlight
-  writer: CheckpointWriter
+  scorecard: Scorecard
 }
 
 /** Keeps the best common model beside the last, and goes back to a kept one when the organizer orders that. */
 export class KeptModels {
   /** Set at the end. It is no part of the report, which is the same at all sites. */
   advice: string | undefined
+  /** Training must not go on before this has resolved. */
+  restoring: Promise<void> | undefined
   readonly #c: KeptModelsComponents
   readonly #run: RunSpecification
   readonly #best: BestModel
-  #own: Pick<SiteLoss, 'step' | 'loss'> | undefined
-  #due: Losses | undefined
-  #hasNewLoss = false
+  readonly #scoring: JointScoring
+  /** The latest order for which the site's own state has been set aside. */
+  #reserved: { rollbacks: number; done?: Promise<void> }
   #unwatch: (() => void) | undefined
 
   constructor(components: KeptModelsComponents, run: RunSpecification) {
-    const { roster, pace } = components.progress
+    const { roster, pace, history } = components.progress
     this.#c = components
     this.#run = run
-    this.#best = new BestModel(components.transport.id, peer => pace.sites === 'needed' && !roster.get(peer)?.gone)
-    components.progress.onOthersValidation = () => {
-      this.#hasNewLoss = true
-    }
+    this.#reserved = { rollbacks: history.rollbacks }
+    this.#best = new BestModel({
+      self: components.transport.id,
+      isNeeded: peer => pace.sites !== 'replaceable' && !roster.get(peer)?.gone,
+    })
+    const { scores } = components.scorecard
+    this.#scoring = new JointScoring({ ...components, scores, onScored: (...scored) => this.#onScored(...scored) }, run)
+  }
+
+  /** Whether the organizer has ordered a rollback that this site has yet to follow. */
+  get isOrderedBack(): boolean {
+    return this.#ordered > this.#c.progress.history.rollbacks
   }
 
   /** Call it once the site holds the swarm's parameters. */
-  async start(): Promise<void> {
-    const { checkpoints, transport, telemetry } = this.#c
-    const failed = (error: unknown): undefined => void warn(telemetry, 'checkpoint-damaged', error)
-    const best = await checkpoints.kept?.read('best').catch(failed)
-    if (best?.progress?.validation) this.#best.kept = { step: best.step, losses: best.progress.validation }
-    this.#unwatch = transport.orders?.watch(() => void this.#obey().catch(failed))
-    await this.#obey().catch(failed)
+  async start(interrupted: AbortSignal): Promise<void> {
+    const { checkpoints, transport, trainer, scorecard } = this.#c
+    const best = await checkpoints.kept?.read('best').catch(this.#onDamage)
+    const { validation: losses, scored } = best?.progress ?? {}
+    // A crash between the two files leaves the loss of an earlier best model, which is nearer than none.
+    const own = scorecard.bestLoss === undefined ? {} : { [transport.id]: scorecard.bestLoss }
+    if (best && losses)
+      this.#best.kept = { step: best.step, losses: { ...own, ...losses }, presumed: scored?.presumed ?? {} }
+    release(best?.parameters)
+    interrupted.addEventListener('abort', () => void this.#scoring.stop())
+    if (this.#keepsBest && trainer.score) await this.#scoring.start()
+    this.#unwatch = transport.orders?.watch(() => void this.#obey().catch(this.#onDamage))
+    await this.#obey().catch(this.#onDamage)
+    await this.restoring
   }
 
-  stop(): void {
+  async stop(): Promise<void> {
     this.#unwatch?.()
+    await this.#scoring.stop()
+    await this.#c.checkpoints.kept?.siteState?.dropCandidate().catch(this.#onFailure)
   }
 
-  /** Also one that this site withholds. Without one, the model has been replaced. */
-  onValidation(own?: Pick<SiteLoss, 'step' | 'loss'>): void {
-    this.#own = own
-    this.#hasNewLoss = true
-    this.#due = undefined
+  /** A validation is due. @returns its result, if scoring a candidate gives that too */
+  onValidationDue(signal: AbortSignal): Promise<Evaluation | undefined> | undefined {
+    return this.#keepsBest && this.#c.trainer.score ? this.#scoring.propose(signal) : undefined
   }
 
-  /** @param hasSpike whether the model has got much worse, perhaps since the sites validated it */
-  onStep(hasSpike: boolean): void {
-    const { progress, writing, writer } = this.#c
-    if (!this.#keepsBest) return
-    const due = (this.#hasNewLoss && this.#best.update(progress.validationLosses(this.#own))) || this.#due
-    this.#hasNewLoss = false
-    // Not put off: a later model is not the one that was validated.
-    this.#due = hasSpike || !writer.hasTimeForBest ? undefined : due
-    if (this.#due) writing.start(() => this.#keep(due!))
+  /** After the last step. */
+  onFinished(): void {
+    this.#scoring.onFinished()
   }
 
-  /** Keeps the final model if it is the best. */
+  /** Keeps the final model if it is the best. The sites that hold it have scored it for the report. */
   async onFinal(sites: readonly ReportedSite[]): Promise<void> {
-    if (!this.#keepsBest) return
-    const final = sites.flatMap(({ id, curve, examples, otherModel }) => {
-      const [step, loss] = curve.at(-1) ?? []
-      const weight = (this.#run.sites?.weights === 'examples' && examples) || 1
-      return otherModel || loss === undefined ? [] : { peer: id, step: step!, loss, weight }
+    await this.stop()
+    if (!this.#keepsBest || this.#c.member.isLeftOut) return
+    const scores = sites.flatMap(({ id, curve, examples, otherModel, before, after }) => {
+      const [loss, weight] = [curve.at(-1)?.[1], weightOf(this.#run, examples)]
+      return otherModel || !after || loss === undefined ? [] : { peer: id, loss, weight, before: before?.loss }
     })
-    const losses = this.#best.judge(final)
-    await this.#c.writing.idle()
-    if (losses) await this.#keep(losses)
-    const step = this.#best.stepIfBetter(final)
+    if (!this.#best.kept && this.#scoring.wasTooCostly)
+      this.advice = 'no best model was kept before the final one: sending one to all sites would have slowed the run'
+    const standing = this.#best.judge(scores, { isFinal: true })
+    if (standing) await this.#keepFinal(standing).catch(this.#onFailure)
+    const step = this.#best.stepIfBetter(scores)
     if (step !== undefined)
       this.advice = `the model of step ${step}, in best/, has a lower validation loss than the final one`
   }
 
-  get #keepsBest(): boolean {
-    const { checkpoints, member } = this.#c
-    return checkpoints.kept !== undefined && !member.isLeftOut && !member.part && !member.experts && !member.mixture
+  /** Sets aside the site's own state that belongs to the ordered model, before later writes replace it. */
+  async reserveState(): Promise<void> {
+    const { checkpoints, transport } = this.#c
+    const [rollbacks, before] = [this.#ordered, this.#reserved]
+    const reserve = async (): Promise<void> => {
+      await before.done
+      await checkpoints.kept?.siteState?.reserve(rollbacks, transport.orders?.rollbackTarget?.())
+    }
+    if (rollbacks > before.rollbacks) this.#reserved = { rollbacks, done: reserve().catch(this.#onFailure) }
+    await this.#reserved.done
   }
 
-  async #keep(losses: Losses): Promise<void> {
-    this.#due = undefined
+  /** The site has taken the ordered model. */
+  onRollback(): void {
+    const { siteState } = this.#c.checkpoints.kept ?? {}
+    if (siteState)
+      this.restoring = this.reserveState()
+        .then(() => siteState.restore())
+        .catch(this.#onDamage)
+  }
+
+  get #ordered(): number {
+    return this.#c.transport.orders?.rollbacks?.() ?? 0
+  }
+
+  get #keepsBest(): boolean {
+    const { checkpoints, member } = this.#c
+    return checkpoints.kept !== undefined && !member.part && !member.experts && !member.mixture
+  }
+
+  readonly #onDamage = (error: unknown): undefined => void warn(this.#c.telemetry, 'checkpoint-damaged', error)
+
+  readonly #onFailure = (error: unknown): void => warn(this.#c.telemetry, 'checkpoint-failed', error)
+
+  async #onScored(candidate: Candidate, scores: readonly SiteScore[]): Promise<void> {
+    const standing = this.#best.judge(scores)
+    if (standing) await this.#keep(candidate, standing).catch(this.#onFailure)
+  }
+
+  async #keepFinal(standing: Standing): Promise<void> {
+    const { trainer, member, progress, clock } = this.#c
+    const { parameters, step } = await stateToKeep(trainer, member.shared)
     try {
-      this.#best.kept = { step: await this.#c.writer.saveBest(losses), losses }
-    } catch (error) {
-      warn(this.#c.telemetry, 'checkpoint-failed', error)
+      const model = progress.result?.model ?? (await hashLong(parameters, clock))
+      await this.#keep({ parameters, model, step, version: progress.history.version }, standing)
+    } finally {
+      release(parameters)
     }
+  }
+
+  async #keep({ parameters, model, step, version }: Candidate, { losses, presumed }: Standing): Promise<void> {
+    const { checkpoints, member, transport, scorecard } = this.#c
+    const { sharesScore } = this.#scoring
+    // People pass this file on, so a loss that the site withholds is kept apart.
+    const shared = (all: Standing['losses']): Standing['losses'] =>
+      Object.fromEntries(Object.entries(all).filter(([peer]) => sharesScore || peer !== transport.id))
+    await checkpoints.kept?.writeBest({
+      ...bareState(step),
+      parameters,
+      tokens: member.progress.tokens,
+      othersTokens: member.others.counts(),
+      hosts: member.hosts,
+      progress: {
+        sites: [],
+        modelVersion: version,
+        validation: shared(losses),
+        scored: { model, presumed: shared(presumed) },
+      },
+    })
+    this.#best.kept = { step, losses, presumed }
+    if (sharesScore) return
+    scorecard.bestLoss = losses[transport.id] ?? presumed[transport.id]
+    await scorecard.save()
   }
 
   /** Only the site at which the order was given has its model. The others fetch it. */
   async #obey(): Promise<void> {
-    const { transport, progress, checkpoints, recovery, trainer } = this.#c
-    const ordered = transport.orders?.rollbacks?.() ?? 0
-    if (ordered <= progress.history.rollbacks) return
+    const { checkpoints, recovery, trainer } = this.#c
+    if (!this.isOrderedBack) return
+    const ordered = this.#ordered
+    await this.reserveState()
     const model = await checkpoints.kept?.read('rollback')
     const version = model?.progress?.modelVersion
     if (!model || version?.rollbacks !== ordered) return

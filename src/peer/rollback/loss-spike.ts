@@ -6,7 +6,7 @@ const STEPS = { recent: 9, least: 40, usual: 50, limit: 500 }
 /** A spike exceeds the usual loss by all of these: standard deviations, a share of itself, and a share of its fall so far. */
 const RISE = { deviations: 4, ofUsual: 0.5, ofFall: 0.5 }
 
-/** A spike is over at this share below the limit. */
+/** A loss has fallen, and a spike is over, at this share below the first loss or the limit. */
 const MARGIN = 0.2
 
 /** Tells from a site's training losses whether the model has suddenly lost much of what it had learned. */
@@ -47,4 +47,12 @@ export class LossSpike {
     const limit = this.#mean + rise
     this.#limit = limit < this.#limit ? limit : this.#limit + (limit - this.#limit) / STEPS.limit
   }
+}
+
+/** Whether the validation loss had fallen, and has been measured well on its way back since this step. */
+export function confirmsSpike(curve: readonly (readonly [step: number, loss: number])[], since: number): boolean {
+  if (curve.length === 0) return false
+  const [[, first], [step, latest]] = [curve[0]!, curve.at(-1)!]
+  const fall = first - Math.min(...curve.map(([, loss]) => loss))
+  return step > since && fall > MARGIN * Math.abs(first) && latest > first - (1 - RISE.ofFall) * fall
 }

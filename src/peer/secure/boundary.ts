@@ -1,5 +1,7 @@
+import type { PeerTrainer } from '../../compute/trainer/trainer.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { type ParameterHost, sharedFloats } from '../../core/parameters.ts'
+import type { Random } from '../../core/random.ts'
 import type { CommonMean } from '../../exchange/secure/common-mean.ts'
 import { deriveTransport } from '../../network/derived-transport.ts'
 import type { Transport } from '../../network/transport.ts'
@@ -12,16 +14,23 @@ import type { RunSpecification } from '../specification/schema.ts'
 const ALLOWED = new Set([
   // Masked values and the common mean.
   'secure',
+  // The common mean, and its scores.
+  'candidate',
   // These read what `shownParameters` returns.
   ...['state', 'witness'],
   // No trained values: the run's files, membership, progress and scores.
   ...['run', 'tokenizer', 'tensors', 'layout', 'model', 'partitions', 'resources', 'probe', 'site', 'result'],
+  'refusal',
 ])
+
+/** Under all-reduce, parameters and optimizer are made of sums alone: see `SummingAverager` and `CommonStatistics`. */
+const ALLOWED_WITH_GRADIENTS = new Set([...ALLOWED, 'optimizer', 'final-mean'])
 
 /** The transport that a site of this run may use. */
 export function confined(transport: Transport, run: RunSpecification): Transport {
   if (!runFeatures(run).secure) return transport
-  const isAllowed = (protocol: string): boolean => ALLOWED.has(protocol.split('/')[2] ?? '')
+  const allowed = runFeatures(run).gradientAveraging ? ALLOWED_WITH_GRADIENTS : ALLOWED
+  const isAllowed = (protocol: string): boolean => allowed.has(protocol.split('/')[2] ?? '')
   return deriveTransport(transport, {
     async handle(protocol, handler) {
       if (isAllowed(protocol)) await transport.handle(protocol, handler)
@@ -48,6 +57,22 @@ export async function declareCommon(
   if (!mean) return
   const values = sharedFloats(trainer.layout.length)
   mean.set(values, { ...(await trainer.snapshot(0, values)), generation })
+}
+
+/** Steps since the checkpoint were in sums already. Repeated without one site, the same batches would expose that site's. */
+export async function reshuffle(trainer: PeerTrainer, random: Random): Promise<void> {
+  if (trainer.paged) return // a user's loop draws its own
+  const state = await trainer.save()
+  // The first number is the epoch, or a part of the generator's state.
+  const [, ...rest] = state.batches
+  await trainer.restore({ ...state, batches: [random.integer(2 ** 31), ...rest] })
+}
+
+/** @throws MurmurError `RUN_MISMATCH` */
+export function requireSecure(run: RunSpecification): void {
+  if (runFeatures(run).secure) return
+  const message = `This site asks for secure aggregation, but the run averages unmasked, with ${run.averaging.algorithm}. No update was sent: ask its organizer to start it with --secure or secure=True`
+  throw new MurmurError({ code: 'RUN_MISMATCH', message })
 }
 
 /** @param options that show the site's current model to others, by flag @throws MurmurError `USAGE` */

@@ -1,5 +1,3 @@
-import prettyMilliseconds from 'pretty-ms'
-import { MurmurError } from '../../core/errors.ts'
 import { sharedFloats } from '../../core/parameters.ts'
 import { warn } from '../../core/telemetry.ts'
 import type { Barriers } from '../../exchange/averager.ts'
@@ -9,30 +7,23 @@ import type { Meeting, RemainingWork, SecureAverager } from '../../exchange/secu
 import type { PeerId } from '../../network/transport.ts'
 import { restoreModel, stateToKeep } from '../checkpoint/model-state.ts'
 import { ENDS_ALONE, type Ending, type FinishSettings } from '../ending/finish.ts'
-import type { RunProgress } from '../progress/run-progress.ts'
 import type { Recovery } from '../recovery/recovery.ts'
-import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
+import { GroupWait, NEGLIGIBLE, type SecureComponents } from './group-wait.ts'
 
-/** Milliseconds: between two looks at a group that is too small, before a warning about it, and in all by default. */
-const MS = { look: 500, warning: 60_000, patience: 1_800_000 }
+const LOOK_MS = 500
 
 /** Turns of training without a new mean after which a site warns. */
 const UNMIXED_TURNS = 4
 
-/** Share of its steps that a site may lose at the end without a warning. */
-const NEGLIGIBLE = 0.1
-
-interface SecureRunComponents extends SwarmMemberComponents {
-  member: SwarmMember
-  progress: RunProgress
+interface SecureRunComponents extends SecureComponents {
   mean: CommonMean
   recovery: Recovery
 }
 
-/** Takes a site through a secure run: it trains only while enough others do, and ends with their last mean. */
+/** Takes a site through a secure run of `local-sgd` or `moshpit`: it trains only while enough others do, and ends with their last mean. */
 export class SecureRun implements Barriers {
   readonly #c: SecureRunComponents
-  readonly #patienceMs: number
+  readonly #wait: GroupWait
   /** Once no further sum can come: the sites that hold the last one. */
   #holders: readonly PeerId[] | undefined
   #isFinished = false
@@ -40,12 +31,11 @@ export class SecureRun implements Barriers {
   #met: readonly PeerId[] = []
   #idleSince = 0
   #unmixed = 0
-  #warnedAt: number | undefined
 
   /** @param waitTimeout seconds to wait for a group */
   constructor(components: SecureRunComponents, waitTimeout: number | undefined) {
     this.#c = components
-    this.#patienceMs = waitTimeout === undefined ? MS.patience : 1000 * waitTimeout
+    this.#wait = new GroupWait(components, waitTimeout)
   }
 
   after(step: number): number {
@@ -117,12 +107,12 @@ export class SecureRun implements Barriers {
       }
       const waitedMs = clock.now() - this.#idleSince
       const sites = positions.length || present.length + 1
-      if (waitedMs >= this.#patienceMs && !signal.aborted) {
+      if (waitedMs >= this.#wait.patienceMs && !signal.aborted) {
         if (isEnding) return await this.#end(meeting)
-        throw this.#tooSmall(sites)
+        throw this.#wait.tooSmall(sites)
       }
-      if (training < LEAST_MEMBERS && !isOver) this.#tell({ sites, waitedMs, isEnding })
-      await clock.sleep(MS.look, signal).catch(() => {}) // stopped
+      if (training < LEAST_MEMBERS && !isOver) this.#wait.tell({ sites, waitedMs, isEnding })
+      await clock.sleep(LOOK_MS, signal).catch(() => {}) // stopped
     }
   }
 
@@ -133,12 +123,7 @@ export class SecureRun implements Barriers {
     const isOneOut = member.membership
       .hosts(member.hosts[0]!)
       .some(peer => !this.#met.includes(peer) && !roster.get(peer)?.report?.result)
-    // The roster also remembers sites that crashed long ago, and peers that only ever sent a heartbeat.
-    const unfinished = roster.sites.filter(
-      site => !site.hasFinished && !site.gone && (roster.isPresent(site) || clock.now() - site.seenAt < pacer.awayMs),
-    )
-    const hasMissedEnd =
-      unfinished.length + 1 < LEAST_MEMBERS && roster.sites.some(site => site.hasFinished && !roster.isPresent(site))
+    const hasMissedEnd = !this.#wait.mayGather && roster.sites.some(site => site.hasFinished && !roster.isPresent(site))
     return {
       remaining: plan.steps === undefined ? -1 : Math.max(-1, plan.steps - member.progress.step),
       share: plan.share,
@@ -148,44 +133,15 @@ export class SecureRun implements Barriers {
   }
 
   async #end(meeting: Meeting | undefined): Promise<void> {
-    const { member, progress, mean, telemetry } = this.#c
+    const { member, progress, mean } = this.#c
     const { plan } = progress
     this.#c.recovery.close()
     this.#holders = meeting?.positions.map(({ peer }) => peer) ?? []
     await member.averaging.stop()
     if (plan.cut.aborted) return
     const { step } = member.progress
-    if ((!this.#isFinished && plan.done < 1 - NEGLIGIBLE) || step - mean.step > NEGLIGIBLE * step) {
-      const advice =
-        plan.isOwnLoop && plan.pace.mode === 'free' ? '. To finish together, pass total_steps= at every site' : ''
-      const message = `Fewer than ${LEAST_MEMBERS} sites still train, so the run ends with its last secure mean, without this site's steps after ${mean.step}${advice}`
-      warn(telemetry, 'secure-group-ended', message)
-    }
+    if ((!this.#isFinished && plan.done < 1 - NEGLIGIBLE) || step - mean.step > NEGLIGIBLE * step)
+      this.#wait.warnOfEnd(mean.step)
     if (!this.#isFinished && plan.done < 1) progress.endNow()
-  }
-
-  #tell({ sites, waitedMs, isEnding }: { sites: number; waitedMs: number; isEnding: boolean }): void {
-    const { telemetry, progress, member } = this.#c
-    const away = progress.pacer.expected().map(({ peer }) => progress.roster.named(peer))
-    if (isEnding && away.length > 0)
-      progress.waiting.set({ reason: 'away', sites: away, waitedMs, limitMs: progress.pacer.awayMs })
-    if (isEnding || sites >= LEAST_MEMBERS) return
-    progress.waiting.set({
-      reason: 'secure-group',
-      sites: away,
-      more: LEAST_MEMBERS - sites,
-      waitedMs,
-      limitMs: this.#patienceMs,
-    })
-    if (this.#warnedAt === member.progress.step || waitedMs < MS.warning) return
-    this.#warnedAt = member.progress.step
-    const message = `Waiting up to ${prettyMilliseconds(this.#patienceMs)}, as secure aggregation needs ${LEAST_MEMBERS} sites and the run has ${sites}. Invite more, or end it with \`murmur stop\``
-    warn(telemetry, 'secure-group-small', message)
-  }
-
-  #tooSmall(sites: number): MurmurError {
-    const found = sites < LEAST_MEMBERS ? `the run had only ${sites}` : 'their rounds failed'
-    const message = `Secure aggregation needs ${LEAST_MEMBERS} sites, and ${found} for ${prettyMilliseconds(this.#patienceMs)}. The same command resumes, and --wait-timeout sets that time`
-    return new MurmurError({ code: 'TOPOLOGY_IMPOSSIBLE', message, details: { size: sites } })
   }
 }

@@ -4,7 +4,7 @@ import { alignStored } from '../../core/aligned-layout.ts'
 import { isExpert, withoutExperts } from '../../core/expert-layout.ts'
 import { sharedFloats } from '../../core/parameters.ts'
 import { partOf } from '../../core/part-layout.ts'
-import type { Telemetry } from '../../core/telemetry.ts'
+import { type Telemetry, warn } from '../../core/telemetry.ts'
 import { latestCheckpoint, latestPaged } from '../checkpoint/checkpoint.ts'
 import type { CheckpointState } from '../checkpoint/checkpoint-file.ts'
 import { adoptModel, inMemory } from '../checkpoint/model-state.ts'
@@ -28,7 +28,7 @@ export async function resume(
   const found = await (trainer.paged ? latestPaged : latestCheckpoint)(directory.paths.checkpoints, expected)
   if (!found) return undefined
   for (const { message } of found.problems) {
-    telemetry.record({ type: 'warning', reason: 'checkpoint-damaged', message })
+    warn(telemetry, 'checkpoint-damaged', message)
   }
   // The snapshot of a running swarm has no optimizer state.
   const isWhole = !mayDiffer && Object.keys(found.state.optimizer).length > 0
@@ -75,10 +75,10 @@ export async function loadWeights(
 ): Promise<void> {
   if (resumed) {
     const message = `Ignoring --weights ${weights.path}, because the run resumes from its checkpoint`
-    telemetry.record({ type: 'warning', reason: 'weights-ignored', message })
+    warn(telemetry, 'weights-ignored', message)
     return
   }
-  for (const message of weights.warnings ?? []) telemetry.record({ type: 'warning', reason: 'weights-differ', message })
+  for (const message of weights.warnings ?? []) warn(telemetry, 'weights-differ', message)
   const parameters = sharedFloats(trainer.layout.length)
   await weights.read(withoutExperts(trainer.layout), parameters)
   await trainer.adopt(parameters, 0)

@@ -4,6 +4,7 @@ import { moduleError } from '../../compute/models/module-error.ts'
 import { messageOf } from '../../core/errors.ts'
 import type { Averager, AveragerFactory } from '../../exchange/averager.ts'
 import { createAverager } from '../../exchange/averaging/registry.ts'
+import { SummingAverager } from '../../exchange/power-sgd/summing-averager.ts'
 import { SecureAverager } from '../../exchange/secure/secure-averager.ts'
 import { withRuleFile } from '../specification/rule-file.ts'
 import type { RunSpecification } from '../specification/schema.ts'
@@ -44,7 +45,11 @@ export async function openRule(run: RunSpecification, named: string | undefined)
     }
     if (typeof averager?.onStep !== 'function')
       throw invalid('expected `averager` to return an averager, as `synchronousAverager` does')
-    if (averager.shared || averager instanceof SecureAverager)
+    if (
+      averager.shared ||
+      averager instanceof SecureAverager ||
+      (averager instanceof SummingAverager && averager.isSecure)
+    )
       throw invalid('it cannot build on sparse or secure averaging, which also change how a run joins and ends')
     if (Boolean(averager.reduceGradient) !== gradients)
       throw invalid(`it averages ${gradients ? 'no ' : ''}gradients: set averaging.gradients to ${!gradients}`)

@@ -4,7 +4,7 @@ import { workerTrainer } from '../../compute/trainer/worker-trainer.ts'
 import { systemClock } from '../../core/clock.ts'
 import { isExpert, trainedShards } from '../../core/expert-layout.ts'
 import { partOf } from '../../core/part-layout.ts'
-import type { Telemetry } from '../../core/telemetry.ts'
+import { type Telemetry, warn } from '../../core/telemetry.ts'
 import { tokenisingReport } from './tokenising-report.ts'
 
 /** A trainer in a thread of its own, which records what it is, and can judge long answers for the report. @throws MurmurError see `workerTrainer` */
@@ -12,7 +12,7 @@ export async function openTrainer(config: TrainerConfig, telemetry: Telemetry, s
   const trainer = await workerTrainer(config, {
     signal,
     onTokenising: tokenisingReport(telemetry, systemClock),
-    onNotice: ({ message }) => telemetry.record({ type: 'warning', reason: 'backend-fallback', message }),
+    onNotice: ({ message }) => warn(telemetry, 'backend-fallback', message),
   })
   const { layout, description } = trainer
   const { trains } = config.own
@@ -28,10 +28,9 @@ export async function openTrainer(config: TrainerConfig, telemetry: Telemetry, s
     shards,
     ...(memory && { memory: memory.summary }),
   })
-  if (memory?.warning) telemetry.record({ type: 'warning', reason: 'memory-limit', message: memory.warning })
-  for (const message of description.dataWarnings ?? [])
-    telemetry.record({ type: 'warning', reason: 'data-skipped', message })
-  if (privacyWarning) telemetry.record({ type: 'warning', reason: 'privacy-noise', message: privacyWarning })
+  if (memory?.warning) warn(telemetry, 'memory-limit', memory.warning)
+  for (const message of description.dataWarnings ?? []) warn(telemetry, 'data-skipped', message)
+  if (privacyWarning) warn(telemetry, 'privacy-noise', privacyWarning)
   if (description.validationExamples && config.own.data) {
     const { findSystemMessage } = await import('../adapters/system-message.ts')
     const systemMessage = await findSystemMessage(config, telemetry, signal).catch(async (error: unknown) => {

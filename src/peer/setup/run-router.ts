@@ -1,4 +1,5 @@
 import { readFile, writeFile } from 'node:fs/promises'
+import type { Redaction } from '../../compute/data/personal/redaction.ts'
 import { BYTES_PER_EXPERT, routerHash } from '../../compute/data/routing/router.ts'
 import type { ExpertSettings } from '../../compute/models/expert-settings.ts'
 import { expertsOf } from '../../compute/models/registry.ts'
@@ -26,7 +27,7 @@ export interface RoutedRun {
  */
 export async function identifyRouter(
   specification: RunSpecification,
-  { paths, data }: { paths: RunPaths; data?: readonly string[] },
+  { paths, data, redaction }: { paths: RunPaths; data?: readonly string[]; redaction?: Redaction | undefined },
   signal: AbortSignal,
 ): Promise<RoutedRun> {
   const { model } = specification
@@ -34,7 +35,10 @@ export async function identifyRouter(
   if (model.kind !== 'gpt' || experts === undefined) return { specification }
   const router =
     (await trainedRouter(paths, experts)) ??
-    (await createRouter(trainerConfig({ specification, partition: 0 }, { data, compute: {} }), signal))
+    (await createRouter(
+      trainerConfig({ specification, partition: 0 }, { data, reading: { redaction }, compute: {} }),
+      signal,
+    ))
   if (model.router) requireRouter(router, model)
   return { specification: { ...specification, model: { ...model, router: routerHash(router) } }, router }
 }

@@ -1,5 +1,6 @@
 import type { ExpertData } from '../../compute/data/open-data.ts'
 import type { TokenizerConfig } from '../../compute/data/open-tokenizer.ts'
+import { shippedText } from '../../compute/data/shipped-text.ts'
 import type { FrozenModels } from '../../compute/models/frozen-model.ts'
 import type { PrivacyOptions } from '../../compute/privacy/privacy-settings.ts'
 import type { ComputeInit, TrainerConfig } from '../../compute/trainer/trainer-config.ts'
@@ -55,9 +56,11 @@ export function trainerConfig(role: TrainerRole, machine: TrainerMachine): Train
   const { specification, partition, stream, tokenizer, tokenizerContent, experts, trains, part, models } = role
   const { model, teacher, data, optimizer, schedule, batch, steps, tokens, gradientClip, seed, shards, evaluation } =
     specification
+  const { redaction = { replace: false }, ...reading } = machine.reading ?? {}
+  const isScanned = redaction.replace || paths?.some(path => path !== shippedText)
   return {
     model,
-    data: withReading(data, machine.reading),
+    data: withReading(data, reading),
     optimizer,
     schedule,
     batch,
@@ -79,6 +82,7 @@ export function trainerConfig(role: TrainerRole, machine: TrainerMachine): Train
       ...trainerFolders(),
       data: paths,
       validation: machine.validation,
+      ...(isScanned && { redaction }),
       format: (teacher?.template ? models?.teacher : models?.base)?.format,
       files,
       tokenizer,

@@ -3,6 +3,7 @@ import { isMapping } from '../../core/settings/merge.ts'
 import { createAverager } from '../../exchange/averaging/registry.ts'
 import { expectedScope } from './heartbeat-scope.ts'
 import { type Override, overridden } from './overrides.ts'
+import { hasFrozenA, PRIVATE_TIMEOUT } from './private-defaults.ts'
 import { runFeatures } from './run-features.ts'
 import type { RunSpecification } from './schema.ts'
 
@@ -23,7 +24,7 @@ export function leaveAveragingOpen(run: RunSpecification): void {
 export const isAveragingOpen = (run: RunSpecification): boolean => unchosen.has(run.averaging)
 
 /**
- * Chooses the algorithm by the model's size, unless the user has chosen.
+ * Chooses the algorithm by the model's size and the founder's privacy, unless the user has chosen.
  * @param earlier the runs in its directory: the same command must resume them, whatever the default was at their start
  * @param countParameters is asked only where the answer matters
  */
@@ -31,12 +32,33 @@ export async function withDefaultAveraging(
   run: RunSpecification,
   earlier: readonly RunSpecification[],
   countParameters: () => Promise<number>,
+  { isPrivate = false } = {},
 ): Promise<RunSpecification> {
   if (!isAveragingOpen(run)) return run
   const sparse = { ...run, averaging: createAverager.settings.parse({ algorithm: 'sparse' }) }
   if (conflictsOf(runFeatures(sparse)).length > 0 || expectedScope(sparse)) return run
-  if (earlier.length > 0 && earlier.every(({ averaging }) => averaging.algorithm !== 'sparse')) return run
-  return (await countParameters()) > SPARSE_ABOVE ? sparse : run
+  const mayBe = (algorithm: string): boolean =>
+    earlier.length === 0 || earlier.some(({ averaging }) => averaging.algorithm === algorithm)
+  if (mayBe('sparse') && (await countParameters()) > SPARSE_ABOVE) return sparse
+  // LoRA has all private defaults or none, also where its directory began without them.
+  const isLora = run.model.kind === 'adapter' && !run.model.virtualTokens
+  return (isLora ? hasFrozenA(run.model) : isPrivate) && mayBe('all-reduce') ? withSummedNoise(run) : run
+}
+
+/**
+ * Adam divides a step by the size of its gradient, which is mostly noise. The mean gradient of n sites has 1/√n of that, so one learning
+ * rate suits any number of sites. Averaged parameters would need √n times the rate. docs/privacy.md has the measurements.
+ */
+function withSummedNoise(run: RunSpecification): RunSpecification {
+  const { time, tokens, sites, model } = run
+  // These are for sites of unequal speed or size, which would now make every step together.
+  if ((time ?? tokens) !== undefined || sites?.pace === 'free' || sites?.weights === 'examples') return run
+  const timeout = model.kind === 'adapter' && { timeout: PRIVATE_TIMEOUT }
+  const averaging = createAverager.settings.parse({ algorithm: 'all-reduce', ...timeout })
+  if (!sites) return { ...run, averaging }
+  // A budget is laid out for the founder's steps, so a larger site must not lengthen the run.
+  const { epochs: _, ...fixed } = sites
+  return { ...run, averaging, sites: fixed }
 }
 
 /** `averaging.secure: true` without an algorithm means the one that suits most runs. */

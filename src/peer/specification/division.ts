@@ -2,7 +2,11 @@ import type { Division } from '../../core/part-layout.ts'
 import type { RunSpecification } from './schema.ts'
 
 /** How the peers of a run share its model; undefined if each has all of it, or experts. */
-export function divisionOf({ stages, slices }: Pick<RunSpecification, 'stages' | 'slices'>): Division | undefined {
-  if (stages !== undefined) return { kind: 'stage', count: stages }
+export function divisionOf({
+  stages,
+  stageBlocks,
+  slices,
+}: Pick<RunSpecification, 'stages' | 'stageBlocks' | 'slices'>): Division | undefined {
+  if (stages !== undefined) return { kind: 'stage', count: stages, ...(stageBlocks && { blocks: stageBlocks }) }
   return slices === undefined ? undefined : { kind: 'slice', count: slices }
 }

@@ -139,7 +139,7 @@ export function specificationReference(): string {
     '`data.tokenizer` needs another `--directory`, and starts a new run there.',
     '',
     'New data, or `--round`, begins the next round instead: a run from step 0 in the same directory, which starts with the last',
-    'model. The earlier run moves to `rounds/<n>`.',
+    'model. The earlier run moves to `rounds/<n>`. [Rounds](rounds.md) explains them.',
     '',
     '## Keys at the top',
     '',

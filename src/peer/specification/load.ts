@@ -48,7 +48,8 @@ export async function loadSpecification(
   const text = (mayResume ? await earlierText(own, path, resumes.directory) : undefined) ?? own
   const isPrivate = resumes && (await hasPrivateDefaults(parseSpecification(text, { path, overrides, data }), resumes))
   // Another run than the one whose file this may be: it begins with other parameters.
-  const { parent, round, ancestors: _, ...fresh } = parseSpecification(text, { path, overrides, data, isPrivate })
+  const { ancestors: _, origin: __, ...written } = parseSpecification(text, { path, overrides, data, isPrivate })
+  const { parent, round, ...fresh } = written
   const isSet = (name: string): boolean => overrides?.some(({ key }) => key === name) ?? false
   // By naming the parent, a new node of a cluster gets the id of the run that the others continue.
   const parsed = {
@@ -63,7 +64,7 @@ export async function loadSpecification(
   return { ...withRuleFile(specification, rule, ruleFolder), model, directory: defaultDirectory(specification.name) }
 }
 
-function defaultDirectory(name: string): string {
+export function defaultDirectory(name: string): string {
   return join('runs', name.replaceAll(/[^\w.-]+/g, '-'))
 }
 

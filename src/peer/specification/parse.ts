@@ -3,6 +3,7 @@ import { withoutVersion } from '../../core/stored-formats.ts'
 import { leaveAveragingOpen, withSecureAlgorithm } from './default-averaging.ts'
 import { withFineTuningDefaults } from './fine-tuning-defaults.ts'
 import { withImageDefaults } from './image-defaults.ts'
+import { declineMasks } from './inherited-masks.ts'
 import { type Override, overridden, overrideError } from './overrides.ts'
 import { checkSpecification, MAXIMUM_BYTES, type RunSpecification } from './schema.ts'
 import { checkStored } from './stored.ts'
@@ -32,7 +33,8 @@ export function parseSpecification(
 ): RunSpecification {
   const source = yamlSource(text, path, MAXIMUM_BYTES)
   let value = withoutVersion('specification', path, source.value())
-  if (isStoredYaml(text, value)) {
+  const isStored = isStoredYaml(text, value)
+  if (isStored) {
     const stored = checkStored(value)
     if ('problems' in stored) throw source.problem(stored.problems)
     if (overrides.length === 0) return stored.specification
@@ -43,5 +45,8 @@ export function parseSpecification(
   if ('problems' in result) throw overrideError(result.problems, value, overrides) ?? source.problem(result.problems)
   const sections = [...Object.keys(isMapping(value) ? value : {}), ...overrides.map(({ key }) => key.split('.')[0])]
   if (!sections.includes('averaging')) leaveAveragingOpen(result.specification)
+  const chosen = overridden(isStored ? {} : value, overrides)
+  if (isMapping(chosen) && isMapping(chosen.averaging) && chosen.averaging.secure === false)
+    declineMasks(result.specification)
   return result.specification
 }

@@ -6,7 +6,7 @@ interface Run {
   model: ModelConfig
   data: { kind: string }
   optimizer: { kind: string }
-  averaging: { algorithm: AlgorithmName; secure?: boolean }
+  averaging: { algorithm: AlgorithmName; secure?: boolean | undefined; compressor?: string }
   teacher?: object | undefined
   quantization?: string | undefined
   stages?: number | undefined
@@ -43,6 +43,7 @@ export function runFeatures({
     sgd: optimizer.kind === 'sgd',
     wholeAveraging: !traitsOf(averaging).shardwise,
     gradientAveraging: traitsOf(averaging).gradients === true,
+    powerSgd: averaging.compressor === 'powersgd',
     secure: averaging.secure === true,
   }
 }

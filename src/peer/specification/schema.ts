@@ -117,6 +117,11 @@ export const specificationSchema = z
       unit: 'stages',
       source: 'Huang et al. 2019, GPipe, arXiv:1811.06965; Ryabinin et al. 2023, SWARM, arXiv:2301.11913',
     }),
+    stageBlocks: z.array(z.int().min(1).max(1024)).max(64).optional().register(keyDocumentation, {
+      description:
+        "How many of the `base`'s blocks each stage holds, for devices of unequal memory; `murmur plan` suggests them. If left out, stages take about equal time.",
+      unit: 'blocks',
+    }),
     activations: z.enum(['int8', 'float16', 'float32']).optional().register(keyDocumentation, {
       description:
         'How activations travel between `stages`; float32 is exact. Without it: int8, or float16 with a `base`.',
@@ -187,6 +192,32 @@ export const specificationSchema = z
       description:
         'The round to begin or resume. Each trains the result of the one before, with a full budget. Without it, new data begins the next.',
     }),
+    origin: z
+      .strictObject({
+        attempt: z
+          .string()
+          .regex(/^[0-9a-f]{16}$/)
+          .optional()
+          .register(keyDocumentation, {
+            description: 'Random, so that a repeated training has another id.',
+            form: '16 hexadecimal digits',
+          }),
+        model: z
+          .string()
+          .regex(/^[0-9a-f]{64}$/)
+          .optional()
+          .register(keyDocumentation, {
+            description: 'Hash of the finished model that the round starts from.',
+            form: '64 hexadecimal digits',
+          }),
+        trial: z.boolean().optional().register(keyDocumentation, {
+          description: 'Its result counts only once it is adopted.',
+        }),
+      })
+      .optional()
+      .register(keyDocumentation, {
+        description: 'What a round starts from. Filled in by murmur, and ignored in a file that you start.',
+      }),
     ancestors: z
       .array(z.string().regex(/^[0-9a-f]{32}$/))
       .max(MOST_ANCESTORS)
@@ -244,6 +275,9 @@ export const specificationSchema = z
       if (slices !== undefined && slices > count)
         refuse(['slices'], slices, `at most ${count}, as model.${setting} says`)
     }
+    const { stageBlocks } = specification
+    if (stageBlocks && (base === undefined || stageBlocks.length !== stages))
+      refuse(['stageBlocks'], stageBlocks, 'one number for each of the `stages` of a `base`')
     if (specification.activations !== undefined && stages === undefined)
       refuse(['activations'], specification.activations, 'left out without `stages`')
     if (model.kind === 'adapter' && base === undefined) refuse(['base'], base, 'the pretrained model to fine-tune')
@@ -259,8 +293,8 @@ export const specificationSchema = z
       if ('groupSize' in averaging && averaging.groupSize < LEAST_MEMBERS) {
         refuse(['averaging', 'groupSize'], averaging.groupSize, `at least ${LEAST_MEMBERS} for a secure average`)
       }
-      if ('compressor' in averaging && averaging.compressor !== 'none') {
-        refuse(['averaging', 'compressor'], averaging.compressor, 'none for a secure average')
+      if ('compressor' in averaging && !['none', 'powersgd'].includes(averaging.compressor)) {
+        refuse(['averaging', 'compressor'], averaging.compressor, 'left out for a secure average')
       }
     }
     const scope = expectedScope(specification)
@@ -273,7 +307,7 @@ export const specificationSchema = z
 
 /** Fills in defaults and checks everything: the specification, or all that is wrong with it. */
 export function checkSpecification(given: unknown): { specification: RunSpecification } | { problems: Problem[] } {
-  const value = withLength(withoutShorthands(given))
+  const value = withSecureCompressor(withLength(withoutShorthands(given)))
   const result = specificationSchema.safeParse(value)
   if (!result.success) {
     const problems = problemsIn(specificationSchema, value, result.error).map(withKnownName)
@@ -288,6 +322,14 @@ export function withLength(given: unknown): unknown {
     return given
   if (isMapping(given.model) && given.model.kind === 'external') return given // each loop ends by itself
   return { ...given, steps: DEFAULT_STEPS }
+}
+
+function withSecureCompressor(given: unknown): unknown {
+  if (!isMapping(given) || !isMapping(given.averaging)) return given
+  const { algorithm, secure, compressor = 'powersgd' } = given.averaging
+  return algorithm === 'all-reduce' && secure === true
+    ? { ...given, averaging: { ...given.averaging, compressor } }
+    : given
 }
 
 /** Many look for the default algorithm under the name of its family. */

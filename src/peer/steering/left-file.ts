@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs'
-import { writeFile } from 'node:fs/promises'
+import { stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { systemClock as clock } from '../../core/clock.ts'
 import { MurmurError } from '../../core/errors.ts'
@@ -39,7 +39,7 @@ export function whenLeft(
 ): AbortSignal {
   const left = new AbortController()
   const watch = async (): Promise<void> => {
-    while (!existsSync(fileOf(directory, run))) await clock.sleep(MS.look, until)
+    while (!(await stat(fileOf(directory, run)).catch(() => false))) await clock.sleep(MS.look, until)
     await announceDeparture({ transport, clock, run }, AbortSignal.timeout(MS.announcement))
     telemetry.record({ type: 'order', order: 'leave' })
     left.abort(new MurmurError({ code: 'CANCELLED', message: 'this site leaves the run' }))

@@ -1,11 +1,13 @@
 import { join } from 'node:path'
 import { MurmurError } from '../../core/errors.ts'
 import { endOf, rollbackOf, rollbacksIn } from '../../network/access/revocations.ts'
-import { latestPaged, writeCheckpoint } from '../checkpoint/checkpoint.ts'
+import { latestPaged, stateFolderOf, writeCheckpoint } from '../checkpoint/checkpoint.ts'
 import { readPagedCheckpoint } from '../checkpoint/checkpoint-file.ts'
 import { bareState } from '../checkpoint/model-state.ts'
 import { isDirectory } from '../checkpoint/open-checkpoint.ts'
+import { targetOf } from '../checkpoint/rollback-target.ts'
 import { readRunSpecification, runPaths } from '../checkpoint/run-directory.ts'
+import { copySiteState } from '../checkpoint/site-state.ts'
 import { ownRun } from '../joining/invite.ts'
 import { readRevocations } from '../joining/run-key.ts'
 import { runFeatures } from '../specification/run-features.ts'
@@ -48,19 +50,22 @@ export async function orderRollback(
       : { path: to, state: await readPagedCheckpoint(to, expected) }
   if (!found)
     refuse(
-      `${to ? `${to} holds no checkpoint` : 'No model has been validated yet'}: name one of ${paths.checkpoints} with --to`,
+      `${to ? `${to} holds no checkpoint` : 'No best model has been kept: the sites have not validated yet, or it is too large to send to all of them'}. Name one of ${paths.checkpoints} with --to`,
     )
   const { path, state } = found
   const { step, progress } = state
   // A model that was set aside may hold one site's own update, which a secure run must never send.
   if (!state.hosts || progress?.isLeftOut)
-    refuse(`${path} is one site's own model: expected the best model or a checkpoint`)
+    refuse(
+      `${path} is one site's own model: expected the best model, a checkpoint, or the model that a rollback gave up`,
+    )
   const version = progress?.modelVersion ?? { done: progress?.done, position: step, sites: {} }
   const entry = async (): Promise<string> => {
     const rollbacks = 1 + rollbacksIn(await readRevocations(paths), run)
     const kept = { ...state, ...bareState(step), progress: { sites: [], modelVersion: { ...version, rollbacks } } }
-    await writeCheckpoint(join(paths.root, 'rollback'), kept, { keep: 1, replacesNewer: true })
-    return rollbackOf(run, rollbacks)
+    const copy = await writeCheckpoint(join(paths.root, 'rollback'), kept, { keep: 1, replacesNewer: true })
+    await copySiteState(stateFolderOf(path), stateFolderOf(copy.path))
+    return rollbackOf(run, rollbacks, targetOf(state))
   }
   return { path, step, told: await orderRevocation(directory, entry, signal) }
 }

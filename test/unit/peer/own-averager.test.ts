@@ -31,6 +31,8 @@ for (const [name, code] of Object.entries({
   'parts.ts': example('averaging.md', 'own-parts.ts'),
   'rule.mjs': RULE,
   'median.mjs': example('own-rule.md', 'median.mjs'),
+  'slowmo.mjs': example('own-rule.md', 'slowmo.mjs'),
+  'decaying.mjs': example('own-rule.md', 'decaying.mjs'),
 })) {
   test(`peers average by the example ${name}, as documented`, async t => {
     const specification = tinySpecification(text, { averaging: { module: name, every: 5 }, steps: 30 })

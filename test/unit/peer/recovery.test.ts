@@ -71,6 +71,20 @@ test('a rollback outranks work, work a head count, and a head count the rest', t
   t.deepEqual([holder('a', 505), holder('a', 600), holder('a', 10, 1)].map(winners), ['bc', 'a', 'a'])
 })
 
+test('a majority prevails over the site that it left behind, unless it is repeating its own steps', t => {
+  const holder = (peer: string, sites: Holder['version']['sites']): Holder => ({
+    ...{ peer, lineage: peer, step: 0, tolerance: 0, wasLevel: false, refuses: [] },
+    version: { rollbacks: 0, position: 0, sites },
+  })
+  const winner = (steps: number, isLeftBehind: boolean, claimsMajority = false): string => {
+    const parted = { steps: 100, isLeftBehind: claimsMajority }
+    const fast = holder('c', { a: parted, b: parted, c: { steps: 5000 } })
+    const sites = { a: { steps }, b: { steps }, c: { steps: 20, isLeftBehind } }
+    return prevailing([[fast], [holder('a', sites), holder('b', sites)]])[0]!.peer
+  }
+  t.deepEqual([winner(101, true), winner(101, true, true), winner(101, false), winner(50, true)], [...'aacc'])
+})
+
 test('sites that retire different logs still name one model alike', t => {
   const entries = Array.from({ length: 600 }, (_, i) => [String(i).padStart(16, 'a'), i + 1] as const)
   const [a, b, c] = [entries, entries.toReversed(), entries.slice(1)].map(each => {

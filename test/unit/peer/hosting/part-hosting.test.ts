@@ -25,7 +25,6 @@ function secondStage(membership: object, events: TelemetryEvent[] = [], clock: C
     membership: { peers: () => [], hosts: () => [], ...membership } as unknown as Membership,
     trainer: { stage, allocate: sharedFloats } as unknown as Trainer,
     run: 'r',
-    layout: { tensors: [], shards: [], length: 0 },
   })!
   return { network, transport, part }
 }

@@ -1,6 +1,6 @@
 import test from 'ava'
 import { random } from '../../../../src/core/random.ts'
-import { LossSpike } from '../../../../src/peer/rollback/loss-spike.ts'
+import { confirmsSpike, LossSpike } from '../../../../src/peer/rollback/loss-spike.ts'
 
 /** The steps at which a spike begins and ends. */
 function turns(lossAt: (step: number) => number, steps = 600) {
@@ -44,4 +44,14 @@ test('noisy batches, a few terrible ones and a tripled tiny loss are no spike', 
     turns(step => (step < 300 ? falling(step) : 0.6)),
     [],
   )
+})
+
+test("a loop's spike needs a later validation that has lost half of a real fall", t => {
+  const confirms = (since: number, ...losses: number[]) => confirmsSpike([...losses.entries()], since)
+  t.true(confirms(1, 2.3, 0.3, 1.5))
+  t.true(confirms(1, -1, -3, -1.5))
+  t.false(confirms(2, 2.3, 0.3, 1.5), 'measured before the spike')
+  t.false(confirms(1, 2.3, 0.3, 1.1), 'a slight rise')
+  t.false(confirms(2, 2.3, 2.2, 8, 3), 'a curriculum')
+  t.false(confirms(0), 'no validation')
 })

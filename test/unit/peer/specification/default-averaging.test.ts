@@ -52,3 +52,19 @@ test('only a flag about averaging counts as a choice', async t => {
     t.is((await withDefaultAveraging(run, [], async () => 1e8)).averaging.algorithm, algorithm)
   }
 })
+
+test('a new private run of a fixed length averages gradients, and an earlier one keeps its algorithm', async t => {
+  const chosen = (yaml: string, size = 1, ...earlier: string[]) =>
+    withDefaultAveraging(
+      parseSpecification(yaml),
+      earlier.map(each => parseSpecification(each)),
+      async () => size,
+      { isPrivate: true },
+    )
+  t.like(await chosen('sites: {epochs: 2}'), { averaging: { algorithm: 'all-reduce' }, sites: { epochs: undefined } })
+  t.is((await chosen('', 1, 'averaging: {algorithm: all-reduce}')).averaging.algorithm, 'all-reduce')
+  t.is((await chosen('', 1, '')).averaging.algorithm, 'pairwise')
+  t.is((await chosen('', 1e8)).averaging.algorithm, 'sparse')
+  for (const yaml of ['time: 60', 'sites: {pace: free}', 'sites: {weights: examples}', 'averaging: {every: 5}'])
+    t.is((await chosen(yaml)).averaging.algorithm, 'pairwise', yaml)
+})

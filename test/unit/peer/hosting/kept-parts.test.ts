@@ -3,11 +3,12 @@ import { layoutShards } from '../../../../src/core/expert-layout.ts'
 import { layoutParameters } from '../../../../src/core/layout.ts'
 import { random } from '../../../../src/core/random.ts'
 import { Reputation } from '../../../../src/core/reputation.ts'
-import type { TelemetryEvent } from '../../../../src/core/telemetry.ts'
+import { silentTelemetry, type TelemetryEvent } from '../../../../src/core/telemetry.ts'
 import type { Member } from '../../../../src/network/membership/membership-view.ts'
 import { memoryNetwork } from '../../../../src/network/memory.ts'
+import { KeptParts } from '../../../../src/peer/hosting/kept-parts.ts'
+import { PartVersions } from '../../../../src/peer/hosting/part-versions.ts'
 import { handOver } from '../../../../src/peer/joining/hand-over.ts'
-import { KeptShards } from '../../../../src/peer/joining/kept-shards.ts'
 import { serveState } from '../../../../src/peer/joining/serve-state.ts'
 import { LocalHost } from '../../../support/local-host.ts'
 import { virtualClock } from '../../../support/virtual-clock.ts'
@@ -33,10 +34,12 @@ async function lostWith(t: ExecutionContext, heirs: readonly string[]): Promise<
   const progress = () => ({ tokens: 0, counts: {} })
   const reputation = new Reputation(clock)
   await serveState({ ...shared, transport: leaver, parameters, layout, progress, reputation, ready: () => true })
-  const layoutOf = (shard: string) => layoutShards(layout, [shard]).layout
-  const own = layoutOf(layout.shards[0]!.name)
+  const layouts = layout.shards.map(({ name }) => layoutShards(layout, [name]).layout)
   for (const heir of heirs) {
-    await new KeptShards({ ...shared, transport: await start(heir), layout: own, layoutOf, hosts: () => [] }).start()
+    const membership = { hosts: () => [], get: () => undefined, watch: () => () => {} }
+    const components = { ...shared, transport: await start(heir), membership, telemetry: silentTelemetry }
+    const parts = new PartVersions({ ...components, step: () => 0, nameOf: String }, { layouts, held: [] })
+    await new KeptParts({ ...components, parts, layout: layouts[0]! }).start()
     await leaver.dial(`/memory/${heir}`, new AbortController().signal)
   }
   const lost: TelemetryEvent[] = []
@@ -44,7 +47,7 @@ async function lostWith(t: ExecutionContext, heirs: readonly string[]): Promise<
   const peers = heirs.map(peer => ({ peer, state: 'training', shards: ['own'] }) as unknown as Member)
   const membership = { peers: () => peers, hosts: () => [] }
   const components = { ...shared, transport: leaver, telemetry, membership }
-  await Promise.all(layout.shards.map(shard => handOver(components, [shard])))
+  await Promise.all(layout.shards.map(shard => handOver(components, [[shard]], [])))
   return lost.length
 }
 

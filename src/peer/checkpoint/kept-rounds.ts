@@ -1,0 +1,97 @@
+import { readdir } from 'node:fs/promises'
+import { join } from 'node:path'
+import * as z from 'zod'
+import { isErrorCode, MurmurError } from '../../core/errors.ts'
+import { readStored, writeStored } from '../../core/stored-json.ts'
+import { modelHash } from '../records/report-schema.ts'
+import { runId } from '../specification/run-id.ts'
+import type { RunSpecification } from '../specification/schema.ts'
+import { listCheckpoints } from './checkpoint.ts'
+import { readProgress } from './checkpoint-file.ts'
+import { ROUNDS, readRunSpecification, runPaths } from './run-directory.ts'
+
+/** A round that a run directory holds: the present one, or an earlier one below `rounds/`. */
+export interface KeptRound {
+  round: number
+  directory: string
+  run: string
+  specification: RunSpecification
+  /** Its newest one. */
+  checkpoint: string | undefined
+  /** The hash of its result; undefined until it has finished. */
+  model: string | undefined
+}
+
+export type FinishedRound = KeptRound & { checkpoint: string; model: string }
+
+export const hasFinished = (kept: KeptRound): kept is FinishedRound => kept.model !== undefined
+
+/** Names the model that a directory offers, until a round after `round` finishes. */
+export const adoptedSchema = z.object({ model: modelHash, round: z.int().min(0) })
+
+export type Adopted = z.output<typeof adoptedSchema>
+
+const adoptedPath = (root: string): string => join(root, 'adopted.json')
+
+/** Names of the folders below `rounds/`, the oldest first. */
+export async function earlierRoundNames(root: string): Promise<string[]> {
+  const names = await readdir(join(root, ROUNDS)).catch(() => [])
+  return names.filter(name => /^\d+(-\d+)?$/.test(name)).sort(new Intl.Collator('en', { numeric: true }).compare)
+}
+
+/** Needs no lock. @returns undefined if the directory holds no run @throws MurmurError `FORMAT_TOO_NEW`, `SPECIFICATION_INVALID` */
+export async function readRound(directory: string): Promise<KeptRound | undefined> {
+  const paths = runPaths(directory)
+  const specification = await readRunSpecification(paths)
+  if (!specification) return undefined
+  const [newest] = await listCheckpoints(paths.checkpoints)
+  const checkpoint = newest && join(paths.checkpoints, newest.name)
+  // A checkpoint may be damaged, or just have made room for the next. Whoever opens it reports that.
+  const found = checkpoint === undefined ? undefined : await readProgress(checkpoint).catch(unlessTooNew)
+  const run = runId(specification)
+  const model = found?.runId === run ? found.progress?.result?.model : undefined
+  return { round: specification.round ?? 1, directory: paths.root, run, specification, checkpoint, model }
+}
+
+function unlessTooNew(error: unknown): undefined {
+  if (isErrorCode(error, 'FORMAT_TOO_NEW') || !(error instanceof MurmurError)) throw error
+}
+
+/** The rounds of a run directory, by their numbers. Among those of one number, the directory's own comes last. */
+export async function keptRounds(root: string): Promise<KeptRound[]> {
+  const kept: KeptRound[] = []
+  for (const name of await earlierRoundNames(root)) {
+    const found = await readRound(join(root, ROUNDS, name)).catch(unlessTooNew)
+    if (found) kept.push(found)
+  }
+  const present = await readRound(root)
+  return [...kept, ...(present ? [present] : [])].sort((a, b) => a.round - b.round)
+}
+
+/** The model that a directory offers: that of its last finished round which is no trial, unless another was adopted since. */
+export async function currentRound(root: string): Promise<FinishedRound | undefined> {
+  const [present, adopted] = [await readRound(root), await readAdopted(root)]
+  const counts = (kept: KeptRound): kept is FinishedRound => hasFinished(kept) && !kept.specification.origin?.trial
+  if (present && counts(present) && present.round > (adopted?.round ?? 0)) return present
+  const finished = (await keptRounds(root)).filter(hasFinished)
+  return (
+    finished.findLast(({ model }) => model === adopted?.model) ??
+    (present && counts(present) ? present : finished.findLast(counts))
+  )
+}
+
+/** @throws MurmurError `USAGE` if that round has not finished, or is no longer kept */
+export async function finishedRound(root: string, round: number): Promise<FinishedRound> {
+  const finished = (await keptRounds(root)).filter(hasFinished)
+  const found = finished.findLast(kept => kept.round === round)
+  if (found) return found
+  const known = [...new Set(finished.map(kept => kept.round))].join(', ') || 'none'
+  const message = `${root} holds no finished round ${round}; its finished rounds are: ${known}`
+  throw new MurmurError({ code: 'USAGE', message, details: { path: root, round } })
+}
+
+export const readAdopted = (root: string): Promise<Adopted | undefined> =>
+  readStored('adopted', adoptedPath(root), adoptedSchema)
+
+export const writeAdopted = (root: string, { model, round }: Adopted): Promise<void> =>
+  writeStored('adopted', adoptedPath(root), { model, round })

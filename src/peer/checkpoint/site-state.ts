@@ -1,0 +1,98 @@
+import { copyFile, readdir, rm } from 'node:fs/promises'
+import { join, resolve } from 'node:path'
+import type { SiteState } from '../../compute/trainer/trainer.ts'
+import { renameFile } from '../../core/rename-file.ts'
+import { makeDirectory, storageError } from '../../core/storage.ts'
+import { type Telemetry, warn } from '../../core/telemetry.ts'
+import { listCheckpoints, stateFolderOf } from './checkpoint.ts'
+import { readProgress } from './checkpoint-file.ts'
+import type { KeptSiteState } from './checkpoint-store.ts'
+import { nearestTo } from './rollback-target.ts'
+
+// What a user's loop keeps to itself, such as a personal head, lies in a folder beside each kept model. The loop writes and reads the files.
+
+const remove = (folder: string): Promise<void> => rm(folder, { recursive: true, force: true, maxRetries: 3 })
+
+const filesIn = async (folder: string): Promise<string[]> =>
+  (await readdir(folder).catch(() => [])).filter(name => !name.endsWith('.tmp'))
+
+/** Replaces `to`, which is absent afterwards if there is nothing to copy. @throws MurmurError `STORAGE_FAILED` */
+export async function copySiteState(from: string, to: string): Promise<void> {
+  if (resolve(from) === resolve(to)) return
+  try {
+    await remove(to)
+    for (const name of await filesIn(from)) {
+      await makeDirectory(to)
+      await copyFile(join(from, name), join(to, name))
+    }
+  } catch (error) {
+    throw storageError('copy', from, error)
+  }
+}
+
+export class SiteStateFolders implements KeptSiteState {
+  readonly #state: SiteState
+  readonly #root: string
+  readonly #telemetry: Telemetry
+  readonly #candidate: string
+  readonly #reserved: string
+
+  constructor(state: SiteState, root: string, telemetry: Telemetry) {
+    this.#state = state
+    this.#root = resolve(root)
+    this.#telemetry = telemetry
+    this.#candidate = join(this.#root, 'best', 'candidate.local')
+    this.#reserved = join(this.#root, 'rollback', 'ordered.local')
+  }
+
+  /** Does not wait for the loop, which may be paused or leaving. */
+  async saveBeside(checkpoint: string): Promise<void> {
+    const folder = resolve(stateFolderOf(checkpoint))
+    await makeDirectory(folder)
+    this.#state.save(folder).catch(error => warn(this.#telemetry, 'checkpoint-failed', error))
+  }
+
+  /** Without a candidate's, the present state: that of the final model. */
+  async keepCandidate(checkpoint: string): Promise<void> {
+    await remove(stateFolderOf(checkpoint))
+    if ((await filesIn(this.#candidate)).length > 0) await renameFile(this.#candidate, stateFolderOf(checkpoint))
+    else await this.saveBeside(checkpoint)
+  }
+
+  async prepareCandidate(): Promise<() => Promise<void>> {
+    await this.dropCandidate()
+    await makeDirectory(this.#candidate)
+    return () => this.#state.save(this.#candidate)
+  }
+
+  dropCandidate(): Promise<void> {
+    return remove(this.#candidate)
+  }
+
+  async reserve(rollbacks: number, target: string | undefined): Promise<void> {
+    await remove(this.#reserved)
+    const found =
+      (await this.#modelsIn('rollback')).find(({ progress }) => progress?.modelVersion?.rollbacks === rollbacks) ??
+      nearestTo(target, await this.#modelsIn('best', 'own-model', 'checkpoints'))
+    if (found) await copySiteState(found.folder, this.#reserved)
+  }
+
+  async restore(): Promise<void> {
+    if ((await filesIn(this.#reserved)).length > 0) return await this.#state.load(this.#reserved)
+    const message =
+      'This site has kept no local tensors or declared state for the model of the rollback, so its present ones stay'
+    warn(this.#telemetry, 'local-state-missing', message)
+  }
+
+  /** Those that have the site's state beside them. */
+  async #modelsIn(...folders: string[]): Promise<(Awaited<ReturnType<typeof readProgress>> & { folder: string })[]> {
+    const models = []
+    for (const each of folders)
+      for (const { name } of await listCheckpoints(join(this.#root, each))) {
+        const path = join(this.#root, each, name)
+        const [model, folder] = [await readProgress(path).catch(() => undefined), stateFolderOf(path)]
+        if (model && (await filesIn(folder)).length > 0) models.push({ ...model, folder })
+      }
+    return models
+  }
+}

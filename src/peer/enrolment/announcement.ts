@@ -1,0 +1,91 @@
+import { join } from 'node:path'
+import * as z from 'zod'
+import { decodeBase64, encodeBase64 } from '../../core/base64.ts'
+import { readStored, writeStored } from '../../core/stored-json.ts'
+import { excludedBy } from '../../network/access/revocations.ts'
+import { isSignedBy, type SigningKey } from '../../network/access/signatures.ts'
+import { parseJson } from '../../network/messages.ts'
+import { adoptedSchema } from '../checkpoint/kept-rounds.ts'
+import type { RunPaths } from '../checkpoint/run-directory.ts'
+import { MAX_ADDRESSES } from '../joining/invitation.ts'
+import { readRevocations } from '../joining/run-key.ts'
+import { modelHash } from '../records/report-schema.ts'
+
+// The newest announcement says all that a site needs, so one that missed some skips them.
+
+/** Two specifications and a full list of revocations. */
+export const MOST_ANNOUNCED_BYTES = 512 * 1024
+
+const announcementSchema = z.object({
+  /** Higher ones replace lower ones, so an old announcement cannot be replayed. */
+  sequence: z.int().min(1),
+  round: z
+    .object({
+      number: z.int().min(1),
+      run: z.string().regex(/^[0-9a-f]{32}$/),
+      /** Canonical. */
+      specification: z.string(),
+      addresses: z.array(z.string()).max(MAX_ADDRESSES),
+      /** Milliseconds since the Unix epoch, until which sites get a ticket. */
+      deadline: z.number().min(0).max(8e15),
+      /** Fewer sites do not begin. */
+      minimum: z.int().min(1),
+      /** It has finished, or was called off. */
+      isOver: z.boolean(),
+    })
+    .optional(),
+  /** The model that all sites should offer. `parameters` is the hash of its checkpoint's values. */
+  adopted: adoptedSchema.extend({ specification: z.string(), parameters: modelHash }).optional(),
+  /** Peers and tickets. */
+  removed: z.array(z.string()),
+})
+
+export type Announcement = z.output<typeof announcementSchema>
+export type AnnouncedRound = NonNullable<Announcement['round']>
+
+export interface SignedAnnouncement {
+  text: string
+  signature: string
+  /** Another holder of the key has signed a different one with the same sequence. */
+  isDisputed?: boolean | undefined
+}
+
+const stored = z.object({ text: z.string(), signature: z.base64(), isDisputed: z.boolean().optional() })
+
+const fileOf = ({ root }: RunPaths): string => join(root, 'announcement.json')
+const statement = (text: string): string => `murmuration announcement 1\n${text}`
+const contentOf = (text: string): Announcement | undefined =>
+  announcementSchema.safeParse(parseJson(new TextEncoder().encode(text))).data
+
+export type KnownAnnouncement = Announcement & SignedAnnouncement
+
+/** @returns undefined unless the key has signed it */
+export function verified(signed: SignedAnnouncement, publicKey: Uint8Array): KnownAnnouncement | undefined {
+  const content =
+    isSignedBy(publicKey, statement(signed.text), decodeBase64(signed.signature)) && contentOf(signed.text)
+  return content ? { ...content, ...signed } : undefined
+}
+
+/** @throws MurmurError `RECORD_INVALID`, `FORMAT_TOO_NEW`, `STORAGE_FAILED` */
+export async function readAnnouncement(paths: RunPaths): Promise<KnownAnnouncement | undefined> {
+  const signed = await readStored('announcement', fileOf(paths), stored)
+  const content = signed && contentOf(signed.text)
+  return content && { ...content, ...signed }
+}
+
+export function saveAnnouncement(paths: RunPaths, { text, signature, isDisputed }: SignedAnnouncement): Promise<void> {
+  return writeStored('announcement', fileOf(paths), { text, signature, isDisputed })
+}
+
+/** Signs the next announcement: the last one with these changes, and with all whom this directory knows to be removed. */
+export async function announce(
+  paths: RunPaths,
+  key: SigningKey,
+  changes: Partial<Pick<Announcement, 'round' | 'adopted'>>,
+): Promise<void> {
+  const { sequence = 0, round, adopted, removed = [] } = (await readAnnouncement(paths)) ?? {}
+  const all = new Set([...removed, ...excludedBy(await readRevocations(paths))])
+  const next: Announcement = { sequence: sequence + 1, round, adopted, removed: [...all], ...changes }
+  const text = JSON.stringify(next)
+  await saveAnnouncement(paths, { text, signature: encodeBase64(key.sign(statement(text))) })
+}

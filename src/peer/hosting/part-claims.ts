@@ -1,0 +1,51 @@
+import * as z from 'zod'
+import { MAX_SHARDS } from '../../core/layout.ts'
+import { modelHash, namedSite, shardName } from '../records/report-schema.ts'
+
+const count = z.int().min(0)
+
+/** Which values of a stage, slice or expert somebody has. A reset begins a new version, whose steps count from 0. */
+const partState = z.object({ version: count, steps: count })
+
+/** The newest state that a peer has heard of, whether or not anybody still has it. */
+const knownPart = partState.extend({
+  name: shardName,
+  host: namedSite.optional(),
+  /** Reset orders that a host has outlived. They permit nothing any more. */
+  orders: count,
+})
+
+/** What a peer of a split model adds to its site report. */
+export const partClaims = z.array(knownPart.extend({ held: partState.optional() })).max(MAX_SHARDS)
+
+/** The shards that a peer ends with. */
+export const finalShards = z
+  .array(partState.extend({ name: shardName, hash: modelHash, isCopy: z.boolean().optional() }))
+  .max(MAX_SHARDS)
+
+/** For checkpoints. A `lead` is the steps by which a shard is ahead of its host's step. */
+export const savedParts = z.object({
+  known: z.array(knownPart),
+  proven: z.array(shardName).optional(),
+  own: z.record(z.string(), z.object({ version: count, lead: count })),
+  trunkLead: count,
+})
+
+export type PartState = z.output<typeof partState>
+export type KnownPart = z.output<typeof knownPart>
+export type PartClaims = z.output<typeof partClaims>
+export type FinalShard = z.output<typeof finalShards>[number]
+export type SavedParts = z.output<typeof savedParts>
+
+export const newestFirst = (a: PartState, b: PartState): number => b.version - a.version || b.steps - a.steps
+
+/** Steps that a copy may lack in any case. */
+const FEW_STEPS = 20
+
+/** Steps that a peer may have missed, and still average. */
+export const MISSED_STEPS = 100
+
+/** To go on from a copy that lacks most of the training would be a reset in all but name. */
+export const standsIn = (copy: PartState, part: PartState): boolean =>
+  copy.version > part.version ||
+  (copy.version === part.version && part.steps - copy.steps <= Math.max(FEW_STEPS, copy.steps))

@@ -1,0 +1,13 @@
+import type { RunProgress } from '../progress/run-progress.ts'
+import type { RunSpecification } from '../specification/schema.ts'
+import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
+import type { PartVersions } from './part-versions.ts'
+
+/** Of a peer whose model is split into stages, slices or sequence-routed experts. */
+export interface SplitComponents extends SwarmMemberComponents {
+  member: SwarmMember
+  progress: RunProgress
+  parts: PartVersions
+  specification: RunSpecification
+  run: string
+}

@@ -1,0 +1,25 @@
+import { join } from 'node:path'
+import * as z from 'zod'
+import { readStored, writeStored } from '../../core/stored-json.ts'
+import { modelHash } from '../records/report-schema.ts'
+
+const contents = z.object({
+  /** The model that this site serves. */
+  serving: modelHash,
+  /** The directory's current model when that was decided. Only another one is checked again. */
+  considered: modelHash,
+  /** The latest models that failed the site's check. */
+  failed: z.array(z.object({ model: modelHash, reason: z.string() })),
+})
+
+/** Which model a site has in service. It outlasts the server, so that a restart serves nothing that failed its check. */
+export type Service = z.output<typeof contents>
+
+const MOST_FAILED = 64
+
+const fileOf = (root: string): string => join(root, 'service.json')
+
+export const readService = (root: string): Promise<Service | undefined> => readStored('service', fileOf(root), contents)
+
+export const writeService = (root: string, service: Service): Promise<void> =>
+  writeStored('service', fileOf(root), { ...service, failed: service.failed.slice(-MOST_FAILED) })

@@ -1,0 +1,139 @@
+import { join } from 'node:path'
+import * as z from 'zod'
+import { encodeBase64Url } from '../../core/base64.ts'
+import { MurmurError } from '../../core/errors.ts'
+import { type Change, listChanges } from '../../core/settings/changes.ts'
+import { readStored, writeStored } from '../../core/stored-json.ts'
+import { readRound } from '../checkpoint/kept-rounds.ts'
+import { changesOf } from '../checkpoint/place-run.ts'
+import { parseCanonical } from '../specification/canonical.ts'
+import { runFeatures } from '../specification/run-features.ts'
+import { canonicalSpecification, runId } from '../specification/run-id.ts'
+import type { RunSpecification } from '../specification/schema.ts'
+
+// A joiner's terms are the settings that its operator has agreed to. Those of a later run are compared with them before anything is sent.
+
+/** `key` is the run's public key, or null if the run is public. */
+const offer = z.object({ specification: z.string(), key: z.string().nullable() })
+
+const contents = z.object({ accepted: offer, refused: offer.optional() })
+
+export interface Terms {
+  specification: RunSpecification
+  /** Undefined where an earlier release joined, which stored none. */
+  key?: string | null
+}
+
+export const OBJECTIONS = {
+  protection: 'weaker protection',
+  data: 'another use of its data',
+  restart: 'a run that was begun anew under the same id',
+  settings: 'other settings',
+} as const
+
+export interface Objection {
+  kind: keyof typeof OBJECTIONS
+  changes: Change[]
+}
+
+export const UNMASKED: Objection = { kind: 'protection', changes: [{ key: 'averaging.secure', from: true, to: false }] }
+
+const fileOf = (root: string): string => join(root, 'terms.json')
+const within = (key: string, sections: string): boolean =>
+  sections.split(' ').some(section => key === section || key.startsWith(`${section}.`))
+
+/** These only say how a site's own files are named and split. */
+const NEUTRAL_DATA = 'data.paths data.images data.labels data.partitions data.validation data.reader'
+const DATA_USE = 'data teacher stages slices'
+/** What an enrolled site lets the organizer change. Any other key needs its operator, also one of a later release. */
+const WEEKLY = 'optimizer.learningRate schedule evaluation checkpoint heartbeat steps tokens time sites.epochs batch'
+/** A smaller batch or round puts fewer examples behind each update. */
+const LEAST_SHARE = 0.25
+
+export const keyText = (key: Uint8Array | undefined): string | null => (key ? encodeBase64Url(key) : null)
+
+/** @param isEnrolled whether the site joins rounds without its operator */
+export function objectionsTo(accepted: Terms, asked: Terms, isEnrolled: boolean): Objection[] {
+  const [wasSecure, isSecure] = [accepted, asked].map(({ specification }) => runFeatures(specification).secure)
+  const kindOf = ({ key, from, to }: Change): Objection['kind'] | undefined => {
+    const share = typeof from === 'number' && typeof to === 'number' ? to / from : 1
+    if (within(key, 'averaging') && wasSecure) {
+      const isSmallerSum = within(key, 'averaging.groupSize averaging.every') && share < 1
+      if (!isSecure || isSmallerSum || key === 'averaging.algorithm') return 'protection'
+    }
+    if (within(key, NEUTRAL_DATA) || (within(key, 'averaging') && isSecure && !wasSecure)) return undefined
+    if (within(key, DATA_USE)) return 'data'
+    if (!isEnrolled) return undefined
+    return within(key, WEEKLY) && !(key === 'batch' && share < LEAST_SHARE) ? undefined : 'settings'
+  }
+  const byKind = Map.groupBy(changesOf(accepted.specification, asked.specification), kindOf)
+  const add = (kind: Objection['kind'], change: Change): unknown =>
+    byKind.set(kind, [change, ...(byKind.get(kind) ?? []).filter(({ key }) => key !== change.key)])
+  if (wasSecure && !isSecure) add('protection', UNMASKED.changes[0]!)
+  if (accepted.key && asked.key === null) add('protection', { key: 'access', from: 'private', to: 'public' })
+  const isSameId = runId(accepted.specification) === runId(asked.specification)
+  if (isSameId && accepted.key && asked.key && accepted.key !== asked.key)
+    add('restart', { key: 'key', from: accepted.key.slice(0, 8), to: asked.key.slice(0, 8) })
+  return [...byKind].flatMap(([kind, changes]) => (kind ? { kind, changes } : []))
+}
+
+export const objectionText = ({ kind, changes }: Objection): string => `${OBJECTIONS[kind]} (${listChanges(changes)})`
+
+/** What a site has accepted, and what it last refused. @throws MurmurError `RECORD_INVALID`, `FORMAT_TOO_NEW`, `STORAGE_FAILED` */
+export async function readTerms(root: string): Promise<{ accepted?: Terms; refused?: Terms }> {
+  const stored = await readStored('terms', fileOf(root), contents)
+  const parsed = ({ specification, key }: z.output<typeof offer>): Terms => ({
+    specification: parseCanonical(specification, `the settings in ${fileOf(root)}`),
+    key,
+  })
+  if (stored) return { accepted: parsed(stored.accepted), refused: stored.refused && parsed(stored.refused) }
+  const present = await readRound(root)
+  return present?.checkpoint ? { accepted: { specification: present.specification } } : {}
+}
+
+function writeTerms(root: string, accepted: Terms, refused?: Terms): Promise<void> {
+  const stored = ({ specification, key }: Terms): z.output<typeof offer> => ({
+    specification: canonicalSpecification(specification),
+    key: key === undefined ? (refused?.key ?? null) : key,
+  })
+  return writeStored('terms', fileOf(root), { accepted: stored(accepted), refused: refused && stored(refused) })
+}
+
+interface TermsInit {
+  isEnrolled: boolean
+  /** Without a model of its own, a site has nothing that a run begun anew could be confused with. */
+  isTrained: boolean
+}
+
+/**
+ * Stores the first settings that a site joins with, and compares later ones with them.
+ * @throws MurmurError `TERMS_REFUSED`, whose `details.objections` say why; see `readTerms`
+ */
+export async function requireTerms(root: string, asked: Terms, { isEnrolled, isTrained }: TermsInit): Promise<void> {
+  const { accepted = asked } = await readTerms(root)
+  const objections = objectionsTo(accepted, asked, isEnrolled).filter(({ kind }) => isTrained || kind !== 'restart')
+  if (objections.length === 0) {
+    // Bounds refer to what the operator saw, so that they cannot be moved week by week.
+    const { batch } = isEnrolled ? accepted.specification : asked.specification
+    const specification = batch > asked.specification.batch ? { ...asked.specification, batch } : asked.specification
+    return await writeTerms(root, { ...asked, specification })
+  }
+  await writeTerms(root, accepted, asked)
+  const remedy = objections.some(({ kind }) => kind === 'restart')
+    ? `To train anew, use another --directory; to go on with this site's model, run \`murmur accept ${root}\``
+    : `If this site's operator agrees, run \`murmur accept ${root}\``
+  throw new MurmurError({
+    code: 'TERMS_REFUSED',
+    message: `This site has not agreed to ${objections.map(objectionText).join(', nor to ')}. No update was sent. ${remedy}`,
+    details: { path: root, objections },
+  })
+}
+
+/** Agrees to the settings that the site last refused. @returns how they differ @throws MurmurError `USAGE` if there are none */
+export async function acceptTerms(root: string): Promise<Objection[]> {
+  const { accepted, refused } = await readTerms(root)
+  if (!accepted || !refused)
+    throw new MurmurError({ code: 'USAGE', message: `${root} has refused no settings, so there is nothing to accept` })
+  await writeTerms(root, refused)
+  return objectionsTo(accepted, refused, true)
+}

@@ -1,0 +1,54 @@
+import type { DetailCount } from '../../compute/data/personal/detail-counts.ts'
+import { openRedactor } from '../../compute/data/personal/open-redactor.ts'
+import type { TrainerConfig } from '../../compute/trainer/trainer-config.ts'
+import { detailCountText, isPersonal } from '../../core/personal-details.ts'
+import { type Telemetry, warn } from '../../core/telemetry.ts'
+import { readPersonalDetails, writePersonalDetails } from './details-record.ts'
+
+interface ScannedSite {
+  directory: string
+  config: TrainerConfig
+  details: readonly DetailCount[] | undefined
+  /** Whether it has made steps before, in this run or one that led to it. */
+  hasTrained: boolean
+  isFounder: boolean
+}
+
+const listOf = (details: readonly DetailCount[]): string =>
+  details.map(({ kind, count, places }) => `${detailCountText(kind, count)} (first: ${places[0]})`).join(', ')
+
+export const REDACT_ADVICE =
+  'A model can repeat them to anyone who has or asks it: --redact trains on placeholders instead'
+
+/** Tells a site what its data gives away, before its first step, and keeps the counts for its report. @throws MurmurError `STORAGE_FAILED` */
+export async function noteDetails(
+  { directory, config: { own, data }, details, hasTrained, isFounder }: ScannedSite,
+  telemetry: Telemetry,
+): Promise<void> {
+  const redactor = details && (await openRedactor(own.redaction))
+  if (!redactor) return
+  const replaced = own.redaction!.replace
+  const found = Object.fromEntries(details.map(({ kind, count }) => [kind, count]))
+  // Earlier releases kept no record, and replaced nothing.
+  const before = (await readPersonalDetails(directory)) ?? { found, replaced: false, trainedUnredacted: false }
+  const wasExposed = !before.replaced && Object.keys({ ...before.found, ...found }).length > 0
+  const trainedUnredacted = before.trainedUnredacted || (hasTrained && wasExposed)
+  await writePersonalDetails(directory, { found, replaced, trainedUnredacted, namesChecked: redactor.checksNames })
+
+  const tell = (message: string): void => warn(telemetry, 'personal-details', message)
+  if (!replaced && details.some(({ kind }) => isPersonal(kind)))
+    tell(`This site's data holds personal details: ${listOf(details)}. ${REDACT_ADVICE}`)
+  if (replaced && trainedUnredacted)
+    tell(
+      'Earlier steps trained without --redact, so the model may still hold personal details. Only a new run in another directory is free of them',
+    )
+  const system = isFounder && 'system' in data && data.system
+  if (system && redactor.detector.in(system).some(({ kind }) => isPersonal(kind)))
+    tell("data.system holds personal details. Every site receives the run's settings as they are, also with --redact")
+}
+
+/** Confirms a choice that may only be remembered; undefined if the site replaces nothing. */
+export async function replacedText(directory: string, details: ScannedSite['details']): Promise<string | undefined> {
+  if (!details || !(await readPersonalDetails(directory))?.replaced) return undefined
+  return details.length > 0 ? `Replaced by placeholders: ${listOf(details)}` : 'Found nothing to redact'
+}

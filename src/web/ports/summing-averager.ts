@@ -1,0 +1,1 @@
+export { SecureAverager as SummingAverager } from './secure-averager.ts'

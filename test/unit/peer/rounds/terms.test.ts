@@ -1,0 +1,57 @@
+import test from 'ava'
+import { acceptTerms, objectionsTo, requireTerms } from '../../../../src/peer/next-round/terms.ts'
+import { withInheritedMasks } from '../../../../src/peer/specification/inherited-masks.ts'
+import { parseSpecification } from '../../../../src/peer/specification/parse.ts'
+import { folderWith } from '../../../support/data-files.ts'
+
+const SECURE = 'averaging: {algorithm: all-reduce, secure: true}'
+const termsOf = (text: string, key: string | null = 'k') => ({ specification: parseSpecification(text), key })
+
+const cases: [title: string, before: string, after: string, byHand: string[], enrolled: string[]][] = [
+  ['another rate and length', '', 'steps: 50\noptimizer: {learningRate: 0.5}', [], []],
+  ['masks that are dropped', SECURE, '', ['protection'], ['protection']],
+  ['masks that are added', '', SECURE, [], []],
+  [
+    'a smaller secure group',
+    'averaging: {algorithm: moshpit, secure: true, groupSize: 8}',
+    'averaging: {algorithm: moshpit, secure: true, groupSize: 4}',
+    ['protection'],
+    ['protection'],
+  ],
+  ['other columns', '', 'data: {fields: {text: salary}}', ['data'], ['data']],
+  ['stages', '', 'stages: 2', ['data'], ['data']],
+  ['a setting that no list names', '', 'gradientClip: 0', [], ['settings']],
+  ['a much smaller batch', 'batch: 64', 'batch: 1', [], ['settings']],
+]
+
+for (const [title, before, after, ...expected] of cases)
+  test(`a site's answer to ${title}`, t => {
+    const kinds = [false, true].map(isEnrolled =>
+      objectionsTo(termsOf(before), termsOf(after), isEnrolled).map(({ kind }) => kind),
+    )
+    t.deepEqual(kinds, expected)
+  })
+
+test('a run that turns public, or has another key under the same id, is refused', t => {
+  t.like(objectionsTo(termsOf(''), termsOf('round: 2', null), false), [{ kind: 'protection' }])
+  t.like(objectionsTo(termsOf(''), termsOf('', 'other'), false), [{ kind: 'restart' }])
+})
+
+test('the batch cannot shrink week by week, and a refusal holds until it is accepted', async t => {
+  const root = folderWith({})
+  const join = (batch: number) => requireTerms(root, termsOf(`batch: ${batch}`), { isEnrolled: true, isTrained: true })
+  await join(64)
+  await t.throwsAsync(acceptTerms(root), { message: /nothing to accept/ })
+  await join(16)
+  for (const _ of [1, 2]) await t.throwsAsync(join(8), { code: 'TERMS_REFUSED', message: /batch 64 -> 8/ })
+  await acceptTerms(root)
+  await t.notThrowsAsync(join(8))
+})
+
+test('a founder keeps its masks unless it declines them by name', t => {
+  const next = (text: string) => withInheritedMasks(parseSpecification(text), parseSpecification(SECURE)).averaging
+  t.like(next('steps: 5'), { algorithm: 'all-reduce', secure: true })
+  for (const text of ['{algorithm: pairwise}', '{algorithm: local-sgd}', '{every: 5}'])
+    t.throws(() => next(`averaging: ${text}`), { message: /Add --secure/ })
+  t.like(next('averaging: {algorithm: all-reduce, secure: false}'), { secure: false })
+})
