@@ -26,7 +26,7 @@ export { buildTrainer, workerTrainer, writeCheckpoint } from './deprecated-api.t
 // For averaging of your own: docs/averaging.md.
 export type { Averager, AveragerComponents, AveragerFactory } from './exchange/averager.ts'
 export { createAverager } from './exchange/averaging/registry.ts'
-export { synchronousAverager } from './exchange/averaging/synchronous.ts'
+export { synchronousAverager } from './exchange/averaging/synchronous-rule.ts'
 export type { NamedCodec } from './exchange/compression/codecs.ts'
 export { scaledBlocks } from './exchange/compression/scaled-blocks.ts'
 export { groupMean } from './exchange/rounds/group-mean.ts'

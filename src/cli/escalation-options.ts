@@ -1,19 +1,18 @@
 import { type Command, Option } from 'commander'
 import { type EscalationMode, escalationModes } from '../serve/escalation/escalation.ts'
 import { number } from './arguments.ts'
+import { addRuleOptions, type RedactionOptions } from './redaction-options.ts'
 
 /** When a service with `--larger` asks other peers, and what they see. */
-export interface EscalationOptions {
+export interface EscalationOptions extends RedactionOptions {
   /** @default 'auto' */
   escalate?: EscalationMode
   /** @default 0.2 */
   escalateShare?: number
-  redact?: true
-  redactNames?: string
 }
 
 export function addEscalationOptions(command: Command): Command {
-  return command
+  command
     .addOption(
       new Option(
         '--escalate <when>',
@@ -27,7 +26,7 @@ export function addEscalationOptions(command: Command): Command {
     )
     .option(
       '--redact',
-      'Redact email addresses, IBANs and long numbers in escalated requests, and restore them in responses',
+      'Redact email addresses, long numbers and secret keys in escalated requests, and restore them in responses',
     )
-    .option('--redact-names <file>', 'Also redact the names in this file, one per line; implies --redact')
+  return addRuleOptions(command)
 }

@@ -4,7 +4,7 @@ import { MurmurError } from '../core/errors.ts'
 import { threadShare } from '../core/machine-share.ts'
 import { heldOutText } from '../peer/language-model/held-out-text.ts'
 import type { LanguageModel } from '../pretrained/language-model.ts'
-import { loadWhole, type StreamedModel } from '../pretrained/streamed-model.ts'
+import { type AnyModel, loadWhole, type StreamedModel } from '../pretrained/streamed-model.ts'
 import type { CommandContext } from './command.ts'
 import type { ComputeOptions } from './compute-options.ts'
 import { openDecoder } from './open-decoder.ts'
@@ -33,11 +33,21 @@ export async function evaluatePretrained(
 ): Promise<TextEvaluation> {
   requireFollowed(options)
   const { signal } = context
-  const { backend, data, batches, threads = await threadShare(), weights: wanted = defaultWeights(model) } = options
+  const { backend, threads = await threadShare(), weights: wanted = defaultWeights(model) } = options
   if (wanted === 'float32' && !(await choosePytorch(backend, { isBuiltIn: !model.base.outlined, suits: false })))
     return await evaluateText({ ...(await loadWhole(model)), path: model.path }, options, signal)
+  return await textLoss(context, model, { ...options, threads })
+}
+
+/** Of any language model, held as `openScorer` holds it. @throws MurmurError see `heldOutText` */
+export async function textLoss(
+  context: CommandContext,
+  model: AnyModel & { path: string },
+  { data, batches, ...options }: ScorerOptions & Pick<EvaluateTextOptions, 'data' | 'batches'>,
+): Promise<TextEvaluation> {
+  const { signal } = context
   const sequences = (await heldOutText(model, data, batches)).sequences.map(all => all.subarray(0, model.model.context))
-  const { generator, weights } = await openScorer(context, model, { ...options, threads }, sequences[0]!.length)
+  const { generator, weights } = await openScorer(context, model, options, sequences[0]!.length)
   try {
     const sizes = sizesOf(sequences, model)
     let sum = 0

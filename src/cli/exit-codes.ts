@@ -70,6 +70,11 @@ const failures: Record<ErrorCode, ExitCode> = {
   DOWNLOAD_FAILED: { exit: 33, meaning: 'The Hugging Face Hub cannot be reached, or a download failed its checksum.' },
   MODEL_GATED: { exit: 34, meaning: 'The Hub model is gated: request access on its page, and set `HF_TOKEN`.' },
   FORMAT_TOO_NEW: { exit: 35, meaning: 'A file or an invitation is from a newer release of murmur.' },
+  TERMS_REFUSED: {
+    exit: 36,
+    meaning: "The run's settings differ from those that this site agreed to; `murmur accept` agrees to them.",
+  },
+  PRIVACY_SPENT: { exit: 37, meaning: "This site's privacy budget ran out in a later round, before its last step." },
   BACKEND_UNAVAILABLE: {
     exit: 40,
     meaning: 'The compute backend does not work on this machine; `murmur doctor` says why.',
@@ -78,7 +83,7 @@ const failures: Record<ErrorCode, ExitCode> = {
   VALUES_INVALID: { exit: 42, meaning: 'Parameters became NaN or infinite.' },
   TRAINER_FAILED: { exit: 43, meaning: 'The trainer crashed.' },
   CANCELLED: { exit: 50, meaning: 'Interrupted by Ctrl-C before there was a result.' },
-  TIMED_OUT: { exit: 51, meaning: 'A deadline passed.' },
+  TIMED_OUT: { exit: 51, meaning: 'A deadline passed, for example before `--min-sites` had joined.' },
   STALLED: { exit: 52, meaning: 'A simulation is deadlocked. This is a bug in murmur.' },
   NOT_SURVIVED: {
     exit: 53,

@@ -32,6 +32,13 @@ export function validationOption(): Option {
   return new Option('--validation <path...>', 'Validation data of your own (default: a share of the data is held out)')
 }
 
+export function fixedValidationOption(): Option {
+  return new Option(
+    '--validation <path...>',
+    "With --follow: fixed files on which a new model must not be clearly worse (default: this site's --validation)",
+  )
+}
+
 export function modelOption(): Option {
   return new Option('--model <file>', "Custom model's file on this machine (default: what your run.yaml names)")
 }

@@ -10,10 +10,11 @@ import { addComputeOptions, type ComputeOptions, computeInit } from './compute-o
 import type { EnergyOptions } from './energy-options.ts'
 import { addNetworkOptions, type NetworkOptions, networkInit } from './network-options.ts'
 import { dataOption, modelOption, validationOption } from './path-options.ts'
+import { addRedactionOptions, type RedactionOptions } from './redaction-options.ts'
 import { readSecret } from './secrets.ts'
 
 /** Options of every command that trains. */
-export interface TrainingOptions extends ComputeOptions, EnergyOptions {
+export interface TrainingOptions extends ComputeOptions, EnergyOptions, RedactionOptions {
   directory?: string
   name?: string
   partition?: number
@@ -51,7 +52,7 @@ export function addPlaceOptions(command: Command): Command {
     .option('--tensorboard <folder>', "Write this peer's curves for TensorBoard while it trains")
     .option(
       '--share-metrics',
-      "Let other sites and reports show this site's losses and metrics (default, except with --privacy)",
+      "Let other sites and reports show this site's losses and metrics (default; with --privacy only if given, and never the training loss)",
     )
     .option('--no-share-metrics', "Keep this site's losses and metrics on this machine")
 }
@@ -64,10 +65,10 @@ export function addTrainingOptions(command: Command): Command {
     .addOption(modelOption())
     .option(
       '--privacy <settings>',
-      'Train with differential privacy (DP-SGD): epsilon=8, optionally followed by clip, delta or noise after commas',
+      'Train with differential privacy (DP-SGD): epsilon=8, optionally followed by rounds, clip, delta or noise after commas',
       privacy,
     )
-  return addComputeOptions(described)
+  return addComputeOptions(addRedactionOptions(described))
 }
 
 export function addWeightsOption(command: Command): Command {

@@ -1,17 +1,24 @@
+import { MurmurError } from '../core/errors.ts'
 import { isExpert } from '../core/expert-layout.ts'
+import { refuseFilesIfPrivate } from '../peer/checkpoint/privacy-file.ts'
 import { runPaths } from '../peer/checkpoint/run-directory.ts'
 import type { LaunchInit } from '../peer/launch.ts'
+import { readRedaction } from '../peer/own-data/data-record.ts'
+import { replacedText } from '../peer/own-data/note-details.ts'
 import { costOf } from '../peer/records/cost-totals.ts'
 import { resultLines } from '../peer/records/result-text.ts'
 import { lengthFor, servesOthers } from '../peer/records/run-length.ts'
 import { type PeerSummary, summarize, tokensPerSecond, trainingShare, waitingShares } from '../peer/records/summary.ts'
 import type { Listening } from '../peer/run-peer.ts'
 import { refuseExposure } from '../peer/secure/boundary.ts'
+import { runFeatures } from '../peer/specification/run-features.ts'
 import type { RunSpecification } from '../peer/specification/schema.ts'
 import { predictsTokens, trainsTogether } from '../peer/specification/sites.ts'
 import { type CommandContext, commandName } from './command.ts'
+import type { ComputeOptions } from './compute-options.ts'
 import { costText } from './cost-text.ts'
 import { type DashboardOption, openDashboard } from './dashboard-option.ts'
+import { checkAfterTraining } from './data/final-check.ts'
 import { formatBytes, formatCount, formatLoss, formatMetrics } from './format.ts'
 import { PeerHealth } from './peer-health.ts'
 import type { PeerOptions } from './peer-options.ts'
@@ -20,7 +27,7 @@ import { privacyText } from './progress/render-peer.ts'
 import { finalMeanText } from './progress/render-plain.ts'
 import { TimeSpent } from './progress/time-spent.ts'
 import { noteReach } from './reach-note.ts'
-import { reportText } from './report/report-text.ts'
+import { notComparedText, reportText } from './report/report-text.ts'
 import { hasSecretAccess } from './secrets.ts'
 import { type ServeOption, serveTrained } from './serve-option.ts'
 import { continuationText, epochsText, resumeText, shareText, successorText } from './start-notes.ts'
@@ -39,6 +46,7 @@ export async function showPeer(
   context: CommandContext,
   launch: (hooks: PeerHooks, webSockets?: OwnPage['gate']) => Promise<void>,
   options?: PeerOptions & DashboardOption & ServeOption & SharedTextOption,
+  compute: ComputeOptions | undefined = options,
 ): Promise<void> {
   const { output, interrupt, signal } = context
   interrupt.describeStop('finishing the current exchange, then writing a checkpoint')
@@ -69,6 +77,8 @@ export async function showPeer(
       ],
       async onListening(listening) {
         refuseExposure(listening.specification, { '--web': page, '--share': options?.share })
+        if (options?.shareText) await requireUnredacted(listening)
+        if (options?.shareText) await refuseFilesIfPrivate(runPaths(listening.directory), options.privacy)
         where = listening
         const { specification, ...named } = listening
         dashboard?.source.describe(listening)
@@ -81,9 +91,11 @@ export async function showPeer(
           `Run ${listening.run} (${specification.name}), peer ${listening.name}, directory ${listening.directory}`,
         )
         const [invitation] = listening.invitations
-        if (listening.continues) output.line(continuationText(listening.continues, invitation !== undefined))
+        if (listening.continues)
+          output.line(continuationText(listening.continues, invitation !== undefined && !listening.standing))
         if (listening.continuedBy) output.line(successorText(listening.continuedBy))
         if (invitation) output.line(invitationText(listening, invitation))
+        if (listening.standing) output.line(enrolmentText(listening))
         noteReach(output, invitation)
         const joinUrl = page && (await admitPages(context, page, listening, resources, options))
         if (dashboard) dashboard.source.joinUrl = joinUrl
@@ -97,8 +109,10 @@ export async function showPeer(
         if (page) page.offer(await modelForPages(context, { specification, ...start }, resources))
         if (output.json) return
         const { resumedStep } = start
-        if (resumedStep !== undefined && !continues) output.line(resumeText(resumedStep, specification))
-        for (const note of [shareText(start, specification), epochsText(start, specification)])
+        const length = lengthFor({ shards: start.trainer.layout.shards.map(({ name }) => name) }, specification)
+        if (resumedStep !== undefined && !continues) output.line(resumeText(resumedStep, length))
+        const replaced = await replacedText(where.directory, start.trainer.description.details)
+        for (const note of [replaced, shareText(start, specification), epochsText(start, specification)])
           if (note) output.line(note)
       },
     }
@@ -112,13 +126,29 @@ export async function showPeer(
   if (summary && where)
     output.result({ type: 'summary', ...outcome(summary) }, outcomeText(summary, where, time, options?.train))
   if (options?.failOnInterrupt) signal.throwIfAborted()
+  await resources.disposeAsync()
+  if (summary?.checkpoint && where) await checkAfterTraining(context, where, compute)
+  // In a first round, training until the budget ends is what its user planned.
+  if (summary?.warnings.reasons['privacy-spent'] && (where?.specification.round ?? 1) > 1) {
+    const message = `This site's privacy budget ran out after ${stepsDone(summary)} steps of this round. A larger epsilon allows more; \`rounds\` in --privacy spreads it`
+    throw new MurmurError({ code: 'PRIVACY_SPENT', message })
+  }
+}
+
+async function requireUnredacted({ directory }: Listening): Promise<void> {
+  if (!(await readRedaction(directory))?.replace) return
+  const message =
+    '`--share-text` gives browsers your files as they are, with what `--redact` hides: leave it out, or pass `--no-redact`'
+  throw new MurmurError({ code: 'USAGE', message })
 }
 
 function invitationText({ specification, directory }: Listening, invitation: string): string {
   if (hasSecretAccess()) return `The invitation is in ${runPaths(directory).invitations}`
   // A placeholder: at a joiner, the file's name is another peer's text.
   const hasRule = specification.averaging.algorithm === 'module'
+  const { secure } = runFeatures(specification)
   const keywords = [
+    secure ? ', secure=True' : '',
     hasRule ? ', rule=rule_file' : '',
     trainsTogether(specification) && specification.time === undefined ? ', total_steps=total_steps' : '',
     specification.sites?.weights === 'examples' ? ', examples=examples' : '',
@@ -126,8 +156,15 @@ function invitationText({ specification, directory }: Listening, invitation: str
   const line =
     specification.model.kind === 'external'
       ? `murmur_mesh.join(model, optimizer, '${invitation}'${keywords})`
-      : `${commandName()} join '${invitation}'${hasRule ? ' --rule RULE_FILE' : ''}`
+      : `${commandName()} join '${invitation}'${secure ? ' --secure' : ''}${hasRule ? ' --rule RULE_FILE' : ''}`
   return `To join from another machine:\n  ${line}`
+}
+
+function enrolmentText({ specification, directory, standing }: Listening): string {
+  const said = `Announced round ${specification.round ?? 1}. To enrol a site for all rounds:`
+  if (hasSecretAccess()) return `${said} ${commandName()} invite ${directory} --stay`
+  const script = specification.model.kind === 'external' ? " --run 'python train.py'" : ''
+  return `${said}\n  ${commandName()} join '${standing}' --stay${runFeatures(specification).secure ? ' --secure' : ''}${script}`
 }
 
 /** From now on browsers join with this peer's own invitation. @returns the link; undefined if that is for this peer alone */
@@ -181,6 +218,7 @@ function outcome(summary: PeerSummary) {
           stoppedAt: summary.report.stoppedAt,
           stoppedBy: summary.report.stoppedBy,
           sites: summary.report.sites,
+          shards: summary.report.shards,
           omitted: summary.report.omitted,
         }
       : null,
@@ -210,10 +248,7 @@ function outcomeText(
       ...(summary.result ? resultLines(summary.result) : []),
       checkpoint && `checkpoint ${checkpoint.path}`,
       summary.report?.sites.some(({ after }) => after) && `\n${reportText(summary.report)}`,
-      trains &&
-        specification.base &&
-        summary.report?.sites[1] &&
-        `Did joining beat training alone? ${commandName()} compare "${directory}"`,
+      trains && summary.report && notComparedText(summary.report, specification, directory),
     ]
       .filter(Boolean)
       .join('\n')

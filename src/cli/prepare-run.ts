@@ -3,18 +3,23 @@ import { dirname } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { readsBefore } from '../compute/data/files/reader-version.ts'
 import type { Fields } from '../compute/data/files/record-schema.ts'
+import { MurmurError } from '../core/errors.ts'
+import { currentRound, readRound } from '../peer/checkpoint/kept-rounds.ts'
 import { isInRunDirectory, readRunSpecification, runPaths } from '../peer/checkpoint/run-directory.ts'
 import { checkOwnData } from '../peer/joining/own-files.ts'
 import type { RunOrigin } from '../peer/model-files/own-models.ts'
+import { completeReplacement } from '../peer/next-round/replace-run.ts'
 import { founderData } from '../peer/own-data/founder-data.ts'
 import { siteData } from '../peer/own-data/stored-data.ts'
 import type { OwnData } from '../peer/progress/settle-run.ts'
+import { readEvents } from '../peer/records/read-events.ts'
 import { identifyFiles } from '../peer/setup/identify-files.ts'
 import { bringsOwnData, dataFiles } from '../peer/specification/data-files.ts'
 import { divisionOf } from '../peer/specification/division.ts'
-import { loadSpecification } from '../peer/specification/load.ts'
+import { defaultDirectory, loadSpecification } from '../peer/specification/load.ts'
 import { locateFiles } from '../peer/specification/locate-files.ts'
-import type { Override } from '../peer/specification/overrides.ts'
+import { LENGTHS, type Override } from '../peer/specification/overrides.ts'
+import { parseSpecification } from '../peer/specification/parse.ts'
 import { runId } from '../peer/specification/run-id.ts'
 import { isSettled, type RunSpecification } from '../peer/specification/schema.ts'
 import { describePeft, peftBase } from '../pretrained/huggingface/read-peft.ts'
@@ -23,15 +28,16 @@ import { fetchData } from './data/fetch-data.ts'
 import { fetchModels, modelPath } from './fetch-models.ts'
 import { directoryOfHost, type TrainingOptions } from './peer-options.ts'
 import { showTokenising } from './progress/tokenising.ts'
-import { readSecret } from './secrets.ts'
-import { overridesOf, type SettingOptions } from './setting-options.ts'
+import { type RedactionOptions, redactionOf } from './redaction-options.ts'
+import type { LeadOptions } from './rounds/round-options.ts'
+import { isNextRound, overridesOf, type SettingOptions } from './setting-options.ts'
 
 /** Does the slow work that comes before a run has an id, with its progress on the terminal: downloads, and counting examples for `epochs`. */
 export async function prepareRun(
   context: CommandContext,
   given: RunSpecification,
   origin: RunOrigin & { directory: string },
-  options: OwnData,
+  options: OwnData & RedactionOptions,
 ): Promise<{ identified: RunSpecification; files: OwnData }> {
   const located = locateFiles(given, { ...origin, data: options.data }, context.output)
   const files = await ownFiles(context, given, { ...origin, located }, options)
@@ -47,16 +53,18 @@ async function ownFiles(
   context: CommandContext,
   given: RunSpecification,
   { path = '', directory, located }: RunOrigin & { directory: string; located: RunSpecification },
-  options: OwnData,
+  options: OwnData & RedactionOptions,
 ): Promise<OwnData & { isStored: boolean }> {
   const home = runPaths(dirname(path))
   const stored = path && isInRunDirectory(path) ? await readRunSpecification(home) : undefined
-  const { parent, round, ancestors } = given
-  const isStored = stored !== undefined && runId({ ...stored, parent, round, ancestors }) === runId(given)
+  const { parent, round, ancestors, origin } = given
+  const isStored = stored !== undefined && runId({ ...stored, parent, round, ancestors, origin }) === runId(given)
   const local = options.data ?? (await fetchData(context, dataFiles(located)))
+  const redaction = await redactionOf(options)
   const named = {
     data: isDeepStrictEqual(local, dataFiles(given)) ? options.data : local,
     validation: options.validation,
+    reading: redaction && { redaction },
   }
   const asked = stored && bringsOwnData(given) ? await siteData(home.root, stored, named) : named
   const { data, validation, reading } = (await founderData(given, { ...asked, directory, isStored })).own
@@ -71,10 +79,12 @@ async function ownFiles(
 }
 
 export type StartOptions = SettingOptions &
+  RedactionOptions &
+  Pick<LeadOptions, 'trial'> &
   Pick<TrainingOptions, 'directory' | 'data' | 'validation' | 'model' | 'rule' | 'weights' | 'privacy'>
 
 /** The command line's settings, on top of those that a PEFT adapter in --weights implies. */
-export async function runOverrides(
+async function runOverrides(
   context: CommandContext,
   path: string | undefined,
   options: StartOptions,
@@ -88,31 +98,66 @@ export async function runOverrides(
   return [...implied.map(([key, value]) => ({ key, value: JSON.stringify(value), from })), ...given]
 }
 
-/** Shared by `start` and `invite`, so that both arrive at the same run id, key and directory. */
+/** Shared by `start`, `train` and `invite`, so that all arrive at the same run id, key and directory. */
 export async function prepareStart(
   context: CommandContext,
-  path: string | undefined,
+  given: string | undefined,
   options: StartOptions,
+  runKey?: string,
 ): Promise<{
   identified: RunSpecification
-  own: OwnData & { directory: string; model?: string; rule?: string; runKey?: string }
+  own: OwnData & { directory: string; model?: string; rule?: string; runKey?: string; nextRound: boolean }
 }> {
-  const runKey = readSecret('MURMUR_RUN_KEY')
-  const overrides = await runOverrides(context, path, options)
-  const loaded = await loadSpecification(path, {
-    overrides,
-    data: options.data,
-    model: options.model,
-    rule: options.rule,
-    resumes: {
-      directory: options.directory,
-      moved: runKey ? directoryOfHost : undefined,
-      isPrivate: options.privacy !== undefined,
-    },
-  })
-  const directory = options.directory ?? (runKey ? directoryOfHost(loaded.directory) : loaded.directory)
+  const overrides = await runOverrides(context, given, options)
+  const load = (path: string | undefined): ReturnType<typeof loadSpecification> =>
+    loadSpecification(path, {
+      overrides,
+      data: options.data,
+      model: options.model,
+      rule: options.rule,
+      resumes: {
+        directory: options.directory,
+        moved: runKey ? directoryOfHost : undefined,
+        isPrivate: options.privacy !== undefined,
+      },
+    })
+  const placed = (usual: string): string => options.directory ?? (runKey ? directoryOfHost(usual) : usual)
+  const nextRound = isNextRound(options)
+  const name = overrides.findLast(({ key }) => key === 'name')
+  const usual = (): string => defaultDirectory(parseSpecification('', { overrides: name ? [name] : [] }).name)
+  const path = given ?? (nextRound ? await inheritedSettings(placed(usual()), options) : undefined)
+  if (nextRound && path === undefined && !options.base && !options.set?.length) {
+    const message = `${placed(usual())} holds no round whose settings --round next could inherit: check --directory, or give the first round --base, --set or a run.yaml`
+    throw new MurmurError({ code: 'USAGE', message })
+  }
+  const loaded = await load(path)
+  // Inherited epochs would lengthen the round beyond what was asked for.
+  const { sites } = loaded.specification
+  if (sites && path !== given && overrides.some(({ key }) => LENGTHS.includes(key))) {
+    const { epochs: _, ...fixed } = sites
+    loaded.specification = { ...loaded.specification, sites: fixed }
+  }
+  const directory = placed(loaded.directory)
   const { identified, files } = await prepareRun(context, loaded.specification, { path, overrides, directory }, options)
-  return { identified, own: { ...files, directory, model: loaded.model, rule: loaded.rule, runKey } }
+  return { identified, own: { ...files, directory, model: loaded.model, rule: loaded.rule, runKey, nextRound } }
+}
+
+/** The run.yaml of the round that `--round next` resumes, or else of the directory's current model. */
+async function inheritedSettings(directory: string, { trial }: StartOptions): Promise<string | undefined> {
+  await completeReplacement(directory)
+  const present = await readRound(directory)
+  const resumes =
+    present?.checkpoint && !present.model && Boolean(present.specification.origin?.trial) === Boolean(trial)
+  const source = resumes ? present : ((await currentRound(directory)) ?? present)
+  return source && runPaths(source.directory).specification
+}
+
+/** What the site called itself in its last session: a weekly command need not repeat `--name`. */
+export async function lastName(directory: string): Promise<string | undefined> {
+  const { events } = runPaths(directory)
+  let name: string | undefined
+  for await (const event of existsSync(events) ? readEvents(events) : []) if (event.type === 'peer') name = event.name
+  return name
 }
 
 const tokenizerFile = ({ data }: RunSpecification): string | undefined =>

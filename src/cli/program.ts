@@ -5,6 +5,7 @@ import { addAudit } from './commands/audit.ts'
 import { addBench } from './commands/bench.ts'
 import { addBootstrap } from './commands/bootstrap.ts'
 import { addBridge } from './commands/bridge.ts'
+import { addCache } from './commands/cache.ts'
 import { addChaos } from './commands/chaos.ts'
 import { addCompare } from './commands/compare.ts'
 import { addDashboard } from './commands/dashboard.ts'
@@ -24,6 +25,7 @@ import { addLend } from './commands/lend.ts'
 import { addPlan } from './commands/plan.ts'
 import { addQuantize } from './commands/quantize.ts'
 import { addReport } from './commands/report.ts'
+import { addRounds } from './commands/rounds.ts'
 import { addServe } from './commands/serve.ts'
 import { addShrink } from './commands/shrink.ts'
 import { addSnapshot } from './commands/snapshot.ts'
@@ -74,10 +76,12 @@ export function createProgram({ run: runner, output }: ProgramComponents): Comma
   addDemo(program, run)
   addInit(program, run)
   addData(program, run)
+  addCache(program, run)
   addStart(program, run)
   addJoin(program, run)
   addInvite(program, run)
   addSteering(program, run)
+  addRounds(program, run)
   addIdentity(program, run)
   addTrain(program, run)
   addBootstrap(program, run)

@@ -18,7 +18,7 @@ export interface RetrainInit extends TrainInPlaceInit {
   data?: object | undefined
 }
 
-export interface TrainInPlaceInit extends Pick<LaunchInit, 'admission' | 'quorum'> {
+export interface TrainInPlaceInit extends Pick<LaunchInit, 'admission' | 'quorum' | 'reading'> {
   /** The run directory. An interrupted run continues there. */
   directory: string
   /** Threads of an operation. @default the machine's cores, shared with its other peers */
@@ -67,6 +67,7 @@ export async function trainInPlace(
     sinks: [{ write }],
     admission: init.admission,
     quorum: init.quorum,
+    reading: init.reading,
     waitTimeout: QUORUM_SECONDS,
     onReady: async ({ resumedStep }) => {
       if (resumedStep !== undefined) init.onResume?.(resumedStep)

@@ -14,7 +14,10 @@ export interface SettingOptions {
   learningRate?: Override
   seed?: Override
   round?: Override
+  secure?: boolean
 }
+
+export const SECURE_SETTINGS = { 'averaging.algorithm': 'all-reduce', 'averaging.secure': true }
 
 export function addSettingOptions(command: Command): Command {
   return command
@@ -42,6 +45,7 @@ export function addSettingOptions(command: Command): Command {
         'End all sites when their joint validation loss has not improved in n validations',
       ),
     )
+    .option('--secure', 'Secure aggregation: at least four sites see only the sum of their gradients')
     .addOption(setting('--batch <n>', 'batch', 'Batch size, in examples, text windows or images'))
     .addOption(setting('--learning-rate <rate>', 'optimizer.learningRate', 'Peak learning rate'))
     .addOption(setting('--seed <n>', 'seed', 'Random seed: initial parameters, partitions, batches'))
@@ -49,7 +53,7 @@ export function addSettingOptions(command: Command): Command {
       setting(
         '--round <n>',
         'round',
-        'Begin or resume this round, which trains the last result again with a full budget (default: the next one if your data has changed)',
+        'Begin or resume this round, from the last result; `next` also inherits the settings and announces it (default: the next one if your data has changed)',
       ),
     )
 }
@@ -66,11 +70,30 @@ export function overridesOf({
   learningRate,
   seed,
   round,
+  secure,
 }: SettingOptions): Override[] {
-  return [base, ...set, epochs, steps, tokens, time, earlyStopping, batch, learningRate, seed, round].filter(
-    override => override !== undefined,
+  // `--set` may name another algorithm, but cannot turn the masks off.
+  const [algorithm, masks] = Object.entries(secure ? SECURE_SETTINGS : {}).map(
+    ([key, value]): Override => ({ key, value: String(value), from: '--secure' }),
   )
+  return [
+    base,
+    algorithm,
+    ...set,
+    masks,
+    epochs,
+    steps,
+    tokens,
+    time,
+    earlyStopping,
+    batch,
+    learningRate,
+    seed,
+    isNextRound({ round }) ? undefined : round,
+  ].filter(override => override !== undefined)
 }
+
+export const isNextRound = ({ round }: Pick<SettingOptions, 'round'>): boolean => round?.value === 'next'
 
 export function baseOption(): Option {
   return new Option(

@@ -9,9 +9,12 @@ import { formatPercent } from './format.ts'
 // Lines that a peer prints before it trains, where its run is not simply a new one on all of the data.
 
 /** @param hasPeers whether others can join this run */
-export function continuationText({ run, step, changes, round, earlier }: Continuation, hasPeers: boolean): string {
+export function continuationText(
+  { run, step, changes, round, from, earlier }: Continuation,
+  hasPeers: boolean,
+): string {
   const start = round
-    ? `Round ${round} begins with the last round's model, a full budget and a fresh schedule`
+    ? `Round ${round} begins with ${from ? `the model of round ${from}` : "the last round's model"}, a full budget and a fresh schedule${changes.length > 0 ? `; ${listChanges(changes)}` : ''}`
     : `Continuing run ${run} from step ${step} with ${listChanges(changes)}`
   const text = earlier ? `${start}. The earlier result is in ${relative('.', earlier)}` : start
   const advice = round

@@ -1,12 +1,17 @@
 import { existsSync } from 'node:fs'
+import { join } from 'node:path'
 import { MurmurError } from '../core/errors.ts'
 import { distinctName, PEER_ID } from '../core/peer-name.ts'
 import { readRunSpecification, runPaths } from '../peer/checkpoint/run-directory.ts'
+import { readEnrolledSites } from '../peer/enrolment/enrolled-sites.ts'
+import { announceNow } from '../peer/enrolment/organize.ts'
 import { isInvitation, parseInvitation, parseRevocable } from '../peer/joining/invitation.ts'
 import { ownRun } from '../peer/joining/invite.ts'
+import { readEarlierSites } from '../peer/next-round/earlier-sites.ts'
 import { readEvents } from '../peer/records/read-events.ts'
 import { namesText } from '../peer/records/result-text.ts'
 import { leaveRun, orderEnd, orderRevocation, type Told } from '../peer/steering/give-order.ts'
+import { orderReset } from '../peer/steering/order-reset.ts'
 import { orderRollback } from '../peer/steering/order-rollback.ts'
 import type { CommandContext } from './command.ts'
 
@@ -26,6 +31,17 @@ export async function rollBack({ output, signal }: CommandContext, directory: st
       ? "This directory's peer goes back now, and the others fetch the model from it."
       : "Start this directory's peer again: the others fetch the model from it.",
   )
+  output.line(`To undo this, repeat the command with --to ${join(directory, 'own-model')}`)
+}
+
+export async function resetShard({ output, signal }: CommandContext, directory: string, shard: string): Promise<void> {
+  const told = await orderReset(directory, shard, signal)
+  output.result(
+    { reset: shard, told },
+    () => `The next host of ${shard} begins anew, unless the last one returns or a member has a recent copy`,
+  )
+  output.line(toldText(told))
+  output.line(`If no peer is waiting to take it, start one with --host ${shard}.`)
 }
 
 /** @param text a site's name or id, or an invitation or its serial */
@@ -38,7 +54,9 @@ export async function revoke(
   const isName = !isInvitation(text) && !PEER_ID.test(text)
   const named = isName ? await siteNamed(directory, text) : undefined
   const who = named ?? parseRevocable(text)
-  const told = await orderRevocation(directory, who, signal)
+  const inRun = await orderRevocation(directory, who, signal)
+  // Between rounds, only the sites that wait for the next one answer.
+  const told = (await announceNow(runPaths(directory), async () => ({}), signal)) || inRun
   const lines = [named ? `Removed ${text} (${who})` : `Revoked ${who}`, toldText(told)]
   if (PEER_ID.test(who)) lines.push('Whoever has an invitation for anyone can still join as a new site.')
   return { revoked: who, told, lines }
@@ -62,7 +80,8 @@ function toldText(told: Told): string {
 
 /** @returns its id; undefined for the serial of an invitation @throws MurmurError `USAGE` */
 async function siteNamed(directory: string, text: string): Promise<string | undefined> {
-  const names = new Map<string, string>()
+  const absent = [...(await readEarlierSites(runPaths(directory))), ...(await readEnrolledSites(runPaths(directory)))]
+  const names = new Map(absent.map(({ peer, name }) => [peer, name]))
   let self: string | undefined
   const { events } = runPaths(directory)
   for await (const event of existsSync(events) ? readEvents(events) : []) {

@@ -59,6 +59,7 @@ export class AnswerRoute {
     try {
       const { body, json } = await jsonBody(c.env.incoming)
       const question = this.#init.read(body, models, json)
+      using _held = question.model.hold?.()
       const response = await this.#answer(c, question, stop)
       count(200)
       return response
@@ -99,7 +100,10 @@ export class AnswerRoute {
     const { format } = this.#init
     const { model } = question
     const head = { id: format.prefix + uuid(random), created: Math.floor(clock.date() / 1000), model: model.name }
-    return new AnswerWriter({ format, question, tokenizer: model.tokenizer, head })
+    const version = model.version && {
+      system_fingerprint: `round-${model.version.round}-${model.version.hash.slice(0, 12)}`,
+    }
+    return new AnswerWriter({ format, question, tokenizer: model.tokenizer, head: { ...head, ...version } })
   }
 }
 

@@ -137,7 +137,7 @@ export class ModelService implements Probed {
   }
 }
 
-function description({ name, generator, parameters, chat, escalation }: ServedModel): object {
+function description({ name, generator, parameters, chat, escalation, version }: ServedModel): object {
   return {
     id: name,
     object: 'model',
@@ -146,6 +146,8 @@ function description({ name, generator, parameters, chat, escalation }: ServedMo
     parameters,
     chat_template: chat !== plainChat,
     escalate: escalation?.mode,
+    round: version?.round,
+    model_hash: version?.hash,
   }
 }
 

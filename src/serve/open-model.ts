@@ -20,7 +20,7 @@ export interface OpenModelInit extends Partial<FetchInit>, CheckpointPlaces {
 }
 
 /** A model for `generate`. Close it, or declare it with `await using`. */
-export interface OpenedModel extends Omit<ServedModel, 'escalation'>, AsyncDisposable {
+export interface OpenedModel extends Omit<ServedModel, 'escalation' | 'version' | 'hold'>, AsyncDisposable {
   /** Frees its thread and memory. Idempotent. */
   close(): Promise<void>
 }

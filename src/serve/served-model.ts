@@ -9,6 +9,10 @@ export interface ServedModel extends Pick<LanguageModel, 'name' | 'tokenizer' | 
   alias?: string | undefined
   /** Number of parameters. */
   parameters: number
+  /** Where rounds replace each other under one name. */
+  version?: { round: number; hash: string } | undefined
+  /** Keeps it open for one request, where it may be replaced. */
+  hold?(): Disposable
   /** Undefined where the model answers alone. */
   escalation?: Escalation | undefined
 }

@@ -35,6 +35,7 @@ const trainerSchema = tensorListSchema.extend({
   moments: z.boolean().optional(),
   gradients: z.boolean().optional(),
   recovers: z.boolean().optional(),
+  keepsState: z.boolean().optional(),
   evaluates: z.boolean().default(false),
   evaluatesFirst: z.boolean().optional(),
   progress: z.object({ step: count, tokens: count }).optional(),
@@ -57,7 +58,6 @@ export const clientMessageSchema = z.discriminatedUnion('type', [
     learningRate: real,
     gradientNorm: real,
     readings: readingsSchema.optional().catch(undefined),
-    conflict: z.number().optional().catch(undefined),
     model: count.optional(),
     stepMs: z.number().min(0),
     wallMs: z.number().gt(0),
@@ -73,6 +73,8 @@ export const clientMessageSchema = z.discriminatedUnion('type', [
   z.object({ type: z.literal('discard'), cause: z.enum(['nan', 'reload']), model: count }),
   z.object({ type: z.literal('fingerprint'), fingerprint: fingerprintSchema }),
   z.object({ type: z.literal('propose-stop') }),
+  z.object({ type: z.literal('follow-steps') }),
+  z.object({ type: z.literal('private') }),
   z.object({ type: z.literal('finish') }),
   z.object({ type: z.literal('stop') }),
   z.object({ type: z.literal('leave') }),
@@ -91,6 +93,7 @@ export type PeerRequest =
   | { type: 'read-gradient'; offset: number; length: number }
   | { type: 'write-gradient'; offset: number }
   | { type: 'evaluate' }
+  | { type: 'save-state' | 'load-state'; folder: string }
 
 /** What came with another model: the optimizer starts afresh, or has the moments of a site that has made these steps. */
 export interface OptimizerNews {
@@ -101,7 +104,7 @@ export interface OptimizerNews {
 export type PeerMessage =
   | (PeerRequest & { id: number })
   | { type: 'specification'; specification: RunSpecification }
-  | { type: 'listening'; run: string; directory: string; invitation: string | null }
+  | { type: 'listening'; run: string; directory: string; invitation: string | null; deadline?: true }
   | { type: 'fixed'; data: Record<string, string> }
   | { type: 'ready'; step: number; gradients?: true; sparse?: true; pairwise?: true; secure?: true }
   | ({ type: 'model'; id: number; step?: number } & OptimizerNews)

@@ -43,6 +43,7 @@ export class RemoteTrainer implements ExternalTrainer {
   readonly readMoment: ExternalTrainer['readMoment']
   readonly recover: ExternalTrainer['recover']
   readonly onMoments: ExternalTrainer['onMoments']
+  readonly siteState: ExternalTrainer['siteState']
   /** Called when the program withdraws its site for good. */
   onLeave: (() => Promise<void>) | undefined
   readonly #frames: Frames
@@ -57,6 +58,7 @@ export class RemoteTrainer implements ExternalTrainer {
   #replacing: OptimizerNews | undefined
   /** The loop's, as far as is known; undefined until it is ready. */
   #step: number | undefined
+  #isSecure = false
   #nextId = 0
   #running: Running | undefined
   #isFinished = false
@@ -81,6 +83,14 @@ export class RemoteTrainer implements ExternalTrainer {
     if (announced.recovers) {
       this.recover = () => this.#replace({ reset: true })
       this.onMoments = momentSteps => this.#replace({ momentSteps })
+    }
+    if (announced.keepsState) {
+      const ask = async (request: PeerRequest): Promise<void> => void (await this.#ask(request).catch(() => {})) // `lost` says why
+      // The loop answers only once it is ready, which a rollback may precede.
+      this.siteState = {
+        save: folder => ask({ type: 'save-state', folder }),
+        load: async folder => void ask({ type: 'load-state', folder }),
+      }
     }
     if (announced.moments) this.readMoment = (...read) => this.#readMoment(...read)
     if (announced.evaluates) this.evaluate = (signal = this.lost) => abortable(this.#ask({ type: 'evaluate' }), signal)
@@ -126,6 +136,7 @@ export class RemoteTrainer implements ExternalTrainer {
   }
 
   onReady(...[step, run]: Parameters<NonNullable<ExternalTrainer['onReady']>>): void {
+    this.#isSecure = run?.isSecure === true
     this.#release(step)
     this.#frames.send({
       type: 'ready',
@@ -165,17 +176,43 @@ export class RemoteTrainer implements ExternalTrainer {
     signal.addEventListener('abort', end)
     this.#release(steps.from)
     this.#running = { ...steps, onStep, end }
+    this.#permit(steps.until)
+    await abortable(promise, this.lost)
+  }
+
+  /** Only a loop that `recovers` listens between its steps. Any other rests at the end of its `run`. */
+  pause(): void {
+    if (this.recover && this.#running) this.#shorten(this.#running).catch(() => {}) // `lost` says why
+  }
+
+  /**
+   * The loop may pass a new limit before it hears of it. It has heard when it answers a later request, and the next step may be under
+   * way by then, so the limit holds if it is still two steps ahead.
+   */
+  async #shorten(running: Running): Promise<void> {
+    for (let margin = 2; running === this.#running; margin *= 2) {
+      const until = Math.min(running.until, this.#step! + margin)
+      this.#permit(until)
+      if (until === running.until) return
+      await this.read(0, new Float32Array(1))
+      if (this.#step! + 2 > until) continue
+      running.until = until
+      return
+    }
+  }
+
+  #permit(until: number): void {
     this.#frames.send({
       type: 'run',
-      until: steps.until === Infinity ? null : steps.until,
+      until: until === Infinity ? null : until,
       ...(this.recover && { model: this.#model }),
     })
-    await abortable(promise, this.lost)
   }
 
   /** The loop waits for the answer, so it also gets one when training is over. */
   async #average(id: number): Promise<void> {
-    const average = this.#running?.averageGradient
+    const average =
+      this.#running?.averageGradient ?? (this.#isSecure && (async (own: Float32Array) => void own.fill(0)))
     if (average) {
       this.#gradient ??= new Float32Array(this.tensors.reduce((sum, { shape }) => sum + elements(shape), 0))
       for (const [offset, into] of chunks(0, this.#gradient))
@@ -227,6 +264,12 @@ export class RemoteTrainer implements ExternalTrainer {
         case 'propose-stop':
           this.#note({ wantsToStop: true })
           this.#frames.send({ type: 'proposed' })
+          break
+        case 'follow-steps':
+          this.#note({ followsSteps: true })
+          break
+        case 'private':
+          this.#note({ isPrivate: true })
           break
         case 'gradient':
           this.#average(message.id).catch((error: unknown) => this.#lost.abort(error))

@@ -15,6 +15,8 @@ import type { CommandContext } from '../command.ts'
 import type { DashboardOption } from '../dashboard-option.ts'
 import { type PeerOptions, peerInit } from '../peer-options.ts'
 import { showPeer } from '../peer-session.ts'
+import type { LeadOptions } from '../rounds/round-options.ts'
+import { SECURE_SETTINGS } from '../setting-options.ts'
 import { inExperiment } from './experiment-site.ts'
 import { Frames, parseMessage } from './frames.ts'
 import { inheritedSocket } from './inherited-socket.ts'
@@ -25,7 +27,10 @@ const DEFAULT_DIRECTORY = 'runs/external'
 const STATUS_MS = 500
 
 /** Runs a peer for the program at the other end of standard input, until that finishes, stops or dies. */
-export async function runBridge(context: CommandContext, flags: PeerOptions & DashboardOption): Promise<void> {
+export async function runBridge(
+  context: CommandContext,
+  flags: PeerOptions & DashboardOption & LeadOptions & { secure?: boolean },
+): Promise<void> {
   const { interrupt, signal } = context
   const { socket, chunks } = inheritedSocket()
   const frames = new Frames(socket, chunks)
@@ -53,15 +58,28 @@ export async function runBridge(context: CommandContext, flags: PeerOptions & Da
         external,
         sinks: [...hooks.sinks, status],
         async onListening(where) {
-          const { run, directory, invitations } = where
+          const { run, directory, invitations, specification } = where
+          const deadline = (specification.time ?? specification.tokens) !== undefined
           external.onLeave = () => markLeft(directory, run)
-          frames.send({ type: 'listening', run, directory, invitation: invitations[0] ?? null })
+          frames.send({
+            type: 'listening',
+            run,
+            directory,
+            invitation: invitations[0] ?? null,
+            ...(deadline && { deadline }),
+          })
           await hooks.onListening(where)
         },
       }
-      if (hello.invitation !== undefined) return joinPeer(parseInvitation(hello.invitation), init, over)
-      const { specification, rule } = withRuleFile(externalSpecification(external, hello.settings), init.rule, '.')
-      return startPeer(specification, { ...init, rule }, over)
+      if (hello.invitation !== undefined)
+        return joinPeer(parseInvitation(hello.invitation), { ...init, secure: flags.secure }, over)
+      const { round, ...others } = hello.settings ?? {}
+      const nextRound = round === 'next'
+      const given = nextRound ? others : hello.settings
+      const settings = flags.secure ? { ...SECURE_SETTINGS, ...given, 'averaging.secure': true } : given
+      const { trial, minSites, keepRounds } = flags
+      const { specification, rule } = withRuleFile(externalSpecification(external, settings), init.rule, '.')
+      return startPeer(specification, { ...init, rule, nextRound, trial, minSites, keepRounds }, over)
     },
     options,
   )

@@ -2,6 +2,7 @@ import type { Command } from 'commander'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import { addDashboardOption, type DashboardOption } from '../dashboard-option.ts'
 import { addPlaceOptions, addSwarmOptions, type PeerOptions } from '../peer-options.ts'
+import { addLeadOptions } from '../rounds/round-options.ts'
 
 export function addBridge(program: Command, run: Runner): void {
   const command = addCommand(program, {
@@ -11,7 +12,8 @@ export function addBridge(program: Command, run: Runner): void {
       'The Python package murmur_mesh starts this command, with a socket as its standard input. Its keyword arguments are the options below. See docs/pytorch.md, and docs/external-trainers.md for the protocol.',
     examples: [['murmur bridge --directory runs/site-a --wait-for 2', 'What murmur_mesh.start(..., wait_for=2) runs']],
   })
-  addDashboardOption(addSwarmOptions(addPlaceOptions(command))).action(run(bridge))
+  command.option('--secure', 'Start the run with secure aggregation, or refuse to join one without it')
+  addDashboardOption(addSwarmOptions(addPlaceOptions(addLeadOptions(command)))).action(run(bridge))
 }
 
 async function bridge(context: CommandContext, options: PeerOptions & DashboardOption): Promise<void> {

@@ -13,11 +13,14 @@ import { PAGE_PORT } from '../web/page-port.ts'
 /** Under two minutes on two cores. In that time, two layers learn more than the default four. */
 const STEPS = 400
 const LAYERS = 2
+const PEERS = 4
 
 interface DemoOptions extends DashboardOption, SettingOptions {
   fineTune?: boolean
   data?: string[]
-  peers: number
+  stages?: number
+  experts?: number
+  peers?: number
   averaging: boolean
   comparison: boolean
   /** A port; true for the default port. */
@@ -34,6 +37,8 @@ export function addDemo(program: Command, run: Runner): void {
     examples: [
       ['murmur demo --dashboard', 'Run the swarm and show it in the browser, as `npm start` does'],
       ['murmur demo --fine-tune', 'Fine-tune a pretrained model with LoRA, and compare the swarm with a lone peer'],
+      ['murmur demo --stages 3 --dashboard', 'Cut the model into a pipeline of three peers'],
+      ['murmur demo --experts 3 --dashboard', 'Pin one expert to each of three peers'],
       ['murmur demo --no-averaging', 'Train the same peers without averaging, for comparison'],
       ['murmur demo --steps 200 --learning-rate 0.002', 'Change some settings'],
       ['murmur demo my.yaml --peers 2 --json', 'Run another specification and print the results as JSON'],
@@ -49,8 +54,12 @@ export function addDemo(program: Command, run: Runner): void {
         'Fine-tune SmolLM2-135M-Instruct (a download of 270 MB) at three sites with different examples',
       ).conflicts(['peers', 'data', 'web']),
     )
+    .addOption(
+      splitOption('--stages <n>', 'Cut the model into pipeline stages, one for each peer').conflicts('experts'),
+    )
+    .addOption(splitOption('--experts <n>', 'Give the model sequence-routed experts, one pinned to each peer'))
     .option('--data <path...>', 'Files that the peers divide among themselves (default: what your run.yaml names)')
-    .option('--peers <n>', 'Number of peers', integer(1, 64), 4)
+    .option('--peers <n>', `Number of peers (default: ${PEERS}, or one for each stage or expert)`, integer(1, 64))
     .option('--no-averaging', 'Train without averaging, as a baseline')
     .option('--no-comparison', 'Skip the lone peer that trains for comparison')
     .option(
@@ -62,43 +71,56 @@ export function addDemo(program: Command, run: Runner): void {
   addDashboardOption(addSettingOptions(command)).action(run(demo))
 }
 
+const splitOption = (flags: string, description: string): Option =>
+  new Option(flags, description).argParser(integer(2, 64)).conflicts(['fineTune', 'web'])
+
 async function demo(context: CommandContext, options: DemoOptions, path: string | undefined): Promise<void> {
   const { runDemo } = await import('../demo/run-demo.ts')
   const { newDirectory } = await import('../new-directory.ts')
   const { loadSpecification } = await import('../../peer/specification/load.ts')
   const { locateFiles } = await import('../../peer/specification/locate-files.ts')
-  const { expertsOf } = await import('../../compute/models/registry.ts')
+  const { partsOf, runSplitDemo } = await import('../demo/split-model.ts')
   const { identifyFiles } = await import('../../peer/setup/identify-files.ts')
   const { fineTuningSettings, runFineTuningDemo, SITES } = await import('../demo/fine-tuning.ts')
-  const { fineTune, data } = options
+  const { fineTune, data, stages, experts } = options
   const asked = overridesOf(options)
   const isImages =
     data && (await loadSpecification(path, { overrides: asked, data })).specification.data.kind === 'images'
   const isStandard = path === undefined && !isImages && !asked.some(({ key }) => key === 'base')
-  const overrides = [
-    ...(fineTune ? fineTuningSettings() : isStandard ? standardSettings(asked) : []),
+  const settings = [
+    ...(fineTune ? fineTuningSettings() : isStandard ? standardSettings(asked, stages) : []),
+    ...(stages ? [{ key: 'stages', value: `${stages}`, from: '--stages' }] : []),
+    ...(experts ? [{ key: 'model.experts', value: `${experts}`, from: '--experts' }] : []),
     ...asked,
     ...(data
       ? [isImages ? imageSetting(data) : { key: 'data.paths', value: JSON.stringify(data), from: '--data' }]
       : []),
-    { key: 'data.partitions', value: `${fineTune ? 1 : options.peers}`, from: 'murmur demo' },
   ]
-  const { specification: written, model, rule } = await loadSpecification(path, { overrides })
-  const given = locateFiles(written, { path, overrides }, context.output)
-  if (expertsOf(given.model) !== undefined) {
-    const message =
-      'Expected a model without `experts`, as every peer of a demo holds the whole model: use murmur start'
+  const withPartitions = (count: number): Override[] => [
+    ...settings,
+    { key: 'data.partitions', value: `${fineTune ? 1 : count}`, from: 'murmur demo' },
+  ]
+  const draft = await loadSpecification(path, { overrides: withPartitions(options.peers ?? PEERS) })
+  const parts = fineTune ? undefined : partsOf(draft.specification)
+  const peers = fineTune ? SITES.length : (options.peers ?? parts?.length ?? PEERS)
+  if (parts && peers < parts.length) {
+    const message = `Expected at least ${parts.length} peers, to host ${parts[0]} to ${parts.at(-1)}, got --peers ${peers}`
     throw new MurmurError({ code: 'USAGE', message })
   }
+  // Only the hosts of one part divide the data among themselves.
+  const overrides = withPartitions(Math.ceil(peers / (parts?.length ?? 1)))
+  const { specification: written, model, rule } = await loadSpecification(path, { overrides })
+  const given = locateFiles(written, { path, overrides }, context.output)
   const specification = await identifyFiles(await fetchModels(context, given, { path, overrides }), '.', context.signal)
   const time = new Date(context.clock.date()).toISOString().slice(0, 19).replaceAll(':', '-')
-  await (fineTune ? runFineTuningDemo : runDemo)(context, {
+  await (fineTune ? runFineTuningDemo : parts ? runSplitDemo : runDemo)(context, {
     specification: {
       ...specification,
       ...(options.averaging ? {} : { averaging: { algorithm: 'none' as const } }),
     },
-    peers: fineTune ? SITES.length : options.peers,
-    compare: options.averaging && options.comparison,
+    peers,
+    parts,
+    compare: options.averaging && options.comparison && !parts,
     dashboard: options,
     web: options.web === true ? PAGE_PORT : options.web,
     model,
@@ -114,12 +136,13 @@ function imageSetting([images, labels = images, ...more]: readonly string[]): Ov
 }
 
 /** For a run without run.yaml: with tokens of several letters the model writes words after so few steps. */
-function standardSettings(asked: readonly Override[]): Override[] {
+function standardSettings(asked: readonly Override[], stages?: number): Override[] {
   const shapesModel = asked.some(({ key }) => /^(model|stages|shards)\b/.test(key))
   const tokenizer = { file: relative('.', shippedTokenizer) }
   return [
-    { key: 'steps', value: `${STEPS}`, from: 'murmur demo' },
-    ...(shapesModel ? [] : [{ key: 'model.layers', value: `${LAYERS}`, from: 'murmur demo' }]),
+    // A pipeline's step takes longer, for its many calls.
+    { key: 'steps', value: `${stages ? STEPS / 2 : STEPS}`, from: 'murmur demo' },
+    ...(shapesModel ? [] : [{ key: 'model.layers', value: `${stages ?? LAYERS}`, from: 'murmur demo' }]),
     { key: 'data.tokenizer', value: JSON.stringify(tokenizer), from: 'murmur demo' },
   ]
 }

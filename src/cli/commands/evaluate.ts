@@ -2,6 +2,7 @@ import { writeFile } from 'node:fs/promises'
 import { type Command, Option } from 'commander'
 import type { ExpertData } from '../../compute/data/open-data.ts'
 import { type WeightFormat, weightFormats } from '../../compute/decoder/weight-format.ts'
+import { isErrorCode, MurmurError } from '../../core/errors.ts'
 import { isExactMatchTelling } from '../../core/run-report.ts'
 import { storageError } from '../../core/storage.ts'
 import type { OpenedCheckpoint } from '../../peer/checkpoint/open-checkpoint.ts'
@@ -27,6 +28,7 @@ interface EvaluateOptions extends ComputeOptions, Pick<SettingOptions, 'set'> {
   show?: number | true
   html?: string | true
   force?: boolean
+  personalDetails?: boolean
 }
 
 /** Examples whose answers are shown by default. */
@@ -41,7 +43,7 @@ export function addEvaluate(program: Command, run: Runner): void {
     examples: [
       ['murmur evaluate runs/murmuration', 'Evaluate the newest checkpoint of a run'],
       ['murmur evaluate runs/murmuration --show', "Read its answers beside the base's"],
-      ['murmur evaluate runs/murmuration runs/other', 'Compare two runs'],
+      ['murmur evaluate runs/murmuration runs/other', 'Compare two runs on examples with answers'],
       ['murmur evaluate runs/murmuration --data test.csv --json', 'Measure exact match on a test set'],
       ['murmur evaluate model.gguf --data texts/', 'Evaluate a pretrained model on your text'],
     ],
@@ -53,6 +55,12 @@ export function addEvaluate(program: Command, run: Runner): void {
     .option('--force', 'Overwrite that file')
     .option('--answers <n>', 'Answers to generate for chrF (default: 200 if they are long)', integer(0))
     .option('--batches <n>', "Batches in the validation set (default: the specification's)", integer(1))
+    .addOption(
+      new Option(
+        '--personal-details',
+        'Count the personal details in your data that the model and its base complete',
+      ).conflicts(['show', 'html', 'answers', 'batches']),
+    )
     .addOption(dataOption())
     .addOption(validationOption())
     .addOption(setOption('How to read --data: data.fields or data.system; repeatable'))
@@ -67,12 +75,27 @@ export function addEvaluate(program: Command, run: Runner): void {
     )
     .action(
       // The models keep the names that the user typed, also those from the Hub.
-      run((context, options: EvaluateOptions, path: string, others: string[]) =>
-        others.length > 0 || options.show || options.html
-          ? compare(context, options, command.args)
-          : evaluate(context, options, path),
-      ),
+      run((context, options: EvaluateOptions, path: string, others: string[]) => {
+        if (options.personalDetails) return countDetails(context, options, [path, ...others])
+        const compares = others.length > 0 || options.show || options.html
+        const measuring = compares ? compare(context, options, command.args) : evaluate(context, options, path)
+        return measuring.catch(refuseExperts)
+      }),
     )
+}
+
+async function countDetails(context: CommandContext, options: EvaluateOptions, paths: string[]): Promise<void> {
+  if (paths.length > 1) throw new MurmurError({ code: 'USAGE', message: 'Expected one run with `--personal-details`' })
+  const { checkDetails, completedText } = await import('../data/check-details.ts')
+  const completed = await checkDetails(context, paths[0]!, options)
+  context.output.result({ completed }, () => completedText(completed))
+}
+
+/** Answers come from one expert, which other commands let the user choose. */
+function refuseExperts(error: unknown): never {
+  if (!isErrorCode(error, 'USAGE') || error.details.needs !== 'expert') throw error
+  const message = `${error.details.path} has sequence-routed experts, which cannot be compared or scored on answers. To measure the experts of several peers as one model, run \`murmur evaluate <run> --from <other runs>\``
+  throw new MurmurError({ code: 'USAGE', message, details: error.details })
 }
 
 async function compare(context: CommandContext, options: EvaluateOptions, names: readonly string[]): Promise<void> {
@@ -124,16 +147,17 @@ async function evaluateCheckpoint(context: CommandContext, options: EvaluateOpti
     return
   if (options.weights) output.warn("--weights has no effect: a run's documents and images are measured as in training")
   const found = await allParts({ connect }, held, options.from, signal)
-  const { opened, experts } = await expertsOf(found, options.from, signal)
+  const { opened, experts, missingExperts } = await expertsOf(found, options.from, signal)
   const { path: checkpoint, state } = opened
   const { evaluationData } = await import('../data/evaluation-data.ts')
   const config = await measuringConfig(
     { specification, partition: 0, stream: undefined, tokenizer: opened.tokenizer, experts },
     { ...(await evaluationData(held, options)), compute: computeInit(options) },
   )
+  const validationBatches = options.batches ?? config.validationBatches
   const trainer = await showTokenising(output, onTokenising =>
     buildTrainer(
-      { ...config, validationBatches: options.batches ?? config.validationBatches },
+      { ...config, validationBatches },
       { signal, evaluatesOnly: true, onTokenising, onNotice: ({ message }) => output.warn(message) },
     ),
   )
@@ -152,6 +176,8 @@ async function evaluateCheckpoint(context: CommandContext, options: EvaluateOpti
       loss,
       metrics,
       tokens,
+      missingExperts,
+      skippedShare: missingExperts && 1 - tokens / (validationBatches * trainer.description.tokensPerStep),
       bytesPerToken,
       isText: specification.data.kind === 'text',
     })
@@ -197,6 +223,9 @@ interface Evaluation {
   /** Of a file that was measured whole. */
   examples?: number
   skipped?: number
+  /** Sequence-routed experts that the model lacks, and their share of the validation text. */
+  missingExperts?: string[] | undefined
+  skippedShare?: number | undefined
   /** Answers behind `chrF` and `ended`. */
   generated?: number | undefined
   bytesPerToken: number | undefined
@@ -208,12 +237,26 @@ interface Evaluation {
 function report(output: Output, evaluation: Evaluation): void {
   const { checkpoint, step, loss, metrics, tokens, examples, skipped, generated, bytesPerToken, isText, weights } =
     evaluation
+  const { missingExperts, skippedShare } = evaluation
   const derived: Record<string, number> = {
     ...(isText && { perplexity: Math.exp(loss) }),
     ...(bytesPerToken && { bitsPerByte: loss / Math.LN2 / bytesPerToken }),
   }
   output.result(
-    { checkpoint, step, validationLoss: loss, ...derived, metrics, tokens, examples, skipped, generated, weights },
+    {
+      checkpoint,
+      step,
+      validationLoss: loss,
+      ...derived,
+      metrics,
+      tokens,
+      examples,
+      skipped,
+      generated,
+      weights,
+      missingExperts,
+      skippedShare,
+    },
     () => {
       const { perplexity, bitsPerByte } = derived
       const { chrF, ended, exactMatch, ...others } = metrics
@@ -223,6 +266,8 @@ function report(output: Output, evaluation: Evaluation): void {
         generated && generatedText(metrics, generated),
         bitsPerByte && `${bitsPerByte.toFixed(4)} bits per byte of text`,
         step === undefined ? measured : `step ${step}, ${measured}`,
+        missingExperts &&
+          `incomplete: without ${missingExperts.join(', ')}, ${Math.round(100 * skippedShare!)}% of the text was skipped; pass --from with a host's run directory`,
         skipped && `${skipped} examples were skipped`,
         weights && weights !== 'float32' && `with ${weights} weights; --weights float32 is exact`,
       ]
@@ -242,10 +287,11 @@ async function expertsOf(
   opened: OpenedCheckpoint,
   from: string[] | undefined,
   signal: AbortSignal,
-): Promise<{ opened: OpenedCheckpoint; experts?: ExpertData }> {
+): Promise<{ opened: OpenedCheckpoint; experts?: ExpertData; missingExperts?: string[] }> {
   const { router } = opened.state
   if (!router) return { opened }
   const { withExperts } = await import('../../peer/checkpoint/checkpoint-experts.ts')
   const complete = await withExperts({ connect }, opened, undefined, from, signal)
-  return { opened: complete, experts: { router, hosted: complete.hosted } }
+  const { hosted, absent } = complete
+  return { opened: complete, experts: { router, hosted }, ...(absent.length > 0 && { missingExperts: absent }) }
 }

@@ -12,6 +12,9 @@ import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import { setOption } from '../setting-options.ts'
 import { sourceCommit, version } from '../version.ts'
 
+/** Named in the terminal. The report has all. */
+const MOST_FIGURES = 4
+
 interface ExperimentOptions {
   directory?: string
   parallel: number
@@ -29,7 +32,7 @@ export function addExperiment(program: Command, run: Runner): void {
       'Trains one swarm per arm and seed, called a cell, in virtual time: the real peer code and gradients on modelled machines and links. An experiment with a `command` runs your own training script instead, one process a site. Writes report.html, figures, CSV and JSON. Run the same command again to resume; finished cells are kept.',
     examples: [
       ['murmur experiment list', 'List the experiments that come with murmur'],
-      ['murmur experiment stragglers', 'Run one of them'],
+      ['murmur experiment quick-comparison', 'Compare all-reduce with gossip, in about two minutes'],
       ['murmur experiment my.yaml --seeds 2 --parallel 1', 'Run your own, with two seeds and on one core'],
       ['murmur experiment stragglers --set model.width=64', 'Run one with a wider model in every arm'],
       [
@@ -82,7 +85,7 @@ async function experiment(context: CommandContext, options: ExperimentOptions, n
   const arms = new Set(plan.treatments.map(({ arm }) => arm)).size
   const cells = plan.treatments.length * plan.seeds.length
   output.line(`${plan.name}: ${counted(arms, 'arm')}, ${counted(cells, 'cell')}, records in ${directory}`)
-  interrupt.describeStop('writing a report of the finished cells')
+  interrupt.describeStop('keeping the finished cells')
   if (plan.fidelity) {
     const { showFidelity } = await import('../experiment/show-fidelity.ts')
     return await showFidelity(context, plan, { directory, versions, ...plan.fidelity })
@@ -104,14 +107,35 @@ async function experiment(context: CommandContext, options: ExperimentOptions, n
   }).finally(() => {
     view.stop()
     if (signal.aborted && latest) output.line(resumeHint(latest))
+    if (signal.aborted && latest?.phase === 'running' && latest.finished > 0)
+      output.line(`Report so far: ${join(directory, 'report.html')}`)
   })
   const { question } = plan
-  const { answer, caption, titles, rows, choices, waits, warnings } = renderSummary({
+  const {
+    answer,
+    caption,
+    titles,
+    rows,
+    choices,
+    waits,
+    warnings,
+    figures: drawn,
+  } = renderSummary({
     specification: { ...plan, timeLabel },
     records,
   })
   for (const warning of warnings) output.warn(warning)
-  const result = { experiment: plan.name, question, answer, directory, report, chosen, records: records.map(summaryOf) }
+  const figures = drawn.map(path => join(directory, path))
+  const result = {
+    experiment: plan.name,
+    question,
+    answer,
+    directory,
+    report,
+    figures,
+    chosen,
+    records: records.map(summaryOf),
+  }
   output.result(result, () =>
     [
       question,
@@ -122,6 +146,7 @@ async function experiment(context: CommandContext, options: ExperimentOptions, n
       '',
       ...waits,
       ...choices,
+      ...figures.slice(0, MOST_FIGURES).map(path => `Figure: ${path}`),
       `Report: ${report}`,
     ].join('\n'),
   )

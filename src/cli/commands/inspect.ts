@@ -1,28 +1,41 @@
+import { existsSync } from 'node:fs'
 import type { Command } from 'commander'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
-import { languageModelArgument } from '../path-options.ts'
+import { modelPath } from '../fetch-models.ts'
+import { PRETRAINED } from '../path-options.ts'
 
 interface InspectOptions {
   tensors?: boolean
+  directory?: string
 }
 
 export function addInspect(program: Command, run: Runner): void {
   addCommand(program, {
     name: 'inspect',
-    summary: 'Show the contents of a run directory, checkpoint or model',
-    description: 'Reads the whole checkpoint or model, and fails if it is truncated or altered.',
+    summary: 'Show the contents of a run directory, checkpoint, model or invitation',
+    description:
+      'Reads the whole checkpoint or model, and fails if it is truncated or altered. Of an invitation it shows the settings and what would travel, without joining.',
     examples: [
       ['murmur inspect runs/murmuration', "Show a run's specification, progress, exchanges and newest checkpoint"],
       ['murmur inspect runs/murmuration/checkpoints/checkpoint-0000000200.safetensors', 'Show one checkpoint'],
       ['murmur inspect runs/murmuration --tensors', 'List all tensors'],
+      ["murmur inspect '/ip4/192.0.2.1/tcp/4001/p2p/12D3Koo...#5f0c...'", 'See what joining would mean'],
     ],
   })
-    .addArgument(languageModelArgument('<path>'))
+    .argument('<path>', `Run directory, checkpoint, invitation, ${PRETRAINED}`)
     .option('--tensors', 'List every tensor')
+    .option('-d, --directory <path>', "With an invitation: this site's run directory, to compare with what it accepted")
     .action(run(inspect))
 }
 
-async function inspect({ output, signal }: CommandContext, options: InspectOptions, path: string): Promise<void> {
+async function inspect(context: CommandContext, options: InspectOptions, text: string): Promise<void> {
+  const { output, signal } = context
+  const { isInvitation, parseInvitation } = await import('../../peer/joining/invitation.ts')
+  if (isInvitation(text) && !existsSync(text)) {
+    const { previewInvitation } = await import('../rounds/preview-invitation.ts')
+    return await previewInvitation(context, parseInvitation(text), options.directory)
+  }
+  const path = await modelPath(context, text)
   const { inspectModel, renderModel } = await import('../model-inspection.ts')
   const model = await inspectModel(path)
   if (model) return output.result(model, () => renderModel(model, options.tensors ?? false))

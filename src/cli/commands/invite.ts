@@ -7,6 +7,8 @@ import { addCommand, type CommandContext, commandName, type Runner } from '../co
 import { dataOption, modelOption, validationOption } from '../path-options.ts'
 import type { StartOptions } from '../prepare-run.ts'
 import { noteReach } from '../reach-note.ts'
+import { addRedactionOptions } from '../redaction-options.ts'
+import { readSecret } from '../secrets.ts'
 import { addSettingOptions, overridesOf } from '../setting-options.ts'
 
 interface InviteOptions extends StartOptions {
@@ -14,6 +16,7 @@ interface InviteOptions extends StartOptions {
   expires?: number
   for?: string
   revoke?: string
+  stay?: boolean
 }
 
 const DEFAULT_DIRECTORY = 'runs/murmuration'
@@ -29,6 +32,7 @@ export function addInvite(program: Command, run: Runner): void {
       ['murmur invite runs/mine --expires 2h', 'Print an invitation that expires in two hours'],
       ['murmur invite run.yaml --address node1:4001', 'Invite to a run that will start on node1'],
       ['murmur invite --for 12D3Koo...', 'Invite one peer, whose `murmur identity` printed this id'],
+      ['murmur invite runs/plant --stay --for 12D3Koo...', 'Enrol one site for all rounds'],
       ['murmur invite --revoke 12D3Koo...', "Revoke a peer's access, immediately and permanently"],
       ["murmur invite --revoke '/ip4/...#...'", 'Revoke an invitation, for everyone who joined with it'],
     ],
@@ -40,6 +44,7 @@ export function addInvite(program: Command, run: Runner): void {
       duration,
     )
     .option('--for <peer id>', 'Limit the invitation to this peer', peerId)
+    .option('--stay', 'Invite to all rounds, for `murmur join --stay`')
     .option('--revoke <who>', 'Revoke a peer by its name or id, or an invitation by its text or serial number')
     .addOption(
       addressOption(
@@ -51,7 +56,7 @@ export function addInvite(program: Command, run: Runner): void {
     .addOption(dataOption())
     .addOption(validationOption())
     .addOption(modelOption())
-  addSettingOptions(command).action(run(invite))
+  addSettingOptions(addRedactionOptions(command)).action(run(invite))
 }
 
 async function invite(context: CommandContext, options: InviteOptions, path: string | undefined): Promise<void> {
@@ -67,7 +72,7 @@ async function invite(context: CommandContext, options: InviteOptions, path: str
   const { output, clock } = context
   const { invite } = await import('../../peer/joining/invite.ts')
   const expires = options.expires && Math.ceil(clock.date() / 1000) + options.expires
-  const made = await invite(directory, { expires, peer: options.for, addresses })
+  const made = await invite(directory, { expires, peer: options.for, addresses, stay: options.stay })
   output.result({ ...made, expires: expires ?? null, for: options.for ?? null }, () => made.invitation)
   const end = expires && new Date(expires * 1000).toISOString().slice(0, 16).replace('T', ' ')
   output.line(
@@ -92,7 +97,7 @@ async function createPlannedRun(
   if (!options.address) throw addressNeeded()
   const { prepareStart } = await import('../prepare-run.ts')
   const { createRun } = await import('../../peer/launch.ts')
-  const { identified, own } = await prepareStart(context, path, options)
+  const { identified, own } = await prepareStart(context, path, options, readSecret('MURMUR_RUN_KEY'))
   return await createRun(identified, own, context.signal)
 }
 

@@ -2,6 +2,7 @@ import { join as joinPath } from 'node:path'
 import { type Command, Option } from 'commander'
 import { placeholderContent } from '../../compute/data/own-placeholder.ts'
 import { MurmurError } from '../../core/errors.ts'
+import { partName } from '../../core/part-layout.ts'
 import type { JoinInit } from '../../peer/launch.ts'
 import { openGate } from '../admission-options.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
@@ -9,11 +10,20 @@ import { addDashboardOption, type DashboardOption } from '../dashboard-option.ts
 import { addEnergyOptions } from '../energy-options.ts'
 import { formatBytes, formatCount } from '../format.ts'
 import { addPeerOptions, directoryOfHost, type PeerOptions, peerInit } from '../peer-options.ts'
+import { redactionOf } from '../redaction-options.ts'
+import { addStayOptions, ROUND_VARIABLE, type StayOptions } from '../rounds/round-options.ts'
 import { invitationFromEnvironment } from '../secrets.ts'
 import { addServeOption, type ServeOption } from '../serve-option.ts'
 import { type SettingOptions, setOption } from '../setting-options.ts'
 import { pairs } from '../table.ts'
 import { addSharedTextOption, type SharedTextOption } from '../web-option.ts'
+
+type JoinOptions = PeerOptions &
+  DashboardOption &
+  ServeOption &
+  SharedTextOption &
+  StayOptions &
+  Pick<SettingOptions, 'set' | 'secure'>
 
 type FoundRun = Parameters<NonNullable<JoinInit['onFound']>>[0]
 
@@ -22,13 +32,17 @@ export function addJoin(program: Command, run: Runner): void {
     name: 'join',
     summary: 'Join a run by invitation and train',
     description:
-      "Fetches the run's specification and current parameters from the swarm, then trains on this machine's data. Joining reads only files that you name: if the run trains on files, pass --data, and for a custom model --model. Run the same command again to resume.",
+      "Fetches the run's specification and current parameters from the swarm, then trains on this machine's data. Joining reads only files that you name: if the run trains on files, pass --data, and for a custom model --model. Stages and slices after the first need no data. Run the same command again to resume.",
     examples: [
       [
         "murmur join '/ip4/192.0.2.1/tcp/4001/p2p/12D3Koo...#5f0c...'",
         'Join with the invitation that `murmur start` printed',
       ],
       ["murmur join '/ip4/192.0.2.1/tcp/4001/p2p/12D3Koo...#5f0c...' --data texts/", 'Train on your own files'],
+      [
+        "murmur join '/ip4/192.0.2.1/tcp/4001/p2p/12D3Koo...#5f0c...' --stay --data inbox/ -d runs/plant",
+        'Enrol once, and train in every round',
+      ],
       [
         "murmur join '/ip4/192.0.2.1/tcp/4001/p2p/12D3Koo...#5f0c...' --model my-model.ts",
         'Join a run that trains a custom model, with your copy of its file',
@@ -38,21 +52,38 @@ export function addJoin(program: Command, run: Runner): void {
     '[invitation]',
     'What `murmur start` printed (default: MURMUR_INVITATION, or the file that MURMUR_INVITATION_FILE names)',
   )
+  command.option('--secure', 'Refuse a run without secure aggregation')
   command.addOption(setOption('How this site reads its own files: data.fields or data.format; repeatable'))
   command.addOption(
     new Option('--no-train', 'Bring no data; keep the model for sites that are away').conflicts(
       'data validation model set privacy partition host ownText serve share hours mainsOnly cpuShare'.split(' '),
     ),
   )
-  addSharedTextOption(addServeOption(addDashboardOption(addEnergyOptions(addPeerOptions(command))))).action(run(join))
+  addSharedTextOption(addServeOption(addDashboardOption(addEnergyOptions(addPeerOptions(command)))))
+  // The program's arguments are this command's name and all that follows it.
+  addStayOptions(command).action(
+    run((context, options: JoinOptions, text?: string) => join(context, options, text, program)),
+  )
 }
 
 async function join(
   context: CommandContext,
-  options: PeerOptions & DashboardOption & ServeOption & SharedTextOption & Pick<SettingOptions, 'set'>,
+  options: JoinOptions,
   argument: string | undefined,
+  program: Command,
 ): Promise<void> {
-  const text = argument ?? invitationFromEnvironment()
+  const round = options.stay ? process.env[ROUND_VARIABLE] : undefined
+  const text = round ?? argument ?? invitationFromEnvironment()
+  if (!options.stay && (options.run ?? options.keepRounds) !== undefined)
+    throw new MurmurError({ code: 'USAGE', message: '--run and --keep-rounds need --stay' })
+  const { parseInvitation } = await import('../../peer/joining/invitation.ts')
+  if (options.stay && round === undefined) {
+    const invitation = text === undefined ? undefined : parseInvitation(text)
+    const directory = options.directory ?? joinPath('runs', invitation?.run ?? 'murmuration')
+    const globals = ['json', 'quiet'].filter(flag => program.getOptionValue(flag)).map(flag => `--${flag}`)
+    const args = [...globals, ...program.args]
+    return await (await import('../rounds/stay.ts')).stay(context, options, { invitation, directory, args })
+  }
   if (text === undefined) {
     const message =
       'Expected an invitation: as the argument, in MURMUR_INVITATION, or in the file that MURMUR_INVITATION_FILE names'
@@ -62,40 +93,42 @@ async function join(
     const message = '`--share-text` needs `--data`: a joining peer shares only the files that you name'
     throw new MurmurError({ code: 'USAGE', message })
   }
-  const { parseInvitation } = await import('../../peer/joining/invitation.ts')
   const { joinPeer } = await import('../../peer/launch.ts')
   const { showPeer } = await import('../peer-session.ts')
   const { readingOf } = await import('../data/reading-option.ts')
-  const reading = readingOf(['fields', 'format'], options.set)
+  const reading = { ...readingOf(['fields', 'format'], options.set), redaction: await redactionOf(options) }
   const invitation = parseInvitation(text)
   const onFound = (found: FoundRun) => {
     if (context.output.json) context.output.result({ type: 'needs', ...found }, () => '')
-    context.output.line(needsText(found, options.train))
+    context.output.line(needsText(found, options))
   }
   const onWaiting = (message: string): void => context.output.line(message)
   const usual = joinPath('runs', invitation.run ?? `joined-${invitation.address.slice(-12)}`)
-  const directory = argument === undefined ? directoryOfHost(usual) : usual
+  const directory = (round && process.env.MURMUR_DIRECTORY) || (argument === undefined ? directoryOfHost(usual) : usual)
   const admission = await openGate(options, context.signal)
   await showPeer(
     context,
     (hooks, webSockets) => {
       const init = { ...peerInit(options, directory, webSockets), reading, admission, ...hooks, onFound, onWaiting }
-      return joinPeer(invitation, init, context.signal)
+      return joinPeer(invitation, { ...init, secure: options.secure }, context.signal)
     },
     options,
   )
 }
 
 /** What the user must bring and what it costs, before it starts. */
-function needsText({ run, name, data, model, models, parameters }: FoundRun, trains = true): string {
-  if (!trains) return `Keeping run ${run} (${name}) without training`
+function needsText({ run, name, data, model, models, parameters }: FoundRun, options: PeerOptions): string {
+  if (options.train === false) return `Keeping run ${run} (${name}) without training`
   const text = placeholderContent(data.files) === 'examples' ? 'examples with answers' : 'text'
   const what = data.kind === 'text' ? text : 'labelled images'
   const size =
     parameters &&
     `, ${model.part ? `a ${model.part} of at most ` : ''}${formatCount(parameters.count)} parameters: ${formatBytes(parameters.fetchBytes)} to fetch`
+  const source = data.files.length > 0 ? `your own files of ${what}: --data` : `${what} that ships with murmur`
+  const first = model.part && partName(model.part, 0)
+  const mayHostFirst = options.host?.includes(first ?? '') ?? (options.data !== undefined || data.files.length === 0)
   const rows = pairs([
-    ['data', data.files.length > 0 ? `your own files of ${what}: --data` : `${what} that ships with murmur`],
+    ['data', first && !mayHostFirst ? `none, as only the hosts of ${first} read any` : source],
     ['model', model.file === undefined ? `${model.kind}${size ?? ''}` : `your copy of ${model.file}: --model`],
     ...models.map(
       ({ key, file, bytes }) =>

@@ -19,7 +19,7 @@ export function addPlan(program: Command, run: Runner): void {
     name: 'plan',
     summary: 'Estimate what a fine-tuning costs, or how to split a model',
     description:
-      'With a base, it times a few steps on your data, and estimates duration, memory, disk and traffic.\n\nOtherwise it times one block and the head of a `gpt` or `llama` on this machine, and estimates training speed with full replicas, experts, pipeline stages and, if the round trip is under a millisecond, tensor-parallel slices. Nothing is trained. The peers of a running swarm report their memory, speed and bandwidth; options override these reports.\n\nFor a `.gguf` file, it estimates generation speed with the layers split between two machines, as with `murmur lend`.',
+      'With a base or --secure, it times a few steps on your data, and estimates duration, memory, disk and traffic. With a base and `stages`, it divides the blocks by the memory of the GPUs instead.\n\nOtherwise it times one block and the head of a `gpt` or `llama` on this machine, and estimates training speed with full replicas, experts, pipeline stages and, if the round trip is under a millisecond, tensor-parallel slices. Nothing is trained. The peers of a running swarm report their memory, speed and bandwidth; options override these reports.\n\nFor a `.gguf` file, it estimates generation speed with the layers split between two machines, as with `murmur lend`.',
     examples: [
       [
         'murmur plan --base HuggingFaceTB/SmolLM2-135M-Instruct --data ours.jsonl --peers 4',
@@ -43,9 +43,13 @@ export function addPlan(program: Command, run: Runner): void {
       '[run]',
       `Run specification; for a running swarm, an invitation or the run directory of a peer; or a ${PRETRAINED}`,
     )
-    .option('--peers <n>', 'Number of peers (default: 2, or those of the swarm)', integer(1, 1024))
+    .option('--peers <n>', 'Number of peers (default: 2, with --secure 4, or those of the swarm)', integer(1, 1024))
     .option('--speeds <list>', 'Speed of each peer, where this machine is 1, such as 1,1,0.5', numbers(0.001, 1000))
-    .option('--memory <size>', 'Memory of each peer (default: as reported, or what is free on this machine)', bytes)
+    .option(
+      '--memory <size>',
+      'Memory of each peer or its GPU, such as 8GB or 24GB,8GB (default: as reported, or what is free here)',
+      text => text.split(',').map(bytes),
+    )
     .option(
       '--bandwidth <Mb/s>',
       'Bandwidth of each peer, up and down (default: as measured, or 100)',
@@ -67,9 +71,15 @@ async function plan(context: CommandContext, options: PlanOptions, run: string |
   const { findSwarm } = await import('../plan/find-swarm.ts')
   const swarm = await findSwarm(run, context.signal)
   const specification = await plannedSpecification(run, swarm, overridesOf(options), context)
-  if (specification.base && !swarm) {
+  const isSecure = 'secure' in specification.averaging && specification.averaging.secure
+  if (isSecure && swarm) context.output.warn('This plan leaves out secure aggregation: for its cost, pass the run.yaml')
+  if ((specification.base || isSecure) && !swarm) {
     const { planFineTuning } = await import('../plan/plan-fine-tuning.ts')
     return await planFineTuning(context, run, options)
+  }
+  if (specification.base && specification.stages) {
+    const { planStages } = await import('../plan/plan-stages.ts')
+    return await planStages(context, specification, options, swarm)
   }
   if (options.data || options.validation || options.backend)
     context.output.warn('--data, --validation and --backend have no effect without a base')

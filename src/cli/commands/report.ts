@@ -8,6 +8,7 @@ import { requireNothing } from '../require-nothing.ts'
 interface ReportOptions {
   html?: string | true
   force?: boolean
+  internal?: boolean
 }
 
 export function addReport(program: Command, run: Runner): void {
@@ -15,47 +16,70 @@ export function addReport(program: Command, run: Runner): void {
     name: 'report',
     summary: 'Show what each site gained from a finished run',
     description:
-      'Each site measures the starting and the final model on its own validation data, and shares only the numbers. This prints them from the run directory of any site; it needs no data and no network.',
+      'Each site measures the starting and the final model on its own validation data, and shares only the numbers. This prints them from the run directory of any site; it needs no data and no network. A statement follows of how this site protected its data, and who received what.',
     examples: [
       ['murmur report runs/lab-a', 'Print the table, one row for each site'],
       ['murmur report runs/lab-a --html report.html', 'Write one file with curves, to send to a colleague'],
+      ['murmur report runs/lab-a --html --internal', 'Write it for your own data protection officer'],
     ],
   })
     .argument('<run>', 'Run directory')
     .option('--html [file]', 'Write a page without any example text (default: report.html)')
+    .option('--internal', "Add this site's whole data protection statement to --html or --json; do not send that on")
     .option('--force', 'Overwrite that file')
     .action(run(showReport))
 }
 
 async function showReport(
   { output, signal }: CommandContext,
-  { html, force }: ReportOptions,
+  { html, force, internal = false }: ReportOptions,
   path: string,
 ): Promise<void> {
   const { readRunSpecification, runPaths } = await import('../../peer/checkpoint/run-directory.ts')
   const { readReport } = await import('../../peer/report/report-files.ts')
-  const { reportText } = await import('../report/report-text.ts')
+  const { aloneText, notComparedText, reportText } = await import('../report/report-text.ts')
   const report = await readReport(path)
   const specification = await readRunSpecification(runPaths(path))
   if (!report) {
+    const { currentRound } = await import('../../peer/checkpoint/kept-rounds.ts')
+    const current = specification && (await currentRound(path))
+    const earlier =
+      current && current.directory !== runPaths(path).root ? `. The last finished round is in ${current.directory}` : ''
     const message = specification
-      ? `${path} has no report yet. It is written when the run ends: let it finish, or repeat its start, join or train command`
+      ? `${path} has no report yet. It is written when the run ends: let it finish, or repeat its start, join or train command${earlier}`
       : `${path} is not a run directory. Pass the directory that start, join or train printed`
     throw new MurmurError({ code: 'USAGE', message, details: { path } })
   }
-  if (html === undefined)
-    return output.result(report, () => `Model ${report.model.slice(0, 16)}\n${reportText(report)}`)
+  const { armPath, mayShareArms, readArms } = await import('../compare/arm-store.ts')
+  const { readLoopComparison } = await import('../compare/loop-comparison.ts')
+  const arms =
+    (await readArms(path, report.model)) ?? (await readLoopComparison(armPath(path, 'loop.json'), report.model))
+  const { readProtection } = await import('../report/site-protection.ts')
+  const { statementOf, statementText } = await import('../report/statement.ts')
+  const protection = specification && (await readProtection(path, specification, report, signal))
+  const result = { ...report, ...(internal && protection && { protection }) }
+  const statement = protection && statementOf(protection, { isInternal: internal || html === undefined })
+  if (html === undefined) {
+    const alone = arms ? aloneText(arms) : notComparedText(report, specification, path)
+    return output.result(result, () =>
+      [`Model ${report.model.slice(0, 16)}`, reportText(report), alone ?? [], statement ? statementText(statement) : []]
+        .flat()
+        .join('\n'),
+    )
+  }
   const file = html === true ? 'report.html' : html
   if (!force) await requireNothing(file)
   const { reportPage } = await import('../report/report-page.ts')
   const { runTimes } = await import('../report/run-times.ts')
-  const { shareableArms } = await import('../compare/arm-store.ts')
   const own = {
+    statement,
     times: await runTimes(path, report.model, signal),
-    arms: specification && (await shareableArms(path, specification, report.model)),
+    arms: specification && (await mayShareArms(path, specification)) ? arms : undefined,
   }
-  await writeFile(file, reportPage(report, specification, own)).catch((error: unknown) => {
-    throw storageError('write', file, error)
-  })
-  output.result(report, () => `Wrote ${file}`)
+  await writeFile(file, reportPage(report, specification, own), { mode: internal ? 0o600 : 0o666 }).catch(
+    (error: unknown) => {
+      throw storageError('write', file, error)
+    },
+  )
+  output.result(result, () => `Wrote ${file}`)
 }

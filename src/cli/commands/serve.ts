@@ -1,4 +1,5 @@
 import { type Command, Option } from 'commander'
+import { MurmurError } from '../../core/errors.ts'
 import { threadShare } from '../../core/machine-share.ts'
 import { addAnsweringOptions } from '../answering-options.ts'
 import { integer, repeated } from '../arguments.ts'
@@ -7,7 +8,7 @@ import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import { corsOption } from '../cors-option.ts'
 import { wattsOption } from '../energy-options.ts'
 import { addEscalationOptions } from '../escalation-options.ts'
-import { writingModelArgument } from '../path-options.ts'
+import { fixedValidationOption, writingModelArgument } from '../path-options.ts'
 import type { ServeOptions } from '../serve/serve-model.ts'
 import { SERVE_PORT } from '../serve/serve-port.ts'
 import { addWriterOptions } from '../writer-options.ts'
@@ -23,6 +24,7 @@ export function addServe(program: Command, run: Runner): void {
       'Point an OpenAI client at the printed address followed by /v1. Other machines can connect only with --host, and need the printed API key or the one in MURMUR_API_KEY. --allow and --deny apply to peers, not to HTTP clients.',
     examples: [
       ['murmur serve runs/murmuration', "Serve a run's model on localhost"],
+      ['murmur serve runs/plant --follow --validation fixed.jsonl', 'Change to each new round that is no worse'],
       ['murmur serve HuggingFaceTB/SmolLM2-135M-Instruct', 'Serve a model from the Hugging Face Hub'],
       ['murmur serve model.gguf --context 2048 --parallel 2', 'Use less memory for the KV cache'],
       [
@@ -53,6 +55,15 @@ export function addServe(program: Command, run: Runner): void {
         .argParser(repeated)
         .conflicts('borrow'),
     )
+    .addOption(
+      new Option('--follow', 'Take each finished round of a run directory, without downtime').conflicts([
+        'adapter',
+        'borrow',
+        'share',
+        'larger',
+      ]),
+    )
+    .addOption(fixedValidationOption())
     .option('--max-tokens <n>', 'Maximum tokens per response (default: up to the context length)', integer(1))
   addEscalationOptions(addAnsweringOptions(addWriterOptions(command, `this machine's cores, at most ${MOST_CORES}`)))
     .addOption(healthOption())
@@ -67,5 +78,8 @@ export function addServe(program: Command, run: Runner): void {
 async function serve(context: CommandContext, options: ServeOptions, path: string | undefined): Promise<void> {
   const { serveModel } = await import('../serve/serve-model.ts')
   const threads = options.threads ?? Math.min(MOST_CORES, await threadShare())
-  await serveModel(context, path, { ...options, threads })
+  if (options.validation && !options.follow)
+    throw new MurmurError({ code: 'USAGE', message: '--validation needs --follow' })
+  if (!options.follow || path === undefined) return await serveModel(context, path, { ...options, threads })
+  await (await import('../serve/serve-following.ts')).serveFollowing(context, path, { ...options, threads })
 }

@@ -5,6 +5,8 @@ import { addDashboardOption, type DashboardOption } from '../dashboard-option.ts
 import { addEnergyOptions } from '../energy-options.ts'
 import { modelPath } from '../fetch-models.ts'
 import { addPeerOptions, addWeightsOption, type PeerOptions, peerInit } from '../peer-options.ts'
+import { addLeadOptions, type LeadOptions } from '../rounds/round-options.ts'
+import { readSecret } from '../secrets.ts'
 import { addServeOption, type ServeOption } from '../serve-option.ts'
 import { addSettingOptions, type SettingOptions } from '../setting-options.ts'
 import { addSharedTextOption, type SharedTextOption } from '../web-option.ts'
@@ -21,6 +23,8 @@ export function addStart(program: Command, run: Runner): void {
         'murmur start --base HuggingFaceTB/SmolLM2-135M-Instruct --data support.jsonl',
         'Fine-tune a pretrained model with LoRA',
       ],
+      ['murmur start run.yaml --secure', "Hide each site's gradients from the others"],
+      ['murmur start -d runs/plant --round next --min-sites 4', 'Announce the next round to the enrolled sites'],
       ['murmur start --web', 'Print a link with which browsers can join the training'],
       ['murmur start run.yaml --learning-rate 0.002 --set averaging.every=10', 'Change some settings of run.yaml'],
       ['murmur start run.yaml --listen /ip4/0.0.0.0/tcp/4001', 'Start your own run on a fixed port'],
@@ -40,21 +44,28 @@ export function addStart(program: Command, run: Runner): void {
     ],
   }).argument('[run.yaml]', 'Run specification; `murmur init` writes one')
   addServeOption(addDashboardOption(addEnergyOptions(addPeerOptions(addSettingOptions(addWeightsOption(command))))))
-  addSharedTextOption(command)
+  addSharedTextOption(addLeadOptions(command))
     .option('--public', 'Admit anyone who can reach a peer of the run, without an invitation')
     .action(run(start))
 }
 
 async function start(
   context: CommandContext,
-  options: PeerOptions & DashboardOption & ServeOption & SharedTextOption & SettingOptions & { public?: boolean },
+  options: PeerOptions &
+    DashboardOption &
+    ServeOption &
+    SharedTextOption &
+    SettingOptions &
+    LeadOptions & { public?: boolean },
   path: string | undefined,
 ): Promise<void> {
   const { startPeer } = await import('../../peer/launch.ts')
-  const { prepareStart } = await import('../prepare-run.ts')
+  const { lastName, prepareStart } = await import('../prepare-run.ts')
   const { showPeer } = await import('../peer-session.ts')
   const admission = await openGate(options, context.signal)
-  const { identified, own } = await prepareStart(context, path, options)
+  const { identified, own } = await prepareStart(context, path, options, readSecret('MURMUR_RUN_KEY'))
+  const name = options.name ?? (own.nextRound ? await lastName(own.directory) : undefined)
+  const { trial, minSites, keepRounds } = options
   const weights = options.weights && (await modelPath(context, options.weights))
   await showPeer(
     context,
@@ -67,6 +78,10 @@ async function start(
           admission,
           public: options.public,
           weights,
+          name,
+          trial,
+          minSites,
+          keepRounds,
           ...hooks,
         },
         context.signal,

@@ -3,7 +3,7 @@ import { addCommand, type CommandContext, type Runner } from '../command.ts'
 
 const DEFAULT_DIRECTORY = 'runs/murmuration'
 
-/** `stop`, `rollback`, `remove` and `leave`. */
+/** `stop`, `rollback`, `reset`, `remove` and `leave`. */
 export function addSteering(program: Command, run: Runner): void {
   addCommand(program, {
     name: 'stop',
@@ -31,6 +31,16 @@ export function addSteering(program: Command, run: Runner): void {
     .option('--to <checkpoint>', 'A checkpoint of this run (default: the best model)')
     .action(run(rollback))
   addCommand(program, {
+    name: 'reset',
+    summary: 'Give up a lost stage, slice or expert, and train it anew',
+    description:
+      "Signs an order with the run's key. A run waits when a shard has lost its host and no member has a recent copy. After this order, its next host begins anew instead, and every site's result says so.",
+    examples: [['murmur reset stage-1 -d runs/mine', 'Stop waiting for the host of stage-1']],
+  })
+    .argument('<shard>', 'Its name, such as stage-1 or expert-2')
+    .option('-d, --directory <path>', 'Run directory of the peer that started the run', DEFAULT_DIRECTORY)
+    .action(run(reset))
+  addCommand(program, {
     name: 'remove',
     summary: 'Remove a site from a run',
     description: "Revokes a site with the run's key, also for later rounds. The others stop waiting for it at once.",
@@ -57,6 +67,10 @@ async function stop(context: CommandContext, _: object, directory: string): Prom
 
 async function rollback(context: CommandContext, { to }: { to?: string }, directory: string): Promise<void> {
   await (await import('../steer.ts')).rollBack(context, directory, to)
+}
+
+async function reset(context: CommandContext, { directory }: { directory: string }, shard: string): Promise<void> {
+  await (await import('../steer.ts')).resetShard(context, directory, shard)
 }
 
 async function remove(context: CommandContext, { directory }: { directory: string }, site: string): Promise<void> {

@@ -29,22 +29,16 @@ async function train(
   options: TrainingOptions & SettingOptions,
   path: string | undefined,
 ): Promise<void> {
-  const { loadSpecification } = await import('../../peer/specification/load.ts')
   const { trainAlone } = await import('../../peer/launch.ts')
-  const { prepareRun, runOverrides } = await import('../prepare-run.ts')
+  const { prepareStart } = await import('../prepare-run.ts')
   const { showPeer } = await import('../peer-session.ts')
-  const overrides = await runOverrides(context, path, options)
-  const { specification, directory, model } = await loadSpecification(path, {
-    overrides,
-    data: options.data,
-    model: options.model,
-    rule: options.rule,
-    resumes: { directory: options.directory, isPrivate: options.privacy !== undefined },
-  })
-  const origin = { path, overrides, directory: options.directory ?? directory }
-  const { identified, files } = await prepareRun(context, specification, origin, options)
+  const { identified, own } = await prepareStart(context, path, options)
   const weights = options.weights && (await modelPath(context, options.weights))
-  await showPeer(context, hooks =>
-    trainAlone(identified, { ...trainingInit(options, directory), ...files, model, weights, ...hooks }, context.signal),
+  await showPeer(
+    context,
+    hooks =>
+      trainAlone(identified, { ...trainingInit(options, own.directory), ...own, weights, ...hooks }, context.signal),
+    undefined,
+    options,
   )
 }

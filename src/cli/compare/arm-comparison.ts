@@ -86,7 +86,11 @@ function advise(scores: Record<Arm, Scores>): Pick<ArmComparison, 'recommended' 
       recommended: 'alone',
       advice: `Joining did not pay on this site's data: use "alone", which beats "${joint}" in ${cost}.`,
     }
-  if (gain) return { recommended: joint, advice: `Joining paid: use "${joint}", which beats "alone" in ${gain}.` }
+  const doubt = lead(alone, together)
+    ? ' But it made more steps, and "together" is worse: try training alone for longer.'
+    : ''
+  if (gain)
+    return { recommended: joint, advice: `Joining paid: use "${joint}", which beats "alone" in ${gain}.${doubt}` }
   if (lead(alone, together))
     return {
       recommended: joint,

@@ -10,7 +10,8 @@ import { runPaths } from '../../peer/checkpoint/run-directory.ts'
 import { readBaseline } from '../../peer/report/report-files.ts'
 import { runId } from '../../peer/specification/run-id.ts'
 import type { RunSpecification } from '../../peer/specification/schema.ts'
-import { ARMS, type Arm, type ArmComparison, compareArms } from './arm-comparison.ts'
+import type { AloneSection } from '../report/report-text.ts'
+import { ARMS, type Arm, type ArmComparison, armTables, compareArms } from './arm-comparison.ts'
 import type { Scores } from './comparison.ts'
 
 const number = z.number()
@@ -91,14 +92,13 @@ export async function openArmRecord(
 export const comparisonIn = ({ scores, about }: ArmRecord): ArmComparison | undefined =>
   about && ARMS.every(arm => scores[arm]) ? compareArms(scores as Record<Arm, Scores>, about) : undefined
 
-/** For the report about a model. The arms are trained without noise, so a private site's numbers never go there. */
-export async function shareableArms(
-  run: string,
-  specification: RunSpecification,
-  model: string,
-): Promise<ArmComparison | undefined> {
+/** What `murmur compare` has measured of this model, if anything. */
+export async function readArms(run: string, model: string): Promise<AloneSection | undefined> {
   const record = await readRecord(run)
-  const shares =
-    (await readBaseline(run, runId(specification)))?.withheld === false && !existsSync(runPaths(run).privacy)
-  return shares && record?.model === model ? comparisonIn(record) : undefined
+  const arms = record?.model === model ? comparisonIn(record) : undefined
+  return arms && { ...arms, tables: armTables(arms) }
 }
+
+/** The arms are trained without noise, so a private site's numbers never go into a page that is sent on. */
+export const mayShareArms = async (run: string, specification: RunSpecification): Promise<boolean> =>
+  (await readBaseline(run, runId(specification)))?.withheld === false && !existsSync(runPaths(run).privacy)

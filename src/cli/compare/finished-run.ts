@@ -13,6 +13,7 @@ import { dataConfig } from '../../peer/progress/settle-run.ts'
 import { readReport } from '../../peer/report/report-files.ts'
 import { runId } from '../../peer/specification/run-id.ts'
 import type { CommandContext } from '../command.ts'
+import { modelPath } from '../fetch-models.ts'
 import { showTokenising } from '../progress/tokenising.ts'
 
 export interface FinishedRun {
@@ -24,17 +25,19 @@ export interface FinishedRun {
 }
 
 /** A joint fine-tuning with the data that this site gave it. @throws MurmurError `USAGE` for anything else; see `checkpointData` */
-export async function openFinishedRun({ output, signal }: CommandContext, path: string): Promise<FinishedRun> {
+export async function openFinishedRun(context: CommandContext, path: string): Promise<FinishedRun> {
+  const { output, signal } = context
   const refusal = (problem: string): MurmurError =>
     new MurmurError({ code: 'USAGE', message: `${path} ${problem}`, details: { path } })
   if (!existsSync(runPaths(path).specification))
     throw refusal('is not a run directory. Pass the directory that start or join printed')
   const report = await readReport(path)
   if (!report) throw refusal('has not finished: let it end, or repeat its start or join command')
-  const run = await openCheckpoint(path, ({ message }) => output.warn(message))
+  const run = await openCheckpoint(runPaths(await modelPath(context, path)).checkpoints, ({ message }) =>
+    output.warn(message),
+  )
   const { specification } = run
-  if (!specification.base)
-    throw refusal('is no fine-tuning with --base. For a PyTorch loop, see the recipe in docs/pytorch.md')
+  if (!specification.base) throw refusal('is no fine-tuning with --base. For a PyTorch loop, call murmur_mesh.compare')
   if (report.sites.length < 2)
     throw refusal('trained without other sites: `murmur evaluate --show` compares it with its base')
   const record = await readDataRecord(path, runId(specification))

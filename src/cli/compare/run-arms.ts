@@ -38,7 +38,7 @@ export async function runArms(context: CommandContext, path: string, options: Ar
     arm === 'base'
       ? streamBase(specification)
       : streamLanguageModel(
-          arm === 'together' ? path : armPath(path, arm),
+          arm === 'together' ? run.path : armPath(path, arm),
           { connect },
           ({ message }) => output.warn(message),
           signal,

@@ -20,7 +20,8 @@ export function armRecipes(
   { specification, state }: OpenedCheckpoint,
   examples: number,
 ): Record<'alone' | 'personal', Recipe> {
-  const { tokens, time, stages, activations, round, parent, ancestors, sites, ...run } = specification
+  const { tokens, time, stages, stageBlocks, activations, round, parent, ancestors, origin, sites, ...run } =
+    specification
   const { index: _, ...base } = run.base!
   const batch = Math.min(run.batch, examples)
   const recipe = (arm: string, steps: number, rate: number): Recipe => ({
@@ -58,7 +59,7 @@ export async function trainArm(
       view.show(() => [
         `Training ${init.name}: step ${event.step} of ${recipe.steps}, loss ${formatLoss(event.loss)}${left}`,
       ])
-    if (event.type === 'warning' && !['weights-ignored', 'data-skipped'].includes(event.reason))
+    if (event.type === 'warning' && !['weights-ignored', 'data-skipped', 'personal-details'].includes(event.reason))
       output.warn(event.message)
   }
   await trainAlone(recipe, { ...init, isStored: true, skipsAnswers: true, sinks: [{ write }] }, signal).finally(() =>

@@ -1,10 +1,15 @@
+import { existsSync } from 'node:fs'
 import { stat } from 'node:fs/promises'
+import { join } from 'node:path'
 import type { Registry } from 'prom-client'
+import type { TextTable } from '../../dashboard/api/run.ts'
 import { RunsDirectory } from '../../dashboard/runs/runs-directory.ts'
 import { LiveSource } from '../../dashboard/sources/live-source.ts'
 import { RunDirectorySource } from '../../dashboard/sources/run-directory-source.ts'
 import type { Source } from '../../dashboard/sources/source.ts'
+import { ROUNDS, runPaths } from '../../peer/checkpoint/run-directory.ts'
 import type { CommandContext } from '../command.ts'
+import type { RoundsView } from '../rounds/rounds-view.ts'
 import { invitationFromEnvironment } from '../secrets.ts'
 
 /** Where runs are written by default. */
@@ -16,6 +21,8 @@ export interface OpenedSource {
   source: Source
   /** Metrics of the observer's own connections. */
   mesh?: Registry
+  /** The path, if it is no invitation. */
+  directory?: string
 }
 
 /**
@@ -49,10 +56,28 @@ export async function openSource(
     resources.defer(() => observing.stop())
     return { source, mesh }
   }
+  if ((await hasRounds(where)) && !existsSync(runPaths(where).events)) {
+    const source = new LiveSource({ clock }, { kind: 'local', name: where })
+    return { source, directory: where }
+  }
   const source = new RunDirectorySource({ clock }, { path: where })
   resources.defer(() => source.stop())
   await source.start(signal)
-  return { source }
+  return { source, directory: where }
+}
+
+/** Between two rounds, or before the first, a site's directory has no records. */
+async function hasRounds(path: string): Promise<boolean> {
+  return (await readRounds(path)) !== undefined
+}
+
+/** Loads the schema of runs only for a directory that has a site's own files. */
+export async function readRounds(path: string | undefined): Promise<(RoundsView & { table: TextTable }) | undefined> {
+  const names = [ROUNDS, 'enrolment.json', 'terms.json']
+  if (path === undefined || !names.some(name => existsSync(join(path, name)))) return undefined
+  const { readRoundsView, roundsTable } = await import('../rounds/rounds-view.ts')
+  const view = await readRoundsView(path)
+  return view && { ...view, table: roundsTable(view) }
 }
 
 /** The runs of a directory that has more than one; undefined for anything else. @throws MurmurError `STORAGE_FAILED` */

@@ -22,6 +22,7 @@ interface ServedDashboard {
   port: number
   /** For other machines, if it listens on all addresses. */
   remoteUrl?: string
+  show: Dashboard['show']
 }
 
 /** Serves a source, or a directory of several runs, until `resources` are disposed of. @throws MurmurError `PORT_IN_USE`, `USAGE` for an invalid token */
@@ -37,5 +38,5 @@ export async function serveDashboard(
   )
   resources.defer(() => dashboard.stop())
   const served = await dashboard.start()
-  return { ...served, remoteUrl: remoteUrl(host, served.url) }
+  return { ...served, remoteUrl: remoteUrl(host, served.url), show: source => dashboard.show(source) }
 }

@@ -1,8 +1,9 @@
 import { once } from 'node:events'
+import { findEventFiles } from '../../dashboard/sources/find-event-files.ts'
 import type { Source } from '../../dashboard/sources/source.ts'
 import type { Health } from '../../http/probes.ts'
 import type { CommandContext } from '../command.ts'
-import { openSource, severalRuns } from './open-source.ts'
+import { openSource, readRounds, severalRuns } from './open-source.ts'
 import { serveDashboard } from './serve.ts'
 
 export interface ShowDashboardInit {
@@ -12,6 +13,8 @@ export interface ShowDashboardInit {
   /** Seconds to wait for the run of an invitation. */
   waitTimeout?: number
 }
+
+const ROUNDS_MS = 3000
 
 /** Serves what a run directory or an invitation leads to until the signal fires. */
 export async function showDashboard(
@@ -23,13 +26,35 @@ export async function showDashboard(
   interrupt.describeStop('closing connections')
   await using resources = new AsyncDisposableStack()
   const several = await severalRuns(context, where)
-  const { source, mesh } = several ? { source: several } : await openSource(context, where, resources, waitTimeout)
+  let opened = new AsyncDisposableStack()
+  resources.defer(() => opened.disposeAsync())
+  const first = several ? undefined : await openSource(context, where, opened, waitTimeout)
+  const { mesh, directory } = first ?? {}
+  let source = first?.source
+  if (source) source.rounds = (await readRounds(directory))?.table
   const served = { port: asked, anyPort: asked === undefined, host, mesh }
-  const { url, port, remoteUrl } = await serveDashboard(context, source, served, resources)
-  context.probes?.add({ health: () => healthOf('sources' in source ? source.sources() : []) })
+  const { url, port, remoteUrl, show } = await serveDashboard(context, several ?? source!, served, resources)
+  context.probes?.add({ health: () => healthOf(source?.sources() ?? []) })
   output.result({ type: 'dashboard', url, port, remoteUrl }, () => url)
   if (remoteUrl) output.line(`From other machines: ${remoteUrl}`)
   output.line('Press Ctrl-C to stop')
+  // The next round takes over the directory, with records of its own.
+  const look = async (shown: Source, path: string): Promise<void> => {
+    const rounds = await readRounds(path)
+    shown.rounds = rounds?.table
+    const run = rounds && (await findEventFiles(path)).find(({ folder }) => folder === '')?.run
+    if (!run || run === shown.run) return
+    await using next = new AsyncDisposableStack()
+    source = (await openSource(context, path, next)).source
+    source.rounds = rounds.table
+    await show(source)
+    await opened.disposeAsync()
+    opened = next.move()
+  }
+  while (source && directory !== undefined && !signal.aborted) {
+    await context.clock.sleep(ROUNDS_MS, signal).catch(() => {})
+    if (!signal.aborted) await look(source, directory).catch(() => {}) // its files are being moved
+  }
   if (!signal.aborted) await once(signal, 'abort')
 }
 

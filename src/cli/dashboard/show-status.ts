@@ -5,8 +5,10 @@ import type { RunsDirectory } from '../../dashboard/runs/runs-directory.ts'
 import { RunView } from '../../dashboard/view/run-view.ts'
 import type { CommandContext } from '../command.ts'
 import { formatPercent } from '../format.ts'
+import { printable } from '../progress/line.ts'
+import { tableWithin } from '../table.ts'
 import { version } from '../version.ts'
-import { openSource, severalRuns } from './open-source.ts'
+import { openSource, readRounds, severalRuns } from './open-source.ts'
 import { renderRuns } from './render-runs.ts'
 import { renderStatus } from './render-status.ts'
 
@@ -33,13 +35,26 @@ export async function showStatus(
   if (several) return await showRuns(several, watch, context)
   const { clock, output } = context
   await using resources = new AsyncDisposableStack()
-  const { source } = await openSource(context, where, resources)
+  const { source, directory } = await openSource(context, where, resources)
   const view = new RunView({ clock, source }, { version: version() })
   // A redrawn screen starts at once and shows how much was read.
   if (!watch) await untilWhole(view, listenMs, context)
   const lines = (columns: number, rows: number) =>
     renderStatus(view.info(), view.state(), source.timeline.curves(), { columns, rows, paint: output.paint })
-  await repeat(async () => ({ value: view.state(), lines }), watch, context)
+  const look = async (): Promise<Look> => {
+    const found = await readRounds(directory)
+    if (!found) return { value: view.state(), lines }
+    const { table, ...rounds } = found
+    return {
+      value: { ...view.state(), ...rounds },
+      lines(columns, rows) {
+        const listed = table.rows.length > 0 ? tableWithin(columns, table.titles, table.rows) : ['No round yet']
+        const above = [...listed, ...table.notes.map(printable)]
+        return source.timeline.range ? [...above, '', ...lines(columns, rows - above.length - 1)] : above
+      },
+    }
+  }
+  await repeat(look, watch, context)
 }
 
 /** The list of a directory's runs, in place of one run's state. */

@@ -1,6 +1,9 @@
 import { type Conversation, contentHash, readExamples } from '../../compute/data/examples/read-examples.ts'
 import type { DataFile, ReadSettings } from '../../compute/data/files/data-file.ts'
 import { describePlace, listSome, plural, withoutEscapes } from '../../compute/data/files/invalid-data.ts'
+import { openRedactor } from '../../compute/data/personal/open-redactor.ts'
+import { withPlaceholders } from '../../compute/data/personal/redactor.ts'
+import { isPersonal } from '../../core/personal-details.ts'
 
 /** More or longer answers are no labels, and may rightly differ for one prompt. Only so many prompts are remembered. */
 const MOST = { answers: 200, characters: 100, prompts: 1_000_000, named: 5 }
@@ -21,11 +24,18 @@ export async function countAnswers(
   settings: ReadSettings,
   signal?: AbortSignal,
 ): Promise<{ answers?: AnswerCount[]; warnings: string[] }> {
+  const redactor = await openRedactor(settings.redaction)
+  // Counts and warnings end up in logs.
+  const shown = (text: string): string =>
+    withPlaceholders(
+      text,
+      redactor?.detector.in(text).filter(({ kind }) => settings.redaction?.replace || isPersonal(kind)) ?? [],
+    )
   const counts = new Map<string, number>()
   const byPrompt = new Map<number, string>()
   const contested = new Set<number>()
   let first: string | undefined
-  for await (const { text, ...asked } of lastAnswers(files, settings)) {
+  for await (const { text, ...asked } of lastAnswers(files, { ...settings, redaction: undefined })) {
     signal?.throwIfAborted()
     counts.set(text, (counts.get(text) ?? 0) + 1)
     if (counts.size > MOST.answers || text.length > MOST.characters) return { warnings: [] }
@@ -34,12 +44,19 @@ export async function countAnswers(
     if (byPrompt.size < MOST.prompts) byPrompt.set(prompt, earlier)
     if (folded(earlier) === folded(text)) continue
     contested.add(prompt)
-    first ??= withoutEscapes(`${describePlace(asked.place)} has "${text}", an earlier record "${earlier}"`)
+    first ??= withoutEscapes(
+      `${describePlace(asked.place)} has "${shown(text)}", an earlier record "${shown(earlier)}"`,
+    )
   }
   const answers = Array.from(counts, ([text, count]) => ({ text, count })).sort((a, b) => b.count - a.count)
   const conflicts = first ? [`Found different answers to ${plural(contested.size, 'prompt')} (first: ${first})`] : []
   const areRepeated = answers.reduce((sum, { count }) => sum + count, 0) >= 2 * answers.length
-  return { ...(areRepeated && answers.length > 0 && { answers }), warnings: [...twinWarnings(answers), ...conflicts] }
+  const labels = answers.filter(({ text }) => shown(text) === text)
+  const listed = answers.map(({ text, count }) => ({ text: shown(text), count }))
+  return {
+    ...(areRepeated && answers.length > 0 && { answers: listed }),
+    warnings: [...twinWarnings(labels), ...conflicts],
+  }
 }
 
 /** Each with the conversation before it. */

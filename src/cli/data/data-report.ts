@@ -5,12 +5,15 @@ import { type Columns, type Fields, schemaOf } from '../../compute/data/files/re
 import { requireFields } from '../../compute/data/files/survey-files.ts'
 import { rowsSetAside } from '../../compute/data/files/unused-rows.ts'
 import { openDocuments } from '../../compute/data/open-documents.ts'
+import { type DetailCount, sumDetails } from '../../compute/data/personal/detail-counts.ts'
 import { openText } from '../../compute/data/text-data.ts'
 import type { TextFiles, TextInput } from '../../compute/data/text-input.ts'
 import type { Tokenizer } from '../../compute/data/tokenizer.ts'
 import { dataInit } from '../../compute/trainer/open-run.ts'
 import { MurmurError } from '../../core/errors.ts'
+import { isPersonal } from '../../core/personal-details.ts'
 import { describeBase } from '../../peer/model-files/kept-model.ts'
+import { REDACT_ADVICE } from '../../peer/own-data/note-details.ts'
 import { withLabelDefault, withReading } from '../../peer/own-data/site-data.ts'
 import { dataConfig, type OwnData } from '../../peer/progress/settle-run.ts'
 import type { RunSpecification } from '../../peer/specification/schema.ts'
@@ -37,6 +40,8 @@ export interface DataReport {
   trainedTokens: number
   /** Of an example or document, in tokens. */
   lengths: { min: number; median: number; p95: number; max: number }
+  /** In training and validation data. */
+  personalDetails: { found: DetailCount[]; replaced: boolean }
   warnings: string[]
   /** The first ones. */
   samples: { tokens: number[]; spans: { text: string; trained: boolean }[] }[]
@@ -57,6 +62,7 @@ interface Contents {
   skipped: number
   warnings: readonly string[]
   samples: Example[]
+  details?: DetailCount[] | undefined
 }
 
 /** @param specification with the hashes of its files. @throws MurmurError as training on the same files would */
@@ -67,15 +73,18 @@ export async function reportData(specification: RunSpecification, init: ReportIn
       code: 'USAGE',
       message: `\`murmur data\` previews text only, but this run trains on ${data.kind}`,
     })
-  const { reading } = withLabelDefault(specification, {})
+  const { reading } = withLabelDefault(specification, init)
   const place = dataInit(await dataConfig(specification, { ...init, reading }), 0, init)
   if (base && !teacher?.template) place.format = await tuningFormat(await describeBase(base))
   const { found, input } = await openText(withReading(data, reading), place)
   requireFields(found, init.ownFields)
-  const { sizes, counts, trained, skipped, warnings, samples } =
+  const contentsOf = (files: TextFiles['files']): Promise<Contents> =>
     found.content === 'examples'
-      ? await examplesOf(found, input, init.show, init.hasModel ? place.context : Infinity)
-      : await documentsOf(found, input, init.show)
+      ? examplesOf(files, input, init.show, init.hasModel ? place.context : Infinity)
+      : documentsOf(files, input, init.show)
+  const { sizes, counts, trained, skipped, warnings, samples, details } = await contentsOf(found.files)
+  const held = found.validation && (await contentsOf(found.validation))
+  const personalDetails = { found: sumDetails(details, held?.details), replaced: place.redaction?.replace ?? false }
   const labels = found.content === 'examples' ? await countAnswers(found.files, input.settings, init.signal) : undefined
   const sorted = new Float64Array(sizes).sort()
   const quantile = (share: number): number => sorted[Math.round(share * (sorted.length - 1))] ?? 0
@@ -96,10 +105,19 @@ export async function reportData(specification: RunSpecification, init: ReportIn
     tokens: sizes.reduce((sum, size) => sum + size, 0),
     trainedTokens: trained,
     lengths: { min: quantile(0), median: quantile(0.5), p95: quantile(0.95), max: quantile(1) },
-    warnings: [...found.warnings, ...warnings, ...(labels?.warnings ?? baseHint(found, input))],
+    personalDetails,
+    warnings: [
+      ...found.warnings,
+      ...warnings,
+      ...detailWarnings(personalDetails),
+      ...(labels?.warnings ?? baseHint(found, input)),
+    ],
     samples: samples.map(sample => ({ tokens: sample.tokens, spans: spansOf(sample, input.tokenizer) })),
   }
 }
+
+const detailWarnings = ({ found, replaced }: DataReport['personalDetails']): string[] =>
+  !replaced && found.some(({ kind }) => isPersonal(kind)) ? [`The data holds personal details. ${REDACT_ADVICE}`] : []
 
 /** Labelled texts are documents only without a base. */
 function baseHint({ files }: TextFiles, { settings }: TextInput): string[] {
@@ -110,16 +128,29 @@ function baseHint({ files }: TextFiles, { settings }: TextInput): string[] {
     : []
 }
 
-async function examplesOf({ files }: TextFiles, input: TextInput, show: number, context: number): Promise<Contents> {
+async function examplesOf(
+  files: TextFiles['files'],
+  input: TextInput,
+  show: number,
+  context: number,
+): Promise<Contents> {
   const set = await ExampleSet.open(files, input, context)
   const { sizes, notes, skipped, warnings } = set
   const samples = sizes.slice(0, show).map((_, i) => set.at(i))
   set.close()
-  return { sizes, counts: notes.counts, trained: notes.trained!.total, skipped, warnings, samples }
+  return {
+    sizes,
+    counts: notes.counts,
+    trained: notes.trained!.total,
+    skipped,
+    warnings,
+    samples,
+    details: notes.details,
+  }
 }
 
-async function documentsOf({ files }: TextFiles, input: TextInput, show: number): Promise<Contents> {
-  const { tokens, sizes, counts, skipped, warnings } = await openDocuments(files, input)
+async function documentsOf(files: TextFiles['files'], input: TextInput, show: number): Promise<Contents> {
+  const { tokens, sizes, counts, skipped, warnings, details } = await openDocuments(files, input)
   let start = 0
   const samples = sizes.slice(0, show).map(size => {
     const shown = new Int32Array(Math.min(size, SHOWN_TOKENS))
@@ -128,7 +159,7 @@ async function documentsOf({ files }: TextFiles, input: TextInput, show: number)
     return { tokens: [...shown], trained: Array.from(shown, () => true) }
   })
   tokens.close()
-  return { sizes, counts, trained: tokens.length, skipped, warnings, samples }
+  return { sizes, counts, trained: tokens.length, skipped, warnings, samples, details }
 }
 
 function spansOf({ tokens, trained }: Example, tokenizer: Tokenizer): DataReport['samples'][number]['spans'] {

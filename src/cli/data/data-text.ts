@@ -1,4 +1,5 @@
-import { relative } from 'node:path'
+import { relative, sep } from 'node:path'
+import { detailCountText } from '../../core/personal-details.ts'
 import { withoutControls } from '../output.ts'
 import type { Paint } from '../paint.ts'
 import { pairs, table } from '../table.ts'
@@ -7,6 +8,7 @@ import type { DataReport } from './data-report.ts'
 
 const MOST_FILES = 12
 const MOST_ANSWERS = 12
+const MOST_PLACES = 3
 const MOST_CHARACTERS = 400
 
 export function dataText(report: DataReport, paint: Paint): string {
@@ -38,6 +40,7 @@ export function dataText(report: DataReport, paint: Paint): string {
           `Answers: ${answers.slice(0, MOST_ANSWERS).map(countText).join(', ')}${answers.length > MOST_ANSWERS ? ` and ${answers.length - MOST_ANSWERS} more` : ''}`,
         ]
       : [],
+    detailLines(report.personalDetails),
     warnings.map(warning => paint(warning, 'bad')),
     samples.length > 0 ? [`The first ${content}, with «trained tokens» marked:`] : [],
     ...marked.map(text => text.split('\n').map(line => `  ${line}`)),
@@ -45,6 +48,16 @@ export function dataText(report: DataReport, paint: Paint): string {
     .filter(lines => lines.length > 0)
     .map(lines => lines.join('\n'))
     .join('\n\n')
+}
+
+function detailLines({ found, replaced }: DataReport['personalDetails']): string[] {
+  if (found.length === 0) return replaced ? ['Found nothing to redact'] : []
+  const here = process.cwd() + sep
+  const rows = found.map(({ kind, count, places }) => {
+    const shown = places.slice(0, MOST_PLACES).map(place => (place.startsWith(here) ? place.slice(here.length) : place))
+    return [detailCountText(kind, count), shown.join('; ') + (places.length > shown.length ? '; ...' : '')]
+  })
+  return table([replaced ? 'replaced by placeholders' : 'found', 'where'], rows)
 }
 
 function shortened(text: string): string {

@@ -25,6 +25,8 @@ export interface DemoInit {
   /** See `SwarmInit`. */
   sites?: readonly string[]
   peers: number
+  /** See `SwarmInit`. */
+  parts?: readonly string[] | undefined
   /** Also trains one more peer alone. */
   compare: boolean
   dashboard: DashboardOption
@@ -76,6 +78,7 @@ export async function trainDemo(
     data: dataFiles(specification),
     sites: init.sites,
     peers: init.peers,
+    parts: init.parts,
     web: init.web,
     partitions: specification.data.partitions,
   }
@@ -95,7 +98,9 @@ export async function trainDemo(
       },
       onFailure: (name, why) => {
         // With a base, the others would wait half an hour for a peer that never starts.
-        if (!specification.base || starts.has(name)) return output.warn(`${name} ${why}; the other peers continue`)
+        // For the host of a part, they may wait for ever.
+        const isNeeded = init.parts || (specification.base && !starts.has(name))
+        if (!isNeeded) return output.warn(`${name} ${why}; the other peers continue`)
         failure.abort(new MurmurError({ code: 'TRAINER_FAILED', message: `${name} ${why}` }))
       },
       // Read now, because later checkpoints replace it.

@@ -29,7 +29,7 @@ export async function pytorchFinding(signal: AbortSignal): Promise<Finding> {
 
 type Trials = Record<string, { works: boolean; found: string }>
 
-/** One finding for each precision in which PyTorch may hold a base on this machine. */
+/** One finding for each precision in which PyTorch may hold a base or a stage on this machine. */
 export async function verifyPytorch({ output, signal }: CommandContext): Promise<Finding[]> {
   output.line('Comparing training steps on pytorch with plain PEFT')
   const { trials } = await askPython<{ trials: Trials }>('verify', {}, signal).catch((error: unknown) => {

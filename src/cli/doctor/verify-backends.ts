@@ -1,6 +1,6 @@
 import { availableParallelism } from 'node:os'
 import type { BackendProbe } from '../../compute/engine/choose-backend.ts'
-import type { BackendName } from '../../compute/engine/engine.ts'
+import { type BackendName, isEager } from '../../compute/engine/engine.ts'
 import { type Answer, inChild } from '../../compute/engine/probe-child.ts'
 import type { Comparison, TrialSize } from '../../compute/trainer/trial-steps.ts'
 import type { CommandContext } from '../command.ts'
@@ -22,14 +22,24 @@ export async function verifyBackends(
     if (!works || name === 'cpu') continue
     output.line(`Comparing training steps on ${name} and cpu`)
     const size: TrialSize = accelerated ? 'large' : 'small'
-    const call = { module: TRIALS, name: 'compareWithCpu', args: [name, size, availableParallelism()] }
-    findings.push(stepFinding(name, await inChild<Comparison>(call, DEADLINE_MS, signal)))
+    for (const form of isEager(name) ? ['step'] : ['step', 'stage']) {
+      const call = {
+        module: TRIALS,
+        name: 'compareWithCpu',
+        args: [name, size, availableParallelism(), form === 'stage'],
+      }
+      findings.push(stepFinding(name, await inChild<Comparison>(call, DEADLINE_MS, signal), form))
+    }
   }
   return findings
 }
 
-export function stepFinding(backend: BackendName, answer: Answer<Comparison>): Finding & { comparison?: Comparison } {
-  const name = `${backend} step`
+export function stepFinding(
+  backend: BackendName,
+  answer: Answer<Comparison>,
+  form = 'step',
+): Finding & { comparison?: Comparison } {
+  const name = `${backend} ${form}`
   const remedy = `do not train on ${backend}: choose another --backend, and report this output with your GPU and driver`
   if ('reason' in answer) return { name, status: 'problem', found: answer.reason, remedy }
 

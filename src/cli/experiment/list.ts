@@ -53,6 +53,7 @@ function render(listed: readonly Listed[], parallel: number, columns: number): s
   const cores = parallel === 1 ? 'one cell at a time' : `${parallel} cells at a time`
   return [
     ...rows,
+    'Begin with quick-comparison.',
     ...wrapped(
       `Times are estimates for this machine under its current load, with ${cores}. They can be off by a factor of three.`,
       columns,

@@ -1,15 +1,19 @@
 import { writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { stringify } from 'yaml'
-import type { ReportedSite, RunReport, Score } from '../../core/run-report.ts'
+import type { PrivacyGuarantee, ReportedSite, RunReport, Score } from '../../core/run-report.ts'
 import { storageError } from '../../core/storage.ts'
 import type { OpenedCheckpoint } from '../../peer/checkpoint/open-checkpoint.ts'
+import { shareableReport } from '../../peer/disclosure/disclosure.ts'
 import { decline, reportTable } from '../../peer/records/report-table.ts'
-import { shareableReport } from '../../peer/report/build-report.ts'
 import { readReport } from '../../peer/report/report-files.ts'
 import { hashOfModel } from '../../peer/report/scorecard.ts'
+import { runFeatures } from '../../peer/specification/run-features.ts'
+import type { RunSpecification } from '../../peer/specification/schema.ts'
 import { hubNameOf } from '../../pretrained/locate-model.ts'
 import { runFacts } from '../report/run-facts.ts'
+import { readProtection } from '../report/site-protection.ts'
+import { guaranteeText, maskingText } from '../report/statement.ts'
 import { version } from '../version.ts'
 
 const plain = (text: string): string => text.replace(/\p{C}/gu, ' ').replace(/[\\`*_[\]<|&~$#]/g, '\\$&')
@@ -25,7 +29,8 @@ export async function writeModelCard(
   { path, specification, state }: OpenedCheckpoint,
   { siteNames, warn }: { siteNames: boolean; warn(message: string): void },
 ): Promise<string> {
-  const found = await readReport(join(dirname(path), '..')).catch(({ message }: Error) => warn(message))
+  const directory = join(dirname(path), '..')
+  const found = await readReport(directory).catch(({ message }: Error) => warn(message))
   const report = found && found.model === hashOfModel(state.parameters) ? shareableReport(found) : undefined
   const header = {
     library_name: 'transformers',
@@ -46,6 +51,8 @@ export async function writeModelCard(
     `Exported with Murmuration ${version()}.${specification.base ? ' The adapter is merged into the weights, and is also in `adapter/` for PEFT.' : ''}`,
     '## Training',
     markdownTable(['Setting', 'Value'], [...runFacts(specification), ...totals]),
+    '## Data protection',
+    markdownTable(['Measure', 'Value'], await protection(directory, specification, report, warn)),
     '## Evaluation',
     ...(report ? evaluation(report, siteNames) : ['There is no report for this checkpoint.']),
   ]
@@ -54,6 +61,27 @@ export async function writeModelCard(
     throw storageError('write', file, error)
   })
   return file
+}
+
+/** Only a report tells of the other sites. */
+async function protection(
+  directory: string,
+  run: RunSpecification,
+  report: RunReport | undefined,
+  warn: (message: string) => void,
+): Promise<string[][]> {
+  const own = await readProtection(directory, run, report).catch(({ message }: Error) => warn(message))
+  const masking = ['Secure aggregation', maskingText(own ? own.masked : Boolean(runFeatures(run).secure))]
+  const all = report?.sites.flatMap(
+    ({ id, privacy }) => privacy ?? (own && id === own.id && own.privacy ? own.privacy : []),
+  )
+  const weakest = (key: keyof PrivacyGuarantee): number | null =>
+    all?.every(each => each[key] !== null) ? Math.max(...all.map(each => each[key]!)) : null
+  let privacy = report ? 'No site reported any.' : 'Unknown for this checkpoint.'
+  if (report && all?.length)
+    privacy = `Reported by ${all.length} of ${report.sites.length} sites, for their own training examples. The weakest: ${guaranteeText({ epsilon: weakest('epsilon'), delta: weakest('delta') })}.`
+  else if (own?.privacy) privacy = `At the exporting site: ${guaranteeText(own.privacy)}. Unknown for other sites.`
+  return [masking, ['Differential privacy', privacy]]
 }
 
 function evaluation(report: RunReport, siteNames: boolean): string[] {
@@ -66,6 +94,7 @@ function evaluation(report: RunReport, siteNames: boolean): string[] {
     examples: sum(measured.map(({ examples }) => examples)) || null,
     share: null,
     delivery: undefined,
+    privacy: undefined,
     skipped: sum(measured.map(({ skipped = 0 }) => skipped)) || undefined,
     before: pooled(measured.map(({ before }) => before!)),
     after: pooled(measured.map(({ after }) => after!)),

@@ -12,7 +12,8 @@ import type { FoundPeer, FoundSwarm } from './find-swarm.ts'
 export interface DescribedPeers {
   peers?: number
   speeds?: readonly number[]
-  memory?: number
+  /** Of all, or of each. */
+  memory?: number | readonly number[]
   bandwidth?: number
   latency?: number
 }
@@ -32,10 +33,12 @@ export function plannedPeers(
   swarm: (FoundSwarm & TimedModel) | undefined,
 ): readonly PlannedPeer[] {
   const found = swarm?.peers.map(peer => ({ speed: speedOf(peer, swarm), memory: peer.memory })) ?? []
-  const { speeds, memory, peers = speeds?.length ?? (found.length || USUAL.peers) } = described
+  const memory = [described.memory ?? []].flat()
+  const listed = memory.length > 1 ? memory.length : undefined
+  const { speeds, peers = speeds?.length ?? listed ?? (found.length || USUAL.peers) } = described
   return Array.from({ length: peers }, (_, i) => {
     const like = found[i % found.length] ?? { speed: 1, memory: freeMemory() }
-    return { speed: speeds?.[i % speeds.length] ?? like.speed, memory: memory ?? like.memory }
+    return { speed: speeds?.[i % speeds.length] ?? like.speed, memory: memory[i % memory.length] ?? like.memory }
   })
 }
 

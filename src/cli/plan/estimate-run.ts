@@ -1,8 +1,10 @@
 import { ADAPTER_COPIES } from '../../compute/trainer/plan-base.ts'
+import { traitsOf } from '../../core/combinations/algorithms.ts'
 import { lingerMs } from '../../peer/ending/finish.ts'
 import { GENERATION, generationMs, scoredExamples } from '../../peer/report/report-budget.ts'
 import { SHORT_RUN } from '../../peer/report/validation.ts'
 import { EVALUATION_STEPS, type RunSpecification } from '../../peer/specification/schema.ts'
+import { estimateSums, secureObstacle } from './estimate-sums.ts'
 import type { StepTimes } from './time-steps.ts'
 
 const VALUE_BYTES: Readonly<Record<string, number>> = { float32: 4, float16: 2, int8: 1, int4: 0.56 }
@@ -36,6 +38,8 @@ export interface RunEstimate {
   sent: number
   /** What a joiner fetches first. */
   download: { bytes: number; ms: number }
+  /** Why a secure run is, if so. */
+  impractical?: string | undefined
 }
 
 export function estimateRun(run: RunSpecification, times: StepTimes, sites: PlannedSites): RunEstimate {
@@ -45,7 +49,11 @@ export function estimateRun(run: RunSpecification, times: StepTimes, sites: Plan
     description: { tokensPerStep, validationExamples, hasLongAnswers },
   } = times
   const [stepMs, batchMs] = [times.stepMs / sites.speed, times.batchMs / sites.speed]
-  const steps = run.steps ?? Math.ceil(time ? (1000 * time) / stepMs : tokens / (sites.count * tokensPerStep))
+  const { averaging, base: { bytes: baseBytes = 0 } = {} } = run
+  const isSummed = averaging.algorithm === 'all-reduce' && traitsOf(averaging).sums && sites.count > 1
+  const sums = isSummed ? estimateSums(averaging, { ...times, stepMs }, sites) : undefined
+  const steps =
+    run.steps ?? Math.ceil(time ? (1000 * time) / (stepMs + (sums?.ms ?? 0)) : tokens / (sites.count * tokensPerStep))
   const computeMs = steps * stepMs
   const measuringMs = (most: number): number =>
     batchMs * Math.ceil(Math.min(most, validationExamples ?? batch * evaluation.batches) / batch)
@@ -57,8 +65,10 @@ export function estimateRun(run: RunSpecification, times: StepTimes, sites: Plan
   const answersMs = hasLongAnswers
     ? Math.min(generationMs(computeMs, lingerMs({ specification: run })), GENERATION.ofMeasuring * reportMs)
     : 0
-  const { sent, waitMs, endMs } = traffic(run, { steps, computeMs, parameters, curveMs }, sites)
-  const bytes = run.base!.bytes + 4 * parameters
+  const { sent, waitMs, endMs } = sums
+    ? { sent: steps * sums.sent, waitMs: steps * sums.ms, endMs: 2 * curveMs }
+    : traffic(run, { steps, computeMs, parameters, curveMs }, sites)
+  const bytes = baseBytes + 4 * parameters
   return {
     steps,
     ms: {
@@ -66,13 +76,15 @@ export function estimateRun(run: RunSpecification, times: StepTimes, sites: Plan
       steps: computeMs,
       // A deadline includes these two.
       validation: time ? 0 : validations * curveMs,
-      network: time ? 0 : waitMs,
+      network: time && !sums ? 0 : waitMs,
       ending: endMs + reportMs + answersMs,
     },
-    memory: times.memory + 4 * ADAPTER_COPIES * parameters + (answersMs && run.base!.bytes),
+    memory: times.memory + 4 * ADAPTER_COPIES * parameters + (answersMs && baseBytes),
     // A checkpoint has two moments beside each value, and is written before an old one goes. Generation caches the base in int8.
-    disk: run.base!.bytes * (answersMs ? 1.6 : 1) + 12 * parameters * (run.checkpoint.keep + 1),
+    disk: baseBytes * (answersMs ? 1.6 : 1) + 12 * parameters * (run.checkpoint.keep + 1),
     sent,
+    ...('secure' in averaging &&
+      averaging.secure && { impractical: secureObstacle({ computeMs: stepMs, waitMs: waitMs / steps }, sites) }),
     // All joiners share the founder's link.
     download: { bytes, ms: ((sites.count - 1) * bytes) / bytesPerMs(sites) },
   }
@@ -97,7 +109,11 @@ function traffic(
       endMs,
     }
   }
-  const size = parameters * (VALUE_BYTES['codec' in averaging ? averaging.codec : 'int8'] ?? 4)
+  // A secure round also sums the second moments.
+  const size =
+    ('secure' in averaging && averaging.secure ? 2 : 1) *
+    parameters *
+    (VALUE_BYTES['codec' in averaging ? averaging.codec : 'int8'] ?? 4)
   const ring = (2 * others) / sites.count
   const finalMean = ring * 4 * parameters
   const endMs = curveMs + finalMean / rate

@@ -3,11 +3,13 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { BackendChoice } from '../../compute/engine/engine.ts'
 import { MurmurError } from '../../core/errors.ts'
+import { LEAST_MEMBERS } from '../../exchange/secure/round-plan.ts'
 import { runPaths } from '../../peer/checkpoint/run-directory.ts'
 import { measuringConfig } from '../../peer/setup/measuring-config.ts'
 import { keepTokenizer } from '../../peer/setup/run-tokenizer.ts'
 import { withDefaultAveraging } from '../../peer/specification/default-averaging.ts'
 import { loadSpecification } from '../../peer/specification/load.ts'
+import { runFeatures } from '../../peer/specification/run-features.ts'
 import type { CommandContext } from '../command.ts'
 import { formatBytes, formatDuration } from '../format.ts'
 import { prepareRun } from '../prepare-run.ts'
@@ -15,6 +17,7 @@ import { overridesOf, type SettingOptions } from '../setting-options.ts'
 import { pairs } from '../table.ts'
 import { type DescribedPeers, plannedLinks, plannedPeers } from './described-peers.ts'
 import { estimateRun } from './estimate-run.ts'
+import { planStages } from './plan-stages.ts'
 import { timeSteps } from './time-steps.ts'
 
 export interface PlanOptions extends SettingOptions, DescribedPeers {
@@ -30,13 +33,14 @@ export async function planFineTuning(
   path: string | undefined,
   options: PlanOptions,
 ): Promise<void> {
-  const { data, backend = 'auto', threads, memory } = options
+  const { data, backend = 'auto', threads } = options
+  const [memory] = [options.memory].flat()
   const overrides = overridesOf(options)
   const loaded = await loadSpecification(path, { overrides, data })
-  if (loaded.specification.stages || loaded.specification.teacher)
+  if (loaded.specification.teacher)
     throw new MurmurError({
       code: 'USAGE',
-      message: 'Cannot estimate a fine-tuning with stages or a teacher: leave them out',
+      message: 'Cannot estimate a fine-tuning with a teacher: leave it out',
     })
   await using resources = new AsyncDisposableStack()
   const directory = resources.adopt(await mkdtemp(join(tmpdir(), 'murmur-')), each =>
@@ -48,6 +52,7 @@ export async function planFineTuning(
     { path, overrides, directory },
     options,
   )
+  if (specification.base && specification.stages) return await planStages(context, specification, options)
   const tokenizer = await keepTokenizer(runPaths(directory), specification, { directory: files.tokenizerFolder ?? '.' })
   const config = await measuringConfig(
     { specification, tokenizer: tokenizer?.config, partition: 0 },
@@ -56,7 +61,9 @@ export async function planFineTuning(
   const times = await timeSteps(context, config)
   const { description, parameters, stepMs, stepCpuMs } = times
   const run = await withDefaultAveraging(specification, [], async () => parameters)
-  const [peers, links] = [plannedPeers(options, undefined), plannedLinks(options, undefined)]
+  const isSecure = runFeatures(run).secure
+  const described = isSecure && !options.speeds ? { peers: LEAST_MEMBERS, ...options } : options
+  const [peers, links] = [plannedPeers(described, undefined), plannedLinks(options, undefined)]
   const estimate = estimateRun(run, times, {
     count: peers.length,
     speed: Math.min(...peers.map(({ speed }) => speed)),
@@ -84,8 +91,9 @@ export async function planFineTuning(
           'memory',
           `${formatBytes(estimate.memory)}${description.backend === 'pytorch' ? `, beside PyTorch's. ${description.memory?.summary}` : ''}`,
         ],
-        ['disk', `${formatBytes(disk)} for the cached base and checkpoints`],
-        ['traffic', `about ${formatBytes(sent)} each way at each site, with ${algorithm}`],
+        ['disk', `${formatBytes(disk)} for ${run.base ? 'the cached base and ' : ''}checkpoints`],
+        ['traffic', `about ${formatBytes(sent)} each way at each site, with ${isSecure ? 'secure ' : ''}${algorithm}`],
+        ['impractical', estimate.impractical],
         [
           'joining',
           peers[1] &&

@@ -1,5 +1,6 @@
 import type { TrainerDescription } from '../../compute/trainer/trainer.ts'
 import type { TrainerConfig } from '../../compute/trainer/trainer-config.ts'
+import type { TensorSpec } from '../../core/layout.ts'
 import { processorTime } from '../../core/processor-time.ts'
 import type { TelemetryEvent } from '../../core/telemetry.ts'
 import { openTrainer } from '../../peer/setup/open-trainer.ts'
@@ -12,6 +13,7 @@ const STEPS = { untimed: 2, least: 4, most: 30, ms: 15_000 }
 export interface StepTimes {
   description: TrainerDescription
   parameters: number
+  tensors: readonly TensorSpec[]
   /** Loading and compiling. */
   openMs: number
   stepMs: number
@@ -27,7 +29,7 @@ export interface StepTimes {
 export async function timeSteps({ output, signal, clock }: CommandContext, config: TrainerConfig): Promise<StepTimes> {
   await using resources = new AsyncDisposableStack()
   const view = resources.adopt(await output.taskProgress(), each => each.stop())
-  view.show(() => ['Loading the base, to time a few steps'])
+  view.show(() => ['Loading the model, to time a few steps'])
   const record = (event: TelemetryEvent): void => {
     if (event.type === 'warning') output.warn(event.message)
   }
@@ -51,6 +53,7 @@ export async function timeSteps({ output, signal, clock }: CommandContext, confi
   return {
     description: trainer.description,
     parameters: trainer.layout.length,
+    tensors: trainer.layout.tensors,
     openMs: Math.max(0, warm - began - batchMs - STEPS.untimed * stepMs),
     stepMs,
     stepCpuMs,

@@ -1,3 +1,4 @@
+import { isPart } from '../../core/part-layout.ts'
 import type { Recorded } from '../../core/telemetry.ts'
 import type { RecordSink } from '../../peer/records/recorder.ts'
 import type { PeerSummary } from '../../peer/records/summary.ts'
@@ -87,6 +88,7 @@ export function plainView(line: (text: string) => void, { shape, specification }
     shown.set(state.peer, { time: state.lastTime, step: state.step })
     print(state.peer, renderPlain(state, specification ?? {}))
   }
+  const readers = new Set<string>()
   let verdict = ''
   const judge = () => {
     const { health, time } = swarm.state()
@@ -108,6 +110,11 @@ export function plainView(line: (text: string) => void, { shape, specification }
       if (event.type === 'state' && event.fraction !== undefined) {
         if (!isNews(event)) return
         shown.set(event.by, { time: event.time, step: state.step })
+      }
+      // The holder of a shard's copy comes back every minute.
+      if (event.type === 'transfer' && event.content === 'parameters' && state.shards.some(isPart)) {
+        if (readers.has(event.partner)) return
+        readers.add(event.partner)
       }
       const moment = renderMoment(event, peer => swarm.nameOf(peer), specification && predictsTokens(specification))
       if (moment !== undefined) print(event.by, moment)

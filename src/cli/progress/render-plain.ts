@@ -90,6 +90,7 @@ export function renderMoment(event: Recorded, nameOf: (peer: string) => string, 
     case 'exchange':
     case 'copy':
     case 'feedback':
+    case 'shard-copy':
     case 'calls':
     case 'answer':
     case 'step':

@@ -6,6 +6,7 @@ import { makeDirectory } from '../../core/storage.ts'
 import { validationSet } from '../../peer/language-model/held-out-text.ts'
 import type { OpenedLanguageModel } from '../../peer/language-model/open-language-model.ts'
 import { keptModel } from '../../peer/model-files/kept-model.ts'
+import { checkpointData } from '../../peer/own-data/stored-data.ts'
 import { dataConfig } from '../../peer/progress/settle-run.ts'
 import { identifyFiles } from '../../peer/setup/identify-files.ts'
 import { runId } from '../../peer/specification/run-id.ts'
@@ -44,7 +45,9 @@ export async function openAwareTraining(
   const specification = await writeGguf(teacher, planLosslessGguf(model), signal)
     .then(() => identifyFiles(planned, process.cwd(), signal))
     .finally(() => rm(teacher, { force: true }).then(removeIfEmpty))
-  const validation = await validationSet(await dataConfig(specification, {}), signal)
+  const own = model.run && (await checkpointData({ ...model.run, path: model.path }, { data: init.data }))
+  const reading = { redaction: own?.reading?.redaction }
+  const validation = await validationSet(await dataConfig(specification, { reading }), signal)
   // Edited data is split anew, so an earlier checkpoint may have trained on what is now held out.
   const attempt = sha256Of(JSON.stringify([runId(specification), validation])).slice(0, 16)
   const attempts = join(folder, 'attempts')
@@ -53,7 +56,7 @@ export async function openAwareTraining(
     learningRate: specification.optimizer.learningRate,
     async train(launch) {
       await readGgufParameters(await keptModel(specification.teacher!), model.memory)
-      await trainInPlace(model, specification, { ...launch, directory: join(attempts, attempt) }, signal)
+      await trainInPlace(model, specification, { ...launch, reading, directory: join(attempts, attempt) }, signal)
     },
     remove: () => rm(attempts, { recursive: true }).then(removeIfEmpty),
   }

@@ -40,7 +40,9 @@ export async function planTraining(
   const run = model.run?.specification
   const own = run && (await checkpointData({ path: model.path, specification: run }, { data: init.data }))
   const text =
-    run?.data.kind === 'text' ? withReading(run.data, own?.reading) : textData.settings.parse({ partitions: 1 })
+    run?.data.kind === 'text'
+      ? withReading(run.data, { ...own?.reading, redaction: undefined })
+      : textData.settings.parse({ partitions: 1 })
   const paths = init.data ?? own?.data ?? text.paths
   const { content } = await findTextFiles({ paths, directory: process.cwd() }, text)
   const context = run && 'context' in run.model ? run.model.context : Math.min(CONTEXT[content], model.model.context)

@@ -2,15 +2,17 @@ import type { RunReport } from '../../core/run-report.ts'
 import { inlineSvg } from '../../experiment/figure/drawing.ts'
 import { type LineChart, lineChart } from '../../experiment/figure/line-chart.ts'
 import { element } from '../../experiment/figure/svg.ts'
+import { shareableReport } from '../../peer/disclosure/disclosure.ts'
 import { overallText, reportTable } from '../../peer/records/report-table.ts'
-import { shareableReport } from '../../peer/report/build-report.ts'
+import { shardNotes } from '../../peer/records/result-text.ts'
 import type { RunSpecification } from '../../peer/specification/schema.ts'
-import { ARM_LEGEND, type ArmComparison, armTables } from '../compare/arm-comparison.ts'
+import { ARM_LEGEND } from '../compare/arm-comparison.ts'
 import { formatDuration } from '../format.ts'
 import { pageTable, plainPage, tag } from './plain-page.ts'
-import { caveatsOf } from './report-text.ts'
+import { type AloneSection, caveatsOf, notComparedText } from './report-text.ts'
 import { runFacts } from './run-facts.ts'
 import type { RunTimes } from './run-times.ts'
+import type { Statement } from './statement.ts'
 
 /** More lines in one chart cannot be told apart. */
 const LINES = 8
@@ -21,9 +23,13 @@ const LOGARITHMIC = 20
 /** Losses are other sites' claims. Nearer to zero than this, an axis would have hundreds of decades, or no length. */
 const FAINTEST = 1e-9
 
-const LEGEND =
-  "Each site measured the model before and after training, on validation data of its own. Share is its part of all sites' training steps. A lower loss is better."
 const COLUMNS = new Map([
+  ['share', "Share is a site's part of all training steps."],
+  ['epsilon', 'Epsilon is what it has spent of differential privacy; smaller is more private.'],
+  [
+    'loss',
+    'Each site measured the model before and after training, on validation data of its own. A lower loss is better.',
+  ],
   ['exact match', 'Exact match counts whole answers that the model reproduces.'],
   ['chrF', 'chrF, from 0 to 100, is the overlap of generated answers with the reference answers.'],
   ['token accuracy', 'Token accuracy counts single tokens, so it can be high while most answers are wrong.'],
@@ -34,41 +40,65 @@ const COLUMNS = new Map([
 /** What only the site that writes the page knows. */
 interface SiteFacts {
   times?: RunTimes | undefined
-  arms?: ArmComparison | undefined
+  arms?: AloneSection | undefined
+  statement?: Statement | undefined
 }
 
 /** One file without scripts or links. It is meant to be sent on, so it lacks numbers that this site withholds. */
 export function reportPage(
   own: RunReport,
   specification: RunSpecification | undefined,
-  { times, arms }: SiteFacts = {},
+  { times, arms, statement }: SiteFacts = {},
 ): string {
   const report = shareableReport(own)
   const { titles, rows, notes } = reportTable(report)
   const title = specification ? `Training report: ${specification.name}` : 'Training report'
   const facts = [...(specification ? runFacts(specification) : []), ['Model SHA-256', report.model] as const]
   const overall = overallText(report)
+  const site = arms?.site ?? times?.site ?? 'this site'
+  const verdict = arms ? `At ${site}: ${arms.advice}` : notComparedText(report, specification, '<run directory>')
+  const faults = shardNotes(report.shards)
   const body = [
     ...(times
       ? [tag('p', `Finished on ${new Date(times.ended).toUTCString()}, after ${formatDuration(times.ms)}.`)]
       : []),
-    ...(overall ? [element('p', {}, tag('strong', overall))] : []),
-    tag('p', [LEGEND, ...titles.flatMap(each => COLUMNS.get(each) ?? [])].join(' '), { class: 'faint' }),
+    ...faults.map(fault => element('p', {}, tag('strong', fault))),
+    ...(verdict ? [element('p', {}, tag('strong', verdict))] : []),
+    ...(overall ? [tag('p', overall)] : []),
+    tag('p', titles.flatMap(each => COLUMNS.get(each) ?? []).join(' '), { class: 'faint' }),
     pageTable(titles, rows),
-    ...[...notes, ...caveatsOf(report)].map(note => tag('p', note)),
-    ...(arms ? armSection(arms) : []),
+    ...[...notes.filter(note => !faults.includes(note)), ...caveatsOf(report)].map(note => tag('p', note)),
+    ...(arms ? armSection(arms, site) : []),
     ...figures(report),
+    ...(report.shards ? shardSection(report.shards) : []),
     tag('h2', 'The run'),
-    element('dl', {}, ...facts.map(([name, value]) => tag('dt', name) + tag('dd', value))),
+    factList(facts),
+    ...(statement ? [tag('h2', statement.title), factList(statement.facts)] : []),
   ]
   return plainPage(title, body, 'main{max-width:64rem}figure{margin-top:1.5rem}')
 }
 
-const armSection = (arms: ArmComparison): string[] => [
-  tag('h2', `Did joining pay for ${arms.site}?`),
-  element('p', {}, tag('strong', arms.advice)),
+const factList = (facts: readonly (readonly [string, string])[]): string =>
+  element('dl', {}, ...facts.map(([name, value]) => tag('dt', name) + tag('dd', value)))
+
+const shardSection = (shards: NonNullable<RunReport['shards']>): string[] => [
+  tag('h2', 'Shards'),
+  pageTable(
+    ['shard', 'host', 'version', 'steps', 'SHA-256'],
+    shards.map(({ name, host, version, steps, hash }) => [
+      name,
+      host?.name ?? '',
+      `${version}`,
+      `${steps}`,
+      hash?.slice(0, 16) ?? 'missing',
+    ]),
+  ),
+]
+
+const armSection = (arms: AloneSection, site: string): string[] => [
+  tag('h2', `Did joining pay for ${site}?`),
   tag('p', ARM_LEGEND, { class: 'faint' }),
-  ...armTables(arms).flatMap(({ heading, titles, rows }) => [tag('p', heading), pageTable(titles, rows)]),
+  ...arms.tables.flatMap(({ heading, titles, rows }) => [tag('p', heading), pageTable(titles, rows)]),
   ...arms.notes.map(note => tag('p', note)),
 ]
 

@@ -27,6 +27,8 @@ export interface ServeOptions extends WriterOptions, AnsweringOptions, Escalatio
   maxTokens?: number
   watts?: number
   adapter?: string[]
+  follow?: boolean
+  validation?: string[]
   /** The model as the user named it. */
   alias?: string | undefined
 }
@@ -75,8 +77,7 @@ async function openModel(
     const answering = await joinMeshes(context, options, { model: 'nothing', invitations }, resources)
     return { model: await answering.nearest(), answering }
   }
-  if (!larger) requireNoEscalation(options)
-  if (!larger && !share) requireNoPeers(options)
+  requireNeededOptions(options)
   const { file, model, adapted } = await openServed(context, path, options, resources)
   collectGarbage()
   const hasOwnText = sharedChat(model.chat) !== model.chat
@@ -92,9 +93,19 @@ async function openModel(
   return { model: { ...model, escalation, ...(larger && { chat: sharedChat(model.chat) }) }, adapted, answering }
 }
 
+/** @throws MurmurError `USAGE` for options that would have no effect */
+export function requireNeededOptions(options: ServeOptions): void {
+  if (!options.larger) requireNoEscalation(options)
+  if (!options.larger && !options.share) requireNoPeers(options)
+}
+
 /** @throws MurmurError `USAGE` for options that say how other peers are asked */
-function requireNoEscalation({ escalate, escalateShare, redact, redactNames }: ServeOptions): void {
-  const given = { '--escalate': escalate, '--escalate-share': escalateShare, '--redact': redact ?? redactNames }
+function requireNoEscalation({ escalate, escalateShare, redact, redactNames, redactRules }: ServeOptions): void {
+  const given = {
+    '--escalate': escalate,
+    '--escalate-share': escalateShare,
+    '--redact': redact ?? redactNames ?? redactRules,
+  }
   refuse(given, '`--larger`', 'without it no request leaves this machine')
 }
 
@@ -112,13 +123,13 @@ function refuse(given: Readonly<Record<string, unknown>>, lacking: string, reaso
 }
 
 /** Without a model here. @throws MurmurError `USAGE` for options that need one */
-function requireOthers({ larger, share, redact, redactNames, adapter }: ServeOptions): void {
+function requireOthers({ larger, share, redact, redactNames, redactRules, adapter }: ServeOptions): void {
   const usage = (message: string) => new MurmurError({ code: 'USAGE', message })
   if (!larger || share) {
     throw usage('Expected a model to serve, or `--larger` with an invitation to peers that have one')
   }
   if (adapter) throw usage('`--adapter` needs its base model as the argument')
-  if (redact || redactNames) {
+  if (redact || redactNames || redactRules) {
     throw usage('`--redact` needs a local model: without one, all requests leave this machine unredacted')
   }
 }

@@ -1,5 +1,6 @@
 import { readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
+import type { Redaction } from '../../compute/data/personal/redaction.ts'
 import type { TextConfig } from '../../compute/data/text-data.ts'
 import { sha256Of } from '../../core/sha256.ts'
 import { makeDirectory } from '../../core/storage.ts'
@@ -35,7 +36,7 @@ export async function retrainVariant(
   signal: AbortSignal,
 ): Promise<void> {
   const { name, folder, teacher, steps, threads, network, onInvitation, onProgress } = init
-  const data = await dataOf(variant, init.data)
+  const { redaction, ...data } = await dataOf(variant, init.data)
   const own = join(folder, `retraining-${name}`)
   const run = sha256Of(JSON.stringify([teacher.sha256, steps, data.paths])).slice(0, 16)
   await makeDirectory(own)
@@ -46,6 +47,7 @@ export async function retrainVariant(
     variant,
     {
       ...{ steps, data, threads, network, onInvitation },
+      reading: { redaction },
       teacher: join(folder, teacher.file),
       directory: join(own, run),
       onProgress: (step, loss) => onProgress(task(`, loss ${loss.toFixed(2)}`), step / steps),
@@ -69,10 +71,19 @@ async function removeFrom(folder: string, isUnwanted: (entry: string) => boolean
 export async function dataOf(
   { run, path }: OpenedLanguageModel,
   paths: readonly string[] | undefined,
-): Promise<Partial<TextConfig>> {
+): Promise<Partial<TextConfig> & { redaction?: Redaction | undefined }> {
   const data = run?.specification.data
   if (!run || data?.kind !== 'text') return { paths: paths && [...paths] }
   const own = await checkpointData({ ...run, path }, { data: paths })
   const { fields, format, reader, trainLabels, system } = withReading(data, own.reading)
-  return { paths: [...(own.data ?? data.paths)], fields, format, reader, trainLabels, system, tokenizer: run.tokenizer }
+  return {
+    paths: [...(own.data ?? data.paths)],
+    fields,
+    format,
+    reader,
+    trainLabels,
+    system,
+    tokenizer: run.tokenizer,
+    redaction: own.reading?.redaction,
+  }
 }

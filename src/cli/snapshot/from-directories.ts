@@ -22,7 +22,7 @@ export async function snapshotOfDirectories(
 ): Promise<SwarmSnapshot> {
   const paths = (await Promise.all(places.map(runsIn))).flat()
   const [first = '', ...others] = paths
-  const opened = await openCheckpoint(first, ({ message }) => output.warn(message))
+  const opened = await openCheckpoint(runPaths(first).checkpoints, ({ message }) => output.warn(message))
   const { router } = runPaths(first)
   const find = (file: 'tokenizer' | 'router') => readFile(file === 'router' ? router : runPaths(first).tokenizer)
   if (divisionOf(opened.specification)) {
@@ -31,7 +31,9 @@ export async function snapshotOfDirectories(
   }
   const { specification } = opened
   if (expertsOf(specification.model) !== undefined) {
-    const { state } = await withExperts({ connect }, opened, undefined, others, signal)
+    const { state, absent } = await withExperts({ connect }, opened, undefined, others, signal)
+    if (absent.length > 0)
+      output.warn(`The snapshot lacks ${absent.join(', ')}: add the run directories of their hosts`)
     return { specification, state: { ...state, optimizer: {}, optimizerAge: 0 }, peers: paths, find }
   }
   const rest = await Promise.all(others.map(path => openFromRun(path, opened.state.runId)))

@@ -22,6 +22,8 @@ export interface SwarmInit {
   /** A file for each peer, instead of a partition of `data`. */
   sites?: readonly string[] | undefined
   peers: number
+  /** Stages, slices or experts, pinned to peers in turn. @default each has the whole model */
+  parts?: readonly string[] | undefined
   /** Of the data, assigned to peers in turn. */
   partitions: number
   /** Peers end with the mean of their parameters. @default true */
@@ -118,7 +120,7 @@ export class Swarm {
     signal: AbortSignal,
     onListening?: (invitation: Invitation) => void,
   ): Promise<PeerEnd> {
-    const { specificationPath, peers, partitions, regions, sites, web, finalMean = true } = this.#init
+    const { specificationPath, peers, parts, partitions, regions, sites, web, finalMean = true } = this.#init
     const name = `peer-${index + 1}`
     const directory = join(this.#init.directory, name)
     const first = ['start', specificationPath, '--bootstrap', where]
@@ -133,11 +135,12 @@ export class Swarm {
       ...(web === undefined ? ['--no-relay'] : []), // the other peers reach browsers through the first
       '--wait-for',
       `${peers}`,
+      ...(parts ? ['--host', parts[index % parts.length]!] : []),
       ...(finalMean ? [] : ['--no-final-mean']),
       ...(regions === undefined ? [] : ['--region', `${index % regions}`]),
       ...trainingArguments(
         sites ? { ...this.#init, data: [sites[index]!] } : this.#init,
-        index % partitions,
+        Math.floor(index / (parts?.length ?? 1)) % partitions,
         directory,
       ),
     ]

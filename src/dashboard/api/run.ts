@@ -39,7 +39,15 @@ export interface RunInfo {
   lostAfterMs: number
   thresholds: AlertThresholds
   /** The table that `murmur report` prints, as plain text; absent until a peer has finished. */
-  result?: { titles: readonly string[]; rows: readonly (readonly string[])[]; notes: readonly string[] }
+  result?: TextTable
+  /** The rounds and members that `murmur status` prints; only for a run directory that has some. */
+  rounds?: TextTable
+}
+
+export interface TextTable {
+  titles: readonly string[]
+  rows: readonly (readonly string[])[]
+  notes: readonly string[]
 }
 
 export interface SourceInfo {

@@ -32,6 +32,8 @@ interface SitesState {
   isSplit: boolean
   /** What to do, if the run has ended with a fault. */
   remedy?: string
+  /** Which shards the final model lacks, and which were reset. */
+  shardNotes?: string
   /** Share of the run that is over; null if unknown. */
   done: number | null
 }
@@ -68,8 +70,12 @@ export interface PeerState {
   backend: string | null
   /** Names of the shards it hosts, or is known to have exchanged. */
   shards: readonly string[]
-  /** Local steps finished. */
+  /** Who keeps a copy of a stage, slice or expert, as this peer last recorded it. */
+  shardCopies?: readonly { shard: string; holder: string | null; time: number }[]
+  /** Local steps finished. A later stage or slice shows those of the furthest first one. */
   step: number
+  /** Only of a later stage or slice: its own updates, whose number depends on how many peers it serves. */
+  updates?: number
   tokens: number
   /** Over about the last 20 steps. */
   tokensPerSecond: number | null

@@ -14,6 +14,7 @@ import { listenToGraph } from './graph/graph-input.ts'
 import { graphView, type Pointed } from './graph/graph-view.ts'
 import { PULSES } from './graph/pulses.ts'
 import type { Target } from './graph/target.ts'
+import { hostedParts } from './hosted-parts.ts'
 import { joinCard } from './join-card.ts'
 import { legend } from './legend.ts'
 import { linkMemory } from './link-memory.ts'
@@ -101,7 +102,11 @@ export function dashboardPage(): { start(): void } {
     },
     attentionEvents,
   )
-  const showResult = resultPanel(byId('result', HTMLElement))
+  const showResult = resultPanel(
+    byId('result', HTMLElement),
+    "Result: before → after training, on each site's own validation data",
+  )
+  const showRounds = resultPanel(byId('rounds', HTMLElement), 'Rounds and members')
   const showRun = runPanel(byId('run', HTMLElement))
   const panel = curvesPanel(byId('curves', HTMLElement))
   const search = byId('search', HTMLInputElement)
@@ -159,6 +164,7 @@ export function dashboardPage(): { start(): void } {
     showChatLink(model.run)
     showJoin(model.run)
     showResult(model.run?.result)
+    showRounds(model.run?.rounds)
     showVitals(document, model)
     byId('search-field', HTMLElement).hidden = model.peers.size < MANY_PEERS && link.search === ''
     time.show(model.run, model.time)
@@ -185,6 +191,7 @@ export function dashboardPage(): { start(): void } {
     const { model } = source
     table.show(model.peers.values(), {
       ...momentOf(model),
+      parts: hostedParts(model),
       statusOf: attention.statusOf,
       selected: selectedPeer(),
       search: link.search,

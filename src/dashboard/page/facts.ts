@@ -17,6 +17,7 @@ export function peerFacts(peer: PeerState, at: Moment): Facts {
     ['Reason', (peer.state === 'paused' && peer.detail) || NONE],
     ['Backend', peer.backend ?? NONE],
     ['Step', whole(peer.step)],
+    ['Updates of its layers', whole(peer.updates ?? null)],
     ['Loss', loss(peer.loss)],
     ['Validation', loss(peer.validationLoss)],
     ['Tokens per second', whole(peer.tokensPerSecond)],

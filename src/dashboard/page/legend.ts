@@ -6,6 +6,7 @@ import type { PeerStatus, Picture } from './graph/picture.ts'
 import type { Domain } from './graph/scales.ts'
 
 const STATUSES: readonly PeerStatus[] = ['live', 'finished', 'warning', 'critical', 'lost', 'left']
+const MOST_PARTS = 8
 const PATHS = ['direct', 'relayed'] as const
 
 /** What the graph's colours, letters and rings mean: of those, what there is to see. */
@@ -14,6 +15,7 @@ export function legend(root: HTMLElement): (colourBy: ColourBy, domain: Domain |
   return (colourBy, domain, picture) => {
     const entries = [
       ...(isAlone(picture) ? [element('p', {}, 'Only one peer: it averages as soon as another one joins.')] : []),
+      ...partsLine(picture),
       ...ramp(colourBy, domain),
       ...marks(picture),
       ...backends(picture),
@@ -27,6 +29,18 @@ export function legend(root: HTMLElement): (colourBy: ColourBy, domain: Domain |
 
 function isAlone({ peers: [first, second] }: Picture): boolean {
   return first !== undefined && second === undefined && !['finished', 'lost', 'left'].includes(first.status)
+}
+
+/** A part without a host may have no node. Of many parts, only those that lack something. */
+function partsLine({ parts = [] }: Picture): HTMLElement[] {
+  const wanted = parts.length > MOST_PARTS ? parts.filter(({ lack }) => lack) : parts
+  if (wanted.length === 0) return []
+  const separator = wanted === parts && parts[0]!.name.startsWith('stage') ? ' → ' : ' · '
+  const words = wanted
+    .slice(0, MOST_PARTS)
+    .flatMap(({ name, lack }) => [separator, lack ? element('strong', {}, `${name} (${lack})`) : name])
+  const more = wanted.length > MOST_PARTS ? ` and ${wanted.length - MOST_PARTS} more` : ''
+  return [element('p', { class: 'parts' }, ...words.slice(1), more)]
 }
 
 function ramp(colourBy: ColourBy, domain: Domain | undefined): HTMLElement[] {
@@ -51,7 +65,7 @@ function marks({ peers, shards, connections, omitted }: Picture): HTMLElement[] 
     ...(!part && peers.some(({ shards: own }) => apart(own).others.length < apart(shards).others.length)
       ? [mark('ring', 'shards hosted')]
       : []),
-    ...(apart(shards).experts.length > 0 ? [mark('satellite', 'expert hosted; each has its side')] : []),
+    ...(apart(shards).experts.length > 0 ? [mark('satellite', 'hosted expert')] : []),
     ...(omitted === 0
       ? []
       : [

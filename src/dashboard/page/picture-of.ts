@@ -3,6 +3,7 @@ import type { PeerState } from '../api/state.ts'
 import type { Attention } from './attention.ts'
 import { type ColourBy, measures } from './colour-by.ts'
 import type { Picture } from './graph/picture.ts'
+import { hostedParts, lackOf, partsText } from './hosted-parts.ts'
 import { matches } from './lists/columns.ts'
 import type { SwarmModel } from './swarm-model.ts'
 
@@ -18,6 +19,7 @@ export function pictureOf(model: SwarmModel, attention: Attention, colourBy: Col
   const all = [...model.edges].filter(([, edge]) => present.has(edge.a) && present.has(edge.b))
   const edges = all.length <= MAX_DRAWN ? all : all.toSorted(([, x], [, y]) => y.lastAt - x.lastAt).slice(0, MAX_DRAWN)
   const most = edges.reduce((greatest, [, edge]) => Math.max(greatest, edge.bytes), 0)
+  const parts = hostedParts(model)
   const caption = (peer: PeerState): string => {
     if (attention.statusOf(peer) === 'lost') return 'lost'
     if (peer.presence === 'live' && peer.state === 'paused') return 'paused'
@@ -31,6 +33,8 @@ export function pictureOf(model: SwarmModel, attention: Attention, colourBy: Col
       status: attention.statusOf(peer),
       value: value(peer),
       caption: caption(peer),
+      hosts: partsText(peer),
+      lack: lackOf(peer, parts),
       shards: peer.shards,
       backend: peer.backend ?? '',
     })),
@@ -41,6 +45,7 @@ export function pictureOf(model: SwarmModel, attention: Attention, colourBy: Col
     omitted: all.length - edges.length,
     range: measure?.range,
     shards: [...shards].toSorted(),
+    parts,
   }
 }
 

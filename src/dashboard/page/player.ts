@@ -64,7 +64,7 @@ export class Player {
     this.#events = events
   }
 
-  /** Shows a moment; without one follows a live run, and plays one that is over from its beginning. */
+  /** Shows a moment; without one follows a live run, and shows how one that is over has ended. */
   open(at: number | undefined): void {
     this.#close()
     this.#wanted = at
@@ -191,8 +191,7 @@ export class Player {
     this.#opened = true
     const { run } = this.model
     if (this.#wanted !== undefined) this.seek(this.#wanted)
-    else if (run?.mode === 'replay' && run.result && run.to !== null) this.seek(run.to)
-    else if (run?.mode === 'replay' && run.from !== null) this.play()
+    else if (run?.mode === 'replay' && run.to !== null) this.seek(run.to)
     else this.follow()
   }
 

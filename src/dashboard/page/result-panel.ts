@@ -1,10 +1,10 @@
 import { element } from '../../browser/element.ts'
-import type { RunInfo } from '../api/run.ts'
+import type { TextTable } from '../api/run.ts'
 
-/** What each site gained, above everything else once the run is over. It folds away, to make room for the replay. */
-export function resultPanel(section: HTMLElement): (result: RunInfo['result']) => void {
+/** A table of results, above everything else. It folds away, to make room for the replay. */
+export function resultPanel(section: HTMLElement, title: string): (result: TextTable | undefined) => void {
   const content = element('div', { tabindex: 0 })
-  const heading = element('summary', {}, "Result: before → after training, on each site's own validation data")
+  const heading = element('summary', {}, title)
   section.append(element('details', { open: '' }, heading, content))
   let shown: string | undefined
   return result => {

@@ -28,7 +28,8 @@ export function verdict(
     'Acknowledge',
   )
   const undo = element('button', { type: 'button' })
-  root.append(headline, named, acknowledge, undo)
+  const resume = element('span', { hidden: '' }, 'To resume, repeat each peer’s start or join command.')
+  root.append(headline, resume, named, acknowledge, undo)
   let shown: Attention | undefined
   const idsOf = (alerts: Attention['alerts'] = []) => alerts.map(({ id }) => id)
   headline.addEventListener('click', () => {
@@ -53,6 +54,7 @@ export function verdict(
     if (names.map(nameOf).join('') !== named.textContent) {
       named.replaceChildren(...names.map(id => element('button', { type: 'button', 'data-peer': id }, nameOf(id))))
     }
+    resume.hidden = !health.sentence.startsWith('Stopped')
     acknowledge.hidden = alerts.length === 0
     undo.hidden = acknowledged.length === 0
     setText(undo, `${plural(acknowledged.length, 'alert')} acknowledged. Undo`)

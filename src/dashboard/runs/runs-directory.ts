@@ -93,14 +93,17 @@ export class RunsDirectory {
     const ended = digests.filter(({ stopped }) => stopped)
     const losses = (ended.length > 0 ? ended : digests).flatMap(({ validationLoss }) => validationLoss ?? [])
     const { name, steps, tokens, parent } = specification ?? {}
-    const step = Math.max(...digests.map(digest => digest.step))
+    // Hosts of later stages count no tokens, and an update for every batch that they get.
+    const reading = digests.filter(digest => digest.tokens > 0)
+    const furthest = Math.max(...(reading.length > 0 ? reading : digests).map(digest => digest.step))
+    const step = specification?.stages || specification?.slices ? Math.min(furthest, steps ?? Infinity) : furthest
     const [made, length] =
       tokens === undefined ? [step, steps] : [Math.max(...digests.map(({ swarmTokens }) => swarmTokens)), tokens]
     const summary = {
       from: Math.min(...digests.map(({ from }) => from)),
       to: Math.max(...digests.map(({ to }) => to)),
       step,
-      totalSteps: steps ?? null,
+      totalSteps: steps === undefined ? null : Math.max(steps, step),
       done: length === undefined ? null : Math.min(1, made / length),
     }
     return {

@@ -1,6 +1,6 @@
 import { fileURLToPath } from 'node:url'
 import { HttpServer, type HttpServerInit } from '../../http/http-server.ts'
-import { pageFiles } from '../../http/page-files.ts'
+import { type PageFiles, pageFiles } from '../../http/page-files.ts'
 import { RunService, type RunServiceComponents } from './run-service.ts'
 import { RunsService, type RunsServiceComponents } from './runs-service.ts'
 
@@ -27,6 +27,7 @@ export class Dashboard {
   readonly #init: DashboardInit
   #service: RunService | RunsService | undefined
   #server: HttpServer | undefined
+  #files: PageFiles | undefined
 
   constructor(components: DashboardComponents, init: DashboardInit) {
     this.#components = components
@@ -37,18 +38,29 @@ export class Dashboard {
   async start(): Promise<{ url: string; port: number }> {
     const { page = PAGE, port = DASHBOARD_PORT } = this.#init
     const files = await pageFiles(page, SHARED_MODULES)
+    this.#files = files
     const components = this.#components
     this.#service =
       'runs' in components
         ? new RunsService({ ...components, files }, this.#init)
         : new RunService({ ...components, files }, this.#init)
-    this.#server = new HttpServer(this.#service.routes, { ...this.#init, port })
+    this.#server = new HttpServer(
+      { fetch: (...request) => this.#service!.routes.fetch(...request) },
+      { ...this.#init, port },
+    )
     try {
       return await this.#server.start()
     } catch (error) {
       await this.stop()
       throw error
     }
+  }
+
+  /** Serves another source at the same address, once it has started. Open pages connect again by themselves. */
+  async show(source: RunServiceComponents['source']): Promise<void> {
+    const before = this.#service
+    this.#service = new RunService({ ...this.#components, source, files: this.#files! }, this.#init)
+    await before?.stop()
   }
 
   /** Ends all streams and releases the port. Idempotent. */

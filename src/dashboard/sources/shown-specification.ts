@@ -20,6 +20,7 @@ const schema = z.looseObject({
   averaging: z
     .looseObject({
       algorithm: text,
+      secure: z.boolean().optional().catch(undefined),
       every: z
         .union([z.number().positive(), z.literal('auto')])
         .optional()

@@ -1,4 +1,4 @@
-import type { SourceInfo } from '../api/run.ts'
+import type { SourceInfo, TextTable } from '../api/run.ts'
 import type { Swarm } from '../timeline/swarm-record.ts'
 import type { Timeline } from '../timeline/timeline.ts'
 import type { ShownSpecification } from './shown-specification.ts'
@@ -18,6 +18,8 @@ export interface Source {
   readonly specification: ShownSpecification | undefined
   /** See `RunInfo`. */
   readonly chat?: string
+  /** See `RunInfo`. Whoever knows the run's directory sets it. */
+  rounds?: TextTable | undefined
   /** See `JoinLink`. */
   readonly joinUrl?: string
   /** What it is called if the run has no name. */

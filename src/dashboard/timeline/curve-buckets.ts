@@ -5,6 +5,7 @@ import {
   type Recorded,
   type StatusEvent,
 } from '../../core/telemetry.ts'
+import { servesOthers } from '../../peer/records/run-length.ts'
 import type { CurveName, Curves, Series } from '../api/curves.ts'
 import { addLoss, addTo, type Bucket, emptyBucket, joinBuckets, MAX_COUNTED, MAX_CURVES, meanOf } from './bucket.ts'
 import { consensusEstimate } from './consensus-estimate.ts'
@@ -45,6 +46,8 @@ export class CurveBuckets {
   #hasForgotten = false
   readonly #tokens = new Map<string, TokenCount>()
   readonly #reporters = new ExchangeReporters()
+  /** Recording hosts of later stages, whose updates are not steps of the run. */
+  readonly #serving = new Set<string>()
   #tokensSoFar = 0
   #latest = 0
 
@@ -59,7 +62,7 @@ export class CurveBuckets {
         const { merged = 1 } = observation
         bucket.stepMs += merged * observation.stepMs
         bucket.wallMs += merged * observation.wallMs
-        bucket.step = Math.max(bucket.step, observation.step)
+        if (!this.#serving.has(by)) bucket.step = Math.max(bucket.step, observation.step)
         addLoss(bucket, index, observation.loss)
         this.#addTokens(by, observation.tokens, time, merged * observation.wallMs)
         return
@@ -71,6 +74,10 @@ export class CurveBuckets {
         this.#addStatus(bucket, by, observation.status, time)
         return
       }
+      case 'trainer':
+        if (servesOthers(observation)) this.#serving.add(by)
+        else this.#serving.delete(by)
+        return
       case 'status':
         if (this.#isUnheard(observation.peer)) this.#addStatus(bucket, observation.peer, observation, time)
         return
@@ -167,9 +174,14 @@ export class CurveBuckets {
     return index
   }
 
-  #addStatus(bucket: Bucket, peer: string, status: Pick<StatusEvent, 'loss' | 'tokens' | 'step'>, time: number): void {
+  #addStatus(
+    bucket: Bucket,
+    peer: string,
+    status: Pick<StatusEvent, 'loss' | 'tokens' | 'step' | 'shards'>,
+    time: number,
+  ): void {
     const index = this.#markPresent(bucket, peer)
-    bucket.step = Math.max(bucket.step, status.step)
+    if (!servesOthers({ shards: status.shards ?? [] })) bucket.step = Math.max(bucket.step, status.step)
     if (status.loss !== null) addLoss(bucket, index, status.loss)
     this.#addTokens(peer, status.tokens, time, time - (this.#tokens.get(peer)?.time ?? time))
   }

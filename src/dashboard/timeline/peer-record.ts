@@ -9,6 +9,7 @@ import {
   type MembershipEvent,
   type MemoryEvent,
   type Recorded,
+  type ShardCopyEvent,
   type StatusEvent,
   type TrainerEvent,
 } from '../../core/telemetry.ts'
@@ -83,6 +84,8 @@ export interface PeerRecord {
   readonly partnerSeenAt: number
   /** Shards it exchanged, in order of their names. */
   readonly shards: readonly string[]
+  /** Its latest word on each shard. */
+  readonly shardCopies?: readonly Pick<Recorded<ShardCopyEvent>, 'shard' | 'holder' | 'time'>[]
   /** Exponential mean over the steps of `lossWindow`. */
   readonly recentLoss: number | undefined
   /** Of its latest successful exchanges as initiator, in local steps; as receiver, if it publishes to all peers. */
@@ -152,6 +155,11 @@ export function addObservation(record: PeerRecord, observation: Observation): Pe
       return observation.kind === 'rollback' ? { ...updated, recentLoss: undefined } : updated
     case 'trainer':
       return { ...updated, trainer: observation }
+    case 'shard-copy': {
+      const { shard, holder, time } = observation
+      const others = record.shardCopies?.filter(each => each.shard !== shard) ?? []
+      return { ...updated, shardCopies: [...others, { shard, holder, time }].slice(-MAX_SHARDS) }
+    }
     case 'memory':
       return { ...updated, memory: observation }
     case 'exchange':

@@ -8,9 +8,9 @@ import type { Swarm } from '../timeline/swarm-record.ts'
 import type { Follower } from '../timeline/timeline.ts'
 import { raiseAlerts } from './alerts.ts'
 import { healthOf } from './health.ts'
-import { peerState } from './peer-state.ts'
+import { leaderOf, peerState } from './peer-state.ts'
 import { presenceAt } from './presence.ts'
-import type { SwarmViewContext } from './swarm-state.ts'
+import { type SwarmViewContext, withPlannedSteps } from './swarm-state.ts'
 import { swarmTotals } from './totals.ts'
 
 /** More than all that can be kept. */
@@ -59,14 +59,17 @@ export class Changes implements Follower {
   }
 
   /** What changed since the last call; the first call has every peer. */
-  take(swarm: Swarm, at: number, context: SwarmViewContext): Delta {
+  take(swarm: Swarm, at: number, given: SwarmViewContext): Delta {
+    const context = withPlannedSteps(swarm, given)
     const peers: PeerState[] = []
+    const leader = leaderOf(swarm)
     for (const record of swarm.peers.values()) {
       const before = this.#states.get(record.id)
-      if (before && !this.#peers.has(record.id)) {
+      // A later stage's step changes with another peer's.
+      if (before && before.updates === undefined && !this.#peers.has(record.id)) {
         if (presenceAt(swarm, record, at, context.timeoutMs).presence === before.presence) continue
       }
-      const state = peerState(swarm, record, at, context)
+      const state = peerState(swarm, record, at, context, leader)
       this.#states.set(record.id, state)
       peers.push(state)
     }

@@ -20,7 +20,10 @@ export function healthOf(states: readonly PeerState[], alerts: readonly Alert[],
   if (states.length === 0) return verdict('waiting', 'Waiting for the first peer')
   const live = states.filter(({ presence }) => presence === 'live')
   const left = states.filter(({ presence }) => presence === 'left')
-  const loss = lostContribution(states)
+  const loss =
+    states.find(({ sites }) => sites?.shardNotes)?.sites?.shardNotes ??
+    unhostedShards(states, run) ??
+    lostContribution(states)
   if (live.length === 0 && left.length > 0) {
     const end = ended(states, left, alerts, run)
     const fault =
@@ -71,6 +74,25 @@ function undelivered(states: readonly PeerState[]): string | undefined {
   const limit = worst.limitText ? `, limited by ${worst.limitText}` : ''
   const more = others.length > 0 ? `; ${others.length} more below half` : ''
   return `Only ${Math.round(100 * worst.delivered)}% of ${worst.name}'s change delivered${limit}${more}`
+}
+
+/** Stages, slices or experts whose hosts are all lost, or have left a run that goes on without having finished it. */
+function unhostedShards(states: readonly PeerState[], { totalSteps }: RunTotal): string | undefined {
+  const goesOn = states.some(({ presence, state }) => presence === 'live' && state === 'training')
+  const away = states.filter(
+    ({ presence, step }) => presence === 'lost' || (presence === 'left' && goesOn && step < (totalSteps ?? Infinity)),
+  )
+  const hosted = new Set(states.flatMap(peer => (away.includes(peer) ? [] : peer.shards)))
+  const [first, ...others] = new Map(
+    away.flatMap(({ name, shards }) =>
+      shards
+        .filter(shard => /^(stage|slice|expert)-\d+$/.test(shard) && !hosted.has(shard))
+        .map(shard => [shard, name]),
+    ),
+  )
+  return (
+    first && `No host for ${first[0]} (last at ${first[1]})${others.length > 0 ? ` and ${others.length} more` : ''}`
+  )
 }
 
 function lostContribution(states: readonly PeerState[]): string | undefined {

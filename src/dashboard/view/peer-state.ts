@@ -1,9 +1,12 @@
 import { noExchanges } from '../../core/exchange-counts.ts'
 import { isLinkLimited, linkRemedy } from '../../core/link-limit.ts'
 import { median } from '../../core/median.ts'
+import { partOf } from '../../core/part-layout.ts'
 import { awaitedText } from '../../core/wait.ts'
 import { costOf } from '../../peer/records/cost-totals.ts'
 import { limitText } from '../../peer/records/delivery-text.ts'
+import { shardNotes } from '../../peer/records/result-text.ts'
+import { servesOthers } from '../../peer/records/run-length.ts'
 import { noStaleness, type StalenessCounts } from '../../peer/records/staleness-counts.ts'
 import { recentTokensPerSecond, trainingShare, waitingShares } from '../../peer/records/summary.ts'
 import type { PeerDetail } from '../api/peer-detail.ts'
@@ -25,10 +28,17 @@ export interface ViewContext {
   /** Where the run's length is in tokens of all peers. */
   totalTokens?: number | undefined
   algorithm?: string | undefined
+  isSecure?: boolean | undefined
 }
 
 /** A peer at a moment. Its own records have more than its heartbeats; the newer one counts where both have a value. Pure. */
-export function peerState(swarm: Swarm, record: PeerRecord, at: number, context: ViewContext): PeerState {
+export function peerState(
+  swarm: Swarm,
+  record: PeerRecord,
+  at: number,
+  context: ViewContext,
+  leader: PeerRecord | null,
+): PeerState {
   const { id, summary, heartbeat, trainer, reported, answered, witnessed } = record
   const { presence, since } = presenceAt(swarm, record, at, context.timeoutMs)
   const status = heartbeat?.status
@@ -43,8 +53,9 @@ export function peerState(swarm: Swarm, record: PeerRecord, at: number, context:
     detail: summary?.detail === undefined ? null : shortened(summary.detail),
     fraction: summary?.fraction ?? null,
     backend: trainer?.backend ?? (status?.backend || null),
-    shards: [summary?.shards, status?.shards].find(shards => shards && shards.length > 0) ?? record.shards,
-    step: Math.max(summary?.step ?? 0, status?.step ?? 0),
+    shards: shardsOf(record),
+    ...(record.shardCopies && { shardCopies: record.shardCopies }),
+    ...stepState(record, since, leader, context),
     tokens: Math.max(summary?.tokens ?? 0, status?.tokens ?? 0),
     tokensPerSecond: presence === 'live' ? finite(pace(record)) : null,
     loss: finite(record.recentLoss ?? status?.loss),
@@ -69,14 +80,41 @@ export function peerState(swarm: Swarm, record: PeerRecord, at: number, context:
   }
 }
 
+const shardsOf = ({ summary, heartbeat, shards }: PeerRecord): readonly string[] =>
+  [summary?.shards, heartbeat?.status.shards].find(each => each && each.length > 0) ?? shards
+
+const stepOf = ({ summary, heartbeat }: PeerRecord): number => Math.max(summary?.step ?? 0, heartbeat?.status.step ?? 0)
+
+/** The furthest host of a first stage or slice, if there is any. */
+export function leaderOf(swarm: Swarm): PeerRecord | null {
+  const first = Array.from(swarm.peers.values()).filter(record => partOf(shardsOf(record)[0] ?? '') === 0)
+  return first.sort((a, b) => stepOf(b) - stepOf(a) || lastSeenAt(b) - lastSeenAt(a))[0] ?? null
+}
+
+function stepState(
+  record: PeerRecord,
+  missingSince: number | null,
+  leader: PeerRecord | null,
+  { totalSteps = Infinity, timeoutMs }: ViewContext,
+): Pick<PeerState, 'step' | 'updates'> {
+  const own = stepOf(record)
+  if (!servesOthers({ shards: shardsOf(record) })) return { step: own }
+  if (!leader) return { step: Math.min(own, totalSteps), updates: own }
+  const wentEarly = !record.summary?.result && (missingSince ?? Infinity) < lastSeenAt(leader) - timeoutMs
+  return { step: wentEarly ? Math.min(own, stepOf(leader)) : stepOf(leader), updates: own }
+}
+
 function waitingState(
   { summary }: PeerRecord,
-  { algorithm }: ViewContext,
+  { algorithm, isSecure }: ViewContext,
 ): Pick<PeerState, 'waitingShares' | 'linkRemedy'> {
   const shares = summary && waitingShares(summary)
   if (!shares || shares.sites + shares.network === 0) return {}
   const { networkMs = 0, wallMs } = summary.pace
-  return { waitingShares: shares, ...(isLinkLimited(networkMs, wallMs) && { linkRemedy: linkRemedy(algorithm) }) }
+  return {
+    waitingShares: shares,
+    ...(isLinkLimited(networkMs, wallMs) && { linkRemedy: linkRemedy(algorithm, isSecure) }),
+  }
 }
 
 function deliveryState({ summary, told }: PeerRecord, context: ViewContext): Pick<PeerState, 'delivery'> {
@@ -101,7 +139,8 @@ function waitState({ summary, heartbeat }: PeerRecord): Pick<PeerState, 'wait'> 
 
 function sitesState({ summary }: PeerRecord): Pick<PeerState, 'sites'> {
   const { progress, result } = summary ?? {}
-  if (!progress && !result?.remedy) return {}
+  const notes = shardNotes(result?.shards).join(' ')
+  if (!progress && !result?.remedy && !notes) return {}
   const slowest = result ? undefined : progress?.slowest
   return {
     sites: {
@@ -110,6 +149,7 @@ function sitesState({ summary }: PeerRecord): Pick<PeerState, 'sites'> {
       missing: (result?.missing ?? progress?.without ?? []).map(({ name }) => shortened(name)),
       isSplit: Boolean(result?.remedy && result.notSharedWith.length > 0),
       ...(result?.remedy && { remedy: shortened(result.remedy) }),
+      ...(notes && { shardNotes: shortened(notes) }),
       done: progress?.done ?? null,
     },
   }
@@ -154,7 +194,7 @@ export function peerDetail(swarm: Swarm, id: string, at: number, context: ViewCo
   const edges = Array.from(swarm.edges.values()).filter(({ a, b }) => a === id || b === id)
   return {
     time: at,
-    peer: peerState(swarm, record, at, context),
+    peer: peerState(swarm, record, at, context, leaderOf(swarm)),
     edges: edges.map(edgeState),
     lossCurve: {
       means: summary?.lossCurve.means.map(finite) ?? [],

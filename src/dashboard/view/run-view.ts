@@ -1,7 +1,7 @@
 import type { Clock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
 import type { RunReport } from '../../core/run-report.ts'
-import { reportTable } from '../../peer/records/report-table.ts'
+import { NOT_COMPARED, reportTable } from '../../peer/records/report-table.ts'
 import type { RunInfo } from '../api/run.ts'
 import type { SwarmState } from '../api/state.ts'
 import type { Source } from '../sources/source.ts'
@@ -59,6 +59,7 @@ export class RunView {
       lostAfterMs: timeoutMs,
       thresholds,
       ...resultOf(this.latest().swarm),
+      ...(source.rounds && { rounds: source.rounds }),
     }
   }
 
@@ -110,5 +111,9 @@ function resultOf({ peers }: Swarm): Pick<RunInfo, 'result'> {
   const measured = ({ sites }: RunReport): number => sites.filter(({ after }) => after).length
   const reports = [...peers.values()].flatMap(({ summary }) => summary?.report ?? [])
   const [fullest] = reports.sort((a, b) => measured(b) - measured(a))
-  return fullest && measured(fullest) > 0 ? { result: reportTable(fullest) } : {}
+  if (!fullest || measured(fullest) === 0) return {}
+  const result = reportTable(fullest)
+  if (fullest.sites.length > 1)
+    result.notes.push(`${NOT_COMPARED} \`murmur report\` shows a site's comparison, or how to make one.`)
+  return { result }
 }

@@ -5,7 +5,7 @@ import { edgeState } from '../timeline/edge-record.ts'
 import type { Swarm } from '../timeline/swarm-record.ts'
 import { raiseAlerts, thresholdsFor } from './alerts.ts'
 import { healthOf } from './health.ts'
-import { peerState, type ViewContext } from './peer-state.ts'
+import { leaderOf, peerState, type ViewContext } from './peer-state.ts'
 import { presenceAt } from './presence.ts'
 import { swarmTotals } from './totals.ts'
 
@@ -28,15 +28,20 @@ export function viewContext(run: {
     totalSteps: specification?.steps,
     totalTokens: specification?.tokens,
     algorithm: specification?.averaging?.algorithm,
+    isSecure: specification?.averaging?.secure,
     thresholds: thresholdsFor(specification),
   }
 }
 
+/** A run of epochs grows with its largest site. */
+export function withPlannedSteps(swarm: Swarm, context: SwarmViewContext): SwarmViewContext {
+  const planned = Array.from(swarm.peers.values(), ({ summary }) => summary?.progress?.steps ?? 0)
+  return { ...context, totalSteps: context.totalSteps && Math.max(context.totalSteps, ...planned) }
+}
+
 /** The swarm at a moment, in an order that depends on its peers alone. Pure. */
 export function swarmState(swarm: Swarm, at: number, given: SwarmViewContext): SwarmState {
-  // A run of epochs grows with its largest site.
-  const planned = Array.from(swarm.peers.values(), ({ summary }) => summary?.progress?.steps ?? 0)
-  const context = { ...given, totalSteps: given.totalSteps && Math.max(given.totalSteps, ...planned) }
+  const context = withPlannedSteps(swarm, given)
   const peers = peerStates(swarm, at, context)
   const edges = Array.from(swarm.edges.values(), edgeState)
   const alerts = raiseAlerts(swarm, peers, context)
@@ -51,9 +56,10 @@ export function swarmState(swarm: Swarm, at: number, given: SwarmViewContext): S
 }
 
 function peerStates(swarm: Swarm, at: number, context: ViewContext): PeerState[] {
+  const leader = leaderOf(swarm)
   return Array.from(swarm.peers.values())
     .sort((one, other) => one.firstTime - other.firstTime || compare(one.id, other.id))
-    .map(record => peerState(swarm, record, at, context))
+    .map(record => peerState(swarm, record, at, context, leader))
 }
 
 /** The alerts that stand at a moment: as in its whole state, for a part of the cost. Pure. */

@@ -21,6 +21,8 @@ export interface PipelineScenario {
   /** Speed of each peer that hosts each stage: at 2, it takes half of the stage's times. */
   hosts: readonly (readonly number[])[]
   links: LinksInit
+  /** As with a base: steps do not overlap, and activations travel as float16. @default false */
+  fineTunes?: boolean
   microBatches: number
   /** Of one micro-batch. */
   tokens: number
@@ -40,14 +42,15 @@ export interface PipelineOutcome {
 
 /** Finds out how fast a pipeline is: the same queues, calls and codecs as in a real one, on modelled links in virtual time. */
 export async function simulatePipeline(scenario: PipelineScenario): Promise<PipelineOutcome> {
-  const { stages, hosts, steps, microBatches, tokens } = scenario
+  const { stages, hosts, steps, microBatches, tokens, fineTunes } = scenario
   const time = new VirtualTime()
   const arena = createArena() // most of the time goes into encoding activations
   const ids = hosts.map((speeds, stage) => speeds.map((_, i) => `stage-${stage}-${i}`))
   const links = createLinks(scenario.links, ids.flat(), random('plan').fork('links'))
   const slots = Math.min(inFlight(stages.length), microBatches)
-  const overlap = Math.min(slots, microBatches - 1)
+  const overlap = fineTunes ? 0 : Math.min(slots, microBatches - 1)
   const network = simulatedNetwork({ time, random: random('plan'), links }, { neighbours: 0 })
+  const format = fineTunes ? ('float16' as const) : undefined
   let busy = 0
   const open = async (id: string, index: number, speed: number) => {
     const times = stages[index]!
@@ -67,7 +70,15 @@ export async function simulatePipeline(scenario: PipelineScenario): Promise<Pipe
     const transport = network.transport(id)
     await transport.start()
     const reputation = new Reputation(time)
-    const components = { transport, clock: time, telemetry: silentTelemetry, reputation, stage: graph, run: 'plan' }
+    const components = {
+      transport,
+      clock: time,
+      telemetry: silentTelemetry,
+      reputation,
+      stage: graph,
+      run: 'plan',
+      format,
+    }
     const next = new NextStage({ ...components, hosts: stage => ids[stage]! })
     graph.connect(next)
     await new StageServer({ ...components, next, parameters: { allocate: arena.floats.bind(arena) } }).start()

@@ -4,6 +4,7 @@ import { replaceFile } from '../../core/replace-file.ts'
 import { makeDirectory, storageError, syncDirectory } from '../../core/storage.ts'
 import type { CellRecord } from '../cell-record.ts'
 import { svgFile } from '../figure/drawing.ts'
+import { LOSS, measuredScore } from '../score.ts'
 import { type Analysis, analyse, type GroupResult } from './analysis.ts'
 import { answer } from './answer.ts'
 import { recordsCsv, summaryCsv } from './csv.ts'
@@ -100,9 +101,29 @@ function cellsJson({ records }: Analysis): string {
 /** The answer and the results in a few columns, for a terminal. */
 export function renderSummary(
   init: ReportInit,
-): { answer: string; waits: string[] } & ReturnType<typeof summaryRows> & ReturnType<typeof tuningNotes> {
+): { answer: string; waits: string[]; figures: string[] } & ReturnType<typeof summaryRows> &
+  ReturnType<typeof tuningNotes> {
   const analysis = analyse(init.specification, init.records)
-  return { answer: answer(analysis), waits: waitNotes(analysis), ...summaryRows(analysis), ...tuningNotes(analysis) }
+  return {
+    answer: answer(analysis),
+    waits: waitNotes(analysis),
+    figures: mainFigures(analysis),
+    ...summaryRows(analysis),
+    ...tuningNotes(analysis),
+  }
+}
+
+/** Paths of the curves of what the experiment measures, one for each condition. */
+function mainFigures({ groups, specification }: Analysis): string[] {
+  const { name, currency } = measuredScore(specification)
+  const { measure = specification.target === undefined ? '' : 'time to target' } = specification
+  const cost = /^(time|bytes) to target$/.exec(measure)?.[1] ?? currency
+  const wanted = measure.includes('consensus')
+    ? 'consensus-distance'
+    : `${name === LOSS.name ? name : `metric-${name}`}-${cost}`
+  return [...filePrefixes(groups)].flatMap(
+    ([group, prefix]) => placed(prefix, groupFigures(group, specification)).find(({ id }) => id === wanted)?.path ?? [],
+  )
 }
 
 /** "churn 10%, data dirichlet(0.1)" as part of a file's name. */

@@ -53,6 +53,8 @@ export interface VirtualPeerInit {
   disguise?: Disguise | undefined
   /** Keeps checkpoints, from which the next life resumes. */
   keepsCheckpoints: boolean
+  /** @default it keeps no best model */
+  kept?: CheckpointStore['kept']
   onEvent(event: TelemetryEvent): void
   /** Called when the peer ends by itself: its steps are done, or it failed. */
   onEnd(error: unknown): void
@@ -135,7 +137,10 @@ export class VirtualPeer {
       {
         transport: disguise?.transport(transport) ?? transport,
         trainer: disguise?.trainer(trainer) ?? trainer,
-        checkpoints: { write: state => this.#keep({ ...state, tensors: trainer.layout.tensors }) },
+        checkpoints: {
+          write: state => this.#keep({ ...state, tensors: trainer.layout.tensors }),
+          kept: this.#init.kept,
+        },
         clock,
         random: random.fork(id).fork(life),
         telemetry: {

@@ -1,6 +1,6 @@
+import type { PersonalData } from '../../compute/data/personal/personal-data.ts'
 import type { Tokenizer } from '../../compute/data/tokenizer.ts'
 import type { LargerModels } from '../../compute/generate/larger-models.ts'
-import type { PersonalData } from '../redaction/personal-data.ts'
 import { Placeholders } from '../redaction/placeholders.ts'
 import { RedactedModels } from '../redaction/redacted-models.ts'
 import { TokenRedaction } from '../redaction/token-redaction.ts'

@@ -10,7 +10,7 @@ export interface AnswerWriterInit {
   question: Question
   tokenizer: Tokenizer
   /** Of all parts of an answer: its id, when it began in seconds since the Unix epoch, and the model's name. */
-  head: { id: string; created: number; model: string }
+  head: { id: string; created: number; model: string; system_fingerprint?: string }
 }
 
 /** Writes the answers to a question as OpenAI's clients read them: in one piece, or part by part. */

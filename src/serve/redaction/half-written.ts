@@ -1,4 +1,4 @@
-import type { Finding } from './personal-data.ts'
+import type { Finding } from '../../compute/data/personal/finding.ts'
 
 /** Characters. Longer beginnings of addresses and numbers are found as such. */
 const LONGEST = 100

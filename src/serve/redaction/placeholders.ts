@@ -1,6 +1,6 @@
+import type { Finding } from '../../compute/data/personal/finding.ts'
 import type { TokenDecoder, Tokenizer } from '../../compute/data/tokenizer.ts'
 import { longestBeginning } from '../answer/longest-beginning.ts'
-import type { Finding } from './personal-data.ts'
 
 /** What stands for personal data in a conversation, always the same for the same text: `[mail-1]`. */
 export class Placeholders {

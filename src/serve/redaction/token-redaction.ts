@@ -1,6 +1,7 @@
+import type { PersonalData } from '../../compute/data/personal/personal-data.ts'
+import { tokenOffsets } from '../../compute/data/token-offsets.ts'
 import type { Tokenizer } from '../../compute/data/tokenizer.ts'
 import { halfWritten } from './half-written.ts'
-import type { PersonalData } from './personal-data.ts'
 import type { Placeholders } from './placeholders.ts'
 
 /** A sequence without personal data. */
@@ -38,12 +39,12 @@ export class TokenRedaction {
 
   /** Whether a sequence ends in the middle of personal data. */
   isHalfWritten(tokens: readonly number[]): boolean {
-    const { text } = this.#textOf(tokens)
+    const { text } = tokenOffsets(this.#tokenizer, tokens)
     return halfWritten(text, this.#data.in(text)) !== undefined
   }
 
   apply(tokens: readonly number[]): RedactedTokens {
-    const { starts, text } = this.#textOf(tokens)
+    const { starts, text } = tokenOffsets(this.#tokenizer, tokens)
     const redacted: number[] = []
     const places: RedactedTokens['places'] = []
     const keep = (to: number) => {
@@ -56,19 +57,6 @@ export class TokenRedaction {
     }
     keep(tokens.length)
     return { tokens: redacted, places }
-  }
-
-  /** The text, and where each token begins in it; a character of several tokens begins with the first of them. */
-  #textOf(tokens: readonly number[]): { text: string; starts: number[] } {
-    const decoder = this.#tokenizer.decoder()
-    let text = ''
-    const starts = tokens.map(token => {
-      const start = text.length
-      text += decoder.push(token)
-      return start
-    })
-    text += decoder.end()
-    return { text, starts: [...starts, text.length] }
   }
 
   /** Half-written data at the end is left out: who writes on begins it anew. */

@@ -39,7 +39,10 @@ function meanOf(values: Values): number | undefined {
 
 /** Where the buckets lie. @param from what time is counted from: 0 is the epoch */
 export function positionsOf(curves: Curves, over: ChartAxis, from = 0): readonly number[] {
-  return over === 'time' ? curves.times.map(time => time - from) : curves[over]
+  if (over !== 'time') return curves[over]
+  // The wait for other peers may be longer than the training: all of it becomes one point.
+  const firstStep = curves.times[curves.steps.findIndex(step => step > 0)] ?? -Infinity
+  return curves.times.map(time => Math.max(time, firstStep - curves.bucketMs) - from)
 }
 
 /** The last point at or before a position; the last of all without one. */

@@ -1,5 +1,18 @@
 import type { PeerStatus } from './picture.ts'
 
+/** All that a node's looks depend on. */
+export interface Look {
+  /** 0 to LEVELS - 1, UNKNOWN, or STATE. */
+  readonly level: number
+  /** `marks.ringOf` */
+  readonly ring: string
+  /** `marks.orbitOf` */
+  readonly orbit: string
+  /** One letter, or none. */
+  readonly mark: string
+  readonly status: PeerStatus
+}
+
 /** What stands in a node that is not simply well: colour alone does not tell. */
 export const statusMarks: Readonly<Partial<Record<PeerStatus, string>>> = {
   warning: '!',

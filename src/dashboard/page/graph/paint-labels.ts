@@ -44,9 +44,14 @@ function label(painting: SwarmPainting, node: Node, taken: Rectangle[]): void {
   const rim = node.radius * nodeScale(viewport.scale) * 1.36 + 4
   if (x < 0 || centre + rim < 0 || x > size.width || centre + rim > size.height) return
   const letter = palette.rem * SIZE
+  const lines = [
+    { text: node.hosts, colour: palette.ink },
+    { text: node.lack, colour: palette.failed },
+    { text: node.caption, colour: palette.muted },
+  ].filter(({ text }) => text !== '')
   // Letters are a little wider than half their height: measuring each text would cost more than it places better.
-  const halfWidth = Math.max(node.name.length, node.caption.length) * letter * 0.28 + 3
-  const height = letter * (node.caption ? 2.35 : 1.2)
+  const halfWidth = Math.max(node.name.length, ...lines.map(({ text }) => text.length)) * letter * 0.28 + 3
+  const height = letter * (1.2 + 1.15 * lines.length)
   const boxAt = (top: number): Rectangle => ({
     left: x - halfWidth,
     top: top - 1,
@@ -62,11 +67,12 @@ function label(painting: SwarmPainting, node: Node, taken: Rectangle[]): void {
   context.font = `600 ${letter}px system-ui, sans-serif`
   context.strokeText(node.name, x, y)
   context.fillText(node.name, x, y)
-  if (node.caption === '') return
-  context.fillStyle = palette.muted
   context.font = `${letter * 0.95}px system-ui, sans-serif`
-  context.strokeText(node.caption, x, y + letter * 1.15)
-  context.fillText(node.caption, x, y + letter * 1.15)
+  for (const [i, { text, colour }] of lines.entries()) {
+    context.fillStyle = colour
+    context.strokeText(text, x, y + letter * 1.15 * (i + 1))
+    context.fillText(text, x, y + letter * 1.15 * (i + 1))
+  }
 }
 
 function overlap(a: Rectangle, b: Rectangle): boolean {

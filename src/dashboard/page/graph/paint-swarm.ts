@@ -28,6 +28,8 @@ export interface SwarmPainting {
 
 export const GHOST_MS = 900
 const DASHES = [6, 5]
+/** Half the length of an arrowhead, in pixels. */
+const ARROW = 6
 const FAINT = 0.16
 /** So few lines are drawn wider. */
 const FEW_TIES = 300
@@ -39,6 +41,7 @@ export function paintSwarm(painting: SwarmPainting, scene: Scene, emphasis: Emph
   const { context, size } = painting
   context.clearRect(0, 0, size.width, size.height)
   paintTies(painting, scene, emphasis)
+  paintArrows(painting, scene)
   paintGhosts(painting, scene)
   paintNodes(painting, scene, emphasis)
 }
@@ -61,6 +64,25 @@ function paintTies(painting: SwarmPainting, scene: Scene, emphasis: Emphasis): v
   strokeTies(painting, scene, tie =>
     emphasis.tie ? tie.key === emphasis.tie : tie.source.id === picked || tie.target.id === picked,
   )
+}
+
+/** Not in the middle, where the connections between two stages cross. */
+function paintArrows({ context, viewport, palette }: SwarmPainting, scene: Scene): void {
+  context.fillStyle = palette.muted
+  for (const [from, to] of scene.arrows) {
+    context.save()
+    context.translate(
+      (0.4 * from.x + 0.6 * to.x) * viewport.scale + viewport.x,
+      (0.4 * from.y + 0.6 * to.y) * viewport.scale + viewport.y,
+    )
+    context.rotate(Math.atan2(to.y - from.y, to.x - from.x))
+    context.beginPath()
+    context.moveTo(ARROW, 0)
+    context.lineTo(-ARROW, 0.8 * ARROW)
+    context.lineTo(-ARROW, -0.8 * ARROW)
+    context.fill()
+    context.restore()
+  }
 }
 
 /** Many lines are drawn fainter, so that the peers stay in front of them. */

@@ -13,6 +13,8 @@ export interface Picture {
   readonly range: Range | undefined
   /** Names of all shards of the run, in order: what a full ring stands for. */
   readonly shards: readonly string[]
+  /** The stages, slices or experts of a split model, in order. */
+  readonly parts?: readonly { readonly name: string; readonly lack: string }[]
 }
 
 interface PicturedPeer {
@@ -25,6 +27,9 @@ interface PicturedPeer {
   readonly value: number | null
   /** Written under the name where there is room. */
   readonly caption: string
+  /** Its stage, slice or experts, and what they lack. Written with the caption. */
+  readonly hosts?: string
+  readonly lack?: string
   readonly shards: readonly string[]
   /** Such as `cpu`; empty where unknown. */
   readonly backend: string

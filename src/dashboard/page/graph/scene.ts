@@ -1,14 +1,15 @@
 import { type Body, Layout, type Tie } from './force-layout.ts'
-import { apart, backendMark, orbitOf, partOf, ringOf, statusMarks } from './marks.ts'
+import { apart, backendMark, type Look, orbitOf, partOf, ringOf, statusMarks } from './marks.ts'
 import type { Picture, PicturedConnection } from './picture.ts'
 import { type Domain, domainOf, levelOf, radiusOf, STATE } from './scales.ts'
-import type { Look } from './sprites.ts'
 
 /** A node as it is painted: where its body is, and its looks. */
 export interface Node {
   readonly body: Body
   readonly name: string
   readonly caption: string
+  readonly hosts: string
+  readonly lack: string
   /** Pixels at scale 1. */
   readonly radius: number
   readonly look: Look
@@ -29,6 +30,8 @@ export class Scene {
   readonly layout = new Layout()
   nodes: Node[] = []
   ghosts: Ghost[] = []
+  /** Connections from a stage to the next. */
+  arrows: (readonly [from: Body, to: Body])[] = []
   /** Of the values that the colours show; undefined where no peer has one. */
   domain: Domain | undefined
   readonly #byId = new Map<string, Node>()
@@ -71,6 +74,8 @@ export class Scene {
         body: this.layout.body(peer.id)!,
         name: peer.name,
         caption: peer.caption,
+        hosts: peer.hosts ?? '',
+        lack: peer.lack ?? '',
         radius: radiusOf(peer.throughput, fastest),
         look: this.#look({
           level: picture.range ? levelOf(peer.value, this.domain) : STATE,
@@ -86,6 +91,12 @@ export class Scene {
     })
     for (const node of before.values()) this.ghosts.push({ node, goneAt: now })
     if (this.ghosts.length > MAX_GHOSTS) this.ghosts.splice(0, this.ghosts.length - MAX_GHOSTS)
+    const parts = new Map(picture.peers.map(({ id, shards }) => [id, partOf(shards)]))
+    const feeds = (from: Body, to: Body): boolean =>
+      parts.get(from.id)?.kind === 'stage' && parts.get(from.id)!.index + 1 === parts.get(to.id)?.index
+    this.arrows = this.layout.ties.flatMap(({ source: a, target: b }) =>
+      feeds(a, b) ? [[a, b] as const] : feeds(b, a) ? [[b, a] as const] : [],
+    )
     this.#relayed = new Set(picture.connections.filter(({ path }) => path === 'relayed').map(({ key }) => key))
     this.#busy = new Set(picture.connections.filter(isBusy).map(({ key }) => key))
   }

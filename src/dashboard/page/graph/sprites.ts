@@ -1,19 +1,7 @@
+import type { Look } from './marks.ts'
 import type { Palette } from './palette.ts'
 import type { PeerStatus } from './picture.ts'
 import { LEVELS, STATE, UNKNOWN } from './scales.ts'
-
-/** All that a node's looks depend on. */
-export interface Look {
-  /** 0 to LEVELS - 1, UNKNOWN, or STATE. */
-  readonly level: number
-  /** `marks.ringOf` */
-  readonly ring: string
-  /** `marks.orbitOf` */
-  readonly orbit: string
-  /** One letter, or none. */
-  readonly mark: string
-  readonly status: PeerStatus
-}
 
 interface Sprite {
   readonly image: HTMLCanvasElement

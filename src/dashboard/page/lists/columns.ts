@@ -1,5 +1,6 @@
 import { ago, bytes, loss, NONE, percent, quantity, whole } from '../../../browser/format.ts'
 import type { PeerState } from '../../api/state.ts'
+import { type HostedPart, lackOf, partsText } from '../hosted-parts.ts'
 import type { TableColumn } from './table-column.ts'
 
 /** What the words for a peer's state depend on. */
@@ -7,6 +8,7 @@ export interface Moment {
   readonly now: number
   /** The step with which a peer has finished. */
   readonly finalStep: number
+  readonly parts?: readonly HostedPart[]
 }
 
 type Column = TableColumn<PeerState, Moment>
@@ -23,6 +25,16 @@ const numeric = (
 export const columns: readonly Column[] = [
   { key: 'name', label: 'Peer', words: true, sortBy: peer => peer.name, text: peer => peer.name },
   { key: 'state', label: 'State', words: true, sortBy: peer => peer.presence + peer.state, text: stateWords },
+  {
+    key: 'hosts',
+    label: 'Hosts',
+    title: 'Its stage, slice or experts',
+    words: true,
+    optional: true,
+    sortBy: peer => partsText(peer) || null,
+    text: (peer, { parts = [] }) =>
+      [partsText(peer), lackOf(peer, parts).split(',')[0]].filter(Boolean).join(': ') || NONE,
+  },
   numeric('loss', 'Loss', peer => peer.loss, loss, { title: 'Training loss, nats per token' }),
   numeric('speed', 'Tokens/s', peer => peer.tokensPerSecond, whole, { title: 'Tokens per second' }),
   numeric('step', 'Step', peer => peer.step, whole, { room: 'medium' }),
@@ -91,10 +103,15 @@ export function stateWords(peer: PeerState, { now, finalStep }: Moment): string 
   return peer.fraction === null ? peer.state : `${peer.state} ${percent(peer.fraction)}`
 }
 
-/** Whether a search finds the peer: by name, id, backend or state. */
+/** Whether a search finds the peer: by name, id, backend, state or hosted part. */
 export function matches(peer: PeerState, search: string): boolean {
   const wanted = search.trim().toLowerCase()
-  return [peer.name, peer.id, peer.backend ?? '', peer.presence, peer.state].some(text =>
-    text.toLowerCase().includes(wanted),
-  )
+  return [
+    peer.name,
+    peer.id,
+    peer.backend ?? '',
+    peer.presence,
+    peer.state,
+    ...(partsText(peer) ? peer.shards : []),
+  ].some(text => text.toLowerCase().includes(wanted))
 }

@@ -1,0 +1,47 @@
+import { rm } from 'node:fs/promises'
+import type { Command } from 'commander'
+import { listSome } from '../../compute/data/files/invalid-data.ts'
+import { storageError } from '../../core/storage.ts'
+import { trainerFolders } from '../../peer/setup/trainer-folders.ts'
+import { addCommand, type CommandContext, type Runner } from '../command.ts'
+import { formatBytes } from '../format.ts'
+import { table } from '../table.ts'
+
+export function addCache(program: Command, run: Runner): void {
+  addCommand(program, {
+    name: 'cache',
+    summary: 'List or remove cached copies of your data',
+    description:
+      'Commands that read your text keep its tokens in a cache, from which the text can be read back. A removed copy is made again when it is needed. Your own files, models and run directories are never touched.',
+    examples: [
+      ['murmur cache', 'List all copies'],
+      ['murmur cache support.jsonl --remove', 'Remove those of one file, and those whose source is unknown'],
+    ],
+  })
+    .argument('[paths...]', 'Files, folders and globs, which need not exist any more (default: all data)')
+    .option('--remove', 'Remove the copies')
+    .action(run(cache))
+}
+
+async function cache(
+  { output }: CommandContext,
+  { remove = false }: { remove?: boolean },
+  paths: string[],
+): Promise<void> {
+  const { cachedCopies } = await import('../../compute/data/cached-copies.ts')
+  const directory = trainerFolders().cache
+  const copies = await cachedCopies(directory, paths)
+  for (const { path } of remove ? copies : [])
+    await rm(path, { force: true }).catch((error: unknown) => {
+      throw storageError('remove', path, error)
+    })
+  const rows = copies.map(({ sources, bytes, lastUsed }) => [
+    sources ? listSome(sources, 2) : 'unknown',
+    formatBytes(bytes),
+    lastUsed.slice(0, 10),
+  ])
+  const total = `${remove ? 'Removed' : 'Found'} ${copies.length} ${copies.length === 1 ? 'copy' : 'copies'} in ${directory}`
+  output.result({ directory, copies, removed: remove }, () =>
+    [...(rows.length > 0 ? table(['copy of', 'size', 'last used'], rows) : []), total].join('\n'),
+  )
+}

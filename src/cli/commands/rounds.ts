@@ -1,0 +1,75 @@
+import type { Command } from 'commander'
+import { integer } from '../arguments.ts'
+import { addCommand, type CommandContext, type Runner } from '../command.ts'
+import { fixedValidationOption } from '../path-options.ts'
+import type { UseOptions } from '../rounds/use-round.ts'
+
+const DEFAULT_DIRECTORY = 'runs/murmuration'
+
+/** `accept`, `adopt` and `use`. */
+export function addRounds(program: Command, run: Runner): void {
+  addCommand(program, {
+    name: 'accept',
+    summary: 'Agree to the settings that this site has refused',
+    description:
+      'A site refuses a round with weaker protection, or another use of its data, than it first joined with. `murmur status` shows the difference. After this command, repeat `murmur join`; a site with --stay joins by itself.',
+    examples: [['murmur accept runs/plant', 'Agree to what the site in runs/plant last refused']],
+  })
+    .argument('<directory>', "This site's run directory")
+    .action(run(accept))
+  addCommand(program, {
+    name: 'adopt',
+    summary: "Make a finished round's model the current one at all sites",
+    description:
+      "Chooses one of several trials, or undoes a bad round. The next round starts from this model and its settings. Enrolled sites are told with the run's key, and serve it if it passes their check.",
+    examples: [['murmur adopt 3 -d runs/plant', 'Go on from the model of round 3']],
+  })
+    .argument('<round>', 'Its number, which `murmur status` lists', integer(1))
+    .option('-d, --directory <path>', "Run directory with the run's key", DEFAULT_DIRECTORY)
+    .action(run(adopt))
+  addCommand(program, {
+    name: 'use',
+    summary: 'Choose the round that this site serves',
+    description:
+      '`murmur serve --follow` changes to that round within seconds. For another server, --hook gets MURMUR_MODEL, MURMUR_ROUND and MURMUR_MODEL_HASH.',
+    examples: [
+      ['murmur use 2 -d runs/plant', 'Go back to the model of round 2'],
+      [
+        'murmur use --follow --hook ./reload.sh -d runs/plant',
+        'Hand each round that passes the check to vLLM or Ollama',
+      ],
+    ],
+  })
+    .argument('[round]', 'Its number, which `murmur status` lists', integer(1))
+    .option('-d, --directory <path>', "This site's run directory", DEFAULT_DIRECTORY)
+    .option('--follow', 'Keep running, and call --hook for each model that goes into service')
+    .option('--hook <command>', 'Your command that exports the model and reloads your server')
+    .addOption(fixedValidationOption())
+    .action(run(use))
+}
+
+async function accept({ output }: CommandContext, _: object, directory: string): Promise<void> {
+  const { acceptTerms, objectionText } = await import('../../peer/next-round/terms.ts')
+  const accepted = await acceptTerms(directory)
+  output.result({ accepted }, () => `Accepted ${accepted.map(objectionText).join(', and ')}`)
+}
+
+async function adopt(
+  { output, signal }: CommandContext,
+  { directory }: { directory: string },
+  round: number,
+): Promise<void> {
+  const { adoptRound } = await import('../../peer/enrolment/organize.ts')
+  const { runPaths } = await import('../../peer/checkpoint/run-directory.ts')
+  const told = await adoptRound(runPaths(directory), round, signal)
+  output.result({ adopted: round, told: told ?? null }, () => `The next round starts from the model of round ${round}`)
+  if (told === undefined) output.line('No site is enrolled here, so the others get it with the next round.')
+  else
+    output.line(
+      `Told ${told} enrolled ${told === 1 ? 'site' : 'sites'}. Others hear it from any member, or with the next round.`,
+    )
+}
+
+async function use(context: CommandContext, options: UseOptions, round: number | undefined): Promise<void> {
+  await (await import('../rounds/use-round.ts')).useRound(context, options, round)
+}

@@ -1,0 +1,35 @@
+import { readFile } from 'node:fs/promises'
+import * as z from 'zod'
+import { parseStored } from '../../core/stored-formats.ts'
+import type { AloneSection } from '../report/report-text.ts'
+import { ARMS } from './arm-comparison.ts'
+
+const byArm = z.record(z.enum(ARMS), z.number())
+
+const schema = z.object({
+  /** The hash of the run's result. */
+  model: z.string(),
+  examples: z.int(),
+  lowerIsBetter: z.boolean(),
+  scores: byArm,
+  /** Of each arm's difference from `alone`. */
+  margins: byArm,
+  advice: z.string(),
+})
+
+const rounded = (value: number, digits = 4): number => Number(value.toPrecision(digits))
+
+/** What `murmur_mesh.compare` has measured of this model, if anything. @throws MurmurError `FORMAT_TOO_NEW` */
+export async function readLoopComparison(path: string, model: string): Promise<AloneSection | undefined> {
+  const found = schema.safeParse(parseStored('comparison', path, await readFile(path, 'utf8').catch(() => ''))).data
+  if (found?.model !== model) return undefined
+  const { examples, lowerIsBetter, scores, margins, advice } = found
+  const rows = ARMS.map(arm => {
+    const gain = rounded(scores[arm] - scores.alone)
+    const against = arm === 'alone' ? '-' : `${gain > 0 ? '+' : ''}${gain} ± ${rounded(margins[arm], 2)}`
+    return [arm, `${rounded(scores[arm])}`, against]
+  })
+  const heading = `Mean scores on ${examples} held-out examples; ${lowerIsBetter ? 'lower' : 'higher'} is better:`
+  const titles = ['model', 'score', 'against alone, with 95% interval']
+  return { advice, tables: [{ heading, titles, rows }], notes: [] }
+}

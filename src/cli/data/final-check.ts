@@ -1,0 +1,33 @@
+import { expertsOf } from '../../compute/models/registry.ts'
+import { MurmurError } from '../../core/errors.ts'
+import { isPersonal } from '../../core/personal-details.ts'
+import { readPersonalDetails } from '../../peer/own-data/details-record.ts'
+import type { Listening } from '../../peer/run-peer.ts'
+import { divisionOf } from '../../peer/specification/division.ts'
+import { type CommandContext, commandName } from '../command.ts'
+import type { ComputeOptions } from '../compute-options.ts'
+
+/** Tells a site how many of its details the model completes. Its peer has closed by now, so nobody waits for this or hears of it. */
+export async function checkAfterTraining(
+  context: CommandContext,
+  { directory, specification }: Listening,
+  { backend, threads, memory }: Partial<ComputeOptions> = {},
+): Promise<void> {
+  const { output, signal, interrupt } = context
+  const record = await readPersonalDetails(directory)
+  if (!Object.keys(record?.found ?? {}).some(isPersonal)) return
+  const later = `To count the personal details that the model completes: ${commandName()} evaluate ${directory} --personal-details`
+  // The check holds the whole model, which such a machine may not have room for.
+  const mayNotFit = memory !== undefined || divisionOf(specification) || expertsOf(specification.model)
+  if (signal.aborted || mayNotFit) return output.line(later)
+  interrupt.describeStop('skipping the check for personal details')
+  const { checkDetails, completedText } = await import('./check-details.ts')
+  try {
+    const options = { threads, backend: backend === 'pytorch' ? backend : undefined }
+    output.line(completedText(await checkDetails(context, directory, options)))
+  } catch (error) {
+    if (!signal.aborted && !(error instanceof MurmurError)) throw error
+    if (!signal.aborted) output.warn(`the model was not checked for personal details: ${(error as Error).message}`)
+    output.line(later)
+  }
+}

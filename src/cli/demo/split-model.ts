@@ -1,0 +1,55 @@
+import { expertsOf } from '../../compute/models/registry.ts'
+import { expertName } from '../../core/expert-layout.ts'
+import { isPart, partNames } from '../../core/part-layout.ts'
+import { resultLines } from '../../peer/records/result-text.ts'
+import { summarizeSwarm } from '../../peer/records/swarm-summary.ts'
+import { divisionOf } from '../../peer/specification/division.ts'
+import type { RunSpecification } from '../../peer/specification/schema.ts'
+import { type CommandContext, commandName } from '../command.ts'
+import { formatBytes, formatCount, formatDuration, formatLoss } from '../format.ts'
+import { tableWithin } from '../table.ts'
+import { type DemoInit, trainDemo } from './run-demo.ts'
+
+/** The names of a run's stages, slices or sequence-routed experts; undefined if every peer holds the whole model. */
+export function partsOf(specification: RunSpecification): string[] | undefined {
+  const [division, experts] = [divisionOf(specification), expertsOf(specification.model)]
+  if (division) return partNames(division)
+  return experts ? Array.from({ length: experts }, (_, index) => expertName(index)) : undefined
+}
+
+/** Peers hold different parameters, so there is no mean to evaluate: the figures are their own. */
+export async function runSplitDemo(context: CommandContext, init: DemoInit): Promise<void> {
+  const { output } = context
+  await using resources = new AsyncDisposableStack()
+  const { finished, first, wallSeconds } = await trainDemo(context, init, resources)
+  const summaries = finished.map(({ summary }) => summary!)
+  const hosts = summaries.map(({ shards, validation, bytesSent }, i) => ({
+    name: finished[i]!.name,
+    shard: shards.find(isPart)!,
+    parameters: first[i]!.length,
+    validationLoss: validation ? { start: validation.first.loss, end: validation.last.loss } : null,
+    bytesSent,
+  }))
+  const [{ peers, tokens }, { result }] = [summarizeSwarm(summaries), summaries[0]!]
+  const rows = hosts.map(({ name, shard, parameters, validationLoss: loss, bytesSent }) => [
+    name,
+    shard,
+    formatCount(parameters),
+    loss ? `${formatLoss(loss.start)} -> ${formatLoss(loss.end)}` : '-',
+    formatBytes(bytesSent),
+  ])
+  output.result({ peers, tokens, wallSeconds, hosts, model: result?.model ?? null }, () =>
+    [
+      `${peers} peers, ${formatCount(tokens)} tokens in ${formatDuration(1000 * wallSeconds)}`,
+      ...tableWithin(output.columns ?? Infinity, ['peer', 'hosts', 'parameters', 'validation loss', 'sent'], rows),
+      divisionOf(init.specification)
+        ? "The loss is the whole model's, measured by the peers with text."
+        : "Each loss is on the text of that peer's expert.",
+      ...(result ? resultLines(result) : []),
+      '',
+      `Next: ${commandName()} evaluate ${finished[0]!.directory}`,
+      `      ${commandName()} generate ${finished[0]!.directory} --prompt "The "`,
+      `      ${commandName()} dashboard ${init.directory}`,
+    ].join('\n'),
+  )
+}

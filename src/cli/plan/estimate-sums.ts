@@ -1,0 +1,41 @@
+import type { TensorSpec } from '../../core/layout.ts'
+import { LINK_TIME, matrixOf, planSums, rankSetting } from '../../exchange/power-sgd/ranks.ts'
+import { LEAST_MEMBERS } from '../../exchange/secure/round-plan.ts'
+import { formatDuration } from '../format.ts'
+
+/** A message's header and answer. */
+const HEADER_BYTES = 250
+
+/** A run that takes this many times as long as its computing is called impractical. */
+const IMPRACTICAL = 4
+
+interface Sites {
+  count: number
+  /** Mb/s */
+  bandwidth: number
+  /** Milliseconds, one way. */
+  latency: number
+}
+
+/** One step of all-reduce with PowerSGD or masks, by the plan that the sites would make. */
+export function estimateSums(
+  averaging: Parameters<typeof rankSetting>[0],
+  { tensors, stepMs }: { tensors: readonly TensorSpec[]; stepMs: number },
+  { count, bandwidth, latency }: Sites,
+): { sent: number; ms: number } {
+  const [vectors, rate] = [(2 * (count - 1)) / count, 125 * bandwidth]
+  const budget = { rank: rankSetting(averaging), bytes: (LINK_TIME * stepMs * rate) / vectors, lightest: 1 / count }
+  const { bytes, ranks } = planSums(tensors.filter(({ frozen }) => !frozen).map(matrixOf), budget)
+  // The opening, and two trips for each sum.
+  const trips = ranks.some(Boolean) ? 5 : 3
+  const sent = vectors * bytes + trips * (count - 1) * HEADER_BYTES
+  return { sent, ms: sent / rate + trips * latency }
+}
+
+/** Why a secure run is impractical, if it is. @param step milliseconds of computing, and of waiting for the network */
+export function secureObstacle(step: { computeMs: number; waitMs: number }, { count }: Sites): string | undefined {
+  if (count < LEAST_MEMBERS) return `secure aggregation needs ${LEAST_MEMBERS} sites, and ${count} would wait in vain`
+  const { computeMs, waitMs } = step
+  if (computeMs + waitMs <= IMPRACTICAL * computeMs) return undefined
+  return `a step of ${formatDuration(computeMs)} waits ${formatDuration(waitMs)} for its sum. Use a --batch ${Math.ceil(waitMs / computeMs)} times as large with fewer steps, train fewer parameters, or get faster links`
+}

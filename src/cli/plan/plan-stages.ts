@@ -1,0 +1,55 @@
+import type { AdapterSettings } from '../../compute/models/adapter.ts'
+import { mayHaveGpu, probePytorch } from '../../compute/pytorch/choose-pytorch.ts'
+import { MurmurError } from '../../core/errors.ts'
+import { freeMemory } from '../../core/free-memory.ts'
+import { partName, partOf } from '../../core/part-layout.ts'
+import { fitStages } from '../../experiment/plan/fit-stages.ts'
+import { describeBase } from '../../peer/model-files/kept-model.ts'
+import type { RunSpecification } from '../../peer/specification/schema.ts'
+import { createDescribed } from '../../pretrained/load-model.ts'
+import type { CommandContext } from '../command.ts'
+import { formatBytes } from '../format.ts'
+import { table } from '../table.ts'
+import type { DescribedPeers } from './described-peers.ts'
+import type { FoundSwarm } from './find-swarm.ts'
+
+/**
+ * Says how the stages of a base fit their hosts' devices. It loads no weights.
+ * @throws MurmurError `USAGE` if one does not; see `describeBase`
+ */
+export async function planStages(
+  { output, signal }: CommandContext,
+  run: RunSpecification,
+  described: DescribedPeers,
+  swarm?: FoundSwarm,
+): Promise<void> {
+  const { model } = await createDescribed(await describeBase(run.base!))
+  const given = [described.memory ?? []].flat()
+  const known = Array.from({ length: run.stages! }, (_, i) => {
+    const hosts = swarm?.peers.filter(({ shards }) => partOf(shards[0] ?? '') === i) ?? []
+    return given[i % given.length] ?? hosts.map(({ memory }) => memory).sort((a, b) => a - b)[0]
+  })
+  const gpu = known.includes(undefined) && mayHaveGpu() ? await probePytorch(signal) : undefined
+  const own = gpu?.freeBytes ?? freeMemory()
+  const { context } = run.model as AdapterSettings
+  const memory = known.map(bytes => bytes ?? own)
+  const stages = fitStages(model, { memory, batch: run.batch, context, blocks: run.stageBlocks })
+  const lacking = stages.findIndex(({ weights }) => weights === null)
+  const rows = stages.map(({ blocks, memory, needs, weights }, i) => [
+    partName('stage', i),
+    `${blocks}`,
+    ...[memory, needs.bfloat16, needs.nf4].map(formatBytes),
+    weights ?? 'does not fit',
+  ])
+  const advice = `Start with --set 'stageBlocks=[${stages.map(({ blocks }) => blocks)}]', and give each peer its --host.`
+  output.result({ stages }, () =>
+    [
+      `On GPUs under PyTorch, with sequences of ${context} tokens:`,
+      ...table(['stage', 'blocks', 'memory', 'bfloat16 needs', 'nf4 needs', 'base in'], rows),
+      ...(lacking < 0 && !run.stageBlocks ? [advice] : []),
+    ].join('\n'),
+  )
+  if (lacking < 0) return
+  const message = `${partName('stage', lacking)} does not fit its device: raise \`stages\`, or lower adapter.context`
+  throw new MurmurError({ code: 'USAGE', message })
+}

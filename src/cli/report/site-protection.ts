@@ -1,0 +1,155 @@
+import { basename, dirname } from 'node:path'
+import { epsilonOf, totalDivergences } from '../../compute/privacy/accountant.ts'
+import { isErrorCode } from '../../core/errors.ts'
+import type { PersonalDetails } from '../../core/personal-details.ts'
+import type { PrivacyGuarantee, RunReport } from '../../core/run-report.ts'
+import type { AuditRecord, Protection } from '../../peer/audit/audit-record.ts'
+import { readAudit } from '../../peer/audit/verify-audit.ts'
+import { readPrivacy } from '../../peer/checkpoint/privacy-file.ts'
+import { ROUNDS, readRunSpecification, runPaths } from '../../peer/checkpoint/run-directory.ts'
+import { roundedGuarantee } from '../../peer/disclosure/guarantee.ts'
+import { readPersonalDetails } from '../../peer/own-data/details-record.ts'
+import { runFeatures } from '../../peer/specification/run-features.ts'
+import { runId } from '../../peer/specification/run-id.ts'
+import type { RunSpecification } from '../../peer/specification/schema.ts'
+
+const MOST_RECIPIENTS = 1024
+
+export interface Recipient {
+  peer: string
+  /** Null if it is not in the report. */
+  name: string | null
+  /** A member hears all that travels, also through others. */
+  isMember: boolean
+  /** Completed with this site. */
+  exchanges: number
+  /** Of parameters that it fetched from this site, and from where. */
+  fetchedBytes: number
+  address: string | null
+  /** Requests that this site's model answered. */
+  answers: number
+}
+
+/** How one site protected its data in a run, and who received something. */
+export interface SiteProtection extends Protection {
+  /** Null if its audit log does not tell. */
+  id: string | null
+  name: string | null
+  /** In its last session. */
+  sharesMetrics: boolean
+  isSplit: boolean
+  details: PersonalDetails | null
+  recipients: Recipient[]
+  /** The head of the audit log that names the recipients, and why they may be incomplete. */
+  audit: { head: string | null; problem: string | null }
+}
+
+/** Undefined if the directory is not one of this run. @throws MurmurError `RECORD_INVALID`, `STORAGE_FAILED`, `FORMAT_TOO_NEW` */
+export async function readProtection(
+  directory: string,
+  run: RunSpecification,
+  report: RunReport | undefined,
+  signal?: AbortSignal,
+): Promise<SiteProtection | undefined> {
+  const paths = runPaths(directory)
+  const stored = await readRunSpecification(paths)
+  if (!stored || runId(stored) !== runId(run)) return undefined
+  const log = new AuditedRun(runId(run))
+  // A site has one log for all of its rounds.
+  const isEarlier = basename(dirname(paths.root)) === ROUNDS
+  await log.read(isEarlier ? runPaths(dirname(dirname(paths.root))).audit : paths.audit, signal)
+  const row = (peer: string | null) => report?.sites.find(({ id }) => id === peer)
+  const { secure, stages, slices, experts } = runFeatures(run)
+  return {
+    id: log.self,
+    name: row(log.self)?.name ?? null,
+    masked: Boolean(secure) && report?.sites.length !== 1,
+    privacy: (await spentIn(paths.privacy, run, log.privacy)) ?? log.privacy,
+    sharesMetrics: !row(log.self)?.withheld,
+    isSplit: Boolean(stages || slices || experts),
+    details: (await readPersonalDetails(directory)) ?? null,
+    recipients: Array.from(log.recipients.values(), each => ({ ...each, name: row(each.peer)?.name ?? null })),
+    audit: { head: log.head, problem: log.problem },
+  }
+}
+
+/** The ledger also has the steps before a crash, and those of releases that logged none. Its epsilon holds for whichever delta. */
+async function spentIn(
+  path: string,
+  { batch }: RunSpecification,
+  logged: PrivacyGuarantee | null,
+): Promise<PrivacyGuarantee | undefined> {
+  const { settings, spent = [] } = (await readPrivacy(path)) ?? {}
+  const last = spent.at(-1)
+  if (!last) return undefined
+  // The default is 0.1 / examples, and a site with fewer examples than a batch draws them all.
+  const delta = settings?.delta ?? ((last.rate === 1 && logged?.delta) || 0.1 / Math.round(batch / last.rate))
+  const epsilon = epsilonOf(totalDivergences(spent), delta)
+  return roundedGuarantee(Math.max(epsilon, logged?.epsilon ?? 0), delta)
+}
+
+/** What an audit log says about the sessions of one run. */
+class AuditedRun {
+  self: string | null = null
+  head: string | null = null
+  problem: string | null = null
+  privacy: PrivacyGuarantee | null = null
+  readonly recipients = new Map<string, Omit<Recipient, 'name'>>()
+  readonly #run: string
+
+  constructor(run: string) {
+    this.#run = run
+  }
+
+  /** Checks the chain, and leaves the signatures to `murmur audit verify`. */
+  async read(path: string, signal: AbortSignal | undefined): Promise<void> {
+    let isOfRun = false
+    try {
+      for await (const { record, hash } of readAudit(path, async () => true)) {
+        signal?.throwIfAborted()
+        if (record.type === 'session') isOfRun = record.run === this.#run
+        if (isOfRun) this.#add(record)
+        this.head = hash
+      }
+      if (!this.self) this.problem = 'has no session of this run'
+    } catch (error) {
+      if (!isErrorCode(error, 'RECORD_INVALID') && !isErrorCode(error, 'STORAGE_FAILED')) throw error
+      this.problem = 'is missing or has been altered'
+      this.head = null
+    }
+  }
+
+  #add(record: AuditRecord): void {
+    if ('unlisted' in record && record.unlisted > 0) this.problem = 'had no room for all names'
+    switch (record.type) {
+      case 'session':
+        if (record.continues && !this.head) this.problem = 'no longer has its first records'
+        this.self = record.peer
+        break
+      case 'protection':
+        this.privacy = record.privacy ?? this.privacy
+        break
+      case 'membership':
+        for (const { peer } of record.listed) this.#recipient(peer).isMember = true
+        break
+      case 'exchanges':
+        for (const { partner, count } of record.listed) this.#recipient(partner).exchanges += count
+        break
+      case 'answers':
+        for (const { partner, count } of record.listed) this.#recipient(partner).answers += count
+        break
+      case 'transfers':
+        for (const { partner, address, bytes } of record.listed)
+          Object.assign(this.#recipient(partner), { address }).fetchedBytes += bytes
+    }
+  }
+
+  #recipient(peer: string): Omit<Recipient, 'name'> {
+    const known = this.recipients.get(peer)
+    if (known) return known
+    const recipient = { peer, isMember: false, exchanges: 0, fetchedBytes: 0, address: null, answers: 0 }
+    if (this.recipients.size < MOST_RECIPIENTS) this.recipients.set(peer, recipient)
+    else this.problem = `names more than ${MOST_RECIPIENTS} peers`
+    return recipient
+  }
+}

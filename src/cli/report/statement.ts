@@ -1,0 +1,110 @@
+import { detailCountText, type PersonalDetails } from '../../core/personal-details.ts'
+import type { PrivacyGuarantee } from '../../core/run-report.ts'
+import { CATEGORIES, type CategoryName, maySend } from '../../peer/disclosure/categories.ts'
+import { formatBytes, shortPeer } from '../format.ts'
+import { printable } from '../progress/line.ts'
+import type { Recipient, SiteProtection } from './site-protection.ts'
+
+const MOST_SHOWN = 32
+
+type Fact = [name: string, value: string]
+
+/** One site's section of the report, in words. */
+export interface Statement {
+  title: string
+  facts: Fact[]
+}
+
+export const maskingText = (masked: boolean): string =>
+  masked ? 'On: updates were masked, and other sites saw only sums.' : 'Off: updates were not masked.'
+
+export const guaranteeText = ({ epsilon, delta }: PrivacyGuarantee): string =>
+  epsilon === null
+    ? "epsilon and delta are known only to the site's own training loop"
+    : `epsilon ${epsilon}, delta ${delta}`
+
+/** @param isInternal false for a page that is sent on, which must not tell what there is to extract from the model */
+export function statementOf(site: SiteProtection, { isInternal }: { isInternal: boolean }): Statement {
+  const { privacy, audit } = site
+  const facts: Fact[] = [
+    ...detailFacts(site.details, isInternal),
+    ['Secure aggregation', maskingText(site.masked)],
+    [
+      'Differential privacy',
+      privacy
+        ? `On: ${guaranteeText(privacy)}. It covers one training example, and no validation data.`
+        : 'Off: no epsilon bounds what the model reveals of an example.',
+    ],
+    ...recipientFacts(site, isInternal),
+    ['Not recorded', 'Downloads under --share-text, requests to the HTTP API, exports and copies of files.'],
+  ]
+  if (isInternal) facts.push(['Internal', 'This statement is for this site alone: do not send it on.'])
+  if (audit.head) facts.push(['Audit log head', audit.head])
+  return { title: `Data protection at ${site.name ?? 'this site'}`, facts }
+}
+
+export function statementText({ title, facts }: Statement): string {
+  const width = Math.max(...facts.map(([name]) => name.length))
+  return ['', `${title}:`, ...facts.map(([name, value]) => `  ${name.padEnd(width)}  ${value}`)]
+    .map(printable)
+    .join('\n')
+}
+
+function detailFacts(details: PersonalDetails | null, isInternal: boolean): Fact[] {
+  if (!details) return [['Personal details', 'The data was not scanned.']]
+  if (!isInternal) return [['Personal details', 'The findings stay at the site: --internal adds them to this page.']]
+  const { replaced, trainedUnredacted, namesChecked, completed } = details
+  const found = Object.entries(details.found).map(([kind, count]) => detailCountText(kind, count))
+  const scan = `${found.join(', ') || 'None'} found. ${namesChecked ? 'The scan can miss some.' : 'The scan can miss some, and did not look for names.'}`
+  if (found.length === 0) return [['Personal details', scan]]
+  const late = trainedUnredacted ? ', but earlier steps trained on the originals' : ''
+  const base = typeof completed?.base === 'number' ? `, and its base ${completed.base}` : ''
+  return [
+    ['Personal details', scan],
+    ['Replaced', replaced ? `Yes, by placeholders${late}.` : 'No.'],
+    [
+      'Memorization',
+      completed
+        ? `Of ${completed.of} details, the model completes ${completed.model}${base}.`
+        : 'Not checked: run `murmur evaluate <run directory> --personal-details`.',
+    ],
+  ]
+}
+
+function recipientFacts(site: SiteProtection, isInternal: boolean): Fact[] {
+  const { recipients, audit, privacy, sharesMetrics, isSplit } = site
+  const lines = recipients.slice(0, MOST_SHOWN).map(each => recipientText(each, isInternal))
+  if (recipients.length > MOST_SHOWN) lines.push(`${recipients.length - MOST_SHOWN} more: see \`murmur audit show\`.`)
+  if (audit.problem) lines.push(`There may be others: the audit log ${audit.problem}.`)
+  if (lines.length === 0) return [['Recipients', 'None in this run.']]
+  // Answers are counted for each recipient, and no record tells who read the files of --share-text.
+  const names = (Object.keys(CATEGORIES) as CategoryName[]).filter(name =>
+    name === 'activations' ? isSplit : name !== 'files' && name !== 'inference',
+  )
+  const groups = Map.groupBy(names, name => {
+    if (!maySend(name, { isPrivate: privacy !== null, sharesMetrics })) return 'Withheld'
+    return privacy && CATEGORIES[name].whenPrivate === 'noised' ? 'Sent with noise' : 'Open to members'
+  })
+  return [
+    ...lines.map((line, i): Fact => [i === 0 ? 'Recipients' : '', line]),
+    ...Array.from(
+      groups,
+      ([label, group]): Fact => [label, `${group.map(name => CATEGORIES[name].title).join('. ')}.`],
+    ),
+  ]
+}
+
+function recipientText(
+  { peer, name, isMember, exchanges, fetchedBytes, address, answers }: Recipient,
+  isInternal: boolean,
+): string {
+  const counted = (count: number, noun: string) => count > 0 && `${count} ${noun}${count === 1 ? '' : 's'}`
+  const received = [
+    isMember && 'member',
+    counted(exchanges, 'exchange'),
+    fetchedBytes > 0 &&
+      `fetched ${formatBytes(fetchedBytes)} of parameters${isInternal && address ? ` to ${address}` : ''}`,
+    counted(answers, 'generated answer'),
+  ]
+  return `${name ?? 'Peer'} (${shortPeer(peer)}): ${received.filter(Boolean).join(', ')}.`
+}

@@ -1,0 +1,65 @@
+import { MurmurError } from '../../core/errors.ts'
+import type { FinishedRound } from '../../peer/checkpoint/kept-rounds.ts'
+import { streamLanguageModel } from '../../peer/language-model/open-language-model.ts'
+import type { CommandContext } from '../command.ts'
+import { compareModels } from '../compare/compare-models.ts'
+import { COLUMNS, type Difference, LEAST_PAIRS, type Metric } from '../compare/comparison.ts'
+import { connect } from '../connect.ts'
+import { examplesToEvaluate } from '../data/evaluation-data.ts'
+import { textLoss } from '../evaluate-text.ts'
+import type { ScorerOptions } from '../open-scorer.ts'
+
+/** A loss must rise by more than both: a paired test finds the smallest change, and healthy rounds differ by this much. */
+const NOISE = { share: 0.1, nats: 0.05 }
+
+const exceedsNoise = (rise: number, before: number): boolean => rise > Math.max(NOISE.share * before, NOISE.nats)
+
+/** Whether the 95% interval of a difference lies wholly on the bad side. @param before the loss of the model in service */
+export function isClearlyWorse({ metric, low, high }: Difference, before: number): boolean {
+  if (metric === 'validationLoss') return low !== null && exceedsNoise(low, before)
+  return metric === 'exactMatch' && high !== null && high < 0
+}
+
+export interface RoundCheck {
+  isWorse: boolean
+  /** "loss 0.210 -> 1.930 on 40 examples" */
+  scores: string
+}
+
+/**
+ * Compares a round's model with the one in service, on the site's fixed files.
+ * @throws MurmurError `CORPUS_TOO_SMALL`; see `compareModels`
+ */
+export async function checkRound(
+  context: CommandContext,
+  [serving, candidate]: readonly [FinishedRound, FinishedRound],
+  { validation, backend, threads, weights }: ScorerOptions & { validation: readonly string[] },
+): Promise<RoundCheck> {
+  const options = { validation, backend, threads, weights }
+  const change = (metric: Metric, before: number, after: number): string =>
+    `${COLUMNS[metric].title} ${COLUMNS[metric].format(before)} -> ${COLUMNS[metric].format(after)}`
+  const open = ({ checkpoint }: FinishedRound) => streamLanguageModel(checkpoint, { connect }, () => {}, context.signal)
+  const { run, path } = await open(candidate)
+  if (!(await examplesToEvaluate({ ...run!, path }, options))) {
+    const lossOf = async (kept: FinishedRound): Promise<number> =>
+      (await textLoss(context, await open(kept), { ...options, data: [...validation] })).loss
+    const [before, after] = [await lossOf(serving), await lossOf(candidate)]
+    return {
+      isWorse: !Number.isFinite(after) || exceedsNoise(after - before, before),
+      scores: change('validationLoss', before, after),
+    }
+  }
+  const compared = await compareModels(context, [candidate.checkpoint, serving.checkpoint], { ...options, answers: 0 })
+  if (compared.examples < LEAST_PAIRS) {
+    const message = `Expected at least ${LEAST_PAIRS} examples in ${validation.join(', ')} to check a model, got ${compared.examples}`
+    throw new MurmurError({ code: 'CORPUS_TOO_SMALL', message })
+  }
+  const [after, before] = [compared.models[0]!, compared.models[1]!]
+  const loss = change('validationLoss', before.validationLoss, after.validationLoss)
+  const exact = change('exactMatch', before.metrics.exactMatch, after.metrics.exactMatch)
+  const isWorse = compared.differences.some(each => isClearlyWorse(each, before.validationLoss))
+  return {
+    isWorse: isWorse || !Number.isFinite(after.validationLoss),
+    scores: `${loss}, ${exact} on ${compared.examples} examples`,
+  }
+}

@@ -1,0 +1,120 @@
+import { existsSync } from 'node:fs'
+import { isErrorCode, MurmurError, messageOf } from '../../core/errors.ts'
+import { currentRound, type FinishedRound, hasFinished, keptRounds } from '../../peer/checkpoint/kept-rounds.ts'
+import { runPaths } from '../../peer/checkpoint/run-directory.ts'
+import { isEnrolled } from '../../peer/enrolment/enrolment.ts'
+import { readService, type Service, writeService } from '../../peer/next-round/in-service.ts'
+import { readDataRecord } from '../../peer/own-data/data-record.ts'
+import type { CommandContext } from '../command.ts'
+import { examplesToEvaluate } from '../data/evaluation-data.ts'
+import type { ScorerOptions } from '../open-scorer.ts'
+import { checkRound } from './check-round.ts'
+
+/** Milliseconds: between two looks, for a round's files to move, and after a failure. */
+const MS = { look: 1000, move: 5000, retry: 30_000 }
+
+export type FollowOptions = ScorerOptions & { validation?: readonly string[] | undefined }
+
+export const roundText = ({ round, model }: Pick<FinishedRound, 'round' | 'model'>): string =>
+  `round ${round} (model ${model.slice(0, 12)})`
+
+/**
+ * Keeps a directory's current model in service, if it passes the site's check, until the signal fires.
+ * @param put called with each model that is to serve. If it fails, the one before goes on, and it is called again later
+ * @throws MurmurError `USAGE` for something else than a run directory; whatever keeps the first model from serving
+ */
+export async function followRounds(
+  context: CommandContext,
+  root: string,
+  options: FollowOptions,
+  put: (round: FinishedRound) => Promise<void>,
+): Promise<void> {
+  const { output, clock, signal } = context
+  const paths = runPaths(root)
+  if (!existsSync(paths.specification) && !isEnrolled(paths))
+    throw new MurmurError({ code: 'USAGE', message: `--follow needs a run directory, got ${root}` })
+  // Otherwise a wrong path would show only next week. How the files are read depends on the run.
+  await examplesToEvaluate(undefined, options).catch((error: unknown) => {
+    if (isErrorCode(error, 'CORPUS_MISSING')) throw error
+  })
+  if (!(await currentRound(root))) output.line(`Waiting for the first finished round in ${root}`)
+  let serving: string | undefined
+  let checkAt = 0
+  let failures = 0
+  const look = async (): Promise<void> => {
+    const { serving: wanted } = (await readService(root)) ?? {}
+    const round = wanted !== serving ? await roundOf(root, wanted) : undefined
+    if (round) {
+      await put(round)
+      serving = round.model
+      if (output.json) output.result({ type: 'round', round: round.round, model: round.model }, () => '')
+      output.line(`In service: ${roundText(round)}`)
+    }
+    // After a restart, the model that has passed serves again before a new one is checked.
+    if (clock.now() < checkAt) return
+    await decide(context, root, options).catch((error: unknown) => {
+      if (!(error instanceof MurmurError) || signal.aborted) throw error
+      checkAt = clock.now() + MS.retry
+      output.warn(`Could not check the new model, so it is not put into service yet: ${error.message}`)
+    })
+  }
+  while (!signal.aborted) {
+    let pause = MS.look
+    try {
+      await look()
+      failures = 0
+    } catch (error) {
+      if (signal.aborted) return
+      // A round's files move when the next one begins, so the second attempt comes at once.
+      if (serving === undefined && failures > 0) throw error
+      if (failures++ > 0) pause = MS.retry
+      if (pause === MS.retry) output.warn(`Could not put the new model into service: ${messageOf(error)}`)
+    }
+    await clock.sleep(pause, signal).catch(() => {})
+  }
+}
+
+async function roundOf(root: string, model: string | undefined): Promise<FinishedRound | undefined> {
+  return model === undefined
+    ? undefined
+    : (await keptRounds(root)).filter(hasFinished).findLast(kept => kept.model === model)
+}
+
+/** Judges the directory's current model, if that is new. */
+async function decide(context: CommandContext, root: string, options: FollowOptions): Promise<void> {
+  const { output } = context
+  const [found, current] = [await readService(root), await currentRound(root)]
+  if (!current || found?.considered === current.model) return
+  const stored = found ?? (await firstService(root, current))
+  // For a moment, a round is in neither place while it moves to `rounds/`.
+  const serving =
+    (await roundOf(root, stored.serving)) ??
+    (await context.clock.sleep(MS.move, context.signal).then(() => roundOf(root, stored.serving)))
+  if (!serving)
+    output.warn(`The model in service is no longer in ${root}, so ${roundText(current)} replaces it unchecked`)
+  const validation = options.validation ?? (await readDataRecord(current.directory, current.run))?.validation
+  if (!validation && serving) output.warn(`Without --validation, ${roundText(current)} goes into service unchecked`)
+  const isNew = serving && serving.model !== current.model
+  const check =
+    isNew && validation ? await checkRound(context, [serving, current], { ...options, validation }) : undefined
+  // `murmur use` has priority over a check that was under way.
+  if (JSON.stringify(await readService(root)) !== JSON.stringify(found)) return
+  const failed = stored.failed.filter(({ model }) => model !== current.model)
+  if (!check?.isWorse) {
+    if (check) output.line(`Round ${current.round} passed this site's check: ${check.scores}`)
+    return await writeService(root, { serving: current.model, considered: current.model, failed })
+  }
+  const refusal = { model: current.model, reason: check.scores }
+  await writeService(root, { ...stored, considered: current.model, failed: [...failed, refusal] })
+  if (output.json) output.result({ type: 'round-refused', round: current.round, ...refusal }, () => '')
+  output.warn(
+    `Round ${current.round} is clearly worse on this site's validation data, so round ${serving!.round} stays in service: ${check.scores}`,
+  )
+}
+
+/** A server that is first started after a bad round must not take it on trust, so the round before stands in for a model in service. */
+async function firstService(root: string, current: FinishedRound): Promise<Service> {
+  const isEarlier = (kept: FinishedRound): boolean => kept.round < current.round && !kept.specification.origin?.trial
+  const { model } = (await keptRounds(root)).filter(hasFinished).findLast(isEarlier) ?? current
+  return { serving: model, considered: model, failed: [] }
+}

@@ -1,0 +1,95 @@
+import { existsSync } from 'node:fs'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { MurmurError } from '../../core/errors.ts'
+import { runPaths } from '../../peer/checkpoint/run-directory.ts'
+import { readAnnouncement } from '../../peer/enrolment/announcement.ts'
+import { enrolmentOf, isStanding } from '../../peer/enrolment/enrolment.ts'
+import { visitSites } from '../../peer/enrolment/organize.ts'
+import type { Invitation } from '../../peer/joining/invitation.ts'
+import { previewRun } from '../../peer/launch.ts'
+import { keyText, objectionsTo, objectionText, readTerms } from '../../peer/next-round/terms.ts'
+import { parseCanonical } from '../../peer/specification/canonical.ts'
+import { runFeatures } from '../../peer/specification/run-features.ts'
+import { runId } from '../../peer/specification/run-id.ts'
+import type { RunSpecification } from '../../peer/specification/schema.ts'
+import { storedYaml } from '../../peer/specification/stored-yaml.ts'
+import type { CommandContext } from '../command.ts'
+import { withoutControls } from '../output.ts'
+import { pairs } from '../table.ts'
+
+/**
+ * Shows what joining would mean, without joining or reading any data.
+ * @param directory the site's own: its terms are compared, and its identity opens an invitation that is for it alone
+ */
+export async function previewInvitation(
+  { output, signal }: CommandContext,
+  invitation: Invitation,
+  directory: string | undefined,
+): Promise<void> {
+  const isPersonal = invitation.ticket !== undefined && !invitation.ticket.secret
+  const identity = isPersonal && directory !== undefined ? runPaths(directory).identity : undefined
+  if (isPersonal && !(identity && existsSync(identity))) {
+    const message = 'This invitation is for one peer: pass the --directory whose `murmur identity` you sent'
+    throw new MurmurError({ code: 'USAGE', message })
+  }
+  const network = { listen: [], announce: [], bootstrap: [], mdns: false, relay: true }
+  const standing = isStanding(invitation)
+  const specification = standing
+    ? await announcedRun(invitation, identity, signal)
+    : await previewRun(invitation, { network, identity }, signal)
+  const { accepted } = directory === undefined ? {} : await readTerms(directory)
+  const asked = { specification, key: keyText(invitation.ticket?.runKey) }
+  const objections = accepted ? objectionsTo(accepted, asked, standing).map(objectionText) : []
+  const secure = Boolean(runFeatures(specification).secure)
+  const travels = whatTravels(specification)
+  const run = runId(specification)
+  output.result({ run, standing, secure, travels, objections, specification }, () =>
+    [
+      ...pairs([
+        ['run', `${run} (${specification.name}), round ${specification.round ?? 1}`],
+        [
+          'invitation',
+          standing ? 'for all rounds; these are the latest settings' : invitation.ticket ? 'for this run' : 'public',
+        ],
+        ['secure aggregation', secure ? 'yes' : 'no'],
+        ...travels.map((text, i) => [i === 0 ? 'members receive' : '', text] as const),
+        ['stays at this site', 'its files, their names and its identity key'],
+        ...objections.map(text => ['not accepted', text] as const),
+      ]),
+      '',
+      withoutControls(storedYaml(specification)).trimEnd(),
+    ].join('\n'),
+  )
+}
+
+/** docs/security.md has every field. */
+function whatTravels(specification: RunSpecification): string[] {
+  const { secure, gradientAveraging, stages, slices, experts, mixture } = runFeatures(specification)
+  const what = gradientAveraging ? 'gradients' : 'parameters and optimizer moments'
+  return [
+    secure ? `sums of masked ${what} of at least four sites` : `this site's own ${what}, unmasked`,
+    ...(stages || slices || mixture ? ["activations and target tokens of this site's examples"] : []),
+    ...(experts ? ['the expert that this site trains'] : []),
+    'its losses and metrics, unless it passes --no-share-metrics',
+    'its name, addresses, speed and number of examples',
+  ]
+}
+
+async function announcedRun(
+  invitation: Invitation,
+  identityPath: string | undefined,
+  signal: AbortSignal,
+): Promise<RunSpecification> {
+  await using resources = new AsyncDisposableStack()
+  const paths = runPaths(await mkdtemp(join(tmpdir(), 'murmur-')))
+  resources.defer(() => rm(paths.root, { recursive: true, force: true }))
+  const announcer = await visitSites({ paths, enrolment: enrolmentOf(invitation), identityPath }, resources, signal)
+  if (announcer.removed) throw announcer.removed
+  const { round, adopted } = (await readAnnouncement(paths)) ?? {}
+  const text = (round ?? adopted)?.specification
+  if (text !== undefined) return parseCanonical(text)
+  const message = 'No site at the addresses of this invitation has an announced round: try again while one is under way'
+  throw new MurmurError({ code: 'PEER_UNREACHABLE', message })
+}

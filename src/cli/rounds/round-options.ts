@@ -1,0 +1,40 @@
+import { type Command, Option } from 'commander'
+import { integer } from '../arguments.ts'
+
+export interface LeadOptions {
+  trial?: boolean
+  minSites?: number
+  keepRounds?: number
+}
+
+export interface StayOptions extends Pick<LeadOptions, 'keepRounds'> {
+  stay?: boolean
+  run?: string
+}
+
+/** `join --stay` starts itself again for each round, with that round's invitation in this variable. */
+export const ROUND_VARIABLE = 'MURMUR_ROUND_INVITATION'
+
+const keepRoundsOption = (): Option =>
+  new Option('--keep-rounds <n>', 'Earlier rounds to keep where sites are enrolled (default: 13)').argParser(integer(1))
+
+export function addLeadOptions(command: Command): Command {
+  return command
+    .option('--min-sites <n>', 'Call the round off if fewer sites have joined by --wait-timeout', integer(1))
+    .option('--trial', "Do not use this round's model until `murmur adopt` chooses it")
+    .addOption(keepRoundsOption())
+}
+
+export function addStayOptions(command: Command): Command {
+  return command
+    .addOption(
+      new Option('--stay', 'Enrol, and join every round that the organizer announces').conflicts([
+        'train',
+        'health',
+        'serve',
+        'web',
+      ]),
+    )
+    .option('--run <command>', 'With --stay: your PyTorch script, which gets MURMUR_INVITATION and MURMUR_DIRECTORY')
+    .addOption(keepRoundsOption())
+}

@@ -1,0 +1,107 @@
+import { currentRound, type KeptRound, keptRounds } from '../../peer/checkpoint/kept-rounds.ts'
+import { runPaths } from '../../peer/checkpoint/run-directory.ts'
+import { readEnrolledSites } from '../../peer/enrolment/enrolled-sites.ts'
+import { isEnrolled } from '../../peer/enrolment/enrolment.ts'
+import { readService } from '../../peer/next-round/in-service.ts'
+import { objectionsTo, objectionText, readTerms } from '../../peer/next-round/terms.ts'
+import type { ReportTable } from '../../peer/records/report-table.ts'
+import { readReport } from '../../peer/report/report-files.ts'
+import { runFeatures } from '../../peer/specification/run-features.ts'
+import { formatLoss } from '../format.ts'
+
+interface RoundSummary {
+  round: number
+  run: string
+  /** Null until it has finished. */
+  model: string | null
+  learningRate: number | null
+  secure: boolean
+  trial: boolean
+  /** The next round starts from it. */
+  current: boolean
+  inService: boolean
+  /** The scores with which it failed this site's check. */
+  failed: string | null
+  /** Validation losses, each on that site's own data. */
+  sites: { name: string; before: number | null; after: number | null }[]
+}
+
+/** What `murmur status --json` adds for a directory with rounds. */
+export interface RoundsView {
+  rounds: RoundSummary[]
+  /** The other enrolled sites that this one has met. `seenAt` is in milliseconds since the Unix epoch. */
+  members: { name: string; peer: string; seenAt: number }[]
+  /** Settings that this site has not accepted. */
+  refused: string[]
+}
+
+/** Columns of scores, as many as a terminal has room for. */
+const MOST_SITES = 8
+
+/** @returns undefined for a directory with one round and no enrolment, and for anything else */
+export async function readRoundsView(root: string): Promise<RoundsView | undefined> {
+  const paths = runPaths(root)
+  const [kept, { accepted, refused }] = [await keptRounds(root), await readTerms(root)]
+  if (kept.length < 2 && !isEnrolled(paths) && !refused) return undefined
+  const [current, service] = [await currentRound(root), await readService(root)]
+  const summaryOf = async ({ round, run, model, directory, specification }: KeptRound): Promise<RoundSummary> => ({
+    round,
+    run,
+    model: model ?? null,
+    learningRate: specification.model.kind === 'external' ? null : specification.optimizer.learningRate,
+    secure: Boolean(runFeatures(specification).secure),
+    trial: Boolean(specification.origin?.trial),
+    current: directory === current?.directory,
+    inService: model !== undefined && model === service?.serving,
+    failed: service?.failed.find(each => each.model === model)?.reason ?? null,
+    sites: ((await readReport(directory).catch(() => undefined))?.sites ?? []).map(({ name, before, after }) => ({
+      name,
+      before: before?.loss ?? null,
+      after: after?.loss ?? null,
+    })),
+  })
+  return {
+    rounds: await Promise.all(kept.map(summaryOf)),
+    members: (await readEnrolledSites(paths)).map(({ name, peer, seenAt }) => ({ name, peer, seenAt })),
+    refused: accepted && refused ? objectionsTo(accepted, refused, isEnrolled(paths)).map(objectionText) : [],
+  }
+}
+
+/** The same in the terminal and in the dashboard. */
+export function roundsTable({ rounds, members, refused }: RoundsView): ReportTable {
+  const latest = rounds.toReversed()
+  const all = [...new Set(latest.flatMap(({ sites }) => sites.map(({ name }) => name)))]
+  const names = all.slice(0, MOST_SITES).sort()
+  const lossOf = ({ sites }: RoundSummary, name: string): string => {
+    const site = sites.find(each => each.name === name)
+    return site ? [site.before, site.after].map(loss => (loss === null ? '?' : formatLoss(loss))).join(' -> ') : '-'
+  }
+  const stateOf = ({ model, trial, current, inService, failed }: RoundSummary): string =>
+    [
+      !model && 'unfinished',
+      trial && 'trial',
+      current && 'current',
+      inService && 'in service',
+      failed && 'failed check',
+    ]
+      .filter(Boolean)
+      .join(', ')
+  const seen = members.map(({ name, seenAt }) => `${name} (seen ${new Date(seenAt).toISOString().slice(0, 10)})`)
+  return {
+    titles: ['round', 'model', 'state', 'masked', 'rate', ...names.map(name => `loss at ${name}`)],
+    rows: latest.map(each => [
+      String(each.round),
+      each.model?.slice(0, 12) ?? '-',
+      stateOf(each) || '-',
+      each.secure ? 'yes' : 'no',
+      String(each.learningRate ?? '-'),
+      ...names.map(name => lossOf(each, name)),
+    ]),
+    notes: [
+      ...(seen.length > 0 ? [`Other members: ${seen.sort().join(', ')}.`] : []),
+      ...(all.length > names.length ? [`\`murmur status --json\` has ${all.length - names.length} more sites.`] : []),
+      ...latest.flatMap(({ round, failed }) => (failed ? `Round ${round} failed this site's check: ${failed}.` : [])),
+      ...refused.map(text => `This site has refused ${text}; \`murmur accept\` agrees.`),
+    ],
+  }
+}

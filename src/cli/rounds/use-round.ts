@@ -1,0 +1,61 @@
+import { MurmurError } from '../../core/errors.ts'
+import { currentRound, type FinishedRound, finishedRound } from '../../peer/checkpoint/kept-rounds.ts'
+import { readService, writeService } from '../../peer/next-round/in-service.ts'
+import type { CommandContext } from '../command.ts'
+import { type FollowOptions, followRounds, roundText } from './follow-rounds.ts'
+import { startCommand } from './user-command.ts'
+
+/** Milliseconds for exporting a large model and reloading it. */
+const HOOK_MS = 3_600_000
+
+export interface UseOptions extends FollowOptions {
+  directory: string
+  follow?: boolean
+  hook?: string
+}
+
+export async function useRound(
+  context: CommandContext,
+  options: UseOptions,
+  number: number | undefined,
+): Promise<void> {
+  const { directory, follow, hook } = options
+  const usage = (message: string): MurmurError => new MurmurError({ code: 'USAGE', message })
+  if (number === undefined && !follow)
+    throw usage('Expected the number of a round, which `murmur status` lists, or --follow')
+  if (follow && !hook) throw usage('--follow needs --hook. For the built-in server, use `murmur serve --follow`')
+  if (number !== undefined) {
+    const round = await finishedRound(directory, number)
+    const { failed = [] } = (await readService(directory)) ?? {}
+    const considered = ((await currentRound(directory)) ?? round).model
+    await writeService(directory, { serving: round.model, considered, failed })
+    const failure = failed.find(({ model }) => model === round.model)
+    if (failure) context.output.warn(`Round ${number} failed this site's check: ${failure.reason}`)
+    if (hook && !follow) await runHook(context, hook, round)
+    const text = `Servers with --follow now take ${roundText(round)}, until another round finishes`
+    context.output.result({ round: number, model: round.model }, () => text)
+  }
+  if (follow) await followRounds(context, directory, options, round => runHook(context, hook!, round))
+}
+
+async function runHook(
+  { signal }: CommandContext,
+  hook: string,
+  { checkpoint, round, model }: FinishedRound,
+): Promise<void> {
+  const command = startCommand(hook, {
+    MURMUR_MODEL: checkpoint,
+    MURMUR_ROUND: String(round),
+    MURMUR_MODEL_HASH: model,
+  })
+  const stop = (): void => command.stop('SIGTERM')
+  using _late = setTimeout(() => command.stop('SIGKILL'), HOOK_MS)
+  signal.addEventListener('abort', stop)
+  const code = await command.ended.finally(() => signal.removeEventListener('abort', stop))
+  signal.throwIfAborted()
+  if (code !== 0)
+    throw new MurmurError({
+      code: 'USAGE',
+      message: `--hook ended with exit code ${code ?? 'none'} for round ${round}`,
+    })
+}
