@@ -13,7 +13,6 @@ import multiprocessing
 import sys
 import tempfile
 from collections import defaultdict
-from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -59,19 +58,22 @@ def make(features: list[str], seed: int) -> tuple[nn.Module, torch.optim.Optimiz
     return model, torch.optim.Adam(model.parameters(), RATE)
 
 
-def train(model: nn.Module, optimizer: torch.optim.Optimizer, rows: Tensor) -> Iterator[float]:
-    for _ in range(EPOCHS):
-        for batch in rows[torch.randperm(len(rows))].split(BATCH):
-            loss = nn.functional.binary_cross_entropy_with_logits(model(batch[:, :-1]), batch[:, -1:])
-            loss.backward()
-            optimizer.step()
-            optimizer.zero_grad()
-            yield loss.item()
+def epochs(rows: Tensor) -> list[Tensor]:
+    return [batch for _ in range(EPOCHS) for batch in rows[torch.randperm(len(rows))].split(BATCH)]
+
+
+def train_step(model: nn.Module, optimizer: torch.optim.Optimizer, batch: Tensor) -> float:
+    loss = nn.functional.binary_cross_entropy_with_logits(model(batch[:, :-1]), batch[:, -1:])
+    loss.backward()
+    optimizer.step()
+    optimizer.zero_grad()
+    return loss.item()
 
 
 def train_alone(features: list[str], patients: Patients, seed: int) -> nn.Module:
     model, optimizer = make(features, seed)
-    list(train(model, optimizer, patients.train))
+    for batch in epochs(patients.train):
+        train_step(model, optimizer, batch)
     return model
 
 
@@ -98,8 +100,8 @@ def train_together(features: list[str], sites: dict[str, Patients], seed: int) -
         ) as swarm:
             for _ in range(0 if index else len(sites) - 1):
                 invitations.put(swarm.invitation)
-            for loss in train(model, optimizer, rows):
-                swarm.step(loss, BATCH)
+            for batch in swarm.batches(epochs(rows)):
+                swarm.step(train_step(model, optimizer, batch), BATCH)
         results.put(nn.utils.parameters_to_vector(model.parameters()).tolist())
 
     with tempfile.TemporaryDirectory() as root:

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import torch
 from torch import Tensor, nn
+from torch.utils.data import DataLoader, TensorDataset
 
 import murmur_mesh
 
@@ -42,6 +43,7 @@ def main() -> None:
 
     images, labels = load(args.data, "train")
     own = torch.isin(labels, torch.tensor([int(digit) for digit in args.digits])).nonzero().flatten()
+    loader = DataLoader(TensorDataset(images[own], labels[own]), batch_size=32, shuffle=True, drop_last=True)
     model = nn.Sequential(block(1, 16), block(16, 32), nn.Flatten(), nn.Linear(32 * 7 * 7, 10)).to(args.device)
     optimizer = torch.optim.SGD(model.parameters(), lr=0.02)
 
@@ -53,10 +55,8 @@ def main() -> None:
         else murmur_mesh.start(model, optimizer, settings={"averaging.algorithm": args.algorithm}, **options)
     ) as swarm:
         print(f"invitation: {swarm.invitation}", flush=True)
-        while swarm.steps < args.steps:
-            batch = own[torch.randint(len(own), (32,))]
-            logits = model(images[batch].to(args.device) / 255)
-            loss = nn.functional.cross_entropy(logits, labels[batch].to(args.device))
+        for batch, targets in swarm.batches(loader):
+            loss = nn.functional.cross_entropy(model(batch.to(args.device) / 255), targets.to(args.device))
             loss.backward()
             optimizer.step()
             optimizer.zero_grad()

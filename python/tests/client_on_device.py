@@ -1,6 +1,7 @@
 """The client on the emulated device. test_client_device.py runs these in a process of their own."""
 
 from contextlib import contextmanager
+from unittest.mock import Mock
 
 import numpy as np
 import pytest
@@ -81,7 +82,8 @@ def test_two_sites_end_with_one_model(monkeypatch, device, algorithm):
                 swarm.step(loss)
 
     first, second = build(torch.float32, fused=True), build(torch.bfloat16, foreach=True, capturable=device == "cuda")
-    options = {**LOCAL, "wait_for": 2, "total_steps": STEPS, "evaluate": lambda: torch.ones((), device="emu")}
+    evaluate = Mock(side_effect=lambda: torch.ones((), device="emu"))
+    options = {**LOCAL, "wait_for": 2, "total_steps": STEPS, "evaluate": evaluate}
     period = {"averaging.every": 3} if algorithm == "sparse" else {}  # else it follows the load of the machine
     a = murmur_mesh.start(*first, settings=PATIENT | period | {"averaging.algorithm": algorithm}, **options)
     b = murmur_mesh.join(*second, a.invitation, name="b", **options)
@@ -89,7 +91,8 @@ def test_two_sites_end_with_one_model(monkeypatch, device, algorithm):
     rules.copied.clear()
     together(train, [(a, first), (b, second)])
     # Steps, exchanges and the ending each copy the model a few times, and each copy takes all of its tensors.
-    occasions = 2 * STEPS + a.exchanges + b.exchanges
+    # To score a candidate, the model is read, replaced and put back.
+    occasions = 2 * STEPS + a.exchanges + b.exchanges + 3 * evaluate.call_count
     size = sum(value.nbytes for value in first[0].parameters())
     assert min(a.exchanges, b.exchanges) > 0
     assert rules.waits.total() < 7 * occasions

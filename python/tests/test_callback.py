@@ -3,13 +3,13 @@ import weakref
 
 import pytest
 import torch
-from support import LOCAL, events
+from support import LOCAL, events, shift
 from transformers import LlamaConfig, LlamaForCausalLM, Trainer, TrainerCallback, TrainingArguments
 
 from murmur_mesh import MurmurCallback, MurmurWarning
 
 
-def train(*callbacks, resume=None):
+def train(*callbacks, resume=None, kind=Trainer):
     torch.manual_seed(0)
     sizes = {"vocab_size": 32, "hidden_size": 16, "intermediate_size": 32, "num_attention_heads": 2}
     model = LlamaForCausalLM(LlamaConfig(**sizes, num_hidden_layers=1, tie_word_embeddings=True))
@@ -24,7 +24,7 @@ def train(*callbacks, resume=None):
         report_to="none",
         learning_rate=0.01,
     )
-    trainer = Trainer(model, args, train_dataset=data, callbacks=list(callbacks))
+    trainer = kind(model, args, train_dataset=data, callbacks=list(callbacks))
     trainer.train(resume_from_checkpoint=resume)
     return [entry["loss"] for entry in trainer.state.log_history if "loss" in entry]
 
@@ -37,6 +37,20 @@ def test_the_peer_records_what_the_trainer_logs_and_follows_its_checkpoint():
     assert [event["step"] for event in steps] == [1, 2, 3, 4, 3, 4]
     assert [event["loss"] for event in steps[:4]] == pytest.approx(expected, abs=1e-4)
     assert steps[0]["tokens"] == 2 * 8 * 6
+
+
+def test_a_trainer_with_a_loss_of_its_own_and_a_late_change_of_weights():
+    class Preferences(Trainer):
+        def compute_loss(self, *args, **kwargs):
+            return -super().compute_loss(*args, **kwargs).sigmoid()
+
+    class Late(TrainerCallback):
+        def on_train_end(self, args, state, control, model, **_):
+            shift(model.model.norm, 1e-3)
+
+    with pytest.warns(MurmurWarning, match="model.norm.weight was changed after the run"):
+        logged = train(Late(), MurmurCallback(directory="run", **LOCAL), kind=Preferences)
+    assert [event["loss"] for event in events("run", "step")] == pytest.approx(logged, abs=1e-4)
 
 
 class OutOfMemory(TrainerCallback):

@@ -1,5 +1,6 @@
 """The last checkpoint and the schedule under transformers' Trainer and under Lightning."""
 
+import signal
 from concurrent.futures import ThreadPoolExecutor
 
 import lightning
@@ -127,3 +128,11 @@ def test_the_schedule_goes_on_after_an_interruption(fit):
     fit(Model(), directory="run", **LOCAL)
     rates = [event["learningRate"] for event in events("run", "step")]
     assert rates == pytest.approx([RATE * (1 - step / STEPS) for step in range(1, STEPS + 1)])
+
+
+def test_sigterm_ends_lightning_while_it_waits_for_other_sites():
+    model = Model()
+    model.on_train_batch_start = lambda *_: signal.raise_signal(signal.SIGTERM)
+    with pytest.raises(SystemExit, match="143"):
+        with_lightning(model, wait_for=2, wait_timeout="60s", **LOCAL)
+    assert model.batches == 0

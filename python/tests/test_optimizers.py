@@ -6,8 +6,6 @@ from pathlib import Path
 
 import pytest
 import torch
-from opacus import GradSampleModule
-from opacus.optimizers import DPOptimizer
 from support import HANG_SECONDS, LOCAL, events, network, shift, train_step, until
 
 import murmur_mesh
@@ -43,17 +41,6 @@ def test_several_optimizers_resume(tmp_path):
     with closing(WatchedOptimizer(second, model, SITE)) as watched:
         watched.resume(tmp_path, 1)
     torch.testing.assert_close(*([each.state_dict()["state"] for each in both] for both in (first, second)))
-
-
-def test_opacus_steps_and_withholds_its_loss():
-    model = GradSampleModule(torch.nn.Linear(8, 1))
-    optimizer = DPOptimizer(
-        torch.optim.SGD(model.parameters()), noise_multiplier=1, max_grad_norm=1, expected_batch_size=4
-    )
-    with murmur_mesh.start(model, optimizer, **LOCAL) as swarm:
-        for _ in range(3):
-            swarm.step(train_step(model, optimizer))
-    assert [event["loss"] for event in events(swarm.directory, "step")] == [None] * 3
 
 
 def test_a_periodic_checkpoint_includes_the_optimizer():

@@ -1,6 +1,8 @@
 import pytest
 import torch
+import torch.distributed as dist
 from support import LOCAL, PATIENT, events, murmur, together, until
+from test_sharding import build, run_ranks, train_step, weights
 
 import murmur_mesh
 
@@ -12,17 +14,37 @@ def loss_of(model):
     return (model(X) - Y).square().mean()
 
 
+class Mistakes:
+    """Declared state: counts the steps on wrong targets, as the model's local buffer does."""
+
+    count = 0
+
+    def state_dict(self):
+        return {"count": self.count}
+
+    def load_state_dict(self, state):
+        self.count = state["count"]
+
+
 class Site:
     def __init__(self, name, enter, *arguments, **options):
         self.model = torch.nn.Linear(8, 1)
+        self.model.register_buffer("mistakes", torch.zeros(()))
+        self.declared = Mistakes()
         self.optimizer = torch.optim.SGD(self.model.parameters(), 0.01)
         options |= {
             "name": name,
             "directory": name,
+            "local": ["mistakes"],
+            "state": {"mistakes": self.declared},
             "total_steps": 100_000,
             "evaluate": lambda: loss_of(self.model).item(),
         }
         self.swarm = enter(self.model, self.optimizer, *arguments, **LOCAL, **options)
+
+    def mistakes(self):
+        assert self.model.mistakes == self.declared.count
+        return self.declared.count
 
     def train(self, steps, target=Y, rate=0.01):
         self.optimizer.param_groups[0]["lr"] = rate
@@ -30,12 +52,14 @@ class Site:
             (self.model(X) - target).square().mean().backward()
             self.optimizer.step()
             self.optimizer.zero_grad()
+            self.model.mistakes += target is not Y
+            self.declared.count += target is not Y
             self.swarm.step(loss_of(self.model).item())
 
 
 @pytest.mark.filterwarnings("ignore")
 @pytest.mark.parametrize("algorithm", ["sparse", "pairwise"])
-def test_one_order_returns_all_sites_from_a_spike_to_the_best_model(algorithm):
+def test_one_order_returns_all_sites_to_the_best_model_with_their_own_state_and_can_be_undone(algorithm):
     settings = PATIENT | {"averaging.algorithm": algorithm, "averaging.every": 5, "evaluation.every": 20}
     a = Site("a", murmur_mesh.start, settings=settings)
     b = Site("b", murmur_mesh.join, a.swarm.invitation)
@@ -51,19 +75,56 @@ def test_one_order_returns_all_sites_from_a_spike_to_the_best_model(algorithm):
     assert murmur("rollback", "a").returncode == 0
     b = Site("b", murmur_mesh.join, a.swarm.invitation)
 
+    seen = {a: [], b: []}
+
     def idle(site):
-        """Learns nothing, so only the rollback can mend the model."""
+        """Learns nothing, so only a rollback changes the model."""
         with site.swarm:
-            site.train(100, rate=0)
-            if site is a:
-                murmur("stop", "a")
+            for count, order in enumerate([["rollback", "a", "--to", "a/own-model"], ["rollback", "a"], ["stop", "a"]]):
+                while min(map(len, seen.values())) <= count:
+                    assert site.swarm.steps < 5000
+                    kinds = [event["kind"] for event in events(site.swarm.directory, "incident")]
+                    site.train(10, rate=0)
+                    if kinds.count("rollback") > len(seen[site]):
+                        seen[site].append((loss_of(site.model).item() < 1, site.mistakes()))
+                if site is a:
+                    assert murmur(*order).returncode == 0
             site.train(100_000, rate=0)
 
     together(idle, [a, b])
+    for best, undone, again in seen.values():
+        assert best[0]
+        assert best[1] < 100  # a site may have scored the last good model some steps late
+        assert (undone, again) == ((False, 150), best)
     assert loss_of(a.model) == loss_of(b.model) < 1
     assert a.swarm.result.remedy is None
     assert {event["kind"] for event in events("b", "incident")} == {"spike", "restart", "rollback"}
     assert "has ended" in murmur("rollback", "a").stderr
     for folder, is_good in ("best", True), ("own-model", False):
-        murmur_mesh.load(a.model, f"a/{folder}")
+        murmur_mesh.load(a.model, f"a/{folder}", state={"mistakes": a.declared})
+        assert a.mistakes() == (seen[a][0][1] if is_good else 150)
         assert (loss_of(a.model) < 1) == is_good
+
+
+@pytest.mark.filterwarnings("ignore")
+def test_sharded_ranks_of_an_unpaced_loop_return_to_exactly_what_they_scored():
+    def rank():
+        model, optimizer = build("fsdp")
+        scored = []
+
+        def evaluate():
+            """Rises, so the first candidate stays the best."""
+            scored.append(weights(model))
+            return len(scored)
+
+        options = {"directory": "site", "local": "1.weight", "evaluate": evaluate, **LOCAL}
+        with murmur_mesh.start(model, optimizer, settings={"evaluation.every": 10}, **options) as swarm:
+            while len(scored) < 6:
+                swarm.step(train_step(model, optimizer))
+            if dist.get_rank() == 0:
+                assert murmur("rollback", "site").returncode == 0
+            while not any(weights(model).equal(each) for each in scored[:4]):
+                assert swarm.steps < 2000
+                swarm.step(train_step(model, optimizer))
+
+    run_ranks(rank)

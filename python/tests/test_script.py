@@ -5,10 +5,10 @@ from contextlib import suppress
 
 import pytest
 
-from murmur_mesh._script import Script
+from murmur_mesh._deprecated.script import Script
 
 PRELUDE = """
-import itertools
+import itertools, json
 def train():
     for batch in range(3): step()
 def finish(): save()
@@ -20,6 +20,7 @@ BLOCK, PLAIN = "with suppress(SystemExit), suppress(begin(True)):\n", "begin(Fal
     ("source", "expected"),
     [
         (BLOCK + " train()\n print()\nsave()", ".S"),
+        (BLOCK + " train()\n print(json.dumps(log))", "."),
         (BLOCK + " train()\n save()", "...S"),
         (BLOCK + " for epoch in range(2):\n  train()\n if True: finish()", "......S"),
         (BLOCK + " for epoch in range(9):\n  train()\n  save()", "...S."),

@@ -1,8 +1,6 @@
 """Sites that differ in classes, size and speed, judged by the model that each ends with."""
 
-import re
 import time
-from pathlib import Path
 
 import numpy as np
 import pytest
@@ -66,7 +64,7 @@ def run(sites, options, settings=None):
     return [site.swarm.result for site in sites]
 
 
-def test_unequal_sites_end_with_one_model_near_the_pooled_one(capsys):
+def test_unequal_sites_end_with_one_model_near_the_pooled_one():
     sites = [Site([0, 1], 400), Site([2, 3], 200, 0.02), Site([4, 5], 80, 0.2)]
     results = run(sites, lambda site: {"total_steps": site.steps, "examples": len(site.labels), "evaluate": site.loss})
     (pooled := Site(list(range(6)), 680)).train()
@@ -79,13 +77,12 @@ def test_unequal_sites_end_with_one_model_near_the_pooled_one(capsys):
         site.model, site.optimizer = model, torch.optim.AdamW(model.parameters(), 0.01)
         site.train()
 
-    manual = (Path(__file__).parents[2] / "docs/pytorch.md").read_text()
-    exec(re.search(r"def compare\(.*?(?=```)", manual, re.S)[0], recipe := {"torch": torch, "murmur_mesh": murmur_mesh})
     inputs, labels = examples(500, list(range(6)))
     scores = lambda model: model(inputs).argmax(1) == labels  # noqa: E731
-    recipe["compare"](lambda: Site([0], 1).model, train, scores, sites[2].swarm.directory, 80)
-    rows = re.findall(r"(\S+) ± (\S+)", capsys.readouterr().out)
-    assert [float(gain) > float(margin) for gain, margin in rows] == [False, False, True, True]
+    found = murmur_mesh.compare(lambda: Site([0], 1).model, train, scores, sites[2].swarm.directory, 80)
+    wins = [score - found.scores["alone"] > found.margins[name] for name, score in found.scores.items()]
+    assert wins == [False, False, True, True]
+    assert found.advice.startswith("Joining paid")
 
 
 def test_sparse_sites_share_statistics_and_keep_local_tensors():

@@ -22,10 +22,16 @@ def test_a_site_of_d663b0e6_resumes_with_its_optimizer_and_local_tensors():
     assert numbers(printed) == pytest.approx(numbers((STORED / "torch.expected.txt").read_text()), abs=2e-3)
 
 
+def resumed(release):
+    shutil.copytree(STORED.with_name(release), ".", dirs_exist_ok=True)
+    environment = os.environ | {"MURMUR_RUN_KEY": b64encode(32 * b"0").decode()}
+    return subprocess.check_output([sys.executable, "loop.py"], text=True, env=environment, timeout=3 * HANG_SECONDS)
+
+
 def test_sparse_and_secure_sites_of_a14b76ab_resume_and_end_with_one_model():
-    shutil.copytree(STORED.with_name("a14b76ab"), ".", dirs_exist_ok=True)
-    key = {"MURMUR_RUN_KEY": b64encode(32 * b"0").decode()}
-    printed = subprocess.check_output(
-        [sys.executable, "loop.py"], text=True, env=os.environ | key, timeout=3 * HANG_SECONDS
-    )
-    assert printed == Path("torch.expected.txt").read_text()
+    assert resumed("a14b76ab") == Path("torch.expected.txt").read_text()
+
+
+def test_sites_of_205f1de3_load_their_kept_models_and_follow_a_stored_rollback():
+    assert resumed("205f1de3") == Path("torch.expected.txt").read_text()
+    assert any(Path("back-b/own-model").glob("*.safetensors"))

@@ -184,7 +184,9 @@ def test_spoilt_weights_never_leave_a_site_which_gets_the_common_model_back(algo
         def train(index):
             for step in range(20):
                 if (index, step) == (1, 10):
-                    shift(models[1], torch.nan if fault == "nan" else 0.5)
+                    shift(models[1], torch.nan) if fault == "nan" else models[1].load_state_dict(
+                        network(1).state_dict()
+                    )
                 swarms[index].step(train_step(models[index], optimizers[index]))
                 assert (models[index][0].weight - before).abs().max() < 0.1
 
@@ -193,6 +195,24 @@ def test_spoilt_weights_never_leave_a_site_which_gets_the_common_model_back(algo
     assert optimizers[1].state[models[1][0].weight]["step"] == 9
     heard = [event["reason"] for event in events(swarms[0].directory, "warning")]
     assert ("site-diverged" if fault == "nan" else "reload-refused") in heard
+
+
+def test_pruning_and_steps_without_hooks_are_training():
+    models = [network(), network()]
+    optimizers = [torch.optim.Adam(model.parameters()) for model in models]
+    with mesh(models, {"averaging.algorithm": "sparse"}, optimizers, total_steps=20) as swarms:
+        optimizers[1].step = lambda: torch.optim.Adam.step.__wrapped__(optimizers[1])  # as a CUDA graph
+
+        def train(index):
+            for step in swarms[index].batches(range(20)):
+                loss = train_step(models[index], optimizers[index])
+                for value in models[index].parameters() if step >= 10 else ():
+                    value.data[: len(value) // 2] = 0
+                swarms[index].step(loss)
+
+        together(train, [0, 1])
+    assert [each.state[model[0].weight]["step"] for model, each in zip(models, optimizers, strict=True)] == [20, 20]
+    assert "reload-refused" not in [event["reason"] for event in events(swarms[0].directory, "warning")]
 
 
 def test_after_a_rollback_step_and_optimizer_follow_the_model():
@@ -209,7 +229,7 @@ def test_after_a_rollback_step_and_optimizer_follow_the_model():
                 assert murmur("rollback", swarms[0].directory, "--to", kept).returncode == 0
                 return
             model, optimizer, swarm = models[index], optimizers[index], swarms[index]
-            until(lambda: swarm.step(train_step(model, optimizer)) or not optimizer.state)
+            until(lambda: swarm.step(train_step(model, optimizer)) or optimizer.state[model[0].weight]["step"] == 0)
             assert swarm.steps < 10
             assert (model[0].weight - first).abs().max() < 0.01
 

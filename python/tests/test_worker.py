@@ -16,7 +16,8 @@ from murmur_mesh._worker.architecture import linear_layers, skeleton
 from murmur_mesh._worker.device import CPU, Device, Plan, Sizes, find_device, gpu_problem, is_out_of_memory, make_plan
 from murmur_mesh._worker.loading import with_weights
 from murmur_mesh._worker.model import AdaptedModel
-from murmur_mesh._worker.verify import verify
+from murmur_mesh._worker.stage import FAMILIES, AdaptedStage, stage_skeleton
+from murmur_mesh._worker.verify import pipeline_gradient, verify
 
 SIZES = {"hidden_size": 32, "intermediate_size": 32, "num_hidden_layers": 2, "vocab_size": 50, "pad_token_id": 0}
 HEADS = {"num_attention_heads": 2, "num_key_value_heads": 2, "head_dim": 16}
@@ -221,6 +222,31 @@ def test_other_models_are_refused(kind):
         skeleton({"model_type": kind})
 
 
+@pytest.mark.parametrize("kind", FAMILIES)
+def test_two_stages_have_the_gradient_of_unsplit_peft(kind):
+    """Gemma's sixth block has no window, and SmolLM3's fourth no rotary embedding."""
+    config = {"model_type": kind, **SIZES, **HEADS, "num_hidden_layers": 6, "sliding_window": 4}
+    whole, stages = adapted(config), []
+    weights = {name.replace(".base_layer", ""): tensor for name, tensor in whole.base.state_dict().items()}
+    for blocks, values in zip(([0, 1, 2], [3, 4, 5]), whole.parameters.chunk(2), strict=True):
+        cut, zeros = stage_skeleton(config, blocks)
+        base = with_weights(cut, {name: weights[name] for name, _ in cut.named_parameters()} | zeros, whole.plan)
+        layers = [layer["name"] for layer in linear_layers(cut)]
+        stages.append(AdaptedStage(base, whole.plan, {"rank": 2, "alpha": 2, "layers": layers}))
+        stages[-1].parameters.copy_(values)
+    sequences = torch.randint(1, 50, (2, 12)).tolist()
+    expected = whole.gradients([{"tokens": each, "trained": [True] * 12} for each in sequences])["values"][:-1]
+    assert (pipeline_gradient(*stages, sequences) - expected).norm() < 1e-4 * expected.norm()
+
+
+def test_a_stage_has_only_its_own_weights_and_other_families_are_refused():
+    empty, zeros = stage_skeleton({"model_type": "llama", **SIZES, **HEADS}, [1])
+    others = {name: tensor.numel() for name, tensor in empty.named_parameters() if ".layers.1." not in name}
+    assert others == dict.fromkeys(zeros, SIZES["hidden_size"])
+    with pytest.raises(Refusal, match="granite cannot be split"):
+        stage_skeleton(GRANITE, [1])
+
+
 def test_a_missing_tensor_is_not_made_up():
     empty = skeleton(GRANITE)
     tensors = type(empty)(empty.config).state_dict()
@@ -231,7 +257,7 @@ def test_a_missing_tensor_is_not_made_up():
 
 def test_verification_tells_a_right_gradient_from_a_wrong_one(monkeypatch):
     trials = verify()["trials"]
-    assert trials["float32"]["works"], trials
-    assert trials["nf4"]["works"], trials
+    assert all(trials[name]["works"] for name in ("float32", "nf4", "float32 stage", "nf4 stage")), trials
+    monkeypatch.setattr("murmur_mesh._worker.stage.AbsentBlock.forward", lambda _, stream, **__: stream.roll(1, 2))
     monkeypatch.setattr("murmur_mesh._worker.model.trained_tokens", lambda _: 50)
     assert not any(trial["works"] for trial in verify()["trials"].values())

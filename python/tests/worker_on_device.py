@@ -31,6 +31,11 @@ class Loaded:
         layers = linear_layers(empty)
         self.device, self.worker = device, Worker()
         self.adapter = bytearray((0.02 * torch.randn(4 * sum(sum(layer["shape"]) for layer in layers))).numpy())
+        if stage := options.get("stage"):
+            [block], half = stage["blocks"], len(self.adapter) // 2
+            self.adapter = self.adapter[block * half :][:half]
+            layers = [layer for layer in layers if f".{block}." in layer["name"]]
+            tensors = {name: tensor for name, tensor in tensors.items() if (".1." in name) == (block == 1)}
         lora = {"rank": 4, "alpha": 4, "layers": [layer["name"] for layer in layers]}
         limits = {"threads": 1, "memory": {"free": 1e10, "used": 0}, "rows": 4, "tokens": 60}
         self.ask("load", config=CONFIG, tensors=tensors, lora=lora, **limits | options)
@@ -118,3 +123,61 @@ def test_a_step_is_repeated_on_a_full_device(monkeypatch):
     monkeypatch.setattr(emu.rules, "capacity", emu.rules.allocated + 1_000_000)
     assert error(model.gradient(), Loaded(CPU).gradient()) < 1e-4
     assert "Memory ran out" in model.reply["notice"]
+
+
+def stages(device):
+    return [Loaded(device, stage={"blocks": [i], "slots": 4}, rows=1, float16=False) for i in (0, 1)]
+
+
+def through(pipeline, counts=True):
+    """All examples are in flight at once. Returns the adapter's gradient."""
+    first, last = pipeline
+    gradients = []
+    for stage in pipeline:
+        stage.ask("set_adapter", stage.adapter)
+    for slot, example in enumerate(EXAMPLES):
+        tokens = example["tokens"]
+        output = first.ask("forward", slot=slot, trains=True, tokens=tokens[:-1])
+        output = last.ask("forward", output.numpy(), slot=slot, trains=True)
+        loss = {"rows": list(range(9, len(tokens) - 1)), "targets": tokens[10:], "weight": 1 / 140}
+        gradients.append(first.ask("head", output.numpy(), trains=True, **loss)[:-2])
+    for slot, gradient in enumerate(gradients):
+        for stage in last, first:
+            gradient = stage.ask("backward", gradient.numpy(), slot=slot, counts=counts)
+    return torch.cat([stage.ask("collect") for stage in pipeline])
+
+
+@pytest.mark.parametrize(
+    ("device", "plan", "limit"),
+    [
+        (OLD, ("float32", False), 1e-4),
+        (NEW, ("bfloat16", False), 0.05),
+        (Device("emu", "a small GPU", True, 500_000), ("bfloat16", True), 0.05),
+        (Device("emu", "a tiny GPU", True, 100_000), ("nf4", True), 0.4),
+    ],
+)
+def test_stages_plan_by_their_device_and_agree_with_the_whole_model(device, plan, limit):
+    pipeline = stages(device)
+    assert error(through(pipeline), Loaded(CPU).gradient()) < limit
+    assert {(each.worker.model.plan.weights, each.worker.model.plan.checkpointing) for each in pipeline} == {plan}
+
+
+def test_only_activations_adapter_and_gradients_leave_a_stage():
+    """A micro-batch waits 7 times in the first stage and 5 in another, once each for transformers' look for packing."""
+    pipeline = stages(OLD)
+    emu.rules.waits.clear()
+    emu.rules.copied.clear()
+    through(pipeline)
+    assert emu.rules.waits.total() == len(EXAMPLES) * (7 + 5) + 2 * len(pipeline)
+    tokens, targets = 176, 140
+    both_ways = 4 * (4 * 64 * tokens) + sum(len(stage.adapter) for stage in pipeline)
+    assert emu.rules.copied == {"cpu": both_ways + 8 * len(EXAMPLES), "emu": both_ways + 8 * (tokens + 2 * targets)}
+    assert not through(pipeline, counts=False).any()
+
+
+def test_a_full_device_recomputes_the_micro_batches_in_flight(monkeypatch):
+    pipeline = stages(OLD)
+    OLD.release_memory()
+    monkeypatch.setattr(emu.rules, "capacity", emu.rules.allocated + 1_000_000)
+    assert error(through(pipeline), Loaded(CPU).gradient()) < 1e-4
+    assert any(stage.worker.model.plan.checkpointing for stage in pipeline)

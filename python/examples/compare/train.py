@@ -35,7 +35,7 @@ def evaluate() -> dict[str, Tensor]:
 validation = examples(torch.arange(CLASSES), 1000)
 torch.manual_seed(1000 * SEED + SITE)
 with murmur_mesh.start(model, optimizer, evaluate=evaluate, total_steps=STEPS) as swarm:
-    for _ in range(STEPS):
+    for _ in swarm.batches(range(STEPS)):
         loss = loss_on(*examples(torch.arange(SITE % CLASSES, CLASSES, SITES), BATCH))
         loss.backward()
         optimizer.step()

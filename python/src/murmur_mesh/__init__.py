@@ -9,16 +9,19 @@ from ._result import Result
 if TYPE_CHECKING:
     from ._callback import MurmurCallback as MurmurCallback
     from ._checkpoint import load
+    from ._compare import Comparison, compare
     from ._options import Options
     from ._swarm import Swarm, describe, join, start
 
 __all__ = [
+    "Comparison",
     "MurmurError",
     "MurmurWarning",
     "Options",
     "Result",
     "RunEnded",
     "Swarm",
+    "compare",
     "describe",
     "join",
     "load",
@@ -28,10 +31,12 @@ __all__ = [
 
 def __getattr__(name: str) -> object:
     # Lazy, so that the `murmur` command does not import torch, and only the callback needs transformers.
-    if name == "MurmurCallback":
-        return getattr(import_module("._callback", __name__), name)
-    if name == "load":
-        return getattr(import_module("._checkpoint", __name__), name)
-    if name in __all__:
-        return getattr(import_module("._swarm", __name__), name)
+    modules = {
+        "MurmurCallback": "._callback",
+        "load": "._checkpoint",
+        "compare": "._compare",
+        "Comparison": "._compare",
+    }
+    if name in modules or name in __all__:
+        return getattr(import_module(modules.get(name, "._swarm"), __name__), name)
     raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

@@ -6,17 +6,17 @@ import os
 import threading
 import weakref
 from collections.abc import Mapping
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 from typing import Any
 
 import torch
 from torch import nn
-from transformers import TrainerCallback, TrainerControl, TrainerState, TrainingArguments
-from transformers.trainer_callback import CallbackHandler
+from transformers import Trainer, TrainerCallback, TrainerControl, TrainerState, TrainingArguments
 from typing_extensions import Unpack
 
-from ._errors import RunEnded, warn
-from ._joining import Joining, advance, examples_of, vote_to_stop
+from ._declared import advance
+from ._errors import warn
+from ._joining import FinalWeights, Joining, examples_of, vote_to_stop
 from ._sharding import unsupported
 from ._swarm import Options, Swarm
 
@@ -33,7 +33,8 @@ class MurmurCallback(TrainerCallback):
         self._is_open = self._loads_best = False
         self._resources = ExitStack()
         self._losses: list[torch.Tensor] = []
-        self._are_shares = False
+        self._final: FinalWeights | None = None
+        self._recording = ExitStack()  # apart from the resources, which must not keep the trainer alive
         self._logged_loss = math.nan
         self._tokens = 0
 
@@ -59,24 +60,18 @@ class MurmurCallback(TrainerCallback):
             scheduler = kwargs["lr_scheduler"]
             advance(getattr(scheduler, "scheduler", scheduler), skipped)  # accelerate may wrap it
             state.global_step += skipped
-        if handler := _calling_handler():
+        if trainer := _calling_trainer():
+            self._record_losses(trainer)
+            handler = trainer.callback_handler
             handler.callbacks = [*(each for each in handler.callbacks if type(each) is not _Vote), _Vote(self.swarm)]
-        # Callbacks see the loss only when it is logged. The hook is weak, as the swarm holds the model.
+        # Only the model sees the tokens that a trainer has generated. The hook is weak, as the swarm holds the model.
         on_forward = weakref.WeakMethod(self._on_forward)
         hook = torch.compiler.disable(lambda *passed: (method := on_forward()) and method(*passed))
         self._resources.enter_context(model.register_forward_hook(hook, with_kwargs=True))
 
     def on_step_end(self, args: TrainingArguments, state: TrainerState, control: TrainerControl, **kwargs: Any) -> None:
         assert self.swarm
-        loss = sum(map(float, self._losses))
-        if not self._losses:
-            loss = self._logged_loss
-        elif not self._are_shares:
-            loss /= len(self._losses)
-        elif args.average_tokens_across_devices:
-            loss *= args.world_size
-        with suppress(RunEnded):
-            self.swarm.step(loss, self._tokens)
+        self.swarm.step(sum(map(float, self._losses)) if self._losses else self._logged_loss, self._tokens)
         self._losses, self._tokens = [], 0
         control.should_training_stop |= self.swarm.progress >= 1  # a deadline, early stopping or an order
         if control.should_training_stop:
@@ -96,23 +91,35 @@ class MurmurCallback(TrainerCallback):
     ) -> None:
         self._finish(args, control)
         args.load_best_model_at_end = self._loads_best
+        if self._final:
+            self._final.check()
 
     def _finish(self, args: TrainingArguments, control: TrainerControl) -> None:
         """Takes the final mean before Trainer evaluates and saves for the last time."""
-        if not self._is_open:
+        if not (self.swarm and self._is_open):
             return
         self._is_open = False
+        self._recording.close()
         self._resources.close()
+        self._final = FinalWeights(self.swarm)
         control.should_save |= args.save_strategy in ("steps", "epoch")
         self._loads_best, args.load_best_model_at_end = args.load_best_model_at_end, False
+
+    def _record_losses(self, trainer: Trainer) -> None:
+        """Callbacks see the loss only when it is logged, and the model's own is not the one that DPO minimizes."""
+        self._recording.close()
+        self._losses, training_step = [], trainer.training_step
+
+        def recorded(*args: Any, **kwargs: Any) -> torch.Tensor:
+            self._losses.append(training_step(*args, **kwargs))  # this batch's share of the step's loss
+            return self._losses[-1]
+
+        vars(trainer)["training_step"] = recorded
+        self._recording.callback(setattr, trainer, "training_step", training_step)
 
     def _on_forward(self, model: nn.Module, _: object, inputs: dict[str, Any], output: object) -> None:
         if not (model.training and torch.is_grad_enabled()):
             return
-        if isinstance(output, Mapping) and isinstance(loss := output.get("loss"), torch.Tensor):
-            self._losses.append(loss.detach().mean())
-            # Then each micro-batch's loss is already divided by the tokens of the whole step.
-            self._are_shares = inputs.get("num_items_in_batch") is not None
         if (ids := inputs.get("input_ids")) is not None:
             self._tokens += ids.numel()
         elif (labels := inputs.get("labels")) is not None:
@@ -137,12 +144,12 @@ class _Vote(TrainerCallback):
             control.should_training_stop = vote_to_stop(self._swarm) and args.eval_strategy == "steps"
 
 
-def _calling_handler() -> CallbackHandler | None:
-    """Trainer gives a callback no other way to its list of callbacks."""
+def _calling_trainer() -> Trainer | None:
+    """Trainer gives a callback no other way to itself."""
     frame = inspect.currentframe()
     while frame := frame and frame.f_back:
-        if isinstance(handler := frame.f_locals.get("self"), CallbackHandler):
-            return handler
+        if isinstance(trainer := frame.f_locals.get("self"), Trainer):
+            return trainer
     return None
 
 

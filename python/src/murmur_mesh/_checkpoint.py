@@ -2,32 +2,37 @@
 
 import json
 import os
+from collections.abc import Mapping
 from pathlib import Path
 
 import numpy as np
 import torch
 from torch import Tensor, nn
 
-from ._errors import MurmurError
+from ._declared import Stateful, load_declared
+from ._errors import MurmurError, warn
 from ._model import WRAPPERS, unwrap
 from ._sharding import is_sharded
 from ._site_state import FILE, assign
 
 
-def load(model: nn.Module, path: str | os.PathLike[str]) -> None:
+def load(model: nn.Module, path: str | os.PathLike[str], *, state: Mapping[str, Stateful] | None = None) -> None:
     """Loads a checkpoint, or the latest in a run directory or folder, with that site's constants and local tensors.
 
-    Frozen weights are in neither, so build the model as for training.
+    These and the objects of `state` become what they were when that model was kept, as in `best/`.
+    Frozen weights are not stored, so build the model as for training.
     """
     file = Path(path).expanduser().absolute()
     if file.is_dir():
         file = max([*file.glob("checkpoints/*.safetensors")] or file.glob("*.safetensors"), default=file)
     if not file.is_file():
         raise MurmurError(f"Expected a checkpoint or a run directory that has one, got {path}")
+    beside, directory = file.with_suffix(".local"), file.parent.parent
+    folder = beside if any(beside.glob("*.pt")) else directory
     try:
-        saved = _mapped(file)
-        if (kept := file.parent.parent / FILE).exists():
-            saved = torch.load(kept, map_location="cpu", weights_only=True, mmap=True) | saved
+        saved = common = _mapped(file)
+        if (kept := folder / FILE).exists():
+            saved = torch.load(kept, map_location="cpu", weights_only=True, mmap=True) | common
     except Exception as error:  # torch.load has no error type of its own
         raise MurmurError(f"{file} or its {FILE} cannot be read: {type(error).__name__}") from error
     inner = unwrap(model)
@@ -42,6 +47,11 @@ def load(model: nn.Module, path: str | os.PathLike[str]) -> None:
     for name, value in own.items():
         if value.requires_grad and value.numel() > 0 and value.data_ptr() not in loaded:
             raise MurmurError(f"{name} is neither in {file} nor in {FILE}: freeze what was frozen in the run")
+    is_latest = file == max(directory.glob("checkpoints/*.safetensors"), default=file)
+    is_personal = state or any(own[name].is_floating_point() for name in saved.keys() - common.keys())
+    if folder != beside and is_personal and not is_latest:
+        warn(f"No local tensors or state were kept with {file}, so it gets the site's latest, which may not fit it")
+    load_declared(state or {}, folder)
     for name, value in saved.items():
         assign(own[name], value)
 

@@ -14,7 +14,7 @@ class MurmurError(RuntimeError):
 class RunEnded(SystemExit):
     """From `swarm.step`: the organizer has ended the run, or this site has left it. The `with` block swallows it.
 
-    Where it would skip a save, it is raised only in a script that catches it by name.
+    A loop over `swarm.batches` ends instead. Where it would skip a save, only a script that names it gets it.
     """
 
 

@@ -16,7 +16,10 @@ def save_file(content: object, path: Path, what: str) -> None:
     temporary = path.with_name(f"{path.name}.tmp")
     try:
         path.parent.mkdir(parents=True, exist_ok=True)  # a rank may be on another host than its peer
-        torch.save(content, temporary)
+        if isinstance(content, bytes):
+            temporary.write_bytes(content)
+        else:
+            torch.save(content, temporary)
         _rename(temporary, path)
     except (OSError, RuntimeError) as error:
         with suppress(OSError):

@@ -42,6 +42,14 @@ class Gradients:
             if (piece := self._parameters.pieces[index]).rank == own_rank():
                 self._part(piece).numpy()[span] = part
 
+    def hide_own(self, *, has_mean: bool) -> None:
+        """In a secure run a step must not depend on this site's batch, not even by which parameters that has used."""
+        if not has_mean:
+            self._values = np.zeros(self._parameters.length, np.float32)
+        for value in (piece.entry.get() for piece in self._pieces):
+            if value.grad is None and value.requires_grad:
+                value.grad = torch.zeros_like(value)
+
     def commit(self, scale: float) -> None:
         """All ranks call this together. As under DDP, a parameter that no site has used keeps `grad` None."""
         own = [piece for piece in self._pieces if piece.rank == own_rank()]

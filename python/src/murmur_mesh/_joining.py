@@ -1,11 +1,9 @@
 """What the callbacks of training frameworks have in common."""
 
-import warnings
 from collections.abc import Mapping
 from dataclasses import dataclass
 
 from torch import nn
-from torch.optim.lr_scheduler import LRScheduler, ReduceLROnPlateau
 
 from ._errors import MurmurError, warn
 from ._optimizer import Optimizers
@@ -25,7 +23,28 @@ class Joining:
     def open(self, model: nn.Module, optimizer: Optimizers, defaults: Options) -> Swarm:
         run = {"settings": dict(self.settings or {})} if self.invitation is None else {"invitation": self.invitation}
         # A framework counts its steps itself, and cannot repeat any.
-        return Swarm(model, optimizer, {**run, "rewinds": False}, defaults | self.options)
+        swarm = Swarm(model, optimizer, {**run, "rewinds": False}, defaults | self.options)
+        swarm._ends_itself = True
+        return swarm
+
+
+class FinalWeights:
+    """The weights for which a run has just reported its hash. A framework goes on after that, and may change them."""
+
+    def __init__(self, swarm: Swarm) -> None:
+        self._swarm = swarm
+        self._checksums = swarm._training.checksums() if swarm.result else {}
+
+    def check(self) -> None:
+        """Only warns, since an error would cost the script its save."""
+        if not (result := self._swarm.result):
+            return
+        now = self._swarm._training.checksums()
+        if changed := [name for name in now if now[name] != self._checksums[name]]:
+            warn(
+                f"{changed[0]} was changed after the run, so this site no longer holds the common model "
+                f"{result.model[:8]}. murmur_mesh.load(model, {str(self._swarm.directory)!r}) restores it"
+            )
 
 
 def vote_to_stop(swarm: Swarm) -> bool:
@@ -42,13 +61,3 @@ def examples_of(loader: object) -> int | None:
         return len(getattr(loader, "dataset", ())) or None
     except TypeError:
         return None
-
-
-def advance(scheduler: LRScheduler | None, steps: int) -> None:
-    """Moves a schedule past the steps that a resumed or late site does not make."""
-    if scheduler is None or isinstance(scheduler, ReduceLROnPlateau):
-        return
-    with warnings.catch_warnings():
-        warnings.filterwarnings("ignore", message=r".*optimizer\.step\(\)")
-        for _ in range(steps):
-            scheduler.step()

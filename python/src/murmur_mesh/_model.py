@@ -64,7 +64,7 @@ def model_entries(model: nn.Module, roles: Roles) -> list[Entry]:
 def named_tensors(model: nn.Module) -> Iterator[tuple[str, Tensor]]:
     """Parameters and persistent buffers as they are now, without quantized and offloaded ones."""
     for path, module in model.named_modules():
-        for key, value in (module._parameters | module._buffers).items():
+        for key, value in (*module._parameters.items(), *module._buffers.items()):
             if value is None or key in module._non_persistent_buffers_set:
                 continue
             is_usual = (type(value) in (Tensor, nn.Parameter) or is_sharded(value)) and value.layout == torch.strided
@@ -156,7 +156,7 @@ def _tensors(model: nn.Module) -> Iterator[Entry]:
     yield from (_parameter_entry(name, value) for name, value in parameters if value.requires_grad)
     for name, buffer in model.named_buffers(remove_duplicate=False):
         path, _, key = name.rpartition(".")
-        owner = model.get_submodule(path)
+        owner = nn.Module.get_submodule(model, path)  # a scripted module hides the method
         is_real = buffer.layout == torch.strided and not (buffer.is_meta or buffer.is_complex() or buffer.is_quantized)
         if key not in owner._non_persistent_buffers_set and is_real and buffer.numel() > 0:
             yield Entry(WRAPPERS.sub("", name), partial(getattr, owner, key), buffer_role(owner, key, buffer), owner)

@@ -12,10 +12,12 @@ from torch.optim import Optimizer
 from torch.optim.optimizer import register_optimizer_step_post_hook, register_optimizer_step_pre_hook
 
 from ._errors import MurmurError, warn
-from ._files import MAY_MAP, save_file
-from ._sharding import is_a, is_sharded, local, packed, unpacked, unsupported
+from ._files import save_file
+from ._optimizer_state import clear, load, make_state, read, stored, updated_by
+from ._sharding import is_a, is_sharded, local, unsupported
 from ._site import Site
 from ._transfer import download, strided
+from ._weight_copies import WeightCopies
 
 FILE = "optimizer.pt"
 ZERO = "ZeroRedundancyOptimizer"
@@ -31,7 +33,8 @@ class WatchedOptimizer:
 
     def __init__(self, optimizer: Optimizers, model: nn.Module, site: Site) -> None:
         layers = [_layers(each) for each in (optimizer if isinstance(optimizer, list | tuple) else [optimizer])]
-        self.is_private = any(hasattr(layer, "noise_multiplier") for each in layers for layer in each)
+        self.noisy = [layer for each in layers for layer in each if hasattr(layer, "noise_multiplier")]
+        """The wrappers of Opacus."""
         self.optimizers = [each[-1] for each in layers]
         """Those in use, without their wrappers. The list is replaced and never changed, so any thread may read it."""
         self._own = set(model.parameters())
@@ -43,7 +46,7 @@ class WatchedOptimizer:
         self.average: Callable[[set[nn.Parameter], float], None] | None = None
         """Called when these parameters' gradients are complete, with the loss scale that they still have."""
         self._is_in_zero = False
-        self.updated = updated = {value for each in layers for value in _updated(each[-1]) | _partitioned(each)}
+        self.updated = updated = {value for each in layers for value in updated_by(each[-1]) | _partitioned(each)}
         strangers = updated - self._own
         if strangers == updated:
             raise MurmurError("The optimizer updates none of the model's parameters; master weights are not supported")
@@ -54,6 +57,13 @@ class WatchedOptimizer:
         self._probe: list[torch.Tensor] | None = None
         self._saved: list[dict[str, Any]] = []
         self._has_stepped = self._was_seen = False
+        self.has_seen_another = False
+        """Whether an optimizer of some other model has stepped."""
+        self.copies = WeightCopies(trained)
+        self.problem: MurmurError | None = None
+        """Why these optimizers cannot work with averaged weights."""
+        for each in layers:
+            self._inspect(each)
         self._hooks = [register_optimizer_step_pre_hook(self._before), register_optimizer_step_post_hook(self._on_step)]
 
     @property
@@ -64,6 +74,7 @@ class WatchedOptimizer:
     def take_step(self) -> bool:
         """Whether the model has been updated since the last call."""
         self._was_seen, self._has_stepped = self._has_stepped, False
+        self.copies.find()
         if self._was_seen:
             self._saved = []
             return True
@@ -74,7 +85,7 @@ class WatchedOptimizer:
 
     def owners(self, tensors: list[torch.Tensor]) -> list[int]:
         """The first rank that has each tensor's state. All ranks call this together."""
-        own = {value for each in self.optimizers for value in _updated(each)}
+        own = {value for each in self.optimizers for value in updated_by(each)}
         held = self._site.gather([value in own for value in tensors])
         return [ranks.index(True) if any(ranks) else 0 for ranks in zip(*held, strict=True)]
 
@@ -88,27 +99,30 @@ class WatchedOptimizer:
             hook.remove()
 
     def reset(self, steps: int | None) -> None:
-        """Drops all state. With `steps`, makes empty state of that age, for another site's moments."""
+        """Resets all state. With `steps`, makes empty state of that age, for another site's moments."""
         self._saved = []
         hooks = self.before_step, self.after_step, self.average, self._has_stepped
         self.before_step = self.after_step = self.average = None
+        for value in self._own:
+            for copy in self.copies.of(value):
+                local(copy).copy_(local(value))
         for optimizer in self.optimizers:
-            _clear(optimizer)
+            clear(optimizer, self.copies.names)
             if steps:
-                _make_state(optimizer, steps)
+                make_state(optimizer, steps)
         self.before_step, self.after_step, self.average, self._has_stepped = hooks
 
     def save(self, directory: Path, step: int) -> None:
         """As with the peer's checkpoints, a diverged state does not replace the last good one."""
         samples = download({value: strided(local(value), PROBED_VALUES) for value in self.probed})
         if (self._site.is_leader or self.partitioned) and all(each.isfinite().all() for each in samples.values()):
-            first, *others = ({"kind": _kind(each), "state": _state(each)} for each in self.optimizers)
+            first, *others = (stored(each, self.copies) for each in self.optimizers)
             save_file({"step": step, **first, "others": others}, self._path(directory), "The optimizer's state")
 
     def resume(self, directory: Path, step: int) -> None:
         """Loads the latest state: one from a nearby step beats none. Hyperparameters stay as the script has them."""
         site, path = self._site, self._path(directory)
-        saved = _read(path, step) if site.is_leader or self.partitioned else []
+        saved = read(path, step) if site.is_leader or self.partitioned else []
         if site.is_leader and not path.exists() and any(directory.glob("optimizer*.pt")):
             warn("The optimizer starts afresh, because its state was saved by other ranks or sharded differently")
         if self.partitioned:
@@ -117,7 +131,7 @@ class WatchedOptimizer:
             self._saved = self._shared(saved) if site.size > 1 else saved
         unclaimed = list(self._saved)
         for optimizer in self.optimizers:
-            _load(optimizer, unclaimed)
+            load(optimizer, unclaimed, self.copies)
 
     def _path(self, directory: Path) -> Path:
         return directory / (self._site.own_file(FILE) if self.partitioned else FILE)
@@ -134,20 +148,27 @@ class WatchedOptimizer:
         flat = (local(value).flatten() for value in self.probed)
         return [value[:: max(1, len(value) // PROBED_VALUES)].nan_to_num() for value in flat]
 
+    def _inspect(self, layers: list[Optimizer]) -> None:
+        self.copies.optimizers.update(layers)
+        self.copies.find()
+        self.problem = self.problem or next(filter(None, map(self.copies.problem, reversed(layers))), None)
+
     def _adopt(self, layers: list[Optimizer]) -> bool:
         """Whether this is one of the model's optimizers."""
         if (optimizer := layers[-1]) not in self.optimizers:
-            if not (updated := _updated(optimizer) | _partitioned(layers)) & self._own:
+            if not (updated := updated_by(optimizer) | _partitioned(layers)) & self._own:
                 return False
             self.partitioned |= _partitioned(layers)
-            self.optimizers = [*(each for each in self.optimizers if not _updated(each) <= updated), optimizer]
-            _load(optimizer, self._saved)
+            self.optimizers = [*(each for each in self.optimizers if not updated_by(each) <= updated), optimizer]
+            self._inspect(layers)
+            load(optimizer, self._saved, self.copies)
         return True
 
     @torch.compiler.disable  # type: ignore[untyped-decorator]
     def _before(self, stepping: Optimizer, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Arguments | None:
         layers = _layers(stepping)
         if not self._adopt(layers):
+            self.has_seen_another = True
             return None
         if self.before_step and not self._is_in_zero:
             self.before_step()
@@ -158,7 +179,7 @@ class WatchedOptimizer:
         if not (is_due and (average := self.average)) or _overflows(stepping):
             return None
         scale = getattr(stepping, "grad_scale", None)
-        complete = partial(average, _updated(stepping), 1.0 if scale is None else float(scale))
+        complete = partial(average, updated_by(stepping), 1.0 if scale is None else float(scale))
         if callable(closure := kwargs.get("closure")):
             return args, {**kwargs, "closure": _followed_by(closure, complete)}
         if len(args) > 1 and callable(args[1]):
@@ -172,33 +193,6 @@ class WatchedOptimizer:
         if self.after_step and not self._is_in_zero and _layers(stepping)[-1] in self.optimizers:
             self.after_step()
         self._has_stepped |= stepping in self.optimizers and not (self.average and _overflows(stepping))
-
-
-def _clear(optimizer: Optimizer) -> None:
-    for value, state in list(optimizer.state.items()):
-        if isinstance(state, dict) and "sum" in state:  # Adagrad makes its state only once
-            local(state["sum"]).zero_()
-        elif isinstance(value, torch.Tensor):
-            del optimizer.state[value]
-
-
-def _make_state(optimizer: Optimizer, steps: int) -> None:
-    """By a step with a rate of 0, since only the optimizer knows what it keeps."""
-    rates = [group.get("lr") for group in optimizer.param_groups]
-    if any(rate is None for rate in rates) or isinstance(optimizer, torch.optim.LBFGS | torch.optim.SparseAdam):
-        return
-    gradients = {value: value.grad for value in _updated(optimizer) if value.requires_grad}
-    for value in gradients:
-        value.grad = torch.zeros_like(value)
-    for group in optimizer.param_groups:
-        group["lr"] = 0 * group["lr"]
-    optimizer.step()
-    for group, rate in zip(optimizer.param_groups, rates, strict=True):
-        group["lr"] = rate
-    for value, gradient in gradients.items():
-        value.grad = gradient
-        if "step" in (state := optimizer.state.get(value, {})):
-            state["step"] = 0 * state["step"] + steps
 
 
 def _overflows(optimizer: Optimizer) -> bool:
@@ -239,41 +233,4 @@ def _partitioned(layers: list[Any]) -> set[nn.Parameter]:
         raise MurmurError(f"{ZERO} with overlap_with_ddp is not supported: call its step() in your loop instead")
     if zero.world_size != torch.distributed.get_world_size():
         raise unsupported(f"{ZERO} over a subgroup of the ranks")
-    return _updated(zero)
-
-
-def _state(optimizer: Optimizer) -> dict[int, Any]:
-    state: dict[int, Any] = optimizer.state_dict()["state"]
-    if not any(map(is_sharded, _updated(optimizer))):
-        return state
-    return {index: {key: packed(value) for key, value in each.items()} for index, each in state.items()}
-
-
-def _updated(optimizer: Optimizer) -> set[nn.Parameter]:
-    return {value for group in optimizer.param_groups for value in group["params"]}
-
-
-def _kind(optimizer: Optimizer) -> list[object]:
-    shapes = [[list(value.shape) for value in group["params"]] for group in optimizer.param_groups]
-    return [type(optimizer).__name__, shapes]
-
-
-def _load(optimizer: Optimizer, saved: list[dict[str, Any]]) -> None:
-    """Takes the first state of its kind out of `saved`."""
-    index = next((i for i, each in enumerate(saved) if each["kind"] == _kind(optimizer)), None)
-    if index is not None and (state := saved.pop(index)["state"]):
-        for at, parameter in enumerate(value for group in optimizer.param_groups for value in group["params"]):
-            if at in state and is_sharded(parameter):
-                state[at] = {key: unpacked(value, parameter) for key, value in state[at].items()}
-        optimizer.load_state_dict({**optimizer.state_dict(), "state": state})
-
-
-def _read(path: Path, step: int) -> list[dict[str, Any]]:
-    if step == 0 or not path.exists():
-        return []
-    try:
-        saved = torch.load(path, map_location="cpu", weights_only=True, mmap=MAY_MAP)
-        return [{"kind": each["kind"], "state": dict(each["state"])} for each in (saved, *saved.get("others", []))]
-    except Exception as error:  # torch.load has no error type of its own
-        warn(f"The optimizer starts afresh, because {path} cannot be read: {type(error).__name__}")
-        return []
+    return updated_by(zero)

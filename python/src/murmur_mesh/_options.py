@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import TypedDict
 
+from ._declared import Stateful
 from ._errors import MurmurError
 from ._evaluation import Evaluation
 from ._roles import Role
@@ -27,9 +28,11 @@ class Options(TypedDict, total=False):
     examples: int | None
     """This site's training examples, for a run that weighs sites by them."""
     skip_steps: bool
-    """True if the loop starts at `swarm.steps`. A late site then skips what is over, instead of making all steps."""
+    """True lets a late site skip what is over. Its loop must use `swarm.batches`, or start at `swarm.steps`."""
     step: int | None
     """For a loop that has restored a checkpoint of its own: the peer's checkpoint is then not loaded."""
+    state: Mapping[str, Stateful] | None
+    """Objects with a `state_dict`, such as an EMA or a scheduler, to save and restore with the model at this site."""
     local: str | Sequence[str]
     """Patterns such as "head.*": these tensors never leave the site, and are saved in `directory`."""
     roles: Mapping[str, Role]
@@ -38,10 +41,15 @@ class Options(TypedDict, total=False):
     """What the outputs mean, in order; a site with others is refused. Default: the config's `id2label`."""
     features: Iterable[object] | None
     """The same for the inputs, such as a table's columns."""
+    secure: bool
+    """`start` makes a run with secure aggregation, and `join` refuses one without it. It takes four sites."""
     share_loss: bool
     """False keeps losses from the peer, and so from partners and records. Default: True, except under Opacus."""
     share_metrics: bool
-    """False keeps losses and metrics from other sites, but records and reports them here."""
+    """False keeps losses and metrics from other sites, but records and reports them here.
+
+    Under Opacus, True shares the results of `evaluate`, and never the training loss.
+    """
     rule: str | os.PathLike[str] | None
     """Your copy of the file that the run's `averaging.module` names."""
     tensorboard: str | os.PathLike[str] | None
@@ -50,6 +58,9 @@ class Options(TypedDict, total=False):
     name: str
     wait_for: int
     wait_timeout: str
+    min_sites: int
+    trial: bool
+    keep_rounds: int
     health: str | int
     linger: float
     final_mean: bool

@@ -2,7 +2,8 @@
 
 import threading
 from bisect import bisect_right
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
 from itertools import cycle, islice
 from pathlib import Path
 
@@ -79,6 +80,8 @@ class Parameters:
         self.pieces = list(_cut(entries))
         self.ranks = [piece.rank for piece in self.pieces]
         self.length = sum(piece.length for piece in self.pieces)
+        self.copies_of: Callable[[Tensor], list[Tensor]] = lambda _: []
+        """An optimizer's copies of a parameter."""
         self._rank = own_rank()
         self._own = [piece for piece in self.pieces if piece.rank == self._rank]
         self._pending: dict[int, bool] = {}  # whether the stash has a piece's whole value, or a delta
@@ -139,6 +142,14 @@ class Parameters:
             self._stash.clear()
         return [index for index in changed if not self.pieces[index].is_shard]
 
+    @contextmanager
+    def moving(self, piece: Piece) -> Iterator[None]:
+        """Surrounds a change of a piece, and makes the same change in the optimizer's copies."""
+        copies = [(piece.rows_of(each), piece.tensor().clone()) for each in self.copies_of(piece.entry.get())]
+        yield
+        for rows, before in copies:
+            rows.add_(piece.tensor().to(rows) - before.to(rows))
+
     def renew_copies(self, *, everything: bool) -> None:
         pieces, values = [], 0
         for piece in islice(self._oldest, len(self._copied)):
@@ -191,7 +202,7 @@ class Parameters:
             arrived[index] = torch.from_numpy(values if residual is None or self._pending[index] else values + residual)
         for index, value in move(arrived, lambda index: self.pieces[index].tensor().device).items():
             piece = self.pieces[index]
-            with writing(local(piece.entry.get())):
+            with writing(local(piece.entry.get())), self.moving(piece):
                 left = piece.commit(value, self._rounding, replaces=self._pending.pop(index))
             if left is not None:
                 residuals[piece] = left

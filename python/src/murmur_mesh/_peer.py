@@ -12,6 +12,7 @@ import time
 from collections import deque
 from collections.abc import Mapping
 from contextlib import suppress
+from pathlib import Path
 from queue import SimpleQueue
 from typing import Any
 
@@ -19,7 +20,7 @@ import numpy as np
 
 from ._errors import MurmurError
 from ._node import murmur_command
-from ._requests import KINDS, Request, Requests
+from ._requests import KINDS, Request, Requests, StateRequest
 from ._transfer import Floats
 
 PROTOCOL_VERSION = 1
@@ -150,6 +151,9 @@ class Peer:
                 self.send(
                     {"type": "reply", "id": message["id"]}, self._requests.answer(Request(kind, **fields), values)
                 )
+            case "save-state" | "load-state" as kind if self._requests:
+                request = StateRequest(kind == "load-state", Path(message["folder"]))
+                self._requests.states.append((request, lambda: self.send({"type": "reply", "id": message["id"]})))
             case "evaluate":
                 self.evaluations.append(message["id"])
             case other:

@@ -1,8 +1,11 @@
 """Answers the peer's requests for ranges of parameters, moments and gradients, wherever in the site they are."""
 
 import threading
+from collections import deque
+from collections.abc import Callable
 from contextlib import suppress
 from datetime import timedelta
+from pathlib import Path
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -34,6 +37,13 @@ class Request(NamedTuple):
     share: float = 0
 
 
+class StateRequest(NamedTuple):
+    """To save or load the site's local tensors and declared state, in the folder beside a kept model."""
+
+    loads: bool
+    folder: Path
+
+
 class Requests:
     """Where other ranks hold part of a range, the leader asks a thread of theirs, over a gloo group for only that.
 
@@ -44,6 +54,9 @@ class Requests:
     def __init__(self, parameters: Parameters, moments: Moments, gradients: Gradients, reloads: Reloads) -> None:
         self._reloads = reloads
         self.parameters, self._moments, self._gradients = parameters, moments, gradients
+        self.states: deque[tuple[StateRequest, Callable[[], None]]] = deque()
+        """With their replies. They wait for the loop's thread, and may outlast the peer."""
+        self.is_leaving = False
         self._group: Any = None
         self._thread: threading.Thread | None = None
         self._leaving = threading.Event()
@@ -82,6 +95,7 @@ class Requests:
 
     def leave(self) -> None:
         """The last checkpoint needs all ranks, so the others return only when the leader has closed."""
+        self.is_leaving = True
         if self._thread is None:
             self._tell("leaving")
         elif self._leaving.wait(STOPPING_SECONDS):

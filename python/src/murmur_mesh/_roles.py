@@ -38,7 +38,7 @@ class Roles:
 def buffer_role(owner: nn.Module, key: str, value: Tensor) -> Role:
     if key == "num_batches_tracked":
         return "local"
-    if not value.is_floating_point() or value.element_size() < 2 or is_frozen_layer(owner) or _is_mask(value):
+    if not value.is_floating_point() or value.element_size() < 2 or is_frozen_layer(owner) or is_mask(value):
         return "constant"
     return "statistic"
 
@@ -50,7 +50,7 @@ def is_frozen_layer(module: nn.Module) -> bool:
     return hasattr(module, "qweight") or isinstance(getattr(module, "weight", None), Tensor)
 
 
-def _is_mask(value: Tensor) -> bool:
+def is_mask(value: Tensor) -> bool:
     if float(value.abs().max()) >= MASKED:
         return True
     if value.dim() < 2 or not value.shape[-1] == value.shape[-2] > 2:

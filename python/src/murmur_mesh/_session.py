@@ -81,10 +81,22 @@ class Session:
         """The same inside the optimizer's step, where the loop cannot evaluate for a peer that waits for that."""
         return self.may_begin() or bool(self.peer and self.peer.evaluations)
 
+    def may_sum(self) -> bool:
+        """A secure step can learn nothing without its peer, so it waits for a restart."""
+        is_ready = self.may_begin()
+        if self._refusal:
+            raise self._refusal
+        if self.peer is None and self._retry_seconds >= LONGEST_RETRY_SECONDS:
+            raise MurmurError("The peer keeps failing, and a secure run cannot train without it: start again to resume")
+        return is_ready and (self.peer is not None or self.order is not None)
+
+    def can_average(self) -> bool:
+        self._supervise()
+        return self.peer is not None and self.peer.until is not None
+
     def offer_gradient(self) -> bool:
         """Whether a peer is there to average it."""
-        self._supervise()
-        if self.peer is None or self.peer.until is None:
+        if not (self.can_average() and self.peer):
             return False
         self._offered += 1
         self.peer.send({"type": "gradient", "id": self._offered})
@@ -93,7 +105,10 @@ class Session:
     def has_averaged(self) -> bool:
         """Also true when the peer has ended, which the next step deals with."""
         assert self.peer
-        return self.peer.latest.get("averaged", {}).get("id") == self._offered or self.peer.has_ended()
+        return self.has_mean() or self.peer.has_ended()
+
+    def has_mean(self) -> bool:
+        return self.peer is not None and self.peer.latest.get("averaged", {}).get("id") == self._offered
 
     def report(self, tokens: int, measurements: Mapping[str, object]) -> None:
         self._supervise()

@@ -36,6 +36,13 @@ class SiteState:
         buffers = [e for e in entries if e.owner is not None and not hasattr(e.owner, "track_running_stats")]
         self._samples = _samples([entry for entry in buffers if entry.role != "local"])
 
+    @property
+    def keeps_any(self) -> bool:
+        return bool(self._kept or self._shards)
+
+    def lacks_shards(self, directory: Path) -> bool:
+        return bool(self._shards) and not (directory / self._site.own_file(FILE)).exists()
+
     def describe(self) -> dict[str, dict[str, Any]]:
         """The `fixed` tensors of docs/external-trainers.md."""
         fixed: dict[str, dict[str, Any]] = {}

@@ -6,18 +6,20 @@ import os
 import threading
 import time
 from collections import Counter
-from collections.abc import Callable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
-from typing import Any, SupportsFloat, SupportsInt
+from typing import Any, SupportsFloat, SupportsInt, TypeVar
 
 import torch
 from torch import nn
 from typing_extensions import Self, Unpack
 
-from ._averages import OutsideAverages
-from ._ended import FinalModel
+from ._batches import Batches
+from ._deprecated.overrun import Overrun
+from ._deprecated.script import Script
 from ._errors import MurmurError, RunEnded, warn
 from ._frozen import keep_all_ranks
 from ._optimizer import Optimizers
@@ -25,7 +27,6 @@ from ._options import Options as Options
 from ._options import take_plan
 from ._peer import Peer
 from ._result import Result, result_of
-from ._script import Script, expects_run_ended
 from ._session import Session
 from ._termination import Preemption, exit_on_sigterm
 from ._training import Training
@@ -36,8 +37,16 @@ LINGER_SECONDS = 600
 FIRST_CHECKS, CHECK_EVERY = 4, 32
 # Share of its steps that a loop may have skipped, and still count as complete.
 MOST_SKIPPED = 0.25
-# After the run, a loop gets this many times its planned steps to end by itself. A resumed one may begin anew.
-OVERRUN = 2
+# Updates that a loop may miss at its start. GradScaler skips some, until it has found its scale.
+MOST_IDLE = 128
+MOST_ACCUMULATED = 4096
+NEVER_STEPS = (
+    "The loop does not train the model that it gave to the swarm: that has not changed in {} batches. "
+    "Pass start or join the model and optimizer that the loop uses, and call optimizer.step() and then swarm.step()"
+)
+NOT_AVERAGED = "all-reduce cannot average this step, which did not call optimizer.step(), as in a CUDA graph"
+
+T = TypeVar("T")
 
 _open: list["Swarm"] = []
 
@@ -48,19 +57,20 @@ class Swarm:
     def __init__(
         self, model: nn.Module, optimizer: Optimizers | None, run: Mapping[str, object], options: Options
     ) -> None:
+        self._may_follow = options.get("skip_steps", True)
         self._plan = take_plan(options)
         self._training = training = Training(model, optimizer, options)
         self._site, self._optimizer = training.site, training.optimizer
         self._turns = Turns(training)
-        self._averages = OutsideAverages(training.model, _tensors_in_swarms)
         self._origin = os.getpid(), threading.get_ident(), "invitation" in run
         self._checkpoints = self._calls = 0
         self._stopping = threading.RLock()
         self._session: Session | None = None
-        self._final: FinalModel | None = None
+        self._overrun: Overrun | None = None
         self._script = Script(has_block=False)
-        self._must_go_on: Callable[[], bool] = lambda: False
-        self._accumulated = _Batches()
+        self._ends_itself = False
+        self._moves = -1  # of the step, that the batches have followed
+        self._accumulated = _Accumulated()
         self._steps_by_batches: Counter[int] = Counter()
         self._has_trained = self._is_closed = self._has_averaged = self._has_proposed = False
         self._was_finite = True
@@ -84,7 +94,7 @@ class Swarm:
             watched.average = self._average if self._turns.known["ready"].get("gradients") else None
             if watched.partitioned and self._site.size > 1:
                 self._turns.preemption = Preemption(self._site, self._stop)
-        self._turns.has_started = True
+        self._turns.start()
         self._reported_at = self._returned_at = time.perf_counter()
 
     @property
@@ -127,40 +137,72 @@ class Swarm:
         keys = "model", "stoppedAt", "stoppedBy", "sites", "omitted"
         return report and {key: report[key] for key in keys if key in report}
 
+    def batches(self, loader: Iterable[T]) -> Iterator[T]:
+        """Repeats the loader until the run ends, and then sets the model to the common one, as `close` does.
+
+        It follows resuming and rollback. Without `total_steps` or a deadline, it makes one pass.
+        """
+        self._notice_opacus()
+        batches = self._training.batches_of(loader, self.directory if self.steps and not self._has_trained else None)
+        repeats = "steps" in self._plan or "deadline" in self._turns.known["listening"]
+        if self._is_closed and repeats and batches.passes > 1:
+            warn("swarm.batches has already made all epochs of the run, so a loop over epochs around it does nothing")
+        if self._may_follow and not self._ends_itself:
+            self._tell({"type": "follow-steps"})
+        self._ends_itself = True
+        return self._follow(batches, repeats=repeats)
+
     def step(self, loss: SupportsFloat, tokens: SupportsInt = 0) -> None:
         """Reports a batch of `tokens` tokens or images, and adds what partners have sent to the model.
 
         A call without an optimizer step since the last one is gradient accumulation, and is only counted.
         """
-        if self._final:
-            self._undo_step(self._final)
+        if self._overrun:
+            self._training.reshard()
+            self.steps += 1
+            self._overrun.undo_step(self.steps / self._plan.get("steps", math.inf) / max(self._steps_by_batches))
             return
         if self._is_closed:
-            raise MurmurError("The swarm is closed: call step() inside the `with` block")
+            raise MurmurError("The swarm is closed: call step() inside the `with` block, before its batches end")
+        self._require_own_weights()
+        if self._optimizer and self._optimizer.problem and not self._optimizer.average:
+            raise self._optimizer.problem
         self._accumulated.add(float(loss.detach() if isinstance(loss, torch.Tensor) else loss), int(tokens))
         self._calls += 1
-        if self._calls == 1:
+        if self._calls == 1 and not self._ends_itself:
             self._script.read()
         if self._calls <= FIRST_CHECKS or self._calls % CHECK_EVERY == 0:
             self._training.reshard()
             self._training.frozen.check()
         if self._optimizer and not self._optimizer.take_step():
+            trains_another = self._optimizer.has_seen_another and not self._has_trained and self._calls >= MOST_IDLE
+            if trains_another and all(each.grad is None for each in self._training.trained):
+                raise MurmurError(NEVER_STEPS.format(self._calls))
             return
         if self._optimizer and self._optimizer.average and not self._has_averaged:
-            warn("all-reduce cannot average this step, which did not call optimizer.step(), as in a CUDA graph")
+            if self._is_secure:
+                self._release()  # without a checkpoint, which joiners would get
+                raise MurmurError(f"{NOT_AVERAGED}. A secure run must not show it to others, so this site stops")
+            warn(NOT_AVERAGED)
         self._has_averaged = False
         # A loop that looks at `progress` has had its chance to end by itself.
-        is_overdue = self._is_over()
-        self._averages.note()
+        is_overdue = self._is_over() and not self._ends_itself
         self._count_step()
-        if self._has_partners and self._site.is_leader:
-            self._averages.step()
         if is_overdue:
-            self._end_loop()
+            self.close()
+            self._overrun = Overrun(self._script, self._training.entries, self.directory, self._why_ended())
         elif (written := self._turns.known.get("status", {}).get("checkpoints", 0)) != self._checkpoints:
             self._checkpoints = written
             self._training.save(self.directory, self.steps if written > 1 else None)  # the first precedes all steps
         self._returned_at = time.perf_counter()
+
+    def swapped(self) -> AbstractContextManager[None]:
+        """A block in which the model holds other weights, such as an EMA, and gets its own back. Partners wait."""
+        return self._training.reloads.swapped(for_good=False)
+
+    def reloading(self) -> AbstractContextManager[None]:
+        """A block that replaces the weights for good without `model.load_state_dict`, and counts as a call of that."""
+        return self._training.reloads.swapped(for_good=True)
 
     def propose_stop(self) -> None:
         """Votes for stopping early. Train on until `progress` is 1, which it becomes when all sites have voted."""
@@ -168,10 +210,8 @@ class Swarm:
             return
         self._has_proposed = True
         self._tell({"type": "propose-stop"})
-        self._training.reloads.guards_reads = (
-            False  # the peer's answer must not queue behind a read that waits for the next step
-        )
-        self._turns.poll(Session.has_proposed)
+        # The peer's answer would queue behind a read that is held.
+        self._turns.poll(lambda session: self._training.reloads.holds_reads or session.has_proposed())
         self._turns.known = self._site.share(self._session.known if self._session else {})
 
     def close(self) -> None:
@@ -181,9 +221,12 @@ class Swarm:
         self._stop_undoing()
         if self._is_closed:
             return
+        self._require_own_weights()
         try:
             # A site that returns when the run is over makes no step, and must still get the common model.
-            takes_part = self._has_trained or self.progress >= 1 or self.steps >= self._plan.get("steps", math.inf)
+            takes_part = self._has_trained or self._is_complete()
+            if self._calls and not takes_part:
+                raise MurmurError(NEVER_STEPS.format(self._calls))
             if self._has_trained:
                 self._vet(has_reloaded=self._take_reload(), may_be_nan=True)
                 self._count_skipped_steps()
@@ -200,6 +243,7 @@ class Swarm:
         """Leaves the run for good, with a checkpoint and without the final mean. The other sites stop waiting."""
         if self._is_closed:
             return
+        self._require_own_weights()
         try:
             self._wait(Session.may_leave)
             self._training.parameters.renew_copies(everything=True)
@@ -221,6 +265,32 @@ class Swarm:
             self._stop()
         return kind is RunEnded and self._is_over()
 
+    def _follow(self, batches: Batches[T], *, repeats: bool) -> Iterator[T]:
+        idle = 0
+        while not (self._is_closed or self._is_complete()):
+            if self._moves != self._turns.moves:
+                self._moves = self._turns.moves
+                shifts = self._is_secure and repeats and (self._has_trained or not self._is_new)
+                batches.seek(self.steps, shift=self._site.share(batches.draw_shift() if shifts else 0))
+            for batch in batches.read(repeats=repeats):
+                before = self.steps
+                yield batch
+                if self._is_closed or self._is_complete() or self._moves != self._turns.moves:
+                    break
+                if (idle := idle + 1 if self.steps == before else 0) > MOST_ACCUMULATED:  # the run would never end
+                    raise MurmurError(NEVER_STEPS.format(idle))
+            else:
+                return
+        self.close()
+
+    @property
+    def _is_secure(self) -> bool:
+        return "secure" in self._turns.known["ready"]
+
+    def _require_own_weights(self) -> None:
+        if self._training.reloads.swaps:
+            raise MurmurError("The model holds other weights: leave the block of swapped() or reloading() first")
+
     def _replace_earlier(self) -> None:
         """A notebook's cell that is run again finds the swarm of its first run still open."""
         for earlier in [each for each in _open if each._origin == self._origin]:
@@ -236,7 +306,7 @@ class Swarm:
             training.frozen.warn_of_held(self._optimizer.updated)
         training.requests.connect()
         trainer = training.describe() | {"plan": self._plan | {"rewinds": run.get("rewinds", True)}}
-        is_new = not any(directory.glob("checkpoints/*.safetensors"))
+        self._is_new = is_new = not any(directory.glob("checkpoints/*.safetensors"))
         # A joiner at step 0 takes the swarm's parameters in any case.
         has_own_state = bool(step) or (step == 0 and "invitation" not in run)
         if self._site.is_leader:
@@ -245,55 +315,75 @@ class Swarm:
             flags = {"linger": LINGER_SECONDS, **options, "directory": directory}
             self._session = Session(flags, {**run, "trainer": trainer}, training.requests, quiet=quiet)
         self._turns.session = self._session
+        if training.privacy.is_private:
+            self._tell({"type": "private"})
         self._tell({"type": "fingerprint", "fingerprint": training.frozen.fingerprint(is_final=False)})
         self._wait(Session.has_joined)
         fixed = self._site.share(self._session.fixed if self._session else {})
         training.state.copy_constants(fixed, has_trained=has_own_state)
-        if not has_own_state:
+        if has_own_state:
+            training.declared.begin_at(step or 0)
+        else:
             # A run with changed settings continues in a new directory.
             for place in dict.fromkeys([directory, self.directory]):
                 training.state.resume(place)
+                training.declared.resume(place, schedules=self.steps > 0)
         training.state.begin(is_new=is_new)
         if self._optimizer and not (has_own_state or self._turns.has_new_optimizer):
             self._optimizer.resume(self.directory, self.steps)
-        is_secret = training.is_private or self._turns.known["ready"].get("secure")
+        is_secret = training.privacy.is_private or self._is_secure
         self._untrained_fingerprint = training.frozen.fingerprint(is_final=True) if is_secret else None
+
+    def _notice_opacus(self) -> None:
+        if self._training.privacy.has_turned_private():
+            self._tell({"type": "private"})
+            self._untrained_fingerprint = self._training.frozen.fingerprint(is_final=True)
 
     def _before_update(self) -> None:
         began = time.perf_counter()
         if self._turns.preemption:
             self._turns.preemption.exit_together()
+        self._notice_opacus()
+        self._training.privacy.check_seed()
         if self._awaits_quorum and not self._has_trained:
             # Joiners with the same weights then need not fetch them. Nobody can come while the invitation is unknown.
             self._awaits_quorum = False
             self._turns.poll(lambda session: not self._has_invited or session.may_update())
         self._returned_at += time.perf_counter() - began
-        self._training.reloads.note("script")
+        self._training.reloads.is_found()  # a swap that was undone in place is no longer seen after the update
 
     def _average(self, updated: set[nn.Parameter], scale: float) -> None:
-        """Under `all-reduce`, inside the optimizer's step. If the round fails, the site keeps its own gradient."""
+        """Under `all-reduce`, inside the optimizer's step. A failed round leaves the own gradient, unless secure."""
         self._has_averaged = True
         training, began = self._training, time.perf_counter()
-        if not self._has_trained and self._site.share(self._has_invited):
+        if self._is_secure and not self._site.share(self._session is not None and self._session.can_average()):
+            self._wait(Session.may_sum)
+        elif not self._has_trained and self._site.share(self._has_invited):
             self._wait(Session.may_begin)
         training.gradients.stage(updated, scale)
         self._site.sum(0)  # the peer may read only when all ranks have staged theirs
         is_offered = self._session is not None and self._session.offer_gradient()
         self._turns.poll(lambda session: not is_offered or session.has_averaged())
         self._returned_at += time.perf_counter() - began
-        with training.conflict.following(gradient=True):
-            training.gradients.commit(scale)
+        if self._is_secure:
+            has_mean = bool(is_offered and self._session and self._session.has_mean())
+            training.gradients.hide_own(has_mean=self._site.share(has_mean))
+        training.gradients.commit(scale)
 
     def _count_step(self) -> None:
         training, step_seconds = self._training, time.perf_counter() - self._returned_at
-        own, self._accumulated = self._accumulated, _Batches()
+        own, self._accumulated = self._accumulated, _Accumulated()
         self._steps_by_batches[own.count] += 1
+        training.declared.count_step()
+        if training.batches:
+            training.batches.mark(self.steps + 1)
         has_reloaded, is_mid_run = self._take_reload(), self._has_trained
         if not self._has_trained:
             self._wait(Session.may_begin)
             self._has_trained = True
             self._reported_at = time.perf_counter() - step_seconds
-        losses, batches, tokens, reloads = self._site.sum(own.losses, own.count, own.tokens, has_reloaded)
+        own_tokens = training.privacy.tokens(own.tokens)
+        losses, batches, tokens, reloads = self._site.sum(own.losses, own.count, own_tokens, has_reloaded)
         # A loop that does not know its loss passes NaN at every step.
         was_finite, self._was_finite = self._was_finite, math.isfinite(losses)
         if reloads or (was_finite and not self._was_finite):
@@ -302,10 +392,9 @@ class Swarm:
         training.reloads.guards_reads = any(each in self._turns.known["ready"] for each in ("sparse", "pairwise"))
         now = time.perf_counter()
         measurements = {
-            "loss": losses / batches if training.shares_loss and batches else math.nan,
+            "loss": losses / batches if training.privacy.records_loss and batches else math.nan,
             "learningRate": self._optimizer.learning_rate if self._optimizer else math.nan,
             "readings": training.vitals.take(self.steps + 1),
-            "conflict": training.conflict.take(has_partners=self._has_partners),
             "stepMs": 1000 * step_seconds,
             "wallMs": 1000 * (now - self._reported_at),
         }
@@ -313,6 +402,7 @@ class Swarm:
         if self._session:
             self._session.report(int(tokens), measurements)
         self._wait(Session.may_continue)
+        training.declared.move_to(self.steps)
 
     def _count_skipped_steps(self) -> None:
         """GradScaler skips steps that overflow. Such a loop has seen all its batches, so it has not ended early."""
@@ -325,7 +415,6 @@ class Swarm:
 
     def _take_reload(self) -> bool:
         """Without partners, whatever the loop loads is the run's model."""
-        self._training.reloads.note("script")
         return self._training.reloads.is_found() and self._has_partners and self._site.is_leader
 
     def _vet(self, *, has_reloaded: bool, may_be_nan: bool, is_mid_run: bool = False) -> None:
@@ -356,41 +445,17 @@ class Swarm:
             fingerprint["values"] = []
         self._tell({"type": "fingerprint", "fingerprint": fingerprint})
 
-    def _end_loop(self) -> None:
-        self.close()
-        if expects_run_ended():
-            raise RunEnded
-        self._must_go_on = self._script.must_go_on()
-        if not self._must_go_on():
-            self._skip_rest()
-        warn(
-            f"{self._why_ended()}. So that the script can save the model, its loop goes on, but further steps are "
-            "undone. To skip them, loop while swarm.progress < 1"
-        )
-        self._final = FinalModel(self._training.entries, self.directory)
-
-    def _undo_step(self, final: FinalModel) -> None:
-        self._training.reshard()
-        final.restore()
-        self.steps += 1
-        # A loop that waits for a lower loss would never end.
-        most = OVERRUN * self._plan.get("steps", math.inf) * max(self._steps_by_batches)
-        if self.steps > most or not self._must_go_on():
-            self._skip_rest()
-
     def _stop_undoing(self) -> None:
-        if self._final:
-            self._final.close()
-        self._final, self._must_go_on = None, lambda: False
+        if self._overrun:
+            self._overrun.close()
+        self._overrun = None
 
-    def _skip_rest(self) -> None:
-        rest = "`with` block" if self._script.has_block else "script"
-        warn(f"{self._why_ended()}, so the rest of the {rest} is skipped. The model is saved in {self.directory}")
-        raise RunEnded
+    def _is_complete(self) -> bool:
+        return self.progress >= 1 or self.steps >= self._plan.get("steps", math.inf)
 
     def _is_over(self) -> bool:
         """A loop over a range misses that its step was moved, and would train on alone."""
-        is_through = self._turns.has_moved_step and self.steps >= self._plan.get("steps", math.inf)
+        is_through = self._turns.moves > 0 and self.steps >= self._plan.get("steps", math.inf)
         return is_through or self._turns.order is not None
 
     def _why_ended(self) -> str:
@@ -416,7 +481,7 @@ class Swarm:
     def _save_and_release(self) -> None:
         requests = self._training.requests
         try:
-            self._training.reloads.guards_reads = False
+            self._training.reloads.close()
             requests.leave()
             if self._session:
                 self._session.leave(final_mean=False)
@@ -442,12 +507,8 @@ class Swarm:
         self._restore_sigterm()
 
 
-def _tensors_in_swarms() -> list[torch.Tensor]:
-    return [tensor for swarm in _open for tensor in swarm._training.tensors()]
-
-
 @dataclass
-class _Batches:
+class _Accumulated:
     losses: float = 0.0
     tokens: int = 0
     count: int = 0

@@ -1,6 +1,7 @@
 """A site's model and optimizer, with everything that reads, changes or watches them."""
 
-from collections.abc import Callable, Iterator
+import zlib
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
@@ -9,7 +10,8 @@ import torch
 from torch import nn
 from torch.optim import Optimizer
 
-from ._conflict import Conflict
+from ._batches import Batches
+from ._declared import DeclaredState
 from ._errors import warn
 from ._evaluation import Evaluation, checked
 from ._frozen import Frozen
@@ -19,6 +21,7 @@ from ._moments import Moments
 from ._optimizer import Optimizers, WatchedOptimizer
 from ._options import Options, directory_of
 from ._parameters import Parameters
+from ._privacy import Privacy
 from ._reloads import Reloads
 from ._requests import Requests
 from ._roles import Roles
@@ -42,35 +45,46 @@ class Training:
         self.directory = site.share(directory_of(options))
         self.parameters = Parameters(vector_entries(entries), self.directory)
         self.state = SiteState(entries, site)
+        self.declared = DeclaredState(options.pop("state", None) or {}, site)
+        self.batches: Batches[Any] | None = None
+        self._batches_file = site.own_file("batches.pt") if site.size > 1 else "batches.pt"
         self.frozen = Frozen(self.model, entries, roles, site)
         self.optimizer = watched = None if optimizer is None else WatchedOptimizer(optimizer, self.model, site)
 
         def optimizers() -> list[Optimizer]:
             return watched.optimizers if watched else []
 
+        if watched:
+            self.parameters.copies_of = watched.copies.of
         self.moments = Moments(self.parameters, optimizers, self.directory)
         if watched and watched.partitioned and not self._sharded:
             self.moments.ranks = watched.owners([piece.entry.get() for piece in self.parameters.pieces])
         self.gradients = Gradients(self.parameters, site)
         self.trained = {entry.get() for entry in entries if entry.role == "trained"}
-        self.reloads = Reloads([each for each in watched.probed if each in self.trained] if watched else [])
+        self.reloads = Reloads(self.model, [each for each in watched.probed if each in self.trained] if watched else [])
         self.requests = Requests(self.parameters, self.moments, self.gradients, self.reloads)
-        self.is_private = bool(watched and watched.is_private)
-        self.shares_loss = options.pop("share_loss", not self.is_private)
+        self.privacy = Privacy(watched, entries, roles, options)
         self._evaluate: Callable[[], Evaluation] | None = options.pop("evaluate", None)
-        if self._evaluate and not self.shares_loss:
+        if self._evaluate and not self.privacy.may_evaluate:
             self._evaluate = None
-            warn("This site withholds its losses, so `evaluate` is not called: pass share_loss=True to use it")
-        measured = entries if site.is_leader else []
-        self.vitals = Vitals(measured, optimizers, private=self.is_private)
-        self.conflict = Conflict(model, measured if self.shares_loss else [])
+            warn("This site withholds its losses, so `evaluate` is not called: share_metrics=True shares its results")
+        self.vitals = Vitals(entries if site.is_leader else [], optimizers, private=self.privacy.is_private)
 
     def describe(self) -> dict[str, Any]:
         """The `trainer` of docs/external-trainers.md."""
         trainer = announcement(self.model, self.entries, self.site) | self._meanings
         trainer |= {"evaluates": self._evaluate is not None, "gradients": self.optimizer is not None}
         trainer |= {"rounded": self.parameters.rounded(), "fixed": self.state.describe() if self.site.is_leader else {}}
+        trainer["keepsState"] = self.state.keeps_any or bool(self.declared.objects)
         return trainer | {"moments": True, "evaluatesFirst": True, "recovers": True}
+
+    def batches_of(self, loader: Iterable[Any], resumed: Path | None) -> Batches[Any]:
+        if self.batches is None or self.batches.loader is not loader:
+            is_declared = id(loader) in map(id, self.declared.objects.values())
+            self.batches = Batches(loader, keeps_position=is_declared, is_private=self.privacy.is_private)
+            if resumed:
+                self.batches.resume(resumed / self._batches_file)
+        return self.batches
 
     def reshard(self) -> None:
         """After a forward pass alone, FSDP keeps gathered copies, which hide the shards and miss their changes."""
@@ -81,7 +95,7 @@ class Training:
     def changing(self) -> Iterator[None]:
         """Surrounds whatever lets the swarm change the model, which must not pass for the loop's own doing."""
         self.reloads.accept()
-        with self.vitals.ignoring(), self.conflict.following():
+        with self.vitals.ignoring():
             yield
         self.reloads.note("swarm")
         if self.optimizer:
@@ -102,13 +116,15 @@ class Training:
             self.reshard()
             self.reloads.accept()
 
-    def tensors(self) -> list[torch.Tensor]:
-        """Parameters, buffers, gradients and the optimizers' state."""
-        optimizers = self.optimizer.optimizers if self.optimizer else []
-        state = [value for each in optimizers for value in [*each.state.values()] if isinstance(value, dict)]
-        found: list[object] = [*self.model.buffers(), *(value for each in state for value in [*each.values()])]
-        found += [value for each in self.model.parameters() for value in (each, each.grad)]
-        return [each for each in found if isinstance(each, torch.Tensor)]
+    def checksums(self) -> dict[str, int]:
+        """Of this rank's rows of each averaged tensor."""
+        self.reshard()
+        sums: dict[str, int] = {}
+        for piece in self.parameters.pieces:
+            if piece.rank == self.site.rank and piece.entry.role != "constant":
+                values = piece.tensor().cpu().float().contiguous().numpy()
+                sums[piece.entry.name] = zlib.crc32(values.data, sums.get(piece.entry.name, 0))
+        return sums
 
     def is_finite(self) -> bool:
         return not self.site.sum(not self.parameters.are_finite())[0]
@@ -116,12 +132,31 @@ class Training:
     def save(self, directory: Path, step: int | None) -> None:
         """What the peer's checkpoint lacks; without a step, not the optimizer. Makes no collective call."""
         self.state.save(directory)
+        self.declared.save(directory)
+        if self.batches and step is not None:
+            self.batches.save(directory / self._batches_file)
         if self.optimizer and step is not None:
             self.optimizer.save(directory, step)
+        # A loop that is leaving takes no more turns, and the peer's last checkpoint needs its state too.
+        while self.requests.is_leaving and self.requests.states and not self.requests.states[0][0].loads:
+            self.save_beside(self.requests.states.popleft()[0].folder)
+
+    def save_beside(self, folder: Path) -> None:
+        """The peer makes the folder, and removes it with its model."""
+        if folder.is_dir():
+            self.state.save(folder)
+            self.declared.save(folder)
+
+    def go_back(self, folder: Path, directory: Path) -> None:
+        """Takes the state of a kept model, from which a restart then resumes too."""
+        if self.state.lacks_shards(folder) or (self.declared.objects and not folder.is_dir()):
+            warn(f"Rank {self.site.rank} finds nothing in {folder}, so its own state is not rolled back")
+        self.state.resume(folder)
+        self.declared.resume(folder)
+        self.save(directory, None)
 
     def unhook(self) -> None:
-        self.reloads.guards_reads = False
+        self.reloads.close()
         self.vitals.close()
-        self.conflict.close()
         if self.optimizer:
             self.optimizer.close()

@@ -8,6 +8,7 @@ from typing import Any
 from ._errors import MurmurError
 from ._evaluation import reply_of
 from ._moments import Key
+from ._requests import StateRequest
 from ._session import Session
 from ._termination import Preemption
 from ._training import Training
@@ -21,6 +22,7 @@ class _Turn:
 
     is_last: bool
     evaluation: int | None
+    states: list[StateRequest]
     changed: list[int]
     mixed: list[Key]
     model: dict[str, Any] | None
@@ -35,12 +37,13 @@ class Turns:
     def __init__(self, training: Training) -> None:
         self._training = training
         self.preemption: Preemption | None = None
+        self.while_waiting: Callable[[], None] = lambda: None
         self.session: Session | None = None
         self.has_started = False
         self.has_new_optimizer = False
         """Whether the peer has replaced or reset the optimizer's state."""
-        self.has_moved_step = False
-        """Whether the peer has set the step of the running loop."""
+        self.moves = 0
+        """How often the peer has set the step of the running loop."""
         self.steps = 0
         self.known: dict[str, dict[str, Any]] = {}
         self.order: str | None = None
@@ -49,9 +52,15 @@ class Turns:
     def directory(self) -> Path:
         return Path(self.known["listening"]["directory"])
 
+    def start(self) -> None:
+        """The site has resumed its own state, which a rollback during the join may now replace."""
+        self.has_started = True
+        with self._training.changing():
+            self._keep(self._training.site.share(self._state_requests()))
+
     def wait(self, condition: Condition) -> None:
         """Takes turns, at least one, until the leader's condition holds."""
-        training, session, is_other_model = self._training, self.session, False
+        training, session = self._training, self.session
         with training.changing():
             while True:
                 turn = training.site.share(self._lead(session, condition) if session else None)
@@ -60,17 +69,15 @@ class Turns:
                 assert turn
                 self.steps, self.known, self.order = turn.steps, turn.known, turn.order
                 self._spread(turn)
+                self._keep(turn.states)
                 if turn.evaluation is not None:
                     self._evaluate(turn.evaluation)
                 if turn.model:
                     self._follow(turn.model)
-                    is_other_model = True
                 elif turn.is_last:
                     break
                 else:
                     self._pause()
-        if is_other_model:
-            training.conflict.forget()
 
     def poll(self, condition: Condition) -> None:
         """Waits without touching the model, which a backward pass may still need."""
@@ -78,6 +85,7 @@ class Turns:
             self._pause()
 
     def _pause(self) -> None:
+        self.while_waiting()
         if self.preemption:
             self.preemption.exit_together()
         if self.session:
@@ -93,9 +101,9 @@ class Turns:
         # A request that came together with "ready" waits until start() has returned.
         if session.peer and session.peer.evaluations and not (is_last and condition is Session.has_joined):
             evaluation = session.peer.evaluations.popleft()
-        model = session.take_model()
+        model, states = session.take_model(), self._state_requests()
         changed, mixed = self._training.parameters.commit(), self._training.moments.commit()
-        return _Turn(is_last, evaluation, changed, mixed, model, session.step, session.known, session.order)
+        return _Turn(is_last, evaluation, states, changed, mixed, model, session.step, session.known, session.order)
 
     def _spread(self, turn: _Turn) -> None:
         """Each rank commits what it alone holds, and gets the rest from the leader."""
@@ -109,10 +117,26 @@ class Turns:
             moments.commit()
             parameters.renew_copies(everything=True)
         for index in turn.changed:
-            site.share_tensor(parameters.pieces[index].tensor())
+            with parameters.moving(piece := parameters.pieces[index]):
+                site.share_tensor(piece.tensor())
         for key in turn.mixed:
             if training.optimizer and parameters.pieces[key[0]].entry.get() not in training.optimizer.partitioned:
                 site.share_tensor(moments.tensor(key))
+
+    def _state_requests(self) -> list[StateRequest]:
+        return [request for request, _ in self._training.requests.states.copy()] if self.has_started else []
+
+    def _keep(self, requests: list[StateRequest]) -> None:
+        training = self._training
+        for request in requests:
+            if request.loads:
+                training.go_back(request.folder, self.directory)
+            else:
+                training.save_beside(request.folder)
+            training.site.sum(0)  # the peer may move the folder only when all ranks have written
+            if self.session:
+                _, reply = training.requests.states.popleft()
+                reply()
 
     def _evaluate(self, request: int) -> None:
         try:
@@ -128,11 +152,13 @@ class Turns:
     def _follow(self, model: dict[str, Any]) -> None:
         """The peer has written another model. Moments that came with it are committed in the next turn."""
         training, steps = self._training, model.get("momentSteps")
-        self.has_moved_step |= self.has_started and "step" in model
+        self.moves += self.has_started and "step" in model
         if not (steps or model.get("reset")):
             return
         self.has_new_optimizer = True
         training.state.replace_diverged(self.directory)
+        if training.site.sum(training.declared.has_diverged())[0]:
+            training.declared.resume(self.directory)
         if training.optimizer:
             training.optimizer.reset(steps)
         training.moments.is_held = False

@@ -1,16 +1,18 @@
 """Connects Lightning's `Trainer` to a swarm."""
 
 import math
+import signal
 import sys
 from collections.abc import Callable, Mapping
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from typing_extensions import Unpack
 
-from ._errors import RunEnded, warn
-from ._joining import Joining, advance, examples_of, vote_to_stop
+from ._declared import advance
+from ._errors import warn
+from ._joining import FinalWeights, Joining, examples_of, vote_to_stop
 from ._swarm import Options, Swarm
 
 # The two distributions have classes of their own, and each refuses the other's.
@@ -33,6 +35,7 @@ class MurmurCallback(pl.Callback):
         self._joining = Joining(invitation, settings, options)
         self._resources = ExitStack()
         self._is_open = self._stops_early = False
+        self._final: FinalWeights | None = None
         self._restored = 0
         self._total = math.inf
 
@@ -53,6 +56,7 @@ class MurmurCallback(pl.Callback):
             defaults |= {"total_steps": int(self._total), "skip_steps": True}
         self.swarm = self._resources.enter_context(self._joining.open(module, trainer.optimizers, defaults))
         self._is_open = True
+        self.swarm._turns.while_waiting = partial(_exit_on_sigterm, trainer)
         skipped = min(self.swarm.steps, self._total) - done
         epoch = -(-min(trainer.num_training_batches, sys.maxsize) // trainer.accumulate_grad_batches)
         for config in trainer.lr_scheduler_configs:
@@ -69,8 +73,7 @@ class MurmurCallback(pl.Callback):
         if not (self.swarm and self._is_open):
             return
         loss = outputs.get("loss") if isinstance(outputs, Mapping) else outputs
-        with suppress(RunEnded):
-            self.swarm.step(math.nan if loss is None else float(loss) * trainer.accumulate_grad_batches)
+        self.swarm.step(math.nan if loss is None else float(loss) * trainer.accumulate_grad_batches)
         # Lightning does not know of the steps that a resumed or late site has skipped.
         is_due = (self._stops_early and self.swarm.steps >= self._total) or self.swarm.progress >= 1
         is_last_batch = (
@@ -91,6 +94,11 @@ class MurmurCallback(pl.Callback):
             for path in filter(None, [saver.last_model_path, None if saver.monitor else saver.best_model_path]):
                 trainer.save_checkpoint(path, weights_only=saver.save_weights_only)
 
+    def on_fit_end(self, trainer: pl.Trainer, module: pl.LightningModule) -> None:
+        final, self._final = self._final, None
+        if final:
+            final.check()
+
     def on_exception(self, trainer: pl.Trainer, module: pl.LightningModule, exception: BaseException) -> None:
         self._is_open = False
         self._resources.__exit__(type(exception), exception, None)
@@ -102,5 +110,13 @@ class MurmurCallback(pl.Callback):
             trainer.should_stop = vote_to_stop(self.swarm)
 
     def _close(self) -> None:
-        self._is_open = False
-        self._resources.close()
+        if self.swarm and self._is_open:
+            self._is_open = False
+            self._resources.close()
+            self._final = FinalWeights(self.swarm)
+
+
+def _exit_on_sigterm(trainer: pl.Trainer) -> None:
+    """Lightning only notes the signal until the batch is over, which may wait for other sites without limit."""
+    if trainer.received_sigterm:
+        raise SystemExit(128 + signal.SIGTERM)

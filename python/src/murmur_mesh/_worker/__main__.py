@@ -17,8 +17,9 @@ from . import Float16Overflow, Json, Refusal
 from .shared_memory import SharedMemory
 
 PROTOCOL = 1
-REVISION = 3
-"""Counts additions to the protocol. 2: `load` takes `trained` and `float16`. 3: `greedy`, and `evaluate`'s `best`."""
+REVISION = 4
+"""Counts additions to the protocol. 2: `load` takes `trained` and `float16`. 3: `greedy`, and `evaluate`'s `best`.
+4: `load` takes `stage`, and devices report their `freeBytes`."""
 LENGTHS = struct.Struct("<II")
 
 
@@ -66,7 +67,8 @@ class Worker:
                 return {"protocol": PROTOCOL, "versions": versions(), **additions}
             case "probe":
                 device = find_device()
-                return {"device": device.name, "accelerated": device.kind != "cpu", "problem": problem}
+                found = {"device": device.name, "accelerated": device.kind != "cpu", "freeBytes": device.free_bytes}
+                return {**found, "problem": problem}
             case "outline":
                 from .architecture import outline
 
@@ -79,7 +81,11 @@ class Worker:
                 from .loading import load
 
                 self.model, self._loaded = load(**request), request
-                return {"summary": self.model.plan.summary(), "weights": self.model.plan.weights, "problem": problem}
+                plan = self.model.plan
+                found = {"summary": plan.summary(), "weights": plan.weights, "freeBytes": plan.device.free_bytes}
+                return {**found, "problem": problem}
+            case "set_adapter" | "forward" | "backward" | "head" | "collect":  # of a stage
+                return getattr(self.model, task)(values, **request) or {}
         if values:
             self.model.set_adapter(values)
         with suppress(Float16Overflow):

@@ -107,6 +107,9 @@ class Sizes:
     """Inputs and outputs of all linear layers, which is about what the backward pass keeps for a token."""
     blocks: int
     vocabulary: int
+    waiting: int = 0
+    """Further micro-batches that a pipeline stage holds between their two passes."""
+    width: int = 0
 
 
 @dataclass
@@ -156,6 +159,7 @@ def make_plan(
 
     def needed(rows: int, checkpointing: bool) -> float:
         units = sizes.units * (min(1, 2 / sizes.blocks) if checkpointing else 1)
+        units += sizes.waiting * (sizes.blocks * sizes.width if checkpointing else sizes.units)
         # LoRA keeps its inputs in float32, and the loss three copies of the logits.
         return plan.weight_bytes(sizes) + 4 * rows * (tokens * units + 3 * (trained or tokens) * sizes.vocabulary)
 

@@ -13,6 +13,7 @@ from . import Json, Refusal
 from .architecture import linear_layers, skeleton
 from .device import Plan, Sizes, find_device, make_plan
 from .model import AdaptedModel
+from .stage import AdaptedStage, stage_skeleton
 
 DTYPES = {
     "F64": torch.float64,
@@ -76,9 +77,11 @@ def load(
     weights: str | None = None,
     trained: int | None = None,
     float16: bool = True,
+    stage: Json | None = None,
 ) -> AdaptedModel:
+    """A `stage` names its `blocks`, and has `slots` for micro-batches in flight."""
     torch.set_num_threads(threads)
-    empty = skeleton(config)
+    empty, zeros = stage_skeleton(config, stage["blocks"]) if stage else (skeleton(config), {})
     layers = linear_layers(empty)
     sizes = Sizes(
         parameters=empty.num_parameters(),
@@ -86,6 +89,8 @@ def load(
         units=sum(sum(layer["shape"]) for layer in layers),
         blocks=len({layer["block"] for layer in layers}),
         vocabulary=empty.get_input_embeddings().weight.shape[0],
+        waiting=stage["slots"] - 1 if stage else 0,
+        width=empty.get_input_embeddings().weight.shape[1],
     )
     device = find_device()
     free = memory["free"] if device.free_bytes is None else device.free_bytes
@@ -93,10 +98,10 @@ def load(
     usable = min(free, memory.get("limit", np.inf) - used)
     plan = make_plan(device, sizes, usable, rows, tokens, weights, trained, float16)
     if plan.weight_bytes(sizes) > free:
-        needed = f"The base needs {plan.weight_bytes(sizes) / 1e9:.1f} GB in {plan.weights}"
+        needed = f"The {'stage' if stage else 'base'} needs {plan.weight_bytes(sizes) / 1e9:.1f} GB in {plan.weights}"
         raise Refusal("BACKEND_UNAVAILABLE", f"{needed}, and {device.name} has {free / 1e9:.1f} GB free")
-    base = with_weights(empty, {name: StoredTensor(**tensor) for name, tensor in tensors.items()}, plan)
-    return AdaptedModel(base, plan, lora)
+    base = with_weights(empty, {name: StoredTensor(**tensor) for name, tensor in tensors.items()} | zeros, plan)
+    return (AdaptedStage if stage else AdaptedModel)(base, plan, lora)
 
 
 def with_weights(empty: Any, tensors: Json, plan: Plan) -> Any:

@@ -190,6 +190,9 @@ class AdaptedModel:
             raise Float16Overflow
         return logits, output
 
+    def _free_memory(self) -> None:
+        self.plan.device.release_memory()
+
     def _within_memory(self, compute: Callable[[], torch.Tensor]) -> Json:
         notice: Json = {}
         while True:
@@ -199,7 +202,7 @@ class AdaptedModel:
                 if not is_out_of_memory(error):
                     raise
             # Only here has the traceback let go of the failed pass.
-            self.plan.device.release_memory()
+            self._free_memory()
             if self.plan.rows > 1:
                 self.plan.rows //= 2
             elif not self.plan.checkpointing:

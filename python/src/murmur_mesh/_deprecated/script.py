@@ -11,7 +11,8 @@ import traceback
 from collections.abc import Callable, Iterator
 from types import CodeType, FrameType, FunctionType
 
-SAVING = re.compile(r"save|dump|export|upload|push_to|state_dict|checkpoint|log_model", re.IGNORECASE)
+# `dumps` only makes text, usually for a log.
+SAVING = re.compile(r"save|dump(?!s)|export|upload|push_to|state_dict|checkpoint|log_model", re.IGNORECASE)
 
 
 class Script:
@@ -79,8 +80,7 @@ def _callers() -> list[FrameType]:
 
 
 def _is_ours(frame: FrameType) -> bool:
-    """The callbacks count as scripts."""
-    return frame.f_globals.get("__name__") in (__name__, f"{__package__}._swarm")
+    return frame.f_globals.get("__name__") in (__name__, f"{__package__}.overrun", "murmur_mesh._swarm")
 
 
 def _spans(statement: ast.stmt, line: int) -> bool:

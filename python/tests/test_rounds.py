@@ -1,0 +1,51 @@
+import json
+import shlex
+import sys
+import time
+from pathlib import Path
+
+import torch
+from support import LOCAL, PATIENT, murmur, network, train_step, vector
+
+import murmur_mesh
+from murmur_mesh._node import murmur_command
+
+SITE = """
+import os, sys, torch, murmur_mesh
+sys.path.insert(0, {tests!r})
+from support import LOCAL, network, train_step, vector
+
+model = network(1)
+optimizer = torch.optim.Adam(model.parameters(), 0.02)
+own = {{"directory": os.environ["MURMUR_DIRECTORY"], "total_steps": 10, **LOCAL}}
+with murmur_mesh.join(model, optimizer, os.environ["MURMUR_INVITATION"], **own) as swarm:
+    for _ in range(10):
+        swarm.step(train_step(model, optimizer))
+torch.save(vector(model), "saving")
+os.rename("saving", f"round-{{os.environ['MURMUR_ROUND']}}.pt")
+"""
+
+
+def test_an_enrolled_site_runs_its_own_script_in_every_round(spawn):
+    Path("train.py").write_text(SITE.format(tests=str(Path(__file__).parent)))
+    ends = []
+    for number in (1, 2):
+        model = network(0)
+        optimizer = torch.optim.Adam(model.parameters(), 0.02)
+        own = {"directory": "a", "total_steps": 10, "min_sites": 2, "wait_timeout": "3m", **LOCAL}
+        with murmur_mesh.start(model, optimizer, settings=PATIENT | {"round": "next"}, **own) as swarm:
+            if ends:
+                assert torch.equal(vector(model), ends[-1])
+            else:
+                invitation = json.loads(murmur("invite", "a", "--stay", "--json").stdout)["invitation"]
+                script = ["--run", shlex.join([sys.executable, "train.py"])]
+                place = ["-d", "b", "--listen", "/ip4/127.0.0.1/tcp/0", "--no-mdns"]
+                site = spawn(*murmur_command(), "join", invitation, "--stay", *script, *place)
+            for _ in range(10):
+                swarm.step(train_step(model, optimizer))
+        while not Path(f"round-{number}.pt").exists():
+            assert site.poll() is None, site.stdout.read()
+            time.sleep(0.1)
+        ends.append(vector(model))
+        assert torch.equal(torch.load(f"round-{number}.pt"), ends[-1])
+    assert not torch.equal(*ends)
