@@ -112,10 +112,10 @@ export default {
     arrow(
       'launcher-by-the-cli',
       {
-        path: '^src/(?!cli/|peer/(launch|answering-peer|connection/open-transport|steering/(give-order|order-rollback))\\.ts$|web/peer/|index\\.ts$)',
+        path: '^src/(?!cli/|peer/(launch|answering-peer|connection/open-transport|enrolment/(organize|lead-round|await-round)|steering/(give-order|order-rollback|order-reset))\\.ts$|web/peer/|index\\.ts$)',
       },
       {
-        path: '^src/peer/(launch|answering-peer|observe|connection/open-transport|connection/member-transport|steering/(give-order|order-rollback))\\.ts$',
+        path: '^src/peer/(launch|answering-peer|observe|connection/open-transport|connection/member-transport|enrolment/(organize|lead-round|await-round)|steering/(give-order|order-rollback|order-reset))\\.ts$',
       },
       'For the same reason.',
     ),
@@ -148,6 +148,7 @@ export default {
   ],
   options: {
     doNotFollow: { path: 'node_modules' },
+    exclude: { path: '^test/fixtures/stored/' },
     tsPreCompilationDeps: true,
     tsConfig: { fileName: 'tsconfig.json' },
     enhancedResolveOptions: { exportsFields: ['exports'], conditionNames: ['import', 'node', 'default', 'types'] },

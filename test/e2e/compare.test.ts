@@ -101,7 +101,7 @@ test.serial(
 )
 
 test.serial('`compare` states its cost, resumes, measures each arm once, and reaches the report', async t => {
-  t.regex(summary, /Not checked.*\nDid joining beat training alone\? .* compare /)
+  t.regex(summary, /Not checked.*\nNot compared with training alone.* compare /)
   const first = murmurInProcess('compare', lab, ...cpu)
   await first.printed(/train "alone" to step 150.*takes about.*Training alone/s)
   await t.throwsAsync(first.stop(), { any: true })
@@ -122,7 +122,7 @@ test.serial('`compare` states its cost, resumes, measures each arm once, and rea
   }
   t.regex(
     await page(lab),
-    /Finished on .* after .*Overall: exact match 0% → 100%.*Did joining pay for lab.*personal - alone/s,
+    /Finished on .* after .*to the final one: exact match 0% → 100%.*Did joining pay for lab.*personal - alone/s,
   )
   // Alone, the other site never learns what the system message asks for.
   t.regex(

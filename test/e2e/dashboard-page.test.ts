@@ -154,15 +154,15 @@ inBrowser('replay reaches the same state as live, and so does a link to the mome
   t.deepEqual([...live.faults, ...replay.faults, ...link.faults], [])
 })
 
-inBrowser('a run that is over is played from its beginning to its end; another one is followed', async t => {
+inBrowser('a run that is over opens at its end, and plays from its beginning', async t => {
   const { page } = await stage(t, { mode: 'replay' }, { at: 180_000 })
-  await page.locator('#elapsed', { hasText: /^0:\d\d of 3:00$/ }).waitFor()
+  await page.locator('#sky[data-peers="4"]').waitFor()
+  t.is(await page.locator('#connection').textContent(), 'Replay, the end')
   t.is(await page.locator('#speed').inputValue(), '4', 'in 30 to 60 seconds')
-  await page.selectOption('#speed', '32')
   await page.locator('#elapsed', { hasText: '3:00 of 3:00' }).waitFor()
   await page.locator('#play[aria-label="Play"]').waitFor()
   await page.waitForURL(url => url.hash === `#at=${START + 180_000}`)
-  await page.selectOption('#speed', '1') // at 32 its first minute might pass unseen
+  await page.selectOption('#speed', '1') // at 4 its first minute might pass unseen
   await page.click('#play')
   await page.locator('#elapsed', { hasText: /^0:\d\d of 3:00$/ }).waitFor()
 })
@@ -185,7 +185,7 @@ inBrowser('by keyboard alone: from peer to peer, select, close, sort, travel in 
   await page.locator('#peers th[data-key="loss"] button').focus()
   await page.keyboard.press('Enter')
   t.is(await page.locator('#peers th[data-key="loss"]').getAttribute('aria-sort'), 'descending')
-  const losses = (await page.locator('#peers tbody tr td:nth-of-type(2)').allTextContents()).map(Number)
+  const losses = (await page.locator('#peers tbody tr td:nth-of-type(3)').allTextContents()).map(Number)
   t.deepEqual(
     losses,
     losses.toSorted((a, b) => b - a),
@@ -198,7 +198,7 @@ inBrowser('by keyboard alone: from peer to peer, select, close, sort, travel in 
   await page.locator('#clock', { hasNotText: before! }).waitFor()
   await page.locator('[data-figure="step"]', { hasNotText: step! }).waitFor()
   await until(async () => {
-    const [figure, ...rows] = await page.locator('[data-figure="step"], #peers td:nth-of-type(4)').allTextContents()
+    const [figure, ...rows] = await page.locator('[data-figure="step"], #peers td:nth-of-type(5)').allTextContents()
     return Math.max(...rows.map(Number)) === Number(figure) // the table is at that moment, as the figures are
   })
   await page.waitForURL(url => Number(url.hash.slice('#at='.length)) < START + 60_000)

@@ -48,7 +48,8 @@ test.serial('an interrupted experiment resumes', async t => {
   const records = async () => (await readdir(cells)).length
   const { code, err } = await spawnMurmur(t, args, { preload }).ended
   t.is(code, 50)
-  t.regex(err, /SIGINT: writing a report of the finished cells/)
+  t.regex(err, /SIGINT: keeping the finished cells/)
+  t.true(err.includes(`Report so far: ${join(directory, 'report.html')}`))
   t.regex(err, /\n\d of 4 cells are finished and kept; run the same command again to resume/)
   const before = await records()
   t.true(before >= 1 && before < 4, `${before}`)
@@ -59,6 +60,7 @@ test.serial('an interrupted experiment resumes', async t => {
   t.is(done, 0)
   t.is((last.records as unknown[]).length, 4)
   t.is(await records(), 4)
+  t.deepEqual(last.figures, [join(directory, 'figures', 'loss-tokens.svg')])
   t.regex(await readFile(last.report as string, 'utf8'), /Does averaging help\?/)
 })
 

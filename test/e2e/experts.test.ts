@@ -2,6 +2,7 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
 import { inspectModel } from '../../src/cli/model-inspection.ts'
+import { listCheckpoints } from '../../src/peer/checkpoint/checkpoint.ts'
 import { mixedTextFile } from '../support/mixed-text.ts'
 import { spawnMurmur } from '../support/murmur-process.ts'
 import { runFolder } from '../support/run-folder.ts'
@@ -51,6 +52,8 @@ test('two peers train an expert each; prompts find theirs, in the swarm and in t
   for (const args of [['a'], ['b'], ['a', '--from', 'b']]) {
     const { last, err } = await spawn('evaluate', ...args, '--batches', '8').ended
     t.is(typeof last.validationLoss, 'number', err)
+    t.deepEqual(last.missingExperts, { a: ['expert-1'], b: ['expert-0'] }[args.join()])
+    t.is(last.skippedShare ?? 0, 1 - (last.tokens as number) / (live.tokens as number))
     losses.push({ loss: last.validationLoss as number, tokens: last.tokens as number })
   }
   const [a, b, whole] = losses as [(typeof losses)[0], (typeof losses)[0], (typeof losses)[0]]
@@ -60,6 +63,11 @@ test('two peers train an expert each; prompts find theirs, in the swarm and in t
   // The router sends sums to expert-0, the only one that a holds.
   const { code, err } = await spawn('export', 'a', '--prompt', '8+8=16;9+9=18;', '--huggingface', 'model').ended
   t.is(code, 0, err)
+
+  // A peer that changes its expert goes on from its copy of the new one, and keeps the old one.
+  const swapped = spawn('start', yaml, '--directory', 'a', '--host', 'expert-1', ...NETWORK)
+  t.is((await swapped.event('step')).step, second.latest('step')!.step + 1)
+  t.is((await listCheckpoints(join(folder, 'a/copies/expert-0')))[0]?.step, first.latest('step')!.step)
 })
 
 test('a joiner with text of its own makes it the cluster of its expert', async t => {

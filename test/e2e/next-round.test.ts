@@ -6,19 +6,25 @@ import {
   readdirSync,
   readFileSync,
   renameSync,
+  rmSync,
   writeFileSync,
 } from 'node:fs'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
+import type { RunInfo } from '../../src/dashboard/api/run.ts'
 import { findRecordsOfOneRun } from '../../src/dashboard/sources/find-event-files.ts'
 import { isGenuine } from '../../src/network/access/revocations.ts'
 import { readCheckpoint } from '../../src/peer/checkpoint/checkpoint.ts'
+import { currentRound, readRound } from '../../src/peer/checkpoint/kept-rounds.ts'
+import { openCheckpoint } from '../../src/peer/checkpoint/open-checkpoint.ts'
 import { runPaths } from '../../src/peer/checkpoint/run-directory.ts'
 import { parseInvitation } from '../../src/peer/joining/invitation.ts'
 import { readRevocations } from '../../src/peer/joining/run-key.ts'
+import { pruneRounds } from '../../src/peer/next-round/prune-rounds.ts'
 import { folderWith, inputs } from '../support/data-files.ts'
 import { murmurInProcess } from '../support/murmur-in-process.ts'
 import { tinyText } from '../support/tiny-text.ts'
+import { until } from '../support/until.ts'
 
 const CPU = ['--backend', 'cpu', '--threads', '1']
 const PEER = [...CPU, '--listen', '/ip4/127.0.0.1/tcp/0', '--no-mdns', '--json']
@@ -184,4 +190,115 @@ test.serial('a joiner follows a longer run in its own directory, and its privacy
     steps.length,
   )
   t.deepEqual(readdirSync('y/rounds'), ['1', '1-2'])
+})
+
+const alone = (...args: string[]) =>
+  murmur('train', ...TINY, ...CPU, '--steps', '3', '--data', 'x.txt', '-d', 'a', ...args)
+
+test.serial('a repeated round is trained again, although a joiner holds the discarded one', async t => {
+  enter()
+  await together(t, [], ['-d', 'y'])
+  cpSync('x', 'backup', { recursive: true })
+  await together(t, ['--round', '2'], ['-d', 'y'])
+  const discarded = await stateOf('y')
+  rmSync('x', { recursive: true })
+  renameSync('backup', 'x')
+  const again = await together(t, ['--round', '2'], ['-d', 'y'])
+  t.not((await stateOf('y')).runId, discarded.runId)
+  t.true(eventsOf(again.y, 'step').length > 30)
+  t.is((await currentRound('y'))?.model, (await currentRound('x'))?.model)
+})
+
+test.serial('a removed site stays out of a longer run, which has the same key', async t => {
+  enter()
+  await together(t, ['--steps', '10'], ['-d', 'y'])
+  await murmur('remove', 'site-y', '-d', 'x')
+  const founder = murmurInProcess(...FOUNDER, '--steps', '14', '--wait-for', '2')
+  t.teardown(async () => void (await founder.stop()))
+  const invitation = await founder.printed(/\/ip4\/[^'"]+#[^'"]+/)
+  await t.throwsAsync(murmur('join', invitation, ...JOINER, '-d', 'y'), { code: 'NOT_ADMITTED' })
+  t.is(readFileSync('x-2/run.key', 'utf8'), readFileSync('x/run.key', 'utf8'))
+  await founder.stop()
+  t.is(warningOf(await murmur(...FOUNDER, '--steps', '14', '--round', '2'), 'earlier-site-absent'), '')
+})
+
+test.serial('masks are inherited; a site refuses a round without them, and the founder hears why', async t => {
+  enter()
+  const start = async (...args: string[]) => {
+    const founder = murmurInProcess(...FOUNDER, '--wait-for', '9', ...args)
+    t.teardown(async () => void (await founder.stop()))
+    return { founder, invitation: await founder.printed(/\/ip4\/[^'"]+#[^'"]+/) }
+  }
+  await murmur('train', ...TINY, ...CPU, '--data', 'x.txt', '--steps', '3', '-d', 'x', '--secure')
+  const second = await start('--round', '2')
+  t.regex((await murmur('inspect', second.invitation)).stdout, /secure aggregation +yes[\s\S]*learningRate: 0.02/)
+  const site = murmurInProcess('join', second.invitation, ...JOINER, '-d', 'y')
+  await site.printed(/"type":"listening"/)
+  await Promise.all([site.stop(), second.founder.stop()])
+
+  const third = await start('--round', '3', '--set', 'averaging={algorithm: all-reduce, secure: false}')
+  await t.throwsAsync(murmur('join', third.invitation, ...JOINER, '-d', 'y'), { code: 'TERMS_REFUSED' })
+  t.regex(await third.founder.printed(/site-y stays out[^"]*/), /weaker protection \(averaging.secure/)
+  t.is((await readRound('y'))?.round, 2)
+  await murmur('accept', 'y')
+  const accepted = murmurInProcess('join', third.invitation, ...JOINER, '-d', 'y')
+  await accepted.printed(/"type":"listening"/)
+  await accepted.stop()
+  t.is((await readRound('y'))?.round, 3)
+})
+
+test.serial('a round starts from any kept one, and the finished model is offered meanwhile', async t => {
+  enter()
+  await alone()
+  await alone('--round', '2')
+  const [first, second] = [await stateOf('a/rounds/1'), await stateOf('a')]
+  const begin = [...TINY, '--steps', '3', '--data', 'x.txt', '-d', 'a', '--round', '3', '--weights', 'a/rounds/1']
+  const founder = murmurInProcess('start', ...begin, ...PEER, '--wait-for', '2')
+  await founder.printed(/"type":"listening"/)
+  await founder.stop()
+  t.deepEqual((await stateOf('a')).parameters, first.parameters)
+  t.deepEqual((await openCheckpoint('a', () => {})).state.parameters, second.parameters)
+  await murmur('adopt', '1', '-d', 'a')
+  t.deepEqual((await openCheckpoint('a', () => {})).state.parameters, first.parameters)
+})
+
+test.serial('old rounds are deleted, but not the current one or the one in service', async t => {
+  enter()
+  for (let round = 1; round <= 6; round++) await alone('--round', 'next')
+  await murmur('adopt', '1', '-d', 'a')
+  await murmur('use', '3', '-d', 'a')
+  await pruneRounds('a', 1)
+  t.deepEqual(readdirSync('a/rounds'), ['1', '3', '5'])
+})
+
+test.serial('a privacy budget lasts for its rounds, and the one after them fails', async t => {
+  enter()
+  const round = () => alone('--round', 'next', '--steps', '8', '--privacy', 'epsilon=8,rounds=2', '--json')
+  for (const _ of [1, 2]) t.is(eventsOf(await round(), 'step').length, 8)
+  await t.throwsAsync(round(), { code: 'PRIVACY_SPENT' })
+})
+
+test.serial('the next round inherits its settings but for a new length, and needs an earlier one', async t => {
+  enter()
+  const next = (...args: string[]) => murmur('train', '--round', 'next', ...CPU, '-d', 'a', ...args)
+  await t.throwsAsync(next('--data', 'doubles.csv'), { message: /holds no round whose settings/ })
+  await next('--base', 'base', '--data', 'chat.jsonl', '--epochs', '1', '--learning-rate', '0.007')
+  t.is(eventsOf(await next('--data', 'doubles.csv', '--steps', '2', '--json'), 'step').length, 2)
+  const { optimizer, sites } = (await readRound('a'))!.specification
+  t.deepEqual([optimizer.learningRate, sites?.epochs], [0.007, undefined])
+  t.notRegex((await murmur('report', 'a/rounds/1')).stdout, /altered/)
+})
+
+test.serial('the dashboard of a directory goes on to its next round', async t => {
+  enter()
+  await alone()
+  const dashboard = murmurInProcess('dashboard', 'a', '--port', '0')
+  t.teardown(async () => void (await dashboard.stop()))
+  const url = await dashboard.printed(/http:\S+/)
+  const shown = async () => (await (await fetch(new URL('/api/run', url))).json()) as RunInfo
+  t.is((await shown()).rounds, undefined)
+  await alone('--round', '2')
+  const { run } = (await readRound('a'))!
+  await until(async () => (await shown()).run === run && (await shown()).rounds?.rows[0]?.[2] === 'current')
+  t.like((await shown()).rounds, { rows: [['2'], ['1']] })
 })

@@ -12,7 +12,7 @@ const STEPS = 3
 
 async function setUp(t: ExecutionContext) {
   const { folder, write } = await runFolder(t, {
-    base: process.env.MURMUR_TEST_BASE ?? (await tinyModelFolder(t)),
+    base: process.env.MURMUR_TEST_BASE ?? (await tinyModelFolder(t, { layers: 3 })),
     model: { kind: 'adapter', context: 96 },
     data: { paths: ['examples.jsonl'] },
     batch: 2,
@@ -47,13 +47,15 @@ async function setUp(t: ExecutionContext) {
 
 test.serial('two stages have the losses of the unsplit model, and either host exports the whole adapter', async t => {
   const { folder, write, on, peer, heldBytes, succeeded } = await setUp(t)
-  const yaml = await write('exact.yaml', { stages: 2, activations: 'float32', steps: STEPS })
+  const stageBlocks = process.env.MURMUR_TEST_BASE ? undefined : [2, 1] // equal work would give 1 and 2
+  const yaml = await write('exact.yaml', { stages: 2, stageBlocks, activations: 'float32', steps: STEPS })
   const whole = on('a', 'start', await write('whole.yaml', { steps: STEPS }), '--directory', 'whole', ...NETWORK)
   await succeeded(whole)
   await cp(join(folder, 'whole', 'identity.key'), join(folder, 'a', 'identity.key')) // it determines the order of examples
   const first = peer('a', 'start', yaml)
   const second = peer('b', 'join', (await first.listening()).invitations[0]!)
   await Promise.all([first, second].map(succeeded))
+  t.regex((await second.ended).err, /data +none, as only the hosts of stage-0/)
 
   const [found, expected] = [first, whole].map(each => [each.latest('evaluation')!.loss, each.latest('step')!.loss])
   const collected = (await succeeded(on('a', 'evaluate', 'b', '--from', 'a'))).validationLoss as number
@@ -63,6 +65,7 @@ test.serial('two stages have the losses of the unsplit model, and either host ex
   t.true(Math.abs(collected - expected![0]!) < 1e-4)
   t.true(held[1]! < 0.55 * held[0]!)
 
+  t.like((await succeeded(on('a', 'plan', yaml, '--memory', '24GB,8GB'))).stages, [{ memory: 24e9 }, { memory: 8e9 }])
   await succeeded(on('a', 'export', 'a', '--peft', 'peft-a'))
   await succeeded(on('b', 'export', 'b', '--from', 'a', '--peft', 'peft-b'))
   const adapter = (name: string): Promise<Buffer> => readFile(join(folder, name, 'adapter_model.safetensors'))

@@ -1,6 +1,10 @@
+import { rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { setTimeout } from 'node:timers/promises'
 import test from 'ava'
 import { type Inspection, renderInspection } from '../../src/cli/inspection.ts'
 import type { PeerState } from '../../src/dashboard/api/state.ts'
+import { listCheckpoints } from '../../src/peer/checkpoint/checkpoint.ts'
 import { spawnMurmur } from '../support/murmur-process.ts'
 import { runFolder } from '../support/run-folder.ts'
 
@@ -64,7 +68,7 @@ test('two peers train a model that is too large for each, and put it together af
   t.is((await spawn('evaluate', 'a').ended).last.validationLoss, last.validationLoss, 'it has collected stage-1')
 })
 
-test('when the only host of a stage dies, another peer moves there and training goes on', async t => {
+test('when the only host of a stage dies, another goes on from its copy', async t => {
   const { folder, text, write } = await runFolder(t)
   const yaml = await write('moves.yaml', {
     model: { layers: 2, width: 16, heads: 2, context: 16 },
@@ -79,6 +83,12 @@ test('when the only host of a stage dies, another peer moves there and training 
   const second = spawn('join', invitation!, '--directory', 'b', '--host', 'stage-1')
   const third = spawn('join', invitation!, '--directory', 'c', '--host', 'stage-0', '--data', text)
   await third.event('step', ({ step }) => step >= 3)
+  while (
+    (await listCheckpoints(join(folder, 'a/copies/stage-1'))).length +
+      (await listCheckpoints(join(folder, 'c/copies/stage-1'))).length ===
+    0
+  )
+    await setTimeout(50)
   second.kill('SIGKILL')
   const { shards } = await first.event('trainer', ({ shards }) => shards[0] === 'stage-1')
   t.deepEqual(shards, ['stage-1'])
@@ -86,4 +96,30 @@ test('when the only host of a stage dies, another peer moves there and training 
   await third.event('step', event => event.step >= step + 5)
   for (const peer of [first, third]) peer.kill('SIGINT')
   for (const peer of [first, third]) t.is((await peer.ended).code, 0)
+})
+
+test('a stage without host or copy begins anew only by order, and then results and commands say so', async t => {
+  const { folder, text, write } = await runFolder(t)
+  const model = { layers: 1, width: 16, heads: 2, context: 16 }
+  const heartbeat = { interval: 0.5, timeout: 5 }
+  const yaml = await write('reset.yaml', { model, stages: 2, data: { paths: [text] }, steps: 1_000_000, heartbeat })
+  const spawn = (...args: string[]) => spawnMurmur(t, args, { cwd: folder })
+  const first = spawn('start', yaml, '-d', 'a', ...NETWORK)
+  const [invitation] = (await first.listening()).invitations
+  const lost = spawn('join', invitation!, '-d', 'b', '--name', 'lab-b', ...NETWORK)
+  await first.event('status', ({ step }) => step > 0)
+  lost.kill('SIGKILL')
+  await first.event('warning', ({ reason }) => reason === 'part-unhosted')
+  rmSync(join(folder, 'a/copies'), { recursive: true, force: true })
+  const next = spawn('join', invitation!, '-d', 'c', '--host', 'stage-1', ...NETWORK)
+  await next.event('warning', ({ message }) => message.includes('the run waits for lab-b'))
+  t.is((await spawn('reset', 'stage-1', '-d', 'c').ended).code, 2, 'it lacks the key')
+  t.regex((await spawn('reset', 'stage-2', '-d', 'a').ended).err, /Expected one of stage-0, stage-1, got "stage-2"/)
+  t.is(next.latest('step'), undefined)
+  await spawn('reset', 'stage-1', '-d', 'a').ended
+  await next.event('step')
+  await spawn('stop', 'a').ended
+  for (const peer of [first, next]) t.is((await peer.ended).code, 0)
+  t.like(next.latest('result'), { model: first.latest('result')!.model, shards: [{ version: 0 }, { version: 1 }] })
+  t.regex((await spawn('export', 'a', '--huggingface', 'model').ended).err, /The organizer reset stage-1/)
 })

@@ -198,3 +198,25 @@ test.serial('the sparse sites of a14b76ab resume, and end with one model', async
   t.regex(second!, /from step 88.*300 of 300/s)
   t.true(second!.includes(/^model [0-9a-f]+, shared with/m.exec(first!)![0]))
 })
+
+for (const [stored, ...command] of [
+  ['chat.audit.json', 'audit', 'verify', 'chat'],
+  ['rule.status.json', 'status', 'rule-a'],
+  ['chat.evaluate.json', 'evaluate', 'chat/best', ...CPU],
+  ['chat.evaluate.json', 'evaluate', 'chat/best/checkpoint-0000000040.safetensors', ...CPU],
+  ['chat.compare.json', 'compare', 'chat', ...CPU],
+] as const) {
+  test.serial(`${command[0]} ${command[1]} of 205f1de3 gives what it did, with an empty cache`, async t => {
+    await enter(t, '205f1de3')
+    const trained = await text('chat/compare/alone/events.jsonl')
+    const found = (await objects(...command)).at(-1)
+    t.true(covers(found, JSON.parse(await text(stored))), JSON.stringify(found))
+    t.is(await text('chat/compare/alone/events.jsonl'), trained)
+  })
+}
+
+test.serial('a personal model of 205f1de3 is exported with its system message', async t => {
+  await enter(t, '205f1de3')
+  await murmur('export', 'chat/compare/personal', '--huggingface', 'out')
+  t.regex(await text('out/tokenizer_config.json'), /Sort\./)
+})

@@ -1,45 +1,55 @@
 import { LOGS } from '../../src/core/log-counts.ts'
 import { median } from '../../src/core/median.ts'
 import { savedProgress } from '../../src/peer/progress/saved-progress.ts'
-import { calmAt, type Fault } from './life.ts'
+import { has, isCalm, secondsAway, steadyMajority } from './faults.ts'
+import { calmAt, type Fault, HEARTBEAT, LINGER, transferSeconds } from './life.ts'
 import { type Mark, weightIn } from './marking-loop.ts'
-import type { Play } from './play.ts'
+import { damageOf, gainOf, lossOf } from './model.ts'
+import type { Check, Play } from './play.ts'
+import { SPLIT_CHECKS } from './split-checks.ts'
 
 /** Steps of each site that may be on their way into the model at a fault. */
 const UNDER_WAY = 12
 
+/** Steps by which a site may be ahead of the slowest. */
+const LEAD = 32
+
 /** Steps by which sites may differ and still count as level. */
 const LEVEL = 70
 
-const sitesOf = ({ life, gone }: Play): string[] => Object.keys(life.sites).filter(id => !gone.has(id))
 const stepsOf = (marks: readonly Mark[]): number => marks.reduce((sum, { steps }) => sum + steps, 0)
 const holds = (model: Float32Array, mark: Mark): boolean => weightIn(model, mark) > 0.002
 const heldBy = (play: Play, model: Float32Array): Mark[] => play.marks.filter(mark => holds(model, mark))
-const has = ({ life }: Play, ...kinds: Fault['kind'][]): boolean => life.faults.some(({ kind }) => kinds.includes(kind))
-const isCalm = ({ life }: Play): boolean => life.faults.every(({ kind }) => kind === 'firewall' || kind === 'full-disk')
 const areEqual = (a: Float32Array, b: Float32Array): boolean => a.every((value, i) => value === b[i])
 
 /** A short run may end while sites are away. They then have nobody to agree with. */
 const endsTogether = (play: Play): boolean =>
-  isCalm(play) || play.all('result').every(({ at }) => at > calmAt(play.life) + 30)
+  isCalm(play.life) || play.all('result').every(({ at }) => at > calmAt(play.life) + 30)
 
 /** In the steps of a site, of which a fast one makes more under a deadline. */
 const tolerance = ({ life, slowestStep }: Play, id: string): number =>
   UNDER_WAY * (life.hasDeadline ? slowestStep / life.sites[id]!.step : 1)
 
-/** Each yields what is wrong with a life that was played. */
-const CHECKS: Record<string, (play: Play) => Iterable<string>> = {
+/** Whether the faults have kept a site away for so long by then that the others may go on without it. They may have awaited news of its step before. */
+const mayBeDropped = ({ life, slowestStep }: Play, id: string, at: number): boolean =>
+  secondsAway(life, id, at, 15 + 2 * slowestStep + 4 * transferSeconds(life)) >= LINGER - HEARTBEAT - slowestStep
+
+/** The product's warnings and reports are claims to be checked here, and never an excuse. */
+const CHECKS: Record<string, Check> = {
   *ends(play) {
     for (const { site, message } of play.failures)
       if (!/disk is full|NaN|No peer could send/.test(message)) yield `${site} failed: ${message}`
-    for (const id of sitesOf(play))
+    for (const id of play.remaining)
       if (endsTogether(play) && play.all('result', id).length === 0) yield `${id} has no result`
   },
 
+  "no site's values are exposed": ({ secrecy }) => secrecy.breaches,
+
   *'one model'(play) {
-    const ended = sitesOf(play).filter(id => play.all('result', id).length > 0)
+    const ended = play.remaining.filter(id => play.all('result', id).length > 0)
     for (const id of ended) {
       if (!play.models[id]!.every(Number.isFinite)) yield `${id} ends with NaN`
+      if (damageOf(play.models[id]!) > 0.1) yield `${id} ends with a ruined model`
       if (!endsTogether(play)) continue
       if (!areEqual(play.models[id]!, play.models.a!)) yield `${id} ends with another model than a`
       const { notSharedWith } = play.all('result', id).at(-1)!
@@ -48,22 +58,105 @@ const CHECKS: Record<string, (play: Play) => Iterable<string>> = {
   },
 
   *'saved work survives'(play) {
-    if (!endsTogether(play) || has(play, 'rollback')) return
-    const reported = play.givenUp.filter(({ site }) =>
-      play.all('warning', site).some(({ reason }) => reason === 'work-given-up'),
-    )
-    const kept = [play.models.a!, ...reported.map(({ model }) => model)]
+    if (!endsTogether(play) || has(play.life, 'rollback')) return
+    const kept = [play.models.a!, ...play.givenUp.map(({ model }) => model)]
     const allowed = Object.keys(play.life.sites).reduce((sum, id) => sum + tolerance(play, id), 0)
-    for (const { site, model, at } of play.resumed.filter(each => !play.gone.has(each.site))) {
+    const parted = play.parted.filter(({ at }) => play.life.faults.every(fault => fault.at < at - 5))
+    for (const { site, model, at } of [...play.resumed, ...parted].filter(each => !play.gone.has(each.site))) {
       const lost = stepsOf(heldBy(play, model).filter(mark => !kept.some(each => holds(each, mark))))
-      if (lost > allowed)
-        yield `${lost} steps of the checkpoint from which ${site} resumed at ${at} s are lost in silence`
+      if (lost > allowed) yield `${lost} steps of the model that ${site} had at ${at} s are lost in silence`
     }
-    for (const { site, model, at } of reported) {
-      const [own, taken] = [model, play.models.a!].map(each =>
+    for (const { site, model, at } of play.givenUp) {
+      // An outage may since have lost the model that it took.
+      const replacement = play.taken.find(each => each.site === site && each.at === at)?.model ?? play.models.a!
+      const [own = 0, ...later] = [model, replacement, play.models.a!].map(each =>
         stepsOf(heldBy(play, each).filter(mark => mark.at <= at)),
       )
-      if (own! > 1.25 * taken! + allowed) yield `${site} gave up ${own} steps for ${taken}`
+      const taken = Math.max(...later)
+      const lost = heldBy(play, model).filter(mark => !holds(play.models.a!, mark))
+      if (stepsOf(lost) > allowed && !play.all('warning', site).some(({ reason }) => reason === 'work-given-up'))
+        yield `${site} gave up ${stepsOf(lost)} steps without a word`
+      // A minority that was cut off gives way, however much it has trained.
+      const authors = Map.groupBy(lost, mark => mark.site)
+        .entries()
+        .filter(([id, marks]) => stepsOf(marks) > tolerance(play, id))
+      const isMinority =
+        has(play.life, 'partition') && 2 * authors.toArray().length < Object.keys(play.life.sites).length
+      if (own > 1.25 * taken + allowed && !isMinority && damageOf(model) < 1)
+        yield `${site} gave up ${own} steps for ${taken}`
+    }
+  },
+
+  *'a majority keeps its model and its steps'(play) {
+    const { life } = play
+    for (const id of endsTogether(play) ? steadyMajority(life) : []) {
+      const made = play.marks.filter(({ site }) => site === id)
+      const lost = stepsOf(made.filter(mark => !holds(play.models[id]!, mark)))
+      if (lost > tolerance(play, id)) yield `${lost} of ${id}'s ${stepsOf(made)} steps are not in its model`
+      const skipped = Math.round(life.length * (play.checkpoints[id]?.progress?.stoppedAt ?? 1)) - stepsOf(made)
+      if (!life.hasDeadline && skipped > UNDER_WAY) yield `${id} skips ${skipped} steps`
+      const weighted = play.marks.reduce((sum, mark) => sum + weightIn(play.models[id]!, mark) * mark.steps, 0)
+      if (!life.hasDeadline && weighted > 2 * stepsOf(made) + LEVEL + LEAD)
+        yield `${id}'s ${stepsOf(made)} steps are drowned in ${Math.round(weighted)}`
+    }
+  },
+
+  *'sites wait for each other'(play) {
+    const { life } = play
+    for (const { by, at, reason, message } of play.all('warning')) {
+      const [, id = ''] = (reason === 'site-dropped' && /without (\w) /.exec(message)) || []
+      if (id && endsTogether(play) && !mayBeDropped(play, id, at)) yield `${by} gives ${id} up at ${Math.round(at)} s`
+    }
+    const [first] = life.faults.filter(({ kind }) => kind !== 'full-disk')
+    if (life.hasDeadline || (first?.kind !== 'kill' && first?.kind !== 'stop') || Object.keys(life.sites).length > 9)
+      return
+    const end = Math.min(first.to, first.at + LINGER, ...life.faults.flatMap(({ at }) => (at > first.at ? at : [])))
+    for (const id of play.remaining) {
+      const steps = play.all('step', id).filter(({ at }) => at > first.at && at < end).length
+      if (steps > LEVEL + UNDER_WAY) yield `${id} makes ${steps} steps while it should wait for ${first.sites}`
+    }
+  },
+
+  *'the matrix learns'(play) {
+    const model = play.models.a!
+    const steps = play.marks.reduce((sum, mark) => sum + weightIn(model, mark) * mark.steps, 0)
+    // `sparse` lengthens steps, and a site that takes another model drops what it has not sent.
+    const [least, most] = play.life.algorithm === 'sparse' ? [0.4, Object.keys(play.life.sites).length + 1] : [0.6, 1.6]
+    if (!(gainOf(model) > least * steps - 2 && gainOf(model) < most * steps + 2))
+      yield `${Math.round(steps)} steps have taken the matrix as far as ${Math.round(gainOf(model))} should`
+  },
+
+  *'a common gradient meets a common state'({ machines, life }) {
+    const steps = Object.entries(machines).flatMap(([site, { rounds }]) => rounds.map(round => ({ site, ...round })))
+    for (const [first, ...others] of Map.groupBy(steps, ({ gradient }) => gradient).values())
+      for (const { site, at, matrix, optimizer } of others) {
+        // A round that breaks at its very end counts for only some members. They find out in the next one.
+        const before = machines[site]!.rounds.filter(round => round.at < at).at(-2)?.at ?? 0
+        const breaks = ({ kind, sites }: Fault): boolean =>
+          ['cut', 'partition', 'rollback'].includes(kind) || [...sites].some(id => id !== site && id !== first!.site)
+        if (life.faults.some(fault => fault.at > before && fault.at < at && breaks(fault))) continue
+        const who = `${site} and ${first!.site} make a step at ${Math.round(at)} s`
+        // The mean of equal parameters may be rounded.
+        if (matrix.some((value, i) => Math.abs(value - first!.matrix[i]!) > 1e-6))
+          yield `${who} from different parameters`
+        if (optimizer !== first!.optimizer) yield `${who} with different optimizers`
+      }
+  },
+
+  *'the best model is kept'(play) {
+    const { life, machines, models } = play
+    const scorers = (loss: number) => Object.values(machines).filter(({ scored }) => scored.includes(loss))
+    for (const [id, { best }] of Object.entries(machines)) {
+      for (const [i, loss] of best.entries()) {
+        if (scorers(loss).length === 0) yield `${id} keeps a model that nobody has scored`
+        // A site that has not scored the earlier model cannot know that it was better.
+        const areCompared = scorers(loss).every(machine => scorers(best[i - 1]!).includes(machine))
+        if (areCompared && loss > best[i - 1]! + 1e-6) yield `${id} replaces a loss of ${best[i - 1]} by ${loss}`
+      }
+      const isJudged =
+        life.sites[id]!.validates && endsTogether(play) && play.gone.size === 0 && !has(play.life, 'full-disk')
+      const final = isJudged && lossOf(models[id]!, life.overfitsAt)
+      if (final && !(best.at(-1)! <= final + 1e-6)) yield `${id} keeps a loss of ${best.at(-1)}, and ends with ${final}`
     }
   },
 
@@ -76,15 +169,17 @@ const CHECKS: Record<string, (play: Play) => Iterable<string>> = {
 
   *'work counts once'(play) {
     const weights = play.marks.map(mark => weightIn(play.models.a!, mark))
-    if (Math.max(...weights) > 1.6) yield `some steps count ${Math.max(...weights).toFixed(1)} times`
-    const total = sitesOf(play)
+    // A sparse update rounds a short mark up to the size of the others.
+    const most = Math.max(...weights.map((weight, i) => weight * Math.min(1, play.marks[i]!.steps / 4)))
+    if (most > 1.6) yield `some steps count ${most.toFixed(1)} times`
+    const total = play.remaining
       .map(id => median(weights.filter((_, i) => play.marks[i]!.site === id)))
       .reduce((sum, weight) => sum + weight, 0)
-    if (isCalm(play) && Math.abs(total - 1) > 0.25) yield `the sites' weights add up to ${total.toFixed(2)}`
+    if (isCalm(play.life) && Math.abs(total - 1) > 0.25) yield `the sites' weights add up to ${total.toFixed(2)}`
   },
 
   *'true report'(play) {
-    if (isCalm(play))
+    if (isCalm(play.life))
       for (const { by, message } of play.all('warning').filter(({ message }) => !/disk is full|no space/.test(message)))
         yield `${by} warns without a fault: ${message}`
     if (!endsTogether(play)) return
@@ -92,35 +187,29 @@ const CHECKS: Record<string, (play: Play) => Iterable<string>> = {
     const steps = (id: string): number => stepsOf(held.filter(({ site }) => site === id))
     const share = (id: string): number => steps(id) / tolerance(play, id)
     const most = Math.max(...Object.keys(play.life.sites).map(share))
-    const isEven = !play.life.hasDeadline && !has(play, 'partition', 'firewall', 'cut')
-    // The others have then trained without it, even if it made up its steps afterwards.
-    const wasDropped = (id: string): boolean =>
-      play.all('warning').some(({ reason, message }) => reason === 'site-dropped' && message.includes(`without ${id} `))
-    for (const by of sitesOf(play))
+    const isEven = !play.life.hasDeadline && !has(play.life, 'partition', 'firewall', 'cut')
+    for (const by of play.remaining)
       for (const { id, missing, steps: said } of play.all('report', by).at(-1)?.sites ?? []) {
-        const allowed = 0.2 * steps(id) + tolerance(play, id) * play.life.faults.length
+        // A fast site makes its whole lead between two steps of the others, and may be cut off before they have averaged.
+        const lead = 8 * play.life.sites[id]!.step < play.slowestStep ? LEAD : 0
+        const allowed = 0.2 * steps(id) + Math.max(lead, tolerance(play, id)) * play.life.faults.length
         if (Math.abs((said ?? 0) - steps(id)) > allowed)
           yield `${by} reports ${said} steps of ${id}, and holds ${steps(id)}`
-        if (isEven && (missing ? share(id) === most && !wasDropped(id) : share(id) < 0.1 * most))
+        if (isEven && (missing ? share(id) === most && !mayBeDropped(play, id, play.orderAt) : share(id) < 0.1 * most))
           yield `${by} calls ${id} ${missing ?? 'included'}, with ${steps(id)} steps in the model`
       }
   },
 
   *'all train again'(play) {
     if (play.all('state').some(({ state, at }) => state === 'lingering' && at < play.orderAt)) return
-    const seconds = 15 + (play.life.algorithm === 'secure' ? 10 : 4) * play.slowestStep
-    const trains = (id?: string): boolean =>
+    const seconds = 15 + (play.life.algorithm === 'secure' ? 10 : 4) * play.slowestStep + 2 * transferSeconds(play.life)
+    const trains = (id: string): boolean =>
       play.all('step', id).some(({ at }) => at > play.orderAt - seconds && at < play.orderAt)
-    const waitOf = (id: string) => play.all('waiting', id).findLast(({ at }) => at < play.orderAt)?.wait
     // Sites that never heard of a departure wait for LINGER, from when their lead is used up.
-    if (
-      sitesOf(play).some(
-        id => waitOf(id)?.reason === 'away' && waitOf(id)!.sites.every(({ peer }) => play.gone.get(peer) === 'leave'),
-      )
-    )
-      return
-    for (const id of sitesOf(play))
-      if (!trains(id) && !(waitOf(id)?.reason === 'behind' && trains()))
+    if (has(play.life, 'leave') && has(play.life, 'kill', 'stop', 'partition', 'cut', 'firewall')) return
+    const reached = (id: string): number => play.checkpoints[id]?.progress?.stoppedAt ?? 0
+    for (const id of play.remaining)
+      if (!trains(id) && !play.remaining.some(other => trains(other) && reached(other) < reached(id)))
         yield `${id} stands still although the faults are over`
   },
 
@@ -132,7 +221,7 @@ const CHECKS: Record<string, (play: Play) => Iterable<string>> = {
     // Between rounds, a fast site is a period ahead: once when sites compare, and again when the run ends.
     const inRound = play.life.algorithm === 'secure' ? 20 : 0
     const reached = (id: string): number => play.life.length * (play.checkpoints[id]?.progress?.stoppedAt ?? 0)
-    for (const id of sitesOf(play))
+    for (const id of play.remaining)
       if (Math.abs(reached(id) - reached('a')) > hops * LEVEL + inRound)
         yield `${id} ends at step ${Math.round(reached(id))} of the run, and a at ${Math.round(reached('a'))}`
   },
@@ -142,7 +231,7 @@ const CHECKS: Record<string, (play: Play) => Iterable<string>> = {
     const causes = play.life.faults.map(({ kind, sites }) =>
       ['kill', 'stop'].includes(kind) ? sites.length : Number(!['full-disk', 'leave', 'remove'].includes(kind)),
     )
-    for (const id of sitesOf(play)) {
+    for (const id of play.remaining) {
       const downloads = play.all('state', id).filter(({ state, detail }) => state === 'fetching' && !detail)
       const failed = play.failures.filter(({ site }) => site === id).length
       // The order to end may find only some all-reduce sites in a step. The others then fetch its result.
@@ -166,5 +255,7 @@ const CHECKS: Record<string, (play: Play) => Iterable<string>> = {
 /** The first finding of each check that fails. */
 export const findingsOf = (play: Play): Record<string, string> =>
   Object.fromEntries(
-    Object.entries(CHECKS).flatMap(([name, check]) => [...check(play)].slice(0, 1).map(text => [name, text])),
+    Object.entries(play.life.split ? SPLIT_CHECKS : CHECKS).flatMap(([name, check]) =>
+      [...check(play)].slice(0, 1).map(text => [name, text]),
+    ),
   )

@@ -13,14 +13,23 @@ interface Site {
   /** Steps that it announces (0 for none), and after which its loop ends. Never drawn. @default the run's */
   plans?: number
   makes?: number
-  /** Whether it has validation data. Never drawn. */
+  /** Whether it has validation data. */
   validates?: boolean
+  /** Its stage or expert, and whether it may leave that stage for one without a host. */
+  hosts?: number
+  moves?: boolean
+}
+
+export interface Split {
+  kind: 'stage' | 'expert'
+  count: number
 }
 
 export interface Fault {
   /**
    * `kill` and `stop` end the sites until `to`, when they return in the order given. `late` ones first start at `at`. `firewall`: they
-   * accept no connections. `partition` parts them from the rest, and `cut` from each other. `reload` is never drawn.
+   * accept no connections. `partition` parts them from the rest, and `cut` from each other. `ruin`: their model diverges, but stays
+   * finite. `reload` is never drawn.
    */
   kind:
     | 'kill'
@@ -33,6 +42,7 @@ export interface Fault {
     | 'leave'
     | 'remove'
     | 'nan'
+    | 'ruin'
     | 'reload'
     | 'rollback'
   sites: string
@@ -45,16 +55,25 @@ export interface Life {
   algorithm: (typeof ALGORITHMS)[number]
   /** Steps, or seconds under a deadline. The organizer ends a longer run some time after the last fault. */
   length: number
+  /** Of all-reduce. The algorithm `secure` is masked local SGD. */
+  isMasked?: boolean
   hasDeadline: boolean
   checkpointEvery: number
   /** Whether a site stores only the last seconds of sparse updates, as with a billion parameters. */
   hasSmallStore: boolean
+  /** See `tensorsOf` and `lossOf`. */
+  ballast?: number
+  overfitsAt?: number
+  /** Such a run makes all its steps. */
+  split?: Split
   sites: Record<string, Site>
   faults: Fault[]
 }
 
 /** For which sites wait for one that is away. */
 export const LINGER = 60
+
+export const HEARTBEAT = 5
 
 /** Between the returns of the sites of one fault. */
 export const STAGGER = 12
@@ -68,12 +87,120 @@ export const calmAt = ({ faults }: Life): number =>
     ),
   )
 
-const fewestSites = ({ algorithm }: Pick<Life, 'algorithm'>): number => (algorithm === 'secure' ? 4 : 2)
+/** Seconds in which the slowest link carries the model once. */
+export const transferSeconds = ({ ballast = 0, sites }: Life): number =>
+  (32e-6 * ballast) / Math.min(...Object.values(sites).flatMap(({ up = 100, down = 100 }) => [up, down]))
+
+const fewestSites = ({ algorithm, isMasked }: Pick<Life, 'algorithm' | 'isMasked'>): number =>
+  algorithm === 'secure' || isMasked ? 4 : 2
 
 const pick = <T>(stream: Random, items: readonly T[]): T => items[stream.integer(items.length)]!
 
+/** Faults that are drawn one by one hardly ever add up to the last four. */
+const FAMILIES = [
+  [13, drawMixed],
+  [2, drawFastMinority],
+  [1, drawLoneRuin],
+  [1, drawSlowDownload],
+  [3, drawSplit],
+] as const
+
 export function drawLife(seed: number): Life {
   const stream = random(`life ${seed}`)
+  return pick(
+    stream,
+    FAMILIES.flatMap(([weight, draw]) => Array.from({ length: weight }, () => draw)),
+  )(stream, seed)
+}
+
+const sitesOf = (ids: string, site: (id: string, index: number) => Site): Life['sites'] =>
+  Object.fromEntries([...ids].map((id, index) => [id, site(id, index)]))
+
+const PLAIN = { length: 100_000, hasDeadline: false, checkpointEvery: 10, hasSmallStore: false }
+
+/** Fast sites are cut off for longer than anybody waits. */
+function drawFastMinority(stream: Random, seed: number): Life {
+  const ids = pick(stream, ['abc', 'abcd', 'abcde'])
+  const fast = stream
+    .shuffle([...ids])
+    .slice(0, (ids.length - 1) / 2)
+    .join('')
+  const [step, validates, at] = [pick(stream, [2, 4, 10]), stream.integer(2) === 0, 30 + stream.integer(40)]
+  return {
+    ...PLAIN,
+    seed,
+    algorithm: pick(stream, ['pairwise', 'sparse', 'all-reduce']),
+    length: pick(stream, [1000, 100_000]),
+    hasSmallStore: stream.integer(2) === 0,
+    sites: sitesOf(ids, id => ({ step: fast.includes(id) ? 0.2 : step, validates })),
+    faults: [{ kind: 'partition', sites: fast, at, to: at + pick(stream, [100, 130, 180]) }],
+  }
+}
+
+/** The only site that trains on has the most steps, and a ruined model. Under the other algorithms it cannot ruin the common one. */
+function drawLoneRuin(stream: Random, seed: number): Life {
+  const ids = pick(stream, ['ab', 'abc', 'abcd'])
+  const [lone = '', ...others] = stream.shuffle([...ids])
+  const at = 30 + stream.integer(40)
+  return {
+    ...PLAIN,
+    seed,
+    algorithm: pick(stream, ['pairwise', 'all-reduce']),
+    sites: sitesOf(ids, id => ({ step: id === lone ? 0.4 : 1, validates: true })),
+    faults: [
+      { kind: pick(stream, ['kill', 'stop']), sites: others.join(''), at, to: at + 150 },
+      { kind: 'ruin', sites: lone, at: at + 120, to: at + 120 },
+    ],
+  }
+}
+
+/** Model and optimizer take longer to fetch than sites wait for one that is away. */
+function drawSlowDownload(stream: Random, seed: number): Life {
+  const [link, at] = [pick(stream, [0.3, 0.4]), 100 + stream.integer(100)]
+  const algorithm = pick(stream, ['all-reduce', 'all-reduce', 'pairwise', 'sparse'] as const)
+  const kind = pick(stream, ['kill', 'stop', 'late'] as const)
+  return {
+    ...PLAIN,
+    seed,
+    algorithm,
+    ballast: 2 ** 18,
+    checkpointEvery: 1000,
+    sites: sitesOf('abc', () => ({
+      step: pick(stream, algorithm === 'all-reduce' ? [5, 40] : [2, 4]),
+      up: link,
+      down: link,
+    })),
+    faults: [{ kind, sites: pick(stream, ['b', 'c']), at, to: kind === 'late' ? at : at + pick(stream, [20, 130]) }],
+  }
+}
+
+/** Stages or experts, of which one may have a second host. */
+function drawSplit(stream: Random, seed: number): Life {
+  const split = { kind: pick(stream, ['stage', 'expert'] as const), count: pick(stream, [2, 3]) }
+  const ids = 'abcd'.slice(0, split.count + pick(stream, [0, 1, 1]))
+  // A spare host looks for an abandoned stage every 150 seconds.
+  const lasts = split.kind === 'stage' ? [20, 130, 400, 400] : [2, 20, 130]
+  const fault = (): Fault => {
+    const [kind, at] = [pick(stream, ['kill', 'kill', 'stop', 'partition'] as const), 70 + stream.integer(50)]
+    const hit = kind === 'partition' || stream.integer(4) ? ids.slice(1) : 'a'
+    return { kind, sites: pick(stream, [...hit]), at, to: at + pick(stream, kind === 'partition' ? [10, 40] : lasts) }
+  }
+  const sites = sitesOf(ids, (_, i) => ({
+    step: 1,
+    hosts: i < split.count ? i : stream.integer(split.count),
+    moves: i >= split.count,
+  }))
+  const faults = [fault(), { ...fault(), kind: 'kill' as const }].slice(0, pick(stream, [0, 1, 1, 1, 2, 2]))
+  // Somebody starts another host for the one that is away.
+  const [away] = faults.filter(({ sites, at, to }) => sites !== 'a' && to - at > LINGER)
+  if (away && stream.integer(3) > 0) {
+    sites.e = { step: 1, hosts: sites[away.sites]!.hosts! }
+    faults.push({ kind: 'late', sites: 'e', at: away.at + 40, to: away.at + 40 })
+  }
+  return { ...PLAIN, seed, algorithm: 'pairwise', split, length: 300, sites, faults }
+}
+
+function drawMixed(stream: Random, seed: number): Life {
   const algorithm = ALGORITHMS[seed % ALGORITHMS.length]!
   const count = stream.integer(40)
     ? fewestSites({ algorithm }) + pick(stream, algorithm === 'secure' ? [0, 1] : [0, 1, 1, 1, 2, 3])
@@ -83,18 +210,22 @@ export function drawLife(seed: number): Life {
     Number((most / 10 ** (decades * stream.next())).toPrecision(2))
   // A life costs steps times pairs of sites. Paced sites make only as many as the slowest.
   const slowest = Math.floor(count / 2)
-  const [speeds, links] = [pick(stream, [0, hasDeadline ? 0.7 : 2]), pick(stream, [0, 2])]
+  const [speeds, links] = [pick(stream, [0, hasDeadline ? 0.7 : 1.3]), pick(stream, [0, 2])]
   const ids = [...'abcdefghijklmnopqrstuvwx'.slice(0, count)]
   const pacing = pick(stream, ids)
+  const validating = pick(stream, [0, 0.5, 1, 1])
   const site = (id: string): Site => ({
     step: id === pacing ? slowest : spread(slowest, speeds),
+    validates: stream.next() < validating,
     ...(links > 0 && { up: spread(100, links), down: spread(100, links) }),
   })
   return {
     seed,
     algorithm,
+    ...(algorithm === 'secure' && seed % 8 > 3 && { algorithm: 'all-reduce', isMasked: true }),
     hasDeadline,
-    length: pick(stream, [hasDeadline ? 100 : 30, 200, 400, 5000, 100_000, 100_000, 1_000_000]),
+    length: pick(stream, [hasDeadline ? 100 : 30, 200, 400, 1000, 5000, 5000, 100_000, 100_000, 1_000_000]),
+    overfitsAt: pick(stream, [30, 1000]),
     checkpointEvery: pick(stream, [10, 10, 50, 1000]),
     hasSmallStore: algorithm === 'sparse' && stream.integer(2) === 0,
     sites: Object.fromEntries(ids.map(id => [id, site(id)])),
@@ -143,7 +274,7 @@ export function* simplerLives(life: Life): Generator<Life> {
   const without = (fault: Fault, id: string): Fault => ({ ...fault, sites: fault.sites.replace(id, '') })
   for (const i of faults.keys()) yield { ...life, faults: faults.toSpliced(i, 1) }
   const leavers = faults.filter(({ kind }) => kind === 'leave' || kind === 'remove').length
-  for (const id of ids.length - leavers > fewestSites(life) ? ids.slice(1).reverse() : []) {
+  for (const id of !life.split && ids.length - leavers > fewestSites(life) ? ids.slice(1).reverse() : []) {
     const { [id]: _, ...rest } = sites
     yield { ...life, sites: rest, faults: faults.map(fault => without(fault, id)).filter(fault => fault.sites) }
   }
@@ -152,7 +283,10 @@ export function* simplerLives(life: Life): Generator<Life> {
       yield { ...life, faults: faults.with(i, without(fault, id)) }
   const step = Math.max(...Object.values(sites).map(site => site.step))
   if (Object.values(sites).some(site => site.up || site.step < step))
-    yield { ...life, sites: Object.fromEntries(ids.map(id => [id, { step }])) }
+    yield {
+      ...life,
+      sites: Object.fromEntries(ids.map(id => [id, { ...sites[id], step, up: undefined, down: undefined }])),
+    }
   if (life.hasSmallStore) yield { ...life, hasSmallStore: false }
   if (life.hasDeadline) yield { ...life, hasDeadline: false }
 }

@@ -1,22 +1,13 @@
 import type { Clock } from '../../src/core/clock.ts'
 import { random } from '../../src/core/random.ts'
 import type { ExternalTrainer, LoopListener } from '../../src/peer/external/external-trainer.ts'
+import { MARKS, MATRIX, RATE, SLOPE, startingModel, TARGET, tensorsOf } from './model.ts'
 
 // A loop whose work can be recognized in any model. Every few steps it takes a value that nobody has moved, and raises it.
-
-/** Whole quantization blocks, so that checkpoints have no padding. */
-const [COMMON, MARKS] = [256, 768]
+// It also trains a matrix by Adam, on noisy gradients.
 
 /** Common values that all sites pull to one target. */
 const PULLED = 16
-
-/** What a step adds to its mark. */
-const RATE = 0.002
-
-export const TENSORS = [
-  { name: 'common', shape: [COMMON], role: 'trained' },
-  { name: 'marks', shape: [MARKS], role: 'trained' },
-] as const
 
 /** Some steps of one site in a row. */
 export interface Mark {
@@ -27,27 +18,34 @@ export interface Mark {
   at: number
 }
 
-const draws = random('target')
-const TARGET = Array.from({ length: COMMON }, () => draws.normal())
-
-export const startingModel = (): Float32Array =>
-  Float32Array.from({ length: COMMON + MARKS }, (_, i) => 0.98 * (TARGET[i] ?? 0))
-
 /** The factor with which these steps count in a model: 1/n in the mean of n sites. */
-export const weightIn = (model: Float32Array, { index, steps }: Mark): number => model[COMMON + index]! / (steps * RATE)
+export const weightIn = (model: Float32Array, { index, steps }: Mark): number =>
+  model[MARKS.offset + index]! / (steps * RATE.mark)
+
+/** Adam's moments of the matrix. */
+export const freshOptimizer = () => ({
+  first: new Float32Array(MATRIX.length),
+  second: new Float32Array(MATRIX.length).fill(2),
+})
+
+export type Optimizer = ReturnType<typeof freshOptimizer>
 
 interface LoopInit {
   site: string
   clock: Clock
   values: Float32Array
+  optimizer: Optimizer
+  ballast: number | undefined
   /** Of all sites. */
   marks: Mark[]
-  /** Of a step, in a burst and in the long run. */
+  /** Of a step. */
   seconds: number
-  sustainedSeconds: number
   stepsPerMark: number
   steps: number | undefined
-  validates: boolean | undefined
+  evaluate: (() => number) | undefined
+  onGradient(): void
+  /** Called with what all-reduce has made of a gradient, before the update. */
+  onAveraged(gradient: Float32Array): void
   isOver(): boolean
   meetsNaN(): boolean
   /** Whether it loads the starting model now. */
@@ -55,33 +53,40 @@ interface LoopInit {
 }
 
 export function markingLoop(init: LoopInit): ExternalTrainer {
-  const { site, clock, values, marks, steps } = init
+  const { site, clock, values, optimizer, marks, steps } = init
   const gradient = new Float32Array(values.length)
+  const noise = random(`${site} ${clock.now()}`)
   let mark: Mark | undefined
   let peer: LoopListener
-  let made = 0
-  const began = clock.now()
   const differentiate = (): void => {
     if (!mark || mark.steps >= init.stepsPerMark || clock.now() / 1000 > mark.at + 15) {
-      if (marks.length === MARKS) throw new Error('This life needs more marks')
+      if (marks.length === MARKS.length) throw new Error('This life needs more marks')
       mark = { index: marks.length, site, steps: 0, at: 0 }
       marks.push(mark)
     }
     Object.assign(mark, { steps: mark.steps + 1, at: clock.now() / 1000 })
-    gradient.fill(0)[COMMON + mark.index] = -1
+    gradient.fill(0)[MARKS.offset + mark.index] = -1
     for (let i = 0; i < PULLED; i++) gradient[i] = values[i]! - TARGET[i]!
+    for (let i = 0; i < MATRIX.length; i++) gradient[MATRIX.offset + i] = 4 * (noise.next() - 0.5) - SLOPE[i]!
     if (init.meetsNaN()) gradient[0] = Number.NaN
   }
-  /** The loss is the number of this site's marks that the model lacks. */
-  const evaluate = async () => ({
-    loss: marks.filter(each => each.site === site && weightIn(values, each) < 0.002).length,
-  })
+  const update = (): void => {
+    const { first, second } = optimizer
+    for (let i = 0; i < PULLED; i++) values[i]! -= RATE.mark * gradient[i]!
+    for (let i = MARKS.offset; i < MARKS.offset + marks.length; i++) values[i]! -= RATE.mark * gradient[i]!
+    for (let i = 0; i < MATRIX.length; i++) {
+      const slope = gradient[MATRIX.offset + i]!
+      first[i]! += 0.5 * (slope - first[i]!)
+      second[i]! += 0.05 * (slope ** 2 - second[i]!)
+      values[MATRIX.offset + i]! -= (RATE.matrix * first[i]!) / Math.sqrt(second[i]! / 2)
+    }
+  }
   return {
-    tensors: TENSORS,
+    tensors: tensorsOf(init.ballast),
     plan: { steps, skips: true },
     gradients: true,
-    recover() {},
-    ...(init.validates && { evaluate }),
+    evaluate: init.evaluate,
+    recover: () => void Object.assign(optimizer, freshOptimizer()),
     connect(listener) {
       peer = listener
     },
@@ -93,6 +98,18 @@ export function markingLoop(init: LoopInit): ExternalTrainer {
     add(offset, delta, scale) {
       for (let i = 0; i < delta.length; i++) values[offset + i]! += scale * delta[i]!
     },
+    readMoment(moment, offset, into) {
+      into.fill(0)
+      inMatrix(offset, into.length, (own, at) => {
+        into[at] = optimizer[moment][own]!
+      })
+    },
+    mixMoment(moment, offset, given, share) {
+      inMatrix(offset, given.length, (own, at) => {
+        optimizer[moment][own] = (1 - share) * optimizer[moment][own]! + share * given[at]!
+      })
+    },
+    onMoments() {},
     async run({ from, until, averageGradient }, onStep, signal) {
       for (let step = from + 1; step <= Math.min(until, steps ?? Infinity); step++) {
         if (signal.aborted || init.isOver()) return
@@ -101,14 +118,20 @@ export function markingLoop(init: LoopInit): ExternalTrainer {
           mark = undefined
           return peer.discard('reload')
         }
-        // Alone, a fast site would make thousands of steps, which cost time and show nothing new.
-        const isFarAhead = made++ > 40 + (clock.now() - began) / (1000 * init.sustainedSeconds)
-        await clock.sleep(1000 * (isFarAhead ? init.sustainedSeconds : init.seconds))
+        await clock.sleep(1000 * init.seconds)
         differentiate()
+        init.onGradient()
         await averageGradient?.(gradient)
-        for (let i = 0; i < values.length; i++) values[i]! -= RATE * gradient[i]!
+        if (averageGradient) init.onAveraged(gradient)
+        update()
         onStep({ step, loss: 1, tokens: 1, stepMs: 1000 * init.seconds })
       }
     },
   }
+}
+
+/** Visits the matrix's entries in a range of the model, with their places in both. */
+function inMatrix(offset: number, length: number, visit: (own: number, at: number) => void): void {
+  const end = Math.min(offset + length, MATRIX.offset + MATRIX.length)
+  for (let i = Math.max(offset, MATRIX.offset); i < end; i++) visit(i - MATRIX.offset, i - offset)
 }

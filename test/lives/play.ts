@@ -1,5 +1,4 @@
-import { MurmurError, messageOf } from '../../src/core/errors.ts'
-import { sharedFloats } from '../../src/core/parameters.ts'
+import { messageOf } from '../../src/core/errors.ts'
 import { random } from '../../src/core/random.ts'
 import type { TelemetryEvent } from '../../src/core/telemetry.ts'
 import { VirtualTime } from '../../src/core/virtual-time.ts'
@@ -10,20 +9,21 @@ import { withReplaceableHandlers } from '../../src/network/replaceable-handlers.
 import { createLinks } from '../../src/network/simulation/links.ts'
 import { type SimulatedNetwork, simulatedNetwork } from '../../src/network/simulation/simulated-network.ts'
 import type { Transport } from '../../src/network/transport.ts'
-import type { CheckpointStore } from '../../src/peer/checkpoint/checkpoint-store.ts'
-import { ExternalHost } from '../../src/peer/external/external-host.ts'
 import { externalSpecification } from '../../src/peer/external/external-specification.ts'
-import { matchTensors } from '../../src/peer/external/match-tensors.ts'
-import { MemoryNeed } from '../../src/peer/external/memory-need.ts'
-import { layoutOfList, tensorListSchema } from '../../src/peer/external/tensor-list.ts'
 import { createPeer } from '../../src/peer/peer.ts'
+import { parseSpecification } from '../../src/peer/specification/parse.ts'
 import { runId } from '../../src/peer/specification/run-id.ts'
 import type { RunSpecification } from '../../src/peer/specification/schema.ts'
 import { announceDeparture } from '../../src/peer/steering/departure.ts'
-import { calmAt, type Fault, LINGER, type Life, STAGGER } from './life.ts'
-import { type Mark, markingLoop, startingModel, TENSORS } from './marking-loop.ts'
+import { tapped } from '../support/tapped-transport.ts'
+import { calmAt, type Fault, HEARTBEAT, LINGER, type Life, STAGGER, transferSeconds } from './life.ts'
+import { type Checkpoint, Machine } from './machine.ts'
+import type { Mark } from './marking-loop.ts'
+import { ruin, tensorsOf } from './model.ts'
+import { Secrecy } from './secrecy.ts'
 
-type Checkpoint = Parameters<CheckpointStore['write']>[0]
+/** Yields what is wrong with a life that was played. */
+export type Check = (play: Play) => Iterable<string>
 
 export type Recorded<Type = string> = Extract<TelemetryEvent, { type: Type }> & { by: string; at: number }
 
@@ -40,17 +40,51 @@ interface Process {
   rollBack: ReturnType<typeof createPeer>['rollBack']
 }
 
+const isSecure = ({ algorithm, isMasked = false }: Life): boolean => algorithm === 'secure' || isMasked
+
+function specificationOf(life: Life): RunSpecification {
+  const { algorithm, split, length, hasDeadline, checkpointEvery, ballast } = life
+  if (split)
+    return parseSpecification(
+      JSON.stringify({
+        ...(split.kind === 'stage' ? { stages: split.count } : { model: { experts: split.count } }),
+        data: { paths: ['unused.txt'] },
+        steps: length,
+        averaging: { algorithm, every: 4 },
+        checkpoint: { every: checkpointEvery },
+        heartbeat: { interval: HEARTBEAT, timeout: 20 },
+      }),
+    )
+  const settings = {
+    'averaging.algorithm': algorithm === 'secure' ? 'local-sgd' : algorithm,
+    ...(isSecure(life) && { 'averaging.secure': true }),
+    ...(algorithm !== 'all-reduce' && { 'averaging.every': algorithm === 'secure' ? 10 : 4 }),
+    ...(hasDeadline && { time: length }),
+    'sites.pace': 'together',
+    'evaluation.every': 20,
+    'checkpoint.every': checkpointEvery,
+    'heartbeat.interval': HEARTBEAT,
+    'heartbeat.timeout': 20,
+  }
+  return externalSpecification({ tensors: tensorsOf(ballast) }, settings)
+}
+
 /** Plays a life with the product's peers in virtual time, and keeps what the checks need. */
 export class Play {
   readonly life: Life
+  readonly specification: RunSpecification
+  readonly machines: Record<string, Machine>
   readonly events: Recorded[] = []
+  readonly secrecy = new Secrecy()
   readonly marks: Mark[] = []
   /** What each site's loop holds. */
   readonly models: Record<string, Float32Array> = {}
   readonly checkpoints: Record<string, Checkpoint> = {}
-  /** The models from which sites restarted, and those that they gave up. */
+  /** The models from which sites restarted, those that they held when a partition healed, gave up, and took instead. */
   readonly resumed: { site: string; at: number; model: Float32Array }[] = []
+  readonly parted: Play['resumed'] = []
   readonly givenUp: Play['resumed'] = []
+  readonly taken: Play['resumed'] = []
   readonly failures: { site: string; at: number; message: string }[] = []
   readonly running = new Map<string, Process>()
   readonly gone = new Map<string, Fault['kind']>()
@@ -61,13 +95,10 @@ export class Play {
   readonly orderAt: number
   readonly #time = new VirtualTime()
   readonly #network: SimulatedNetwork
-  readonly #specification: RunSpecification
   readonly #listeners = new Set<() => void>()
   /** Faults that keep each site down. */
   readonly #down: Record<string, number> = {}
   readonly #finished = new Set<string>()
-  readonly #reloading = new Set<string>()
-  readonly #poisoned = new Set<string>()
 
   constructor(life: Life) {
     const { sites, algorithm, seed } = life
@@ -76,24 +107,15 @@ export class Play {
     // A site that leaves while it is down or cut off tells nobody.
     const lingers = life.faults.some(({ kind }) => kind === 'leave')
     // A site that returns to a secure run waits for the next round.
-    const recovery = Math.max(50, algorithm === 'secure' ? 15 * this.slowestStep : 0)
-    this.orderAt = calmAt(life) + recovery + (lingers ? LINGER : 0)
+    const recovery = Math.max(50, (algorithm === 'secure' ? 15 : 6) * this.slowestStep) + 10 * transferSeconds(life)
+    this.orderAt = calmAt(life) + recovery + (lingers ? LINGER : 0) + (life.split ? 2 * life.length : 0)
     const links = {
       ...createLinks({ kind: 'uniform', latency: 10 }, Object.keys(sites), random(seed)),
       bandwidth: (id: string) => ({ up: 125 * (sites[id]!.up ?? 100), down: 125 * (sites[id]!.down ?? 100) }),
     }
     this.#network = simulatedNetwork({ time: this.#time, random: random(seed), links })
-    const settings = {
-      'averaging.algorithm': algorithm === 'secure' ? 'local-sgd' : algorithm,
-      ...(algorithm === 'secure' && { 'averaging.secure': true }),
-      ...(algorithm !== 'all-reduce' && { 'averaging.every': algorithm === 'secure' ? 10 : 4 }),
-      ...(life.hasDeadline && { time: life.length }),
-      'sites.pace': 'together',
-      'checkpoint.every': life.checkpointEvery,
-      'heartbeat.interval': 5,
-      'heartbeat.timeout': 20,
-    }
-    this.#specification = externalSpecification({ tensors: TENSORS }, settings)
+    this.specification = specificationOf(life)
+    this.machines = Object.fromEntries(Object.keys(sites).map(id => [id, new Machine(this, id)]))
   }
 
   async run(): Promise<this> {
@@ -117,7 +139,18 @@ export class Play {
     )
   }
 
-  get #now(): number {
+  onGivenUp(site: string, model: Float32Array): void {
+    const at = this.now
+    this.givenUp.push({ site, at, model })
+    if (!this.life.split) this.#at(at + 1, () => this.taken.push({ site, at, model: this.models[site]!.slice() }))
+  }
+
+  /** The sites that have not left for good. */
+  get remaining(): string[] {
+    return Object.keys(this.life.sites).filter(id => !this.gone.has(id))
+  }
+
+  get now(): number {
     return this.#time.now() / 1000
   }
 
@@ -127,9 +160,8 @@ export class Play {
 
   /** Like a job scheduler, starts every site that should run and does not. */
   async #supervise(): Promise<void> {
-    const open = (): string[] =>
-      Object.keys(this.life.sites).filter(id => !this.#finished.has(id) && !this.gone.has(id))
-    for (; open().length > 0 && this.#now < this.orderAt + ENDING; await this.#time.sleep(1000))
+    const open = (): string[] => this.remaining.filter(id => !this.#finished.has(id))
+    for (; open().length > 0 && this.now < this.orderAt + ENDING; await this.#time.sleep(1000))
       for (const id of open()) if (!this.#down[id] && !this.running.has(id)) await this.#start(id)
   }
 
@@ -138,6 +170,8 @@ export class Play {
     if (kind === 'partition') {
       this.#at(at, () => network.partition([sites, Object.keys(this.life.sites).filter(id => !sites.includes(id))]))
       this.#at(to, () => {
+        for (const [site, model] of Object.entries(this.models))
+          if (this.running.has(site)) this.parted.push({ site, at: to, model: model.slice() })
         network.heal()
         this.#redial()
       })
@@ -171,8 +205,8 @@ export class Play {
       this.#down[id] = (this.#down[id] ?? 0) + by
     }
     if (kind === 'firewall') this.#network.firewall(id)
-    if (kind === 'reload') this.#at(at, () => this.#reloading.add(id))
-    if (kind === 'nan') this.#at(at, () => this.#poisoned.add(id))
+    if (kind === 'reload' || kind === 'nan') this.#at(at, () => this.machines[id]!.due.add(kind))
+    if (kind === 'ruin') this.#at(at, () => ruin(this.models[id]!))
     if (kind === 'leave' || kind === 'remove') this.#at(at, () => void this.#depart(id, kind))
     if (kind === 'late') hold(1)
     else if (kind === 'kill' || kind === 'stop')
@@ -187,7 +221,7 @@ export class Play {
   async #depart(id: string, kind: Fault['kind']): Promise<void> {
     const process = this.running.get(id)
     this.gone.set(id, kind)
-    const link = { clock: this.#time, run: runId(this.#specification) }
+    const link = { clock: this.#time, run: runId(this.specification) }
     if (process && kind === 'leave') await announceDeparture({ ...link, ...process }, new AbortController().signal)
     this.#announceOrder()
     process?.stop()
@@ -205,7 +239,7 @@ export class Play {
 
   #transportOf(id: string, dead: AbortSignal): Transport {
     const orders: Transport['orders'] = {
-      hasEnded: () => this.#now >= this.orderAt,
+      hasEnded: () => this.now >= this.orderAt,
       rollbacks: () => (this.rollback ? 1 : 0),
       isRemoved: peer => this.gone.get(peer) === 'remove',
       watch: listener => {
@@ -215,62 +249,33 @@ export class Play {
         return unwatch
       },
     }
-    return withReplaceableHandlers(deriveTransport(this.#network.transport(id), { orders }))
-  }
-
-  #storeOf(site: string, dead: AbortSignal): CheckpointStore {
-    const isFull = ({ kind, sites, at, to }: Fault): boolean =>
-      kind === 'full-disk' && sites.includes(site) && at <= this.#now && this.#now < Math.min(to, this.orderAt)
-    return {
-      write: async state => {
-        if (dead.aborted || this.life.faults.some(isFull))
-          throw new MurmurError({ code: 'STORAGE_FAILED', message: 'The disk is full', details: { cause: 'ENOSPC' } })
-        this.checkpoints[site] = structuredClone({ ...state, parameters: state.parameters.slice() })
-        return { path: site, bytes: 0 }
-      },
-      writeAside: async ({ parameters }, path) => {
-        this.givenUp.push({ site, at: this.#now, model: parameters.slice() })
-        return { path }
-      },
-    }
+    const transport = deriveTransport(this.#network.transport(id), { orders })
+    return withReplaceableHandlers(
+      isSecure(this.life) ? tapped(transport, sent => this.secrecy.onSent(id, sent)) : transport,
+    )
   }
 
   async #start(site: string): Promise<void> {
-    const { sites, length, hasDeadline, faults, seed } = this.life
-    const [specification, resumed, ids] = [this.#specification, this.checkpoints[site], Object.keys(sites)]
+    const { sites, faults, seed } = this.life
+    const [specification, resumed, ids] = [this.specification, this.checkpoints[site], Object.keys(sites)]
     // Somebody has to answer an invitation.
     const introducer = resumed || site === ids[0] ? undefined : ids.find(id => this.running.has(id))
     if (!resumed && site !== ids[0] && !introducer) return
     const [death, stop] = [new AbortController(), new AbortController()]
     const clock = abortableClock(this.#time, death.signal)
-    const values = startingModel()
     let isOver = false
     const record = (event: TelemetryEvent): void => {
       if (death.signal.aborted) return
       isOver ||=
         (event.type === 'progress' && event.done >= 1) || (event.type === 'step' && event.step === sites[site]!.makes)
-      if (event.type !== 'exchange' || event.outcome !== 'ok') this.events.push({ ...event, by: site, at: this.#now })
+      if (event.type !== 'exchange' || event.outcome !== 'ok') this.events.push({ ...event, by: site, at: this.now })
     }
-    const seconds = sites[site]!.step
-    const loop = markingLoop({
-      ...{ site, clock, values, seconds, marks: this.marks, isOver: () => isOver },
-      sustainedSeconds: Math.max(seconds, hasDeadline ? 0 : this.slowestStep / 2),
-      validates: sites[site]!.validates,
-      meetsNaN: () => this.#poisoned.delete(site),
-      reloads: () => this.#reloading.delete(site),
-      stepsPerMark: Math.ceil(hasDeadline ? (4 * this.slowestStep) / seconds : 4),
-      steps: hasDeadline ? undefined : (sites[site]!.plans ?? length) || undefined,
-    })
-    const layout = layoutOfList(tensorListSchema.parse({ tensors: TENSORS }), specification)
-    const need = new MemoryNeed({ record() {} }, { specification, layout, free: { memory: 1e12, disk: 1e12 } })
-    const trainer = new ExternalHost(
-      { trainer: loop, clock, need, scratch: sharedFloats, averagesGradients: this.life.algorithm === 'all-reduce' },
-      { layout, spans: matchTensors(layout, loop) },
-    )
-    this.models[site] = values
+    const machine = this.machines[site]!
+    const trainer = machine.openTrainer(clock, () => isOver)
     if (resumed) {
-      await trainer.restore(resumed)
-      this.resumed.push({ site, at: this.#now, model: resumed.parameters })
+      const hasMoved = !resumed.hosts.includes(trainer.layout.shards[0]!.name)
+      await trainer.restore(hasMoved ? { ...(await trainer.save()), step: resumed.step } : resumed)
+      this.resumed.push({ site, at: this.now, model: resumed.parameters })
     }
     const transport = this.#transportOf(site, death.signal)
     await transport.start()
@@ -280,11 +285,19 @@ export class Play {
       this.#network.kill(site)
       this.running.delete(site)
     }
-    const ports = { transport, trainer, clock, telemetry: { record }, checkpoints: this.#storeOf(site, death.signal) }
-    const quorum = this.#now > 0 ? 1 : ids.length - faults.filter(({ kind }) => kind === 'late').length
+    const ports = { transport, trainer, clock, telemetry: { record }, ...machine.openDisk(death.signal) }
+    const quorum = this.now > 0 ? 1 : ids.length - faults.filter(({ kind }) => kind === 'late').length
     const peer = createPeer(
-      { ...ports, random: random(`${seed} ${site} ${this.#now}`) },
-      { specification, resumed, introducer, quorum, name: site, linger: LINGER },
+      { ...ports, random: random(`${seed} ${site} ${this.now}`) },
+      {
+        specification,
+        resumed,
+        introducer,
+        quorum,
+        name: site,
+        linger: LINGER,
+        moves: sites[site]!.moves ? () => true : undefined,
+      },
     )
     this.running.set(site, {
       transport,
@@ -296,9 +309,12 @@ export class Play {
     void peer
       .run(stop.signal)
       .then(
-        () => stop.signal.aborted || death.signal.aborted || this.#finished.add(site),
-        error => death.signal.aborted || this.failures.push({ site, at: this.#now, message: messageOf(error) }),
+        movesTo => {
+          if (movesTo !== undefined) machine.part = movesTo
+          else if (!stop.signal.aborted && !death.signal.aborted) this.#finished.add(site)
+        },
+        error => death.signal.aborted || this.failures.push({ site, at: this.now, message: messageOf(error) }),
       )
-      .then(() => this.#at(this.#now + 0.1, kill)) // its last messages are under way
+      .then(() => this.#at(this.now + 0.1, kill)) // its last messages are under way
   }
 }

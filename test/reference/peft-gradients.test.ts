@@ -2,8 +2,13 @@ import { mkdtempSync } from 'node:fs'
 import { join } from 'node:path'
 import { writePeft } from '../../src/pretrained/huggingface/write-peft.ts'
 import { adapterStep, chat, errorsAgainst, type PeftStep } from '../support/adapter-step.ts'
-import { hubFolder, runPython, SMOL_LM, withPython } from '../support/references.ts'
+import { hubFolder, PYTORCH_ON_CPU, runPython, SMOL_LM, withPython } from '../support/references.ts'
 import { processFolder } from '../support/tiny-text.ts'
+
+Object.assign(process.env, PYTORCH_ON_CPU)
+
+/** For GPT-2. python/tests/test_worker.py has the other families. */
+const STAGES = (['pytorch', 'cpu', 'pytorch'] as const).map(backend => ({ backend, threads: 1 }))
 
 const single = [
   chat('When does the ferry leave?', 'At seven.'),
@@ -22,13 +27,13 @@ for (const [name, kind, conversations] of [
     const base = await hubFolder(name)
     const folder = mkdtempSync(join(processFolder(), 'peft-'))
     let expected: PeftStep | undefined
-    for (const compute of [{ threads: 1 }, { threads: 2, microBatches: 2 }]) {
+    for (const compute of [{ threads: 1 }, { threads: 2, microBatches: 2 }, ...(kind === 'gpt' ? [STAGES] : [])]) {
       const step = await adapterStep(base, conversations, folder, compute)
       await writePeft(folder, { ...step, kind })
       expected ??= await runPython<PeftStep>('peft_gradients.py', { base, adapter: folder, conversations })
       t.is(Object.keys(expected.gradients).length, step.state.tensors.length)
       const errors = errorsAgainst(expected, step)
-      t.log(JSON.stringify({ ...compute, ...errors }))
+      t.log(JSON.stringify({ compute, ...errors }))
       t.true(errors.loss < 1e-4 && errors.gradient < 1e-4)
       t.deepEqual(step.examples.map(String).sort(), expected.examples.map(String).sort())
     }

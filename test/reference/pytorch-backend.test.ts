@@ -1,4 +1,4 @@
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import type { ExecutionContext } from 'ava'
 import type { TokenGenerator } from '../../src/compute/generate/token-generator.ts'
 import { PythonWorker } from '../../src/compute/pytorch/python-worker.ts'
@@ -15,18 +15,13 @@ import { fileWith, folderWith, jsonl } from '../support/data-files.ts'
 import { ggufFile } from '../support/gguf-file.ts'
 import { murmurInProcess } from '../support/murmur-in-process.ts'
 import { spawnMurmur } from '../support/murmur-process.ts'
-import { hubFolder, python, runPython, SMOL_LM, withPython } from '../support/references.ts'
+import { hubFolder, PYTORCH_ON_CPU, runPython, SMOL_LM, withPython } from '../support/references.ts'
 import { relativeError } from '../support/relative-error.ts'
 import { tinyGpt2, tinyLlama } from '../support/tiny-gguf.ts'
 import { STOP, specialIds, tinyModelFolder } from '../support/tiny-model-folder.ts'
 import { families } from './families.ts'
 
-Object.assign(process.env, {
-  MURMUR_PYTHON: python,
-  PYTHONPATH: resolve(import.meta.dirname, '../../python/src'),
-  CUDA_VISIBLE_DEVICES: '',
-  OMP_NUM_THREADS: '1',
-})
+Object.assign(process.env, PYTORCH_ON_CPU)
 
 const { signal } = new AbortController()
 const LOCAL = ['--listen', '/ip4/127.0.0.1/tcp/0', '--no-mdns', '--threads', '1']

@@ -101,11 +101,7 @@ test.serial('of twelve sites, also those that do not follow the mistaken one are
 
 test.serial('`sites.tolerance` allows an intended difference', async t => {
   const run = await trainLoops({ a: {}, b: {}, c: { rate: 0.05 } }, { 'sites.tolerance': 50 })
-  // It is not left out, but learns nothing at this rate.
-  t.deepEqual(
-    run.all('c', 'warning').map(({ reason }) => reason),
-    ['served-badly'],
-  )
+  t.deepEqual(run.all('c', 'warning'), [])
 })
 
 test.serial('a secure run compares learning rates alone, and leaves nobody out', async t => {
@@ -137,10 +133,5 @@ test.serial('a site with wrong labels is told to check its own', async t => {
   const right = { shift: 0, rate: 4 }
   const run = await trainLoops({ a: right, b: right, c: right, g: { shift: 1 } })
   t.regex(run.said('g', 'model-worse')[0]!.message, /check this site's labels/)
-  for (const id of 'ag') {
-    const [warning, ...others] = run.said(id, 'served-badly')
-    t.true(warning!.at < run.all(id, 'step').at(-1)!.at)
-    t.deepEqual(others, [])
-    t.regex(run.result(id).remedy!, /^At g, the common model does badly/)
-  }
+  t.deepEqual(run.said('a', 'model-worse'), [])
 })

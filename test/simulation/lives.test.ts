@@ -3,30 +3,16 @@ import { LOGS } from '../../src/core/log-counts.ts'
 import { median } from '../../src/core/median.ts'
 import { Models } from '../../src/peer/recovery/models.ts'
 import { findingsOf } from '../lives/checks.ts'
-import { drawLife, type Fault, type Life } from '../lives/life.ts'
+import type { Fault, Life } from '../lives/life.ts'
 import { weightIn } from '../lives/marking-loop.ts'
+import pastLives from '../lives/past-lives.json' with { type: 'json' }
 import { Play } from '../lives/play.ts'
 import { explain } from '../lives/shrink.ts'
 
-/** Each of these once failed. `node test/lives/main.ts 0-499` plays more. */
-const SEEDS = {
-  701: 'two sites return with old checkpoints before the third',
-  813: 'a site restarts from step 0 of 100,000',
-  541: 'only the founder accepts connections',
-  3: 'a site of a secure run meets NaN',
-  114: 'the site with the newest model meets NaN',
-  3120: 'after a partition, a site is level with only one of two others',
-  4009: 'sites stop just after a partition, before their updates have crossed',
-  4026: 'a site joins all-reduce while the others wait for a third',
-  5196: 'a site that met NaN does not blame its partner at the end',
-  5204: 'a resumed site meets NaN before a level one has got its model',
-  5234: 'sites return to all-reduce one by one, while the first is in a step',
-  5409: 'a site with long steps is far behind when a partition heals',
-}
-
-for (const [seed, title] of Object.entries(SEEDS))
-  test.serial(`life ${seed}: ${title}`, async t => {
-    t.is(await explain(drawLife(Number(seed))), undefined)
+// Lives that once failed, or guard a rare case. They are stored whole, since what a seed draws changes. `node test/lives/main.ts 0-299` plays new ones.
+for (const [title, life] of Object.entries(pastLives))
+  test.serial(`life ${life.seed}: ${title}`, async t => {
+    t.is(await explain(life as Life, { shrinks: false }), undefined)
   })
 
 function play(algorithm: Life['algorithm'], faults: Fault[], changes: Partial<Life> = {}): Promise<Play> {
@@ -68,7 +54,7 @@ for (const algorithm of ['pairwise', 'sparse', 'all-reduce', 'secure'] as const)
 
 for (const algorithm of ['pairwise', 'sparse'] as const)
   test.serial(
-    `${algorithm}: a lone site's step count does not prevail over a group that finds its model worse`,
+    `${algorithm}: a lone site's step count does not prevail over a majority, even one without validation data`,
     async t => {
       const { claimFor } = Models.prototype
       t.teardown(() => void Object.assign(Models.prototype, { claimFor }))
@@ -78,16 +64,11 @@ for (const algorithm of ['pairwise', 'sparse'] as const)
         if (a && c && c.steps > a.steps + 64) c.steps += 10_000
         return claim
       }
-      for (const [validates, losers] of [
-        [false, 'ab'],
-        [true, 'c'],
-      ] as const) {
-        const sites = { a: { step: 1, validates }, b: { step: 1, validates }, c: { step: 0.2 } }
-        const faults: Fault[] = [{ kind: 'partition', sites: 'c', at: 20, to: 220 }]
-        const played = await play(algorithm, faults, { sites, hasSmallStore: true })
-        t.is(warned(played, 'work-given-up'), losers)
-        t.deepEqual(played.models.c, played.models.a)
-      }
+      const sites = { a: { step: 1 }, b: { step: 1 }, c: { step: 0.2 } }
+      const faults: Fault[] = [{ kind: 'partition', sites: 'c', at: 20, to: 220 }]
+      const played = await play(algorithm, faults, { sites, hasSmallStore: true })
+      t.is(warned(played, 'work-given-up'), 'c')
+      t.deepEqual(played.models.c, played.models.a)
     },
   )
 
@@ -180,4 +161,37 @@ test.serial('a version stays bounded however often a site restarts', async t => 
   const played = await play('sparse', faults)
   t.deepEqual(findingsOf(played), {})
   t.true(played.checkpoints.a!.progress!.version!.retired!.logs > 0)
+})
+
+test.serial('after a rollback, nobody repeats the steps without a site that is away', async t => {
+  const faults: Fault[] = [
+    { kind: 'stop', sites: 'c', at: 55, to: 85 },
+    { kind: 'rollback', sites: 'a', at: 60, to: 60 },
+  ]
+  const played = await play('pairwise', faults, { length: 100 })
+  const back = played.all('incident', 'a').find(({ kind }) => kind === 'rollback')!
+  const [restart] = played.all('incident', 'c')
+  const { length } = played.all('step', 'a').filter(({ at }) => at > back.at && at < restart!.at)
+  t.true(length <= 6, `${length} steps`)
+})
+
+test.serial('secure all-reduce exposes nobody through kills, a partition and a rollback', async t => {
+  const sites = Object.fromEntries([...'abcde'].map(id => [id, { step: 1, up: 0.2, validates: true }]))
+  const faults: Fault[] = [
+    ...[20.4, 31.9, 43.3].map((at): Fault => ({ kind: 'kill', sites: 'c', at, to: at + 2 })),
+    { kind: 'partition', sites: 'de', at: 60, to: 90 },
+    { kind: 'rollback', sites: 'a', at: 120, to: 120 },
+  ]
+  const played = await play('all-reduce', faults, { sites, isMasked: true, overfitsAt: 30 })
+  t.deepEqual(findingsOf(played), {})
+  t.true(played.machines.e!.best.length > 1)
+})
+
+test.serial('secure loops that outlast their group change the model no more', async t => {
+  const free = { step: 1, plans: 0 }
+  const sites = { a: free, b: free, c: free, d: { ...free, makes: 10 } }
+  const played = await play('all-reduce', [], { sites, isMasked: true })
+  t.deepEqual([played.failures, played.secrecy.breaches, warned(played, 'secure-group-ended')], [[], [], 'abc'])
+  t.deepEqual(played.models.a, played.models.d)
+  t.true(played.marks.every(mark => mark.at < 20 || weightIn(played.models.a!, mark) === 0))
 })

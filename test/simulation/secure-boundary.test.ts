@@ -5,7 +5,7 @@ import { rawBytes } from '../../src/core/raw-bytes.ts'
 import type { VirtualTime } from '../../src/core/virtual-time.ts'
 import { deriveTransport } from '../../src/network/derived-transport.ts'
 import { memoryNetwork } from '../../src/network/memory.ts'
-import type { Channel, Transport } from '../../src/network/transport.ts'
+import type { Transport } from '../../src/network/transport.ts'
 import { inMemory } from '../../src/peer/checkpoint/model-state.ts'
 import { withSparseState } from '../../src/peer/connection/sparse-state.ts'
 import { askWitnesses } from '../../src/peer/joining/witnesses.ts'
@@ -13,39 +13,37 @@ import { fetchParameters } from '../../src/peer/keeping/result-protocol.ts'
 import { confined } from '../../src/peer/secure/boundary.ts'
 import { parseSpecification } from '../../src/peer/specification/parse.ts'
 import { ordered } from '../support/orders.ts'
+import { tapped } from '../support/tapped-transport.ts'
 import { trainSites } from '../support/virtual-sites.ts'
 
 const never = new AbortController().signal
 
-test('of all protocols in the source, a secure run answers and opens only those without own parameters', async t => {
-  const sources = globSync('src/**/*.ts').map(path => readFileSync(path, 'utf8'))
-  const names = new Set(
-    sources.flatMap(text => [...text.matchAll(/['`]\/murmuration\/([a-z-]+)\//g)].map(([, name]) => name!)),
-  )
-  const served: string[] = []
-  const plain = deriveTransport(memoryNetwork().transport('a'), {
-    handle: async protocol => void served.push(protocol.split('/')[2]!),
+for (const [algorithm, expected] of [
+  ['local-sgd', 'candidate model partitions probe resources run secure site state witness'],
+  ['all-reduce', 'candidate final-mean model partitions probe resources run secure site state witness'],
+])
+  test(`of all protocols in the source, secure ${algorithm} answers and opens only those without own parameters`, async t => {
+    const sources = globSync('src/**/*.ts').map(path => readFileSync(path, 'utf8'))
+    const names = new Set(
+      sources.flatMap(text => [...text.matchAll(/['`]\/murmuration\/([a-z-]+)\//g)].map(([, name]) => name!)),
+    )
+    const served: string[] = []
+    const plain = deriveTransport(memoryNetwork().transport('a'), {
+      handle: async protocol => void served.push(protocol.split('/')[2]!),
+    })
+    const transport = confined(plain, parseSpecification(`averaging: {algorithm: ${algorithm}, secure: true}`))
+    for (const name of names) {
+      const protocol = `/murmuration/${name}/1.0.0`
+      await transport.handle(protocol, async () => {})
+      if (!served.includes(name)) await t.throwsAsync(transport.open('b', protocol, never), { message: /secure run/ })
+    }
+    t.is(served.sort().join(' '), expected!)
   })
-  const transport = confined(plain, parseSpecification('averaging: {secure: true}'))
-  for (const name of names) {
-    const protocol = `/murmuration/${name}/1.0.0`
-    await transport.handle(protocol, async () => {})
-    if (!served.includes(name)) await t.throwsAsync(transport.open('b', protocol, never), { message: /secure run/ })
-  }
-  t.is(served.sort().join(' '), 'model partitions probe resources run secure site state witness')
-})
 
 test('a site that stands still with steps of its own shows only the last mean, on any stream', async t => {
   const sent: Buffer[] = []
   const own: Float32Array[] = []
   let [run, layout] = ['', undefined as Trainer['layout'] | undefined]
-  const tapped = (channel: Channel): Channel => {
-    const [send, sendBulk] = [channel.send.bind(channel), channel.sendBulk.bind(channel)]
-    const kept = (bytes: Uint8Array): Uint8Array => Uint8Array.from(sent[sent.push(Buffer.from(bytes)) - 1]!)
-    channel.send = (message, signal) => send(kept(message), signal)
-    channel.sendBulk = async (source, signal) => await sendBulk(await Array.fromAsync(source, kept), signal)
-    return channel
-  }
   const stopped = (time: VirtualTime, transport: Transport): Transport => ordered(40).ports!(time).transport!(transport)
   const watched = (time: VirtualTime) => ({
     trainer(trainer: Trainer) {
@@ -58,15 +56,9 @@ test('a site that stands still with steps of its own shows only the last mean, o
       return trainer
     },
     transport: (transport: Transport) =>
-      deriveTransport(stopped(time, transport), {
-        open: async (...stream) => tapped(await transport.open(...stream)),
-        handle: (protocol, handler) =>
-          transport.handle(protocol, (channel, signal) => handler(tapped(channel), signal)),
-        publish(topic, data) {
-          run = topic.split('/')[1]!
-          sent.push(Buffer.from(data))
-          return transport.publish(topic, data)
-        },
+      tapped(stopped(time, transport), ({ on, to, bytes }) => {
+        if (!to) run = on.split('/')[1]!
+        sent.push(bytes)
       }),
   })
   let shown: Promise<{ values: Float32Array; distance: number | undefined }> | undefined
@@ -96,4 +88,30 @@ test('a site that stands still with steps of its own shows only the last mean, o
   t.true(reveals(values), 'the tap sees plain values')
   t.true(own.length >= 3)
   t.false(own.some(reveals))
+})
+
+test('under all-reduce, a site neither sends nor applies its own gradient, also when its group breaks', async t => {
+  const sent: Buffer[] = []
+  const steps: Record<'own' | 'applied', Float32Array>[] = []
+  const ports = () => ({
+    transport: (transport: Transport) => tapped(transport, ({ bytes }) => sent.push(bytes)),
+    trainer(trainer: Trainer) {
+      const train = trainer.run.bind(trainer)
+      trainer.run = (until, onStep, signal, reduce) =>
+        train(until, onStep, signal, async (gradient, ...rest) => {
+          const own = gradient.slice()
+          await reduce!(gradient, ...rest)
+          steps.push({ own, applied: gradient.slice() })
+        })
+      return trainer
+    },
+  })
+  const sites = { a: { ports }, b: {}, c: {}, d: { step: 1, dies: 8, restarts: 30 } }
+  await trainSites(sites, { steps: 12, averaging: { algorithm: 'all-reduce', secure: true } })
+  const traffic = Buffer.concat(sent)
+  t.is(steps.filter(({ applied }) => !applied.some(Boolean)).length, 1)
+  for (const { own, applied } of steps) {
+    t.notDeepEqual(applied, own)
+    t.false(traffic.includes(Buffer.from(rawBytes(own.slice(-8)))))
+  }
 })

@@ -3,7 +3,9 @@ import { join } from 'node:path'
 import { examplesIn } from '../../src/compute/data/examples/example-batch.ts'
 import { buildTrainer } from '../../src/compute/trainer/build-trainer.ts'
 import { openPartition } from '../../src/compute/trainer/open-run.ts'
-import type { TrainerConfig } from '../../src/compute/trainer/trainer-config.ts'
+import type { Trainer } from '../../src/compute/trainer/trainer.ts'
+import type { ComputeInit } from '../../src/compute/trainer/trainer-config.ts'
+import { layoutParameters } from '../../src/core/layout.ts'
 import { random } from '../../src/core/random.ts'
 import { dataConfig } from '../../src/peer/progress/settle-run.ts'
 import { identifyFiles } from '../../src/peer/setup/identify-files.ts'
@@ -30,12 +32,16 @@ export interface AdapterStep extends Omit<PeftStep, 'gradients'>, Pick<PeftAdapt
   specification: RunSpecification
 }
 
-/** One training step of a random adapter on four conversations, as a run makes it. @param folder for its data files */
+/**
+ * One training step of a random adapter on four conversations, as a run makes it.
+ * @param folder for its data files
+ * @param compute of one peer, or of each stage
+ */
 export async function adapterStep(
   base: string,
   conversations: readonly object[],
   folder: string,
-  compute: TrainerConfig['own']['compute'],
+  compute: ComputeInit | ComputeInit[],
   adapter: object = { rank: 2 },
 ): Promise<AdapterStep> {
   const files = { data: [join(folder, 'train.jsonl')], validation: [join(folder, 'validation.jsonl')] }
@@ -46,19 +52,32 @@ export async function adapterStep(
   const forData = await dataConfig(specification, files)
   const run = { specification, partition: 0, tokenizerContent: forData.own.tokenizerContent }
   const config = await measuringConfig(run, { ...files, compute: {} })
-  const trainer = await buildTrainer({ ...config, own: { ...config.own, compute } })
-  const { tensors, length } = trainer.layout
+  const division = Array.isArray(compute) ? ({ kind: 'stage', count: compute.length } as const) : undefined
+  await using resources = new AsyncDisposableStack()
+  const trainers: Trainer[] = []
+  for (const [part, own] of [compute].flat().entries()) {
+    const trainer = await buildTrainer({ ...config, division, own: { ...config.own, part, compute: own } })
+    trainers.push(resources.adopt(trainer, each => each.close()))
+  }
+  const { tensors, length } = layoutParameters(trainers.flatMap(({ layout }) => layout.tensors))
   const stream = random('adapter')
   const parameters = Float32Array.from({ length }, () => 0.01 * stream.normal())
-  await trainer.adopt(parameters, 0)
+  const offsetOf = ({ layout }: Trainer): number => tensors.find(({ name }) => name === layout.tensors[0]!.name)!.offset
+  for (const [i, trainer] of trainers.entries()) {
+    trainer.stage?.connect(trainers[(i + 1) % trainers.length]!.stage!)
+    await trainer.adopt(parameters.subarray(offsetOf(trainer), offsetOf(trainer) + trainer.layout.length), 0)
+  }
   const found = { loss: 0, gradient: new Float32Array(length) }
-  await trainer.run(
-    1,
-    ({ loss }) => Object.assign(found, { loss }),
-    signal,
-    async gradient => found.gradient.set(gradient),
+  await Promise.all(
+    trainers.map(trainer =>
+      trainer.run(
+        1,
+        ({ loss }) => Object.assign(found, { loss }),
+        signal,
+        async gradient => found.gradient.set(gradient, offsetOf(trainer)),
+      ),
+    ),
   )
-  await trainer.close()
   const { train } = await openPartition(forData, 0)
   const examples: PeftStep['examples'] = examplesIn(train.next()).map(({ tokens, trained }) => [
     tokens,

@@ -32,6 +32,7 @@ interface Listening {
 /** A `murmur ... --json` process and what it prints, line by line. Killed when the test ends, whatever happens. */
 export interface MurmurProcess {
   readonly ended: Promise<Ended>
+  pid: number | undefined
   kill(signal: NodeJS.Signals): void
   /** Resolves with the first object it printed, past or to come, that the test accepts. */
   object(accepts: (object: Record<string, unknown>) => boolean): Promise<Record<string, unknown>>
@@ -127,6 +128,7 @@ export function spawnMurmur(t: ExecutionContext, args: readonly string[], init: 
     objects.filter(object => object.type === type) as unknown as EventOf<K>[]
   return {
     ended,
+    pid: child.pid,
     kill: signal => void child.kill(signal),
     object: accepts => find(() => objects.find(accepts), 'the object'),
     listening: () => find(() => objects.find(({ type }) => type === 'listening') as Listening | undefined, 'listening'),

@@ -1,7 +1,7 @@
 import { systemClock } from '../../src/core/clock.ts'
 
 /**
- * Makes the waits of this process ten times as long. A peer that leaves has two seconds for its last checkpoint, because somebody waits at the
+ * Makes the waits of this process ten times as long. A peer that leaves has ten seconds for its last checkpoint, because somebody waits at the
  * terminal; a busy machine may take longer. Only for tests in which nothing waits for time to pass.
  */
 export function waitLonger(): void {

@@ -13,6 +13,14 @@ const installed = join(XDG_CACHE_HOME || join(homedir(), '.cache'), 'murmuration
 /** An interpreter with torch, transformers, peft, tokenizers, ruff and mypy. */
 export const python: string = MURMUR_TEST_PYTHON || join(installed, 'python')
 
+/** The environment in which `--backend pytorch` runs this checkout's worker. */
+export const PYTORCH_ON_CPU = {
+  MURMUR_PYTHON: python,
+  PYTHONPATH: resolve(import.meta.dirname, '../../python/src'),
+  CUDA_VISIBLE_DEVICES: '',
+  OMP_NUM_THREADS: '1',
+}
+
 /** The path of a program of llama.cpp, such as `llama-server`. */
 export const llamaCpp = (program: string): string => resolve(MURMUR_TEST_LLAMA_CPP || installed, program)
 

@@ -37,6 +37,7 @@ export function sentencePieceJson(): object {
 
 interface FolderInit {
   tokenizer?: object
+  layers?: number
   /** `<stop>` and `<pad>` share a row of the head, like tokens that pretraining never saw. */
   isStopUnlearned?: boolean
   /** Applied to each weight. */
@@ -46,11 +47,11 @@ interface FolderInit {
 /** A Hugging Face folder of a random Llama chat model, removed after the test. */
 export async function tinyModelFolder(
   t: ExecutionContext,
-  { tokenizer = sentencePieceJson(), round = Math.fround, isStopUnlearned }: FolderInit = {},
+  { tokenizer = sentencePieceJson(), round = Math.fround, isStopUnlearned, layers = 2 }: FolderInit = {},
 ): Promise<string> {
   const path = await mkdtemp(join(tmpdir(), 'murmur-model-'))
   t.teardown(() => rm(path, { recursive: true }))
-  const sizes = { layers: 2, width: 64, heads: 2, keyValueHeads: 1, inner: 96, context: 128 }
+  const sizes = { layers, width: 64, heads: 2, keyValueHeads: 1, inner: 96, context: 128 }
   const model = createModel.settings.parse({ kind: 'llama', ...sizes, rotaryBase: 10_000, epsilon: 1e-5, tied: false })
   const { memory } = await randomLanguageModel(model, STOP + 1)
   if (isStopUnlearned) tensorOf(memory, 'lm_head.weight').copyWithin(STOP * sizes.width, specialIds.pad * sizes.width)

@@ -5,6 +5,7 @@ import { VirtualTime } from '../../src/core/virtual-time.ts'
 import { withReplaceableHandlers } from '../../src/network/replaceable-handlers.ts'
 import { createLinks } from '../../src/network/simulation/links.ts'
 import { simulatedNetwork } from '../../src/network/simulation/simulated-network.ts'
+import type { Transport } from '../../src/network/transport.ts'
 import type { CheckpointStore } from '../../src/peer/checkpoint/checkpoint-store.ts'
 import type { Reading } from '../../src/peer/comparison/vitals.ts'
 import { ExternalHost } from '../../src/peer/external/external-host.ts'
@@ -31,6 +32,11 @@ export interface VirtualLoop {
   mendsRateAt?: number
   hasPlan?: boolean
   shareMetrics?: boolean
+  /** Puts something else in its loop's place. */
+  wrap?(loop: ExternalTrainer): ExternalTrainer
+  /** The same for its transport. */
+  tap?(transport: Transport): Transport
+  kept?: CheckpointStore['kept']
   /** Added to its labels. A site that gives this has all classes; the others have two each. */
   shift?: number
 }
@@ -131,7 +137,7 @@ export async function trainLoops(sites: Record<string, VirtualLoop>, settings: R
     const loop = loopOf(id, site, models[id], time, 1000 * (specification.time ?? Infinity))
     const need = new MemoryNeed({ record() {} }, { specification, layout, free: { memory: 1e12, disk: 1e12 } })
     const trainer = new ExternalHost(
-      { trainer: loop, clock: time, need, scratch: length => new Float32Array(length) },
+      { trainer: site.wrap?.(loop) ?? loop, clock: time, need, scratch: length => new Float32Array(length) },
       { layout, spans: matchTensors(layout, loop) },
     )
     if (resumed) await trainer.restore(resumed)
@@ -147,9 +153,9 @@ export async function trainLoops(sites: Record<string, VirtualLoop>, settings: R
     const record = (event: TelemetryEvent) => void events.push({ ...event, by: id, at: time.now() / 1000 })
     await createPeer(
       {
-        transport,
+        transport: site.tap?.(transport) ?? transport,
         trainer,
-        checkpoints: { write },
+        checkpoints: { write, kept: site.kept },
         clock: time,
         random: stream.fork(`${id} ${!resumed}`),
         telemetry: { record },

@@ -5,7 +5,7 @@ import { type AttackInit, attacks } from '../../src/experiment/attacks/attacks.t
 import { type Disguise, disguise } from '../../src/experiment/attacks/disguise.ts'
 import { writeDrawnDigits } from '../../src/experiment/simulation/drawn-digits.ts'
 import { openPool } from '../../src/experiment/simulation/open-pool.ts'
-import { VirtualPeer } from '../../src/experiment/simulation/virtual-peer.ts'
+import { VirtualPeer, type VirtualPeerInit } from '../../src/experiment/simulation/virtual-peer.ts'
 import { DisturbedLinks } from '../../src/network/simulation/disturbed-links.ts'
 import { createLinks } from '../../src/network/simulation/links.ts'
 import { simulatedNetwork } from '../../src/network/simulation/simulated-network.ts'
@@ -24,6 +24,7 @@ export interface VirtualSite {
   dies?: number
   restarts?: number
   clockOffset?: number
+  kept?: VirtualPeerInit['kept']
   attack?: AttackInit['kind']
   /** It trains on, but nothing passes between it and the sites without this. */
   apart?: [from: number, to: number]
@@ -83,6 +84,7 @@ export async function trainSites(
         quorum: sites[id]!.waitsFor ?? (joins ? 1 : Object.values(sites).filter(site => !site.joins).length),
         steps: () => () => 1000 * step + links.pausedFor(id),
         keepsCheckpoints: true,
+        kept: sites[id]!.kept,
         disguise: attack
           ? disguise(attacks[attack](knowledge), knowledge)
           : ports && { ...disguise({}, knowledge), ...ports(time) },

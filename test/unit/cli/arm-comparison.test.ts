@@ -13,7 +13,7 @@ function verdict(right: number[], losses = [1, 1, 1, 1], examples = 40): string 
 
 test('the advice follows clear differences in the answers, and only then the loss', t => {
   t.regex(verdict([0, 20, 35, 36]), /^together: Joining paid/)
-  t.regex(verdict([0, 20, 2, 36]), /^personal: Joining paid/)
+  t.regex(verdict([0, 20, 2, 36]), /^personal: Joining paid.* made more steps/)
   t.regex(verdict([0, 36, 2, 20]), /^alone: Joining did not pay/)
   t.regex(verdict([0, 36, 2, 36]), /"together" is worse/)
   t.regex(verdict([36, 20, 20, 20]), /^base/)

@@ -1,3 +1,4 @@
+import { globSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { folderWith, inputs } from '../../support/data-files.ts'
@@ -58,4 +59,12 @@ test.serial('subsets are chosen by the user, and only a complete download is use
   process.env.HF_HUB_OFFLINE = '1'
   t.is(await count(`${NAME}/en`), 8)
   await t.throwsAsync(count(`${NAME}/de`), { code: 'CORPUS_MISSING', message: /HF_HUB_OFFLINE/ })
+})
+
+test.serial('a data set that a login fetched is closed to other users', async t => {
+  await serveDataSet(t, splitsIn('data'))
+  const cache = folderWith({})
+  Object.assign(process.env, { HF_TOKEN: 'hf_own', HF_HUB_OFFLINE: '0', HF_HUB_CACHE: cache })
+  t.is(await count(NAME), 8)
+  if (process.platform !== 'win32') t.is(statSync(globSync(join(cache, 'datasets--*'))[0]!).mode & 0o077, 0)
 })

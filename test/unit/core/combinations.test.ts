@@ -1,9 +1,9 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
-import { requirePlainCompute } from '../../../src/compute/pipeline/open-stage.ts'
 import { buildTrainer } from '../../../src/compute/trainer/build-trainer.ts'
 import { createRouter, openRun } from '../../../src/compute/trainer/open-run.ts'
+import { requirePlainCompute } from '../../../src/compute/trainer/part-trainer.ts'
 import type { TrainerConfig } from '../../../src/compute/trainer/trainer-config.ts'
 import { requireCombinable } from '../../../src/core/combinations/conflicts.ts'
 import { FEATURES, type Feature } from '../../../src/core/combinations/features.ts'
@@ -71,7 +71,7 @@ test('a split model names the flag that it cannot follow', t => {
     const division = { kind, count: 2 }
     t.notThrows(() => requirePlainCompute(division, { backend: 'auto' }))
     for (const [compute, message] of [
-      [{ backend: 'cuda' }, /--backend cpu .* got cuda/],
+      [{ backend: kind === 'slice' ? 'cuda' : 'javascript' }, /--backend cpu.* got (cuda|javascript)/],
       [{ precision: 'mixed' }, /--precision float32 .* got mixed/],
       [{ microBatches: 4 }, /--micro-batches 1 .* got 4/],
     ] as const) {

@@ -32,6 +32,37 @@ test('a process on another host keeps its lock while it computes without yieldin
   t.true(await isLocked(path))
 })
 
+const asRoot = process.getuid?.() === 0 ? test : test.skip
+
+/** The holder goes on as another user than the lock's owner, as on an SMB mount. */
+const asStranger = (mode: string): string => `
+  const lock = process.argv[1], folder = path.dirname(lock)
+  for (const each of [folder, path.dirname(folder)]) fs.chmodSync(each, 0o755)
+  fs.chmodSync(lock, ${mode})
+  const { onRenewalFailure } = await import('${new URL('../../../src/core/lock-renewal.ts', import.meta.url)}')
+  onRenewalFailure(lock, code => fs.writeSync(2, code))
+  process.setuid(65534)
+  setInterval(() => {}, 1000)`
+
+asRoot('a process on another host keeps a lock that it may write, but does not own', async t => {
+  const { path } = await holder(t, ON_NODE2, asStranger('0o666'))
+  utimesSync(path, 1, 1)
+  t.true(await isLocked(path))
+})
+
+asRoot('a holder is told when it cannot renew its lock', async t => {
+  const { child } = await holder(t, ON_NODE2, asStranger('0o644'))
+  t.is(String(await once(child.stderr, 'data')), 'EACCES')
+})
+
+test('a holder has one look at its lock under way while the file server pauses', async t => {
+  const pause = `let looks = 0
+    fs.promises.open = () => new Promise(() => looks++)
+    process.getBuiltinModule('module').syncBuiltinESMExports()
+    setTimeout(() => fs.writeSync(2, String(looks)), 3500)`
+  t.is(await text((await holder(t, '', pause)).child.stderr), '1')
+})
+
 test('one of several processes takes over from a killed one on another host', async t => {
   const { path, child } = await holder(t, ON_NODE2)
   child.kill('SIGKILL')

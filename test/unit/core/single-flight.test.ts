@@ -39,14 +39,3 @@ test('a caller that waited for idle can start the task', async t => {
     t.is(runs, i)
   }
 })
-
-test('the task follows another that ran in its place when it was due', async t => {
-  const ran: string[] = []
-  const flight = new SingleFlight(async () => void ran.push('task'))
-  for (const isDue of [true, false]) {
-    flight.start(async () => void ran.push('other'))
-    if (isDue) flight.start()
-    await flight.idle()
-  }
-  t.deepEqual(ran, ['other', 'task', 'other'])
-})

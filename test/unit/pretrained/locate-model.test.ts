@@ -23,7 +23,19 @@ test('Hub names are read in the forms in which people copy them', t => {
 })
 
 test('a mistyped path is no Hub name', t => {
-  const paths = ['models/typo', 'runs/typo', 'typo', './a/b', '../b', '/a/b', 'a/b/c', 'a/b.gguf', 'a/run.yaml', 'C:/a']
+  const paths = [
+    'models/typo',
+    'runs/typo',
+    'rounds/1',
+    'typo',
+    './a/b',
+    '../b',
+    '/a/b',
+    'a/b/c',
+    'a/b.gguf',
+    'a/run.yaml',
+    'C:/a',
+  ]
   for (const path of paths) t.is(hubNameOf(path, folder), undefined, path)
 })
 

@@ -2,11 +2,13 @@ import { copyFile, cp, readFile, writeFile } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { readBaseline } from '../../../src/cli/chaos/baseline.ts'
+import { readLoopComparison } from '../../../src/cli/compare/loop-comparison.ts'
 import { openTokenFile } from '../../../src/compute/data/token-file.ts'
 import { FORMAT_VERSIONS, type StoredFormat } from '../../../src/core/stored-formats.ts'
 import { readCellRecord } from '../../../src/experiment/cell-file.ts'
 import { verifyAudit } from '../../../src/peer/audit/verify-audit.ts'
 import { readCheckpoint, writeCheckpoint } from '../../../src/peer/checkpoint/checkpoint.ts'
+import { readAdopted } from '../../../src/peer/checkpoint/kept-rounds.ts'
 import { openPrivacy } from '../../../src/peer/checkpoint/privacy-file.ts'
 import {
   openRunDirectory,
@@ -14,6 +16,9 @@ import {
   readRunSpecification,
   runPaths,
 } from '../../../src/peer/checkpoint/run-directory.ts'
+import { readAnnouncement } from '../../../src/peer/enrolment/announcement.ts'
+import { readEnrolledSites } from '../../../src/peer/enrolment/enrolled-sites.ts'
+import { readEnrolment } from '../../../src/peer/enrolment/enrolment.ts'
 import { decodeTensorList } from '../../../src/peer/external/tensor-list.ts'
 import { parseInvitation } from '../../../src/peer/joining/invitation.ts'
 import { readRevocations, readRunKey } from '../../../src/peer/joining/run-key.ts'
@@ -22,7 +27,10 @@ import { convertedFolder } from '../../../src/peer/model-files/converted-folder.
 import { ModelCache } from '../../../src/peer/model-files/model-cache.ts'
 import { keepSources, readSources } from '../../../src/peer/model-files/model-sources.ts'
 import { readEarlierSites } from '../../../src/peer/next-round/earlier-sites.ts'
+import { readService } from '../../../src/peer/next-round/in-service.ts'
+import { readTerms } from '../../../src/peer/next-round/terms.ts'
 import { readDataRecord } from '../../../src/peer/own-data/data-record.ts'
+import { readPersonalDetails } from '../../../src/peer/own-data/details-record.ts'
 import { readEvents } from '../../../src/peer/records/read-events.ts'
 import { readReport } from '../../../src/peer/report/report-files.ts'
 import { keepRouter } from '../../../src/peer/setup/run-router.ts'
@@ -55,6 +63,12 @@ const cacheWith = (note: string): ModelCache => Object.assign(new ModelCache(dir
 
 /** A format without a fixture does not compile. */
 const cases: Record<StoredFormat, Case> = {
+  adopted: { fixture: 'formats/enrolled/adopted.json', newer: json, read: (_, { root }) => readAdopted(root) },
+  announcement: {
+    fixture: 'formats/enrolled/announcement.json',
+    newer: json,
+    read: (_, paths) => readAnnouncement(paths),
+  },
   audit: {
     fixture: '54f69a79/private/audit.jsonl',
     newer: appended,
@@ -71,6 +85,11 @@ const cases: Record<StoredFormat, Case> = {
     newer: retagged,
     read: (_, { root }) => readCheckpoint(root),
   },
+  comparison: {
+    fixture: 'formats/loop.json',
+    newer: json,
+    read: path => readLoopComparison(path, 'c2e941eff2516c8c56d3d872990bff2ac55d042241c92496ed381e3eda84f408'),
+  },
   conversion: {
     fixture: 'formats/conversion',
     newer: tagged,
@@ -84,6 +103,12 @@ const cases: Record<StoredFormat, Case> = {
     newer: json,
     read: async (_, paths) => (await readEarlierSites(paths)).length,
   },
+  enrolled: {
+    fixture: 'formats/enrolled/enrolled.json',
+    newer: json,
+    read: async (_, paths) => (await readEnrolledSites(paths)).length,
+  },
+  enrolment: { fixture: 'formats/enrolled/enrolment.json', newer: json, read: (_, paths) => readEnrolment(paths) },
   events: {
     fixture: '46fdce2/run/events.jsonl',
     newer: appended,
@@ -107,6 +132,11 @@ const cases: Record<StoredFormat, Case> = {
     newer: json,
     read: (_, { root }) => readDataRecord(root, 'a'.repeat(32)),
   },
+  'personal-details': {
+    fixture: 'formats/personal-details.json',
+    newer: json,
+    read: (_, { root }) => readPersonalDetails(root),
+  },
   privacy: { fixture: '54f69a79/private/privacy.json', newer: json, read: (_, paths) => openPrivacy(paths, undefined) },
   report: { fixture: 'formats/report.json', newer: json, read: (_, { root }) => readReport(root) },
   revocations: { fixture: 'formats/revoked.json', newer: json, read: (_, paths) => readRevocations(paths) },
@@ -116,6 +146,7 @@ const cases: Record<StoredFormat, Case> = {
     read: async (_, paths) =>
       keepRouter(paths, (await readRunSpecification(paths))!, () => Promise.reject(new Error('not read'))),
   },
+  service: { fixture: 'formats/enrolled/service.json', newer: json, read: (_, { root }) => readService(root) },
   source: {
     fixture: 'formats/source',
     newer: tagged,
@@ -137,6 +168,11 @@ const cases: Record<StoredFormat, Case> = {
     fixture: 'formats/tensors.json',
     newer: json,
     read: async path => decodeTensorList(await readFile(path), path),
+  },
+  terms: {
+    fixture: 'formats/enrolled/terms.json',
+    newer: json,
+    read: async (_, { root }) => (await readTerms(root)).accepted?.specification.origin,
   },
   'text-kind': {
     fixture: 'formats/whole.text-kind.json',

@@ -1,6 +1,7 @@
 import test from 'ava'
 import { buildTrainer } from '../../../../src/compute/trainer/build-trainer.ts'
 import type { Trainer, TrainerState } from '../../../../src/compute/trainer/trainer.ts'
+import { rootMeanSquare } from '../../../../src/core/vector.ts'
 import { mixedTextFile, withExperts } from '../../../support/mixed-text.ts'
 import { processFolder } from '../../../support/tiny-text.ts'
 import { tinyTrainerConfig } from '../../../support/tiny-trainer.ts'
@@ -68,4 +69,22 @@ test('snapshots, deltas, and what is saved and restored reach every expert, load
     await each.run(14, ({ loss }) => losses[i]!.push(loss), new AbortController().signal)
   t.deepEqual(losses[0], losses[1])
   t.deepEqual((await trainer.evaluate()).loss, (await other.evaluate()).loss)
+})
+
+test('a trunk that is ahead moves at the rate of its own step, and a frozen one keeps every bit', async t => {
+  const decaying = { ...config, steps: 100, schedule: { kind: 'linear', warmup: 0 } as never }
+  const moves = []
+  for (const lead of [0, 50, Infinity]) {
+    const trainer = await buildTrainer(await withExperts(decaying, [1]))
+    t.teardown(() => trainer.close())
+    const before = (await trainer.save()).parameters.slice()
+    trainer.leadSchedule(0, 100, 1, lead)
+    await trainer.run(1, () => {}, new AbortController().signal)
+    const change = (await trainer.save()).parameters.map((value, i) => value - before[i]!)
+    const { offset } = trainer.layout.shards.at(-1)!
+    moves.push({ trunk: rootMeanSquare(change.subarray(0, offset)), expert: rootMeanSquare(change.subarray(offset)) })
+  }
+  const [usual, ahead, frozen] = moves
+  t.true(Math.abs(ahead!.trunk / usual!.trunk - 0.5) < 0.06, `${ahead!.trunk / usual!.trunk}`)
+  t.deepEqual(frozen, { trunk: 0, expert: usual!.expert })
 })

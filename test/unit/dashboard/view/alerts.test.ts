@@ -51,11 +51,34 @@ test('a run that ends with a remedy gets no tick, although nobody is missing', t
   const result = { model: 'a', finalMean: true, sharedWith: [], notSharedWith: [], missing: [] }
   const levels = [null, 'Compare the labels.'].map(remedy => {
     const swarm = emptySwarm()
-    observe(swarm, { ...training, type: 'result', ...result, remedy })
+    observe(swarm, { time: BEGIN, by: training.by, type: 'result', ...result, remedy })
     observe(swarm, { ...training, state: 'stopped' })
     return swarmState(swarm, BEGIN + 10, context).health.level
   })
   t.deepEqual(levels, ['finished', 'warning'])
+})
+
+test('the headline names a shard that the final model lacks, or that was reset', t => {
+  const result = { model: 'a', finalMean: true, sharedWith: [], notSharedWith: [], missing: [], remedy: null }
+  const shard = { name: 'expert-1', version: 0, steps: 9, hash: 'b', host: { peer: 'peer-b', name: 'lab-b' } }
+  const [whole, lacking, reset] = [{}, { hash: null }, { version: 1 }].map(change => {
+    const swarm = emptySwarm()
+    observe(swarm, { time: BEGIN, by: training.by, type: 'result', ...result, shards: [{ ...shard, ...change }] })
+    observe(swarm, { ...training, state: 'stopped' })
+    const { level, sentence } = swarmState(swarm, BEGIN + 10, context).health
+    return `${level} ${sentence}`
+  })
+  t.regex(whole!, /^finished/)
+  t.regex(lacking!, /^warning .*it lacks expert-1 \(last at lab-b/)
+  t.regex(reset!, /^warning .*The organizer reset expert-1/)
+})
+
+test('the headline names an expert whose host has left a run that goes on', t => {
+  const swarm = emptySwarm()
+  observe(swarm, { ...training, shards: ['trunk', 'expert-0'] })
+  observe(swarm, { ...training, by: 'peer-b', shards: ['trunk', 'expert-1'] })
+  observe(swarm, { ...training, by: 'peer-b', state: 'stopped' })
+  t.regex(swarmState(swarm, BEGIN + 10, context).health.sentence, /^No host for expert-1 \(last at /)
 })
 
 test('a loss that falls raises nothing, one that stands still or is not finite does', t => {

@@ -1,8 +1,8 @@
 import test from 'ava'
 import { byteTokenizer } from '../../../../src/compute/data/byte-tokenizer.ts'
 import { huggingFaceTokenizer } from '../../../../src/compute/data/huggingface-tokenizer.ts'
+import { PersonalData } from '../../../../src/compute/data/personal/personal-data.ts'
 import type { TokenizerJson } from '../../../../src/compute/data/tokenizer-json.ts'
-import { PersonalData } from '../../../../src/serve/redaction/personal-data.ts'
 import { Placeholders } from '../../../../src/serve/redaction/placeholders.ts'
 import { RedactedModels } from '../../../../src/serve/redaction/redacted-models.ts'
 import { TokenRedaction } from '../../../../src/serve/redaction/token-redaction.ts'
@@ -34,7 +34,7 @@ test('the beginning of data that a text contains in full is left out at its end,
     const whole = byteTokenizer.encode(repeated)
     for (let length = 1; length < whole.length; length++) {
       const { tokens, places } = redaction.apply([...text, ...whole.subarray(0, length)])
-      t.is(byteTokenizer.decode(tokens), 'I am [mail-1] and [number-2]: ')
+      t.is(byteTokenizer.decode(tokens), 'I am [mail-1] and [card-2]: ')
       t.is(
         places.findLastIndex(place => place !== undefined),
         text.length - 1,

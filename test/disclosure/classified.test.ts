@@ -1,0 +1,43 @@
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import test from 'ava'
+import { conflictsOf } from '../../src/core/combinations/conflicts.ts'
+import { maySend } from '../../src/peer/disclosure/categories.ts'
+import { openSource } from '../surface/source-facts.ts'
+import { findMessages, findProtocols } from './find-messages.ts'
+import { type Classified, FIELDS, PROTOCOLS } from './messages.ts'
+import { withWhatTravels } from './what-travels.ts'
+
+const ROOT = join(import.meta.dirname, '../..')
+const ADVICE = 'Give each name one category in test/disclosure/messages.ts'
+
+const [program, source] = [openSource(ROOT), join(ROOT, 'src')]
+const namesOf = (classified: Classified): string[] => Object.values(classified).flatMap(names => names.split(/\s+/))
+
+function mismatch(found: string[], classified: string[]): string[] {
+  return [
+    ...found.filter(name => !classified.includes(name)).map(name => `unclassified: ${name}`),
+    ...classified.filter(name => !found.includes(name)).map(name => `gone: ${name}`),
+    ...classified.filter((name, i) => classified.indexOf(name) < i).map(name => `twice: ${name}`),
+  ]
+}
+
+test('every field of every message has a category', t => {
+  const found = [...findMessages(program, source)].flatMap(([file, names]) => [...names].map(name => `${file} ${name}`))
+  const classified = Object.entries(FIELDS).flatMap(([file, fields]) => namesOf(fields).map(name => `${file} ${name}`))
+  t.deepEqual(mismatch(found, classified), [], ADVICE)
+})
+
+test('every protocol has a category', t => {
+  t.deepEqual(mismatch([...findProtocols(program, source)], namesOf(PROTOCOLS)), [], ADVICE)
+})
+
+test('a private site runs no feature that sends activations', t => {
+  t.false(maySend('activations', { isPrivate: true, sharesMetrics: true }))
+  for (const form of ['stages', 'slices', 'experts']) t.is(conflictsOf({ privacy: true, [form]: true }).length, 1, form)
+})
+
+test('"What travels" is up to date', t => {
+  const page = readFileSync(join(ROOT, 'docs/security.md'), 'utf8')
+  t.is(page, withWhatTravels(page), 'Run: npm run docs:api')
+})

@@ -1,0 +1,80 @@
+import { relative } from 'node:path'
+import ts from 'typescript'
+
+/** Binary messages, and JSON that is read in a way of its own: the file, and the type or schema that it decodes. */
+const DECODED: Record<string, string> = {
+  'network/membership/status': 'Status',
+  'exchange/sparse/update': 'Update',
+  'peer/keeping/result-protocol': 'HeldResult',
+  'peer/keeping/kept-layout': 'layoutSchema',
+  'peer/external/tensor-list': 'TensorList',
+}
+
+/** The fields of all messages that a peer reads, by the file of their schema, such as `peer/joining/witnesses`. */
+export function findMessages(program: ts.Program, source: string): Map<string, Set<string>> {
+  const checker = program.getTypeChecker()
+  const found = new Map<string, Set<string>>()
+  const seen = new Set<ts.Type>()
+  const nameOf = (node: ts.Node): string =>
+    relative(source, node.getSourceFile().fileName).replaceAll('\\', '/').replace(/\.ts$/, '')
+  const isOwn = (node: ts.Node): boolean => !nameOf(node).startsWith('..')
+
+  /** A field is named by where it is declared, so one that several messages share is classified once. */
+  function add(type: ts.Type): void {
+    if (type.isUnion()) {
+      for (const each of type.types) add(each)
+      return
+    }
+    if (!(type.flags & ts.TypeFlags.StructuredType) || seen.has(type)) return
+    seen.add(type)
+    const item = type.getNumberIndexType() ?? type.getStringIndexType()
+    if (item) add(item)
+    for (const property of item ? [] : type.getProperties()) {
+      const declaration = property.declarations?.find(isOwn)
+      const file = declaration ? nameOf(declaration) : 'unknown'
+      found.set(file, (found.get(file) ?? new Set()).add(declaration ? pathOf(declaration) : property.name))
+      add(checker.getTypeOfSymbol(property))
+    }
+  }
+
+  function visit(node: ts.Node): void {
+    const isNamed = ts.isTypeAliasDeclaration(node) || ts.isInterfaceDeclaration(node) || ts.isVariableDeclaration(node)
+    const isDecoded = isNamed && DECODED[nameOf(node)] === node.name.getText()
+    // Rounds also carry fields as bare numbers. In `exchange`, only settings are no messages, and those are strict objects.
+    const isExchanged =
+      ts.isCallExpression(node) && node.expression.getText() === 'z.object' && nameOf(node).startsWith('exchange/')
+    const schema = isDecoded || isExchanged ? node : ts.isCallExpression(node) ? schemaOf(node) : undefined
+    const output = schema && checker.getTypeAtLocation(schema).getProperty('_output')
+    if (output) add(checker.getTypeOfSymbol(output))
+    else if (isDecoded) add(checker.getTypeAtLocation(node))
+    ts.forEachChild(node, visit)
+  }
+
+  for (const file of program.getSourceFiles()) if (/^(network|exchange|peer)\//.test(nameOf(file))) visit(file)
+  return found
+}
+
+/** The names of protocols and topics, and of the files that members serve. */
+export function findProtocols(program: ts.Program, source: string): Set<string> {
+  const patterns = [
+    /['`]\/murmuration\/([a-z-]+)\//g,
+    /`murmuration\/\$\{[\w.]+\}\/([a-z-]+)/g,
+    /serve(?:File|Json)\([^')]*'(\w+)'/g,
+  ]
+  const files = program.getSourceFiles().filter(({ fileName }) => !relative(source, fileName).startsWith('..'))
+  return new Set(
+    files.flatMap(({ text }) => patterns.flatMap(each => Array.from(text.matchAll(each), match => match[1]!))),
+  )
+}
+
+function schemaOf({ expression, arguments: [first, second] }: ts.CallExpression): ts.Node | undefined {
+  if (ts.isIdentifier(expression)) return { messages: first, receiveMessage: second }[expression.text]
+  const readsJson = first && ts.isCallExpression(first) && first.expression.getText() === 'parseJson'
+  return readsJson && ts.isPropertyAccessExpression(expression) ? expression.expression : undefined
+}
+
+/** With the fields around it, such as `plan.steps`. */
+function pathOf(declaration: ts.Declaration): string {
+  const outer = ts.findAncestor(declaration.parent, ts.isPropertyAssignment)
+  return `${outer ? `${pathOf(outer)}.` : ''}${ts.getNameOfDeclaration(declaration)!.getText()}`
+}

@@ -1,0 +1,183 @@
+import type { CategoryName } from '../../src/peer/disclosure/categories.ts'
+
+// Every field and protocol has a category. For a new one, ask what its value is computed from. If a private site must withhold it, its
+// sender asks `Disclosure.allows`, and test/simulation/disclosure.test.ts checks that.
+
+/** Names, with spaces between them. */
+export type Classified = Partial<Record<CategoryName, string>>
+
+/** By the bytes that follow a protocol's messages, or else by its subject. Gossip topics and the files of a run are among them. */
+export const PROTOCOLS: Classified = {
+  protocol:
+    'access announcement collect detour experts instance keep lane partitions peers relay result site status tunnel webrtc',
+  setup: 'language layout model offer refusal run tokenizer',
+  model:
+    'adopted average candidate centre copy final-mean fragment optimizer push-sum round secure sparse state witness',
+  buffers: 'tensors',
+  timing: 'probe resources',
+  activations: 'feedback router slice stage',
+  inference: 'answer lending',
+}
+
+/** By the file below src/ that declares them. A field that only holds others counts as `protocol`. */
+export const FIELDS: Record<string, Classified> = {
+  'compute/data/tokenizer-json': {
+    setup: `normalizer pre_tokenizer type add_prefix_space use_regex post_processor decoder model vocab merges
+      dropout continuing_subword_prefix unk_token byte_fallback ignore_merges added_tokens id content
+      special normalized lstrip rstrip single_word`,
+  },
+  'core/log-counts': { protocol: 'base counts retired retired.logs retired.updates retired.digest' },
+  'core/model-version': {
+    protocol: 'rollbacks position sites sites.steps sites.gap from to steps done',
+    decisions: 'reason sites.isLeftBehind',
+  },
+  'exchange/averaging/fragment-message': { protocol: 'version step start length' },
+  'exchange/calls/protocol': { protocol: 'type reason' },
+  'exchange/exactly-once/offer': { protocol: 'type version run id shard length codec', decisions: 'reason' },
+  'exchange/lending/protocol': {
+    protocol: 'type model first count reason',
+    inference: 'sequences context lengths added',
+  },
+  'exchange/pairing/protocol': { protocol: 'draw type id', decisions: 'weight', timing: 'rest', model: 'precision' },
+  'exchange/pairing/site-swap': { protocol: 'moments', amount: 'weight' },
+  'exchange/pipeline/protocol': { protocol: 'type run id owner stage trains', activations: 'values loss' },
+  'exchange/power-sgd/summing-averager': {
+    protocol: 'bringsGradient isFresh wantsMean',
+    amount: 'share',
+    timing: 'linkMs',
+    model: 'checksum state',
+  },
+  'exchange/rounds/disputes': { protocol: 'version accused round done', timing: 'ms ago' },
+  'exchange/rounds/round-message': {
+    protocol: 'version run round group part length bytes format overtaken',
+    model: 'notes',
+  },
+  'exchange/secure/round-plan': {
+    protocol: 'generation fresh remaining period isFinished awaitsSite hasMoments',
+    amount: 'share',
+    model: 'fingerprint needsRange',
+  },
+  'exchange/slices/protocol': { protocol: 'type run slice trains', activations: 'loss' },
+  'exchange/sparse/former-release': { protocol: 'type' },
+  'exchange/sparse/parts': {
+    setup: 'index offset length blocks columns tensor start end chunks tensors matrices statistics',
+  },
+  'exchange/sparse/protocol': {
+    protocol: 'from kept step isClosed author session count type run base log',
+    model: 'digest',
+  },
+  'exchange/sparse/update': {
+    protocol: 'part chunks',
+    amount: 'weight',
+    timing: 'affordable steps',
+    buffers: 'statistics',
+    model: 'size scale change count low high places codes sketches directions sums',
+  },
+  'exchange/sums/sliced-sums': { timing: 'ownRate weakestRate wantsMeasuring' },
+  'exchange/transfer/protocol': { protocol: 'step format type id', decisions: 'weight', model: 'distance' },
+  'peer/checkpoint/kept-rounds': { protocol: 'round', model: 'model' },
+  'peer/enrolment/adopted-model': { protocol: 'credential length', model: 'parameters' },
+  'peer/enrolment/announcement': {
+    protocol:
+      'sequence round round.number round.run round.addresses round.deadline round.minimum round.isOver adopted removed',
+    setup: 'round.specification adopted.specification',
+    model: 'adopted.parameters',
+  },
+  'peer/enrolment/announcer': {
+    protocol: 'credential name address sequence signature wantsTicket refused bytes ticket',
+  },
+  'peer/next-round/refusals': { protocol: 'name', setup: 'kinds keys' },
+  'network/access/revocations': { protocol: 'revoked signature' },
+  'network/access/run-access': { protocol: 'credential revocations refused' },
+  'network/libp2p/duplicates': { protocol: 'duplicate instance' },
+  'network/libp2p/ice/direct-connections': { protocol: 'sdp' },
+  'network/libp2p/lanes': { protocol: 'protocol' },
+  'network/libp2p/member-relay': { protocol: 'target peer address' },
+  'network/libp2p/peers-protocol': { protocol: 'peers peers.id peers.addresses topics' },
+  'network/libp2p/tls-listener': { protocol: 'identity key' },
+  'network/membership/status': {
+    protocol: `version sequence startedAt state shards step addresses name region exchanges id partner shard calls
+      ok failed intervalMs quorum`,
+    amount: 'tokens',
+    training: 'loss',
+    timing: 'staleness tokensPerSecond backend ago ms bytesSent bytesReceived',
+    decisions: 'outcome',
+    model: 'distance',
+  },
+  'peer/answering/language': { setup: 'id tokenizer begins ends chat chat.jinja chat.bos_token chat.eos_token' },
+  'peer/answering/offer': { setup: 'model parameters context tokens tokens.size tokens.sha256', timing: 'free' },
+  'peer/answering/question': {
+    inference: `length count seed ends alternatives temperature topK topP first tokens token logProbability
+      tokens.margin tokens.alternatives tokens.best tokens.logProbability`,
+    protocol: 'type reason retryAfter',
+  },
+  // `Disclosure.vitals` decides for each reading and concern. Here they have the strictest of their categories.
+  'peer/comparison/vitals': {
+    protocol: 'steps readings',
+    setup: 'of measure types',
+    training: 'value ceiling concerns',
+    decisions: 'difference ratio isLeftOut wantsToStop',
+    buffers: 'fingerprint values rounding',
+  },
+  'peer/copies/copy-protocol': { protocol: 'after type has series number step published version wait count' },
+  'peer/copies/expert-subject': { protocol: 'run shard layout' },
+  'peer/copies/feedback-protocol': { protocol: 'type' },
+  'peer/external/tensor-list': {
+    setup: 'tensors tensors.name tensors.shape tensors.part tensors.role fixed fixed.shape labels features',
+    buffers: 'constants fixed.sample fixed.data',
+  },
+  'peer/hosting/part-claims': { protocol: 'version steps name orders host held isCopy', model: 'hash' },
+  'peer/hosting/part-collection': { protocol: 'wanted part' },
+  'peer/joining/assign-experts': { protocol: 'experts expert' },
+  'peer/joining/file-protocol': { protocol: 'bytes' },
+  'peer/joining/hand-over': { protocol: 'run shard kept' },
+  'peer/joining/partition-claims': { protocol: 'run claim partition settled revision addresses referrals' },
+  'peer/joining/state-protocol': {
+    protocol: `type run shards shards.name shards.layout patient snapshot reason step shards.length compares
+      version shard begin`,
+    amount: 'tokens counts',
+    model: 'shards.sha256 checksum holds blocks',
+  },
+  'peer/joining/witnesses': { protocol: 'run shards shards.name shards.layout rows step', model: 'values' },
+  'peer/keeping/kept-layout': { setup: 'tensors name offset length shape part shard padding scale shards' },
+  'peer/keeping/result-protocol': { protocol: 'report heard isBusy' },
+  'peer/model-files/model-protocol': { protocol: 'type sha256 begin bytes reason' },
+  'peer/progress/site-report': {
+    protocol: `version plan progress progress.step progress.isStepping progress.done model vitals isOrdered wait
+      delivery dropped departures peer signature parts finalShards result result.missing
+      result.missing.peer result.missing.name result.quorum result.scores run follow report`,
+    amount: 'plan.steps plan.examples plan.weight',
+    timing: 'progress.stepMs progress.waitsForNetwork',
+    model: 'progress.steppingFrom start result.model',
+    decisions: 'reloadedAt diverged diverged.step diverged.recovers stoppedAt result.missing.reason',
+    validation: 'validation validation.step validation.loss',
+  },
+  'peer/progress/site-reports': { protocol: 'same deltas' },
+  'peer/records/report-schema': {
+    protocol: 'reason sites peer name more steps measuredLate id share delivery stoppedBy shards version host',
+    setup: 'withheld privacy epsilon',
+    amount: 'examples delta',
+    timing: 'waitedMs limitMs density period limit limitedBy',
+    model: 'delivered isLow model hash',
+    decisions: 'stoppedAt otherModel missing',
+    validation: 'before after loss exactMatch count metrics generated foreignLabels curve',
+    training: 'incidents kind step',
+    statistics: 'skipped',
+  },
+  'peer/recovery/claim': {
+    protocol: 'version lineage step tolerance wasLevel hasRestarted isStepping generation',
+    decisions: 'refuses',
+    model: 'checksum steppedFrom',
+  },
+  'peer/resources/resources-protocol': {
+    timing: 'memory tokensPerSecond link roundTrip bandwidth bytes',
+    protocol: 'type',
+  },
+  'peer/rollback/candidate-protocol': {
+    protocol: 'run rollbacks logs generation scores scores.peer',
+    model: 'model holds',
+    timing: 'pauseMs',
+    amount: 'weight',
+    candidates: 'score loss before',
+  },
+}

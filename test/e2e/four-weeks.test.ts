@@ -1,0 +1,80 @@
+import { copyFileSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import test from 'ava'
+import { hasFinished, keptRounds } from '../../src/peer/checkpoint/kept-rounds.ts'
+import { FIRST_WEEK, Plants, partOf, promptOf, standingOf } from '../support/plants.ts'
+import { until } from '../support/until.ts'
+
+/** A busy machine needs long to start five peers, and to bring one back. */
+const PATIENT = ['--min-sites', '4', '--wait-timeout', '9m']
+
+test('six sites learn for four weeks under masks, and serve all the while', async t => {
+  const plants = new Plants(t)
+  const modelOf = async (site: string, round: number) =>
+    (await keptRounds(plants.path(site))).filter(hasFinished).findLast(kept => kept.round === round)?.model
+  const agree = async (sites: string, round: number): Promise<void> => {
+    for (const site of sites) await until(async () => (await modelOf(site, round)) !== undefined)
+    t.is(new Set(await Promise.all([...sites].map(site => modelOf(site, round)))).size, 1, `round ${round}`)
+  }
+
+  plants.deliver('abcdef', 1)
+  const first = plants.announce('a', ...FIRST_WEEK, '--secure', ...PATIENT, '--wait-for', '5')
+  const invitation = await standingOf(first)
+  const sites = Object.fromEntries([...'bcde'].map(site => [site, plants.stay(site, invitation)]))
+  await plants.expect(0, first)
+  await agree('abcde', 1)
+  const [b, e] = await Promise.all([plants.serve('b'), plants.serve('e')])
+  t.is((await b.ask(promptOf('d', 1))).answer, partOf('d', 1))
+
+  // Week 2: e is switched off, b reboots, and the organizer repeats no setting.
+  sites.e!.kill('SIGTERM')
+  await plants.expect(0, sites.e!)
+  plants.deliver('abcde', 2)
+  const second = plants.announce('a', ...PATIENT, '--wait-for', '4')
+  await second.event('step', ({ step }) => step >= 5)
+  sites.b!.kill('SIGKILL')
+  process.kill(plants.read('b', 'lock').pid, 'SIGKILL')
+  await sites.b!.ended
+  sites.b = plants.stay('b', invitation)
+  await plants.expect(0, second)
+  await agree('abcd', 2)
+  // The organizer's command has ended, so only the other members can bring e up to date.
+  sites.e = plants.stay('e', invitation)
+  await Promise.all([b.takes(2), e.takes(2)])
+  t.is((await e.ask(promptOf('c', 2))).answer, partOf('c', 2))
+
+  // Week 3: d is removed and f enrols.
+  await plants.expect(0, plants.murmur('remove', 'd', '-d', 'a/run'))
+  plants.deliver('abcdef', 3)
+  sites.f = plants.stay('f', invitation)
+  await plants.expect(0, plants.announce('a', ...PATIENT, '--wait-for', '5'))
+  await plants.expect(28, sites.d!)
+  await agree('abcef', 3)
+  t.is(await modelOf('d', 3), undefined)
+  await Promise.all([b.takes(3), e.takes(3)])
+  t.is((await b.ask(promptOf('f', 3))).answer, partOf('f', 3))
+
+  // Week 4: the founder is gone, c has its key and still runs `--stay`, and all labels at e are broken.
+  copyFileSync(plants.path('a', 'run.key'), plants.path('c', 'run.key'))
+  plants.deliver('bcf', 4)
+  for (const week of [1, 2, 3, 4]) plants.deliver('e', week, 'none')
+  await plants.expect(0, plants.announce('c', ...PATIENT, '--wait-for', '4'))
+  await agree('bcef', 4)
+  t.like(await e.server.object(({ type }) => type === 'round-refused'), { round: 4 })
+  t.is((await e.ask(promptOf('e', 1))).answer, partOf('e', 1))
+  t.deepEqual(await e.stopLoad(), { failures: [], rounds: [1, 2, 3] })
+  const verdict = await b.server.object(({ type, round }) => String(type).startsWith('round') && round === 4)
+  const { failures, rounds } = await b.stopLoad()
+  t.deepEqual(failures, [])
+  t.false(verdict.type === 'round-refused' && rounds.includes(4))
+
+  for (const site of 'abcdef') {
+    for (const { specification } of await keptRounds(plants.path(site)))
+      t.like(specification.averaging, { secure: true })
+    const records = readFileSync(join(plants.path(site), 'audit.jsonl'), 'utf8')
+      .trim()
+      .split('\n')
+    const stated = records.map(line => JSON.parse(line)).filter(({ type }) => type === 'protection')
+    t.deepEqual([...new Set(stated.map(({ masked }) => masked))], [true], site)
+  }
+})

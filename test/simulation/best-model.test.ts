@@ -1,0 +1,73 @@
+import test from 'ava'
+import type { CheckpointStore } from '../../src/peer/checkpoint/checkpoint-store.ts'
+import { inMemory } from '../../src/peer/checkpoint/model-state.ts'
+import { hashOfModel } from '../../src/peer/report/scorecard.ts'
+import { trainSites, type VirtualSite } from '../support/virtual-sites.ts'
+
+const SITES = { a: {}, b: { step: 0.3 }, c: { step: 0.25 }, d: {} }
+
+/** Also returns each model that each site has written as its best. */
+async function train(settings: object, sites: Record<string, VirtualSite> = SITES) {
+  const best: Record<string, { hash: string; named: string | undefined; losses: number[] }[]> = {}
+  const storeOf = (id: string): CheckpointStore['kept'] => ({
+    read: async () => undefined,
+    async writeBest({ parameters, progress }) {
+      const [hash, losses] = [hashOfModel(await inMemory(parameters)), Object.values(progress!.validation!)]
+      best[id] = [...(best[id] ?? []), { hash, named: progress?.scored?.model, losses }]
+    },
+  })
+  const run = await trainSites(
+    Object.fromEntries(Object.entries(sites).map(([id, site]) => [id, { ...site, kept: storeOf(id) }])),
+    {
+      steps: 60,
+      optimizer: { kind: 'adamw', learningRate: 0.003 },
+      evaluation: { every: 10, batches: 2 },
+      ...settings,
+    },
+  )
+  return { ...run, best }
+}
+
+for (const [isSent, averaging] of [
+  [true, { algorithm: 'pairwise', every: 4 }],
+  [true, { algorithm: 'all-reduce' }],
+  [false, { algorithm: 'sparse' }],
+  [false, { algorithm: 'local-sgd', every: 5, secure: true }],
+] as const) {
+  test.serial(`all sites score and keep the same parameters: ${JSON.stringify(averaging)}`, async t => {
+    const { best, result, all } = await train({ averaging })
+    t.true(best.a!.length >= 4)
+    t.deepEqual([best.b, best.c, best.d], Array(3).fill(best.a))
+    // These sites share their validation data, so only equal parameters give equal losses.
+    for (const { hash, named, losses } of best.a!) t.deepEqual([named, losses], [hash, Array(4).fill(losses[0])])
+    t.is(best.a!.at(-1)!.hash, result('a').model)
+    t.is(all('a', 'transfer').length > 0, isSent)
+  })
+}
+
+test.serial('scoring leaves training as it is', async t => {
+  const settings = { averaging: { algorithm: 'all-reduce' }, steps: 30 }
+  const never = await train({ ...settings, evaluation: { every: 1e6, batches: 2 } })
+  t.is((await train(settings)).result('b').model, never.result('b').model)
+})
+
+test.serial('another site proposes when the first has died', async t => {
+  const { best } = await train({}, { ...SITES, a: { dies: 6 } })
+  t.true(best.b!.filter(({ losses }) => losses.length === 3).length > 1)
+  t.deepEqual(best.b, best.c)
+})
+
+test.serial('a model that is too large to send competes only at the end, and the sites say so', async t => {
+  const { best, result, all } = await train({
+    model: { kind: 'mlp', hidden: [300, 300] },
+    averaging: { algorithm: 'pairwise', every: 10 },
+    steps: 12,
+  })
+  for (const id of Object.keys(SITES)) {
+    t.deepEqual(
+      best[id]!.map(({ hash }) => hash),
+      [result(id).model],
+    )
+    t.regex(all(id, 'state').find(({ state }) => state === 'stopping')!.detail!, /no best model was kept before/)
+  }
+})

@@ -1,0 +1,57 @@
+import test from 'ava'
+import { ordered } from '../support/orders.ts'
+import { trainSites, type VirtualSite } from '../support/virtual-sites.ts'
+
+const averaging = { algorithm: 'all-reduce', secure: true }
+const SECURE = { steps: 35, averaging, checkpoint: { every: 10 } }
+const FOUR = { a: {}, b: {}, c: {}, d: { step: 0.5 } }
+
+const CASES: Record<string, [sites: Record<string, VirtualSite>, settings?: object, megabits?: number]> = {
+  'a fast link': [FOUR],
+  'a slow link': [FOUR, {}, 0.5],
+  'weights by examples': [FOUR, { sites: { weights: 'examples' } }],
+  'a deadline': [FOUR, { steps: undefined, time: 20 }],
+  'one corpus': [FOUR, { sites: undefined }],
+  'a late fourth site': [{ ...FOUR, d: { joins: 30 } }],
+  'a late fifth site': [{ ...FOUR, e: { joins: 7 } }],
+  'a restart': [{ ...FOUR, b: { dies: 12, restarts: 40 } }],
+  'an order to end': [{ a: ordered(18), b: ordered(18), c: ordered(18), d: { ...ordered(18), step: 0.5 } }],
+  'no masks': [FOUR, { averaging: { algorithm: 'all-reduce', compressor: 'powersgd' } }],
+}
+
+const exact = (await trainSites(FOUR, { ...SECURE, averaging: { algorithm: 'all-reduce' } })).accuracy.a!
+
+for (const [name, [sites, settings, megabits]] of Object.entries(CASES))
+  test.serial(`summed gradients learn like exact ones, with one model and no warning: ${name}`, async t => {
+    const run = await trainSites(sites, { ...SECURE, ...settings }, 10, megabits)
+    t.log(run.accuracy.a, exact, run.seconds)
+    t.true(run.accuracy.a! > exact - 0.04)
+    for (const id of Object.keys(sites)) {
+      t.like(run.result(id), { model: run.result('a').model, finalMean: true, remedy: null })
+      t.deepEqual(run.parameters(id), run.parameters('a'))
+      t.deepEqual(run.warnings(id), [])
+    }
+  })
+
+test.serial('three sites wait and say why, and never train', async t => {
+  const run = await trainSites({ a: ordered(90), b: ordered(90), c: ordered(90) }, SECURE)
+  t.deepEqual(run.all('a', 'step'), [])
+  t.like(run.all('a', 'waiting').findLast(({ wait }) => wait)?.wait, { reason: 'secure-group', more: 1 })
+  t.deepEqual(run.warnings('a'), ['secure-group-small'])
+})
+
+test.serial('a group that stays too small is refused', async t => {
+  await t.throwsAsync(trainSites({ a: {} }, SECURE), { code: 'TOPOLOGY_IMPOSSIBLE', message: /needs 4 sites/ })
+})
+
+test.serial('steps that are repeated without one site take other batches', async t => {
+  const again = { dies: 4, restarts: 6 }
+  const run = await trainSites(
+    { a: again, b: again, c: again, d: again, e: { dies: 4 } },
+    { ...SECURE, sites: undefined, checkpoint: { every: 100 } },
+  )
+  for (const id of 'abcd') {
+    const repeated = [...Map.groupBy(run.all(id, 'step'), ({ step }) => step).values()].find(steps => steps.length > 1)!
+    t.not(repeated[0]!.loss, repeated[1]!.loss)
+  }
+})

@@ -1,0 +1,109 @@
+import test from 'ava'
+import { PersonalData } from '../../../../../src/compute/data/personal/personal-data.ts'
+
+const data = new PersonalData(['Ann', 'Ann Lee', 'Zoë', 'C. (Junior)'])
+
+const found = (text: string) => data.in(text).map(({ kind, start, end }) => `${kind} ${text.slice(start, end)}`)
+
+test('addresses and numbers are found as people write them', t => {
+  t.deepEqual(found('ann.lee+news@mail.example.co.uk, <jürgen@müller.de>.'), [
+    'mail ann.lee+news@mail.example.co.uk',
+    'mail jürgen@müller.de',
+  ])
+  const numbers = {
+    phone: [
+      '+49 30 901820',
+      '(+49) 30 901820',
+      '(213) 373-4253',
+      '213-555-0142x17',
+      '0171/2345678',
+      '0171-23-45 678', // no date
+      '01.12.2024.55',
+      '+49\u00a030\u202f901820',
+      '030\u2011901820',
+    ],
+    card: ['4111 1111 1111 1111', '378282246310005', '2223 0031 2200 3222'],
+    account: ['DE89 3704 0044 0532 0130 00', 'GB29NWBK60161331926819', '078-05-1120'],
+    number: [
+      '612 345 678',
+      '2221-1234-5678-9017', // no range of years
+      '٠١٢٣٤٥٦٧٨٩',
+      '0.12345678',
+      '1700000000',
+    ],
+  }
+  for (const [kind, all] of Object.entries(numbers))
+    for (const number of all) t.deepEqual(found(`Is it ${number}?`), [`${kind} ${number}`])
+  t.deepEqual(found('Call me on 612 345 678 about account no. 71234567'), ['phone 612 345 678', 'account 71234567'])
+})
+
+test('names are found whole, the longest first, whatever their capitals', t => {
+  t.deepEqual(found('ann lee met ANN, zoë and C. (Junior), not Anna or Joann.'), [
+    'name ann lee',
+    'name ANN',
+    'name zoë',
+    'name C. (Junior)',
+  ])
+  t.deepEqual(new PersonalData([]).in('Ann'), [])
+})
+
+test('what is beside it, and how its letters are composed, make no difference', t => {
+  t.deepEqual(found('_ann@example.org_ tel_01761234567.pdf __Ann__'), [
+    'mail _ann@example.org',
+    'phone 01761234567',
+    'name Ann',
+  ])
+  for (const form of ['NFC', 'NFD']) t.is(found('Zoë'.normalize(form)).length, 1, form)
+})
+
+test('dates, years, prices and short numbers stay', t => {
+  t.deepEqual(
+    found(
+      'On 2026-12-20 or 20.12.2026 at 14:30, 1914-1918, 2026-12-20/2026-12-24, 12,000,000 for 99.95, 555 123, room 42, react@18.2.0',
+    ),
+    [],
+  )
+})
+
+test('an address is found after 200,000 near matches', t => {
+  // A quadratic pattern would take minutes.
+  for (const piece of ['1', 'a', 'a.', '1-', 'A1', 'DE12 ABCD ', 'a_', '1_', 'a@a_', 'sk-', 'eyJ-', 'key='])
+    t.is(found(`${piece.repeat(200_000)}x, bob@example.org`).at(-1), 'mail bob@example.org', piece)
+})
+
+test('details are found without spaces around them, and after a line break in JSON text', t => {
+  t.deepEqual(found("电话13812345678或li@example.cn谢谢 o'neil@example.ie"), [
+    'phone 13812345678',
+    'mail li@example.cn',
+    "mail o'neil@example.ie",
+  ])
+  t.deepEqual(found(JSON.stringify('x\nbo@example.org\n213-555-0142\nAnn')), [
+    'mail bo@example.org',
+    'phone 213-555-0142',
+    'name Ann',
+  ])
+  t.deepEqual(new PersonalData(['王伟']).in('我是王伟。'), [{ kind: 'name', start: 2, end: 4 }])
+})
+
+test('keys are covered whole, and words about keys are not', t => {
+  const random = (length: number): string => 'x7Qp2Lm9'.repeat(20).slice(0, length)
+  const fence = (edge: string): string => `-----${edge} RSA PRIVATE KEY-----`
+  const keys = [
+    ['', `ghp_${random(36)}`],
+    ['', `AKIA${random(16).toUpperCase()}`],
+    ['AWS_SECRET_ACCESS_KEY => ', random(40)],
+    ['', `postgres://shop:${random(9)}@db.example.org/shop`],
+    ['', [fence('BEGIN'), `MIIE${random(60)}`, random(64), fence('END')].join('\n')],
+    ['', `sk-own-${random(12)}`],
+    ['"password": "', random(12)],
+    ['', `eyJ${random(12)}.eyJ${random(12)}.${random(12)}`],
+  ]
+  for (const [label, key] of keys) t.deepEqual(found(`Use ${label}${key} now`), [`key ${key}`])
+  t.deepEqual(found('The key responsibilities: token=ACCESS_TOKEN_V2, sk-learn-compatible-models'), [])
+})
+
+test('a kept value stays however it is written, and shields nothing else', t => {
+  const own = new PersonalData(['Help'], { keep: ['800 555 0100', 'help@example.org'], keepKinds: ['number'] })
+  t.deepEqual(own.in('(800) 555-0100, Help@example.org, 12345678'), [])
+  t.is(own.in('800-555-0101, he.lp@example.org').length, 2)
+})
