@@ -4,7 +4,7 @@
 name: sync-vs-gossip
 question: Which algorithm reaches the lowest loss in equal time on links of the internet?
 description: >-
-  Synchronous all-reduce, gossip and other algorithms, each with the best of four learning rates, compared at equal tokens, time
+  Synchronous all-reduce, gossip and other algorithms, each with its own tuned learning rate, compared at equal tokens, time
   and bytes.
 measure: loss at equal time
 baseline: all-reduce
@@ -24,41 +24,66 @@ run:
   heartbeat: { interval: 2, timeout: 10 }
 compute: { base: 100 }
 links: { kind: wan }
-tuning:
-  seed: 1000
-  candidates:
-    - run: { optimizer: { learningRate: 0.03 } }
-    - run: { optimizer: { learningRate: 0.06 } }
-    - run: { optimizer: { learningRate: 0.12 } }
-    - run: { optimizer: { learningRate: 0.24 } }
+# Each rate had the lowest final loss on seed 1000, in factors of two, with a worse one on each side. Only "no averaging" has the
+# lowest that was tried. After changing the run, tune again: `tuning: {seed: 1000, candidates: [{run: {optimizer: {learningRate: 0.06}}}, ...]}`.
 arms:
   - name: all-reduce
-    run: { averaging: { algorithm: all-reduce } }
+    run:
+      averaging: { algorithm: all-reduce }
+      optimizer: { learningRate: 0.12 }
   - name: local SGD
-    run: { averaging: { algorithm: local-sgd, every: 10 } }
+    run:
+      averaging: { algorithm: local-sgd, every: 10 }
+      optimizer: { learningRate: 0.12 }
   - name: DiLoCo
-    run: { averaging: { algorithm: diloco, every: 20 } }
+    run:
+      averaging: { algorithm: diloco, every: 20 }
+      optimizer: { learningRate: 0.24 }
   - name: NoLoCo
-    run: { averaging: { algorithm: noloco, every: 20 } }
+    run:
+      averaging: { algorithm: noloco, every: 20 }
+      optimizer: { learningRate: 0.12 }
   - name: Moshpit
-    run: { averaging: { algorithm: moshpit, every: 10, groupSize: 4 } }
+    run:
+      averaging: { algorithm: moshpit, every: 10, groupSize: 4 }
+      optimizer: { learningRate: 0.12 }
   - name: D-PSGD
-    run: { averaging: { algorithm: d-psgd, every: 5, topology: ring } }
+    run:
+      averaging: { algorithm: d-psgd, every: 5, topology: ring }
+      optimizer: { learningRate: 0.12 }
   - name: gossip
-    run: { averaging: { algorithm: pairwise, every: 5, codec: int8 } }
+    run:
+      averaging: { algorithm: pairwise, every: 5, codec: int8 }
+      optimizer: { learningRate: 0.24 }
   - name: gossip every 40 steps
-    run: { averaging: { algorithm: pairwise, every: 40, codec: int8 } }
+    run:
+      averaging: { algorithm: pairwise, every: 40, codec: int8 }
+      optimizer: { learningRate: 0.12 }
   - name: push-sum
-    run: { averaging: { algorithm: push-sum, every: 5 } }
+    run:
+      averaging: { algorithm: push-sum, every: 5 }
+      optimizer: { learningRate: 0.12 }
   - name: SPARTA
-    run: { averaging: { algorithm: sparta, every: 1, fraction: 0.2 } }
+    run:
+      averaging: { algorithm: sparta, every: 1, fraction: 0.2 }
+      optimizer: { learningRate: 0.12 }
   - name: EASGD
-    run: { averaging: { algorithm: easgd, every: 20 } }
+    run:
+      averaging: { algorithm: easgd, every: 20 }
+      optimizer: { learningRate: 0.03 }
   - name: parameter server
-    run: { averaging: { algorithm: parameter-server, every: 5, serverLearningRate: 0.125 } }
+    run:
+      averaging: { algorithm: parameter-server, every: 5, serverLearningRate: 0.125 }
+      optimizer: { learningRate: 0.12 }
   - name: CHOCO
-    run: { averaging: { algorithm: choco, every: 5, fraction: 0.1, gamma: 0.1 } }
+    run:
+      averaging: { algorithm: choco, every: 5, fraction: 0.1, gamma: 0.1 }
+      optimizer: { learningRate: 0.12 }
   - name: fragments
-    run: { averaging: { algorithm: fragments } }
+    run:
+      averaging: { algorithm: fragments }
+      optimizer: { learningRate: 0.12 }
   - name: no averaging
-    run: { averaging: { algorithm: none } }
+    run:
+      averaging: { algorithm: none }
+      optimizer: { learningRate: 0.015 }

@@ -56,10 +56,12 @@ class Training:
         self._schedule = get_linear_schedule_with_warmup(self.optimizer, recipe.steps // 10, recipe.steps)
         self._start = self._weights()
 
-    def steps(self, sites: Sequence[int]) -> Iterator[float]:
+    def steps(self, sites: Sequence[int], first: int = 0) -> Iterator[float]:
         """Trains on the joint batches of these sites, and yields each step's loss."""
         self.problem.model.train()
-        for rows in torch.cat([self._batches(site) for site in sites], 1):
+        for _ in range(first):
+            self._schedule.step()
+        for rows in torch.cat([self._batches(site) for site in sites], 1)[first:]:
             loss = self.problem.loss(self.problem.training[rows])
             loss.backward()
             self.optimizer.step()

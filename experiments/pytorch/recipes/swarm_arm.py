@@ -21,6 +21,10 @@ ROUND_TRIP_MS, PROGRESS_SECONDS = 20, 15
 
 
 class SwarmArm:
+    round_trip_ms: float = ROUND_TRIP_MS
+    skips_steps = False
+    most_slowdown = 5
+
     def __init__(self, training: Training, swarm: Swarm, folder: Path) -> None:
         self._training, self._swarm, self._folder = training, swarm, folder
         self._recipe = training.recipe
@@ -31,7 +35,7 @@ class SwarmArm:
         """The first site's outcome, and the greatest times and traffic of any site."""
         parameters = sum(value.numel() for value in self._training.problem.trained())
         megabits = round(8e-6 * parameters / (self._swarm.ratio * self._swarm.step_seconds), 2)
-        with slow_network([megabits] * self._recipe.sites, ROUND_TRIP_MS) as hosts:
+        with slow_network([megabits] * self._recipe.sites, self.round_trip_ms) as hosts:
             sites = await self._gather([Forked(self._site, *each) for each in enumerate(hosts)])
         hashes = {site.pop("hash") for site in sites}
         return {
@@ -44,7 +48,7 @@ class SwarmArm:
 
     async def _gather(self, sites: list[Forked]) -> list[dict[str, Any]]:
         results: dict[Forked, dict[str, Any]] = {}
-        limit = round(300 + 5 * self._recipe.steps * self._swarm.step_seconds)
+        limit = round(300 + self.most_slowdown * self._recipe.steps * self._swarm.step_seconds)
         for second in range(1, limit):
             await asyncio.sleep(1)
             results |= {site: site.result() for site in sites if site not in results and site.done()}
@@ -78,6 +82,7 @@ class SwarmArm:
             "total_steps": self._recipe.steps,
             "mdns": False,
             "quiet": True,
+            **({"skip_steps": True} if self.skips_steps else {}),
         }
         if site:
             return murmur_mesh.join(model, optimizer, self._invitations.get(), **options)

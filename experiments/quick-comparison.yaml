@@ -1,0 +1,36 @@
+# A first experiment, small enough for two minutes. All arms have one learning rate; sync-vs-gossip tunes it for each.
+name: quick-comparison
+question: Does gossip learn more than all-reduce in equal time, with and without a straggler?
+description: >-
+  Four peers train a tiny GPT on links of 100 Mb/s and 10 ms. All-reduce averages every gradient, pairwise gossip averages with one
+  random partner, and the gossipsub arm publishes fragments of the model to all peers.
+measure: loss at equal time
+baseline: all-reduce
+seeds: 3
+samples: 12
+peers: 4
+run:
+  model: { layers: 1, width: 16, heads: 2, context: 16 }
+  data: { paths: [], partitions: 4 }
+  batch: 48
+  steps: 120
+  shards: 1
+  # Without decay, so that arms compare fairly at any moment.
+  schedule: { kind: constant, warmup: 10 }
+  optimizer: { learningRate: 0.03 }
+  evaluation: { every: 1000000000, batches: 4 }
+  checkpoint: { every: 1000000000 }
+  heartbeat: { interval: 2, timeout: 10 }
+compute: { base: 100, stragglers: { probability: 0 } }
+links: { kind: uniform, latency: 10, up: 100 }
+arms:
+  - name: all-reduce
+    run: { averaging: { algorithm: all-reduce } }
+  - name: pairwise gossip
+    run: { averaging: { algorithm: pairwise, every: 5 } }
+  - name: gossipsub
+    run: { averaging: { algorithm: fragments, every: 5 } }
+conditions:
+  one peer:
+    as fast as the others: {}
+    5 times slower: { compute: { speeds: { peer-0003: 0.2 } } }
