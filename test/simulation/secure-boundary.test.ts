@@ -19,8 +19,8 @@ import { trainSites } from '../support/virtual-sites.ts'
 const never = new AbortController().signal
 
 for (const [algorithm, expected] of [
-  ['local-sgd', 'candidate model partitions probe resources run secure site state witness'],
-  ['all-reduce', 'candidate final-mean model partitions probe resources run secure site state witness'],
+  ['local-sgd', 'candidate model partitions probe refusal resources run secure site state witness'],
+  ['all-reduce', 'candidate final-mean model partitions probe refusal resources run secure site state witness'],
 ])
   test(`of all protocols in the source, secure ${algorithm} answers and opens only those without own parameters`, async t => {
     const sources = globSync('src/**/*.ts').map(path => readFileSync(path, 'utf8'))
