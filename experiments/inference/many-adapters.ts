@@ -19,8 +19,8 @@ const { values, positionals } = parseArgs({
   options: { count: { type: 'string', default: '20' }, rank: { type: 'string', default: '8' } },
 })
 const [count, rank] = [Number(values.count), Number(values.rank)]
-const connect = () => Promise.reject(new Error('Expected a model on this machine'))
-const opened = await openLanguageModel(positionals[0]!, { connect }, console.warn, new AbortController().signal)
+const fetchShards = () => Promise.reject(new Error('Expected a model on this machine'))
+const opened = await openLanguageModel(positionals[0]!, { fetchShards }, console.warn, new AbortController().signal)
 const { settings, model, memory } = opened
 const init = { network: networkOf(settings, model.vocabulary)!, memory, weights: 'int8', context: 512 } as const
 

@@ -36,8 +36,8 @@ const { values, positionals } = parseArgs({
   options: { weights: { type: 'string', default: 'int8' }, tokens: { type: 'string', default: '100' } },
 })
 const never = new AbortController().signal
-const connect = () => Promise.reject(new Error('Expected a model on this machine'))
-const opened = await openLanguageModel(positionals[0]!, { connect }, console.warn, never)
+const fetchShards = () => Promise.reject(new Error('Expected a model on this machine'))
+const opened = await openLanguageModel(positionals[0]!, { fetchShards }, console.warn, never)
 const network = networkOf(opened.settings, opened.model.vocabulary)!
 const init = { network, memory: opened.memory, weights: values.weights as WeightFormat, context: 1024 }
 const decoder = await Decoder.open(init)

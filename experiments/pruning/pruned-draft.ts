@@ -22,10 +22,10 @@ const questions = [
 
 const [path, ...variants] = process.argv.slice(2)
 const never = new AbortController().signal
-const connect = () => Promise.reject(new Error('Expected a model on this machine'))
+const fetchShards = () => Promise.reject(new Error('Expected a model on this machine'))
 
 async function open(path: string) {
-  const opened = await openLanguageModel(path, { connect }, console.warn, never)
+  const opened = await openLanguageModel(path, { fetchShards }, console.warn, never)
   const network = networkOf(opened.settings, opened.model.vocabulary)!
   const decoder = await Decoder.open({ network, memory: opened.memory, weights: 'int8', context: 512 })
   const { tokenizer, chat, ends } = opened

@@ -7,7 +7,7 @@
  *   npx node experiments/pruning/pruning.ts --model runs/murmuration [--remove 0.1,0.3,0.5] [--sequences 4] [--turns 9]
  */
 import { parseArgs } from 'node:util'
-import { connect } from '../../src/cli/connect.ts'
+import { fetchShards } from '../../src/cli/fetch-shards.ts'
 import { requireNetwork } from '../../src/cli/shrink/measure-variant.ts'
 import { Decoder } from '../../src/compute/decoder/decoder.ts'
 import { weightBytes } from '../../src/compute/decoder/network.ts'
@@ -36,7 +36,7 @@ const { values: options } = parseArgs({
   },
 })
 const { signal } = new AbortController()
-const opened = await openLanguageModel(options.model, { connect }, console.warn, signal)
+const opened = await openLanguageModel(options.model, { fetchShards }, console.warn, signal)
 const settings = transformerOf(opened.settings)!
 const whole: Transformer = { settings, model: opened.model, memory: opened.memory }
 const sequences = (await heldOutText(opened, undefined)).sequences.slice(0, Number(options.sequences))

@@ -3,7 +3,7 @@ import { openGeneratingModel } from '../peer/language-model/open-generating-mode
 import type { GeneratingModel } from '../pretrained/open-model.ts'
 import { offloadOf } from './borrow-layers.ts'
 import type { CommandContext } from './command.ts'
-import { connect } from './connect.ts'
+import { fetchShards } from './fetch-shards.ts'
 import { openVariant } from './open-variant.ts'
 import { showFetching } from './progress/fetching.ts'
 import type { WriterOptions } from './writer-options.ts'
@@ -35,7 +35,7 @@ export async function openWriter(
   const offload = offloadOf(context, options, resources)
   const init = { ...own, backend, threads, strict, weights, offload, signal, onNotice }
   const { opened, generator } = await showFetching(context, shown =>
-    openGeneratingModel(path, { ...options, connect }, { ...init, ...shown }),
+    openGeneratingModel(path, { ...options, fetchShards }, { ...init, ...shown }),
   )
   resources.defer(() => generator.close())
   return { opened, generator }

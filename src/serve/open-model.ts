@@ -40,14 +40,14 @@ export async function openModel(name: string, init: OpenModelInit = {}): Promise
   const sizes = { weights, threads, context, sequences: parallel }
   const { opened, generator } = await openGeneratingModel(
     path,
-    { ...init, connect },
+    { ...init, fetchShards },
     { ...sizes, signal, onNotice, onWarning, onProgress: init.onProgress },
   )
   const close = () => generator.close()
   return { ...servedModel(opened, generator), close, [Symbol.asyncDispose]: close }
 }
 
-async function connect(): Promise<never> {
+async function fetchShards(): Promise<never> {
   const message = 'Expected run directories in `from`, got an invitation: `murmur snapshot` copies the model of a swarm'
   throw new MurmurError({ code: 'USAGE', message })
 }

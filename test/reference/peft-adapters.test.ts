@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { connect } from '../../src/cli/connect.ts'
+import { fetchShards } from '../../src/cli/fetch-shards.ts'
 import { Decoder } from '../../src/compute/decoder/decoder.ts'
 import { networkOf } from '../../src/compute/decoder/network-of.ts'
 import { openLanguageModel } from '../../src/peer/language-model/open-language-model.ts'
@@ -40,7 +40,7 @@ const cases = [
 ].map(each => ({ ...each, folder: folderWith({}) }))
 
 async function logitsOf(path: string): Promise<Float32Array> {
-  const model = await openLanguageModel(path, { connect }, () => {}, new AbortController().signal)
+  const model = await openLanguageModel(path, { fetchShards }, () => {}, new AbortController().signal)
   const network = networkOf(model.settings, model.model.vocabulary)!
   const decoder = await Decoder.open({ ...model, network, context: 16 })
   const all = Int32Array.of(...new Int32Array(model.softPrompt?.virtualTokens ?? 0), ...tokens)

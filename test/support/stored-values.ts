@@ -10,7 +10,7 @@ export async function someLogits(path: string, from?: string[]): Promise<number[
   const fail = (cause: unknown): never => {
     throw cause
   }
-  const places = { connect: fail, from, prompt }
+  const places = { fetchShards: fail, from, prompt }
   const { model, memory, tokenizer } = await openLanguageModel(path, places, fail, new AbortController().signal)
   const inputs = Int32Array.from(tokenizer.encode(prompt))
   const engine = await createEngine({ backend: 'cpu', threads: 1 })

@@ -10,7 +10,7 @@ import type { AnyModel } from '../../pretrained/streamed-model.ts'
 import { integer } from '../arguments.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import { addComputeOptions, type ComputeOptions, computeInit } from '../compute-options.ts'
-import { connect } from '../connect.ts'
+import { fetchShards } from '../fetch-shards.ts'
 import { formatCount, formatLoss, formatMetrics } from '../format.ts'
 import type { Output } from '../output.ts'
 import { dataOption, fromOption, languageModelArgument, modelOption, validationOption } from '../path-options.ts'
@@ -141,12 +141,12 @@ async function evaluateCheckpoint(context: CommandContext, options: EvaluateOpti
   const { streamLanguageModel } = await import('../../peer/language-model/open-language-model.ts')
   if (
     await reportExamples(context, options, held, () =>
-      streamLanguageModel(path, { ...options, connect }, () => {}, signal),
+      streamLanguageModel(path, { ...options, fetchShards }, () => {}, signal),
     )
   )
     return
   if (options.weights) output.warn("--weights has no effect: a run's documents and images are measured as in training")
-  const found = await allParts({ connect }, held, options.from, signal)
+  const found = await allParts({ fetchShards }, held, options.from, signal)
   const { opened, experts, missingExperts } = await expertsOf(found, options.from, signal)
   const { path: checkpoint, state } = opened
   const { evaluationData } = await import('../data/evaluation-data.ts')
@@ -291,7 +291,7 @@ async function expertsOf(
   const { router } = opened.state
   if (!router) return { opened }
   const { withExperts } = await import('../../peer/checkpoint/checkpoint-experts.ts')
-  const complete = await withExperts({ connect }, opened, undefined, from, signal)
+  const complete = await withExperts({ fetchShards }, opened, undefined, from, signal)
   const { hosted, absent } = complete
   return { opened: complete, experts: { router, hosted }, ...(absent.length > 0 && { missingExperts: absent }) }
 }

@@ -5,7 +5,7 @@ import { openGate } from '../admission-options.ts'
 import { integer, number } from '../arguments.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import { MOST_THREADS } from '../compute-options.ts'
-import { connect } from '../connect.ts'
+import { fetchShards } from '../fetch-shards.ts'
 import { fileName } from '../file-name.ts'
 import { formatBytes, formatLoss, formatPercent } from '../format.ts'
 import { addNetworkOptions, type NetworkOptions, networkInit } from '../network-options.ts'
@@ -81,7 +81,12 @@ async function quantize(context: CommandContext, options: QuantizeOptions, sourc
   if (steps > 0) context.interrupt.describeStop('stopping; repeat the command to resume')
   const { openLanguageModel } = await import('../../peer/language-model/open-language-model.ts')
   const { quantizeModel } = await import('../quantize/quantize-model.ts')
-  const model = await openLanguageModel(source, { ...options, connect }, ({ message }) => output.warn(message), signal)
+  const model = await openLanguageModel(
+    source,
+    { ...options, fetchShards },
+    ({ message }) => output.warn(message),
+    signal,
+  )
   refuseSoftPrompt(model, 'Quantization')
   const path = options.output ?? `${fileName(model.name)}-${weights}.gguf`
   if (!force) await requireNothing(path)

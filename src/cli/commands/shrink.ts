@@ -7,7 +7,7 @@ import type { Family } from '../../pretrained/variants/family-file.ts'
 import { integer, numbers } from '../arguments.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import { MOST_THREADS } from '../compute-options.ts'
-import { connect } from '../connect.ts'
+import { fetchShards } from '../fetch-shards.ts'
 import { fileName } from '../file-name.ts'
 import { formatBytes, formatCount, formatLoss, formatPercent } from '../format.ts'
 import { expertOption, fromOption, languageModelArgument } from '../path-options.ts'
@@ -71,7 +71,12 @@ async function shrink(context: CommandContext, options: ShrinkOptions, source: s
   const { openLanguageModel } = await import('../../peer/language-model/open-language-model.ts')
   const { familyFolder, readFamily } = await import('../../pretrained/variants/family-file.ts')
   const { makeFamily } = await import('../shrink/make-family.ts')
-  const model = await openLanguageModel(source, { ...options, connect }, ({ message }) => output.warn(message), signal)
+  const model = await openLanguageModel(
+    source,
+    { ...options, fetchShards },
+    ({ message }) => output.warn(message),
+    signal,
+  )
   refuseSoftPrompt(model, 'Shrinking')
   const folder = options.output ?? `${fileName(model.name)}-family`
   const isFamily = (await familyFolder(folder)) !== undefined

@@ -7,7 +7,6 @@ import { storedSystemMessage } from '../../peer/adapters/stored-system-message.t
 import { streamLanguageModel } from '../../peer/language-model/open-language-model.ts'
 import type { AnyModel } from '../../pretrained/streamed-model.ts'
 import type { CommandContext } from '../command.ts'
-import { connect } from '../connect.ts'
 import { type EvaluationOptions, examplesToEvaluate, heldOutExamples } from '../data/evaluation-data.ts'
 import { type RunCheckpoint, warnOfTrained } from '../data/trained-examples.ts'
 import {
@@ -20,6 +19,7 @@ import {
   openExamples,
 } from '../evaluate-examples.ts'
 import { modelPath } from '../fetch-models.ts'
+import { fetchShards } from '../fetch-shards.ts'
 import { SHARED_ROWS } from '../report/report-text.ts'
 import { type Comparison, differencesOf } from './comparison.ts'
 
@@ -95,7 +95,7 @@ async function openCandidates(
     const path = await modelPath(context, name)
     const model = await streamLanguageModel(
       path,
-      { ...options, connect },
+      { ...options, fetchShards },
       ({ message }) => output.warn(message),
       signal,
     )

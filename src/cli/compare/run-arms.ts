@@ -10,8 +10,8 @@ import type { RunSpecification } from '../../peer/specification/schema.ts'
 import type { AnyModel } from '../../pretrained/streamed-model.ts'
 import type { CommandContext } from '../command.ts'
 import { type ComputeOptions, computeInit } from '../compute-options.ts'
-import { connect } from '../connect.ts'
 import { type AnswerOptions, chooseAnswers, measureExamples } from '../evaluate-examples.ts'
+import { fetchShards } from '../fetch-shards.ts'
 import { formatBytes, formatDuration } from '../format.ts'
 import { runTimes } from '../report/run-times.ts'
 import { ARMS, type Arm, type ArmComparison } from './arm-comparison.ts'
@@ -39,7 +39,7 @@ export async function runArms(context: CommandContext, path: string, options: Ar
       ? streamBase(specification)
       : streamLanguageModel(
           arm === 'together' ? run.path : armPath(path, arm),
-          { connect },
+          { fetchShards },
           ({ message }) => output.warn(message),
           signal,
         )

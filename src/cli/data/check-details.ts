@@ -12,7 +12,7 @@ import { readPersonalDetails, writePersonalDetails } from '../../peer/own-data/d
 import { withReading } from '../../peer/own-data/site-data.ts'
 import type { AnyModel } from '../../pretrained/streamed-model.ts'
 import type { CommandContext } from '../command.ts'
-import { connect } from '../connect.ts'
+import { fetchShards } from '../fetch-shards.ts'
 import { openScorer, type ScorerOptions } from '../open-scorer.ts'
 import { type EvaluationOptions, evaluationData } from './evaluation-data.ts'
 
@@ -31,7 +31,7 @@ export async function checkDetails(
   const checkpoint = (await isDirectory(checkpoints)) ? checkpoints : path
   const model = await streamLanguageModel(
     checkpoint,
-    { ...options, connect },
+    { ...options, fetchShards },
     ({ message }) => output.warn(message),
     signal,
   )

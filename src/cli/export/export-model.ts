@@ -16,7 +16,7 @@ import { createDescribed } from '../../pretrained/load-model.ts'
 import { softPromptRefusal } from '../../pretrained/refuse-soft-prompt.ts'
 import { type AnyModel, isStreamed, streamModel } from '../../pretrained/streamed-model.ts'
 import type { CommandContext } from '../command.ts'
-import { connect } from '../connect.ts'
+import { fetchShards } from '../fetch-shards.ts'
 import { type WrittenGguf, writeGgufModel } from './write-gguf-model.ts'
 import { writeModelCard } from './write-model-card.ts'
 import { writeAdapterFolder, writeModelFolder } from './write-model-folder.ts'
@@ -75,8 +75,8 @@ async function wholeCheckpoint(
   if (options.prompt !== undefined && expertsOf(found.specification.model) === undefined) {
     throw usage(`--prompt selects a sequence-routed expert, but ${found.path} has none: leave it out`)
   }
-  const whole = await allParts({ connect }, found, options.from, signal)
-  return await onePath({ connect }, whole, options, signal)
+  const whole = await allParts({ fetchShards }, found, options.from, signal)
+  return await onePath({ fetchShards }, whole, options, signal)
 }
 
 async function writeAdapter(opened: OpenedCheckpoint, folder: string, signal: AbortSignal): Promise<string[]> {

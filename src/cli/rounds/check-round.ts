@@ -4,9 +4,9 @@ import { streamLanguageModel } from '../../peer/language-model/open-language-mod
 import type { CommandContext } from '../command.ts'
 import { compareModels } from '../compare/compare-models.ts'
 import { COLUMNS, type Difference, LEAST_PAIRS, type Metric } from '../compare/comparison.ts'
-import { connect } from '../connect.ts'
 import { examplesToEvaluate } from '../data/evaluation-data.ts'
 import { textLoss } from '../evaluate-text.ts'
+import { fetchShards } from '../fetch-shards.ts'
 import type { ScorerOptions } from '../open-scorer.ts'
 
 /** A loss must rise by more than both: a paired test finds the smallest change, and healthy rounds differ by this much. */
@@ -38,7 +38,8 @@ export async function checkRound(
   const options = { validation, backend, threads, weights }
   const change = (metric: Metric, before: number, after: number): string =>
     `${COLUMNS[metric].title} ${COLUMNS[metric].format(before)} -> ${COLUMNS[metric].format(after)}`
-  const open = ({ checkpoint }: FinishedRound) => streamLanguageModel(checkpoint, { connect }, () => {}, context.signal)
+  const open = ({ checkpoint }: FinishedRound) =>
+    streamLanguageModel(checkpoint, { fetchShards }, () => {}, context.signal)
   const { run, path } = await open(candidate)
   if (!(await examplesToEvaluate({ ...run!, path }, options))) {
     const lossOf = async (kept: FinishedRound): Promise<number> =>

@@ -5,8 +5,8 @@ import { streamLanguageModel } from '../../peer/language-model/open-language-mod
 import { generatorOf } from '../../pretrained/open-model.ts'
 import { type ServedModel, servedModel } from '../../serve/served-model.ts'
 import type { CommandContext } from '../command.ts'
-import { connect } from '../connect.ts'
 import { modelPath } from '../fetch-models.ts'
+import { fetchShards } from '../fetch-shards.ts'
 import { showFetching } from '../progress/fetching.ts'
 import type { WriterOptions } from '../writer-options.ts'
 
@@ -24,7 +24,7 @@ export async function openAdapted(
   resources: AsyncDisposableStack,
 ): Promise<{ file: string; model: ServedModel; adapted: readonly ServedModel[] }> {
   const onNotice = ({ message }: { message: string }) => output.warn(message)
-  const opened = await streamLanguageModel(path, { ...options, connect }, onNotice, signal)
+  const opened = await streamLanguageModel(path, { ...options, fetchShards }, onNotice, signal)
   const places: string[] = []
   for (const each of paths) places.push(await modelPath({ output, signal, clock }, each))
   const runs = await openAdapters(places, opened, onNotice, signal)

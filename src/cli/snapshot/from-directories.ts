@@ -10,7 +10,7 @@ import { runPaths } from '../../peer/checkpoint/run-directory.ts'
 import type { SwarmSnapshot } from '../../peer/checkpoint/write-snapshot.ts'
 import { divisionOf } from '../../peer/specification/division.ts'
 import type { CommandContext } from '../command.ts'
-import { connect } from '../connect.ts'
+import { fetchShards } from '../fetch-shards.ts'
 
 /**
  * A snapshot of the newest checkpoints of peers on this machine, which may go on training.
@@ -26,12 +26,12 @@ export async function snapshotOfDirectories(
   const { router } = runPaths(first)
   const find = (file: 'tokenizer' | 'router') => readFile(file === 'router' ? router : runPaths(first).tokenizer)
   if (divisionOf(opened.specification)) {
-    const { specification, state } = await allParts({ connect }, opened, others, signal)
+    const { specification, state } = await allParts({ fetchShards }, opened, others, signal)
     return { specification, state: { ...state, optimizer: {}, optimizerAge: 0 }, peers: paths, find }
   }
   const { specification } = opened
   if (expertsOf(specification.model) !== undefined) {
-    const { state, absent } = await withExperts({ connect }, opened, undefined, others, signal)
+    const { state, absent } = await withExperts({ fetchShards }, opened, undefined, others, signal)
     if (absent.length > 0)
       output.warn(`The snapshot lacks ${absent.join(', ')}: add the run directories of their hosts`)
     return { specification, state: { ...state, optimizer: {}, optimizerAge: 0 }, peers: paths, find }

@@ -6,12 +6,12 @@ import { MurmurError } from '../../core/errors.ts'
 import { expertName, expertsIn, isExpert, layoutHosted, layoutPath } from '../../core/expert-layout.ts'
 import { layoutParameters, type ParameterLayout, type Shard } from '../../core/layout.ts'
 import { sharedFloats } from '../../core/parameters.ts'
-import { ALL_EXPERTS, namedExperts } from '../joining/choose-experts.ts'
-import { type Connect, fetchShards } from '../joining/fetch-shards.ts'
 import { isInvitation, parseInvitation } from '../joining/invitation.ts'
+import { ALL_EXPERTS, namedExperts } from '../specification/named-experts.ts'
 import { collectedParts } from './collected-parts.ts'
 import { openFromRun, wholeModel } from './complete-model.ts'
 import type { OpenedCheckpoint } from './open-checkpoint.ts'
+import type { FetchShards } from './shard-source.ts'
 
 /** Which expert of a checkpoint to use, and where the experts are that it lacks. */
 export interface ExpertChoice {
@@ -25,13 +25,13 @@ export interface ExpertChoice {
 
 /** Reaches a swarm, where `from` is an invitation. */
 interface Components {
-  connect: Connect
+  fetchShards: FetchShards
 }
 
 /**
  * The part of a checkpoint that the sequences of one expert pass, as the checkpoint of a model without experts. Other checkpoints
  * stay as they are.
- * @throws MurmurError `USAGE` if nothing chooses an expert, or if the checkpoint lacks it and `from` is missing; see `fetchShards`
+ * @throws MurmurError `USAGE` if nothing chooses an expert, or if the checkpoint lacks it and `from` is missing; whatever `fetchShards` throws
  */
 export async function onePath(
   components: Components,
@@ -67,7 +67,7 @@ export async function onePath(
  * @throws MurmurError see `onePath`
  */
 export async function withExperts(
-  { connect }: Components,
+  { fetchShards }: Components,
   opened: OpenedCheckpoint,
   names: readonly string[] | undefined,
   from: readonly string[] = [],
@@ -84,7 +84,7 @@ export async function withExperts(
   let missing: readonly Shard[] = layout.shards.filter(({ name }) => isExpert(name) && !held.includes(name))
   for (const place of [...from, ...missing.flatMap(({ name }) => collected.get(name) ?? [])]) {
     if (missing.length === 0) break
-    missing = await complete({ connect, run: state.runId, layout, missing, into: whole.values }, place, signal)
+    missing = await complete({ fetchShards, run: state.runId, layout, missing, into: whole.values }, place, signal)
   }
   if (missing.length > 0) throw lacking(opened, missing, held)
   const absent = namedExperts([ALL_EXPERTS], expertsOf(specification.model))
@@ -102,12 +102,12 @@ interface Incomplete extends Components {
 
 /** Takes missing experts from a checkpoint on this machine or from a swarm. @returns those that are still missing */
 async function complete(
-  { connect, run, layout, missing, into }: Incomplete,
+  { fetchShards, run, layout, missing, into }: Incomplete,
   place: string,
   signal: AbortSignal,
 ): Promise<readonly Shard[]> {
   if (isInvitation(place)) {
-    await fetchShards(connect, parseInvitation(place), { run, layout: { ...layout, shards: missing }, into }, signal)
+    await fetchShards(parseInvitation(place), { run, layout: { ...layout, shards: missing }, into }, signal)
     return []
   }
   const other = await openFromRun(place, run)

@@ -6,12 +6,12 @@ import { MurmurError } from '../../core/errors.ts'
 import { layoutParameters } from '../../core/layout.ts'
 import { sharedFloats } from '../../core/parameters.ts'
 import { layoutPart, partNames, partOf } from '../../core/part-layout.ts'
-import { type Connect, fetchShards } from '../joining/fetch-shards.ts'
 import { isInvitation, parseInvitation } from '../joining/invitation.ts'
 import { divisionOf } from '../specification/division.ts'
 import { collectedParts } from './collected-parts.ts'
 import { openFromRun, wholeModel } from './complete-model.ts'
 import type { OpenedCheckpoint } from './open-checkpoint.ts'
+import type { FetchShards } from './shard-source.ts'
 
 type Tensors = ReadonlyMap<string, Float32Array>
 
@@ -19,10 +19,10 @@ type Tensors = ReadonlyMap<string, Float32Array>
  * The whole model of a checkpoint that holds one stage or slice of it, as the checkpoint of a model that is not cut. Other checkpoints stay
  * as they are.
  * @param from where the other parts are: other peers' run directories or checkpoints, or an invitation to the running swarm
- * @throws MurmurError `USAGE` if parts are missing, `RUN_MISMATCH`; see `fetchShards`
+ * @throws MurmurError `USAGE` if parts are missing, `RUN_MISMATCH`; whatever `fetchShards` throws
  */
 export async function allParts(
-  { connect }: { connect: Connect },
+  { fetchShards }: { fetchShards: FetchShards },
   opened: OpenedCheckpoint,
   from: readonly string[] = [],
   signal: AbortSignal,
@@ -45,7 +45,7 @@ export async function allParts(
     const fetched = missing().map(async index => {
       const layout = layoutPart(parts[index]!.parameters, names[index]!, specification.shards)
       const into = sharedFloats(layout.length)
-      await fetchShards(connect, parseInvitation(place), { run: opened.state.runId, layout, into }, signal)
+      await fetchShards(parseInvitation(place), { run: opened.state.runId, layout, into }, signal)
       found.set(index, tensorValues({ tensors: layout.tensors, values: into }))
     })
     await Promise.all(fetched)

@@ -1,8 +1,11 @@
 import type { TrainerState } from '../../compute/trainer/trainer.ts'
 import type { SavedOuterState } from '../../exchange/averager.ts'
+import type { PeerId } from '../../network/transport.ts'
 import type { SavedProgress } from '../progress/saved-progress.ts'
-import type { TokenCounts } from '../progress/swarm-tokens.ts'
 import { inMemory, type ModelState } from './model-state.ts'
+
+/** Tokens that each peer has trained on. */
+export type TokenCounts = Readonly<Record<PeerId, number>>
 
 export type AsideFolder = 'refused-mean' | 'own-model'
 

@@ -1,12 +1,13 @@
 import { readdir } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
+import { expertsOf } from '../../compute/models/registry.ts'
 import { copyTensors } from '../../compute/replica/named-tensors.ts'
 import type { PeerTrainer } from '../../compute/trainer/trainer.ts'
+import { expertLayout, expertName } from '../../core/expert-layout.ts'
+import type { ParameterLayout } from '../../core/layout.ts'
 import { isPart } from '../../core/part-layout.ts'
 import { random } from '../../core/random.ts'
 import type { CopyStore } from '../hosting/copy-store.ts'
-import type { PartStore } from '../hosting/part-collection.ts'
-import { partLayouts } from '../hosting/part-versions.ts'
 import { canonicalSpecification, runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { latestCheckpoint, listCheckpoints, writeCheckpoint } from './checkpoint.ts'
@@ -18,6 +19,14 @@ const FOLDER = 'parts'
 
 /** The same for copies that it keeps during the run. No command takes these for a part of the final model. */
 const COPIES = 'copies'
+
+/** Keeps another peer's stage, slice or expert. Durable once resolved. */
+export type PartStore = (part: {
+  name: string
+  layout: ParameterLayout
+  parameters: Float32Array
+  step: number
+}) => Promise<void>
 
 /** Stores other peers' final parts in a run directory. */
 export function partStore(directory: string, specification: RunSpecification): PartStore {
@@ -87,4 +96,10 @@ export async function collectedParts(checkpoint: string): Promise<Map<string, st
     if (isPart(name) && (await listCheckpoints(path)).length > 0) parts.set(name, path)
   }
   return parts
+}
+
+/** None for a model that every peer holds whole. */
+export function partLayouts(trainer: PeerTrainer, { model }: RunSpecification): readonly ParameterLayout[] {
+  const expert = (_: unknown, index: number) => expertLayout(trainer.layout, expertName(index))
+  return (trainer.stage ?? trainer.slice)?.layouts ?? Array.from({ length: expertsOf(model) ?? 0 }, expert)
 }

@@ -1,6 +1,7 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import * as z from 'zod'
+import type { PrivateSteps } from '../../compute/privacy/accountant.ts'
 import {
   checkPrivacy,
   type PrivacyOptions,
@@ -13,10 +14,17 @@ import { replaceFile } from '../../core/replace-file.ts'
 import { isErrno, storageError, syncDirectory } from '../../core/storage.ts'
 import { FORMAT_VERSIONS, parseStored } from '../../core/stored-formats.ts'
 import { maySend } from '../disclosure/categories.ts'
-import type { PrivacyLedger } from '../progress/privacy-budget.ts'
 import { listCheckpoints } from './checkpoint.ts'
 import { earlierRoundNames } from './kept-rounds.ts'
 import { ROUNDS, type RunPaths, runPaths } from './run-directory.ts'
+
+/** Where what was spent survives the peer. */
+export interface PrivacyLedger {
+  /** Of all sessions before this one. */
+  readonly spent: readonly PrivateSteps[]
+  /** Durable once resolved. @throws MurmurError `STORAGE_FAILED` */
+  write(spent: readonly PrivateSteps[]): Promise<void>
+}
 
 const contents = z.strictObject({
   settings: privacySettings,

@@ -8,6 +8,7 @@ import { warn } from '../../core/telemetry.ts'
 import { receiveMessage, sendMessage } from '../../network/messages.ts'
 import { request } from '../../network/request.ts'
 import type { Channel, PeerId } from '../../network/transport.ts'
+import type { PartStore } from '../checkpoint/collected-parts.ts'
 import { type FinishInit, lingerMs } from '../ending/finish.ts'
 import { ANSWER_TIMEOUT, transferTimeout } from '../joining/state-protocol.ts'
 import { runId } from '../specification/run-id.ts'
@@ -21,14 +22,6 @@ const offerSchema = z.object({ part: z.string().max(64) })
 const answerSchema = z.object({ wanted: z.boolean() })
 
 const POLL_MS = 250
-
-/** Keeps another peer's stage, slice or expert. Durable once resolved. */
-export type PartStore = (part: {
-  name: string
-  layout: ParameterLayout
-  parameters: Float32Array
-  step: number
-}) => Promise<void>
 
 export interface CollectionComponents extends SwarmMemberComponents {
   /** Where the other parts of the model go at the end of the run. @default it neither collects nor offers any */

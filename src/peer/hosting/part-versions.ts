@@ -1,11 +1,8 @@
-import { expertsOf } from '../../compute/models/registry.ts'
-import type { PeerTrainer } from '../../compute/trainer/trainer.ts'
-import { expertLayout, expertName, isExpert } from '../../core/expert-layout.ts'
+import { isExpert } from '../../core/expert-layout.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
 import type { Membership } from '../../network/membership/membership.ts'
 import { isEstablished, type Status } from '../../network/membership/status.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
-import type { RunSpecification } from '../specification/schema.ts'
 import {
   type KnownPart,
   newestFirst,
@@ -154,10 +151,4 @@ export class PartVersions {
       trunkLead: this.trunkLead,
     })
   }
-}
-
-/** None for a model that every peer holds whole. */
-export function partLayouts(trainer: PeerTrainer, { model }: RunSpecification): readonly ParameterLayout[] {
-  const expert = (_: unknown, index: number) => expertLayout(trainer.layout, expertName(index))
-  return (trainer.stage ?? trainer.slice)?.layouts ?? Array.from({ length: expertsOf(model) ?? 0 }, expert)
 }

@@ -1,15 +1,15 @@
 import { systemClock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
 import { MurmurError } from '../../core/errors.ts'
-import type { ParameterLayout } from '../../core/layout.ts'
 import { StatusObserver } from '../../network/membership/status-observer.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
+import type { WantedShards } from '../checkpoint/shard-source.ts'
 import { fetchState } from './fetch-state.ts'
 import { findRun } from './find-run.ts'
 import type { Invitation } from './invitation.ts'
 import { transferTimeout } from './state-protocol.ts'
 
-export type Connect = (invitation: Invitation) => Promise<Transport>
+type Connect = (invitation: Invitation) => Promise<Transport>
 
 /** Seconds to find hosts, beside the time that their shards take. */
 const DEADLINE_S = 120
@@ -17,15 +17,13 @@ const DEADLINE_S = 120
 /**
  * Fetches shards from a running swarm without joining it.
  * @param connect opens and starts a transport that the swarm admits; it is stopped in the end
- * @param layout its `shards` are those to fetch
- * @param into the whole vector; only these shards are written
  * @throws MurmurError `RUN_MISMATCH` if the invitation is to another run; `INVITATION_MALFORMED`, `PEER_UNREACHABLE`,
  *   `STATE_UNAVAILABLE` if no peer hosts them, `TIMED_OUT`
  */
 export async function fetchShards(
   connect: Connect,
   invitation: Invitation,
-  { run, layout, into }: { run: string; layout: ParameterLayout; into: Float32Array },
+  { run, layout, into }: WantedShards,
   signal: AbortSignal,
 ): Promise<void> {
   const { run: invited } = invitation

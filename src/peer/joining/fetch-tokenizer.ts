@@ -1,9 +1,7 @@
-import type { TokenizerFile } from '../../compute/data/open-tokenizer.ts'
-import { invalidTokenizer } from '../../compute/data/parse-tokenizer.ts'
 import type { Clock } from '../../core/clock.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { sha256Of } from '../../core/sha256.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
+import { requireTokenizerHash } from '../setup/run-tokenizer.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { fetchFile } from './file-protocol.ts'
 
@@ -27,11 +25,4 @@ export async function fetchTokenizer(
     )
   }
   throw new MurmurError({ code: 'PEER_UNREACHABLE', message: "Found no peer that could send the run's tokenizer" })
-}
-
-/** @param origin how this machine got the content @throws MurmurError `TOKENIZER_INVALID` */
-export function requireTokenizerHash({ file, sha256 }: TokenizerFile, content: Uint8Array, origin: string): Uint8Array {
-  const found = sha256Of(content)
-  if (found === sha256) return content
-  throw invalidTokenizer(file, `${origin} with SHA-256 ${found}, expected ${sha256}`)
 }

@@ -6,13 +6,13 @@ import { type ExpertChoice, onePath } from '../checkpoint/checkpoint-experts.ts'
 import { type ModelPlaces, textModel } from '../checkpoint/checkpoint-model.ts'
 import { allParts } from '../checkpoint/checkpoint-parts.ts'
 import { type OpenedCheckpoint, openCheckpoint } from '../checkpoint/open-checkpoint.ts'
-import type { Connect } from '../joining/fetch-shards.ts'
+import type { FetchShards } from '../checkpoint/shard-source.ts'
 import { runLanguageModel } from './run-language-model.ts'
 
 export interface CheckpointPlaces extends ModelPlaces, ExpertChoice {}
 
 interface Components {
-  connect: Connect
+  fetchShards: FetchShards
   onProblem: (problem: MurmurError) => void
 }
 
@@ -22,14 +22,14 @@ interface Components {
  * @throws MurmurError `USAGE` if it is no language model, or lacks parts; see `openCheckpoint`
  */
 export async function openCheckpointModel(
-  { connect, onProblem }: Components,
+  { fetchShards, onProblem }: Components,
   path: string,
   places: CheckpointPlaces,
   signal: AbortSignal,
 ): Promise<AnyModel & { path: string; step: number; run: Pick<OpenedCheckpoint, 'specification' | 'tokenizer'> }> {
   const found = await openCheckpoint(path, onProblem)
-  const whole = await allParts({ connect }, found, places.from, signal)
-  const opened = await onePath({ connect }, whole, places, signal)
+  const whole = await allParts({ fetchShards }, found, places.from, signal)
+  const opened = await onePath({ fetchShards }, whole, places, signal)
   const { path: from, specification, state, tokenizer } = opened
   const run = { specification, tokenizer }
   if (specification.model.kind === 'adapter') return { ...(await streamAdapted(opened)), step: state.step, run }

@@ -6,13 +6,13 @@ import type { FetchInit } from '../../pretrained/model-progress.ts'
 import { type AnyModel, isStreamed, loadWhole, streamModel } from '../../pretrained/streamed-model.ts'
 import { streamPeft } from '../adapters/adapted-model.ts'
 import type { OpenedCheckpoint } from '../checkpoint/open-checkpoint.ts'
-import type { Connect } from '../joining/fetch-shards.ts'
+import type { FetchShards } from '../checkpoint/shard-source.ts'
 import { type CheckpointPlaces, openCheckpointModel } from './checkpoint-language-model.ts'
 
 /** Where things are that a model's own files may lack. */
 export interface LanguageModelPlaces extends CheckpointPlaces {
   /** Reaches a swarm, where `from` is an invitation. */
-  connect: Connect
+  fetchShards: FetchShards
 }
 
 export type OpenedLanguageModel = LanguageModel & ModelOrigin
@@ -34,7 +34,7 @@ export interface ModelOrigin {
  */
 export async function streamLanguageModel(
   path: string,
-  { connect, ...places }: LanguageModelPlaces,
+  { fetchShards, ...places }: LanguageModelPlaces,
   onProblem: (problem: MurmurError) => void,
   signal: AbortSignal,
   fetching: Omit<FetchInit, 'signal'> = {},
@@ -42,7 +42,7 @@ export async function streamLanguageModel(
   const peft = await describePeft(path)
   if (peft) return await streamPeft(peft, { ...fetching, signal })
   const foreign = await describeForeignModel(path)
-  return await (foreign ? streamModel(foreign) : openCheckpointModel({ connect, onProblem }, path, places, signal))
+  return await (foreign ? streamModel(foreign) : openCheckpointModel({ fetchShards, onProblem }, path, places, signal))
 }
 
 /** The same with all weights in memory as float32. */

@@ -8,10 +8,10 @@ import { hubHint, locateModel } from '../../pretrained/locate-model.ts'
 import type { FetchInit } from '../../pretrained/model-progress.ts'
 import type { ModelFile } from '../specification/model-file-settings.ts'
 import type { RunSpecification } from '../specification/schema.ts'
+import { withIndex } from './base-index.ts'
 import { convertedFolder } from './converted-folder.ts'
 import type { FileContent, ModelCache } from './model-cache.ts'
 import { noteSource } from './model-sources.ts'
-import { withIndex } from './staged-base.ts'
 
 /**
  * The specification with the hashes and sizes of the models that it names: they are part of what names the run. This machine

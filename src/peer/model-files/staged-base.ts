@@ -1,35 +1,16 @@
-import { baseStages } from '../../compute/models/stages.ts'
-import { MurmurError } from '../../core/errors.ts'
 import { sha256Of } from '../../core/sha256.ts'
 import { indexGguf, readIndex, shardPath } from '../../pretrained/gguf/gguf-file.ts'
-import { type GgufShard, HEADER_SHARD, shardBytes, shardIn, shardOfPart } from '../../pretrained/gguf/gguf-shards.ts'
-import { describeGguf } from '../../pretrained/gguf/open-gguf.ts'
+import { type GgufShard, HEADER_SHARD, shardBytes, shardIn } from '../../pretrained/gguf/gguf-shards.ts'
 import { invalidModel } from '../../pretrained/invalid-model.ts'
-import { createDescribed } from '../../pretrained/load-model.ts'
 import type { OnProgress } from '../joining/fetch-progress.ts'
 import type { BaseFile, ModelFile } from '../specification/model-file-settings.ts'
-import type { RunSpecification } from '../specification/schema.ts'
-import { keptModel } from './kept-model.ts'
+import { stageShards } from './base-index.ts'
 import type { FileContent, ModelCache } from './model-cache.ts'
 import type { ServedFile } from './serve-models.ts'
 import { servedFile } from './served-file.ts'
 
 // The base of a run with `stages`. The run's id pins the index, and the index every shard, so each travels and is verified like a model
 // file of its own.
-
-/** Fills in the index of a base that this machine has whole. @throws MurmurError see `baseStages` */
-export async function withIndex(
-  { index: _, ...base }: BaseFile,
-  { stages, stageBlocks }: Pick<RunSpecification, 'stages' | 'stageBlocks'>,
-  cache: ModelCache,
-  signal: AbortSignal,
-): Promise<BaseFile> {
-  if (stages === undefined) return base
-  const path = await keptModel(base, cache)
-  await stageShards(path, stages, stageBlocks)
-  const { content } = await indexGguf(path, signal)
-  return { ...base, index: { sha256: sha256Of(content), bytes: content.length } }
-}
 
 /** The index and the shards of a whole file, by their hashes. */
 export async function servedShards(path: string, signal: AbortSignal): Promise<Map<string, ServedFile>> {
@@ -90,14 +71,3 @@ export async function obtainStage(
 }
 
 const bytesOf = (shards: readonly GgufShard[]): number => shards.reduce((sum, shard) => sum + shardBytes(shard), 0)
-
-async function stageShards(path: string, stages: number, blocks?: readonly number[]): Promise<string[][]> {
-  const described = await describeGguf(path)
-  if (described.outlined) {
-    const name = JSON.stringify(described.outlined.model.config.model_type)
-    const message = `The architecture ${name} cannot be split: leave out \`stages\`, or choose a base of a built-in family (docs/models.md)`
-    throw new MurmurError({ code: 'USAGE', message })
-  }
-  const { model } = await createDescribed(described)
-  return baseStages(model, stages, blocks).map(parts => parts.map(({ name }) => shardOfPart(name)))
-}

@@ -1,13 +1,6 @@
 import { divergencesOf, epsilonOf, type PrivateSteps, totalDivergences } from '../../compute/privacy/accountant.ts'
 import type { PrivacyPlan } from '../../compute/privacy/privacy-plan.ts'
-
-/** Where what was spent survives the peer. */
-export interface PrivacyLedger {
-  /** Of all sessions before this one. */
-  readonly spent: readonly PrivateSteps[]
-  /** Durable once resolved. @throws MurmurError `STORAGE_FAILED` */
-  write(spent: readonly PrivateSteps[]): Promise<void>
-}
+import type { PrivacyLedger } from '../checkpoint/privacy-file.ts'
 
 /** Steps that are written down before they are made. After a crash those that were not made count as spent. */
 const RESERVED_STEPS = 50

@@ -7,10 +7,19 @@ import type { RunReport } from '../../core/run-report.ts'
 import { storageError } from '../../core/storage.ts'
 import { FORMAT_VERSIONS, parseStored } from '../../core/stored-formats.ts'
 import { baselineSchema, reportSchema } from '../records/report-schema.ts'
-import type { ReportStore } from './scorecard.ts'
 
 const REPORT = 'report.json'
 const BASELINE = 'baseline.json'
+
+export type Baseline = z.output<typeof baselineSchema>
+
+/** Where a site's measurements outlive a restart. */
+export interface ReportStore {
+  readonly baseline: Baseline | undefined
+  readonly report: RunReport | undefined
+  writeBaseline(baseline: Baseline): Promise<void>
+  writeReport(report: RunReport): Promise<void>
+}
 
 const ofRun = { run: z.string() }
 

@@ -1,4 +1,3 @@
-import type * as z from 'zod'
 import type { Evaluation, PeerTrainer } from '../../compute/trainer/trainer.ts'
 import { rawBytes } from '../../core/raw-bytes.ts'
 import type { RunReport, Score, SiteScores } from '../../core/run-report.ts'
@@ -8,17 +7,11 @@ import type { DisclosureInit } from '../disclosure/disclosure.ts'
 import { guaranteeOf } from '../disclosure/guarantee.ts'
 import { type FinishInit, lingerMs } from '../ending/finish.ts'
 import type { RunProgress } from '../progress/run-progress.ts'
-import {
-  type baselineSchema,
-  METRIC_NAME,
-  MOST_METRICS,
-  MOST_POINTS,
-  measured,
-  scoreSchema,
-} from '../records/report-schema.ts'
+import { METRIC_NAME, MOST_METRICS, MOST_POINTS, measured, scoreSchema } from '../records/report-schema.ts'
 import { predictsTokens } from '../specification/sites.ts'
 import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../swarm-member.ts'
 import { GENERATION, generationMs, scoredExamples } from './report-budget.ts'
+import type { Baseline, ReportStore } from './report-files.ts'
 import type { TimedEvaluation } from './validation.ts'
 
 /** Shares of the run before which foreign labels mean nothing: a base has its own spelling, and other sites' classes are still confused. */
@@ -35,16 +28,6 @@ export type JudgeAnswers = (
   init: Pick<SwarmMemberInit, 'specification'> & { ms: number; most: number },
   signal: AbortSignal,
 ) => Promise<GeneratedScore[]>
-
-type Baseline = z.output<typeof baselineSchema>
-
-/** Where a site's measurements outlive a restart. */
-export interface ReportStore {
-  readonly baseline: Baseline | undefined
-  readonly report: RunReport | undefined
-  writeBaseline(baseline: Baseline): Promise<void>
-  writeReport(report: RunReport): Promise<void>
-}
 
 export interface ScorecardComponents extends SwarmMemberComponents {
   /** @default the report has only the first and the last validation of this session */

@@ -7,7 +7,7 @@ import {
   type TokenizerConfig,
   type TokenizerFile,
 } from '../../compute/data/open-tokenizer.ts'
-import { parseTokenizer } from '../../compute/data/parse-tokenizer.ts'
+import { invalidTokenizer, parseTokenizer } from '../../compute/data/parse-tokenizer.ts'
 import { readTokenizer } from '../../compute/data/read-tokenizer.ts'
 import type { Tokenizer } from '../../compute/data/tokenizer.ts'
 import { isErrorCode } from '../../core/errors.ts'
@@ -19,7 +19,6 @@ import { isGguf } from '../../pretrained/gguf/is-gguf.ts'
 import { modelFolderOf } from '../../pretrained/huggingface/model-folder.ts'
 import { locateModel } from '../../pretrained/locate-model.ts'
 import type { RunPaths } from '../checkpoint/run-directory.ts'
-import { requireTokenizerHash } from '../joining/fetch-tokenizer.ts'
 import { ModelCache } from '../model-files/model-cache.ts'
 import { frozenModels } from '../specification/frozen-models.ts'
 import type { RunSpecification } from '../specification/schema.ts'
@@ -133,4 +132,11 @@ async function write(path: string, content: Uint8Array): Promise<void> {
 
 function ignoreInvalid(error: unknown): undefined {
   if (!isErrorCode(error, 'TOKENIZER_INVALID')) throw error
+}
+
+/** @param origin how this machine got the content @throws MurmurError `TOKENIZER_INVALID` */
+export function requireTokenizerHash({ file, sha256 }: TokenizerFile, content: Uint8Array, origin: string): Uint8Array {
+  const found = sha256Of(content)
+  if (found === sha256) return content
+  throw invalidTokenizer(file, `${origin} with SHA-256 ${found}, expected ${sha256}`)
 }

@@ -70,7 +70,7 @@ async function adapterOf(base: string, settings = {}): Promise<string> {
 const open = (path: string) =>
   openLanguageModel(
     path,
-    { connect: () => Promise.reject(new Error('no network')) },
+    { fetchShards: () => Promise.reject(new Error('no network')) },
     ignore,
     new AbortController().signal,
   )

@@ -10,11 +10,11 @@ import { freshCheckpoint } from '../../../support/fresh-checkpoint.ts'
 const { signal } = new AbortController()
 
 async function open(path: string) {
-  const connect = () => Promise.reject(new Error('Expected no connection'))
+  const fetchShards = () => Promise.reject(new Error('Expected no connection'))
   const onProblem = (problem: Error) => {
     throw problem
   }
-  return await openLanguageModel(path, { connect }, onProblem, signal)
+  return await openLanguageModel(path, { fetchShards }, onProblem, signal)
 }
 
 async function folder(t: ExecutionContext): Promise<string> {

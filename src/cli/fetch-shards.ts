@@ -1,0 +1,10 @@
+import type { FetchShards } from '../peer/checkpoint/shard-source.ts'
+
+/** Reaches a swarm without joining it. Loads libp2p, which most commands that use a checkpoint do without. */
+export const fetchShards: FetchShards = async (invitation, wanted, signal) => {
+  const [{ visit }, swarm] = await Promise.all([
+    import('../peer/observe.ts'),
+    import('../peer/joining/fetch-shards.ts'),
+  ])
+  await swarm.fetchShards(visit, invitation, wanted, signal)
+}

@@ -1,0 +1,37 @@
+import { baseStages } from '../../compute/models/stages.ts'
+import { MurmurError } from '../../core/errors.ts'
+import { sha256Of } from '../../core/sha256.ts'
+import { indexGguf } from '../../pretrained/gguf/gguf-file.ts'
+import { shardOfPart } from '../../pretrained/gguf/gguf-shards.ts'
+import { describeGguf } from '../../pretrained/gguf/open-gguf.ts'
+import { createDescribed } from '../../pretrained/load-model.ts'
+import type { BaseFile } from '../specification/model-file-settings.ts'
+import type { RunSpecification } from '../specification/schema.ts'
+import { keptModel } from './kept-model.ts'
+import type { ModelCache } from './model-cache.ts'
+
+/** Fills in the index of a base that this machine has whole. @throws MurmurError see `baseStages` */
+export async function withIndex(
+  { index: _, ...base }: BaseFile,
+  { stages, stageBlocks }: Pick<RunSpecification, 'stages' | 'stageBlocks'>,
+  cache: ModelCache,
+  signal: AbortSignal,
+): Promise<BaseFile> {
+  if (stages === undefined) return base
+  const path = await keptModel(base, cache)
+  await stageShards(path, stages, stageBlocks)
+  const { content } = await indexGguf(path, signal)
+  return { ...base, index: { sha256: sha256Of(content), bytes: content.length } }
+}
+
+/** The names of the shards that each stage needs. */
+export async function stageShards(path: string, stages: number, blocks?: readonly number[]): Promise<string[][]> {
+  const described = await describeGguf(path)
+  if (described.outlined) {
+    const name = JSON.stringify(described.outlined.model.config.model_type)
+    const message = `The architecture ${name} cannot be split: leave out \`stages\`, or choose a base of a built-in family (docs/models.md)`
+    throw new MurmurError({ code: 'USAGE', message })
+  }
+  const { model } = await createDescribed(described)
+  return baseStages(model, stages, blocks).map(parts => parts.map(({ name }) => shardOfPart(name)))
+}
