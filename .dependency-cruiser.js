@@ -34,15 +34,23 @@ export default {
     arrow('network-stands-on-core', { path: '^src/network/' }, { path: '^src/(?!core/|network/)' }, ''),
     arrow('http-stands-on-core', { path: '^src/http/' }, { path: '^src/(?!core/|http/)' }, ''),
     arrow(
+      'stored-run-knows-no-live-peer',
+      { path: '^src/run/' },
+      {
+        path: '^src/(?!core/|compute/|pretrained/|run/|exchange/(averager|averaging/registry|secure/round-plan)\\.ts$|network/(access/|(messages|transport|membership/membership)\\.ts$))',
+      },
+      'A run on disk takes only settings, keys and types from exchange and network, and nothing from peer.',
+    ),
+    arrow(
       'peer-composes',
       { path: '^src/peer/' },
-      { path: '^src/(?!core/|compute/|pretrained/|exchange/|network/|peer/)' },
+      { path: '^src/(?!core/|compute/|pretrained/|exchange/|network/|run/|peer/)' },
       'peer composes compute, exchange and network, and imports no user interface.',
     ),
     arrow(
       'experiment-runs-peers',
       { path: '^src/experiment/' },
-      { path: '^src/(?!core/|compute/|pretrained/|exchange/|network/|peer/|experiment/)' },
+      { path: '^src/(?!core/|compute/|pretrained/|exchange/|network/|run/|peer/|experiment/)' },
       'experiment stands on peer and knows no user interface.',
     ),
     arrow('experiment-by-the-cli', { path: '^src/(?!cli/|experiment/)' }, { path: '^src/experiment/' }, ''),
@@ -50,14 +58,14 @@ export default {
       'dashboard-observes',
       { path: '^src/dashboard/' },
       {
-        path: '^src/(?!core/|network/(membership/status|transport)\\.ts$|peer/(records|checkpoint/run-directory)|http/|browser/|dashboard/)',
+        path: '^src/(?!core/|network/(membership/status|transport)\\.ts$|run/(records/|checkpoint/run-directory)|http/|browser/|dashboard/)',
       },
       'The dashboard reads records and statuses; its caller joins the mesh or starts peers.',
     ),
     arrow(
       'serve-stands-on-peer',
       { path: '^src/serve/', pathNot: PAGES },
-      { path: '^src/(?!core/|compute/|pretrained/|peer/|http/|serve/)' },
+      { path: '^src/(?!core/|compute/|pretrained/|run/|peer/|http/|serve/)' },
       'serve answers with a model; its caller opens one, or trains it.',
     ),
     arrow('browser-stands-alone', { path: '^src/browser/' }, { path: '^src/(?!browser/)' }, ''),
@@ -71,13 +79,13 @@ export default {
     arrow(
       'web-peer-composes',
       { path: '^src/web/(peer|ports|network)/' },
-      { path: '^src/(?!core/|compute/|pretrained/|exchange/|network/|peer/|web/(peer|ports|network|api)/)' },
+      { path: '^src/(?!core/|compute/|pretrained/|exchange/|network/|run/|peer/|web/(peer|ports|network|api)/)' },
       "A page's peer is composed like any other.",
     ),
     arrow(
       'web-answer-serves-the-device',
       { path: '^src/web/answer/' },
-      { path: '^src/(?!core/|compute/|pretrained/|peer/|serve/|web/(answer|api)/)' },
+      { path: '^src/(?!core/|compute/|pretrained/|run/|peer/|serve/|web/(answer|api)/)' },
       'A model in a page answers as `murmur serve` does.',
     ),
     arrow(

@@ -9,8 +9,8 @@ import {
   type WriteCheckpointInit,
   type WrittenCheckpoint,
   writeCheckpoint as write,
-} from './peer/checkpoint/checkpoint.ts'
-import type { CheckpointState } from './peer/checkpoint/checkpoint-file.ts'
+} from './run/checkpoint/checkpoint.ts'
+import type { CheckpointState } from './run/checkpoint/checkpoint-file.ts'
 
 type BriefConfig = Omit<TrainerConfig, 'optimizer'> & {
   /** What is left out has the default of run.yaml. */

@@ -37,11 +37,6 @@ export { AdmissionGate, type AdmissionRequest, type AdmissionRule } from './netw
 export { type Libp2pTransportInit, libp2pTransport } from './network/libp2p/transport.ts'
 export { memoryNetwork } from './network/memory.ts'
 export type { Channel, PeerId, Transport } from './network/transport.ts'
-// Checkpoints and records.
-export { latestCheckpoint, readCheckpoint } from './peer/checkpoint/checkpoint.ts'
-export type { CheckpointState } from './peer/checkpoint/checkpoint-file.ts'
-// A peer from parts.
-export type { CheckpointStore } from './peer/checkpoint/checkpoint-store.ts'
 export type { NetworkInit } from './peer/connection/open-transport.ts'
 // For a training loop of your own: docs/external-trainers.md.
 export { externalSpecification } from './peer/external/external-specification.ts'
@@ -52,8 +47,6 @@ export type {
   ExternalTrainer,
   LoopListener,
 } from './peer/external/external-trainer.ts'
-// A peer as the command line runs it.
-export { formatInvitation, type Invitation, parseInvitation } from './peer/joining/invitation.ts'
 export {
   joinPeer,
   type LaunchInit,
@@ -61,15 +54,22 @@ export {
   trainAlone,
 } from './peer/launch.ts'
 export { createPeer, type Peer, type PeerComponents, type PeerInit } from './peer/peer.ts'
-export { readEvents } from './peer/records/read-events.ts'
-export { type PeerSummary, summarize } from './peer/records/summary.ts'
-export { summarizeSwarm } from './peer/records/swarm-summary.ts'
 export type { Listening } from './peer/run-peer.ts'
-export { parseSpecification } from './peer/specification/parse.ts'
-// The run.
-export { canonicalSpecification, runId } from './peer/specification/run-id.ts'
-export type { RunSpecification } from './peer/specification/schema.ts'
 // Generating with a pretrained or fine-tuned model: docs/models.md.
 export type { ModelProgress } from './pretrained/model-progress.ts'
+// A peer as the command line runs it.
+export { formatInvitation, type Invitation, parseInvitation } from './run/access/invitation.ts'
+// Checkpoints and records.
+export { latestCheckpoint, readCheckpoint } from './run/checkpoint/checkpoint.ts'
+export type { CheckpointState } from './run/checkpoint/checkpoint-file.ts'
+// A peer from parts.
+export type { CheckpointStore } from './run/checkpoint/checkpoint-store.ts'
+export { readEvents } from './run/records/read-events.ts'
+export { type PeerSummary, summarize } from './run/records/summary.ts'
+export { summarizeSwarm } from './run/records/swarm-summary.ts'
+export { parseSpecification } from './run/specification/parse.ts'
+// The run.
+export { canonicalSpecification, runId } from './run/specification/run-id.ts'
+export type { RunSpecification } from './run/specification/schema.ts'
 export { type GenerateInit, type Generation, generate } from './serve/generate.ts'
 export { type OpenedModel, type OpenModelInit, openModel } from './serve/open-model.ts'

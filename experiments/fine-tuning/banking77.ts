@@ -11,7 +11,7 @@ import { createInterface } from 'node:readline'
 import { parse } from 'csv-parse/sync'
 import { rawBytes } from '../../src/core/raw-bytes.ts'
 import { sha256Of } from '../../src/core/sha256.ts'
-import { openCheckpoint } from '../../src/peer/checkpoint/open-checkpoint.ts'
+import { openCheckpoint } from '../../src/run/checkpoint/open-checkpoint.ts'
 
 const end = process.argv.includes('--') ? process.argv.indexOf('--') : Infinity
 const [source, out, seed = '0', ...asked] = process.argv.slice(2, end)

@@ -9,11 +9,11 @@ import { createBase } from '../../src/compute/models/create-frozen.ts'
 import { createModel } from '../../src/compute/models/registry.ts'
 import { layoutModel } from '../../src/core/expert-layout.ts'
 import { random } from '../../src/core/random.ts'
-import { writeCheckpoint } from '../../src/peer/checkpoint/checkpoint.ts'
 import { identifyFiles } from '../../src/peer/setup/identify-files.ts'
-import { parseSpecification } from '../../src/peer/specification/parse.ts'
-import { canonicalSpecification, runId } from '../../src/peer/specification/run-id.ts'
 import { storedBase } from '../../src/pretrained/gguf/locate-tensors.ts'
+import { writeCheckpoint } from '../../src/run/checkpoint/checkpoint.ts'
+import { parseSpecification } from '../../src/run/specification/parse.ts'
+import { canonicalSpecification, runId } from '../../src/run/specification/run-id.ts'
 
 const [file, folder] = process.argv.slice(2) as [string, string]
 const given = parseSpecification(JSON.stringify({ base: file, adapter: { rank: 8 } }))

@@ -10,7 +10,7 @@ import { adaptedLayers } from '../../src/compute/models/adapter.ts'
 import { type AdapterChanges, adapterChanges } from '../../src/compute/models/adapter-changes.ts'
 import { median } from '../../src/core/median.ts'
 import { random } from '../../src/core/random.ts'
-import { openLanguageModel } from '../../src/peer/language-model/open-language-model.ts'
+import { openLanguageModel } from '../../src/run/model/open-language-model.ts'
 
 const TURNS = 25
 

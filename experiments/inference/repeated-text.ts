@@ -12,7 +12,7 @@ import { PairedPasses } from '../../src/compute/decoder/paired-passes.ts'
 import type { WeightFormat } from '../../src/compute/decoder/weight-format.ts'
 import { systemClock } from '../../src/core/clock.ts'
 import { median } from '../../src/core/median.ts'
-import { openLanguageModel } from '../../src/peer/language-model/open-language-model.ts'
+import { openLanguageModel } from '../../src/run/model/open-language-model.ts'
 
 const TURNS = 3
 const flock =

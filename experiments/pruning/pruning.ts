@@ -23,8 +23,8 @@ import { unitImportance } from '../../src/compute/pruning/unit-importance.ts'
 import { layoutParameters } from '../../src/core/layout.ts'
 import { median } from '../../src/core/median.ts'
 import { sharedFloats } from '../../src/core/parameters.ts'
-import { heldOutText, learnedText } from '../../src/peer/language-model/held-out-text.ts'
-import { openLanguageModel } from '../../src/peer/language-model/open-language-model.ts'
+import { heldOutText, learnedText } from '../../src/run/model/held-out-text.ts'
+import { openLanguageModel } from '../../src/run/model/open-language-model.ts'
 import { type Pass, timed } from '../inference/timed-passes.ts'
 
 const { values: options } = parseArgs({

@@ -8,12 +8,12 @@ import { networkOf } from '../../src/compute/decoder/network-of.ts'
 import { sequenceLoss } from '../../src/compute/decoder/sequence-loss.ts'
 import type { ModelMemory } from '../../src/compute/models/model-memory.ts'
 import { buildTrainer } from '../../src/compute/trainer/build-trainer.ts'
-import { runPaths } from '../../src/peer/checkpoint/run-directory.ts'
 import { identifyFiles } from '../../src/peer/setup/identify-files.ts'
-import { keepTokenizer } from '../../src/peer/setup/run-tokenizer.ts'
-import { trainerConfig } from '../../src/peer/setup/trainer-settings.ts'
-import { parseSpecification } from '../../src/peer/specification/parse.ts'
 import { openGguf } from '../../src/pretrained/gguf/open-gguf.ts'
+import { runPaths } from '../../src/run/checkpoint/run-directory.ts'
+import { keepTokenizer } from '../../src/run/model/run-tokenizer.ts'
+import { trainerConfig } from '../../src/run/model/trainer-settings.ts'
+import { parseSpecification } from '../../src/run/specification/parse.ts'
 
 /**
  * How far a few steps bring a pruned model back, with a teacher and with the text alone: the loss on held-out text of the same book, and on

@@ -14,7 +14,7 @@ import { median } from '../../src/core/median.ts'
 import { dataConfig } from '../../src/peer/progress/settle-run.ts'
 import { identifyFiles } from '../../src/peer/setup/identify-files.ts'
 import { measuringConfig } from '../../src/peer/setup/measuring-config.ts'
-import { parseSpecification } from '../../src/peer/specification/parse.ts'
+import { parseSpecification } from '../../src/run/specification/parse.ts'
 
 const [base, data] = process.argv.slice(2) as [string, string]
 const steps = 8

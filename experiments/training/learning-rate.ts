@@ -11,7 +11,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { parseArgs, promisify } from 'node:util'
 import { shippedText } from '../../src/compute/data/shipped-text.ts'
-import { parseSpecification } from '../../src/peer/specification/parse.ts'
+import { parseSpecification } from '../../src/run/specification/parse.ts'
 
 const MURMUR = fileURLToPath(new URL('../../bin/murmur.js', import.meta.url))
 

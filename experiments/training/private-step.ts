@@ -7,8 +7,8 @@
 import { buildTrainer } from '../../src/compute/trainer/build-trainer.ts'
 import type { Trainer } from '../../src/compute/trainer/trainer.ts'
 import { median } from '../../src/core/median.ts'
-import { trainerConfig } from '../../src/peer/setup/trainer-settings.ts'
-import { parseSpecification } from '../../src/peer/specification/parse.ts'
+import { trainerConfig } from '../../src/run/model/trainer-settings.ts'
+import { parseSpecification } from '../../src/run/specification/parse.ts'
 
 const rounds = Number(process.argv[2] ?? 15)
 const STEPS = 3

@@ -40,7 +40,7 @@ async function borrowLayers(
   room: { sequences: number; context: number },
   resources: AsyncDisposableStack,
 ): Promise<BorrowedBlocks> {
-  const { parseInvitation } = await import('../peer/joining/invitation.ts')
+  const { parseInvitation } = await import('../run/access/invitation.ts')
   const { visit } = await import('../peer/observe.ts')
   const { borrowBlocks } = await import('../peer/lending/borrow-blocks.ts')
   const lenders = []

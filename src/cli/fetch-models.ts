@@ -1,10 +1,10 @@
-import type { RunOrigin } from '../peer/model-files/own-models.ts'
-import type { RunSpecification } from '../peer/specification/schema.ts'
+import type { RunOrigin } from '../run/model-files/own-models.ts'
+import type { RunSpecification } from '../run/specification/schema.ts'
 import type { FetchingContext } from './progress/fetching.ts'
 
 /** `findModel` with its progress on the terminal. */
 export async function modelPath(context: FetchingContext, model: string): Promise<string> {
-  const { findModel } = await import('../peer/model-files/find-model.ts')
+  const { findModel } = await import('../run/model-files/find-model.ts')
   const { showFetching } = await import('./progress/fetching.ts')
   return await showFetching(context, init => findModel(model, init))
 }
@@ -15,7 +15,7 @@ export async function fetchModels(
   given: RunSpecification,
   origin: RunOrigin,
 ): Promise<RunSpecification> {
-  const { fetchOwnModels } = await import('../peer/model-files/own-models.ts')
+  const { fetchOwnModels } = await import('../run/model-files/own-models.ts')
   const { showFetching } = await import('./progress/fetching.ts')
   return await showFetching(context, init => fetchOwnModels(given, origin, init))
 }

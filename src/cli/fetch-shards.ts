@@ -1,4 +1,4 @@
-import type { FetchShards } from '../peer/checkpoint/shard-source.ts'
+import type { FetchShards } from '../run/checkpoint/shard-source.ts'
 
 /** Reaches a swarm without joining it. Loads libp2p, which most commands that use a checkpoint do without. */
 export const fetchShards: FetchShards = async (invitation, wanted, signal) => {

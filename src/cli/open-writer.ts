@@ -1,6 +1,6 @@
 import type { OpenGeneratorInit } from '../compute/decoder/open-generator.ts'
-import { openGeneratingModel } from '../peer/language-model/open-generating-model.ts'
 import type { GeneratingModel } from '../pretrained/open-model.ts'
+import { openGeneratingModel } from '../run/model/open-generating-model.ts'
 import { offloadOf } from './borrow-layers.ts'
 import type { CommandContext } from './command.ts'
 import { fetchShards } from './fetch-shards.ts'

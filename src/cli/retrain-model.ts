@@ -1,14 +1,14 @@
 import { MurmurError } from '../core/errors.ts'
 import type { Recorded } from '../core/telemetry.ts'
-import { latestCheckpoint } from '../peer/checkpoint/checkpoint.ts'
-import { runPaths } from '../peer/checkpoint/run-directory.ts'
 import type { NetworkInit } from '../peer/connection/open-transport.ts'
 import { type LaunchInit, startPeer, trainAlone } from '../peer/launch.ts'
 import type { Listening } from '../peer/run-peer.ts'
 import type { FirstWeights } from '../peer/setup/first-weights.ts'
-import { parseSpecification } from '../peer/specification/parse.ts'
-import type { RunSpecification } from '../peer/specification/schema.ts'
 import type { LanguageModel } from '../pretrained/language-model.ts'
+import { latestCheckpoint } from '../run/checkpoint/checkpoint.ts'
+import { runPaths } from '../run/checkpoint/run-directory.ts'
+import { parseSpecification } from '../run/specification/parse.ts'
+import type { RunSpecification } from '../run/specification/schema.ts'
 
 export interface RetrainInit extends TrainInPlaceInit {
   /** GGUF file of the model to learn from: the whole one, where some of it was removed. */

@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import { MurmurError } from '../core/errors.ts'
-import type { TrainedModelInit } from '../peer/language-model/trained-language-model.ts'
+import type { TrainedModelInit } from '../run/model/trained-language-model.ts'
 import { type Address, address } from './arguments.ts'
 import type { CommandContext } from './command.ts'
 import { corsOption } from './cors-option.ts'

@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError, Option } from 'commander'
-import type { Override } from '../peer/specification/overrides.ts'
+import type { Override } from '../run/specification/overrides.ts'
 
 /** Options for settings of the run. They have priority over run.yaml, whose checks apply to them too. */
 export interface SettingOptions {

@@ -1,9 +1,9 @@
 import { relative } from 'node:path'
 import { listChanges } from '../core/settings/changes.ts'
-import type { Continuation, Successor } from '../peer/checkpoint/place-run.ts'
 import { stepsOfEpochs } from '../peer/progress/epochs.ts'
 import type { TrainingStart } from '../peer/run-peer.ts'
-import type { RunSpecification } from '../peer/specification/schema.ts'
+import type { Continuation, Successor } from '../run/checkpoint/place-run.ts'
+import type { RunSpecification } from '../run/specification/schema.ts'
 import { formatPercent } from './format.ts'
 
 // Lines that a peer prints before it trains, where its run is not simply a new one on all of the data.

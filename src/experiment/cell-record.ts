@@ -42,7 +42,7 @@ const sampleSchema = z.object({
 })
 
 const summarySchema = z.object({
-  /** Counts by local steps, as in peer/records/staleness-counts.ts: the last of 1025 counts holds everything above. */
+  /** Counts by local steps, as in run/records/staleness-counts.ts: the last of 1025 counts holds everything above. */
   staleness: z.object({ counts: z.array(count).max(1025), total: count, max: amount }),
   /** Share of their time up in which peers did not compute: mean over the peers, in [0, 1]. */
   idleShare: z.number().min(0).max(1),

@@ -3,7 +3,7 @@ import { readFile, stat } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { findDocuments } from '../compute/data/find-documents.ts'
 import { startSha256 } from '../core/sha256.ts'
-import { dataFiles } from '../peer/specification/data-files.ts'
+import { dataFiles } from '../run/specification/data-files.ts'
 import type { Program, Settings } from './specification/experiment.ts'
 
 /**

@@ -4,10 +4,10 @@ import { RunAccess } from '../network/access/run-access.ts'
 import { libp2pTransport } from '../network/libp2p/transport.ts'
 import { StatusObserver } from '../network/membership/status-observer.ts'
 import type { PeerId, Transport } from '../network/transport.ts'
+import { type Invitation, introducersOf } from '../run/access/invitation.ts'
+import { runId } from '../run/specification/run-id.ts'
+import type { RunSpecification } from '../run/specification/schema.ts'
 import { type FindRunInit, findRun } from './joining/find-run.ts'
-import { type Invitation, introducersOf } from './joining/invitation.ts'
-import { runId } from './specification/run-id.ts'
-import type { RunSpecification } from './specification/schema.ts'
 import { type ObservedStatus, withReports } from './steering/observed-reports.ts'
 
 export interface ObserveInit extends Pick<FindRunInit, 'waitTimeout'> {

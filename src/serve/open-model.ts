@@ -1,9 +1,9 @@
 import type { WeightFormat } from '../compute/decoder/weight-format.ts'
 import { MurmurError } from '../core/errors.ts'
-import type { CheckpointPlaces } from '../peer/language-model/checkpoint-language-model.ts'
-import { openGeneratingModel } from '../peer/language-model/open-generating-model.ts'
-import { findModel } from '../peer/model-files/find-model.ts'
 import type { FetchInit } from '../pretrained/model-progress.ts'
+import type { CheckpointPlaces } from '../run/model/checkpoint-language-model.ts'
+import { openGeneratingModel } from '../run/model/open-generating-model.ts'
+import { findModel } from '../run/model-files/find-model.ts'
 import { requireInteger } from './generate.ts'
 import { type ServedModel, servedModel } from './served-model.ts'
 

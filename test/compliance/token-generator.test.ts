@@ -5,7 +5,7 @@ import { WorkerGenerator } from '../../src/compute/decoder/worker-generator.ts'
 import { onnxEngine } from '../../src/compute/engine/onnx-engine.ts'
 import { WindowGenerator } from '../../src/compute/generate/window-generator.ts'
 import type { ModelConfig } from '../../src/compute/models/registry.ts'
-import { NewestParameters } from '../../src/peer/language-model/newest-parameters.ts'
+import { NewestParameters } from '../../src/run/model/newest-parameters.ts'
 import { randomLanguageModel } from '../support/random-language-model.ts'
 import { tokenGeneratorSuite } from './token-generator.ts'
 

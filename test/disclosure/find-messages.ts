@@ -50,7 +50,7 @@ export function findMessages(program: ts.Program, source: string): Map<string, S
     ts.forEachChild(node, visit)
   }
 
-  for (const file of program.getSourceFiles()) if (/^(network|exchange|peer)\//.test(nameOf(file))) visit(file)
+  for (const file of program.getSourceFiles()) if (/^(network|exchange|run|peer)\//.test(nameOf(file))) visit(file)
   return found
 }
 

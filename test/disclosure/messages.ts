@@ -1,4 +1,4 @@
-import type { CategoryName } from '../../src/peer/disclosure/categories.ts'
+import type { CategoryName } from '../../src/core/disclosure-categories.ts'
 
 // Every field and protocol has a category. For a new one, ask what its value is computed from. If a private site must withhold it, its
 // sender asks `Disclosure.allows`, and test/simulation/disclosure.test.ts checks that.
@@ -75,7 +75,7 @@ export const FIELDS: Record<string, Classified> = {
   },
   'exchange/sums/sliced-sums': { timing: 'ownRate weakestRate wantsMeasuring' },
   'exchange/transfer/protocol': { protocol: 'step format type id', decisions: 'weight', model: 'distance' },
-  'peer/checkpoint/kept-rounds': { protocol: 'round', model: 'model' },
+  'run/checkpoint/kept-rounds': { protocol: 'round', model: 'model' },
   'peer/enrolment/adopted-model': { protocol: 'credential length', model: 'parameters' },
   'peer/enrolment/announcement': {
     protocol:
@@ -126,7 +126,7 @@ export const FIELDS: Record<string, Classified> = {
     setup: 'tensors tensors.name tensors.shape tensors.part tensors.role fixed fixed.shape labels features',
     buffers: 'constants fixed.sample fixed.data',
   },
-  'peer/hosting/part-claims': { protocol: 'version steps name orders host held isCopy', model: 'hash' },
+  'run/checkpoint/part-claims': { protocol: 'version steps name orders host held isCopy', model: 'hash' },
   'peer/hosting/part-collection': { protocol: 'wanted part' },
   'peer/joining/assign-experts': { protocol: 'experts expert' },
   'peer/joining/file-protocol': { protocol: 'bytes' },
@@ -141,7 +141,7 @@ export const FIELDS: Record<string, Classified> = {
   'peer/joining/witnesses': { protocol: 'run shards shards.name shards.layout rows step', model: 'values' },
   'peer/keeping/kept-layout': { setup: 'tensors name offset length shape part shard padding scale shards' },
   'peer/keeping/result-protocol': { protocol: 'report heard isBusy' },
-  'peer/model-files/model-protocol': { protocol: 'type sha256 begin bytes reason' },
+  'peer/model-transfer/model-protocol': { protocol: 'type sha256 begin bytes reason' },
   'peer/progress/site-report': {
     protocol: `version plan progress progress.step progress.isStepping progress.done model vitals isOrdered wait
       delivery dropped departures peer signature parts finalShards result result.missing
@@ -153,7 +153,7 @@ export const FIELDS: Record<string, Classified> = {
     validation: 'validation validation.step validation.loss',
   },
   'peer/progress/site-reports': { protocol: 'same deltas' },
-  'peer/records/report-schema': {
+  'run/records/report-schema': {
     protocol: 'reason sites peer name more steps measuredLate id share delivery stoppedBy shards version host',
     setup: 'withheld privacy epsilon',
     amount: 'examples delta',

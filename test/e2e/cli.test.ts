@@ -13,14 +13,14 @@ import { runner } from '../../src/cli/command.ts'
 import { Output } from '../../src/cli/output.ts'
 import { createProgram } from '../../src/cli/program.ts'
 import { cacheDirectory } from '../../src/core/cache-directory.ts'
-import { openRunDirectory } from '../../src/peer/checkpoint/run-directory.ts'
-import { parseSpecification } from '../../src/peer/specification/parse.ts'
-import { runId } from '../../src/peer/specification/run-id.ts'
+import { openRunDirectory } from '../../src/run/checkpoint/run-directory.ts'
+import { parseSpecification } from '../../src/run/specification/parse.ts'
+import { runId } from '../../src/run/specification/run-id.ts'
 import { freshCheckpoint } from '../support/fresh-checkpoint.ts'
 import { ggufFile } from '../support/gguf-file.ts'
 import { oncePrinted } from '../support/murmur-process.ts'
 import { llamaSettings, tinyLlama } from '../support/tiny-gguf.ts'
-import { exchangeEvent, steps } from '../unit/peer/records/events.ts'
+import { exchangeEvent, steps } from '../unit/run/records/events.ts'
 
 /** The command line as users run it: real processes of bin/murmur.js. */
 

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
-import { currentRound, readRound } from '../../src/peer/checkpoint/kept-rounds.ts'
+import { currentRound, readRound } from '../../src/run/checkpoint/kept-rounds.ts'
 import { FIRST_WEEK, Plants, partOf, promptOf, standingOf } from '../support/plants.ts'
 import { until } from '../support/until.ts'
 

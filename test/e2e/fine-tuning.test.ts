@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import test from 'ava'
 import { openModel } from '../../src/index.ts'
-import { openCheckpoint } from '../../src/peer/checkpoint/open-checkpoint.ts'
+import { openCheckpoint } from '../../src/run/checkpoint/open-checkpoint.ts'
 import { fileWith, folderWith, jsonl } from '../support/data-files.ts'
 import { ggufFile } from '../support/gguf-file.ts'
 import { murmurInProcess } from '../support/murmur-in-process.ts'

@@ -1,7 +1,7 @@
 import { copyFileSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
-import { hasFinished, keptRounds } from '../../src/peer/checkpoint/kept-rounds.ts'
+import { hasFinished, keptRounds } from '../../src/run/checkpoint/kept-rounds.ts'
 import { FIRST_WEEK, Plants, partOf, promptOf, standingOf } from '../support/plants.ts'
 import { until } from '../support/until.ts'
 

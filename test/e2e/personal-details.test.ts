@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
-import { readPersonalDetails } from '../../src/peer/own-data/details-record.ts'
+import { readPersonalDetails } from '../../src/run/own-data/details-record.ts'
 import { fileWith, folderWith, jsonl } from '../support/data-files.ts'
 import { murmurInProcess } from '../support/murmur-in-process.ts'
 import { tinyModelFolder } from '../support/tiny-model-folder.ts'

@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
-import { readCheckpoint } from '../../src/peer/checkpoint/checkpoint.ts'
+import { readCheckpoint } from '../../src/run/checkpoint/checkpoint.ts'
 import { spawnMurmur } from '../support/murmur-process.ts'
 import { runFolder } from '../support/run-folder.ts'
 

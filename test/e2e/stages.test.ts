@@ -4,7 +4,7 @@ import { setTimeout } from 'node:timers/promises'
 import test from 'ava'
 import { type Inspection, renderInspection } from '../../src/cli/inspection.ts'
 import type { PeerState } from '../../src/dashboard/api/state.ts'
-import { listCheckpoints } from '../../src/peer/checkpoint/checkpoint.ts'
+import { listCheckpoints } from '../../src/run/checkpoint/checkpoint.ts'
 import { spawnMurmur } from '../support/murmur-process.ts'
 import { runFolder } from '../support/run-folder.ts'
 

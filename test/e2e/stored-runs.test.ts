@@ -2,7 +2,7 @@ import { cp, mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
-import { parseInvitation } from '../../src/peer/joining/invitation.ts'
+import { parseInvitation } from '../../src/run/access/invitation.ts'
 import { murmurInProcess, type RunningCommand } from '../support/murmur-in-process.ts'
 import { fileHash, ggufWeightsHash, someLogits } from '../support/stored-values.ts'
 

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import test from 'ava'
 import type { DemoOutcome } from '../../src/cli/demo/outcome.ts'
-import { readCheckpoint } from '../../src/peer/checkpoint/checkpoint.ts'
+import { readCheckpoint } from '../../src/run/checkpoint/checkpoint.ts'
 import { INTERRUPT, okWith, oncePrinted, spawnMurmur } from '../support/murmur-process.ts'
 import { runFolder } from '../support/run-folder.ts'
 

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
-import { readCheckpoint } from '../../src/peer/checkpoint/checkpoint.ts'
-import { runPaths } from '../../src/peer/checkpoint/run-directory.ts'
+import { readCheckpoint } from '../../src/run/checkpoint/checkpoint.ts'
+import { runPaths } from '../../src/run/checkpoint/run-directory.ts'
 import { INTERRUPT, oncePrinted, spawnMurmur } from '../support/murmur-process.ts'
 import { runFolder } from '../support/run-folder.ts'
 

@@ -4,7 +4,7 @@ import { TrainerPool } from '../../src/compute/trainer/trainer-pool.ts'
 import { expertName } from '../../src/core/expert-layout.ts'
 import type { VirtualTime } from '../../src/core/virtual-time.ts'
 import { timedGraph } from '../../src/experiment/simulation/timed-graph.ts'
-import { trainerConfig } from '../../src/peer/setup/trainer-settings.ts'
+import { trainerConfig } from '../../src/run/model/trainer-settings.ts'
 import { stageTrainer } from '../support/stage-trainer.ts'
 import type { Scene } from './scenes.ts'
 

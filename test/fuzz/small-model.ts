@@ -3,8 +3,8 @@ import { withDeadline } from '../../src/core/deadline.ts'
 import type { Received } from '../../src/core/partial-file.ts'
 import type { PeerId } from '../../src/network/transport.ts'
 import type { SourcesComponents } from '../../src/peer/joining/sources.ts'
-import { fetchModel } from '../../src/peer/model-files/fetch-model.ts'
-import type { ServedFile } from '../../src/peer/model-files/serve-models.ts'
+import { fetchModel } from '../../src/peer/model-transfer/fetch-model.ts'
+import type { ServedFile } from '../../src/peer/model-transfer/serve-models.ts'
 
 const content = Uint8Array.from({ length: 1000 }, (_, i) => i % 251)
 const hashOf = (bytes: Uint8Array) => createHash('sha256').update(bytes).digest('hex')

@@ -1,6 +1,6 @@
 import { LOGS } from '../../src/core/log-counts.ts'
 import { median } from '../../src/core/median.ts'
-import { savedProgress } from '../../src/peer/progress/saved-progress.ts'
+import { savedProgress } from '../../src/run/checkpoint/saved-progress.ts'
 import { has, isCalm, secondsAway, steadyMajority } from './faults.ts'
 import { calmAt, type Fault, HEARTBEAT, LINGER, transferSeconds } from './life.ts'
 import { type Mark, weightIn } from './marking-loop.ts'

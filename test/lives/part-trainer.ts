@@ -7,7 +7,7 @@ import { sharedFloats } from '../../src/core/parameters.ts'
 import { layoutPart, partName } from '../../src/core/part-layout.ts'
 import { random } from '../../src/core/random.ts'
 import type { StageHost, StageLink } from '../../src/core/stage-host.ts'
-import { bareState } from '../../src/peer/checkpoint/model-state.ts'
+import { bareState } from '../../src/run/checkpoint/model-state.ts'
 import type { Split } from './life.ts'
 
 // The trainer of a stage, or of the trunk and an expert. A step moves each shard in a direction of its own, so its values show its age.

@@ -1,7 +1,7 @@
 import test from 'ava'
-import type { CheckpointStore } from '../../src/peer/checkpoint/checkpoint-store.ts'
-import { inMemory } from '../../src/peer/checkpoint/model-state.ts'
 import { hashOfModel } from '../../src/peer/report/scorecard.ts'
+import type { CheckpointStore } from '../../src/run/checkpoint/checkpoint-store.ts'
+import { inMemory } from '../../src/run/checkpoint/model-state.ts'
 import { trainSites, type VirtualSite } from '../support/virtual-sites.ts'
 
 const SITES = { a: {}, b: { step: 0.3 }, c: { step: 0.25 }, d: {} }

@@ -8,7 +8,7 @@ import { openPool } from '../../src/experiment/simulation/open-pool.ts'
 import { VirtualPeer } from '../../src/experiment/simulation/virtual-peer.ts'
 import { createLinks } from '../../src/network/simulation/links.ts'
 import { simulatedNetwork } from '../../src/network/simulation/simulated-network.ts'
-import { divisionOf } from '../../src/peer/specification/division.ts'
+import { divisionOf } from '../../src/run/specification/division.ts'
 import { tinySpecification } from '../support/swarm-in-process.ts'
 import { processFolder, tinyTextFile } from '../support/tiny-text.ts'
 

@@ -10,9 +10,9 @@ import { random } from '../../src/core/random.ts'
 import { dataConfig } from '../../src/peer/progress/settle-run.ts'
 import { identifyFiles } from '../../src/peer/setup/identify-files.ts'
 import { measuringConfig } from '../../src/peer/setup/measuring-config.ts'
-import { parseSpecification } from '../../src/peer/specification/parse.ts'
-import type { RunSpecification } from '../../src/peer/specification/schema.ts'
 import type { PeftAdapter } from '../../src/pretrained/huggingface/write-peft.ts'
+import { parseSpecification } from '../../src/run/specification/parse.ts'
+import type { RunSpecification } from '../../src/run/specification/schema.ts'
 import { relativeError } from './relative-error.ts'
 
 const { signal } = new AbortController()

@@ -4,12 +4,12 @@ import { createModel } from '../../src/compute/models/registry.ts'
 import { layoutParameters } from '../../src/core/layout.ts'
 import { sharedFloats } from '../../src/core/parameters.ts'
 import { random } from '../../src/core/random.ts'
-import { writeCheckpoint } from '../../src/peer/checkpoint/checkpoint.ts'
-import { writeDataRecord } from '../../src/peer/own-data/data-record.ts'
-import { dataFiles } from '../../src/peer/specification/data-files.ts'
+import { writeCheckpoint } from '../../src/run/checkpoint/checkpoint.ts'
+import { writeDataRecord } from '../../src/run/own-data/data-record.ts'
+import { dataFiles } from '../../src/run/specification/data-files.ts'
 
-import { canonicalSpecification, runId } from '../../src/peer/specification/run-id.ts'
-import type { RunSpecification } from '../../src/peer/specification/schema.ts'
+import { canonicalSpecification, runId } from '../../src/run/specification/run-id.ts'
+import type { RunSpecification } from '../../src/run/specification/schema.ts'
 
 /** Writes a checkpoint of step 50 with freshly initialised parameters, for a model of bytes. @returns its path */
 export async function freshCheckpoint(directory: string, specification: RunSpecification): Promise<string> {

@@ -10,11 +10,11 @@ import { type Libp2pTransportInit, libp2pTransport } from '../../src/network/lib
 import { statusTopic } from '../../src/network/membership/membership.ts'
 import type { Transport } from '../../src/network/transport.ts'
 import { findRun } from '../../src/peer/joining/find-run.ts'
-import { type Invitation, parseInvitation } from '../../src/peer/joining/invitation.ts'
 import { ownInvitations } from '../../src/peer/joining/own-invitations.ts'
 import { serveRun } from '../../src/peer/joining/run-protocol.ts'
-import { parseSpecification } from '../../src/peer/specification/parse.ts'
-import { canonicalSpecification, runId } from '../../src/peer/specification/run-id.ts'
+import { type Invitation, parseInvitation } from '../../src/run/access/invitation.ts'
+import { parseSpecification } from '../../src/run/specification/parse.ts'
+import { canonicalSpecification, runId } from '../../src/run/specification/run-id.ts'
 import { until } from './until.ts'
 
 if (Object.keys(networkInterfaces()).length > 0) throw new Error('Expected an empty network namespace')

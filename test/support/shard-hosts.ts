@@ -13,10 +13,10 @@ import { deriveTransport } from '../../src/network/derived-transport.ts'
 import { createLinks, type LinksInit } from '../../src/network/simulation/links.ts'
 import { type SimulatedNetwork, simulatedNetwork } from '../../src/network/simulation/simulated-network.ts'
 import type { Transport } from '../../src/network/transport.ts'
-import { type CopyStore, memoryCopies } from '../../src/peer/hosting/copy-store.ts'
 import { createPeer, type PeerInit } from '../../src/peer/peer.ts'
-import { divisionOf } from '../../src/peer/specification/division.ts'
-import type { RunSpecification } from '../../src/peer/specification/schema.ts'
+import { type CopyStore, memoryCopies } from '../../src/run/checkpoint/copy-store.ts'
+import { divisionOf } from '../../src/run/specification/division.ts'
+import type { RunSpecification } from '../../src/run/specification/schema.ts'
 
 /** A machine through all its restarts. Its peer's id is `id-<name>`. */
 export class Host {

@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto'
 import { open, readFile } from 'node:fs/promises'
 import { createEngine } from '../../src/compute/engine/create-engine.ts'
-import { openLanguageModel } from '../../src/peer/language-model/open-language-model.ts'
 import { readGgufHeader } from '../../src/pretrained/gguf/gguf-header.ts'
+import { openLanguageModel } from '../../src/run/model/open-language-model.ts'
 
 /** Every 97th logit of a stored model for a short text: some of each position. */
 export async function someLogits(path: string, from?: string[]): Promise<number[]> {

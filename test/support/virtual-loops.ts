@@ -6,7 +6,6 @@ import { withReplaceableHandlers } from '../../src/network/replaceable-handlers.
 import { createLinks } from '../../src/network/simulation/links.ts'
 import { simulatedNetwork } from '../../src/network/simulation/simulated-network.ts'
 import type { Transport } from '../../src/network/transport.ts'
-import type { CheckpointStore } from '../../src/peer/checkpoint/checkpoint-store.ts'
 import type { Reading } from '../../src/peer/comparison/vitals.ts'
 import { ExternalHost } from '../../src/peer/external/external-host.ts'
 import { externalSpecification } from '../../src/peer/external/external-specification.ts'
@@ -15,6 +14,7 @@ import { matchTensors } from '../../src/peer/external/match-tensors.ts'
 import { MemoryNeed } from '../../src/peer/external/memory-need.ts'
 import { layoutOfList, tensorListSchema } from '../../src/peer/external/tensor-list.ts'
 import { createPeer } from '../../src/peer/peer.ts'
+import type { CheckpointStore } from '../../src/run/checkpoint/checkpoint-store.ts'
 
 /** Times are virtual seconds. */
 export interface VirtualLoop {

@@ -9,7 +9,7 @@ import { VirtualPeer, type VirtualPeerInit } from '../../src/experiment/simulati
 import { DisturbedLinks } from '../../src/network/simulation/disturbed-links.ts'
 import { createLinks } from '../../src/network/simulation/links.ts'
 import { simulatedNetwork } from '../../src/network/simulation/simulated-network.ts'
-import { parseSpecification } from '../../src/peer/specification/parse.ts'
+import { parseSpecification } from '../../src/run/specification/parse.ts'
 import { processFolder } from './tiny-text.ts'
 
 /** Times are virtual seconds. */

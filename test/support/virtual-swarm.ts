@@ -15,8 +15,8 @@ import { type SimulatedNetwork, simulatedNetwork } from '../../src/network/simul
 import type { Transport } from '../../src/network/transport.ts'
 import type { PauseReason } from '../../src/peer/limits/pauses.ts'
 import { createPeer, type Peer } from '../../src/peer/peer.ts'
-import { trainerConfig } from '../../src/peer/setup/trainer-settings.ts'
-import type { RunSpecification } from '../../src/peer/specification/schema.ts'
+import { trainerConfig } from '../../src/run/model/trainer-settings.ts'
+import type { RunSpecification } from '../../src/run/specification/schema.ts'
 
 export interface VirtualSwarmInit {
   specification: RunSpecification

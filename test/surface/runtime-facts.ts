@@ -4,7 +4,7 @@ import { Output } from '../../src/cli/output.ts'
 import { createProgram } from '../../src/cli/program.ts'
 import { systemClock } from '../../src/core/clock.ts'
 import { type Key, keyTree } from '../../src/core/settings/key-tree.ts'
-import { specificationSchema } from '../../src/peer/specification/schema.ts'
+import { specificationSchema } from '../../src/run/specification/schema.ts'
 import { ServiceMetrics } from '../../src/serve/metrics/service-metrics.ts'
 import { REQUIRES, type Surface } from './surface.ts'
 

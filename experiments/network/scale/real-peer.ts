@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Recorded } from '../../../src/core/telemetry.ts'
 import { startPeer } from '../../../src/peer/launch.ts'
 import type { TrainingStart } from '../../../src/peer/run-peer.ts'
-import { parseSpecification } from '../../../src/peer/specification/parse.ts'
+import { parseSpecification } from '../../../src/run/specification/parse.ts'
 import { EXCHANGE_EVERY, type Setup } from './setup.ts'
 
 process.on('disconnect', () => process.exit())

@@ -9,13 +9,13 @@ import { trainingBytes } from '../../compute/trainer/memory-limit.ts'
 import { createArena } from '../../core/arena.ts'
 import { layoutParameters } from '../../core/layout.ts'
 import { random } from '../../core/random.ts'
-import { keepModel } from '../../peer/model-files/identify-models.ts'
-import { keptModel } from '../../peer/model-files/kept-model.ts'
-import { ModelCache } from '../../peer/model-files/model-cache.ts'
 import { isGguf } from '../../pretrained/gguf/is-gguf.ts'
 import { storedBase } from '../../pretrained/gguf/locate-tensors.ts'
 import { unsplitPath } from '../../pretrained/gguf/split-gguf.ts'
 import type { FetchInit } from '../../pretrained/model-progress.ts'
+import { keepModel } from '../../run/model-files/identify-models.ts'
+import { keptModel } from '../../run/model-files/kept-model.ts'
+import { ModelCache } from '../../run/model-files/model-cache.ts'
 
 export interface FinetuneBenchmarkInit {
   context: number

@@ -12,8 +12,8 @@ import { createLinks } from '../../network/simulation/links.ts'
 import { simulatedNetwork } from '../../network/simulation/simulated-network.ts'
 import type { Transport } from '../../network/transport.ts'
 import { connectPart } from '../../peer/hosting/part-calls.ts'
-import { trainerConfig } from '../../peer/setup/trainer-settings.ts'
-import { parseSpecification } from '../../peer/specification/parse.ts'
+import { trainerConfig } from '../../run/model/trainer-settings.ts'
+import { parseSpecification } from '../../run/specification/parse.ts'
 
 export interface PartsBenchmarkInit {
   division: Division

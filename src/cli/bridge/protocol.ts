@@ -3,7 +3,7 @@ import type { Moments } from '../../core/parameters.ts'
 import type { ReportEvent, RunResult } from '../../core/telemetry.ts'
 import { fingerprintSchema, readingsSchema } from '../../peer/comparison/vitals.ts'
 import { tensorListSchema } from '../../peer/external/tensor-list.ts'
-import type { RunSpecification } from '../../peer/specification/schema.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
 
 // The messages between a peer and the program that started it: docs/external-trainers.md.
 

@@ -1,6 +1,6 @@
 import type { Clock } from '../../core/clock.ts'
 import { meanVector } from '../../core/vector.ts'
-import { runPaths } from '../../peer/checkpoint/run-directory.ts'
+import { runPaths } from '../../run/checkpoint/run-directory.ts'
 import { measureSwarm, parametersOf } from '../demo/measure.ts'
 import type { ChaosSwarm } from './chaos-swarm.ts'
 

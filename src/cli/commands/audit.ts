@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import type { AuditEntry } from '../../peer/audit/verify-audit.ts'
+import type { AuditEntry } from '../../run/audit/verify-audit.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import { formatCount } from '../format.ts'
 
@@ -69,9 +69,9 @@ async function show({ output, signal }: CommandContext, _: object, directory: st
 }
 
 async function open(directory: string) {
-  const { runPaths } = await import('../../peer/checkpoint/run-directory.ts')
+  const { runPaths } = await import('../../run/checkpoint/run-directory.ts')
   const { isSignedBy } = await import('../../network/libp2p/identity.ts')
-  const { readAudit, verifyAudit } = await import('../../peer/audit/verify-audit.ts')
+  const { readAudit, verifyAudit } = await import('../../run/audit/verify-audit.ts')
   return { path: runPaths(directory).audit, isSignedBy, readAudit, verifyAudit }
 }
 

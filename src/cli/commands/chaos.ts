@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import type { Command } from 'commander'
-import type { Override } from '../../peer/specification/overrides.ts'
+import type { Override } from '../../run/specification/overrides.ts'
 import { integer, number } from '../arguments.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import { fetchModels } from '../fetch-models.ts'
@@ -45,8 +45,8 @@ export function addChaos(program: Command, run: Runner): void {
 
 async function chaos(context: CommandContext, options: ChaosOptions, path: string | undefined): Promise<void> {
   const { moveToOwnNetwork } = await import('../chaos/own-network.ts')
-  const { loadSpecification } = await import('../../peer/specification/load.ts')
-  const { locateFiles } = await import('../../peer/specification/locate-files.ts')
+  const { loadSpecification } = await import('../../run/specification/load.ts')
+  const { locateFiles } = await import('../../run/specification/locate-files.ts')
   const { seed, minutes, peers, every, set = [], baseline, finish = false, directory } = options
   const comparison = options.comparison && !finish
   const length = finish ? setting('time', 60 * minutes + CALM_SECONDS) : setting('steps', ENDLESS)
@@ -57,7 +57,7 @@ async function chaos(context: CommandContext, options: ChaosOptions, path: strin
   await moveToOwnNetwork(context.interrupt)
   const { runChaos } = await import('../chaos/run-chaos.ts')
   const { identifyFiles } = await import('../../peer/setup/identify-files.ts')
-  const { runId } = await import('../../peer/specification/run-id.ts')
+  const { runId } = await import('../../run/specification/run-id.ts')
   const { readBaseline } = await import('../chaos/baseline.ts')
   const { newDirectory } = await import('../new-directory.ts')
   const identified = await identifyFiles(fetched, '.', context.signal)

@@ -39,14 +39,14 @@ export function addData(program: Command, run: Runner): void {
 async function data(context: CommandContext, options: DataOptions, named: string[]): Promise<void> {
   const paths = await fetchData(context, named)
   const { output, signal } = context
-  const { loadSpecification } = await import('../../peer/specification/load.ts')
-  const { locateFiles } = await import('../../peer/specification/locate-files.ts')
+  const { loadSpecification } = await import('../../run/specification/load.ts')
+  const { locateFiles } = await import('../../run/specification/locate-files.ts')
   const { identifyContents } = await import('../../peer/setup/identify-files.ts')
   const { showTokenising } = await import('../progress/tokenising.ts')
   const { reportData } = await import('../data/data-report.ts')
   const { dataText } = await import('../data/data-text.ts')
-  const { readRedaction } = await import('../../peer/own-data/data-record.ts')
-  const { withRemembered } = await import('../../peer/own-data/site-data.ts')
+  const { readRedaction } = await import('../../run/own-data/data-record.ts')
+  const { withRemembered } = await import('../../run/own-data/site-data.ts')
   const redaction = await redactionOf(options)
   const overrides = overridesOf(options)
   const { specification: written } = await loadSpecification(options.run, { overrides, data: paths })
@@ -57,7 +57,7 @@ async function data(context: CommandContext, options: DataOptions, named: string
     signal,
   )
   const hasModel = options.run !== undefined || overrides.some(({ key }) => !key.startsWith('data'))
-  const { isInRunDirectory } = await import('../../peer/checkpoint/run-directory.ts')
+  const { isInRunDirectory } = await import('../../run/checkpoint/run-directory.ts')
   const isOwn =
     !(options.run && isInRunDirectory(options.run)) || overrides.some(({ key }) => key.startsWith('data.fields'))
   const ownFields = isOwn && given.data.kind === 'text' ? given.data.fields : undefined

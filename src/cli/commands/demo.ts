@@ -2,7 +2,7 @@ import { join, relative } from 'node:path'
 import { type Command, Option } from 'commander'
 import { shippedTokenizer } from '../../compute/data/shipped-files.ts'
 import { MurmurError } from '../../core/errors.ts'
-import type { Override } from '../../peer/specification/overrides.ts'
+import type { Override } from '../../run/specification/overrides.ts'
 import { integer } from '../arguments.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import { addDashboardOption, type DashboardOption } from '../dashboard-option.ts'
@@ -77,8 +77,8 @@ const splitOption = (flags: string, description: string): Option =>
 async function demo(context: CommandContext, options: DemoOptions, path: string | undefined): Promise<void> {
   const { runDemo } = await import('../demo/run-demo.ts')
   const { newDirectory } = await import('../new-directory.ts')
-  const { loadSpecification } = await import('../../peer/specification/load.ts')
-  const { locateFiles } = await import('../../peer/specification/locate-files.ts')
+  const { loadSpecification } = await import('../../run/specification/load.ts')
+  const { locateFiles } = await import('../../run/specification/locate-files.ts')
   const { partsOf, runSplitDemo } = await import('../demo/split-model.ts')
   const { identifyFiles } = await import('../../peer/setup/identify-files.ts')
   const { fineTuningSettings, runFineTuningDemo, SITES } = await import('../demo/fine-tuning.ts')

@@ -5,8 +5,8 @@ import { type WeightFormat, weightFormats } from '../../compute/decoder/weight-f
 import { isErrorCode, MurmurError } from '../../core/errors.ts'
 import { isExactMatchTelling } from '../../core/run-report.ts'
 import { storageError } from '../../core/storage.ts'
-import type { OpenedCheckpoint } from '../../peer/checkpoint/open-checkpoint.ts'
 import type { AnyModel } from '../../pretrained/streamed-model.ts'
+import type { OpenedCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
 import { integer } from '../arguments.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import { addComputeOptions, type ComputeOptions, computeInit } from '../compute-options.ts'
@@ -130,15 +130,15 @@ async function evaluate(context: CommandContext, options: EvaluateOptions, path:
 
 async function evaluateCheckpoint(context: CommandContext, options: EvaluateOptions, path: string): Promise<void> {
   const { output, signal } = context
-  const { openCheckpoint, requireParameters } = await import('../../peer/checkpoint/open-checkpoint.ts')
+  const { openCheckpoint, requireParameters } = await import('../../run/checkpoint/open-checkpoint.ts')
   const { buildTrainer } = await import('../../compute/trainer/build-trainer.ts')
   const { showTokenising } = await import('../progress/tokenising.ts')
   const { measuringConfig } = await import('../../peer/setup/measuring-config.ts')
 
-  const { allParts } = await import('../../peer/checkpoint/checkpoint-parts.ts')
+  const { allParts } = await import('../../run/checkpoint/checkpoint-parts.ts')
   const held = await openCheckpoint(path, ({ message }) => output.warn(message))
   const { specification } = held
-  const { streamLanguageModel } = await import('../../peer/language-model/open-language-model.ts')
+  const { streamLanguageModel } = await import('../../run/model/open-language-model.ts')
   if (
     await reportExamples(context, options, held, () =>
       streamLanguageModel(path, { ...options, fetchShards }, () => {}, signal),
@@ -290,7 +290,7 @@ async function expertsOf(
 ): Promise<{ opened: OpenedCheckpoint; experts?: ExpertData; missingExperts?: string[] }> {
   const { router } = opened.state
   if (!router) return { opened }
-  const { withExperts } = await import('../../peer/checkpoint/checkpoint-experts.ts')
+  const { withExperts } = await import('../../run/checkpoint/checkpoint-experts.ts')
   const complete = await withExperts({ fetchShards }, opened, undefined, from, signal)
   const { hosted, absent } = complete
   return { opened: complete, experts: { router, hosted }, ...(absent.length > 0 && { missingExperts: absent }) }

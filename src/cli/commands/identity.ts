@@ -19,7 +19,7 @@ export function addIdentity(program: Command, run: Runner): void {
 }
 
 async function identity({ output }: CommandContext, { rotate }: { rotate?: boolean }, path: string): Promise<void> {
-  const { openRunDirectory, runPaths } = await import('../../peer/checkpoint/run-directory.ts')
+  const { openRunDirectory, runPaths } = await import('../../run/checkpoint/run-directory.ts')
   const { loadIdentity, peerIdOf, replaceIdentity } = await import('../../network/libp2p/identity.ts')
   const { identity: file } = runPaths(path)
   const isRead = !rotate && existsSync(file) // without the lock, which a running peer holds

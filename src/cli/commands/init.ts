@@ -30,7 +30,7 @@ interface InitOptions extends SettingOptions {
 
 async function init({ output }: CommandContext, options: InitOptions, path: string): Promise<void> {
   const { model, force = false } = options
-  const { commentedSpecification, exampleSpecification } = await import('../../peer/specification/documents.ts')
+  const { commentedSpecification, exampleSpecification } = await import('../../run/specification/documents.ts')
   const { modelKinds } = await import('../../compute/models/registry.ts')
   const kind = modelKinds.find(each => each === model)
   if (!kind) throw unknownModel(model, modelKinds)

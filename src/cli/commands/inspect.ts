@@ -30,7 +30,7 @@ export function addInspect(program: Command, run: Runner): void {
 
 async function inspect(context: CommandContext, options: InspectOptions, text: string): Promise<void> {
   const { output, signal } = context
-  const { isInvitation, parseInvitation } = await import('../../peer/joining/invitation.ts')
+  const { isInvitation, parseInvitation } = await import('../../run/access/invitation.ts')
   if (isInvitation(text) && !existsSync(text)) {
     const { previewInvitation } = await import('../rounds/preview-invitation.ts')
     return await previewInvitation(context, parseInvitation(text), options.directory)

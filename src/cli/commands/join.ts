@@ -76,7 +76,7 @@ async function join(
   const text = round ?? argument ?? invitationFromEnvironment()
   if (!options.stay && (options.run ?? options.keepRounds) !== undefined)
     throw new MurmurError({ code: 'USAGE', message: '--run and --keep-rounds need --stay' })
-  const { parseInvitation } = await import('../../peer/joining/invitation.ts')
+  const { parseInvitation } = await import('../../run/access/invitation.ts')
   if (options.stay && round === undefined) {
     const invitation = text === undefined ? undefined : parseInvitation(text)
     const directory = options.directory ?? joinPath('runs', invitation?.run ?? 'murmuration')

@@ -2,8 +2,8 @@ import { type Command, Option } from 'commander'
 import { backendChoices } from '../../compute/engine/engine.ts'
 import type { TransformerInit } from '../../compute/models/transformer.ts'
 import type { PlanInit } from '../../experiment/plan/plan-forms.ts'
-import type { Override } from '../../peer/specification/overrides.ts'
-import type { RunSpecification } from '../../peer/specification/schema.ts'
+import type { Override } from '../../run/specification/overrides.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
 import { bytes, integer, number, numbers } from '../arguments.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import { formatBytes } from '../format.ts'
@@ -128,11 +128,11 @@ async function plannedSpecification(
   { output }: CommandContext,
 ): Promise<RunSpecification> {
   if (!swarm) {
-    const { loadSpecification } = await import('../../peer/specification/load.ts')
-    const { locateFiles } = await import('../../peer/specification/locate-files.ts')
+    const { loadSpecification } = await import('../../run/specification/load.ts')
+    const { locateFiles } = await import('../../run/specification/locate-files.ts')
     return locateFiles((await loadSpecification(run, { overrides })).specification, { path: run, overrides }, output)
   }
-  const { parseSpecification } = await import('../../peer/specification/parse.ts')
+  const { parseSpecification } = await import('../../run/specification/parse.ts')
   return parseSpecification(JSON.stringify(swarm.specification), { overrides })
 }
 

@@ -79,7 +79,7 @@ async function quantize(context: CommandContext, options: QuantizeOptions, sourc
     throw new MurmurError({ code: 'USAGE', message: '--learning-rate, --invite and --wait-for need --steps' })
   }
   if (steps > 0) context.interrupt.describeStop('stopping; repeat the command to resume')
-  const { openLanguageModel } = await import('../../peer/language-model/open-language-model.ts')
+  const { openLanguageModel } = await import('../../run/model/open-language-model.ts')
   const { quantizeModel } = await import('../quantize/quantize-model.ts')
   const model = await openLanguageModel(
     source,

@@ -35,13 +35,13 @@ async function showReport(
   { html, force, internal = false }: ReportOptions,
   path: string,
 ): Promise<void> {
-  const { readRunSpecification, runPaths } = await import('../../peer/checkpoint/run-directory.ts')
-  const { readReport } = await import('../../peer/report/report-files.ts')
+  const { readRunSpecification, runPaths } = await import('../../run/checkpoint/run-directory.ts')
+  const { readReport } = await import('../../run/records/report-files.ts')
   const { aloneText, notComparedText, reportText } = await import('../report/report-text.ts')
   const report = await readReport(path)
   const specification = await readRunSpecification(runPaths(path))
   if (!report) {
-    const { currentRound } = await import('../../peer/checkpoint/kept-rounds.ts')
+    const { currentRound } = await import('../../run/checkpoint/kept-rounds.ts')
     const current = specification && (await currentRound(path))
     const earlier =
       current && current.directory !== runPaths(path).root ? `. The last finished round is in ${current.directory}` : ''

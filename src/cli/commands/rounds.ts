@@ -60,7 +60,7 @@ async function adopt(
   round: number,
 ): Promise<void> {
   const { adoptRound } = await import('../../peer/enrolment/organize.ts')
-  const { runPaths } = await import('../../peer/checkpoint/run-directory.ts')
+  const { runPaths } = await import('../../run/checkpoint/run-directory.ts')
   const told = await adoptRound(runPaths(directory), round, signal)
   output.result({ adopted: round, told: told ?? null }, () => `The next round starts from the model of round ${round}`)
   if (told === undefined) output.line('No site is enrolled here, so the others get it with the next round.')

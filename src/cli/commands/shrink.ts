@@ -68,7 +68,7 @@ export function addShrink(program: Command, run: Runner): void {
 async function shrink(context: CommandContext, options: ShrinkOptions, source: string): Promise<void> {
   const { output, signal } = context
   const { force = false, invite = false } = options
-  const { openLanguageModel } = await import('../../peer/language-model/open-language-model.ts')
+  const { openLanguageModel } = await import('../../run/model/open-language-model.ts')
   const { familyFolder, readFamily } = await import('../../pretrained/variants/family-file.ts')
   const { makeFamily } = await import('../shrink/make-family.ts')
   const model = await openLanguageModel(

@@ -31,10 +31,10 @@ export function addSnapshot(program: Command, run: Runner): void {
 async function snapshot(context: CommandContext, options: SnapshotOptions, places: string[]): Promise<void> {
   const { output } = context
   const { requireNew } = await import('../new-directory.ts')
-  const { isInvitation } = await import('../../peer/joining/invitation.ts')
-  const { writeSnapshot } = await import('../../peer/checkpoint/write-snapshot.ts')
-  const { dataFiles } = await import('../../peer/specification/data-files.ts')
-  const { runId } = await import('../../peer/specification/run-id.ts')
+  const { isInvitation } = await import('../../run/access/invitation.ts')
+  const { writeSnapshot } = await import('../../run/checkpoint/write-snapshot.ts')
+  const { dataFiles } = await import('../../run/specification/data-files.ts')
+  const { runId } = await import('../../run/specification/run-id.ts')
   if (options.directory !== undefined) requireNew(options.directory)
   const [first = ''] = places
   const taken = isInvitation(first)

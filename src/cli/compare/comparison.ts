@@ -1,7 +1,7 @@
 import type { GeneratedAnswer } from '../../compute/generate/generated-answers.ts'
 import { isExactMatchTelling } from '../../core/run-report.ts'
 import { estimate } from '../../experiment/statistics/estimate.ts'
-import type { ReportTable } from '../../peer/records/report-table.ts'
+import type { ReportTable } from '../../run/records/report-table.ts'
 import type { MeasuredExamples } from '../evaluate-examples.ts'
 
 export type Metric = 'validationLoss' | 'exactMatch' | 'chrF' | 'ended'

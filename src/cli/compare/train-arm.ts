@@ -1,10 +1,10 @@
 import type { Recorded } from '../../core/telemetry.ts'
 import { createAverager } from '../../exchange/averaging/registry.ts'
-import type { OpenedCheckpoint } from '../../peer/checkpoint/open-checkpoint.ts'
 import { trainAlone } from '../../peer/launch.ts'
 import { stepsOfEpochs } from '../../peer/progress/epochs.ts'
-import type { RunSpecification } from '../../peer/specification/schema.ts'
-import { siteSettings } from '../../peer/specification/sites.ts'
+import type { OpenedCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
+import { siteSettings } from '../../run/specification/sites.ts'
 import type { CommandContext } from '../command.ts'
 import { formatDuration, formatLoss } from '../format.ts'
 

@@ -7,7 +7,7 @@ import { RunsDirectory } from '../../dashboard/runs/runs-directory.ts'
 import { LiveSource } from '../../dashboard/sources/live-source.ts'
 import { RunDirectorySource } from '../../dashboard/sources/run-directory-source.ts'
 import type { Source } from '../../dashboard/sources/source.ts'
-import { ROUNDS, runPaths } from '../../peer/checkpoint/run-directory.ts'
+import { ROUNDS, runPaths } from '../../run/checkpoint/run-directory.ts'
 import type { CommandContext } from '../command.ts'
 import type { RoundsView } from '../rounds/rounds-view.ts'
 import { invitationFromEnvironment } from '../secrets.ts'
@@ -36,7 +36,7 @@ export async function openSource(
   waitTimeout?: number,
 ): Promise<OpenedSource> {
   if (await isInvitation(where)) {
-    const { parseInvitation } = await import('../../peer/joining/invitation.ts')
+    const { parseInvitation } = await import('../../run/access/invitation.ts')
     const { observeRun } = await import('../../peer/observe.ts')
     const { Registry } = await import('prom-client')
     const invitation = parseInvitation(where)
@@ -92,7 +92,7 @@ export async function severalRuns(
 
 /** Multiaddrs begin with a slash, as absolute paths do: what is there on the disk is a path. */
 async function isInvitation(text: string): Promise<boolean> {
-  const { unwrapInvitation } = await import('../../peer/joining/invitation.ts')
+  const { unwrapInvitation } = await import('../../run/access/invitation.ts')
   if (!/^\/(ip4|ip6|dns|dns4|dns6|dnsaddr|p2p|unix)\//.test(unwrapInvitation(text))) return false
   return await stat(text).then(
     () => false,

@@ -1,9 +1,9 @@
 import { expertsOf } from '../../compute/models/registry.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { isPersonal } from '../../core/personal-details.ts'
-import { readPersonalDetails } from '../../peer/own-data/details-record.ts'
 import type { Listening } from '../../peer/run-peer.ts'
-import { divisionOf } from '../../peer/specification/division.ts'
+import { readPersonalDetails } from '../../run/own-data/details-record.ts'
+import { divisionOf } from '../../run/specification/division.ts'
 import { type CommandContext, commandName } from '../command.ts'
 import type { ComputeOptions } from '../compute-options.ts'
 

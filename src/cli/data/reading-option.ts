@@ -1,7 +1,7 @@
 import type { TextInput } from '../../compute/data/text-input.ts'
 import { MurmurError } from '../../core/errors.ts'
-import type { Override } from '../../peer/specification/overrides.ts'
-import { parseSpecification } from '../../peer/specification/parse.ts'
+import type { Override } from '../../run/specification/overrides.ts'
+import { parseSpecification } from '../../run/specification/parse.ts'
 
 type Reading = TextInput['settings']
 

@@ -3,10 +3,10 @@ import type { DataFile, ReadSettings } from '../../compute/data/files/data-file.
 import type { OpenData } from '../../compute/data/open-data.ts'
 import { openPartition } from '../../compute/trainer/open-run.ts'
 import { MurmurError } from '../../core/errors.ts'
-import type { OpenedCheckpoint } from '../../peer/checkpoint/open-checkpoint.ts'
-import { checkpointData } from '../../peer/own-data/stored-data.ts'
 import { dataConfig } from '../../peer/progress/settle-run.ts'
-import { trainerConfig } from '../../peer/setup/trainer-settings.ts'
+import type { OpenedCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
+import { trainerConfig } from '../../run/model/trainer-settings.ts'
+import { checkpointData } from '../../run/own-data/stored-data.ts'
 import type { CommandContext } from '../command.ts'
 import { showTokenising } from '../progress/tokenising.ts'
 

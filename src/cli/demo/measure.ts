@@ -1,10 +1,10 @@
 import { workerTrainer } from '../../compute/trainer/worker-trainer.ts'
 import { consensusDistance, meanVector } from '../../core/vector.ts'
-import { readCheckpoint } from '../../peer/checkpoint/checkpoint.ts'
-import { runPaths } from '../../peer/checkpoint/run-directory.ts'
 import { measuringConfig } from '../../peer/setup/measuring-config.ts'
-import { runTokenizer } from '../../peer/setup/run-tokenizer.ts'
-import type { RunSpecification } from '../../peer/specification/schema.ts'
+import { readCheckpoint } from '../../run/checkpoint/checkpoint.ts'
+import { runPaths } from '../../run/checkpoint/run-directory.ts'
+import { runTokenizer } from '../../run/model/run-tokenizer.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
 
 /** Validation loss of the peers' parameters at one moment, each peer's own and averaged. */
 export interface SwarmMeasurement {

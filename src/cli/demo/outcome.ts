@@ -1,5 +1,5 @@
-import type { PeerSummary } from '../../peer/records/summary.ts'
-import { summarizeSwarm } from '../../peer/records/swarm-summary.ts'
+import type { PeerSummary } from '../../run/records/summary.ts'
+import { summarizeSwarm } from '../../run/records/swarm-summary.ts'
 import { commandName } from '../command.ts'
 import { formatBytes, formatCount, formatDuration, formatLoss, formatPercent, formatRough } from '../format.ts'
 import { withoutControls } from '../output.ts'

@@ -1,9 +1,9 @@
 import { shippedText } from '../../compute/data/shipped-text.ts'
 import { openGenerator } from '../../compute/decoder/open-generator.ts'
 import { TextGenerator } from '../../compute/generate/generator.ts'
-import { textModel } from '../../peer/checkpoint/checkpoint-model.ts'
-import { openCheckpoint } from '../../peer/checkpoint/open-checkpoint.ts'
-import type { RunSpecification } from '../../peer/specification/schema.ts'
+import { textModel } from '../../run/checkpoint/checkpoint-model.ts'
+import { openCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
 
 const TOKENS = 100
 

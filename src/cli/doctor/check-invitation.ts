@@ -1,6 +1,6 @@
 import { MurmurError } from '../../core/errors.ts'
 import { fromUrl } from '../../network/url-address.ts'
-import { parseInvitation } from '../../peer/joining/invitation.ts'
+import { parseInvitation } from '../../run/access/invitation.ts'
 import type { CommandContext } from '../command.ts'
 import { examineAddress, examineInvitation } from './examine-invitation.ts'
 import { explainAddress, explainInvitation } from './explain-invitation.ts'

@@ -1,8 +1,8 @@
 import { usesDrawnDigits } from '../../experiment/simulation/drawn-digits.ts'
 import type { Experiment, Treatment } from '../../experiment/specification/experiment.ts'
-import type { RunOrigin } from '../../peer/model-files/own-models.ts'
 import { identifyFiles } from '../../peer/setup/identify-files.ts'
-import { locateFiles } from '../../peer/specification/locate-files.ts'
+import type { RunOrigin } from '../../run/model-files/own-models.ts'
+import { locateFiles } from '../../run/specification/locate-files.ts'
 import type { CommandContext } from '../command.ts'
 import { fetchModels } from '../fetch-models.ts'
 

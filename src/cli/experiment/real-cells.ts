@@ -9,11 +9,11 @@ import { type CellOutcome, failedOutcome } from '../../experiment/cells/outcome.
 import { type CellInit, requirePossible } from '../../experiment/cells/run-cell.ts'
 import { realOutcome } from '../../experiment/real/real-outcome.ts'
 import type { Experiment, Settings } from '../../experiment/specification/experiment.ts'
-import { listCheckpoints } from '../../peer/checkpoint/checkpoint.ts'
-import { runPaths } from '../../peer/checkpoint/run-directory.ts'
-import { dataFiles } from '../../peer/specification/data-files.ts'
-import { canonicalSpecification, runId } from '../../peer/specification/run-id.ts'
-import type { RunSpecification } from '../../peer/specification/schema.ts'
+import { listCheckpoints } from '../../run/checkpoint/checkpoint.ts'
+import { runPaths } from '../../run/checkpoint/run-directory.ts'
+import { dataFiles } from '../../run/specification/data-files.ts'
+import { canonicalSpecification, runId } from '../../run/specification/run-id.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
 import { Swarm } from '../swarm/swarm.ts'
 
 /** Limit of processes on one machine. */

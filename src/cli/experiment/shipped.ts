@@ -5,7 +5,7 @@ import { readEditedFile } from '../../compute/data/files/read-edited-file.ts'
 import { isWheel, requireEngine } from '../../core/distribution.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { type Experiment, readExperiment } from '../../experiment/specification/experiment.ts'
-import type { Override } from '../../peer/specification/overrides.ts'
+import type { Override } from '../../run/specification/overrides.ts'
 
 const FOLDER = fileURLToPath(new URL('../../../experiments/', import.meta.url))
 

@@ -2,8 +2,6 @@ import { dirname, join } from 'node:path'
 import { tokenizerJson } from '../../compute/data/open-tokenizer.ts'
 import { transformerOf } from '../../compute/models/registry.ts'
 import { MurmurError } from '../../core/errors.ts'
-import type { OpenedCheckpoint } from '../../peer/checkpoint/open-checkpoint.ts'
-import { readSources } from '../../peer/model-files/model-sources.ts'
 import { modelFolderOf } from '../../pretrained/huggingface/model-folder.ts'
 import { embeddingScale } from '../../pretrained/huggingface/read-peft.ts'
 import { tokenizerFiles } from '../../pretrained/huggingface/tokenizer-files.ts'
@@ -14,6 +12,8 @@ import type { LanguageModel } from '../../pretrained/language-model.ts'
 import { hubNameOf } from '../../pretrained/locate-model.ts'
 import { type AnyModel, isStreamed, tensorReader } from '../../pretrained/streamed-model.ts'
 import { writeMerged } from '../../pretrained/transformers/write-merged.ts'
+import type { OpenedCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
+import { readSources } from '../../run/model-files/model-sources.ts'
 
 /**
  * Writes a model for transformers. A LoRA run's adapter goes into a folder of its own as well: where transformers finds an adapter, it

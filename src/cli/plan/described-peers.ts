@@ -5,7 +5,7 @@ import { partOf } from '../../core/part-layout.ts'
 import { relativeSpeed } from '../../experiment/plan/part-work.ts'
 import type { PlanInit, PlannedPeer } from '../../experiment/plan/plan-forms.ts'
 import type { PartTimes } from '../../experiment/plan/time-parts.ts'
-import { divisionOf } from '../../peer/specification/division.ts'
+import { divisionOf } from '../../run/specification/division.ts'
 import type { FoundPeer, FoundSwarm } from './find-swarm.ts'
 
 /** What a user says of the peers. It comes before what they say themselves. */

@@ -3,7 +3,7 @@ import { traitsOf } from '../../core/combinations/algorithms.ts'
 import { lingerMs } from '../../peer/ending/finish.ts'
 import { GENERATION, generationMs, scoredExamples } from '../../peer/report/report-budget.ts'
 import { SHORT_RUN } from '../../peer/report/validation.ts'
-import { EVALUATION_STEPS, type RunSpecification } from '../../peer/specification/schema.ts'
+import { EVALUATION_STEPS, type RunSpecification } from '../../run/specification/schema.ts'
 import { estimateSums, secureObstacle } from './estimate-sums.ts'
 import type { StepTimes } from './time-steps.ts'
 

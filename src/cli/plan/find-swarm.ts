@@ -3,7 +3,7 @@ import { systemClock } from '../../core/clock.ts'
 import { MurmurError } from '../../core/errors.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { PeerResources } from '../../peer/resources/resources-protocol.ts'
-import type { RunSpecification } from '../../peer/specification/schema.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
 
 /** Milliseconds to hear all peers of a swarm: two heartbeats of most runs. */
 const LISTEN_MS = 3000
@@ -33,7 +33,7 @@ export interface FoundSwarm {
 export async function findSwarm(where: string | undefined, signal: AbortSignal): Promise<FoundSwarm | undefined> {
   const invitation = where && (await invitationTo(where))
   if (!invitation) return undefined
-  const { parseInvitation } = await import('../../peer/joining/invitation.ts')
+  const { parseInvitation } = await import('../../run/access/invitation.ts')
   const { observeRun } = await import('../../peer/observe.ts')
   const { fetchTokenizer } = await import('../../peer/joining/fetch-tokenizer.ts')
   const { askForResources } = await import('../../peer/resources/resources-protocol.ts')
@@ -69,14 +69,14 @@ export async function findSwarm(where: string | undefined, signal: AbortSignal):
 }
 
 async function invitationTo(where: string): Promise<string | undefined> {
-  const { isInvitation } = await import('../../peer/joining/invitation.ts')
+  const { isInvitation } = await import('../../run/access/invitation.ts')
   if (isInvitation(where)) return where
   const isDirectory = await stat(where).then(
     found => found.isDirectory(),
     () => false,
   )
   if (!isDirectory) return undefined
-  const { runningPeer, runPaths } = await import('../../peer/checkpoint/run-directory.ts')
+  const { runningPeer, runPaths } = await import('../../run/checkpoint/run-directory.ts')
   const invitation = await runningPeer(runPaths(where))
   if (invitation) return invitation
   const message = `Expected a run specification, an invitation, or the directory of a running peer: no peer runs in ${where}`

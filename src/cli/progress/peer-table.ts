@@ -1,7 +1,7 @@
 import { isExpert } from '../../core/expert-layout.ts'
 import { partOf } from '../../core/part-layout.ts'
 import type { PeerState, SwarmState } from '../../dashboard/api/state.ts'
-import { shareText } from '../../peer/records/delivery-text.ts'
+import { shareText } from '../../run/records/delivery-text.ts'
 import { formatBytes, formatCount, formatLoss, formatMoment, formatRough } from '../format.ts'
 import type { Style } from '../paint.ts'
 import { pad, type Span, span } from './line.ts'

@@ -1,5 +1,5 @@
-import type { PeerSummary } from '../../peer/records/summary.ts'
-import { waitingShares } from '../../peer/records/summary.ts'
+import type { PeerSummary } from '../../run/records/summary.ts'
+import { waitingShares } from '../../run/records/summary.ts'
 import { formatPercent } from '../format.ts'
 import { printable } from './line.ts'
 

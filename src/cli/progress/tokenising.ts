@@ -1,7 +1,7 @@
 import type { Tokenising } from '../../compute/data/tokenise.ts'
 import { systemClock } from '../../core/clock.ts'
-import { recorder } from '../../peer/records/recorder.ts'
 import { tokenisingReport } from '../../peer/setup/tokenising-report.ts'
+import { recorder } from '../../run/records/recorder.ts'
 import type { Output } from '../output.ts'
 
 /** Shows the progress of tokenising during `task`, for commands without a peer. */

@@ -4,8 +4,8 @@ import type { SwarmState } from '../../dashboard/api/state.ts'
 import { PeerNames } from '../../dashboard/timeline/peer-names.ts'
 import { emptySwarm, lookAtAlerts, observe, type Swarm } from '../../dashboard/timeline/swarm-record.ts'
 import { type SwarmViewContext, standingAlerts, swarmState, viewContext } from '../../dashboard/view/swarm-state.ts'
-import type { PeerSummary } from '../../peer/records/summary.ts'
-import type { RunSpecification } from '../../peer/specification/schema.ts'
+import type { PeerSummary } from '../../run/records/summary.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
 
 /** What recorded events add up to, by the same fold and the same verdict as the dashboard's. */
 export class WatchedSwarm {

@@ -3,11 +3,11 @@ import { findTextFiles } from '../../compute/data/text-input.ts'
 import type { WeightFormat } from '../../compute/decoder/weight-format.ts'
 import { tensorOf } from '../../compute/models/model-memory.ts'
 import { rootMeanSquare } from '../../core/vector.ts'
-import type { OpenedLanguageModel } from '../../peer/language-model/open-language-model.ts'
-import { withReading } from '../../peer/own-data/site-data.ts'
-import { checkpointData } from '../../peer/own-data/stored-data.ts'
-import { parseSpecification } from '../../peer/specification/parse.ts'
-import type { RunSpecification } from '../../peer/specification/schema.ts'
+import type { OpenedLanguageModel } from '../../run/model/open-language-model.ts'
+import { withReading } from '../../run/own-data/site-data.ts'
+import { checkpointData } from '../../run/own-data/stored-data.ts'
+import { parseSpecification } from '../../run/specification/parse.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
 
 export interface TrainingPlanInit {
   weights: Exclude<WeightFormat, 'float32'>

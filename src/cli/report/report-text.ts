@@ -1,6 +1,6 @@
 import type { RunReport } from '../../core/run-report.ts'
-import { NOT_COMPARED, reportTable } from '../../peer/records/report-table.ts'
-import type { RunSpecification } from '../../peer/specification/schema.ts'
+import { NOT_COMPARED, reportTable } from '../../run/records/report-table.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
 import { commandName } from '../command.ts'
 import { printable } from '../progress/line.ts'
 import { table } from '../table.ts'

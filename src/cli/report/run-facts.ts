@@ -1,5 +1,5 @@
-import type { RunSpecification } from '../../peer/specification/schema.ts'
 import { hubNameOf } from '../../pretrained/locate-model.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
 
 /** Runs of earlier releases name their base by a local path. */
 const baseName = (file: string): string => hubNameOf(file)?.repository ?? file.split(/[\\/]/).findLast(Boolean) ?? ''

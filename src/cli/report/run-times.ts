@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
-import { runPaths } from '../../peer/checkpoint/run-directory.ts'
-import { readEvents } from '../../peer/records/read-events.ts'
+import { runPaths } from '../../run/checkpoint/run-directory.ts'
+import { readEvents } from '../../run/records/read-events.ts'
 
 export interface RunTimes {
   /** This site's name. */

@@ -3,15 +3,15 @@ import { epsilonOf, totalDivergences } from '../../compute/privacy/accountant.ts
 import { isErrorCode } from '../../core/errors.ts'
 import type { PersonalDetails } from '../../core/personal-details.ts'
 import type { PrivacyGuarantee, RunReport } from '../../core/run-report.ts'
-import type { AuditRecord, Protection } from '../../peer/audit/audit-record.ts'
-import { readAudit } from '../../peer/audit/verify-audit.ts'
-import { readPrivacy } from '../../peer/checkpoint/privacy-file.ts'
-import { ROUNDS, readRunSpecification, runPaths } from '../../peer/checkpoint/run-directory.ts'
 import { roundedGuarantee } from '../../peer/disclosure/guarantee.ts'
-import { readPersonalDetails } from '../../peer/own-data/details-record.ts'
-import { runFeatures } from '../../peer/specification/run-features.ts'
-import { runId } from '../../peer/specification/run-id.ts'
-import type { RunSpecification } from '../../peer/specification/schema.ts'
+import type { AuditRecord, Protection } from '../../run/audit/audit-record.ts'
+import { readAudit } from '../../run/audit/verify-audit.ts'
+import { readPrivacy } from '../../run/checkpoint/privacy-file.ts'
+import { ROUNDS, readRunSpecification, runPaths } from '../../run/checkpoint/run-directory.ts'
+import { readPersonalDetails } from '../../run/own-data/details-record.ts'
+import { runFeatures } from '../../run/specification/run-features.ts'
+import { runId } from '../../run/specification/run-id.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
 
 const MOST_RECIPIENTS = 1024
 

@@ -1,6 +1,6 @@
+import { CATEGORIES, type CategoryName, maySend } from '../../core/disclosure-categories.ts'
 import { detailCountText, type PersonalDetails } from '../../core/personal-details.ts'
 import type { PrivacyGuarantee } from '../../core/run-report.ts'
-import { CATEGORIES, type CategoryName, maySend } from '../../peer/disclosure/categories.ts'
 import { formatBytes, shortPeer } from '../format.ts'
 import { printable } from '../progress/line.ts'
 import type { Recipient, SiteProtection } from './site-protection.ts'

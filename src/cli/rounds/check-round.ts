@@ -1,6 +1,6 @@
 import { MurmurError } from '../../core/errors.ts'
-import type { FinishedRound } from '../../peer/checkpoint/kept-rounds.ts'
-import { streamLanguageModel } from '../../peer/language-model/open-language-model.ts'
+import type { FinishedRound } from '../../run/checkpoint/kept-rounds.ts'
+import { streamLanguageModel } from '../../run/model/open-language-model.ts'
 import type { CommandContext } from '../command.ts'
 import { compareModels } from '../compare/compare-models.ts'
 import { COLUMNS, type Difference, LEAST_PAIRS, type Metric } from '../compare/comparison.ts'

@@ -1,12 +1,12 @@
-import { currentRound, type KeptRound, keptRounds } from '../../peer/checkpoint/kept-rounds.ts'
-import { runPaths } from '../../peer/checkpoint/run-directory.ts'
 import { readEnrolledSites } from '../../peer/enrolment/enrolled-sites.ts'
 import { isEnrolled } from '../../peer/enrolment/enrolment.ts'
 import { readService } from '../../peer/next-round/in-service.ts'
 import { objectionsTo, objectionText, readTerms } from '../../peer/next-round/terms.ts'
-import type { ReportTable } from '../../peer/records/report-table.ts'
-import { readReport } from '../../peer/report/report-files.ts'
-import { runFeatures } from '../../peer/specification/run-features.ts'
+import { currentRound, type KeptRound, keptRounds } from '../../run/checkpoint/kept-rounds.ts'
+import { runPaths } from '../../run/checkpoint/run-directory.ts'
+import { readReport } from '../../run/records/report-files.ts'
+import type { ReportTable } from '../../run/records/report-table.ts'
+import { runFeatures } from '../../run/specification/run-features.ts'
 import { formatLoss } from '../format.ts'
 
 interface RoundSummary {

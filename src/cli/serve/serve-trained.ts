@@ -1,11 +1,7 @@
 import { shareTrained } from '../../peer/answering/share-model.ts'
-import {
-  followTraining,
-  type TrainedModelInit,
-  trainedLanguageModel,
-} from '../../peer/language-model/trained-language-model.ts'
 import type { TrainingStart } from '../../peer/run-peer.ts'
-import { runId } from '../../peer/specification/run-id.ts'
+import { followTraining, type TrainedModelInit, trainedLanguageModel } from '../../run/model/trained-language-model.ts'
+import { runId } from '../../run/specification/run-id.ts'
 import { byName, servedModel } from '../../serve/served-model.ts'
 import type { Address } from '../arguments.ts'
 import type { CommandContext } from '../command.ts'

@@ -5,8 +5,8 @@ import { chooseUnits, largestShare } from '../../compute/pruning/choose-units.ts
 import { pruneModel, type Transformer } from '../../compute/pruning/prune-model.ts'
 import { unitImportance } from '../../compute/pruning/unit-importance.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { learnedText } from '../../peer/language-model/held-out-text.ts'
-import type { OpenedLanguageModel } from '../../peer/language-model/open-language-model.ts'
+import { learnedText } from '../../run/model/held-out-text.ts'
+import type { OpenedLanguageModel } from '../../run/model/open-language-model.ts'
 
 interface PrunerInit {
   threads: number

@@ -5,10 +5,10 @@ import type { TextConfig } from '../../compute/data/text-data.ts'
 import { sha256Of } from '../../core/sha256.ts'
 import { makeDirectory } from '../../core/storage.ts'
 import type { NetworkInit } from '../../peer/connection/open-transport.ts'
-import type { OpenedLanguageModel } from '../../peer/language-model/open-language-model.ts'
-import { withReading } from '../../peer/own-data/site-data.ts'
-import { checkpointData } from '../../peer/own-data/stored-data.ts'
 import type { Variant } from '../../pretrained/variants/family-file.ts'
+import type { OpenedLanguageModel } from '../../run/model/open-language-model.ts'
+import { withReading } from '../../run/own-data/site-data.ts'
+import { checkpointData } from '../../run/own-data/stored-data.ts'
 import { retrainModel } from '../retrain-model.ts'
 
 export interface RetrainVariantInit {

@@ -3,9 +3,9 @@ import type { Clock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
 import { MurmurError } from '../../core/errors.ts'
 import type { CheckpointEvent, Recorded } from '../../core/telemetry.ts'
-import { formatInvitation, type Invitation, parseInvitation } from '../../peer/joining/invitation.ts'
-import type { RecordSink } from '../../peer/records/recorder.ts'
-import { type PeerSummary, summarize } from '../../peer/records/summary.ts'
+import { formatInvitation, type Invitation, parseInvitation } from '../../run/access/invitation.ts'
+import type { RecordSink } from '../../run/records/recorder.ts'
+import { type PeerSummary, summarize } from '../../run/records/summary.ts'
 import { type Child, type ChildEnd, spawnMurmur } from './child.ts'
 
 export interface SwarmInit {

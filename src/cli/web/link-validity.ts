@@ -1,9 +1,9 @@
 import { followFile } from '../../core/follow-file.ts'
 import { isRevoked } from '../../network/access/revocations.ts'
 import { isExpired, serialOf } from '../../network/access/ticket.ts'
-import { runPaths } from '../../peer/checkpoint/run-directory.ts'
-import { parseInvitation } from '../../peer/joining/invitation.ts'
-import { readRevocations } from '../../peer/joining/run-key.ts'
+import { parseInvitation } from '../../run/access/invitation.ts'
+import { readRevocations } from '../../run/access/run-key.ts'
+import { runPaths } from '../../run/checkpoint/run-directory.ts'
 import type { CommandContext } from '../command.ts'
 
 /**

@@ -2,13 +2,13 @@ import { mkdtemp, rm, stat } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { hashFile } from '../../core/hash-file.ts'
+import { type PlannedGguf, planGguf } from '../../pretrained/gguf/plan-gguf.ts'
+import { writeGguf } from '../../pretrained/gguf/write-gguf.ts'
 import {
   type TrainedLanguageModel,
   type TrainedModelInit,
   trainedLanguageModel,
-} from '../../peer/language-model/trained-language-model.ts'
-import { type PlannedGguf, planGguf } from '../../pretrained/gguf/plan-gguf.ts'
-import { writeGguf } from '../../pretrained/gguf/write-gguf.ts'
+} from '../../run/model/trained-language-model.ts'
 import type { ModelFile, NewestModel, PageModel } from '../../web/server/model-routes.ts'
 import type { CommandContext } from '../command.ts'
 

@@ -1,6 +1,6 @@
 import { shippedText } from '../../compute/data/shipped-text.ts'
 import { findTextFiles } from '../../compute/data/text-input.ts'
-import type { RunSpecification } from '../../peer/specification/schema.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
 import type { TextFile } from '../../web/server/text-routes.ts'
 
 /**

@@ -1,6 +1,6 @@
 import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client'
 import { FORMER_METRICS } from '../../core/deprecated.ts'
-import { costMetrics } from '../../peer/records/cost-metrics.ts'
+import { costMetrics } from '../../run/records/cost-metrics.ts'
 import type { PeerState, SwarmState } from '../api/state.ts'
 import type { RunView } from '../view/run-view.ts'
 import { meshMetrics } from './mesh-metrics.ts'

@@ -1,5 +1,5 @@
 import type { Recorded, StepEvent } from '../../core/telemetry.ts'
-import { parseEvent } from '../../peer/records/read-events.ts'
+import { parseEvent } from '../../run/records/read-events.ts'
 import { readBytes } from '../sources/event-file.ts'
 
 /** What the first and the last lines of an events.jsonl say about its peer: a list of runs reads no more of it. */

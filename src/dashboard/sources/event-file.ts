@@ -1,7 +1,7 @@
 import { open, stat } from 'node:fs/promises'
 import { isErrno, storageError } from '../../core/storage.ts'
 import type { Recorded } from '../../core/telemetry.ts'
-import { parseEvent } from '../../peer/records/read-events.ts'
+import { parseEvent } from '../../run/records/read-events.ts'
 
 /** After a whole line of a file. */
 export interface FilePosition {

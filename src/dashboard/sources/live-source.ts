@@ -1,6 +1,6 @@
 import type { Clock } from '../../core/clock.ts'
 import type { Recorded } from '../../core/telemetry.ts'
-import type { RecordSink } from '../../peer/records/recorder.ts'
+import type { RecordSink } from '../../run/records/recorder.ts'
 import type { SourceInfo } from '../api/run.ts'
 import { MemoryLog, type MemoryPosition } from '../timeline/memory-log.ts'
 import type { Heartbeat, Observation } from '../timeline/observation.ts'

@@ -1,7 +1,7 @@
 import { dirname } from 'node:path'
 import { parse } from 'yaml'
 import * as z from 'zod'
-import { runPaths } from '../../peer/checkpoint/run-directory.ts'
+import { runPaths } from '../../run/checkpoint/run-directory.ts'
 import { readBytes } from './event-file.ts'
 
 /** No run.yaml is longer; bytes. */

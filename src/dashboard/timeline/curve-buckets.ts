@@ -5,7 +5,7 @@ import {
   type Recorded,
   type StatusEvent,
 } from '../../core/telemetry.ts'
-import { servesOthers } from '../../peer/records/run-length.ts'
+import { servesOthers } from '../../run/records/run-length.ts'
 import type { CurveName, Curves, Series } from '../api/curves.ts'
 import { addLoss, addTo, type Bucket, emptyBucket, joinBuckets, MAX_COUNTED, MAX_CURVES, meanOf } from './bucket.ts'
 import { consensusEstimate } from './consensus-estimate.ts'

@@ -1,6 +1,6 @@
 import { ALL_PEERS, type ExchangeEvent, type Recorded } from '../../core/telemetry.ts'
 import { splitPath } from '../../network/membership/status.ts'
-import { isOutcome } from '../../peer/records/event-schema.ts'
+import { isOutcome } from '../../run/records/event-schema.ts'
 import type { Observation } from './observation.ts'
 
 /** Longest duration and age that a heartbeat (untrusted input) may claim, milliseconds: a day. Times stay valid dates. */

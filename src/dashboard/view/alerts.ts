@@ -1,4 +1,4 @@
-import type { Curve } from '../../peer/records/curve.ts'
+import type { Curve } from '../../run/records/curve.ts'
 import type { Alert, AlertThresholds } from '../api/alert.ts'
 import type { PeerState } from '../api/state.ts'
 import type { ShownSpecification } from '../sources/shown-specification.ts'

@@ -1,7 +1,7 @@
 import type { Clock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
 import type { RunReport } from '../../core/run-report.ts'
-import { NOT_COMPARED, reportTable } from '../../peer/records/report-table.ts'
+import { NOT_COMPARED, reportTable } from '../../run/records/report-table.ts'
 import type { RunInfo } from '../api/run.ts'
 import type { SwarmState } from '../api/state.ts'
 import type { Source } from '../sources/source.ts'

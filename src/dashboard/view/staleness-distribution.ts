@@ -1,4 +1,4 @@
-import { type StalenessCounts, stalenessQuantiles } from '../../peer/records/staleness-counts.ts'
+import { type StalenessCounts, stalenessQuantiles } from '../../run/records/staleness-counts.ts'
 import type { StalenessDistribution } from '../api/state.ts'
 
 const MAX_BINS = 32

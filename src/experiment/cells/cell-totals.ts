@@ -1,6 +1,6 @@
 import { ALL_SHARDS, type TelemetryEvent, type Waited } from '../../core/telemetry.ts'
 import type { Links } from '../../network/simulation/links.ts'
-import { addExchange, type ExchangeTotals, emptyTotals } from '../../peer/records/exchange-totals.ts'
+import { addExchange, type ExchangeTotals, emptyTotals } from '../../run/records/exchange-totals.ts'
 import type { CellSummary } from '../cell-record.ts'
 
 /** In bytes a millisecond. */

@@ -1,6 +1,6 @@
 import { isErrorCode } from '../../core/errors.ts'
 import type { Recorded } from '../../core/telemetry.ts'
-import { readEvents } from '../../peer/records/read-events.ts'
+import { readEvents } from '../../run/records/read-events.ts'
 import { CellTotals } from '../cells/cell-totals.ts'
 
 /** Steps and traffic of a real run over time. Times in milliseconds since the first peer began to train. */

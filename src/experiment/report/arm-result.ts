@@ -5,7 +5,7 @@ import {
   type StalenessCounts,
   type StalenessQuantiles,
   stalenessQuantiles,
-} from '../../peer/records/staleness-counts.ts'
+} from '../../run/records/staleness-counts.ts'
 import type { CellRecord, CellSample, CellSummary, Currency, Tuning } from '../cell-record.ts'
 import { NOTHING } from '../figure/format.ts'
 import { finalScore, type Score } from '../score.ts'

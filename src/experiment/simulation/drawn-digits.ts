@@ -1,7 +1,7 @@
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { random } from '../../core/random.ts'
-import type { RunSpecification } from '../../peer/specification/schema.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
 
 /** Whether a simulated run trains on labelled images that need no download. */
 export const usesDrawnDigits = ({ data }: RunSpecification): boolean =>

@@ -3,8 +3,8 @@ import type { PrivacyOptions } from '../../compute/privacy/privacy-settings.ts'
 import { createRouter } from '../../compute/trainer/open-run.ts'
 import { TrainerPool } from '../../compute/trainer/trainer-pool.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { trainerConfig } from '../../peer/setup/trainer-settings.ts'
-import type { RunSpecification } from '../../peer/specification/schema.ts'
+import { trainerConfig } from '../../run/model/trainer-settings.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
 
 /** What the peers of a simulated run share, with the router that the first of them would make. */
 export async function openPool(

@@ -1,7 +1,7 @@
 import { MurmurError } from '../../core/errors.ts'
 import { median } from '../../core/median.ts'
 import type { ExchangeEvent, Recorded, StepEvent } from '../../core/telemetry.ts'
-import { readEvents } from '../../peer/records/read-events.ts'
+import { readEvents } from '../../run/records/read-events.ts'
 
 /** One peer's steps and exchanges, for a replay. */
 export interface PeerTrace {

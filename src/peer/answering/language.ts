@@ -8,7 +8,7 @@ import { MurmurError } from '../../core/errors.ts'
 import { parseJson } from '../../network/messages.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
 import type { LanguageModel } from '../../pretrained/language-model.ts'
-import { sharedChat } from '../adapters/trained-chat.ts'
+import { sharedChat } from '../../run/adapters/trained-chat.ts'
 import { fetchFile, serveFile } from '../joining/file-protocol.ts'
 import { MOST_TOKENS } from './offer.ts'
 

@@ -1,6 +1,6 @@
 import { type Telemetry, warn } from '../../core/telemetry.ts'
+import { namesText } from '../../run/records/result-text.ts'
 import type { Roster, Site } from '../progress/roster.ts'
-import { namesText } from '../records/result-text.ts'
 import type { Fingerprint } from './vitals.ts'
 
 /** Between fingerprints of tensors in the same types. Devices sum in different orders. */

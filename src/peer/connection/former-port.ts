@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { readFile, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
-import type { RunPaths } from '../checkpoint/run-directory.ts'
+import type { RunPaths } from '../../run/checkpoint/run-directory.ts'
 
 // Other sites look for a restarted one where it was, so "any port" means the last one. The file is only a hint.
 

@@ -1,7 +1,7 @@
 import { deriveTransport } from '../../network/derived-transport.ts'
 import type { Transport } from '../../network/transport.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
 import { STATE_PROTOCOL } from '../joining/state-protocol.ts'
-import type { RunSpecification } from '../specification/schema.ts'
 
 /**
  * The same messages as `STATE_PROTOCOL`. Releases with sparse/1.0.0 or secure/1.0.0 cannot follow the model that they would get, and overlook a

@@ -1,7 +1,7 @@
 import type { Clock } from '../../core/clock.ts'
 import { processorTime } from '../../core/processor-time.ts'
 import type { CostEvent, Telemetry } from '../../core/telemetry.ts'
-import { addCost, type CostTotals, noCost } from '../records/cost-totals.ts'
+import { addCost, type CostTotals, noCost } from '../../run/records/cost-totals.ts'
 import { type EnergyInit, EnergyMeter } from './energy-meter.ts'
 
 /** Far below the minutes in which a RAPL counter wraps around. */

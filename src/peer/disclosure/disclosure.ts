@@ -1,6 +1,6 @@
+import { type CategoryName, maySend } from '../../core/disclosure-categories.ts'
 import type { RunReport, SiteScores } from '../../core/run-report.ts'
 import type { Concern, Reading, Vitals } from '../comparison/vitals.ts'
-import { type CategoryName, maySend } from './categories.ts'
 import type { GuaranteeSources } from './guarantee.ts'
 
 const READINGS: Record<Reading['measure'], CategoryName> = {

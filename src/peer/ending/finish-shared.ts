@@ -1,6 +1,6 @@
 import type { SharedModel } from '../../exchange/averager.ts'
 import type { PeerId } from '../../network/transport.ts'
-import { restoreModel, stateToKeep } from '../checkpoint/model-state.ts'
+import { restoreModel, stateToKeep } from '../../run/checkpoint/model-state.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
 import { ENDS_ALONE, type Ending, type FinishSettings, lingerMs } from './finish.ts'
 import { linger } from './linger.ts'

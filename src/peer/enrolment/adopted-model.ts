@@ -9,8 +9,8 @@ import { rawBytes } from '../../core/raw-bytes.ts'
 import { receiveMessage, sendMessage } from '../../network/messages.ts'
 import { request } from '../../network/request.ts'
 import type { Channel, PeerId } from '../../network/transport.ts'
-import { writeCheckpoint } from '../checkpoint/checkpoint.ts'
-import { readPagedCheckpoint } from '../checkpoint/checkpoint-file.ts'
+import { writeCheckpoint } from '../../run/checkpoint/checkpoint.ts'
+import { readPagedCheckpoint } from '../../run/checkpoint/checkpoint-file.ts'
 import {
   type FinishedRound,
   hasFinished,
@@ -18,17 +18,17 @@ import {
   keptRounds,
   readAdopted,
   writeAdopted,
-} from '../checkpoint/kept-rounds.ts'
-import { changesOf, requireContinuable } from '../checkpoint/place-run.ts'
-import { type RunPaths, runPaths } from '../checkpoint/run-directory.ts'
-import { scratchVector } from '../checkpoint/scratch-file.ts'
+} from '../../run/checkpoint/kept-rounds.ts'
+import { changesOf, requireContinuable } from '../../run/checkpoint/place-run.ts'
+import { type RunPaths, runPaths } from '../../run/checkpoint/run-directory.ts'
+import { scratchVector } from '../../run/checkpoint/scratch-file.ts'
+import { readDataRecord, writeDataRecord } from '../../run/own-data/data-record.ts'
+import { openReportStore, readBaseline } from '../../run/records/report-files.ts'
+import { modelHash } from '../../run/records/report-schema.ts'
+import { parseCanonical } from '../../run/specification/canonical.ts'
+import { canonicalSpecification, runId } from '../../run/specification/run-id.ts'
+import { storedYaml } from '../../run/specification/stored-yaml.ts'
 import { archiveRound, copySiteFiles } from '../next-round/replace-run.ts'
-import { readDataRecord, writeDataRecord } from '../own-data/data-record.ts'
-import { modelHash } from '../records/report-schema.ts'
-import { openReportStore, readBaseline } from '../report/report-files.ts'
-import { parseCanonical } from '../specification/canonical.ts'
-import { canonicalSpecification, runId } from '../specification/run-id.ts'
-import { storedYaml } from '../specification/stored-yaml.ts'
 import { type Announcement, readAnnouncement } from './announcement.ts'
 import type { Announcer } from './announcer.ts'
 

@@ -5,11 +5,11 @@ import { readStored, writeStored } from '../../core/stored-json.ts'
 import { excludedBy } from '../../network/access/revocations.ts'
 import { isSignedBy, type SigningKey } from '../../network/access/signatures.ts'
 import { parseJson } from '../../network/messages.ts'
-import { adoptedSchema } from '../checkpoint/kept-rounds.ts'
-import type { RunPaths } from '../checkpoint/run-directory.ts'
-import { MAX_ADDRESSES } from '../joining/invitation.ts'
-import { readRevocations } from '../joining/run-key.ts'
-import { modelHash } from '../records/report-schema.ts'
+import { MAX_ADDRESSES } from '../../run/access/invitation.ts'
+import { readRevocations } from '../../run/access/run-key.ts'
+import { adoptedSchema } from '../../run/checkpoint/kept-rounds.ts'
+import type { RunPaths } from '../../run/checkpoint/run-directory.ts'
+import { modelHash } from '../../run/records/report-schema.ts'
 
 // The newest announcement says all that a site needs, so one that missed some skips them.
 

@@ -19,7 +19,7 @@ import { statusTopic } from '../../network/membership/membership.ts'
 import { receiveMessage, sendMessage } from '../../network/messages.ts'
 import { request } from '../../network/request.ts'
 import type { Channel, PeerId, Transport } from '../../network/transport.ts'
-import type { RunPaths } from '../checkpoint/run-directory.ts'
+import type { RunPaths } from '../../run/checkpoint/run-directory.ts'
 import { plainAddressOf } from '../joining/known-members.ts'
 import {
   type KnownAnnouncement,

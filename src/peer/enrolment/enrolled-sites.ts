@@ -2,9 +2,9 @@ import { join } from 'node:path'
 import * as z from 'zod'
 import { readStored, writeStored } from '../../core/stored-json.ts'
 import { excludedBy } from '../../network/access/revocations.ts'
-import type { RunPaths } from '../checkpoint/run-directory.ts'
-import { readRevocations } from '../joining/run-key.ts'
-import { MOST_SITES } from '../records/report-schema.ts'
+import { readRevocations } from '../../run/access/run-key.ts'
+import type { RunPaths } from '../../run/checkpoint/run-directory.ts'
+import { MOST_SITES } from '../../run/records/report-schema.ts'
 import { readAnnouncement } from './announcement.ts'
 
 const site = z.object({

@@ -6,9 +6,9 @@ import { readStored, writeStored } from '../../core/stored-json.ts'
 import type { SigningKey } from '../../network/access/signatures.ts'
 import { decodeTicket, encodeTicket, type Ticket, ticketForOne } from '../../network/access/ticket.ts'
 import type { PeerId } from '../../network/transport.ts'
-import type { RunPaths } from '../checkpoint/run-directory.ts'
-import { addressesOf, formatInvitation, type Invitation, parseInvitation } from '../joining/invitation.ts'
-import { groupId, readRunKey } from '../joining/run-key.ts'
+import { addressesOf, formatInvitation, type Invitation, parseInvitation } from '../../run/access/invitation.ts'
+import { groupId, readRunKey } from '../../run/access/run-key.ts'
+import type { RunPaths } from '../../run/checkpoint/run-directory.ts'
 
 // A site enrols with a ticket for the run's key instead of one run. That admits it to no training: it lets the site hear announcements,
 // and ask a holder of the key for each round's own ticket.

@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises'
 import { sha256Of } from '../../core/sha256.ts'
-import { readRunSpecification, runPaths } from '../checkpoint/run-directory.ts'
+import { readRunSpecification, runPaths } from '../../run/checkpoint/run-directory.ts'
 import { decodeTensorList, encodeTensorList, listPath, type TensorList } from './tensor-list.ts'
 
 /**

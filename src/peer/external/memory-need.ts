@@ -4,8 +4,8 @@ import type { ParameterLayout } from '../../core/layout.ts'
 import { MOST_IN_MEMORY } from '../../core/long-vector.ts'
 import { type Telemetry, warn } from '../../core/telemetry.ts'
 import { sparseBytes } from '../../exchange/sparse/sparse-averager.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
 import { shardsPerPiece } from '../ending/shard-groups.ts'
-import type { RunSpecification } from '../specification/schema.ts'
 
 /** Of Node and libp2p. They are taken already when free memory is measured. */
 const PROCESS_BYTES = 250e6

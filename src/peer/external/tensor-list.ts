@@ -5,8 +5,8 @@ import { MurmurError } from '../../core/errors.ts'
 import { layoutEvenly, layoutParameters, type ParameterLayout } from '../../core/layout.ts'
 import { parseStored } from '../../core/stored-formats.ts'
 import { BOUND_BLOCK } from '../../exchange/compression/codec.ts'
-import { runId } from '../specification/run-id.ts'
-import type { RunSpecification } from '../specification/schema.ts'
+import { runId } from '../../run/specification/run-id.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
 import type { ExternalModel } from './external-trainer.ts'
 
 const MAX_TENSORS = 65_536

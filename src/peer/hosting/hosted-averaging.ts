@@ -16,7 +16,7 @@ import type { Membership } from '../../network/membership/membership.ts'
 import { idWithPath } from '../../network/membership/status.ts'
 import { withReplaceableHandlers } from '../../network/replaceable-handlers.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
-import { withPaths } from '../records/with-paths.ts'
+import { withPaths } from '../recording/with-paths.ts'
 
 interface HostedAveragingComponents extends Pick<AveragerComponents, 'contribution' | 'onWait' | 'lastStep'> {
   transport: Transport

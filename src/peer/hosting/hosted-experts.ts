@@ -4,13 +4,13 @@ import { systemClock } from '../../core/clock.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { expertName } from '../../core/expert-layout.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
-import { lastHosted } from '../checkpoint/checkpoint.ts'
-import type { RunDirectory } from '../checkpoint/run-directory.ts'
+import { lastHosted } from '../../run/checkpoint/checkpoint.ts'
+import type { RunDirectory } from '../../run/checkpoint/run-directory.ts'
+import { ALL_EXPERTS, namedExperts } from '../../run/specification/named-experts.ts'
+import { runId } from '../../run/specification/run-id.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
 import { askForExpert } from '../joining/assign-experts.ts'
 import { leastHosted, refuseOwnText } from '../joining/choose-experts.ts'
-import { ALL_EXPERTS, namedExperts } from '../specification/named-experts.ts'
-import { runId } from '../specification/run-id.ts'
-import type { RunSpecification } from '../specification/schema.ts'
 
 /** What a user decides about the experts of a model. */
 export interface HostingInit {

@@ -10,7 +10,7 @@ import {
   type PartState,
   type SavedParts,
   standsIn,
-} from './part-claims.ts'
+} from '../../run/checkpoint/part-claims.ts'
 
 interface PartVersionsComponents {
   transport: Transport

@@ -1,5 +1,5 @@
+import type { RunSpecification } from '../../run/specification/schema.ts'
 import type { RunProgress } from '../progress/run-progress.ts'
-import type { RunSpecification } from '../specification/schema.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
 import type { PartVersions } from './part-versions.ts'
 

@@ -3,9 +3,9 @@ import { layoutShards, trainedShards } from '../../core/expert-layout.ts'
 import { warn } from '../../core/telemetry.ts'
 import type { Status } from '../../network/membership/status.ts'
 import type { PeerId } from '../../network/transport.ts'
+import { MISSED_STEPS } from '../../run/checkpoint/part-claims.ts'
 import { objectionTo } from '../recovery/vet-model.ts'
 import { fetchPart } from './fetch-part.ts'
-import { MISSED_STEPS } from './part-claims.ts'
 import type { SplitComponents } from './split-components.ts'
 
 /** Hosts are level within this share of the run, or these steps. */

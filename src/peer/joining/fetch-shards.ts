@@ -3,10 +3,10 @@ import { withDeadline } from '../../core/deadline.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { StatusObserver } from '../../network/membership/status-observer.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
-import type { WantedShards } from '../checkpoint/shard-source.ts'
+import type { Invitation } from '../../run/access/invitation.ts'
+import type { WantedShards } from '../../run/checkpoint/shard-source.ts'
 import { fetchState } from './fetch-state.ts'
 import { findRun } from './find-run.ts'
-import type { Invitation } from './invitation.ts'
 import { transferTimeout } from './state-protocol.ts'
 
 type Connect = (invitation: Invitation) => Promise<Transport>

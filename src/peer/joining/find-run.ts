@@ -5,8 +5,8 @@ import { statusTopic } from '../../network/membership/membership.ts'
 import { isVersionConflict } from '../../network/protocol-mismatch.ts'
 import { relaysOf } from '../../network/reach.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
-import type { RunSpecification } from '../specification/schema.ts'
-import { addressesOf, type Invitation } from './invitation.ts'
+import { addressesOf, type Invitation } from '../../run/access/invitation.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
 import { fetchRun } from './run-protocol.ts'
 
 export interface FindRunInit {

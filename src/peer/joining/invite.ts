@@ -6,13 +6,19 @@ import { revoke } from '../../network/access/revocations.ts'
 import type { SigningKey } from '../../network/access/signatures.ts'
 import { serialOf, ticketForAll, ticketForOne } from '../../network/access/ticket.ts'
 import type { PeerId } from '../../network/transport.ts'
-import { type RunPaths, readRunSpecification, runPaths } from '../checkpoint/run-directory.ts'
+import {
+  addressesOf,
+  formatInvitation,
+  type Invitation,
+  MAX_ADDRESSES,
+  parseInvitation,
+} from '../../run/access/invitation.ts'
+import { groupId, meshId, readRevocations, readRunKey, saveRevocations } from '../../run/access/run-key.ts'
+import { type RunPaths, readRunSpecification, runPaths } from '../../run/checkpoint/run-directory.ts'
+import { runId } from '../../run/specification/run-id.ts'
 import { enrol } from '../enrolment/enrolment.ts'
-import { runId } from '../specification/run-id.ts'
-import { addressesOf, formatInvitation, type Invitation, MAX_ADDRESSES, parseInvitation } from './invitation.ts'
 import { readKnownMembers } from './known-members.ts'
 import { withAlternates } from './own-invitations.ts'
-import { groupId, meshId, readRevocations, readRunKey, saveRevocations } from './run-key.ts'
 
 export interface InviteInit {
   /** Seconds since the Unix epoch when the access of all who come with the invitation ends. @default never */

@@ -5,7 +5,7 @@ import { replaceFile } from '../../core/replace-file.ts'
 import type { Status } from '../../network/membership/status.ts'
 import { byReach } from '../../network/reach.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
-import type { RunPaths } from '../checkpoint/run-directory.ts'
+import type { RunPaths } from '../../run/checkpoint/run-directory.ts'
 
 const MAX_MEMBERS = 8
 

@@ -5,10 +5,10 @@ import { cutStages } from '../../compute/models/stages.ts'
 import { optimizerState } from '../../compute/optim/registry.ts'
 import { layoutParameters, type ParameterLayout } from '../../core/layout.ts'
 import type { Division } from '../../core/part-layout.ts'
-import { dataFiles } from '../specification/data-files.ts'
-import { divisionOf } from '../specification/division.ts'
-import { frozenModels } from '../specification/frozen-models.ts'
-import type { RunSpecification } from '../specification/schema.ts'
+import { dataFiles } from '../../run/specification/data-files.ts'
+import { divisionOf } from '../../run/specification/division.ts'
+import { frozenModels } from '../../run/specification/frozen-models.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
 
 /** What a run asks of a peer that joins, known before it starts. */
 export interface JoinerNeeds {

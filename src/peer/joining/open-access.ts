@@ -2,8 +2,8 @@ import { systemClock } from '../../core/clock.ts'
 import type { MurmurError } from '../../core/errors.ts'
 import { followFile } from '../../core/follow-file.ts'
 import { RunAccess } from '../../network/access/run-access.ts'
-import type { RunPaths } from '../checkpoint/run-directory.ts'
-import { readRevocations, saveRevocations } from './run-key.ts'
+import { readRevocations, saveRevocations } from '../../run/access/run-key.ts'
+import type { RunPaths } from '../../run/checkpoint/run-directory.ts'
 
 /**
  * A peer's access to its run, with the revocations in its run directory: those that `murmur invite` adds count at once, and those that

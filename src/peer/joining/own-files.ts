@@ -6,9 +6,9 @@ import { findTextFiles } from '../../compute/data/text-input.ts'
 import { externalModelError } from '../../compute/models/external.ts'
 import { verifyModule } from '../../compute/models/load-module.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { type SiteData, withReading } from '../own-data/site-data.ts'
-import { dataFiles } from '../specification/data-files.ts'
-import type { RunSpecification } from '../specification/schema.ts'
+import { type SiteData, withReading } from '../../run/own-data/site-data.ts'
+import { dataFiles } from '../../run/specification/data-files.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
 
 /**
  * Ensures that a joiner's user named every file that the run needs. The specification comes from another peer: if its paths

@@ -2,7 +2,7 @@ import type { Ticket } from '../../network/access/ticket.ts'
 import { byReach, reachOf, relaysOf } from '../../network/reach.ts'
 import type { Transport } from '../../network/transport.ts'
 import { fromUrl, isHttps } from '../../network/url-address.ts'
-import { formatInvitation, MAX_ADDRESSES } from './invitation.ts'
+import { formatInvitation, MAX_ADDRESSES } from '../../run/access/invitation.ts'
 
 export interface OwnInvitationsInit {
   run: string

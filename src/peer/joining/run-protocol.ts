@@ -3,9 +3,9 @@ import { withDeadline } from '../../core/deadline.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { request } from '../../network/request.ts'
 import { MAX_MESSAGE_BYTES, type PeerId, type Transport } from '../../network/transport.ts'
-import { parseCanonical } from '../specification/canonical.ts'
-import { runId } from '../specification/run-id.ts'
-import type { RunSpecification } from '../specification/schema.ts'
+import { parseCanonical } from '../../run/specification/canonical.ts'
+import { runId } from '../../run/specification/run-id.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
 
 const RUN_PROTOCOL = '/murmuration/run/1.0.0'
 

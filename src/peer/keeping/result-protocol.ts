@@ -6,10 +6,10 @@ import type { ParameterLayout } from '../../core/layout.ts'
 import { filling, hashLong, type LongVector, release } from '../../core/long-vector.ts'
 import { type ParameterHost, scratchOf } from '../../core/parameters.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
+import { MOST_SITES, reportSchema } from '../../run/records/report-schema.ts'
 import { type FetchedState, fetchState } from '../joining/fetch-state.ts'
 import { fetchFile, serveFile } from '../joining/file-protocol.ts'
 import { transferTimeout } from '../joining/state-protocol.ts'
-import { MOST_SITES, reportSchema } from '../records/report-schema.ts'
 
 // Sites and keepers (`join --no-train`) ask each other for a small JSON file. The parameters travel as they do to a joiner.
 

@@ -2,7 +2,7 @@ import { systemClock } from '../../core/clock.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { BorrowedBlocks, type Lender } from '../../exchange/lending/borrowed-blocks.ts'
 import type { DivisibleModel } from '../../pretrained/blocks/divisible-model.ts'
-import { modelHash } from '../model-files/converted-folder.ts'
+import { modelHash } from '../../run/model-files/converted-folder.ts'
 
 /**
  * Finds a peer that computes some blocks of a model.

@@ -9,7 +9,7 @@ import { blockParts } from '../../pretrained/blocks/block-parts.ts'
 import { requireDivisible } from '../../pretrained/blocks/divisible-model.ts'
 import { neededMemory } from '../../pretrained/blocks/needed-memory.ts'
 import { REMEDY } from '../../pretrained/load-model.ts'
-import { modelHash } from '../model-files/converted-folder.ts'
+import { modelHash } from '../../run/model-files/converted-folder.ts'
 
 export interface LentBlocksInit {
   /** @default the second half */

@@ -1,9 +1,10 @@
 import { join, relative, resolve, sep } from 'node:path'
 import type { PrivacyOptions } from '../../compute/privacy/privacy-settings.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { latestPaged, writeCheckpoint } from '../checkpoint/checkpoint.ts'
-import type { PagedCheckpoint } from '../checkpoint/checkpoint-file.ts'
-import { currentRound, type KeptRound, readRound } from '../checkpoint/kept-rounds.ts'
+import { inheritRevocations } from '../../run/access/run-key.ts'
+import { latestPaged, writeCheckpoint } from '../../run/checkpoint/checkpoint.ts'
+import type { PagedCheckpoint } from '../../run/checkpoint/checkpoint-file.ts'
+import { currentRound, type KeptRound, readRound } from '../../run/checkpoint/kept-rounds.ts'
 import {
   changesOf,
   inheritSite,
@@ -14,14 +15,13 @@ import {
   runsFrom,
   stateFor,
   swarmTokens,
-} from '../checkpoint/place-run.ts'
-import { openPrivacy } from '../checkpoint/privacy-file.ts'
-import { openRunDirectory, ROUNDS, type RunPaths, runPaths } from '../checkpoint/run-directory.ts'
-import { inheritRevocations } from '../joining/run-key.ts'
-import { type DataChange, dataChange } from '../own-data/data-fingerprint.ts'
-import { type DataRecord, readDataRecord, writeDataRecord } from '../own-data/data-record.ts'
-import { runId } from '../specification/run-id.ts'
-import type { RunSpecification } from '../specification/schema.ts'
+} from '../../run/checkpoint/place-run.ts'
+import { openPrivacy } from '../../run/checkpoint/privacy-file.ts'
+import { openRunDirectory, ROUNDS, type RunPaths, runPaths } from '../../run/checkpoint/run-directory.ts'
+import { type DataChange, dataChange } from '../../run/own-data/data-fingerprint.ts'
+import { type DataRecord, readDataRecord, writeDataRecord } from '../../run/own-data/data-record.ts'
+import { runId } from '../../run/specification/run-id.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
 import { replaceRun } from './replace-run.ts'
 
 /** How a founder asks for a round, beside its number. */

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import * as z from 'zod'
 import { readStored, writeStored } from '../../core/stored-json.ts'
-import { modelHash } from '../records/report-schema.ts'
+import { modelHash } from '../../run/records/report-schema.ts'
 
 const contents = z.object({
   /** The model that this site serves. */

@@ -2,8 +2,8 @@ import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { renameFile } from '../../core/rename-file.ts'
 import { storageError } from '../../core/storage.ts'
-import { currentRound, earlierRoundNames, readRound } from '../checkpoint/kept-rounds.ts'
-import { ROUNDS } from '../checkpoint/run-directory.ts'
+import { currentRound, earlierRoundNames, readRound } from '../../run/checkpoint/kept-rounds.ts'
+import { ROUNDS } from '../../run/checkpoint/run-directory.ts'
 import { readService } from './in-service.ts'
 
 /** A quarter of a year, if they are weekly. */

@@ -3,10 +3,16 @@ import { copyFile, readdir, rm, rmdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { renameFile } from '../../core/rename-file.ts'
 import { makeDirectory, storageError, syncDirectory } from '../../core/storage.ts'
-import { currentRound, writeAdopted } from '../checkpoint/kept-rounds.ts'
-import { openRunDirectory, ROUNDS, type RunPaths, readRunSpecification, runPaths } from '../checkpoint/run-directory.ts'
-import type { RunSpecification } from '../specification/schema.ts'
-import { storedYaml } from '../specification/stored-yaml.ts'
+import { currentRound, writeAdopted } from '../../run/checkpoint/kept-rounds.ts'
+import {
+  openRunDirectory,
+  ROUNDS,
+  type RunPaths,
+  readRunSpecification,
+  runPaths,
+} from '../../run/checkpoint/run-directory.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
+import { storedYaml } from '../../run/specification/stored-yaml.ts'
 
 /** The results of a run. Identity, run key and audit log belong to the site, and stay where they are. */
 const MOVED = [

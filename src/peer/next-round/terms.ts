@@ -4,12 +4,12 @@ import { encodeBase64Url } from '../../core/base64.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { type Change, listChanges } from '../../core/settings/changes.ts'
 import { readStored, writeStored } from '../../core/stored-json.ts'
-import { readRound } from '../checkpoint/kept-rounds.ts'
-import { changesOf } from '../checkpoint/place-run.ts'
-import { parseCanonical } from '../specification/canonical.ts'
-import { runFeatures } from '../specification/run-features.ts'
-import { canonicalSpecification, runId } from '../specification/run-id.ts'
-import type { RunSpecification } from '../specification/schema.ts'
+import { readRound } from '../../run/checkpoint/kept-rounds.ts'
+import { changesOf } from '../../run/checkpoint/place-run.ts'
+import { parseCanonical } from '../../run/specification/canonical.ts'
+import { runFeatures } from '../../run/specification/run-features.ts'
+import { canonicalSpecification, runId } from '../../run/specification/run-id.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
 
 // A joiner's terms are the settings that its operator has agreed to. Those of a later run are compared with them before anything is sent.
 

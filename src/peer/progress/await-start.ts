@@ -1,7 +1,7 @@
 import { MurmurError } from '../../core/errors.ts'
 import { SLOWEST_LINK } from '../../core/slowest-link.ts'
 import { warn } from '../../core/telemetry.ts'
-import type { RunSpecification } from '../specification/schema.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
 import type { CurrentWait } from './current-wait.ts'
 

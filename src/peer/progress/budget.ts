@@ -1,6 +1,6 @@
 import type { PeerTrainer } from '../../compute/trainer/trainer.ts'
-import type { RunSpecification } from '../specification/schema.ts'
-import { STEPS_OF_TIME } from '../specification/sites.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
+import { STEPS_OF_TIME } from '../../run/specification/sites.ts'
 import type { SwarmMember } from '../swarm-member.ts'
 import type { PrivacyBudget } from './privacy-budget.ts'
 import type { SitePlan } from './site-plan.ts'

@@ -1,6 +1,6 @@
 import type { Contribution, SharedMoments } from '../../exchange/averager.ts'
-import type { RunSpecification } from '../specification/schema.ts'
-import { trainsTogether } from '../specification/sites.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
+import { trainsTogether } from '../../run/specification/sites.ts'
 import type { SitePlan } from './site-plan.ts'
 
 /** Exchanges of each shard that a site begins over a run, at least, if its link allows; but only one in so many steps. */

@@ -3,8 +3,8 @@ import { DELIVERY_RENEWAL_MS, type Delivery, type SiteDelivery } from '../../cor
 import { median } from '../../core/median.ts'
 import { type Telemetry, warn } from '../../core/telemetry.ts'
 import type { PeerId } from '../../network/transport.ts'
-import { undeliveredText, weakLinkText } from '../records/delivery-text.ts'
-import { deliverySchema } from '../records/report-schema.ts'
+import { undeliveredText, weakLinkText } from '../../run/records/delivery-text.ts'
+import { deliverySchema } from '../../run/records/report-schema.ts'
 import type { Roster, Site } from './roster.ts'
 
 /** Shares that are too little. Delivery lags while a site trains, and most of all in its first steps. */

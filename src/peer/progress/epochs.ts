@@ -1,4 +1,4 @@
-import type { RunSpecification } from '../specification/schema.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
 
 /** `epochs: auto`. Fewer steps would end before a second site has joined; more take hours on a CPU. */
 const AUTO = { epochs: 3, leastSteps: 100, mostSteps: 2000 }

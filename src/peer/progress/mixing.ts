@@ -1,6 +1,6 @@
 import { abortable } from '../../core/abortable.ts'
 import type { Clock } from '../../core/clock.ts'
-import type { RunSpecification } from '../specification/schema.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
 import type { SwarmMember } from '../swarm-member.ts'
 import type { SitePlan } from './site-plan.ts'
 import type { WaitTimes } from './wait-times.ts'

@@ -1,4 +1,4 @@
-import type { Pace } from '../specification/sites.ts'
+import type { Pace } from '../../run/specification/sites.ts'
 import type { SwarmMember } from '../swarm-member.ts'
 import type { Mixing } from './mixing.ts'
 import type { Pacer } from './pacer.ts'

@@ -1,6 +1,6 @@
 import { divergencesOf, epsilonOf, type PrivateSteps, totalDivergences } from '../../compute/privacy/accountant.ts'
 import type { PrivacyPlan } from '../../compute/privacy/privacy-plan.ts'
-import type { PrivacyLedger } from '../checkpoint/privacy-file.ts'
+import type { PrivacyLedger } from '../../run/checkpoint/privacy-file.ts'
 
 /** Steps that are written down before they are made. After a crash those that were not made count as spent. */
 const RESERVED_STEPS = 50

@@ -5,7 +5,7 @@ import { distinctName, PEER_ID } from '../../core/peer-name.ts'
 import type { NamedSite } from '../../core/telemetry.ts'
 import { isEstablished, type Status } from '../../network/membership/status.ts'
 import type { PeerId } from '../../network/transport.ts'
-import type { KnownSite } from './saved-progress.ts'
+import type { KnownSite } from '../../run/checkpoint/saved-progress.ts'
 import { MOST_LISTED, type SiteReport } from './site-report.ts'
 
 /** In a larger swarm a site follows log2(n) others, and the pace reaches it through them. */

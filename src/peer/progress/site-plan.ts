@@ -1,12 +1,12 @@
 import type { PeerTrainer, StepReport } from '../../compute/trainer/trainer.ts'
 import type { Clock } from '../../core/clock.ts'
 import { traitsOf } from '../../core/combinations/algorithms.ts'
+import type { SavedProgress } from '../../run/checkpoint/saved-progress.ts'
+import { hasFrozenA } from '../../run/specification/private-defaults.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
+import { type Pace, paceOf } from '../../run/specification/sites.ts'
 import type { Disclosure } from '../disclosure/disclosure.ts'
-import { hasFrozenA } from '../specification/private-defaults.ts'
-import type { RunSpecification } from '../specification/schema.ts'
-import { type Pace, paceOf } from '../specification/sites.ts'
 import { stepsOfSites } from './epochs.ts'
-import type { SavedProgress } from './saved-progress.ts'
 
 /** Steps over which a site's speed is measured. */
 const RECENT = 16

@@ -1,6 +1,5 @@
 import * as z from 'zod'
-import { vitalsSchema } from '../comparison/vitals.ts'
-import { finalShards, partClaims } from '../hosting/part-claims.ts'
+import { finalShards, partClaims } from '../../run/checkpoint/part-claims.ts'
 import {
   deliverySchema,
   measured,
@@ -8,7 +7,8 @@ import {
   modelHash,
   scoresSchema,
   waitSchema,
-} from '../records/report-schema.ts'
+} from '../../run/records/report-schema.ts'
+import { vitalsSchema } from '../comparison/vitals.ts'
 import { claimSchema } from '../recovery/claim.ts'
 
 export const SITE_PROTOCOL = '/murmuration/site/1.0.0'

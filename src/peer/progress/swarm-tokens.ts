@@ -1,6 +1,6 @@
 import { lowerMedian } from '../../core/median.ts'
 import type { PeerId } from '../../network/transport.ts'
-import type { TokenCounts } from '../checkpoint/checkpoint-store.ts'
+import type { TokenCounts } from '../../run/checkpoint/checkpoint-store.ts'
 
 /** A peer that says that it trained on so many times as much as is usual in the swarm is not believed: it counts like any other. */
 const MOST_TIMES_FASTER = 20

@@ -1,8 +1,8 @@
 import type { Clock } from '../../core/clock.ts'
 import { isLinkLimited, linkRemedy } from '../../core/link-limit.ts'
 import { type StepEvent, type Telemetry, type Waited, warn } from '../../core/telemetry.ts'
-import { runFeatures } from '../specification/run-features.ts'
-import type { RunSpecification } from '../specification/schema.ts'
+import { runFeatures } from '../../run/specification/run-features.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
 
 /** Collects why a site did not train between two steps, and warns once if its link is the limit. */
 export class WaitTimes {

@@ -1,7 +1,7 @@
 import { traitsOf } from '../../core/combinations/algorithms.ts'
 import { type Telemetry, warn } from '../../core/telemetry.ts'
-import type { RunSpecification } from '../specification/schema.ts'
-import { trainsTogether } from '../specification/sites.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
+import { trainsTogether } from '../../run/specification/sites.ts'
 import type { Roster } from './roster.ts'
 import { LARGEST_SHARE, type SitePlan } from './site-plan.ts'
 

@@ -3,10 +3,10 @@ import { remember } from '../../core/remember.ts'
 import { sha256Of } from '../../core/sha256.ts'
 import { isEstablished, type Status } from '../../network/membership/status.ts'
 import type { PeerId } from '../../network/transport.ts'
+import type { Pace } from '../../run/specification/sites.ts'
 import { isLeftOut } from '../comparison/vitals.ts'
 import type { SiteReport } from '../progress/site-report.ts'
 import type { SiteReports } from '../progress/site-reports.ts'
-import type { Pace } from '../specification/sites.ts'
 import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../swarm-member.ts'
 import {
   areLevel,

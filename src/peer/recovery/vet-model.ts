@@ -1,7 +1,7 @@
 import type { PeerTrainer } from '../../compute/trainer/trainer.ts'
 import { type LongSource, pagesOf, readRange } from '../../core/long-vector.ts'
 import { addScaled, sumOfSquares } from '../../core/vector.ts'
-import { lossOf, type ModelState } from '../checkpoint/model-state.ts'
+import { lossOf, type ModelState } from '../../run/checkpoint/model-state.ts'
 
 /** Parameters are clearly worse than others with so many times their loss. */
 const CLEARLY = 1.05

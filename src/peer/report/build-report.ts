@@ -1,8 +1,8 @@
 import { partOf } from '../../core/part-layout.ts'
 import type { Incident, ReportedSite, RunReport, SiteScores } from '../../core/run-report.ts'
 import type { ReportEvent, RunResult } from '../../core/telemetry.ts'
+import { MOST_SITES } from '../../run/records/report-schema.ts'
 import type { RunProgress } from '../progress/run-progress.ts'
-import { MOST_SITES } from '../records/report-schema.ts'
 
 const SITES_IN_EVENT = 32
 

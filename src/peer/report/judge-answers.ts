@@ -14,7 +14,7 @@ import type { TrainerConfig } from '../../compute/trainer/trainer-config.ts'
 import type { Clock } from '../../core/clock.ts'
 import { settledDeadline } from '../../core/deadline.ts'
 import { isErrorCode } from '../../core/errors.ts'
-import { followTraining, trainedLanguageModel } from '../language-model/trained-language-model.ts'
+import { followTraining, trainedLanguageModel } from '../../run/model/trained-language-model.ts'
 import type { JudgeAnswers } from './scorecard.ts'
 
 /** Of a base in int8, with its cache and buffers, about. */

@@ -1,7 +1,7 @@
 import { remember } from '../../core/remember.ts'
 import type { RunReport } from '../../core/run-report.ts'
 import type { PeerId } from '../../network/transport.ts'
-import { MOST_SITES } from '../records/report-schema.ts'
+import { MOST_SITES } from '../../run/records/report-schema.ts'
 import { mergeReports } from './build-report.ts'
 
 /** A site can write any row into the report that it hands to a keeper. A row stays if the keeper has met that site, or most reports list it. */

@@ -1,4 +1,4 @@
-import type { RunSpecification } from '../specification/schema.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
 
 /** Examples that the report measures for each one that the run trains on, or for each second until its deadline. */
 const SCORED = 0.25

@@ -4,9 +4,9 @@ import { join } from 'node:path'
 import protobuf from 'protobufjs/minimal.js'
 import { makeDirectory, storageError } from '../../core/storage.ts'
 import type { Recorded } from '../../core/telemetry.ts'
-import type { RecordSink } from '../records/recorder.ts'
-import type { RunSpecification } from '../specification/schema.ts'
-import { predictsTokens } from '../specification/sites.ts'
+import type { RecordSink } from '../../run/records/recorder.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
+import { predictsTokens } from '../../run/specification/sites.ts'
 
 /** Bytes that may wait for a slow disk. Further points are dropped. */
 const MOST_QUEUED = 4 * 2 ** 20

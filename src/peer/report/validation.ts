@@ -2,8 +2,8 @@ import type { Evaluation } from '../../compute/trainer/trainer.ts'
 import { isErrorCode, MurmurError } from '../../core/errors.ts'
 import { SingleFlight } from '../../core/single-flight.ts'
 import { warn } from '../../core/telemetry.ts'
+import { EVALUATION_STEPS, type RunSpecification } from '../../run/specification/schema.ts'
 import type { SitePlan } from '../progress/site-plan.ts'
-import { EVALUATION_STEPS, type RunSpecification } from '../specification/schema.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
 
 /** A short run validates after this share of it and these steps, as long as that takes at most this share of the time. */

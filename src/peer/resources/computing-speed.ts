@@ -1,6 +1,6 @@
 import { median } from '../../core/median.ts'
 import type { Recorded } from '../../core/telemetry.ts'
-import type { RecordSink } from '../records/recorder.ts'
+import type { RecordSink } from '../../run/records/recorder.ts'
 
 /** Steps of which the median counts. */
 const RECENT = 32

@@ -1,5 +1,5 @@
 import { MOST_AUTHORS } from '../../core/model-version.ts'
-import type { RunSpecification } from '../specification/schema.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
 
 /** A kept model is worth mentioning if the final one's joint loss is higher by this share. */
 const NOTABLE = 0.1

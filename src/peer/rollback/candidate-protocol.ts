@@ -9,7 +9,7 @@ import { float32 } from '../../exchange/compression/float32.ts'
 import { receiveValues, sendValues } from '../../exchange/compression/streaming.ts'
 import { receiveMessage, sendMessage } from '../../network/messages.ts'
 import type { Channel } from '../../network/transport.ts'
-import { measured, modelHash } from '../records/report-schema.ts'
+import { measured, modelHash } from '../../run/records/report-schema.ts'
 
 // One stream from the proposer to each site: an offer, the values that the site lacks, its score, and all sites' scores.
 

@@ -5,8 +5,8 @@ import type { Random } from '../../core/random.ts'
 import type { CommonMean } from '../../exchange/secure/common-mean.ts'
 import { deriveTransport } from '../../network/derived-transport.ts'
 import type { Transport } from '../../network/transport.ts'
-import { runFeatures } from '../specification/run-features.ts'
-import type { RunSpecification } from '../specification/schema.ts'
+import { runFeatures } from '../../run/specification/run-features.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
 
 // The one place that decides what leaves a site in a secure run.
 

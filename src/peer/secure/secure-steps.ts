@@ -2,7 +2,7 @@ import { type LongVector, release } from '../../core/long-vector.ts'
 import type { GradientReducer } from '../../core/parameters.ts'
 import { warn } from '../../core/telemetry.ts'
 import { LEAST_MEMBERS } from '../../exchange/secure/round-plan.ts'
-import { adoptModel, type ModelState, saveModel } from '../checkpoint/model-state.ts'
+import { adoptModel, type ModelState, saveModel } from '../../run/checkpoint/model-state.ts'
 import { GroupWait, NEGLIGIBLE, type SecureComponents } from './group-wait.ts'
 
 const LOOK_MS = 100

@@ -1,9 +1,9 @@
 import { createBase } from '../../compute/models/create-frozen.ts'
 import { blocksOf, createModel, transformerOf } from '../../compute/models/registry.ts'
 import { storedBase } from '../../pretrained/gguf/locate-tensors.ts'
-import { keptModel } from '../model-files/kept-model.ts'
-import type { RunSpecification } from '../specification/schema.ts'
-import { openNamedTokenizer } from './run-tokenizer.ts'
+import { openNamedTokenizer } from '../../run/model/run-tokenizer.ts'
+import { keptModel } from '../../run/model-files/kept-model.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
 
 /** IDX files give their format only when they are opened. */
 const MNIST = { size: [28, 28], classes: 10 } as const

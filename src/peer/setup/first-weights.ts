@@ -8,9 +8,9 @@ import { describePeft } from '../../pretrained/huggingface/read-peft.ts'
 import { openWeights } from '../../pretrained/huggingface/weights.ts'
 import { invalidModel } from '../../pretrained/invalid-model.ts'
 import { readFields } from '../../pretrained/read-fields.ts'
-import { requireBase } from '../adapters/open-adapter.ts'
-import { peftStart } from '../adapters/peft-start.ts'
-import { openCheckpoint } from '../checkpoint/open-checkpoint.ts'
+import { requireBase } from '../../run/adapters/open-adapter.ts'
+import { peftStart } from '../../run/adapters/peft-start.ts'
+import { openCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
 
 /** Parameters to begin with, instead of random ones. */
 export interface FirstWeights {

@@ -1,9 +1,9 @@
-import { identifyModels } from '../model-files/identify-models.ts'
-import { ModelCache } from '../model-files/model-cache.ts'
-import { requireTokens } from '../model-files/require-tokens.ts'
+import { identifyTokenizer } from '../../run/model/run-tokenizer.ts'
+import { identifyModels } from '../../run/model-files/identify-models.ts'
+import { ModelCache } from '../../run/model-files/model-cache.ts'
+import { requireTokens } from '../../run/model-files/require-tokens.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
 import { type OwnData, settleRun } from '../progress/settle-run.ts'
-import type { RunSpecification } from '../specification/schema.ts'
-import { identifyTokenizer } from './run-tokenizer.ts'
 
 /**
  * The specification with the hashes of the files that this user names in it, which all peers of the run need: models and a tokenizer.

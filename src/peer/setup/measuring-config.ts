@@ -1,7 +1,7 @@
 import type { TrainerConfig } from '../../compute/trainer/trainer-config.ts'
-import { keptModel } from '../model-files/kept-model.ts'
-import { openFrozenModels } from '../model-files/open-frozen-models.ts'
-import { type TrainerMachine, type TrainerRole, trainerConfig } from './trainer-settings.ts'
+import { type TrainerMachine, type TrainerRole, trainerConfig } from '../../run/model/trainer-settings.ts'
+import { keptModel } from '../../run/model-files/kept-model.ts'
+import { openFrozenModels } from '../../run/model-files/open-frozen-models.ts'
 
 /**
  * The settings of a trainer that only measures a model: what it learned from a teacher, it knows without it.

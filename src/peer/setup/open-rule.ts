@@ -6,8 +6,8 @@ import type { Averager, AveragerFactory } from '../../exchange/averager.ts'
 import { createAverager } from '../../exchange/averaging/registry.ts'
 import { SummingAverager } from '../../exchange/power-sgd/summing-averager.ts'
 import { SecureAverager } from '../../exchange/secure/secure-averager.ts'
-import { withRuleFile } from '../specification/rule-file.ts'
-import type { RunSpecification } from '../specification/schema.ts'
+import { withRuleFile } from '../../run/specification/rule-file.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
 
 /**
  * Loads a run's own averaging rule, only ever from a file that this machine's user named.

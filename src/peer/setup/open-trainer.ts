@@ -32,7 +32,7 @@ export async function openTrainer(config: TrainerConfig, telemetry: Telemetry, s
   for (const message of description.dataWarnings ?? []) warn(telemetry, 'data-skipped', message)
   if (privacyWarning) warn(telemetry, 'privacy-noise', privacyWarning)
   if (description.validationExamples && config.own.data) {
-    const { findSystemMessage } = await import('../adapters/system-message.ts')
+    const { findSystemMessage } = await import('../../run/adapters/system-message.ts')
     const systemMessage = await findSystemMessage(config, telemetry, signal).catch(async (error: unknown) => {
       await trainer.close()
       throw error

@@ -3,10 +3,10 @@ import { join } from 'node:path'
 import { systemClock } from '../../core/clock.ts'
 import { type Telemetry, warn } from '../../core/telemetry.ts'
 import type { Transport } from '../../network/transport.ts'
-import type { RunDirectory } from '../checkpoint/run-directory.ts'
+import type { RunDirectory } from '../../run/checkpoint/run-directory.ts'
+import { runId } from '../../run/specification/run-id.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
 import { takePartition } from '../joining/take-partition.ts'
-import { runId } from '../specification/run-id.ts'
-import type { RunSpecification } from '../specification/schema.ts'
 
 interface PartitionRole {
   specification: RunSpecification

@@ -3,10 +3,10 @@ import { MurmurError } from '../../core/errors.ts'
 import { expertName } from '../../core/expert-layout.ts'
 import { partNames } from '../../core/part-layout.ts'
 import { resetOf, resetsIn } from '../../network/access/revocations.ts'
-import { readRunSpecification, runPaths } from '../checkpoint/run-directory.ts'
+import { readRevocations } from '../../run/access/run-key.ts'
+import { readRunSpecification, runPaths } from '../../run/checkpoint/run-directory.ts'
+import { divisionOf } from '../../run/specification/division.ts'
 import { ownRun } from '../joining/invite.ts'
-import { readRevocations } from '../joining/run-key.ts'
-import { divisionOf } from '../specification/division.ts'
 import { orderRevocation, type Told } from './give-order.ts'
 
 /**

@@ -1,9 +1,9 @@
 import type { PeerId } from '../../network/transport.ts'
-import type { CheckpointWriter } from '../checkpoint/checkpoint-writer.ts'
+import { runId } from '../../run/specification/run-id.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
 import type { RunProgress } from '../progress/run-progress.ts'
 import type { Departure } from '../progress/site-report.ts'
-import { runId } from '../specification/run-id.ts'
-import type { RunSpecification } from '../specification/schema.ts'
+import type { CheckpointWriter } from '../recording/checkpoint-writer.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
 import { isGenuineDeparture } from './departure.ts'
 

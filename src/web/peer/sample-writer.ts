@@ -5,7 +5,7 @@ import { Decoder } from '../../compute/decoder/decoder.ts'
 import { networkOf } from '../../compute/decoder/network-of.ts'
 import type { ModelMemory } from '../../compute/models/model-memory.ts'
 import type { Trainer } from '../../compute/trainer/trainer.ts'
-import type { RunSpecification } from '../../peer/specification/schema.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
 
 /** Longest sample with its prompt, in tokens: enough to see how the model writes. */
 const LONGEST = 128

@@ -5,7 +5,7 @@ import type { Transport } from '../../network/transport.ts'
 import { memberTransport } from '../../peer/connection/member-transport.ts'
 import { fetchTokenizer } from '../../peer/joining/fetch-tokenizer.ts'
 import { type FoundRun, findRun } from '../../peer/joining/find-run.ts'
-import type { Invitation } from '../../peer/joining/invitation.ts'
+import type { Invitation } from '../../run/access/invitation.ts'
 
 /** A connection to the peers of a run. */
 export interface SwarmPlace extends FoundRun {

@@ -5,9 +5,9 @@ import { PeerHealth } from '../../../src/cli/peer-health.ts'
 import { invitationFromEnvironment, readSecret } from '../../../src/cli/secrets.ts'
 import type { TelemetryEvent } from '../../../src/core/telemetry.ts'
 import { Probes } from '../../../src/http/probes.ts'
-import { runPaths } from '../../../src/peer/checkpoint/run-directory.ts'
-import { openRunKey } from '../../../src/peer/joining/run-key.ts'
-import { loadSpecification } from '../../../src/peer/specification/load.ts'
+import { openRunKey } from '../../../src/run/access/run-key.ts'
+import { runPaths } from '../../../src/run/checkpoint/run-directory.ts'
+import { loadSpecification } from '../../../src/run/specification/load.ts'
 import { fileWith, folderWith } from '../../support/data-files.ts'
 
 test('a secret comes from a variable or a file, however that was saved', t => {

@@ -2,8 +2,8 @@ import { PassThrough, Writable } from 'node:stream'
 import { stripVTControlCharacters } from 'node:util'
 import test from 'ava'
 import { Output, type OutputInit, type OutputStream } from '../../../src/cli/output.ts'
-import { parseSpecification } from '../../../src/peer/specification/parse.ts'
-import { steps } from '../peer/records/events.ts'
+import { parseSpecification } from '../../../src/run/specification/parse.ts'
+import { steps } from '../run/records/events.ts'
 
 function setUp(init: OutputInit = {}, terminal: Partial<OutputStream> = {}) {
   const stdout = Object.assign(new PassThrough({ encoding: 'utf8' }), terminal)

@@ -1,7 +1,7 @@
 import test from 'ava'
 import { continuationText, epochsText, shareText } from '../../../src/cli/start-notes.ts'
 import type { Trainer } from '../../../src/compute/trainer/trainer.ts'
-import { parseSpecification } from '../../../src/peer/specification/parse.ts'
+import { parseSpecification } from '../../../src/run/specification/parse.ts'
 
 test('a peer that trains on a part of the data names the part and how to use all', t => {
   const start = { partition: 1, dataShare: 0.2251 }

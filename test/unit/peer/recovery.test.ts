@@ -4,9 +4,9 @@ import { layoutParameters } from '../../../src/core/layout.ts'
 import { countsKey, retireLogs } from '../../../src/core/log-counts.ts'
 import type { MissingReason } from '../../../src/core/run-report.ts'
 import { remedyFor } from '../../../src/peer/ending/remedy.ts'
-import { missingReason } from '../../../src/peer/records/report-schema.ts'
 import { type Holder, prevailing } from '../../../src/peer/recovery/claim.ts'
 import { objectionTo } from '../../../src/peer/recovery/vet-model.ts'
+import { missingReason } from '../../../src/run/records/report-schema.ts'
 
 const { signal } = new AbortController()
 const layout = layoutParameters([{ name: 't', shape: [1000], part: 'blocks-0' }], 1)

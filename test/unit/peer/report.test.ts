@@ -6,13 +6,13 @@ import { verdictOf } from '../../../src/peer/ending/verdict.ts'
 import { decodeLayout } from '../../../src/peer/keeping/kept-layout.ts'
 import { EarlyStopping } from '../../../src/peer/progress/early-stopping.ts'
 import { siteReport } from '../../../src/peer/progress/site-report.ts'
-import { parseEvent } from '../../../src/peer/records/read-events.ts'
-import { reportTable } from '../../../src/peer/records/report-table.ts'
 import { mergeReports, reportEvent } from '../../../src/peer/report/build-report.ts'
 import { KnownRows } from '../../../src/peer/report/known-rows.ts'
 import { hashOfModel, type JudgeAnswers, Scorecard } from '../../../src/peer/report/scorecard.ts'
 import { Validation } from '../../../src/peer/report/validation.ts'
-import { parseSpecification } from '../../../src/peer/specification/parse.ts'
+import { parseEvent } from '../../../src/run/records/read-events.ts'
+import { reportTable } from '../../../src/run/records/report-table.ts'
+import { parseSpecification } from '../../../src/run/specification/parse.ts'
 
 const score = (loss: number, right: number, count: number): Score => ({
   loss,

@@ -10,7 +10,7 @@ import { matchTensors } from '../../../src/peer/external/match-tensors.ts'
 import { MemoryNeed } from '../../../src/peer/external/memory-need.ts'
 import { layoutOfList, tensorListSchema } from '../../../src/peer/external/tensor-list.ts'
 import { SitePlan } from '../../../src/peer/progress/site-plan.ts'
-import { parseSpecification } from '../../../src/peer/specification/parse.ts'
+import { parseSpecification } from '../../../src/run/specification/parse.ts'
 
 test("readers never see a loop's own statistics, and a step without a sum keeps nothing of its batch", async t => {
   const values = Float32Array.of(0, 10)

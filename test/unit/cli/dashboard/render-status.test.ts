@@ -7,7 +7,7 @@ import { expertName } from '../../../../src/core/expert-layout.ts'
 import { LiveSource } from '../../../../src/dashboard/sources/live-source.ts'
 import { RunView } from '../../../../src/dashboard/view/run-view.ts'
 import { merged, swarmEvents } from '../../../support/swarm-events.ts'
-import { exchangeEvent, stepEvent } from '../../peer/records/events.ts'
+import { exchangeEvent, stepEvent } from '../../run/records/events.ts'
 
 function rendered(peers: number, columns: number, rows = 100): string[] {
   const source = new LiveSource({ clock: systemClock }, { kind: 'local', name: 'a run' })

@@ -1,7 +1,7 @@
 import test from 'ava'
 import { plannedLinks, plannedPeers } from '../../../../src/cli/plan/described-peers.ts'
 import type { FoundPeer } from '../../../../src/cli/plan/find-swarm.ts'
-import { parseSpecification } from '../../../../src/peer/specification/parse.ts'
+import { parseSpecification } from '../../../../src/run/specification/parse.ts'
 
 const model = { kind: 'gpt' as const, layers: 2, width: 32, heads: 2, context: 50, vocabulary: 256 }
 const times = {

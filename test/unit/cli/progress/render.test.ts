@@ -9,8 +9,8 @@ import { renderMoment, renderPlain } from '../../../../src/cli/progress/render-p
 import { renderSwarm } from '../../../../src/cli/progress/render-swarm.ts'
 import { WatchedSwarm } from '../../../../src/cli/progress/watched-swarm.ts'
 import type { Recorded } from '../../../../src/core/telemetry.ts'
-import { parseSpecification } from '../../../../src/peer/specification/parse.ts'
-import { exchangeEvent, stepEvent, steps } from '../../peer/records/events.ts'
+import { parseSpecification } from '../../../../src/run/specification/parse.ts'
+import { exchangeEvent, stepEvent, steps } from '../../run/records/events.ts'
 
 const ESCAPE = '\u001b'
 const time = 1_700_000_000_000

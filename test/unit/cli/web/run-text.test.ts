@@ -1,6 +1,6 @@
 import test from 'ava'
 import { runText } from '../../../../src/cli/web/run-text.ts'
-import { specificationSchema } from '../../../../src/peer/specification/schema.ts'
+import { specificationSchema } from '../../../../src/run/specification/schema.ts'
 
 const specificationOf = (...paths: string[]) => specificationSchema.parse({ data: { kind: 'text', paths } })
 

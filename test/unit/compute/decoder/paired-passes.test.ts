@@ -13,7 +13,7 @@ import { systemClock } from '../../../../src/core/clock.ts'
 import { layoutParameters } from '../../../../src/core/layout.ts'
 import { sharedFloats } from '../../../../src/core/parameters.ts'
 import { random } from '../../../../src/core/random.ts'
-import { openLanguageModel } from '../../../../src/peer/language-model/open-language-model.ts'
+import { openLanguageModel } from '../../../../src/run/model/open-language-model.ts'
 import { randomLanguageModel } from '../../../support/random-language-model.ts'
 
 const VOCABULARY = 48

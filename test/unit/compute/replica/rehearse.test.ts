@@ -8,7 +8,7 @@ import { initialParameters } from '../../../../src/compute/trainer/assemble-trai
 import { buildTrainer } from '../../../../src/compute/trainer/build-trainer.ts'
 import { createArena } from '../../../../src/core/arena.ts'
 import { parseSpecification } from '../../../../src/index.ts'
-import { trainerConfig } from '../../../../src/peer/setup/trainer-settings.ts'
+import { trainerConfig } from '../../../../src/run/model/trainer-settings.ts'
 import { replicaSettings } from '../../../compliance/replica.ts'
 
 /** Lets CUDA sessions open, on the CPU. With `failure` they fail to run, as the provider does without cuDNN or memory. */

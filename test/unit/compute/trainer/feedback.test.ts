@@ -8,7 +8,7 @@ import { systemClock } from '../../../../src/core/clock.ts'
 import { MurmurError } from '../../../../src/core/errors.ts'
 import { trainedShards } from '../../../../src/core/expert-layout.ts'
 import { rootMeanSquare, sumOfSquares } from '../../../../src/core/vector.ts'
-import { trainerConfig } from '../../../../src/peer/setup/trainer-settings.ts'
+import { trainerConfig } from '../../../../src/run/model/trainer-settings.ts'
 import { tinySpecification } from '../../../support/swarm-in-process.ts'
 import { processFolder, tinyTextFile } from '../../../support/tiny-text.ts'
 

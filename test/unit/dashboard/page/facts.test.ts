@@ -4,7 +4,7 @@ import type { CopyEvent, Recorded } from '../../../../src/core/telemetry.ts'
 import { peerFacts } from '../../../../src/dashboard/page/facts.ts'
 import { LiveSource } from '../../../../src/dashboard/sources/live-source.ts'
 import { RunView } from '../../../../src/dashboard/view/run-view.ts'
-import { stepEvent } from '../../peer/records/events.ts'
+import { stepEvent } from '../../run/records/events.ts'
 
 test("a peer's card shows the age of its copy of an expert, which grows while renewals fail", t => {
   const source = new LiveSource({ clock: systemClock }, { kind: 'local', name: 'a run' })

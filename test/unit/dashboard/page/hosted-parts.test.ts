@@ -9,9 +9,9 @@ import { applyRun, applyState, emptyModel } from '../../../../src/dashboard/page
 import { LiveSource } from '../../../../src/dashboard/sources/live-source.ts'
 import { RunView } from '../../../../src/dashboard/view/run-view.ts'
 import { swarmState, viewContext } from '../../../../src/dashboard/view/swarm-state.ts'
-import { parseSpecification } from '../../../../src/peer/specification/parse.ts'
+import { parseSpecification } from '../../../../src/run/specification/parse.ts'
 import { virtualClock } from '../../../support/virtual-clock.ts'
-import { stepEvent } from '../../peer/records/events.ts'
+import { stepEvent } from '../../run/records/events.ts'
 
 const BEGIN = 1_700_000_000_000
 const NOW = BEGIN + 60_000

@@ -9,7 +9,7 @@ import { RunView } from '../../../../src/dashboard/view/run-view.ts'
 import { HttpServer } from '../../../../src/http/http-server.ts'
 import { dashboardUnderTest, type Message, type Messages } from '../../../support/dashboard-requests.ts'
 import { merged, swarmEvents } from '../../../support/swarm-events.ts'
-import { exchangeEvent, stepEvent } from '../../peer/records/events.ts'
+import { exchangeEvent, stepEvent } from '../../run/records/events.ts'
 
 function empty() {
   return new LiveSource({ clock: systemClock }, { kind: 'local', name: 'test' })

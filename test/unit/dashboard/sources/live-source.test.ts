@@ -8,7 +8,7 @@ import { RunView } from '../../../../src/dashboard/view/run-view.ts'
 import { swarmState, viewContext } from '../../../../src/dashboard/view/swarm-state.ts'
 import type { Status } from '../../../../src/network/membership/status.ts'
 import { virtualClock } from '../../../support/virtual-clock.ts'
-import { exchangeEvent, stepEvent } from '../../peer/records/events.ts'
+import { exchangeEvent, stepEvent } from '../../run/records/events.ts'
 
 function status(sequence: number, more: Partial<Status> = {}): Status {
   return {

@@ -6,7 +6,7 @@ import { exchangesSeen } from '../../../../src/dashboard/timeline/exchange-seen.
 import type { Heartbeat, Observation } from '../../../../src/dashboard/timeline/observation.ts'
 import { emptySwarm, observe } from '../../../../src/dashboard/timeline/swarm-record.ts'
 import { merged, swarmEvents } from '../../../support/swarm-events.ts'
-import { exchangeEvent, stepEvent } from '../../peer/records/events.ts'
+import { exchangeEvent, stepEvent } from '../../run/records/events.ts'
 
 const BEGIN = 1_700_000_000_000
 

@@ -5,8 +5,8 @@ import type { Alert } from '../../../../src/dashboard/api/alert.ts'
 import { emptySwarm, observe } from '../../../../src/dashboard/timeline/swarm-record.ts'
 import { thresholdsFor } from '../../../../src/dashboard/view/alerts.ts'
 import { swarmState } from '../../../../src/dashboard/view/swarm-state.ts'
-import { parseSpecification } from '../../../../src/peer/specification/parse.ts'
-import { exchangeEvent, stepEvent } from '../../peer/records/events.ts'
+import { parseSpecification } from '../../../../src/run/specification/parse.ts'
+import { exchangeEvent, stepEvent } from '../../run/records/events.ts'
 
 const context = {
   nameOf: (peer: string) => peer,

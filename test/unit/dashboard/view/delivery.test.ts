@@ -9,8 +9,8 @@ import { metricsPage } from '../../../../src/dashboard/metrics/metrics-page.ts'
 import { peerFacts } from '../../../../src/dashboard/page/facts.ts'
 import { LiveSource } from '../../../../src/dashboard/sources/live-source.ts'
 import { RunView } from '../../../../src/dashboard/view/run-view.ts'
-import { recordedSchema } from '../../../../src/peer/records/event-schema.ts'
-import { summarize } from '../../../../src/peer/records/summary.ts'
+import { recordedSchema } from '../../../../src/run/records/event-schema.ts'
+import { summarize } from '../../../../src/run/records/summary.ts'
 
 const starved: SiteDelivery = {
   density: 0.0004,

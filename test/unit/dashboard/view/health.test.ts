@@ -3,9 +3,9 @@ import type { Recorded } from '../../../../src/core/telemetry.ts'
 import type { Health } from '../../../../src/dashboard/api/health.ts'
 import { LiveSource } from '../../../../src/dashboard/sources/live-source.ts'
 import { alertHistory, swarmState, viewContext } from '../../../../src/dashboard/view/swarm-state.ts'
-import { parseSpecification } from '../../../../src/peer/specification/parse.ts'
+import { parseSpecification } from '../../../../src/run/specification/parse.ts'
 import { virtualClock } from '../../../support/virtual-clock.ts'
-import { stepEvent } from '../../peer/records/events.ts'
+import { stepEvent } from '../../run/records/events.ts'
 
 /** A whole number of looks at the alerts. */
 const BEGIN = 1_700_000_000_000

@@ -2,7 +2,7 @@ import test from 'ava'
 import type { MembershipEvent, Recorded } from '../../../../src/core/telemetry.ts'
 import { emptySwarm, observe } from '../../../../src/dashboard/timeline/swarm-record.ts'
 import { type PresenceAt, presenceAt } from '../../../../src/dashboard/view/presence.ts'
-import { stepEvent } from '../../peer/records/events.ts'
+import { stepEvent } from '../../run/records/events.ts'
 
 const BEGIN = 1_700_000_000_000
 const by = 'peer-a'

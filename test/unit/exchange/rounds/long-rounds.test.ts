@@ -6,7 +6,7 @@ import { createAverager } from '../../../../src/exchange/averaging/registry.ts'
 import { deriveTransport } from '../../../../src/network/derived-transport.ts'
 import { createLinks } from '../../../../src/network/simulation/links.ts'
 import { simulatedNetwork } from '../../../../src/network/simulation/simulated-network.ts'
-import { parseSpecification } from '../../../../src/peer/specification/parse.ts'
+import { parseSpecification } from '../../../../src/run/specification/parse.ts'
 import { deriveChannel } from '../../../support/derive-channel.ts'
 import { LocalHost } from '../../../support/local-host.ts'
 

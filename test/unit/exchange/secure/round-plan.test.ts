@@ -7,7 +7,7 @@ import {
   weightOf,
 } from '../../../../src/exchange/secure/round-plan.ts'
 import { FINE_SCALE, RESOLUTION, Summands } from '../../../../src/exchange/secure/summands.ts'
-import { parseSpecification } from '../../../../src/peer/specification/parse.ts'
+import { parseSpecification } from '../../../../src/run/specification/parse.ts'
 
 const USUAL = { fingerprint: 0, generation: 0, fresh: 1, remaining: -1, period: 20, share: 1 }
 const sites = (key: keyof typeof USUAL, values: number[]): Position[] =>

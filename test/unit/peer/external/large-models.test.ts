@@ -5,7 +5,7 @@ import { VirtualTime } from '../../../../src/core/virtual-time.ts'
 import { takeAll } from '../../../../src/peer/ending/shard-group-mean.ts'
 import { MemoryNeed } from '../../../../src/peer/external/memory-need.ts'
 import { awaitQuorum } from '../../../../src/peer/progress/await-start.ts'
-import { parseSpecification } from '../../../../src/peer/specification/parse.ts'
+import { parseSpecification } from '../../../../src/run/specification/parse.ts'
 
 const { signal } = new AbortController()
 const layout = layoutEvenly([{ name: 'w', part: 'model', shape: [7e9] }], 'auto')

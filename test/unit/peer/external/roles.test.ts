@@ -10,7 +10,7 @@ import { asFounded } from '../../../../src/peer/external/founded-model.ts'
 import { matchFixed, matchMeanings, matchTensors } from '../../../../src/peer/external/match-tensors.ts'
 import { SpanMap } from '../../../../src/peer/external/span-map.ts'
 import { encodeTensorList, layoutOfList, type TensorList } from '../../../../src/peer/external/tensor-list.ts'
-import { canonicalSpecification } from '../../../../src/peer/specification/run-id.ts'
+import { canonicalSpecification } from '../../../../src/run/specification/run-id.ts'
 
 const list: TensorList = {
   tensors: [

@@ -5,8 +5,8 @@ import type { SliceHost } from '../../../../src/core/slice-host.ts'
 import type { StageHost } from '../../../../src/core/stage-host.ts'
 import type { TelemetryEvent } from '../../../../src/core/telemetry.ts'
 import { adviseForm } from '../../../../src/peer/hosting/advise-form.ts'
-import { parseSpecification } from '../../../../src/peer/specification/parse.ts'
-import { stepEvent } from '../records/events.ts'
+import { parseSpecification } from '../../../../src/run/specification/parse.ts'
+import { stepEvent } from '../../run/records/events.ts'
 
 const layout = layoutParameters([{ name: 'w', shape: [1000], part: 'w' }])
 /** Two stages with parameters, gradients and two moments. */

@@ -1,8 +1,8 @@
 import test from 'ava'
 import { memoryNetwork } from '../../../../src/network/memory.ts'
-import type { RunDirectory } from '../../../../src/peer/checkpoint/run-directory.ts'
 import { choosePart } from '../../../../src/peer/hosting/hosted-part.ts'
-import { parseSpecification } from '../../../../src/peer/specification/parse.ts'
+import type { RunDirectory } from '../../../../src/run/checkpoint/run-directory.ts'
+import { parseSpecification } from '../../../../src/run/specification/parse.ts'
 
 const peer = {
   specification: parseSpecification('slices: 2'),

@@ -6,7 +6,7 @@ import { memoryNetwork } from '../../../../src/network/memory.ts'
 import type { Transport } from '../../../../src/network/transport.ts'
 import { askForExpert, ExpertAssignments } from '../../../../src/peer/joining/assign-experts.ts'
 import { leastHosted } from '../../../../src/peer/joining/choose-experts.ts'
-import { namedExperts } from '../../../../src/peer/specification/named-experts.ts'
+import { namedExperts } from '../../../../src/run/specification/named-experts.ts'
 import { virtualClock } from '../../../support/virtual-clock.ts'
 
 test('experts are named, or all', t => {

@@ -5,8 +5,8 @@ import { memoryNetwork } from '../../../../src/network/memory.ts'
 import type { Transport } from '../../../../src/network/transport.ts'
 import { findRun } from '../../../../src/peer/joining/find-run.ts'
 import { serveRun } from '../../../../src/peer/joining/run-protocol.ts'
-import { parseSpecification } from '../../../../src/peer/specification/parse.ts'
-import { canonicalSpecification, runId } from '../../../../src/peer/specification/run-id.ts'
+import { parseSpecification } from '../../../../src/run/specification/parse.ts'
+import { canonicalSpecification, runId } from '../../../../src/run/specification/run-id.ts'
 import { virtualClock } from '../../../support/virtual-clock.ts'
 
 const specification = parseSpecification('')

@@ -1,6 +1,6 @@
 import test from 'ava'
-import { runPaths } from '../../../../src/peer/checkpoint/run-directory.ts'
 import { KnownMembers, readKnownMembers } from '../../../../src/peer/joining/known-members.ts'
+import { runPaths } from '../../../../src/run/checkpoint/run-directory.ts'
 import { folderWith } from '../../../support/data-files.ts'
 
 const at = (peer: string, ip = '192.0.2.1'): string => `/ip4/${ip}/tcp/1/p2p/${peer}`

@@ -2,7 +2,7 @@ import test from 'ava'
 import { isErrorCode, MurmurError } from '../../../../src/core/errors.ts'
 import { joinerNeeds } from '../../../../src/peer/joining/needs.ts'
 import { requireOwnFiles } from '../../../../src/peer/joining/own-files.ts'
-import { parseSpecification } from '../../../../src/peer/specification/parse.ts'
+import { parseSpecification } from '../../../../src/run/specification/parse.ts'
 
 test('the default run needs no files', async t => {
   const specification = parseSpecification('')

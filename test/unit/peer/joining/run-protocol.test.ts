@@ -1,8 +1,8 @@
 import test from 'ava'
 import { memoryNetwork } from '../../../../src/network/memory.ts'
 import { fetchRun, serveRun } from '../../../../src/peer/joining/run-protocol.ts'
-import { parseSpecification } from '../../../../src/peer/specification/parse.ts'
-import { canonicalSpecification, runId } from '../../../../src/peer/specification/run-id.ts'
+import { parseSpecification } from '../../../../src/run/specification/parse.ts'
+import { canonicalSpecification, runId } from '../../../../src/run/specification/run-id.ts'
 import { virtualClock } from '../../../support/virtual-clock.ts'
 
 const specification = parseSpecification('')

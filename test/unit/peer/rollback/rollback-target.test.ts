@@ -1,6 +1,6 @@
 import test from 'ava'
 import { revocationsSchema, rollbackOf, rollbackTargetIn } from '../../../../src/network/access/revocations.ts'
-import { nearestTo, targetOf } from '../../../../src/peer/checkpoint/rollback-target.ts'
+import { nearestTo, targetOf } from '../../../../src/run/checkpoint/rollback-target.ts'
 
 const kept = (step: number, done?: number, rollbacks = 0, model?: string) => ({
   step,

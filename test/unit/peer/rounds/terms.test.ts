@@ -1,7 +1,7 @@
 import test from 'ava'
 import { acceptTerms, objectionsTo, requireTerms } from '../../../../src/peer/next-round/terms.ts'
-import { withInheritedMasks } from '../../../../src/peer/specification/inherited-masks.ts'
-import { parseSpecification } from '../../../../src/peer/specification/parse.ts'
+import { withInheritedMasks } from '../../../../src/run/specification/inherited-masks.ts'
+import { parseSpecification } from '../../../../src/run/specification/parse.ts'
 import { folderWith } from '../../../support/data-files.ts'
 
 const SECURE = 'averaging: {algorithm: all-reduce, secure: true}'

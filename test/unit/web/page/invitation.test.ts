@@ -1,5 +1,5 @@
 import test from 'ava'
-import { parseInvitation } from '../../../../src/peer/joining/invitation.ts'
+import { parseInvitation } from '../../../../src/run/access/invitation.ts'
 import { admissionIn, invitationText } from '../../../../src/web/page/invitation.ts'
 
 const run = '0123456789abcdef0123456789abcdef'

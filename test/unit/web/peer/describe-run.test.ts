@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises'
 import test from 'ava'
 import { shippedTokenizer } from '../../../../src/compute/data/shipped-files.ts'
-import { parseSpecification } from '../../../../src/peer/specification/parse.ts'
+import { parseSpecification } from '../../../../src/run/specification/parse.ts'
 import { describeRun, obstacleOf } from '../../../../src/web/peer/describe-run.ts'
 
 const described = async (yaml: string) => {

@@ -1,0 +1,66 @@
+import { MurmurError } from '../../core/errors.ts'
+import {
+  describePeft,
+  otherBaseWarning,
+  type PeftFolder,
+  peftChat,
+  readPeft,
+} from '../../pretrained/huggingface/read-peft.ts'
+import type { ModelTokens } from '../../pretrained/language-model.ts'
+import type { OpenedLanguageModel } from '../model/open-language-model.ts'
+import { modelHash } from '../model-files/converted-folder.ts'
+import { type OpenedAdapter, openAdapter } from './open-adapter.ts'
+import { storedSystemMessage } from './stored-system-message.ts'
+import { trainedChat } from './trained-chat.ts'
+
+type Base = Omit<OpenedLanguageModel, 'memory'>
+type ServedAdapter = Pick<OpenedAdapter, 'name' | 'changes'> & Pick<ModelTokens, 'chat' | 'ends'> & { round?: number }
+type OnProblem = (problem: { message: string }) => void
+
+/**
+ * Opens several adapters for one model.
+ * @param paths run directories, checkpoints or PEFT folders
+ * @param onProblem called for each damaged checkpoint that was passed over, and for a doubtful base
+ * @returns them by the names of their runs or folders; a further round of a run is called `<name>@<round>`
+ * @throws MurmurError `USAGE` for two models with the same name; see `openAdapter`
+ */
+export async function openAdapters(
+  paths: readonly string[],
+  base: Base,
+  onProblem: OnProblem,
+  signal: AbortSignal,
+): Promise<ReadonlyMap<string, ServedAdapter>> {
+  const sha256 = await modelHash(base.path, signal)
+  const openRun = async (place: string): Promise<ServedAdapter> => {
+    const { name, changes, ...run } = await openAdapter(place, { ...base, sha256 }, onProblem)
+    return {
+      name,
+      round: run.specification.round ?? 1,
+      changes,
+      chat: trainedChat(base, run.specification, await storedSystemMessage(run)),
+      ends: base.ends,
+    }
+  }
+  const adapters = new Map<string, ServedAdapter>()
+  for (const place of paths) {
+    const peft = await describePeft(place)
+    const adapter = await (peft ? openPeft(peft, base, onProblem) : openRun(place))
+    const isOtherRound = adapter.round && (adapters.get(adapter.name)?.round ?? adapter.round) !== adapter.round
+    const name = isOtherRound ? `${adapter.name}@${adapter.round}` : adapter.name
+    if (name === base.name || adapters.has(name))
+      throw usage(`Expected models of different names, got two that are called ${name}`)
+    adapters.set(name, adapter)
+  }
+  return adapters
+}
+
+async function openPeft(peft: PeftFolder, base: Base, onProblem: OnProblem): Promise<ServedAdapter> {
+  const changes = await readPeft(peft, base)
+  const message = otherBaseWarning(peft, base.name)
+  if (message) onProblem({ message })
+  return { name: peft.name, changes, ...(await peftChat(peft, base)) }
+}
+
+function usage(message: string): MurmurError {
+  return new MurmurError({ code: 'USAGE', message })
+}

@@ -1,0 +1,78 @@
+import { placePart } from '../../compute/models/place-part.ts'
+import { cutSlices } from '../../compute/models/slices.ts'
+import { cutStages } from '../../compute/models/stages.ts'
+import { tensorValues } from '../../compute/replica/named-tensors.ts'
+import { MurmurError } from '../../core/errors.ts'
+import { layoutParameters } from '../../core/layout.ts'
+import { sharedFloats } from '../../core/parameters.ts'
+import { layoutPart, partNames, partOf } from '../../core/part-layout.ts'
+import { isInvitation, parseInvitation } from '../access/invitation.ts'
+import { divisionOf } from '../specification/division.ts'
+import { collectedParts } from './collected-parts.ts'
+import { openFromRun, wholeModel } from './complete-model.ts'
+import type { OpenedCheckpoint } from './open-checkpoint.ts'
+import type { FetchShards } from './shard-source.ts'
+
+type Tensors = ReadonlyMap<string, Float32Array>
+
+/**
+ * The whole model of a checkpoint that holds one stage or slice of it, as the checkpoint of a model that is not cut. Other checkpoints stay
+ * as they are.
+ * @param from where the other parts are: other peers' run directories or checkpoints, or an invitation to the running swarm
+ * @throws MurmurError `USAGE` if parts are missing, `RUN_MISMATCH`; whatever `fetchShards` throws
+ */
+export async function allParts(
+  { fetchShards }: { fetchShards: FetchShards },
+  opened: OpenedCheckpoint,
+  from: readonly string[] = [],
+  signal: AbortSignal,
+): Promise<OpenedCheckpoint> {
+  const division = divisionOf(opened.specification)
+  if (!division) return opened
+  const { stages, stageBlocks, slices, ...specification } = opened.specification
+  const model = await wholeModel(opened)
+  const parts = stages === undefined ? cutSlices(model, division.count) : cutStages(model, stages, stageBlocks)
+  const names = partNames(division)
+  const found = new Map([heldPart(opened)])
+  const missing = () => [...parts.keys()].filter(index => !found.has(index))
+  for (const place of [...from, ...(await collectedParts(opened.path)).values()]) {
+    if (missing().length === 0) break
+    if (!isInvitation(place)) {
+      const [index, tensors] = heldPart(await openFromRun(place, opened.state.runId))
+      if (!found.has(index)) found.set(index, tensors)
+      continue
+    }
+    const fetched = missing().map(async index => {
+      const layout = layoutPart(parts[index]!.parameters, names[index]!, specification.shards)
+      const into = sharedFloats(layout.length)
+      await fetchShards(parseInvitation(place), { run: opened.state.runId, layout, into }, signal)
+      found.set(index, tensorValues({ tensors: layout.tensors, values: into }))
+    })
+    await Promise.all(fetched)
+  }
+  requireAll(
+    opened,
+    missing().map(index => names[index]!),
+  )
+  const layout = layoutParameters(model.parameters, specification.shards)
+  const parameters = sharedFloats(layout.length)
+  const places = new Map(
+    layout.tensors.map(({ name, offset, length }) => [name, parameters.subarray(offset, offset + length)]),
+  )
+  for (const [index, part] of parts.entries()) {
+    placePart(part.parameters, found.get(index)!, places)
+  }
+  return { ...opened, specification, state: { ...opened.state, tensors: layout.tensors, hosts: undefined, parameters } }
+}
+
+function heldPart({ state }: OpenedCheckpoint): [index: number, Tensors] {
+  const index = partOf(state.hosts?.[0] ?? '') ?? 0
+  return [index, tensorValues({ tensors: state.tensors, values: state.parameters })]
+}
+
+function requireAll({ path }: OpenedCheckpoint, missing: readonly string[]): void {
+  if (missing.length === 0) return
+  const names = missing.join(', ')
+  const message = `${path} lacks ${names}, which this needs: pass --from with the run directories of peers that host them, or with an invitation`
+  throw new MurmurError({ code: 'USAGE', message, details: { path, missing: names } })
+}

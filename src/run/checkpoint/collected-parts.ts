@@ -1,0 +1,105 @@
+import { readdir } from 'node:fs/promises'
+import { dirname, join, resolve } from 'node:path'
+import { expertsOf } from '../../compute/models/registry.ts'
+import { copyTensors } from '../../compute/replica/named-tensors.ts'
+import type { PeerTrainer } from '../../compute/trainer/trainer.ts'
+import { expertLayout, expertName } from '../../core/expert-layout.ts'
+import type { ParameterLayout } from '../../core/layout.ts'
+import { isPart } from '../../core/part-layout.ts'
+import { random } from '../../core/random.ts'
+import { canonicalSpecification, runId } from '../specification/run-id.ts'
+import type { RunSpecification } from '../specification/schema.ts'
+import { latestCheckpoint, listCheckpoints, writeCheckpoint } from './checkpoint.ts'
+import type { CheckpointState } from './checkpoint-file.ts'
+import type { CopyStore } from './copy-store.ts'
+import type { RunPaths } from './run-directory.ts'
+
+/** In a run directory: a folder for each stage, slice or expert that the peer collected, with one checkpoint in it. */
+const FOLDER = 'parts'
+
+/** The same for copies that it keeps during the run. No command takes these for a part of the final model. */
+const COPIES = 'copies'
+
+/** Keeps another peer's stage, slice or expert. Durable once resolved. */
+export type PartStore = (part: {
+  name: string
+  layout: ParameterLayout
+  parameters: Float32Array
+  step: number
+}) => Promise<void>
+
+/** Stores other peers' final parts in a run directory. */
+export function partStore(directory: string, specification: RunSpecification): PartStore {
+  return async part => {
+    await writeCheckpoint(join(directory, FOLDER, part.name), stateOf(part, specification), ONLY_ONE)
+  }
+}
+
+export function copyStore(directory: string, specification: RunSpecification): CopyStore {
+  return {
+    async write(name, { version, steps: step, parameters }, layout) {
+      const progress = { sites: [], parts: { known: [], own: { [name]: { version, lead: 0 } }, trunkLead: 0 } }
+      const state = { ...stateOf({ name, layout, parameters, step }, specification), progress }
+      await writeCheckpoint(join(directory, COPIES, name), state, ONLY_ONE)
+    },
+    async read(name) {
+      const found = await latestCheckpoint(join(directory, COPIES, name), { runId: runId(specification) })
+      if (!found) return undefined
+      const { parameters, step: steps, progress } = found.state
+      return { parameters, steps, version: progress?.parts?.own[name]?.version ?? 0 }
+    },
+  }
+}
+
+/**
+ * Keeps copies of the parts that a peer no longer hosts, as its next checkpoints replace those that have them.
+ * @param hosted the shards of its last session
+ */
+export async function keepFormerParts(
+  paths: RunPaths,
+  specification: RunSpecification,
+  trainer: PeerTrainer,
+  hosted: readonly string[] = [],
+): Promise<void> {
+  const isFormer = (name: string): boolean =>
+    hosted.includes(name) && !trainer.layout.shards.some(shard => shard.name === name)
+  const former = partLayouts(trainer, specification).filter(({ shards }) => isFormer(shards[0]!.name))
+  const found = former.length > 0 && (await latestCheckpoint(paths.checkpoints))
+  if (!found) return
+  const { tensors, parameters: values, step, progress } = found.state
+  for (const layout of former) {
+    const [{ name }, parameters] = [layout.shards[0]!, new Float32Array(layout.length)]
+    const { version = 0, lead = 0 } = progress?.parts?.own[name] ?? {}
+    copyTensors({ tensors, values }, { tensors: layout.tensors, values: parameters })
+    await copyStore(paths.root, specification).write(name, { version, steps: step + lead, parameters }, layout)
+  }
+}
+
+/** After a reset, the newer one has fewer steps. */
+const ONLY_ONE = { keep: 1, replacesNewer: true }
+
+function stateOf(
+  { layout: { tensors, shards }, parameters, step }: Parameters<PartStore>[0],
+  specification: RunSpecification,
+): CheckpointState {
+  const run = { runId: runId(specification), specification: canonicalSpecification(specification) }
+  const untrained = { optimizer: {}, optimizerAge: 0, tokens: 0, batches: random(run.runId).save() }
+  return { ...run, ...untrained, tensors, hosts: shards.map(shard => shard.name), parameters, step }
+}
+
+/** The folders of the parts that were collected beside a checkpoint file, by name. */
+export async function collectedParts(checkpoint: string): Promise<Map<string, string>> {
+  const folder = join(dirname(dirname(resolve(checkpoint))), FOLDER)
+  const parts = new Map<string, string>()
+  for (const name of await readdir(folder).catch(() => [])) {
+    const path = join(folder, name)
+    if (isPart(name) && (await listCheckpoints(path)).length > 0) parts.set(name, path)
+  }
+  return parts
+}
+
+/** None for a model that every peer holds whole. */
+export function partLayouts(trainer: PeerTrainer, { model }: RunSpecification): readonly ParameterLayout[] {
+  const expert = (_: unknown, index: number) => expertLayout(trainer.layout, expertName(index))
+  return (trainer.stage ?? trainer.slice)?.layouts ?? Array.from({ length: expertsOf(model) ?? 0 }, expert)
+}

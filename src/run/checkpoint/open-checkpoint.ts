@@ -1,0 +1,72 @@
+import { stat } from 'node:fs/promises'
+import { dirname, resolve } from 'node:path'
+import type { TokenizerConfig } from '../../compute/data/open-tokenizer.ts'
+import { MurmurError } from '../../core/errors.ts'
+import type { ParameterLayout } from '../../core/layout.ts'
+import { storageError } from '../../core/storage.ts'
+import { runTokenizer } from '../model/run-tokenizer.ts'
+import { shardNotes } from '../records/result-text.ts'
+import { parseCanonical } from '../specification/canonical.ts'
+import type { RunSpecification } from '../specification/schema.ts'
+import { type FoundCheckpoint, readCheckpoint } from './checkpoint.ts'
+import { currentRound, earlierRoundNames, readRound } from './kept-rounds.ts'
+import { runPaths } from './run-directory.ts'
+
+export interface OpenedCheckpoint extends FoundCheckpoint {
+  specification: RunSpecification
+  /** Of a model of text: with its file where the run directory keeps it, if it does. */
+  tokenizer: TokenizerConfig | undefined
+}
+
+/**
+ * Reads a checkpoint with its run's specification: a file, or the newest good one of a run directory or a folder of
+ * checkpoints. A directory with earlier rounds gives its current model, also while the next round trains.
+ * @param onProblem called for each damaged checkpoint that was passed over, and if the run ended without a shard or had one reset
+ * @throws MurmurError `CHECKPOINT_INVALID`, `STORAGE_FAILED`, `MESSAGE_INVALID` for one of a later version of murmur
+ */
+export async function openCheckpoint(
+  path: string,
+  onProblem: (problem: MurmurError) => void,
+): Promise<OpenedCheckpoint> {
+  const { checkpoints } = runPaths((await offeredInstead(path, onProblem)) ?? path)
+  const found = await readCheckpoint((await isDirectory(checkpoints)) ? checkpoints : path)
+  for (const problem of found.problems) onProblem(problem)
+  for (const note of shardNotes(found.state.progress?.result?.shards))
+    onProblem(new MurmurError({ code: 'CHECKPOINT_INVALID', message: `${path}: ${note}` }))
+  const specification = parseCanonical(found.state.specification, `the run specification in ${found.path}`)
+  // Checkpoints lie in a folder of the run directory.
+  const directory = runPaths(dirname(dirname(resolve(found.path))))
+  const tokenizer = await runTokenizer(directory, specification)
+  return { ...found, specification, tokenizer }
+}
+
+async function offeredInstead(path: string, onProblem: (problem: MurmurError) => void): Promise<string | undefined> {
+  if ((await earlierRoundNames(path)).length === 0) return undefined
+  const [current, present] = [await currentRound(path), await readRound(path)]
+  if (!current || !present || current.directory === present.directory) return undefined
+  const other = present.checkpoint ? `; for round ${present.round}, pass ${runPaths(path).checkpoints}` : ''
+  const message = `Using round ${current.round}, the last finished or adopted one in ${path}${other}`
+  onProblem(new MurmurError({ code: 'CHECKPOINT_INVALID', message }))
+  return current.directory
+}
+
+/** @throws MurmurError `CHECKPOINT_INVALID` unless the checkpoint holds as many parameters as its model has now */
+export function requireParameters({ path, state }: OpenedCheckpoint, layout: ParameterLayout): void {
+  const found = state.parameters.length
+  if (found === layout.length) return
+  throw new MurmurError({
+    code: 'CHECKPOINT_INVALID',
+    message: `The checkpoint ${path} has ${found} parameters: expected ${layout.length} for its model`,
+    details: { path, found, expected: layout.length },
+  })
+}
+
+/** False where there is nothing, or nothing that may be looked at. */
+export async function isDirectory(path: string): Promise<boolean> {
+  try {
+    return (await stat(path)).isDirectory()
+  } catch (error) {
+    if (['ENOENT', 'ENOTDIR'].includes((error as NodeJS.ErrnoException).code ?? '')) return false
+    throw storageError('open', path, error)
+  }
+}

@@ -1,0 +1,30 @@
+import type { SavedProgress } from './saved-progress.ts'
+
+// An order names its model, so that each site finds its own state of that time. It has room for 17 characters.
+
+interface Kept {
+  step: number
+  progress?: SavedProgress | undefined
+}
+
+const hashOf = ({ progress }: Kept): string => progress?.scored?.model.slice(0, 4) ?? ''
+
+/** Sites may make different numbers of steps, so it is in millionths of the run where that has a known length. */
+function positionOf({ step, progress }: Kept): number {
+  const done = progress?.modelVersion?.done
+  return done === undefined ? step : Math.round(1e6 * done)
+}
+
+/** The start of a best model's hash, the rollbacks that the model had followed, and its position in base 36. */
+export const targetOf = (model: Kept): string =>
+  [hashOf(model), model.progress?.modelVersion?.rollbacks ?? 0, positionOf(model).toString(36)].join(':')
+
+/** The same model, or else the nearest that was kept between the same two rollbacks. */
+export function nearestTo<T extends Kept>(target: string | undefined, models: readonly T[]): T | undefined {
+  const [hash, rollbacks, position = ''] = target?.split(':') ?? []
+  const distance = (model: T): number =>
+    hash && hashOf(model) === hash ? -1 : Math.abs(positionOf(model) - Number.parseInt(position, 36))
+  return models
+    .filter(({ progress }) => progress && (progress.modelVersion?.rollbacks ?? 0) === Number(rollbacks))
+    .toSorted((a, b) => distance(a) - distance(b))[0]
+}

@@ -1,0 +1,13 @@
+import type { ParameterLayout } from '../../core/layout.ts'
+import type { Invitation } from '../access/invitation.ts'
+
+export interface WantedShards {
+  run: string
+  /** Its `shards` are those to fetch. */
+  layout: ParameterLayout
+  /** The whole vector; only these shards are written. */
+  into: Float32Array
+}
+
+/** Gets the shards that a checkpoint lacks from a running swarm. The caller supplies it, as a stored run knows no network. */
+export type FetchShards = (invitation: Invitation, wanted: WantedShards, signal: AbortSignal) => Promise<void>

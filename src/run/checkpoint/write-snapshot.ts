@@ -1,0 +1,51 @@
+import { rm } from 'node:fs/promises'
+import { renameFile } from '../../core/rename-file.ts'
+import { storageError } from '../../core/storage.ts'
+import { keepRouter } from '../model/run-router.ts'
+import { keepTokenizer } from '../model/run-tokenizer.ts'
+import { canonicalSpecification, runId } from '../specification/run-id.ts'
+import type { RunSpecification } from '../specification/schema.ts'
+import { writeCheckpoint } from './checkpoint.ts'
+import type { CheckpointState } from './checkpoint-file.ts'
+import { openRunDirectory } from './run-directory.ts'
+
+/** What a swarm can start from. */
+export interface SwarmSnapshot {
+  specification: RunSpecification
+  state: Omit<CheckpointState, 'runId' | 'specification'>
+  /** Whose mean it is; of a model in parts, who hosts them. */
+  peers: readonly string[]
+  /** Gives a file that the specification names by its hash. */
+  find(file: 'tokenizer' | 'router'): Promise<Uint8Array>
+}
+
+/**
+ * Writes a snapshot as a run directory with one checkpoint, which `murmur start` continues. It is there as a whole or not at all.
+ * @throws MurmurError `STORAGE_FAILED`, `TOKENIZER_INVALID`; whatever `find` throws
+ */
+export async function writeSnapshot(
+  path: string,
+  { specification, state, find }: SwarmSnapshot,
+): Promise<{ run: string; bytes: number }> {
+  const partial = `${path}.partial`
+  const run = runId(specification)
+  try {
+    await rm(partial, { recursive: true, force: true }) // of an interrupted command
+    const directory = await openRunDirectory(partial)
+    try {
+      await directory.claim(specification)
+      await keepTokenizer(directory.paths, specification, { fetch: () => find('tokenizer') })
+      const router = await keepRouter(directory.paths, specification, () => find('router'))
+      const whole = { ...state, router, runId: run, specification: canonicalSpecification(specification) }
+      const { bytes } = await writeCheckpoint(directory.paths.checkpoints, whole, { keep: 1 })
+      await directory.close()
+      await renameFile(partial, path)
+      return { run, bytes }
+    } finally {
+      await directory.close()
+    }
+  } catch (error) {
+    await rm(partial, { recursive: true, force: true }).catch(() => {}) // the first error is reported
+    throw storageError('write the snapshot', path, error)
+  }
+}

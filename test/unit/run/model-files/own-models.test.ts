@@ -1,0 +1,45 @@
+import { mkdtempSync, truncateSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import test from 'ava'
+import { runPaths } from '../../../../src/run/checkpoint/run-directory.ts'
+import { convertedFolder } from '../../../../src/run/model-files/converted-folder.ts'
+import { ModelCache } from '../../../../src/run/model-files/model-cache.ts'
+import { fetchOwnModels } from '../../../../src/run/model-files/own-models.ts'
+import { parseSpecification } from '../../../../src/run/specification/parse.ts'
+import { filesIn, MockHub, REPOSITORY } from '../../../support/mock-hub.ts'
+import { tinyModelFolder } from '../../../support/tiny-model-folder.ts'
+import { processFolder } from '../../../support/tiny-text.ts'
+
+const root = processFolder()
+const newFolder = (): string => mkdtempSync(join(root, 'f-'))
+const signal = new AbortController().signal
+
+test('a folder is converted again only if it has changed, or its copy is damaged', async t => {
+  const [folder, cache] = [await tinyModelFolder(t), new ModelCache(newFolder())]
+  let conversions = 0
+  const convert = () => convertedFolder(folder, cache, { signal, onProgress: () => conversions++ })
+  const first = await convert()
+  t.deepEqual([await convert(), conversions], [first, 1])
+  truncateSync((await cache.find(first))!, 100)
+  t.deepEqual([await convert(), conversions], [first, 2])
+  writeFileSync(join(folder, 'chat_template.jinja'), 'another')
+  t.not((await convert()).sha256, first.sha256)
+})
+
+test("names in a peer's run.yaml are neither downloaded nor opened", async t => {
+  const folder = await tinyModelFolder(t)
+  const hub = await MockHub.start(t, filesIn(folder))
+  const { identity, specification: path } = runPaths(newFolder())
+  writeFileSync(identity, '')
+  const fetch = (settings: object, overrides: { key: string; value: string; from: string }[] = []) => {
+    const given = parseSpecification(JSON.stringify(settings), { overrides })
+    return fetchOwnModels(given, { path, overrides }, { signal, env: hub.machine() }, new ModelCache(newFolder()))
+  }
+  const content = await convertedFolder(folder, new ModelCache(newFolder()), { signal })
+  for (const teacher of [REPOSITORY, folder].flatMap(file => [{ file }, { file, ...content }])) {
+    await t.throwsAsync(fetch({ teacher }), { code: 'MODEL_MISSING' })
+  }
+  await fetch({ data: { tokenizer: { file: REPOSITORY } } })
+  t.is(hub.requests.length, 0)
+  t.like(await fetch({}, [{ key: 'teacher', value: REPOSITORY, from: '--set' }]), { teacher: content })
+})

@@ -1,0 +1,70 @@
+import test from 'ava'
+import { countParameters } from '../../../../src/peer/setup/count-parameters.ts'
+import { withDefaultAveraging } from '../../../../src/run/specification/default-averaging.ts'
+import { commentedSpecification, exampleSpecification } from '../../../../src/run/specification/documents.ts'
+import { parseSpecification } from '../../../../src/run/specification/parse.ts'
+import { canonicalSpecification } from '../../../../src/run/specification/run-id.ts'
+import { storedYaml } from '../../../../src/run/specification/stored-yaml.ts'
+
+const LARGE = 'model: {layers: 6, width: 384, heads: 6}\n'
+const SPARSE = 'averaging: {algorithm: sparse}\n'
+
+async function algorithmOf(yaml: string, ...earlier: string[]) {
+  const run = parseSpecification(yaml)
+  const runs = earlier.map(each => parseSpecification(each))
+  return (await withDefaultAveraging({ ...run }, runs, () => countParameters(run, { folder: '.' }))).averaging.algorithm
+}
+
+test('new runs of over 10 M parameters average sparsely', async t => {
+  t.is(await algorithmOf(LARGE), 'sparse')
+  t.is(await algorithmOf(LARGE.replace('layers: 6', 'layers: 5')), 'pairwise')
+  t.is(await algorithmOf('{model: {kind: mlp, hidden: [4000, 4000]}, data: {kind: images, images: a}}'), 'sparse')
+})
+
+test('a file from murmur init leaves the choice open, unless a flag has made it', async t => {
+  const enlarged = (text: string) => text.replace('width: 128', 'width: 512')
+  t.is(await algorithmOf(enlarged(commentedSpecification())), 'sparse')
+  const chosen = exampleSpecification('gpt', [{ key: 'averaging.algorithm', value: 'pairwise', from: '--set' }])
+  t.is(await algorithmOf(enlarged(commentedSpecification(chosen))), 'pairwise')
+})
+
+test('other choices, split models and stored runs keep pairwise', async t => {
+  for (const more of [
+    'averaging: {algorithm: pairwise}',
+    'averaging: {codec: int8}',
+    'stages: 2',
+    'heartbeat: {scope: neighbours}',
+  ])
+    t.is(await algorithmOf(LARGE + more), 'pairwise', more)
+  t.is(await algorithmOf(storedYaml(parseSpecification(LARGE))), 'pairwise')
+  t.is(await algorithmOf(LARGE, LARGE), 'pairwise')
+  t.is(await algorithmOf(LARGE, LARGE + SPARSE), 'sparse')
+})
+
+test('earlier releases are asked to upgrade, and split models are refused', t => {
+  t.is(JSON.parse(canonicalSpecification(parseSpecification(SPARSE))).version, 3)
+  t.throws(() => parseSpecification(`${SPARSE}stages: 2`), { message: /stages.*"sparse"/ })
+})
+
+test('only a flag about averaging counts as a choice', async t => {
+  for (const [key, algorithm] of Object.entries({ steps: 'sparse', 'averaging.every': 'pairwise' } as const)) {
+    const run = parseSpecification('', { overrides: [{ key, value: '5', from: '--set' }] })
+    t.is((await withDefaultAveraging(run, [], async () => 1e8)).averaging.algorithm, algorithm)
+  }
+})
+
+test('a new private run of a fixed length averages gradients, and an earlier one keeps its algorithm', async t => {
+  const chosen = (yaml: string, size = 1, ...earlier: string[]) =>
+    withDefaultAveraging(
+      parseSpecification(yaml),
+      earlier.map(each => parseSpecification(each)),
+      async () => size,
+      { isPrivate: true },
+    )
+  t.like(await chosen('sites: {epochs: 2}'), { averaging: { algorithm: 'all-reduce' }, sites: { epochs: undefined } })
+  t.is((await chosen('', 1, 'averaging: {algorithm: all-reduce}')).averaging.algorithm, 'all-reduce')
+  t.is((await chosen('', 1, '')).averaging.algorithm, 'pairwise')
+  t.is((await chosen('', 1e8)).averaging.algorithm, 'sparse')
+  for (const yaml of ['time: 60', 'sites: {pace: free}', 'sites: {weights: examples}', 'averaging: {every: 5}'])
+    t.is((await chosen(yaml)).averaging.algorithm, 'pairwise', yaml)
+})

@@ -1,0 +1,69 @@
+import test from 'ava'
+import { MurmurError } from '../../../../src/core/errors.ts'
+import type { Override } from '../../../../src/run/specification/overrides.ts'
+import { parseSpecification } from '../../../../src/run/specification/parse.ts'
+
+const set = (text: string): Override => {
+  const [key, ...value] = text.split('=')
+  return { key: key!, value: value.join('='), from: `--set ${text}` }
+}
+
+/** A file with overrides, and the file that means the same. */
+const same: [yaml: string, overrides: string[], as: string][] = [
+  ['', ['optimizer.learningRate=0.004'], 'optimizer: {learningRate: 0.004}'],
+  ['steps: 5\nbatch: 2', ['steps=6', 'steps=7'], 'steps: 7\nbatch: 2'],
+  ['optimizer: {learningRate: 1}', ['optimizer.kind=muon'], 'optimizer: {learningRate: 1}'],
+  ['', ['model.width=256'], 'model: {width: 256}'],
+  ['optimizer: {learningRate: 1}', ['optimizer.kind=sgd'], 'optimizer: {kind: sgd}'],
+  ['averaging: {every: 5}', ['averaging.algorithm=none'], 'averaging: {algorithm: none}'],
+  ['averaging: {algorithm: diloco, every: 5}', ['averaging.every=6'], 'averaging: {algorithm: diloco, every: 6}'],
+  ['data: {tokenizer: {file: t.json}}', ['data.tokenizer=gpt2'], 'data: {tokenizer: gpt2}'],
+  ['', ['data.tokenizer.file=t.json'], 'data: {tokenizer: {file: t.json}}'],
+  ['', ['model.module=./m.ts'], 'model: {module: ./m.ts}'],
+  ['', ['data.paths=[a, b]'], 'data: {paths: [a, b]}'],
+  [
+    'data: {kind: images, images: a}',
+    ['data.labels=b', 'model.kind=cnn'],
+    'data: {kind: images, images: a, labels: b}\nmodel: {kind: cnn}',
+  ],
+  ['steps: 300', ['tokens=1.5M'], 'tokens: 1500000'],
+  ['tokens: 20M', ['steps=300'], 'steps: 300'],
+  ['tokens: 20M', ['batch=2'], '{tokens: 20000000, batch: 2}'],
+]
+
+for (const [yaml, overrides, as] of same) {
+  test(`${JSON.stringify(yaml)} with ${overrides.join(' ')}`, t => {
+    t.deepEqual(parseSpecification(yaml, { overrides: overrides.map(set) }), parseSpecification(as))
+  })
+}
+
+const wrong: [yaml: string, overrides: string[], message: RegExp][] = [
+  ['', ['stepz=5'], /^--set stepz=5: Unknown key `stepz`, .* did you mean `steps`\?/],
+  ['steps: 3', ['seed=1', 'steps=0'], /^--set steps=0: Expected `steps` to be an integer >= 1 .*, got 0$/],
+  [
+    'tokens: 5M',
+    ['tokens=5 apples'],
+    /^--set tokens=5 apples: Expected `tokens` to be an integer >= 1 .*, got "5 apples"$/,
+  ],
+  ['', ['name='], /^--set name=: Expected `name` .*, got ""$/],
+  ['', ['data.paths=[a'], /^--set data\.paths=\[a:1:\d+: Not YAML/],
+  [
+    '',
+    ['seed=1', 'heartbeat.interval=9'],
+    /^--set heartbeat\.interval=9: Expected `heartbeat\.timeout` to be at least twice/,
+  ],
+  ['', ['model.kind=cnn'], /^--set model\.kind=cnn: Expected `data\.kind` to be images/],
+  ['stepz: 5', ['seed=1'], /^run\.yaml:1:1: Unknown key `stepz`/],
+  ['data: {kind: images}', ['seed=1'], /^run\.yaml:1:1: Expected `data\.images` to be .*, got nothing/],
+  ['[1]', ['seed=1'], /^run\.yaml:1:1: Expected the specification to be a mapping of keys, got a list of 1$/],
+]
+
+for (const [yaml, overrides, message] of wrong) {
+  test(`refused: ${JSON.stringify(yaml)} with ${overrides.join(' ')}`, t => {
+    const error = t.throws(() => parseSpecification(yaml, { overrides: overrides.map(set) }), {
+      instanceOf: MurmurError,
+    })
+    t.is(error.code, 'SPECIFICATION_INVALID')
+    t.regex(error.message, message)
+  })
+}
