@@ -37,38 +37,38 @@ export { AdmissionGate, type AdmissionRequest, type AdmissionRule } from './netw
 export { type Libp2pTransportInit, libp2pTransport } from './network/libp2p/transport.ts'
 export { memoryNetwork } from './network/memory.ts'
 export type { Channel, PeerId, Transport } from './network/transport.ts'
-export type { NetworkInit } from './peer/connection/open-transport.ts'
-// For a training loop of your own: docs/external-trainers.md.
-export { externalSpecification } from './peer/external/external-specification.ts'
-export type {
-  ExternalModel,
-  ExternalStep,
-  ExternalTensor,
-  ExternalTrainer,
-  LoopListener,
-} from './peer/external/external-trainer.ts'
+// A peer as the command line runs it.
 export {
   joinPeer,
   type LaunchInit,
   startPeer,
   trainAlone,
 } from './peer/launch.ts'
+// A peer from parts.
 export { createPeer, type Peer, type PeerComponents, type PeerInit } from './peer/peer.ts'
 export type { Listening } from './peer/run-peer.ts'
+export type { NetworkInit } from './peer/starting/connection/open-transport.ts'
+// For a training loop of your own: docs/external-trainers.md.
+export { externalSpecification } from './peer/starting/external/external-specification.ts'
+export type {
+  ExternalModel,
+  ExternalStep,
+  ExternalTensor,
+  ExternalTrainer,
+  LoopListener,
+} from './peer/starting/external/external-trainer.ts'
 // Generating with a pretrained or fine-tuned model: docs/models.md.
 export type { ModelProgress } from './pretrained/model-progress.ts'
-// A peer as the command line runs it.
 export { formatInvitation, type Invitation, parseInvitation } from './run/access/invitation.ts'
 // Checkpoints and records.
 export { latestCheckpoint, readCheckpoint } from './run/checkpoint/checkpoint.ts'
 export type { CheckpointState } from './run/checkpoint/checkpoint-file.ts'
-// A peer from parts.
 export type { CheckpointStore } from './run/checkpoint/checkpoint-store.ts'
 export { readEvents } from './run/records/read-events.ts'
 export { type PeerSummary, summarize } from './run/records/summary.ts'
 export { summarizeSwarm } from './run/records/swarm-summary.ts'
-export { parseSpecification } from './run/specification/parse.ts'
 // The run.
+export { parseSpecification } from './run/specification/parse.ts'
 export { canonicalSpecification, runId } from './run/specification/run-id.ts'
 export type { RunSpecification } from './run/specification/schema.ts'
 export { type GenerateInit, type Generation, generate } from './serve/generate.ts'

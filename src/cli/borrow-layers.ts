@@ -42,7 +42,7 @@ async function borrowLayers(
 ): Promise<BorrowedBlocks> {
   const { parseInvitation } = await import('../run/access/invitation.ts')
   const { visit } = await import('../peer/observe.ts')
-  const { borrowBlocks } = await import('../peer/lending/borrow-blocks.ts')
+  const { borrowBlocks } = await import('../peer/answering/borrow-blocks.ts')
   const lenders = []
   for (const invitation of invitations.map(parseInvitation)) {
     const transport = await visit(invitation)

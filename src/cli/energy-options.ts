@@ -1,8 +1,8 @@
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { messageOf } from '../core/errors.ts'
-import { LEAST_CPU_SHARE } from '../peer/limits/cpu-throttle.ts'
-import { parseHours } from '../peer/limits/hours.ts'
-import type { LimitsInit } from '../peer/limits/open-limits.ts'
+import { LEAST_CPU_SHARE } from '../peer/training/limits/cpu-throttle.ts'
+import { parseHours } from '../peer/training/limits/hours.ts'
+import type { LimitsInit } from '../peer/training/limits/open-limits.ts'
 import { number } from './arguments.ts'
 
 export interface EnergyOptions extends LimitsInit {

@@ -4,7 +4,7 @@ import type { FetchShards } from '../run/checkpoint/shard-source.ts'
 export const fetchShards: FetchShards = async (invitation, wanted, signal) => {
   const [{ visit }, swarm] = await Promise.all([
     import('../peer/observe.ts'),
-    import('../peer/joining/fetch-shards.ts'),
+    import('../peer/starting/joining/fetch-shards.ts'),
   ])
   await swarm.fetchShards(visit, invitation, wanted, signal)
 }

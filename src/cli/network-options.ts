@@ -1,6 +1,6 @@
 import type { Command, Option } from 'commander'
 import { defaultListen } from '../network/interfaces.ts'
-import type { NetworkInit } from '../peer/connection/open-transport.ts'
+import type { NetworkInit } from '../peer/starting/connection/open-transport.ts'
 import { addressOption } from './address-option.ts'
 import { type AdmissionOptions, addAdmissionOptions } from './admission-options.ts'
 import { peerName } from './arguments.ts'

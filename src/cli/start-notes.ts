@@ -1,7 +1,7 @@
 import { relative } from 'node:path'
 import { listChanges } from '../core/settings/changes.ts'
-import { stepsOfEpochs } from '../peer/progress/epochs.ts'
 import type { TrainingStart } from '../peer/run-peer.ts'
+import { stepsOfEpochs } from '../peer/training/progress/epochs.ts'
 import type { Continuation, Successor } from '../run/checkpoint/place-run.ts'
 import type { RunSpecification } from '../run/specification/schema.ts'
 import { formatPercent } from './format.ts'

@@ -7,8 +7,8 @@ import type { PeerId, Transport } from '../network/transport.ts'
 import { type Invitation, introducersOf } from '../run/access/invitation.ts'
 import { runId } from '../run/specification/run-id.ts'
 import type { RunSpecification } from '../run/specification/schema.ts'
-import { type FindRunInit, findRun } from './joining/find-run.ts'
-import { type ObservedStatus, withReports } from './steering/observed-reports.ts'
+import { type ObservedStatus, withReports } from './ending/steering/observed-reports.ts'
+import { type FindRunInit, findRun } from './starting/joining/find-run.ts'
 
 export interface ObserveInit extends Pick<FindRunInit, 'waitTimeout'> {
   /** Where libp2p's own metrics go. */

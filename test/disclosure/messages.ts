@@ -76,17 +76,17 @@ export const FIELDS: Record<string, Classified> = {
   'exchange/sums/sliced-sums': { timing: 'ownRate weakestRate wantsMeasuring' },
   'exchange/transfer/protocol': { protocol: 'step format type id', decisions: 'weight', model: 'distance' },
   'run/checkpoint/kept-rounds': { protocol: 'round', model: 'model' },
-  'peer/enrolment/adopted-model': { protocol: 'credential length', model: 'parameters' },
-  'peer/enrolment/announcement': {
+  'peer/rounds/adopted-model': { protocol: 'credential length', model: 'parameters' },
+  'peer/rounds/announcement': {
     protocol:
       'sequence round round.number round.run round.addresses round.deadline round.minimum round.isOver adopted removed',
     setup: 'round.specification adopted.specification',
     model: 'adopted.parameters',
   },
-  'peer/enrolment/announcer': {
+  'peer/rounds/announcer': {
     protocol: 'credential name address sequence signature wantsTicket refused bytes ticket',
   },
-  'peer/next-round/refusals': { protocol: 'name', setup: 'kinds keys' },
+  'peer/rounds/refusals': { protocol: 'name', setup: 'kinds keys' },
   'network/access/revocations': { protocol: 'revoked signature' },
   'network/access/run-access': { protocol: 'credential revocations refused' },
   'network/libp2p/duplicates': { protocol: 'duplicate instance' },
@@ -112,37 +112,37 @@ export const FIELDS: Record<string, Classified> = {
     protocol: 'type reason retryAfter',
   },
   // `Disclosure.vitals` decides for each reading and concern. Here they have the strictest of their categories.
-  'peer/comparison/vitals': {
+  'peer/training/comparison/vitals': {
     protocol: 'steps readings',
     setup: 'of measure types',
     training: 'value ceiling concerns',
     decisions: 'difference ratio isLeftOut wantsToStop',
     buffers: 'fingerprint values rounding',
   },
-  'peer/copies/copy-protocol': { protocol: 'after type has series number step published version wait count' },
-  'peer/copies/expert-subject': { protocol: 'run shard layout' },
-  'peer/copies/feedback-protocol': { protocol: 'type' },
-  'peer/external/tensor-list': {
+  'peer/shards/copies/copy-protocol': { protocol: 'after type has series number step published version wait count' },
+  'peer/shards/copies/expert-subject': { protocol: 'run shard layout' },
+  'peer/shards/copies/feedback-protocol': { protocol: 'type' },
+  'peer/starting/external/tensor-list': {
     setup: 'tensors tensors.name tensors.shape tensors.part tensors.role fixed fixed.shape labels features',
     buffers: 'constants fixed.sample fixed.data',
   },
   'run/checkpoint/part-claims': { protocol: 'version steps name orders host held isCopy', model: 'hash' },
-  'peer/hosting/part-collection': { protocol: 'wanted part' },
-  'peer/joining/assign-experts': { protocol: 'experts expert' },
-  'peer/joining/file-protocol': { protocol: 'bytes' },
-  'peer/joining/hand-over': { protocol: 'run shard kept' },
-  'peer/joining/partition-claims': { protocol: 'run claim partition settled revision addresses referrals' },
-  'peer/joining/state-protocol': {
+  'peer/shards/hosting/part-collection': { protocol: 'wanted part' },
+  'peer/starting/joining/assign-experts': { protocol: 'experts expert' },
+  'peer/starting/joining/file-protocol': { protocol: 'bytes' },
+  'peer/starting/joining/hand-over': { protocol: 'run shard kept' },
+  'peer/starting/joining/partition-claims': { protocol: 'run claim partition settled revision addresses referrals' },
+  'peer/starting/joining/state-protocol': {
     protocol: `type run shards shards.name shards.layout patient snapshot reason step shards.length compares
       version shard begin`,
     amount: 'tokens counts',
     model: 'shards.sha256 checksum holds blocks',
   },
-  'peer/joining/witnesses': { protocol: 'run shards shards.name shards.layout rows step', model: 'values' },
-  'peer/keeping/kept-layout': { setup: 'tensors name offset length shape part shard padding scale shards' },
-  'peer/keeping/result-protocol': { protocol: 'report heard isBusy' },
-  'peer/model-transfer/model-protocol': { protocol: 'type sha256 begin bytes reason' },
-  'peer/progress/site-report': {
+  'peer/starting/joining/witnesses': { protocol: 'run shards shards.name shards.layout rows step', model: 'values' },
+  'peer/ending/keeping/kept-layout': { setup: 'tensors name offset length shape part shard padding scale shards' },
+  'peer/ending/keeping/result-protocol': { protocol: 'report heard isBusy' },
+  'peer/starting/model-transfer/model-protocol': { protocol: 'type sha256 begin bytes reason' },
+  'peer/training/progress/site-report': {
     protocol: `version plan progress progress.step progress.isStepping progress.done model vitals isOrdered wait
       delivery dropped departures peer signature parts finalShards result result.missing
       result.missing.peer result.missing.name result.quorum result.scores run follow report`,
@@ -152,7 +152,7 @@ export const FIELDS: Record<string, Classified> = {
     decisions: 'reloadedAt diverged diverged.step diverged.recovers stoppedAt result.missing.reason',
     validation: 'validation validation.step validation.loss',
   },
-  'peer/progress/site-reports': { protocol: 'same deltas' },
+  'peer/training/progress/site-reports': { protocol: 'same deltas' },
   'run/records/report-schema': {
     protocol: 'reason sites peer name more steps measuredLate id share delivery stoppedBy shards version host',
     setup: 'withheld privacy epsilon',
@@ -169,11 +169,11 @@ export const FIELDS: Record<string, Classified> = {
     decisions: 'refuses',
     model: 'checksum steppedFrom',
   },
-  'peer/resources/resources-protocol': {
+  'peer/training/resources/resources-protocol': {
     timing: 'memory tokensPerSecond link roundTrip bandwidth bytes',
     protocol: 'type',
   },
-  'peer/rollback/candidate-protocol': {
+  'peer/recovery/rollback/candidate-protocol': {
     protocol: 'run rollbacks logs generation scores scores.peer',
     model: 'model holds',
     timing: 'pauseMs',

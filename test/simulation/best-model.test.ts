@@ -1,5 +1,5 @@
 import test from 'ava'
-import { hashOfModel } from '../../src/peer/report/scorecard.ts'
+import { hashOfModel } from '../../src/peer/training/report/scorecard.ts'
 import type { CheckpointStore } from '../../src/run/checkpoint/checkpoint-store.ts'
 import { inMemory } from '../../src/run/checkpoint/model-state.ts'
 import { trainSites, type VirtualSite } from '../support/virtual-sites.ts'

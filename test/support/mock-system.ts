@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { ExecutionContext } from 'ava'
-import { readSystem, type System } from '../../src/peer/resources/read-system.ts'
+import { readSystem, type System } from '../../src/peer/training/resources/read-system.ts'
 
 interface MockSystem extends System {
   /** Writes attributes of a device, such as `powercap/intel-rapl:0`. */

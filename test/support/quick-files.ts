@@ -10,7 +10,7 @@ const LONG = [
   'test/unit/compute/{slices/sliced-training,trainer/distillation}',
   'test/unit/exchange/rounds/mean-of-changes',
   'test/unit/experiment/{plan/simulate-pipeline,run-experiment,simulation/{mixture,parts,simulate}}',
-  'test/unit/peer/{algorithms,experts,limits/pauses,stages}',
+  'test/unit/peer/{algorithms,experts,training/limits/pauses,stages}',
   'test/unit/pretrained/converted-weights',
   'test/unit/serve/applications',
 ]

@@ -11,7 +11,7 @@ import { libp2pTransport } from '../../network/libp2p/transport.ts'
 import { createLinks } from '../../network/simulation/links.ts'
 import { simulatedNetwork } from '../../network/simulation/simulated-network.ts'
 import type { Transport } from '../../network/transport.ts'
-import { connectPart } from '../../peer/hosting/part-calls.ts'
+import { connectPart } from '../../peer/shards/hosting/part-calls.ts'
 import { trainerConfig } from '../../run/model/trainer-settings.ts'
 import { parseSpecification } from '../../run/specification/parse.ts'
 

@@ -1,8 +1,8 @@
 import * as z from 'zod'
 import type { Moments } from '../../core/parameters.ts'
 import type { ReportEvent, RunResult } from '../../core/telemetry.ts'
-import { fingerprintSchema, readingsSchema } from '../../peer/comparison/vitals.ts'
-import { tensorListSchema } from '../../peer/external/tensor-list.ts'
+import { tensorListSchema } from '../../peer/starting/external/tensor-list.ts'
+import { fingerprintSchema, readingsSchema } from '../../peer/training/comparison/vitals.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 
 // The messages between a peer and the program that started it: docs/external-trainers.md.

@@ -1,12 +1,12 @@
 import { abortable } from '../../core/abortable.ts'
 import type { Moments } from '../../core/parameters.ts'
-import type { LoopNotes } from '../../peer/comparison/vitals.ts'
 import type {
   ExternalEvaluation,
   ExternalStep,
   ExternalTrainer,
   LoopListener,
-} from '../../peer/external/external-trainer.ts'
+} from '../../peer/starting/external/external-trainer.ts'
+import type { LoopNotes } from '../../peer/training/comparison/vitals.ts'
 import { elements } from '../../pretrained/huggingface/safetensors.ts'
 import type { Frames } from './frames.ts'
 import {

@@ -80,7 +80,7 @@ async function demo(context: CommandContext, options: DemoOptions, path: string 
   const { loadSpecification } = await import('../../run/specification/load.ts')
   const { locateFiles } = await import('../../run/specification/locate-files.ts')
   const { partsOf, runSplitDemo } = await import('../demo/split-model.ts')
-  const { identifyFiles } = await import('../../peer/setup/identify-files.ts')
+  const { identifyFiles } = await import('../../peer/starting/setup/identify-files.ts')
   const { fineTuningSettings, runFineTuningDemo, SITES } = await import('../demo/fine-tuning.ts')
   const { fineTune, data, stages, experts } = options
   const asked = overridesOf(options)

@@ -133,7 +133,7 @@ async function evaluateCheckpoint(context: CommandContext, options: EvaluateOpti
   const { openCheckpoint, requireParameters } = await import('../../run/checkpoint/open-checkpoint.ts')
   const { buildTrainer } = await import('../../compute/trainer/build-trainer.ts')
   const { showTokenising } = await import('../progress/tokenising.ts')
-  const { measuringConfig } = await import('../../peer/setup/measuring-config.ts')
+  const { measuringConfig } = await import('../../peer/starting/setup/measuring-config.ts')
 
   const { allParts } = await import('../../run/checkpoint/checkpoint-parts.ts')
   const held = await openCheckpoint(path, ({ message }) => output.warn(message))

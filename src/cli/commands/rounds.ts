@@ -49,7 +49,7 @@ export function addRounds(program: Command, run: Runner): void {
 }
 
 async function accept({ output }: CommandContext, _: object, directory: string): Promise<void> {
-  const { acceptTerms, objectionText } = await import('../../peer/next-round/terms.ts')
+  const { acceptTerms, objectionText } = await import('../../peer/rounds/terms.ts')
   const accepted = await acceptTerms(directory)
   output.result({ accepted }, () => `Accepted ${accepted.map(objectionText).join(', and ')}`)
 }
@@ -59,7 +59,7 @@ async function adopt(
   { directory }: { directory: string },
   round: number,
 ): Promise<void> {
-  const { adoptRound } = await import('../../peer/enrolment/organize.ts')
+  const { adoptRound } = await import('../../peer/rounds/organize.ts')
   const { runPaths } = await import('../../run/checkpoint/run-directory.ts')
   const told = await adoptRound(runPaths(directory), round, signal)
   output.result({ adopted: round, told: told ?? null }, () => `The next round starts from the model of round ${round}`)

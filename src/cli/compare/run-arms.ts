@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { openFirstWeights } from '../../peer/setup/first-weights.ts'
+import { openFirstWeights } from '../../peer/starting/setup/first-weights.ts'
 import type { AnyModel } from '../../pretrained/streamed-model.ts'
 import { streamBase } from '../../run/adapters/adapted-model.ts'
 import { ROUNDS, runPaths } from '../../run/checkpoint/run-directory.ts'

@@ -1,7 +1,7 @@
 import type { Recorded } from '../../core/telemetry.ts'
 import { createAverager } from '../../exchange/averaging/registry.ts'
 import { trainAlone } from '../../peer/launch.ts'
-import { stepsOfEpochs } from '../../peer/progress/epochs.ts'
+import { stepsOfEpochs } from '../../peer/training/progress/epochs.ts'
 import type { OpenedCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import { siteSettings } from '../../run/specification/sites.ts'

@@ -1,6 +1,6 @@
 import { workerTrainer } from '../../compute/trainer/worker-trainer.ts'
 import { consensusDistance, meanVector } from '../../core/vector.ts'
-import { measuringConfig } from '../../peer/setup/measuring-config.ts'
+import { measuringConfig } from '../../peer/starting/setup/measuring-config.ts'
 import { readCheckpoint } from '../../run/checkpoint/checkpoint.ts'
 import { runPaths } from '../../run/checkpoint/run-directory.ts'
 import { runTokenizer } from '../../run/model/run-tokenizer.ts'

@@ -11,10 +11,10 @@ import { libp2pTransport } from '../../network/libp2p/transport.ts'
 import { relaysOf } from '../../network/reach.ts'
 import { request } from '../../network/request.ts'
 import type { NetworkPath, PeerId, Transport } from '../../network/transport.ts'
-import { findRun } from '../../peer/joining/find-run.ts'
 import { visit } from '../../peer/observe.ts'
-import { measureLink } from '../../peer/resources/measure-link.ts'
-import type { MeasuredLink } from '../../peer/resources/resources-protocol.ts'
+import { findRun } from '../../peer/starting/joining/find-run.ts'
+import { measureLink } from '../../peer/training/resources/measure-link.ts'
+import type { MeasuredLink } from '../../peer/training/resources/resources-protocol.ts'
 import { addressesOf, type Invitation } from '../../run/access/invitation.ts'
 
 /** For each step: a dial, finding the run, connecting directly, measuring. */

@@ -1,6 +1,6 @@
 import { usesDrawnDigits } from '../../experiment/simulation/drawn-digits.ts'
 import type { Experiment, Treatment } from '../../experiment/specification/experiment.ts'
-import { identifyFiles } from '../../peer/setup/identify-files.ts'
+import { identifyFiles } from '../../peer/starting/setup/identify-files.ts'
 import type { RunOrigin } from '../../run/model-files/own-models.ts'
 import { locateFiles } from '../../run/specification/locate-files.ts'
 import type { CommandContext } from '../command.ts'

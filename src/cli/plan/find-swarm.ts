@@ -2,7 +2,7 @@ import { stat } from 'node:fs/promises'
 import { systemClock } from '../../core/clock.ts'
 import { MurmurError } from '../../core/errors.ts'
 import type { PeerId } from '../../network/transport.ts'
-import type { PeerResources } from '../../peer/resources/resources-protocol.ts'
+import type { PeerResources } from '../../peer/training/resources/resources-protocol.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 
 /** Milliseconds to hear all peers of a swarm: two heartbeats of most runs. */
@@ -35,8 +35,8 @@ export async function findSwarm(where: string | undefined, signal: AbortSignal):
   if (!invitation) return undefined
   const { parseInvitation } = await import('../../run/access/invitation.ts')
   const { observeRun } = await import('../../peer/observe.ts')
-  const { fetchTokenizer } = await import('../../peer/joining/fetch-tokenizer.ts')
-  const { askForResources } = await import('../../peer/resources/resources-protocol.ts')
+  const { fetchTokenizer } = await import('../../peer/starting/joining/fetch-tokenizer.ts')
+  const { askForResources } = await import('../../peer/training/resources/resources-protocol.ts')
   const shards = new Map<PeerId, readonly string[]>()
   let specification: RunSpecification | undefined
   const observing = await observeRun(

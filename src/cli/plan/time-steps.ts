@@ -3,7 +3,7 @@ import type { TrainerConfig } from '../../compute/trainer/trainer-config.ts'
 import type { TensorSpec } from '../../core/layout.ts'
 import { processorTime } from '../../core/processor-time.ts'
 import type { TelemetryEvent } from '../../core/telemetry.ts'
-import { openTrainer } from '../../peer/setup/open-trainer.ts'
+import { openTrainer } from '../../peer/starting/setup/open-trainer.ts'
 import type { CommandContext } from '../command.ts'
 
 /** The first steps compile graphs. Batches differ in length, so it times as many as fit into `ms`. */

@@ -1,6 +1,6 @@
 import type { Tokenising } from '../../compute/data/tokenise.ts'
 import { systemClock } from '../../core/clock.ts'
-import { tokenisingReport } from '../../peer/setup/tokenising-report.ts'
+import { tokenisingReport } from '../../peer/starting/setup/tokenising-report.ts'
 import { recorder } from '../../run/records/recorder.ts'
 import type { Output } from '../output.ts'
 

@@ -3,7 +3,7 @@ import { epsilonOf, totalDivergences } from '../../compute/privacy/accountant.ts
 import { isErrorCode } from '../../core/errors.ts'
 import type { PersonalDetails } from '../../core/personal-details.ts'
 import type { PrivacyGuarantee, RunReport } from '../../core/run-report.ts'
-import { roundedGuarantee } from '../../peer/disclosure/guarantee.ts'
+import { roundedGuarantee } from '../../peer/training/disclosure/guarantee.ts'
 import type { AuditRecord, Protection } from '../../run/audit/audit-record.ts'
 import { readAudit } from '../../run/audit/verify-audit.ts'
 import { readPrivacy } from '../../run/checkpoint/privacy-file.ts'

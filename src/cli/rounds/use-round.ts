@@ -1,5 +1,5 @@
 import { MurmurError } from '../../core/errors.ts'
-import { readService, writeService } from '../../peer/next-round/in-service.ts'
+import { readService, writeService } from '../../peer/rounds/in-service.ts'
 import { currentRound, type FinishedRound, finishedRound } from '../../run/checkpoint/kept-rounds.ts'
 import type { CommandContext } from '../command.ts'
 import { type FollowOptions, followRounds, roundText } from './follow-rounds.ts'

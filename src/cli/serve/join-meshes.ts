@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import type { Recorded } from '../../core/telemetry.ts'
 import { type AnsweringPeer, openAnsweringPeer } from '../../peer/answering-peer.ts'
-import type { CostMeter } from '../../peer/cost/cost-meter.ts'
+import type { CostMeter } from '../../peer/training/cost/cost-meter.ts'
 import type { Invitation } from '../../run/access/invitation.ts'
 import { openGate } from '../admission-options.ts'
 import type { AnsweringOptions } from '../answering-options.ts'

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { random } from '../../core/random.ts'
 import type { GuestPlaces } from '../../peer/answering/guest-places.ts'
-import type { CostMeter } from '../../peer/cost/cost-meter.ts'
+import type { CostMeter } from '../../peer/training/cost/cost-meter.ts'
 import { ModelServer, type ModelServerInit } from '../../serve/model-server.ts'
 import type { ServedModels } from '../../serve/served-model.ts'
 import { ownToken, remoteUrl } from '../access.ts'

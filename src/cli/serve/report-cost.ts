@@ -1,5 +1,5 @@
 import { silentTelemetry, type Telemetry } from '../../core/telemetry.ts'
-import type { CostMeter } from '../../peer/cost/cost-meter.ts'
+import type { CostMeter } from '../../peer/training/cost/cost-meter.ts'
 import { costOf } from '../../run/records/cost-totals.ts'
 import type { CommandContext } from '../command.ts'
 import { costText } from '../cost-text.ts'

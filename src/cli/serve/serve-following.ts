@@ -1,5 +1,5 @@
 import { collectGarbage } from '../../core/collect-garbage.ts'
-import { CostMeter } from '../../peer/cost/cost-meter.ts'
+import { CostMeter } from '../../peer/training/cost/cost-meter.ts'
 import { ReplaceableModel } from '../../serve/replaceable-model.ts'
 import { servedModel } from '../../serve/served-model.ts'
 import type { CommandContext } from '../command.ts'

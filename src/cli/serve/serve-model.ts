@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { collectGarbage } from '../../core/collect-garbage.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { CostMeter } from '../../peer/cost/cost-meter.ts'
+import { CostMeter } from '../../peer/training/cost/cost-meter.ts'
 import { parseInvitation } from '../../run/access/invitation.ts'
 import { sharedChat } from '../../run/adapters/trained-chat.ts'
 import { byName, type ServedModel, servedModel } from '../../serve/served-model.ts'

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { TrainerPool } from '../../compute/trainer/trainer-pool.ts'
 import { systemClock } from '../../core/clock.ts'
-import { measuringConfig } from '../../peer/setup/measuring-config.ts'
+import { measuringConfig } from '../../peer/starting/setup/measuring-config.ts'
 import { listCheckpoints, readCheckpoint } from '../../run/checkpoint/checkpoint.ts'
 import { runPaths } from '../../run/checkpoint/run-directory.ts'
 import { runTokenizer } from '../../run/model/run-tokenizer.ts'

@@ -14,7 +14,7 @@ import { type ComputeTimeInit, computeTime } from '../../network/simulation/comp
 import { DisturbedLinks } from '../../network/simulation/disturbed-links.ts'
 import { createLinks, type LinksInit } from '../../network/simulation/links.ts'
 import { type SimulatedNetwork, simulatedNetwork } from '../../network/simulation/simulated-network.ts'
-import { openRule } from '../../peer/setup/open-rule.ts'
+import { openRule } from '../../peer/starting/setup/open-rule.ts'
 import { divisionOf } from '../../run/specification/division.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import { type AttackInit, attacks } from '../attacks/attacks.ts'

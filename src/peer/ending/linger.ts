@@ -1,9 +1,9 @@
 import { release } from '../../core/long-vector.ts'
 import { type ModelState, restoreModel, saveModel } from '../../run/checkpoint/model-state.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
-import type { RunProgress } from '../progress/run-progress.ts'
 import type { Recovery } from '../recovery/recovery.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
+import type { RunProgress } from '../training/progress/run-progress.ts'
 
 /** A site has stopped early if another goes on for this share of its steps, and this many. */
 const EARLY = { share: 0.1, steps: 10 }

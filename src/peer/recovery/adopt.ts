@@ -3,9 +3,9 @@ import type { LongSource } from '../../core/long-vector.ts'
 import { warn } from '../../core/telemetry.ts'
 import type { AsideFolder } from '../../run/checkpoint/checkpoint-store.ts'
 import { adoptModel, inMemory, type ModelState } from '../../run/checkpoint/model-state.ts'
-import type { SplitModel } from '../hosting/split-model.ts'
-import type { RunProgress } from '../progress/run-progress.ts'
+import type { SplitModel } from '../shards/hosting/split-model.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
+import type { RunProgress } from '../training/progress/run-progress.ts'
 import type { Claim } from './claim.ts'
 
 export interface AdoptComponents extends SwarmMemberComponents {

@@ -2,8 +2,8 @@ import { type Gap, MOST_AUTHORS, type ModelVersion, stepsOf } from '../../core/m
 import type { MissingReason } from '../../core/run-report.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { SavedProgress } from '../../run/checkpoint/saved-progress.ts'
-import type { Roster, Site } from '../progress/roster.ts'
-import type { SitePlan } from '../progress/site-plan.ts'
+import type { Roster, Site } from '../training/progress/roster.ts'
+import type { SitePlan } from '../training/progress/site-plan.ts'
 
 /** A site is missing from the model if it was out for this share of the run and these steps, and came back for little of the rest. */
 const MISSED = { share: 0.05, steps: 3, ofRest: 0.6 }

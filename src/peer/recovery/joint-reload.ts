@@ -1,4 +1,4 @@
-import type { Site } from '../progress/roster.ts'
+import type { Site } from '../training/progress/roster.ts'
 import type { AdoptComponents } from './adopt.ts'
 
 /** Reloads so few steps apart are one. */

@@ -1,5 +1,5 @@
 import type { Clock } from '../../core/clock.ts'
-import type { Roster, Site } from '../progress/roster.ts'
+import type { Roster, Site } from '../training/progress/roster.ts'
 import type { History } from './history.ts'
 
 interface MajorityComponents {

@@ -4,10 +4,10 @@ import { sha256Of } from '../../core/sha256.ts'
 import { isEstablished, type Status } from '../../network/membership/status.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { Pace } from '../../run/specification/sites.ts'
-import { isLeftOut } from '../comparison/vitals.ts'
-import type { SiteReport } from '../progress/site-report.ts'
-import type { SiteReports } from '../progress/site-reports.ts'
 import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../swarm-member.ts'
+import { isLeftOut } from '../training/comparison/vitals.ts'
+import type { SiteReport } from '../training/progress/site-report.ts'
+import type { SiteReports } from '../training/progress/site-reports.ts'
 import {
   areLevel,
   type Claim,

@@ -1,7 +1,7 @@
 import type { ServerResponse } from 'node:http'
 import { Counter, Gauge, Histogram, Registry, Summary } from 'prom-client'
 import type { Clock } from '../../core/clock.ts'
-import type { CostMeter } from '../../peer/cost/cost-meter.ts'
+import type { CostMeter } from '../../peer/training/cost/cost-meter.ts'
 import { costMetrics } from '../../run/records/cost-metrics.ts'
 import { costOf } from '../../run/records/cost-totals.ts'
 import type { AnswerMeter } from '../answer/answers.ts'

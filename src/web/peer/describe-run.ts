@@ -1,7 +1,7 @@
 import { textTokenizer } from '../../compute/data/open-tokenizer.ts'
 import { transformerOf } from '../../compute/models/registry.ts'
 import { conflictsOf } from '../../core/combinations/conflicts.ts'
-import { joinerNeeds } from '../../peer/joining/needs.ts'
+import { joinerNeeds } from '../../peer/starting/joining/needs.ts'
 import { runFeatures } from '../../run/specification/run-features.ts'
 import { runId } from '../../run/specification/run-id.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'

@@ -1,9 +1,9 @@
 import test from 'ava'
 import type { TrainerDescription } from '../../../src/compute/trainer/trainer.ts'
 import type { SiteScores } from '../../../src/core/run-report.ts'
-import type { LoopNotes } from '../../../src/peer/comparison/vitals.ts'
-import { Disclosure, shareable } from '../../../src/peer/disclosure/disclosure.ts'
-import { roundedGuarantee } from '../../../src/peer/disclosure/guarantee.ts'
+import type { LoopNotes } from '../../../src/peer/training/comparison/vitals.ts'
+import { Disclosure, shareable } from '../../../src/peer/training/disclosure/disclosure.ts'
+import { roundedGuarantee } from '../../../src/peer/training/disclosure/guarantee.ts'
 
 test('loss spikes stay at a site from the moment it turns private, although it shares its metrics', t => {
   const notes: LoopNotes = {}

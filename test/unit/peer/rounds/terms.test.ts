@@ -1,5 +1,5 @@
 import test from 'ava'
-import { acceptTerms, objectionsTo, requireTerms } from '../../../../src/peer/next-round/terms.ts'
+import { acceptTerms, objectionsTo, requireTerms } from '../../../../src/peer/rounds/terms.ts'
 import { withInheritedMasks } from '../../../../src/run/specification/inherited-masks.ts'
 import { parseSpecification } from '../../../../src/run/specification/parse.ts'
 import { folderWith } from '../../../support/data-files.ts'

@@ -1,0 +1,64 @@
+import * as z from 'zod'
+import type { Clock } from '../../../core/clock.ts'
+import { settledDeadline } from '../../../core/deadline.ts'
+import { MurmurError } from '../../../core/errors.ts'
+import type { ParameterLayout } from '../../../core/layout.ts'
+import { filling, hashLong, type LongVector, release } from '../../../core/long-vector.ts'
+import { type ParameterHost, scratchOf } from '../../../core/parameters.ts'
+import type { PeerId, Transport } from '../../../network/transport.ts'
+import { MOST_SITES, reportSchema } from '../../../run/records/report-schema.ts'
+import { type FetchedState, fetchState } from '../../starting/joining/fetch-state.ts'
+import { fetchFile, serveFile } from '../../starting/joining/file-protocol.ts'
+import { transferTimeout } from '../../starting/joining/state-protocol.ts'
+
+// Sites and keepers (`join --no-train`) ask each other for a small JSON file. The parameters travel as they do to a joiner.
+
+const heldResult = z.object({
+  /** Present once the peer holds a final model. */
+  report: reportSchema.optional(),
+  /** From a keeper: the sites that need not wait for it any longer. */
+  heard: z.array(z.string().max(128)).max(MOST_SITES).optional(),
+  /** From a keeper: whether it is fetching or storing a model. */
+  isBusy: z.boolean().optional(),
+})
+
+type HeldResult = z.output<typeof heldResult>
+
+interface Link {
+  transport: Transport
+  clock: Clock
+}
+
+export function serveJson(link: Link, file: 'result', content: () => HeldResult): Promise<void>
+export function serveJson(link: Link, file: 'layout', content: () => ParameterLayout): Promise<void>
+export function serveJson(link: Link, file: 'result' | 'layout', content: () => object): Promise<void> {
+  return serveFile(link, file, () => new TextEncoder().encode(JSON.stringify(content())))
+}
+
+/** @returns nothing of a peer that gives no valid answer */
+export async function askResult(link: Link, peer: PeerId, signal: AbortSignal): Promise<HeldResult> {
+  try {
+    return heldResult.parse(JSON.parse(new TextDecoder().decode(await fetchFile(link, peer, 'result', signal))))
+  } catch {
+    return {}
+  }
+}
+
+/** @param model the hash that they must have @throws MurmurError `STATE_UNAVAILABLE`, `TIMED_OUT` */
+export async function fetchParameters(
+  components: Link & Pick<ParameterHost, 'scratch'> & { layout: ParameterLayout; run: string },
+  { peer, model }: { peer: PeerId; model?: string | undefined },
+  signal: AbortSignal,
+): Promise<FetchedState & { parameters: LongVector }> {
+  const { clock, layout } = components
+  const parameters = scratchOf(components, layout.length)
+  const fetched = await filling(
+    parameters,
+    settledDeadline(clock, transferTimeout(layout.length), 'fetching the model', signal, inner =>
+      fetchState({ ...components, candidates: () => [peer] }, parameters, inner),
+    ),
+  )
+  if (model === undefined || (await hashLong(parameters, clock)) === model) return { ...fetched, parameters }
+  release(parameters)
+  throw new MurmurError({ code: 'STATE_UNAVAILABLE', message: `Peer ${peer} sent another model than its report names` })
+}

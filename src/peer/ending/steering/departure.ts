@@ -1,0 +1,31 @@
+import { decodeBase64, encodeBase64 } from '../../../core/base64.ts'
+import type { Clock } from '../../../core/clock.ts'
+import type { PeerId, Transport } from '../../../network/transport.ts'
+import type { Departure } from '../../training/progress/site-report.ts'
+import { SiteReports } from '../../training/progress/site-reports.ts'
+
+// A site signs that it has left for good, so that the others can pass this on to those that were away.
+
+const statement = (run: string, peer: PeerId): Uint8Array =>
+  new TextEncoder().encode(`murmuration left 1\n${run}\n${peer}`)
+
+/** Within one process, ids are not keys and nothing is signed. */
+export async function isGenuineDeparture(
+  { signatures }: Transport,
+  run: string,
+  { peer, signature }: Departure,
+): Promise<boolean> {
+  return (await signatures?.verify(peer, statement(run, peer), decodeBase64(signature))) ?? true
+}
+
+/** Tells the connected sites that this one will not return. @returns how many have answered */
+export async function announceDeparture(
+  components: { transport: Transport; clock: Clock; run: string },
+  signal: AbortSignal,
+): Promise<number> {
+  const { transport, run } = components
+  const signature = encodeBase64((await transport.signatures?.sign(statement(run, transport.id))) ?? new Uint8Array())
+  const report = { version: 1, plan: {}, departures: [{ peer: transport.id, signature }] }
+  const reports = new SiteReports({ ...components, own: () => report, onReport() {} })
+  return (await Promise.all(transport.connected().map(peer => reports.swap(peer, signal)))).filter(Boolean).length
+}

@@ -1,0 +1,111 @@
+import { systemClock as clock } from '../../../core/clock.ts'
+import { MurmurError } from '../../../core/errors.ts'
+import { isLocked } from '../../../core/file-lock.ts'
+import { endOf } from '../../../network/access/revocations.ts'
+import { RunAccess } from '../../../network/access/run-access.ts'
+import { type Ticket, ticketForOne } from '../../../network/access/ticket.ts'
+import { statusTopic } from '../../../network/membership/membership.ts'
+import type { PeerId, Transport } from '../../../network/transport.ts'
+import { addressesOf, type Invitation } from '../../../run/access/invitation.ts'
+import { readRevocations, saveRevocations } from '../../../run/access/run-key.ts'
+import { type RunPaths, readRunSpecification, runPaths } from '../../../run/checkpoint/run-directory.ts'
+import { runId } from '../../../run/specification/run-id.ts'
+import { memberTransport } from '../../starting/connection/member-transport.ts'
+import { excludeFromRun, lastInvitation, ownRun } from '../../starting/joining/invite.ts'
+import { readKnownMembers } from '../../starting/joining/known-members.ts'
+import { announceDeparture } from './departure.ts'
+import { markLeft } from './left-file.ts'
+
+// An order is stored in the run directory, where a running peer finds it. Without one, the command visits the swarm itself.
+
+/** Members that were told; null if the directory's own peer runs, and tells them. */
+export type Told = number | null
+
+/** Milliseconds: for the known addresses to answer, and for a relay to introduce members. */
+const MS = { dial: 10_000, introductions: 3000 }
+
+/** Ends the run at all sites. @throws MurmurError `USAGE` without the run's key */
+export async function orderEnd(directory: string, signal: AbortSignal): Promise<Told> {
+  const paths = runPaths(directory)
+  return await orderRevocation(directory, endOf(await runIn(paths)), signal)
+}
+
+/**
+ * @param entry a peer's id, an invitation's serial or an order. A function is called when the directory has the members' newest list
+ * @throws MurmurError `USAGE` without the run's key
+ */
+export async function orderRevocation(
+  directory: string,
+  entry: string | (() => Promise<string>),
+  signal: AbortSignal,
+): Promise<Told> {
+  const paths = runPaths(directory)
+  const { key, run } = await ownRun(paths)
+  const sign = async (): Promise<void> => excludeFromRun(directory, typeof entry === 'string' ? entry : await entry())
+  if (await isLocked(paths.lock)) return await sign().then(() => null)
+  await using resources = new AsyncDisposableStack()
+  // Another holder of the key may have signed a longer list, which this one has to extend.
+  let known = await readRevocations(paths)
+  const onRevocations = (list: typeof known): void => {
+    known = list
+  }
+  const access = new RunAccess({ clock }, { revocations: known, onRevocations })
+  await visitMembers({ paths, run, access, ticketOf: peer => ticketForOne(key, run, peer) }, resources, signal)
+  if (known) await saveRevocations(paths, known)
+  await sign()
+  access.adopt(await readRevocations(paths))
+  return await access.introduced()
+}
+
+/**
+ * Withdraws a directory's site from its run for good.
+ * @param given needed if the site is stopped, and its invitation was for it alone
+ */
+export async function leaveRun(directory: string, given: Invitation | undefined, signal: AbortSignal): Promise<Told> {
+  const paths = runPaths(directory)
+  const run = await runIn(paths)
+  if (await isLocked(paths.lock)) return await markLeft(paths.root, run).then(() => null)
+  const invitation = given ?? (await lastInvitation(paths).catch(() => undefined))
+  if (invitation?.run !== run)
+    throw new MurmurError({ code: 'USAGE', message: 'Expected --invitation with the one that this site joined with' })
+  await markLeft(paths.root, run)
+  await using resources = new AsyncDisposableStack()
+  const own = { invitation, identityPath: paths.identity, ticketOf: () => invitation.ticket }
+  const transport = await visitMembers({ paths, run, access: new RunAccess({ clock }), ...own }, resources, signal)
+  return await announceDeparture({ transport, clock, run }, signal)
+}
+
+async function runIn(paths: RunPaths): Promise<string> {
+  const specification = await readRunSpecification(paths)
+  if (specification) return runId(specification)
+  throw new MurmurError({ code: 'USAGE', message: `${paths.root} holds no run: pass this site's run directory` })
+}
+
+interface VisitInit {
+  paths: RunPaths
+  run: string
+  access: RunAccess
+  ticketOf(peer: PeerId): Ticket | undefined
+  invitation?: Invitation
+  identityPath?: string
+}
+
+async function visitMembers(init: VisitInit, resources: AsyncDisposableStack, signal: AbortSignal): Promise<Transport> {
+  const {
+    paths,
+    run,
+    access,
+    ticketOf,
+    identityPath,
+    invitation = await lastInvitation(paths).catch(() => undefined),
+  } = init
+  const known = [...(await readKnownMembers(paths)), ...(invitation ? addressesOf(invitation) : [])]
+  const addresses = new Set(known.flatMap(address => [address, address.split('/p2p-circuit')[0]!]))
+  const transport = await memberTransport(access, ticketOf, { listen: [], identityPath }, resources)
+  await transport.subscribe(statusTopic(run), () => 'ignore')
+  const soon = AbortSignal.any([signal, AbortSignal.timeout(MS.dial)])
+  await Promise.allSettled([...addresses].map(address => transport.dial(address, soon)))
+  if (transport.connected().length > 0) await clock.sleep(MS.introductions, signal)
+  signal.throwIfAborted()
+  return transport
+}

@@ -1,0 +1,49 @@
+import { existsSync } from 'node:fs'
+import { stat, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { systemClock as clock } from '../../../core/clock.ts'
+import { MurmurError } from '../../../core/errors.ts'
+import { storageError } from '../../../core/storage.ts'
+import type { Telemetry } from '../../../core/telemetry.ts'
+import { notAdmitted } from '../../../network/access/ticket.ts'
+import type { Transport } from '../../../network/transport.ts'
+import { announceDeparture } from './departure.ts'
+
+/** Milliseconds between two looks at the file, and for the others to take note. */
+const MS = { look: 500, announcement: 5000 }
+
+/** An empty file. It names the run, so that the site can join the next round. */
+const fileOf = (directory: string, run: string): string => join(directory, `left-${run}`)
+
+/** Notes that the site of this directory leaves for good. If it runs, it tells the others and stops. @throws MurmurError `STORAGE_FAILED` */
+export async function markLeft(directory: string, run: string): Promise<void> {
+  const path = fileOf(directory, run)
+  await writeFile(path, '').catch((error: unknown) => {
+    throw storageError('write', path, error)
+  })
+}
+
+/** @throws MurmurError `NOT_ADMITTED` */
+export function refuseIfLeft(directory: string, run: string): void {
+  if (existsSync(fileOf(directory, run)))
+    throw notAdmitted(
+      'This site has left the run for good: join the next round, or as a new site with another --directory',
+    )
+}
+
+/** @param until ends the watch @returns fires once the site is marked as left and has told the others */
+export function whenLeft(
+  { transport, telemetry }: { transport: Transport; telemetry: Telemetry },
+  { directory, run }: { directory: string; run: string },
+  until: AbortSignal,
+): AbortSignal {
+  const left = new AbortController()
+  const watch = async (): Promise<void> => {
+    while (!(await stat(fileOf(directory, run)).catch(() => false))) await clock.sleep(MS.look, until)
+    await announceDeparture({ transport, clock, run }, AbortSignal.timeout(MS.announcement))
+    telemetry.record({ type: 'order', order: 'leave' })
+    left.abort(new MurmurError({ code: 'CANCELLED', message: 'this site leaves the run' }))
+  }
+  watch().catch(() => {}) // the peer has stopped
+  return left.signal
+}

@@ -1,0 +1,75 @@
+import { MOST_AUTHORS } from '../../../core/model-version.ts'
+import type { RunSpecification } from '../../../run/specification/schema.ts'
+
+/** A kept model is worth mentioning if the final one's joint loss is higher by this share. */
+const NOTABLE = 0.1
+
+/** Validation losses by peer id. */
+type Losses = Record<string, number>
+
+/** What one site measured for a candidate. */
+export interface SiteScore {
+  peer: string
+  loss: number
+  weight: number
+  /** Its loss when it joined. */
+  before?: number | undefined
+}
+
+export interface Standing {
+  /** As measured for these very parameters. */
+  losses: Losses
+  /** For sites that did not score them: their loss with an earlier best model. */
+  presumed: Losses
+}
+
+export const weightOf = ({ sites }: RunSpecification, examples: number | null | undefined): number =>
+  (sites?.weights === 'examples' && examples) || 1
+
+interface BestModelInit {
+  self: string
+  /** Whether a site's data is its own, and still belongs to the run. */
+  isNeeded(peer: string): boolean
+}
+
+/** Decides by the sites' scores whether a candidate is the best model so far. Sites come and go. */
+export class BestModel {
+  /** Set once it is on the disk. */
+  kept: (Standing & { step: number }) | undefined
+  readonly #init: BestModelInit
+
+  constructor(init: BestModelInit) {
+    this.#init = init
+  }
+
+  /** @returns what to keep with the candidate, if it is at least as good */
+  judge(scores: readonly SiteScore[], { isFinal = false } = {}): Standing | undefined {
+    const losses = Object.fromEntries(scores.map(({ peer, loss }) => [peer, loss]))
+    if (scores.length === 0) return undefined
+    if (!this.kept) return { losses, presumed: {} }
+    const absent = Object.entries({ ...this.kept.presumed, ...this.kept.losses }).filter(([peer]) => !(peer in losses))
+    // A few sites by themselves improve on their own data, at the others' cost.
+    const isMajority = scores.length > absent.filter(([peer]) => this.#init.isNeeded(peer)).length
+    // The others' scores are claims, so they cannot make this site keep a model that it finds useless.
+    const own = scores.find(({ peer }) => peer === this.#init.self)
+    const isUseless = !isFinal && own !== undefined && own.loss > Math.max(own.before ?? Infinity, this.#keptLoss(own))
+    if (!isMajority || isUseless || this.#excess(scores) > 0) return undefined
+    return { losses, presumed: Object.fromEntries(absent.slice(-MOST_AUTHORS)) }
+  }
+
+  /** The kept model's step, if it is clearly better than one with these scores. */
+  stepIfBetter(scores: readonly SiteScore[]): number | undefined {
+    return this.kept && this.#excess(scores) > NOTABLE ? this.kept.step : undefined
+  }
+
+  /** The model that a newcomer found lacked its data, as the kept one does. */
+  #keptLoss({ peer, loss, before = loss }: SiteScore): number {
+    return this.kept?.losses[peer] ?? this.kept?.presumed[peer] ?? (this.#init.isNeeded(peer) ? before : loss)
+  }
+
+  /** Of the joint loss over the kept model's, as a share of that. */
+  #excess(scores: readonly SiteScore[]): number {
+    const kept = scores.reduce((sum, score) => sum + score.weight * this.#keptLoss(score), 0)
+    return (scores.reduce((sum, { weight, loss }) => sum + weight * loss, 0) - kept) / Math.abs(kept)
+  }
+}

@@ -1,0 +1,115 @@
+import { remember } from '../../../core/remember.ts'
+import type { Incident, SiteScores } from '../../../core/run-report.ts'
+import { type ConcernsEvent, warn } from '../../../core/telemetry.ts'
+import type { Status } from '../../../network/membership/status.ts'
+import type { PeerId } from '../../../network/transport.ts'
+import type { SwarmMember, SwarmMemberComponents } from '../../swarm-member.ts'
+import type { Concerns } from '../../training/comparison/concerns.ts'
+import { confirmsSpike, LossSpike } from './loss-spike.ts'
+
+const MOST = { ofKind: 12, peers: 256 }
+
+/** Milliseconds between two looks at the other sites' concerns, which they could change at any rate, and between two partitions. */
+const MS = { look: 2000, partitions: 15_000 }
+
+/** In more steps without a site, the model fits the others' data alone. */
+const APART_STEPS = 40
+
+type Standing = ConcernsEvent['concerns'][number]
+
+/** Only a run that is under way can go back, so its result does not repeat this. */
+const withAdvice = ({ reason, message }: Standing): Standing => ({
+  reason,
+  message: reason === 'loss-spike' ? `${message}. Then \`murmur rollback\` returns all sites to a kept model` : message,
+})
+
+interface IncidentsComponents extends Pick<SwarmMemberComponents, 'clock' | 'telemetry' | 'trainer'> {
+  member: SwarmMember
+  concerns: Concerns
+  scores: SiteScores
+}
+
+/** Notices what disturbs a run, and records it for the alerts, the charts and the report. */
+export class Incidents {
+  readonly #c: IncidentsComponents
+  #spike = new LossSpike()
+  /** The last step without a spike. */
+  #calmAt = 0
+  #isSpikeTold = false
+  /** When each peer was last heard, and this site's step then. */
+  readonly #heard = new Map<
+    PeerId,
+    Pick<Status, 'startedAt'> & { at: number; step: number; theirStep: number; isLost?: true }
+  >()
+  #concerns: ConcernsEvent['concerns'] = []
+  #lookedAt = -Infinity
+  #healedAt = -Infinity
+
+  constructor(components: IncidentsComponents) {
+    this.#c = components
+    components.member.membership.watch(({ change, peer }) => {
+      const heard = this.#heard.get(peer)
+      if (heard && change === 'lost') heard.isLost = true
+    })
+  }
+
+  get hasSpike(): boolean {
+    return this.#spike.holds
+  }
+
+  note(kind: Incident['kind'], step: number = this.#c.member.progress.step, agoMs?: number): void {
+    const { scores, telemetry } = this.#c
+    const { incidents = [] } = scores
+    const oldest = incidents.filter(each => each.kind === kind).at(-MOST.ofKind)
+    scores.incidents = [...incidents.filter(each => each !== oldest), { kind, step }]
+    telemetry.record({ type: 'incident', kind, step, agoMs })
+  }
+
+  /** A lost peer that returns without a restart was cut off, or asleep. */
+  onStatus(peer: PeerId, { startedAt, step: theirStep }: Status): void {
+    const { clock, member } = this.#c
+    const [before, at] = [this.#heard.get(peer), clock.now()]
+    remember(this.#heard, peer, { startedAt, at, theirStep, step: member.progress.step }, MOST.peers)
+    // A site's loss on its own classes rises when others' data comes in, whichever side has trained on.
+    if (
+      (!before || before.isLost || before.startedAt !== startedAt) &&
+      Math.max(member.progress.step - (before?.step ?? 0), before ? theirStep - before.theirStep : 0) > APART_STEPS &&
+      !this.hasSpike
+    )
+      this.#spike = new LossSpike()
+    if (!before?.isLost || before.startedAt !== startedAt || at - this.#healedAt < MS.partitions) return
+    this.#healedAt = at
+    this.note('partition', before.step, at - before.at)
+  }
+
+  onStep(loss: number): void {
+    const { concerns, clock, scores, member, trainer } = this.#c
+    const held = this.#isSpikeTold
+    if (!member.isLeftOut) this.#spike.add(loss, scores.before?.loss)
+    if (!this.hasSpike) this.#calmAt = member.progress.step
+    // What a user's loop minimizes may rise by design, as in a GAN or a curriculum.
+    const isOwnLoop = trainer.finished !== undefined
+    const holds = this.hasSpike && (held || !isOwnLoop || confirmsSpike(scores.curve, this.#calmAt))
+    this.#isSpikeTold = holds
+    if (holds && !held) this.note('spike', this.#calmAt + 1)
+    concerns.set('spike', holds)
+    if (holds !== held || clock.now() - this.#lookedAt >= MS.look) this.#look()
+  }
+
+  /** An earlier model has its own usual loss. */
+  onRollback(): void {
+    this.#spike = new LossSpike()
+    this.note('rollback')
+  }
+
+  #look(): void {
+    const { concerns, clock, telemetry } = this.#c
+    const [before, now] = [this.#concerns, concerns.standing.map(withAdvice)]
+    this.#lookedAt = clock.now()
+    if (JSON.stringify(before) === JSON.stringify(now)) return
+    this.#concerns = now
+    telemetry.record({ type: 'concerns', concerns: now })
+    const [earlier, spike] = [before, now].map(list => list.find(({ reason }) => reason === 'loss-spike'))
+    if (spike && !earlier) warn(telemetry, 'loss-spike', spike.message)
+  }
+}

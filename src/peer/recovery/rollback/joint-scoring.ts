@@ -1,0 +1,293 @@
+import type { Evaluation } from '../../../compute/trainer/trainer.ts'
+import { settledDeadline, withDeadline } from '../../../core/deadline.ts'
+import { MurmurError } from '../../../core/errors.ts'
+import { copyLong, hashLong, type LongSource, type LongVector, release } from '../../../core/long-vector.ts'
+import { MOST_AUTHORS, type ModelVersion } from '../../../core/model-version.ts'
+import { sharedFloats } from '../../../core/parameters.ts'
+import { progressClock } from '../../../core/progress-clock.ts'
+import type { SiteScores } from '../../../core/run-report.ts'
+import { warn } from '../../../core/telemetry.ts'
+import type { CommonMean } from '../../../exchange/secure/common-mean.ts'
+import { receiveMessage, sendMessage } from '../../../network/messages.ts'
+import type { Channel, PeerId } from '../../../network/transport.ts'
+import type { CheckpointStore } from '../../../run/checkpoint/checkpoint-store.ts'
+import { runId } from '../../../run/specification/run-id.ts'
+import type { RunSpecification } from '../../../run/specification/schema.ts'
+import type { SwarmMember, SwarmMemberComponents } from '../../swarm-member.ts'
+import { isLeftOut } from '../../training/comparison/vitals.ts'
+import type { RunProgress } from '../../training/progress/run-progress.ts'
+import { type SiteScore, weightOf } from './best-model.ts'
+import {
+  CANDIDATE_PROTOCOL,
+  MOST_PAUSE_MS,
+  type Offer,
+  offerSchema,
+  receiveCandidate,
+  resultSchema,
+} from './candidate-protocol.ts'
+import { ScorePoll } from './score-poll.ts'
+import { ScoringBudget } from './scoring-budget.ts'
+
+/** Milliseconds for an offer or the end of a secure round, between two looks at that round, and at whether a site is still there. */
+const MS = { offer: 15_000, round: 100, look: 2000 }
+
+/** While no values travel, the others get these milliseconds to score, and so many times what the proposer took. */
+const PATIENCE = { ms: 120_000, times: 10 }
+
+/** Validations that a site lets pass for each site with a lower id, before it proposes in their place. */
+const TURNS = 2
+
+const OVER = new MurmurError({ code: 'CANCELLED', message: 'Training is over' })
+
+type Origin = Pick<Offer, 'logs' | 'generation'>
+
+/** Frozen parameters, and where this site stood at that time. */
+export interface Candidate {
+  parameters: LongSource
+  /** Their hash. */
+  model: string
+  step: number
+  version: ModelVersion
+}
+
+interface ScoringComponents extends SwarmMemberComponents {
+  checkpoints: CheckpointStore
+  member: SwarmMember
+  progress: RunProgress
+  scores: SiteScores
+  /** The parameters are valid until it resolves. */
+  onScored(candidate: Candidate, scores: readonly SiteScore[]): Promise<void>
+}
+
+/** Has all sites score the same frozen parameters, one candidate at a time. Training does not wait for another site. */
+export class JointScoring {
+  /** Whether a candidate was too large to send. */
+  wasTooCostly = false
+  readonly #c: ScoringComponents
+  readonly #run: RunSpecification
+  readonly #budget: ScoringBudget
+  readonly #trained = new AbortController()
+  readonly #stopped = new AbortController()
+  #current: Promise<void> | undefined
+  /** Of the built-in trainer. Memory that two threads share is collected late, so it is used again. */
+  #vector: Float32Array | undefined
+  /** Validations since another site's offer. */
+  #passed = 0
+  /** Sites that did not score this one's last candidate. */
+  #missed: readonly PeerId[] = []
+
+  constructor(components: ScoringComponents, run: RunSpecification) {
+    this.#c = components
+    this.#run = run
+    this.#budget = new ScoringBudget(components.clock, () => components.member.averaging.averager.counters.bytesSent)
+  }
+
+  async start(): Promise<void> {
+    await this.#c.transport.handle(CANDIDATE_PROTOCOL, async (channel, signal) => {
+      const { clock, progress } = this.#c
+      const offer = await withDeadline(clock, MS.offer, 'an offer', signal, inner =>
+        receiveMessage(channel, offerSchema, inner),
+      )
+      const fits = offer.run === runId(this.#run) && offer.rollbacks === progress.history.rollbacks
+      if (!fits || !this.#isFree || this.#budget.pauseMs > 0 || !this.#others().includes(channel.peer)) return
+      await this.#withVector(values =>
+        this.#whilePresent(channel.peer, inner => this.#answer(channel, offer, values, inner)),
+      )
+    })
+  }
+
+  /** The ending needs the trainer. A candidate that this site has scored may still be decided. */
+  onFinished(): void {
+    this.#trained.abort(OVER)
+  }
+
+  async stop(): Promise<void> {
+    this.onFinished()
+    this.#stopped.abort(OVER)
+    await this.#current
+  }
+
+  /**
+   * Proposes a candidate, if it is this site's turn and all can afford it.
+   * @returns its evaluation, if that is also the validation which is due
+   */
+  propose(signal: AbortSignal): Promise<Evaluation | undefined> | undefined {
+    const { trainer, member, transport, progress, telemetry, clock } = this.#c
+    if (!this.#isFree || !this.#budget.haveAllTime || progress.plan.done >= 1 || member.commonMean?.isEmpty)
+      return undefined
+    const others = this.#others()
+    const isOwn = !this.#mean && (member.shared?.isBehindTrainer ?? true)
+    const copies = isOwn ? others.length : member.secureSums?.hasDrifted ? 2 : 0
+    if (others.length >= MOST_AUTHORS || (copies > 0 && 4 * trainer.layout.length * copies > this.#budget.bytes)) {
+      this.wasTooCostly = true
+      return undefined
+    }
+    if (this.#passed++ < TURNS * others.filter(peer => peer < transport.id).length) return undefined
+    let validation: Promise<Evaluation | undefined> | undefined
+    this.#withVector(async values => {
+      const began = clock.now()
+      if (member.secureSums && !(await this.#awaitMean())) return
+      // A user's loop comes to rest only some steps later, and its validation must not wait for that.
+      if (isOwn && !trainer.paged) validation = trainer.score!(values, { captures: true }, signal)
+      const evaluation = isOwn ? await (validation ?? this.#score(values, true)) : undefined
+      if (!isOwn || Number.isFinite(evaluation?.loss)) await this.#lead(values, others, began, evaluation)
+    }).catch((error: unknown) => {
+      if (!this.#trained.signal.aborted && !validation) warn(telemetry, 'evaluation-failed', error)
+    })
+    return validation
+  }
+
+  /** In a secure run, the only parameters that sites score. */
+  get #mean(): CommonMean | undefined {
+    return this.#c.member.commonMean ?? this.#c.member.secureSums?.lastMean
+  }
+
+  /** @returns false if this site has replaced its model meanwhile */
+  async #awaitMean(): Promise<boolean> {
+    const { member, clock, trainer } = this.#c
+    const sums = member.secureSums!
+    const { values } = sums.lastMean
+    sums.requestMean()
+    while (member.secureSums === sums && sums.lastMean.values === values)
+      await clock.sleep(MS.round, this.#trained.signal)
+    if (sums.hasDrifted) this.#budget.spendBytes(8 * trainer.layout.length)
+    return member.secureSums === sums
+  }
+
+  /** A secure run scores only its common mean. Elsewhere a member chooses the parameters, and can probe the validation data with them. */
+  get sharesScore(): boolean {
+    return this.#c.progress.disclosure.allows(this.#mean ? 'validation' : 'candidates')
+  }
+
+  get #isFree(): boolean {
+    return !this.#current && !this.#trained.signal.aborted && !this.#c.member.isLeftOut
+  }
+
+  /** The sites that train this model now. */
+  #others(): PeerId[] {
+    const { roster } = this.#c.progress
+    const sites = this.#c.member.averages ? roster.sites : []
+    return sites.flatMap(site => (roster.isPresent(site) && !roster.isApart(site) && !isLeftOut(site) ? site.peer : []))
+  }
+
+  #withVector(task: (values: LongVector) => Promise<void>): Promise<void> {
+    const { trainer } = this.#c
+    if (!trainer.scratch) this.#vector ??= sharedFloats(trainer.layout.length)
+    const values = this.#vector ?? trainer.scratch!(trainer.layout.length)
+    const running = task(values).finally(() => {
+      release(values)
+      this.#current = undefined
+    })
+    this.#current = running.catch(() => {})
+    return running
+  }
+
+  /** @param known given if the parameters are frozen and scored already */
+  async #lead(
+    parameters: LongVector,
+    others: readonly PeerId[],
+    began: number,
+    known: Evaluation | undefined,
+  ): Promise<void> {
+    const { member, progress, clock } = this.#c
+    const [{ step }, { version }] = [known ?? member.progress, progress.history]
+    const origin = known ? {} : await this.#copyCommon(parameters, {}, this.#stopped.signal)
+    const model = await hashLong(parameters, clock)
+    const offer = { run: runId(this.#run), model, rollbacks: version.rollbacks, ...origin }
+    const poll = this.#poll(others, offer, parameters)
+    const giveUp = async (error: unknown): Promise<never> => {
+      await poll.close({ pauseMs: 0 })
+      throw error
+    }
+    const own = this.#ownScore(known ?? (await this.#score(parameters).catch(giveUp)))
+    const answers = await poll.answers(Math.ceil(PATIENCE.ms + PATIENCE.times * (clock.now() - began)))
+    const missed = others.filter(peer => !answers.has(peer))
+    // All sites should keep the same model, but one that never answers must not prevent that for the rest.
+    const counts = missed.every(peer => this.#missed.includes(peer)) && 2 * missed.length <= others.length
+    this.#missed = missed
+    const theirs = [...answers].flatMap(([peer, { score }]) => (score ? { ...score, peer } : []))
+    const pauseMs = Math.max(this.#budget.pauseMs, ...[...answers.values()].map(answer => answer.pauseMs))
+    this.#budget.onOthersPause(pauseMs)
+    await poll.close({ scores: counts ? [...(this.sharesScore ? own : []), ...theirs] : undefined, pauseMs })
+    if (counts)
+      await this.#budget.spendTime(() => this.#c.onScored({ parameters, model, step, version }, [...own, ...theirs]))
+    else this.#passed = 0
+  }
+
+  #poll(others: readonly PeerId[], offer: Offer, values: LongVector): ScorePoll {
+    const mostBytes = this.#budget.bytes / others.length
+    const affords = (bytes: number): boolean => {
+      if (bytes <= mostBytes) this.#budget.spendBytes(bytes)
+      else this.wasTooCostly = true
+      return bytes <= mostBytes
+    }
+    const whilePresent = this.#whilePresent.bind(this)
+    return new ScorePoll({ ...this.#c, layout: this.#c.trainer.layout, affords, whilePresent }, others, offer, values)
+  }
+
+  async #answer(channel: Channel, offer: Offer, values: LongVector, signal: AbortSignal): Promise<void> {
+    const { member, progress, clock, trainer, transport } = this.#c
+    const [{ step }, { version }, { model }] = [member.progress, progress.history, offer]
+    this.#passed = 0
+    const origin = await this.#copyCommon(values, offer, signal)
+    const holds = !origin ? 'nothing' : (await hashLong(values, clock)) === model ? 'all' : 'some'
+    // The loss of parameters that one member has chosen could tell it about this site's data.
+    if (this.#mean && holds !== 'all') return
+    const moving = progressClock(clock, () => channel.bytesReceived)
+    await this.#budget.spendTime(() =>
+      settledDeadline(moving, PATIENCE.ms, 'fetching a candidate', signal, inner =>
+        receiveCandidate({ channel, clock, layout: trainer.layout }, { values, model, holds }, inner),
+      ),
+    )
+    const own = this.#ownScore(await this.#score(values))
+    await sendMessage(channel, { score: this.sharesScore ? own[0] : undefined, pauseMs: this.#budget.pauseMs }, signal)
+    const result = await receiveMessage(channel, resultSchema, signal)
+    this.#budget.onOthersPause(result.pauseMs)
+    const theirs = result.scores?.filter(({ peer }) => peer !== transport.id && progress.roster.get(peer))
+    if (theirs) await this.#c.onScored({ parameters: values, model, step, version }, [...own, ...theirs])
+  }
+
+  /** Where the sites hold a common model beside their own: copies the one that is named, or the latest. @returns its name */
+  async #copyCommon(
+    into: LongVector,
+    { logs, generation = 0 }: Origin,
+    signal: AbortSignal,
+  ): Promise<Origin | undefined> {
+    const { clock, member } = this.#c
+    const [{ shared }, mean] = [member, this.#mean]
+    if (shared) return { logs: await (shared.copyAt?.(into, logs, signal) ?? shared.copy(into)) }
+    if (!mean) return undefined
+    for (const end = clock.now() + MS.offer; mean.generation < generation && clock.now() < end; )
+      await clock.sleep(MS.round, signal)
+    if (!mean.values) return undefined
+    const origin = { generation: mean.generation }
+    await copyLong(into, mean.values)
+    return origin
+  }
+
+  async #score(values: LongVector, captures = false): Promise<Evaluation | undefined> {
+    const { trainer, checkpoints, progress } = this.#c
+    const init = { captures, whileHeld: await checkpoints.kept?.siteState?.prepareCandidate() }
+    return await this.#budget.spendTime(
+      () => trainer.score!(values, init, this.#trained.signal),
+      () => progress.plan.computeMs,
+    )
+  }
+
+  /** None without validation data. */
+  #ownScore(evaluation: Evaluation | undefined): SiteScore[] {
+    const { transport, progress, scores } = this.#c
+    if (!evaluation || !Number.isFinite(evaluation.loss)) return []
+    const weight = weightOf(this.#run, progress.plan.examples)
+    return [{ peer: transport.id, loss: evaluation.loss, weight, before: scores.before?.loss }]
+  }
+
+  /** A large model may take hours to reach all sites, so a stream ends sooner only if its site is gone. */
+  #whilePresent(peer: PeerId, task: (signal: AbortSignal) => Promise<void>): Promise<void> {
+    const { clock, member } = this.#c
+    const sleep = async (ms: number, over?: AbortSignal): Promise<void> => {
+      for (let left = ms; left > 0 && member.membership.get(peer); left -= MS.look) await clock.sleep(MS.look, over)
+    }
+    return settledDeadline({ sleep }, MOST_PAUSE_MS, 'scoring a candidate', this.#stopped.signal, task)
+  }
+}

@@ -1,0 +1,193 @@
+import type { Evaluation } from '../../../compute/trainer/trainer.ts'
+import { alignStored } from '../../../core/aligned-layout.ts'
+import { hashLong, release } from '../../../core/long-vector.ts'
+import type { ReportedSite } from '../../../core/run-report.ts'
+import { warn } from '../../../core/telemetry.ts'
+import type { CheckpointStore } from '../../../run/checkpoint/checkpoint-store.ts'
+import { bareState, stateToKeep } from '../../../run/checkpoint/model-state.ts'
+import type { RunSpecification } from '../../../run/specification/schema.ts'
+import type { SwarmMember, SwarmMemberComponents } from '../../swarm-member.ts'
+import type { RunProgress } from '../../training/progress/run-progress.ts'
+import type { Scorecard } from '../../training/report/scorecard.ts'
+import type { Recovery } from '../recovery.ts'
+import { BestModel, type SiteScore, type Standing, weightOf } from './best-model.ts'
+import { type Candidate, JointScoring } from './joint-scoring.ts'
+
+interface KeptModelsComponents extends SwarmMemberComponents {
+  checkpoints: CheckpointStore
+  member: SwarmMember
+  progress: RunProgress
+  recovery: Recovery
+  scorecard: Scorecard
+}
+
+/** Keeps the best common model beside the last, and goes back to a kept one when the organizer orders that. */
+export class KeptModels {
+  /** Set at the end. It is no part of the report, which is the same at all sites. */
+  advice: string | undefined
+  /** Training must not go on before this has resolved. */
+  restoring: Promise<void> | undefined
+  readonly #c: KeptModelsComponents
+  readonly #run: RunSpecification
+  readonly #best: BestModel
+  readonly #scoring: JointScoring
+  /** The latest order for which the site's own state has been set aside. */
+  #reserved: { rollbacks: number; done?: Promise<void> }
+  #unwatch: (() => void) | undefined
+
+  constructor(components: KeptModelsComponents, run: RunSpecification) {
+    const { roster, pace, history } = components.progress
+    this.#c = components
+    this.#run = run
+    this.#reserved = { rollbacks: history.rollbacks }
+    this.#best = new BestModel({
+      self: components.transport.id,
+      isNeeded: peer => pace.sites !== 'replaceable' && !roster.get(peer)?.gone,
+    })
+    const { scores } = components.scorecard
+    this.#scoring = new JointScoring({ ...components, scores, onScored: (...scored) => this.#onScored(...scored) }, run)
+  }
+
+  /** Whether the organizer has ordered a rollback that this site has yet to follow. */
+  get isOrderedBack(): boolean {
+    return this.#ordered > this.#c.progress.history.rollbacks
+  }
+
+  /** Call it once the site holds the swarm's parameters. */
+  async start(interrupted: AbortSignal): Promise<void> {
+    const { checkpoints, transport, trainer, scorecard } = this.#c
+    const best = await checkpoints.kept?.read('best').catch(this.#onDamage)
+    const { validation: losses, scored } = best?.progress ?? {}
+    // A crash between the two files leaves the loss of an earlier best model, which is nearer than none.
+    const own = scorecard.bestLoss === undefined ? {} : { [transport.id]: scorecard.bestLoss }
+    if (best && losses)
+      this.#best.kept = { step: best.step, losses: { ...own, ...losses }, presumed: scored?.presumed ?? {} }
+    release(best?.parameters)
+    interrupted.addEventListener('abort', () => void this.#scoring.stop())
+    if (this.#keepsBest && trainer.score) await this.#scoring.start()
+    this.#unwatch = transport.orders?.watch(() => void this.#obey().catch(this.#onDamage))
+    await this.#obey().catch(this.#onDamage)
+    await this.restoring
+  }
+
+  async stop(): Promise<void> {
+    this.#unwatch?.()
+    await this.#scoring.stop()
+    await this.#c.checkpoints.kept?.siteState?.dropCandidate().catch(this.#onFailure)
+  }
+
+  /** A validation is due. @returns its result, if scoring a candidate gives that too */
+  onValidationDue(signal: AbortSignal): Promise<Evaluation | undefined> | undefined {
+    return this.#keepsBest && this.#c.trainer.score ? this.#scoring.propose(signal) : undefined
+  }
+
+  /** After the last step. */
+  onFinished(): void {
+    this.#scoring.onFinished()
+  }
+
+  /** Keeps the final model if it is the best. The sites that hold it have scored it for the report. */
+  async onFinal(sites: readonly ReportedSite[]): Promise<void> {
+    await this.stop()
+    if (!this.#keepsBest || this.#c.member.isLeftOut) return
+    const scores = sites.flatMap(({ id, curve, examples, otherModel, before, after }) => {
+      const [loss, weight] = [curve.at(-1)?.[1], weightOf(this.#run, examples)]
+      return otherModel || !after || loss === undefined ? [] : { peer: id, loss, weight, before: before?.loss }
+    })
+    if (!this.#best.kept && this.#scoring.wasTooCostly)
+      this.advice = 'no best model was kept before the final one: sending one to all sites would have slowed the run'
+    const standing = this.#best.judge(scores, { isFinal: true })
+    if (standing) await this.#keepFinal(standing).catch(this.#onFailure)
+    const step = this.#best.stepIfBetter(scores)
+    if (step !== undefined)
+      this.advice = `the model of step ${step}, in best/, has a lower validation loss than the final one`
+  }
+
+  /** Sets aside the site's own state that belongs to the ordered model, before later writes replace it. */
+  async reserveState(): Promise<void> {
+    const { checkpoints, transport } = this.#c
+    const [rollbacks, before] = [this.#ordered, this.#reserved]
+    const reserve = async (): Promise<void> => {
+      await before.done
+      await checkpoints.kept?.siteState?.reserve(rollbacks, transport.orders?.rollbackTarget?.())
+    }
+    if (rollbacks > before.rollbacks) this.#reserved = { rollbacks, done: reserve().catch(this.#onFailure) }
+    await this.#reserved.done
+  }
+
+  /** The site has taken the ordered model. */
+  onRollback(): void {
+    const { siteState } = this.#c.checkpoints.kept ?? {}
+    if (siteState)
+      this.restoring = this.reserveState()
+        .then(() => siteState.restore())
+        .catch(this.#onDamage)
+  }
+
+  get #ordered(): number {
+    return this.#c.transport.orders?.rollbacks?.() ?? 0
+  }
+
+  get #keepsBest(): boolean {
+    const { checkpoints, member } = this.#c
+    return checkpoints.kept !== undefined && !member.part && !member.experts && !member.mixture
+  }
+
+  readonly #onDamage = (error: unknown): undefined => void warn(this.#c.telemetry, 'checkpoint-damaged', error)
+
+  readonly #onFailure = (error: unknown): void => warn(this.#c.telemetry, 'checkpoint-failed', error)
+
+  async #onScored(candidate: Candidate, scores: readonly SiteScore[]): Promise<void> {
+    const standing = this.#best.judge(scores)
+    if (standing) await this.#keep(candidate, standing).catch(this.#onFailure)
+  }
+
+  async #keepFinal(standing: Standing): Promise<void> {
+    const { trainer, member, progress, clock } = this.#c
+    const { parameters, step } = await stateToKeep(trainer, member.shared)
+    try {
+      const model = progress.result?.model ?? (await hashLong(parameters, clock))
+      await this.#keep({ parameters, model, step, version: progress.history.version }, standing)
+    } finally {
+      release(parameters)
+    }
+  }
+
+  async #keep({ parameters, model, step, version }: Candidate, { losses, presumed }: Standing): Promise<void> {
+    const { checkpoints, member, transport, scorecard } = this.#c
+    const { sharesScore } = this.#scoring
+    // People pass this file on, so a loss that the site withholds is kept apart.
+    const shared = (all: Standing['losses']): Standing['losses'] =>
+      Object.fromEntries(Object.entries(all).filter(([peer]) => sharesScore || peer !== transport.id))
+    await checkpoints.kept?.writeBest({
+      ...bareState(step),
+      parameters,
+      tokens: member.progress.tokens,
+      othersTokens: member.others.counts(),
+      hosts: member.hosts,
+      progress: {
+        sites: [],
+        modelVersion: version,
+        validation: shared(losses),
+        scored: { model, presumed: shared(presumed) },
+      },
+    })
+    this.#best.kept = { step, losses, presumed }
+    if (sharesScore) return
+    scorecard.bestLoss = losses[transport.id] ?? presumed[transport.id]
+    await scorecard.save()
+  }
+
+  /** Only the site at which the order was given has its model. The others fetch it. */
+  async #obey(): Promise<void> {
+    const { checkpoints, recovery, trainer } = this.#c
+    if (!this.isOrderedBack) return
+    const ordered = this.#ordered
+    await this.reserveState()
+    const model = await checkpoints.kept?.read('rollback')
+    const version = model?.progress?.modelVersion
+    if (!model || version?.rollbacks !== ordered) return
+    const parameters = alignStored(trainer.layout, model.parameters)
+    void recovery.rollBack({ parameters, version, step: model.step }, ordered)
+  }
+}

@@ -1,0 +1,89 @@
+import type { Clock } from '../../../core/clock.ts'
+import { withDeadline } from '../../../core/deadline.ts'
+import { MurmurError } from '../../../core/errors.ts'
+import type { ParameterLayout } from '../../../core/layout.ts'
+import type { LongSource } from '../../../core/long-vector.ts'
+import { progressClock } from '../../../core/progress-clock.ts'
+import type { Telemetry } from '../../../core/telemetry.ts'
+import { receiveMessage, sendMessage } from '../../../network/messages.ts'
+import { request } from '../../../network/request.ts'
+import type { Channel, PeerId, Transport } from '../../../network/transport.ts'
+import {
+  type Answer,
+  answerSchema,
+  CANDIDATE_PROTOCOL,
+  digestsOf,
+  type Offer,
+  type Result,
+  sendCandidate,
+} from './candidate-protocol.ts'
+
+interface PollComponents {
+  transport: Transport
+  clock: Clock
+  telemetry: Telemetry
+  layout: ParameterLayout
+  /** Whether so many bytes may be sent to one site. */
+  affords(bytes: number): boolean
+  /** Runs a task with a signal that fires when that site is gone. */
+  whilePresent(peer: PeerId, task: (signal: AbortSignal) => Promise<void>): Promise<void>
+}
+
+/** The proposer's streams: offers a candidate to some sites, collects their scores, and tells them the result. */
+export class ScorePoll {
+  readonly #c: PollComponents
+  readonly #answers = new Map<PeerId, Answer>()
+  readonly #channels: Channel[] = []
+  readonly #result = Promise.withResolvers<Result>()
+  readonly #closed = new AbortController()
+  readonly #streams: { answered: Promise<void>; ended: Promise<void> }[]
+  #digests: Promise<Uint8Array> | undefined
+
+  constructor(components: PollComponents, sites: readonly PeerId[], offer: Offer, values: LongSource) {
+    this.#c = components
+    this.#streams = sites.map(peer => {
+      const { promise: answered, resolve } = Promise.withResolvers<void>()
+      const asking = components.whilePresent(peer, signal => this.#ask(peer, { offer, values }, resolve, signal))
+      return { answered, ended: asking.catch(() => resolve()) }
+    })
+  }
+
+  /** @param ms longest wait while no values travel */
+  async answers(ms: number): Promise<Map<PeerId, Answer>> {
+    const moving = progressClock(this.#c.clock, () => this.#channels.reduce((sum, { bytesSent }) => sum + bytesSent, 0))
+    const all = Promise.all(this.#streams.map(({ answered }) => answered))
+    await withDeadline(moving, ms, 'scores', undefined, () => all).catch(() => {}) // the rest count as missing
+    return new Map(this.#answers)
+  }
+
+  /** Resolves when the values are no longer read. */
+  async close(result: Result): Promise<void> {
+    this.#result.resolve(result)
+    this.#closed.abort(new MurmurError({ code: 'CANCELLED', message: 'The candidate has been decided' }))
+    await Promise.all(this.#streams.map(({ ended }) => ended))
+  }
+
+  async #ask(
+    peer: PeerId,
+    { offer, values }: { offer: Offer; values: LongSource },
+    onAnswer: () => void,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { transport, telemetry } = this.#c
+    const open = AbortSignal.any([signal, this.#closed.signal])
+    const digests = (): Promise<Uint8Array> => (this.#digests ??= digestsOf(this.#c, values))
+    await request(transport.open(peer, CANDIDATE_PROTOCOL, open), async channel => {
+      this.#channels.push(channel)
+      await sendMessage(channel, offer, open)
+      const affords = (bytes: number): boolean => {
+        if (!this.#c.affords(bytes)) return false
+        telemetry.record({ type: 'transfer', partner: peer, address: channel.address, content: 'parameters', bytes })
+        return true
+      }
+      await sendCandidate({ ...this.#c, channel }, { values, digests, affords }, open)
+      this.#answers.set(peer, await receiveMessage(channel, answerSchema, open))
+      onAnswer()
+      await sendMessage(channel, await this.#result.promise, signal)
+    })
+  }
+}

@@ -1,0 +1,58 @@
+import type { Clock } from '../../../core/clock.ts'
+import { MOST_PAUSE_MS } from './candidate-protocol.ts'
+
+/** Candidates get this share of a site's time, and these milliseconds in advance. */
+const TIME = { share: 0.05, advanceMs: 10_000 }
+
+/** Sending them gets this share of what the site sends for averaging, and these bytes for each candidate. */
+const TRAFFIC = { share: 0.1, freeBytes: 2 ** 20 }
+
+/** What a site may spend on finding the best model. */
+export class ScoringBudget {
+  readonly #clock: Clock
+  readonly #averagedBytes: () => number
+  #readyAt = -Infinity
+  #othersReadyAt = -Infinity
+  #usedBytes = 0
+
+  constructor(clock: Clock, averagedBytes: () => number) {
+    this.#clock = clock
+    this.#averagedBytes = averagedBytes
+  }
+
+  /** Until this site has time for another candidate. */
+  get pauseMs(): number {
+    return Math.max(0, this.#readyAt - this.#clock.now())
+  }
+
+  get haveAllTime(): boolean {
+    return this.#clock.now() >= Math.max(this.#readyAt, this.#othersReadyAt)
+  }
+
+  /** For the next candidate, to all sites together. */
+  get bytes(): number {
+    // The counter begins again with each new averager.
+    this.#usedBytes = Math.min(this.#usedBytes, TRAFFIC.share * this.#averagedBytes())
+    return TRAFFIC.freeBytes + TRAFFIC.share * this.#averagedBytes() - this.#usedBytes
+  }
+
+  spendBytes(bytes: number): void {
+    this.#usedBytes = Math.min(this.#usedBytes + bytes, TRAFFIC.share * this.#averagedBytes())
+  }
+
+  /** @param otherMs a running total of time that is not the task's, such as that of the steps which it waits for */
+  async spendTime<T>(task: () => Promise<T>, otherMs: () => number = () => 0): Promise<T> {
+    const [began, before] = [this.#clock.now(), otherMs()]
+    try {
+      return await task()
+    } finally {
+      const ms = Math.max(0, this.#clock.now() - began - (otherMs() - before))
+      const from = Math.max(this.#readyAt, began - TIME.advanceMs / TIME.share)
+      this.#readyAt = Math.min(from + ms / TIME.share, began + MOST_PAUSE_MS)
+    }
+  }
+
+  onOthersPause(ms: number): void {
+    this.#othersReadyAt = this.#clock.now() + ms
+  }
+}

@@ -1,0 +1,195 @@
+import { rm, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import * as z from 'zod'
+import { systemClock as clock } from '../../core/clock.ts'
+import { withDeadline } from '../../core/deadline.ts'
+import { hashLong, type LongSource, type LongVector, pagesOf, release, writeRange } from '../../core/long-vector.ts'
+import { progressClock } from '../../core/progress-clock.ts'
+import { rawBytes } from '../../core/raw-bytes.ts'
+import { receiveMessage, sendMessage } from '../../network/messages.ts'
+import { request } from '../../network/request.ts'
+import type { Channel, PeerId } from '../../network/transport.ts'
+import { writeCheckpoint } from '../../run/checkpoint/checkpoint.ts'
+import { readPagedCheckpoint } from '../../run/checkpoint/checkpoint-file.ts'
+import {
+  type FinishedRound,
+  hasFinished,
+  type KeptRound,
+  keptRounds,
+  readAdopted,
+  writeAdopted,
+} from '../../run/checkpoint/kept-rounds.ts'
+import { changesOf, requireContinuable } from '../../run/checkpoint/place-run.ts'
+import { type RunPaths, runPaths } from '../../run/checkpoint/run-directory.ts'
+import { scratchVector } from '../../run/checkpoint/scratch-file.ts'
+import { readDataRecord, writeDataRecord } from '../../run/own-data/data-record.ts'
+import { openReportStore, readBaseline } from '../../run/records/report-files.ts'
+import { modelHash } from '../../run/records/report-schema.ts'
+import { parseCanonical } from '../../run/specification/canonical.ts'
+import { canonicalSpecification, runId } from '../../run/specification/run-id.ts'
+import { storedYaml } from '../../run/specification/stored-yaml.ts'
+import { type Announcement, readAnnouncement } from './announcement.ts'
+import type { Announcer } from './announcer.ts'
+import { archiveRound, copySiteFiles } from './replace-run.ts'
+
+// A site that missed a round fetches its result from any other. Only parameters travel, and only those whose hash the key has signed.
+
+const ADOPTED_PROTOCOL = '/murmuration/adopted/1.0.0'
+
+/** Milliseconds for checking a checkpoint, and for a transfer that has stalled. */
+const TIMEOUT_MS = 120_000
+/** Values that are received at a time. */
+const PAGE = 2 ** 20
+
+const wish = z.object({ credential: z.base64().max(256), parameters: modelHash })
+const offer = z.object({ length: z.int().min(0) })
+
+type AdoptedModel = NonNullable<Announcement['adopted']>
+
+/**
+ * What an announcement says about a finished round.
+ * @param until the last round whose own result it replaces
+ */
+export async function describeAdopted(kept: FinishedRound, until: number): Promise<AdoptedModel> {
+  const { parameters } = await readPagedCheckpoint(kept.checkpoint, { runId: kept.run })
+  const specification = canonicalSpecification(kept.specification)
+  return { model: kept.model, round: until, specification, parameters: await hashLong(parameters, clock) }
+}
+
+const moving = (channel: Channel) => progressClock(clock, () => channel.bytesSent + channel.bytesReceived)
+
+export async function serveAdopted(announcer: Announcer, paths: RunPaths): Promise<void> {
+  const find = async (peer: PeerId, asked: z.output<typeof wish>): Promise<LongSource | undefined> => {
+    const { adopted } = (await readAnnouncement(paths)) ?? {}
+    if (!(await announcer.judge(peer, asked.credential)) || adopted?.parameters !== asked.parameters) return undefined
+    const kept = (await keptRounds(paths.root)).filter(hasFinished).findLast(({ model }) => model === adopted.model)
+    const state = kept && (await readPagedCheckpoint(kept.checkpoint, { runId: kept.run }))
+    // The checkpoint of a site that trained on must not pass for the common result.
+    return state && (await hashLong(state.parameters, clock)) === adopted.parameters ? state.parameters : undefined
+  }
+  let isSending = false
+  await announcer.transport.handle(ADOPTED_PROTOCOL, (channel, outer) =>
+    withDeadline(moving(channel), TIMEOUT_MS, 'sending the adopted model', outer, async signal => {
+      const asked = await receiveMessage(channel, wish, signal)
+      if (isSending) return await sendMessage(channel, { length: 0 }, signal)
+      isSending = true
+      try {
+        const parameters = await find(channel.peer, asked)
+        await sendMessage(channel, { length: parameters?.length ?? 0 }, signal)
+        if (parameters) await channel.sendBulk(bytesOf(parameters), signal)
+      } finally {
+        isSending = false
+      }
+    }),
+  )
+}
+
+async function* bytesOf(parameters: LongSource): AsyncGenerator<Uint8Array> {
+  for await (const [, page] of pagesOf(parameters)) yield rawBytes(page).slice()
+}
+
+/**
+ * Makes the announced model the one that the directory offers, and fetches it if the site lacks it. A site that has never trained gets its
+ * first model with a round.
+ * @returns the round that it has fetched
+ */
+export async function takeAdopted(
+  announcer: Announcer,
+  paths: RunPaths,
+  signal: AbortSignal,
+): Promise<number | undefined> {
+  const [{ adopted } = {}, own] = [await readAnnouncement(paths), await readAdopted(paths.root)]
+  if (!adopted || (own && (own.round > adopted.round || (own.round === adopted.round && own.model === adopted.model))))
+    return undefined
+  const kept = await keptRounds(paths.root)
+  if (kept.some(({ model }) => model === adopted.model))
+    return await writeAdopted(paths.root, adopted).then(() => undefined)
+  const like = kept.findLast(hasFinished) ?? kept.findLast(({ checkpoint }) => checkpoint)
+  for (const peer of like ? announcer.sites() : []) {
+    const round = await fetchRound(announcer, { peer, paths, like: like!, adopted }, signal)
+    if (round !== undefined) return await writeAdopted(paths.root, adopted).then(() => round)
+  }
+  return undefined
+}
+
+interface FetchInit {
+  peer: PeerId
+  paths: RunPaths
+  /** An earlier round of the same model, which has the names and shapes of its tensors. */
+  like: KeptRound
+  adopted: AdoptedModel
+}
+
+async function fetchRound(announcer: Announcer, init: FetchInit, signal: AbortSignal): Promise<number | undefined> {
+  const { paths, like, adopted } = init
+  const specification = parseCanonical(adopted.specification)
+  requireContinuable(like, changesOf(like.specification, specification))
+  const { tensors, batches, parameters: earlier } = await readPagedCheckpoint(like.checkpoint!, { runId: like.run })
+  const parameters = scratchVector(paths.root, earlier.length)
+  try {
+    const isWhole = await receive(announcer, init, parameters, signal).catch(() => false)
+    signal.throwIfAborted()
+    if (!isWhole || (await hashLong(parameters, clock)) !== adopted.parameters) return undefined
+    const run = runId(specification)
+    const draft = runPaths(join(paths.root, '.fetched-round'))
+    await rm(draft.root, { recursive: true, force: true })
+    await copySiteFiles(paths.root, draft.root)
+    await writeFile(draft.specification, storedYaml(specification), { flush: true })
+    // The site's own files and system message belong to this model too.
+    const [record, baseline] = [
+      await readDataRecord(like.directory, like.run),
+      await readBaseline(like.directory, like.run),
+    ]
+    if (record) await writeDataRecord(draft.root, { ...record, run, fingerprint: undefined })
+    if (baseline) await (await openReportStore(draft.root, run)).writeBaseline(baseline)
+    const result = {
+      model: adopted.model,
+      finalMean: true,
+      sharedWith: [],
+      notSharedWith: [],
+      missing: [],
+      remedy: null,
+    }
+    const untrained = { optimizer: {}, optimizerAge: 0, tokens: 0, step: specification.steps ?? 0, batches }
+    const named = { runId: run, specification: adopted.specification, progress: { sites: [], done: 1, result } }
+    await writeCheckpoint(draft.checkpoints, { tensors, parameters, ...untrained, ...named }, { keep: 1 })
+    await archiveRound(paths.root, draft.root)
+    return specification.round ?? 1
+  } finally {
+    release(parameters)
+  }
+}
+
+function receive(
+  announcer: Announcer,
+  { peer, adopted }: FetchInit,
+  into: LongVector,
+  outer: AbortSignal,
+): Promise<boolean> {
+  const opening = withDeadline(clock, TIMEOUT_MS, 'asking for the adopted model', outer, signal =>
+    announcer.transport.open(peer, ADOPTED_PROTOCOL, signal, 4 * into.length),
+  )
+  return request(opening, channel =>
+    withDeadline(moving(channel), TIMEOUT_MS, 'fetching the adopted model', outer, async signal => {
+      await sendMessage(channel, { credential: announcer.credential, parameters: adopted.parameters }, signal)
+      if ((await receiveMessage(channel, offer, signal)).length !== into.length) return false
+      const page = new Float32Array(Math.min(PAGE, into.length))
+      const bytes = rawBytes(page)
+      let [offset, filled] = [0, 0]
+      for await (const chunk of channel.receiveBulk(4 * into.length, signal)) {
+        for (let at = 0; at < chunk.length; ) {
+          const part = chunk.subarray(at, at + bytes.length - filled)
+          bytes.set(part, filled)
+          at += part.length
+          filled += part.length
+          if (filled < bytes.length) break
+          await writeRange(into, offset, page)
+          offset += page.length
+          filled = 0
+        }
+      }
+      await writeRange(into, offset, page.subarray(0, filled / 4))
+      return true
+    }),
+  )
+}

@@ -1,0 +1,282 @@
+import * as z from 'zod'
+import { decodeBase64, encodeBase64 } from '../../core/base64.ts'
+import type { Clock } from '../../core/clock.ts'
+import { withDeadline } from '../../core/deadline.ts'
+import type { MurmurError } from '../../core/errors.ts'
+import { PEER_NAME } from '../../core/peer-name.ts'
+import { Semaphore } from '../../core/semaphore.ts'
+import { checkCredential, makeCredential } from '../../network/access/credential.ts'
+import { isSignedBy } from '../../network/access/signatures.ts'
+import {
+  decodeTicket,
+  encodeTicket,
+  isExpired,
+  notAdmitted,
+  requireUsable,
+  ticketForOne,
+} from '../../network/access/ticket.ts'
+import { statusTopic } from '../../network/membership/membership.ts'
+import { receiveMessage, sendMessage } from '../../network/messages.ts'
+import { request } from '../../network/request.ts'
+import type { Channel, PeerId, Transport } from '../../network/transport.ts'
+import type { RunPaths } from '../../run/checkpoint/run-directory.ts'
+import { plainAddressOf } from '../starting/joining/known-members.ts'
+import {
+  type KnownAnnouncement,
+  MOST_ANNOUNCED_BYTES,
+  readAnnouncement,
+  saveAnnouncement,
+  verified,
+} from './announcement.ts'
+import { noteEnrolledSite, readEnrolledSites, readRemoved } from './enrolled-sites.ts'
+import { type Enrolment, readAdmission, saveAdmission } from './enrolment.ts'
+
+/** One question, one answer, and the announcement if the asking site lacks it. Each side shows its credential. */
+const ANNOUNCEMENT_PROTOCOL = '/murmuration/announcement/1.0.0'
+
+/** Milliseconds: for one question, between two looks, after which a site is asked again, and the longest pause between two dials. */
+const MS = { question: 20_000, look: 500, again: 60_000, redial: 30_000 }
+
+/** The others hear it from these. */
+const MOST_DIALLED = 32
+
+const card = z.object({
+  credential: z.base64().max(256),
+  /** Absent from a command that only visits. */
+  name: z.string().regex(PEER_NAME).optional(),
+  address: z.string().max(512).optional(),
+  /** Of its announcement. */
+  sequence: z.int().min(0),
+  signature: z.base64().max(88).optional(),
+})
+const question = card.extend({ wantsTicket: z.string().max(32).optional() })
+const answer = z.union([
+  /** The key's signature, if its holder answers: any other member could lie. */
+  z.object({ refused: z.base64().max(88) }),
+  card.extend({ bytes: z.int().min(1).max(MOST_ANNOUNCED_BYTES).optional(), ticket: z.string().max(256).optional() }),
+])
+
+type Card = z.output<typeof card>
+
+const removal = (peer: PeerId): string => `murmuration removed 1\n${peer}`
+
+export interface AnnouncerInit {
+  paths: RunPaths
+  enrolment: Enrolment
+  /** Undefined for a command that only visits: it is not listed as a site, and takes no ticket. */
+  name?: string | undefined
+}
+
+/**
+ * Passes the newest announcement among the enrolled sites, while they wait and while they train. All of its state is in the run directory,
+ * which other commands change meanwhile.
+ */
+export class Announcer implements AsyncDisposable {
+  /** Set once a holder of the key has said that this site is removed. */
+  removed: MurmurError | undefined
+  readonly transport: Transport
+  readonly credential: string
+  readonly #clock: Clock
+  readonly #init: AnnouncerInit
+  readonly #over = new AbortController()
+  readonly #writing = new Semaphore(1)
+  /** The signature of each site's announcement, as it last showed it. */
+  readonly #shown = new Map<PeerId, string | undefined>()
+  readonly #asked = new Map<PeerId, { at: number; state: string }>()
+  readonly #dials = new Map<string, { at: number; pause: number }>()
+  readonly #busy = new Map<string, Promise<void>>()
+  #running: Promise<void> = Promise.resolve()
+
+  /** @param transport without the guard of a run @throws MurmurError `NOT_ADMITTED` if the ticket is expired or another peer's */
+  constructor({ transport, clock }: { transport: Transport; clock: Clock }, init: AnnouncerInit) {
+    const ticket = init.enrolment.ticketOf(transport.id)
+    requireUsable(ticket, transport.id, clock.date())
+    this.credential = encodeBase64(makeCredential(ticket, transport.id))
+    this.transport = transport
+    this.#clock = clock
+    this.#init = init
+  }
+
+  async start(): Promise<void> {
+    const { signal } = this.#over
+    await this.transport.handle(ANNOUNCEMENT_PROTOCOL, (channel, outer) =>
+      withDeadline(this.#clock, MS.question, 'passing on an announcement', outer, inner =>
+        this.#answer(channel, inner),
+      ),
+    )
+    // A bootstrap node introduces the subscribers of a topic to each other.
+    await this.transport.subscribe(statusTopic(this.#init.enrolment.group), () => 'ignore')
+    const unwatch = this.transport.watch(({ peer }) => this.#asked.delete(peer))
+    signal.addEventListener('abort', unwatch)
+    this.#running = (async () => {
+      while (!signal.aborted) {
+        await this.#look().catch(() => {}) // whoever uses the files reports their damage
+        await this.#clock.sleep(MS.look, signal).catch(() => {})
+      }
+    })()
+  }
+
+  /** Resolves when every known site that answers within this time has been asked. */
+  async hear(ms: number, signal: AbortSignal): Promise<void> {
+    const all = async (): Promise<void> => {
+      for (let pass = 0; pass < 2; pass++) {
+        await this.#look()
+        await Promise.all(this.#busy.values())
+      }
+    }
+    await withDeadline(this.#clock, ms, 'hearing the sites', signal, all).catch(() => signal.throwIfAborted())
+  }
+
+  /** Waits until the sites that were met have this directory's announcement, or the time is over. @returns how many have it */
+  async tell(ms: number, signal: AbortSignal): Promise<number> {
+    const { signature } = (await readAnnouncement(this.#init.paths)) ?? {}
+    const removed = await readRemoved(this.#init.paths)
+    const met = (): (string | undefined)[] =>
+      [...this.#shown].flatMap(([peer, shown]) => (removed.has(peer) ? [] : [shown]))
+    for (const end = this.#clock.now() + ms; this.#clock.now() < end && met().some(shown => shown !== signature); ) {
+      this.#dials.clear()
+      this.#asked.clear()
+      await this.#clock.sleep(MS.look, signal)
+    }
+    return met().filter(shown => shown === signature).length
+  }
+
+  /** Whether a peer has shown itself to be an enrolled site. */
+  knows(peer: PeerId): boolean {
+    return this.#shown.has(peer)
+  }
+
+  /** Those that are connected. */
+  sites(): PeerId[] {
+    return this.transport.connected().filter(peer => this.knows(peer))
+  }
+
+  /** @returns the serial of the peer's ticket; undefined if it has no valid one, and null if it is removed */
+  async judge(peer: PeerId, credential: string): Promise<string | null | undefined> {
+    const { paths, enrolment } = this.#init
+    const ticket = checkCredential(
+      decodeBase64(credential),
+      { run: enrolment.group, runKey: enrolment.publicKey },
+      peer,
+    )
+    if (!ticket || isExpired(ticket, this.#clock.date())) return undefined
+    const removed = await readRemoved(paths)
+    return removed.has(peer) || removed.has(ticket.serial) ? null : ticket.serial
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#over.abort()
+    await this.#running
+    await Promise.all(this.#busy.values())
+    await this.#writing.run(async () => {})
+  }
+
+  async #look(): Promise<void> {
+    const { paths, enrolment } = this.#init
+    const own = await readAnnouncement(paths)
+    const now = this.#clock.now()
+    const connected = this.transport.connected()
+    const known = (await readEnrolledSites(paths)).flatMap(({ address }) => address ?? [])
+    const addresses = new Set(
+      [...(own?.round?.addresses ?? []), ...enrolment.addresses, ...known].slice(0, MOST_DIALLED),
+    )
+    for (const address of this.#dials.keys()) if (!addresses.has(address)) this.#dials.delete(address)
+    for (const address of addresses) {
+      const peer = address.split('/').at(-1)!
+      const { at = -Infinity, pause = MS.look } = this.#dials.get(address) ?? {}
+      if (peer === this.transport.id || connected.includes(peer)) this.#dials.delete(address)
+      else if (now - at >= pause) {
+        this.#dials.set(address, { at: now, pause: Math.min(2 * pause, MS.redial) })
+        this.#once(address, signal => this.transport.dial(address, signal))
+      }
+    }
+    const state = own?.signature ?? ''
+    for (const peer of connected) {
+      const last = this.#asked.get(peer)
+      if ((last?.state === state && now - last.at < MS.again) || this.#busy.has(peer)) continue
+      this.#asked.set(peer, { at: now, state })
+      this.#once(peer, signal => this.#ask(peer, own, signal))
+    }
+  }
+
+  /** In the background. Sites are often away, and not every peer is one, so failures are no news. */
+  #once(subject: string, task: (signal: AbortSignal) => Promise<unknown>): void {
+    if (this.#busy.has(subject)) return
+    const done = (): void => void this.#busy.delete(subject)
+    this.#busy.set(subject, withDeadline(this.#clock, MS.question, subject, this.#over.signal, task).then(done, done))
+  }
+
+  #card(own: KnownAnnouncement | undefined): Card {
+    const { id } = this.transport
+    const address = plainAddressOf(id, this.transport.addresses())
+    const { name } = this.#init
+    return { credential: this.credential, name, address, sequence: own?.sequence ?? 0, signature: own?.signature }
+  }
+
+  async #meet(peer: PeerId, { credential, name, address, signature }: Card): Promise<string | null | undefined> {
+    const serial = await this.judge(peer, credential)
+    if (!serial) this.#shown.delete(peer)
+    if (!serial) return serial
+    for (const each of this.#shown.keys())
+      if (this.#shown.size > MOST_DIALLED && !this.transport.connected().includes(each)) this.#shown.delete(each)
+    if (name === undefined) return serial
+    this.#shown.set(peer, signature)
+    const site = { peer, name, serial, address: address && plainAddressOf(peer, [address]), seenAt: this.#clock.date() }
+    await this.#writing.run(() => noteEnrolledSite(this.#init.paths, site))
+    return serial
+  }
+
+  async #ask(peer: PeerId, own: KnownAnnouncement | undefined, signal: AbortSignal): Promise<void> {
+    const { paths, enrolment, name } = this.#init
+    const run = name !== undefined && own?.round?.isOver === false ? own.round.run : undefined
+    const wantsTicket = run && !enrolment.key && !(await readAdmission(paths, run)) ? run : undefined
+    await request(this.transport.open(peer, ANNOUNCEMENT_PROTOCOL, signal), async channel => {
+      await sendMessage(channel, { ...this.#card(own), wantsTicket }, signal)
+      const got = await receiveMessage(channel, answer, signal)
+      if ('refused' in got) {
+        if (isSignedBy(enrolment.publicKey, removal(this.transport.id), decodeBase64(got.refused)))
+          this.removed = notAdmitted('The organizer has removed this site, or revoked its invitation')
+        return
+      }
+      if (!(await this.#meet(peer, got))) return
+      if (wantsTicket && got.ticket) {
+        const ticket = decodeTicket(got.ticket, wantsTicket)
+        requireUsable(ticket, this.transport.id, this.#clock.date())
+        if (Buffer.from(ticket.runKey).equals(enrolment.publicKey))
+          await this.#writing.run(() => saveAdmission(paths, ticket))
+      }
+      if (!got.bytes || !got.signature) return
+      const chunks = await Array.fromAsync(channel.receiveBulk(got.bytes, signal), chunk => Buffer.from(chunk))
+      const theirs = verified({ text: Buffer.concat(chunks).toString(), signature: got.signature }, enrolment.publicKey)
+      if (theirs) await this.#writing.run(() => this.#take(theirs))
+    })
+  }
+
+  async #take(theirs: KnownAnnouncement): Promise<void> {
+    const own = await readAnnouncement(this.#init.paths)
+    if (!own || theirs.sequence > own.sequence) await saveAnnouncement(this.#init.paths, theirs)
+    else if (theirs.sequence === own.sequence && theirs.text !== own.text && !own.isDisputed)
+      await saveAnnouncement(this.#init.paths, { ...own, isDisputed: true })
+  }
+
+  async #answer(channel: Channel, signal: AbortSignal): Promise<void> {
+    const { peer } = channel
+    const { key } = this.#init.enrolment
+    const asked = await receiveMessage(channel, question, signal)
+    const serial = await this.#meet(peer, asked)
+    if (!serial) {
+      const refused = key && serial === null ? encodeBase64(key.sign(removal(peer))) : ''
+      return await sendMessage(channel, { refused }, signal)
+    }
+    const own = await readAnnouncement(this.#init.paths)
+    const differs = asked.signature !== own?.signature
+    if (asked.sequence > (own?.sequence ?? 0)) this.#asked.delete(peer)
+    const text = own && differs && own.sequence >= asked.sequence ? Buffer.from(own.text) : undefined
+    const { round } = own ?? {}
+    // One clock decides the deadline, so a site that wakes late does not replay a stale round.
+    const isOpen = round && round.run === asked.wantsTicket && !round.isOver && this.#clock.date() <= round.deadline
+    const ticket = key && isOpen ? encodeTicket(ticketForOne(key, round.run, peer)) : undefined
+    await sendMessage(channel, { ...this.#card(own), bytes: text?.length, ticket }, signal)
+    if (text) await channel.sendBulk([text], signal)
+  }
+}

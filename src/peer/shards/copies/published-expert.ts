@@ -1,0 +1,81 @@
+import type { Clock } from '../../../core/clock.ts'
+import { randomId } from '../../../core/random-id.ts'
+import { addScaled } from '../../../core/vector.ts'
+import { changeEncoding, MOST_CHANGES, type Published, type Version } from './copy-protocol.ts'
+
+/** Share of the period after which a new version is due: a peer that asks a little early need not ask again. */
+const EARLY = 0.75
+
+/** Milliseconds after which a follower that has the newest version gets another: a source that makes no more steps has a rest to send. */
+const IDLE_MS = 10_000
+
+/** The chunks of an encoded change. */
+type Change = readonly Uint8Array[]
+
+/**
+ * The versions of an expert that its followers hold. Each is the one before plus the encoded difference to the trained values, so what
+ * the encoding leaves out is part of the next change (Koloskova et al. 2019, arXiv:1902.00340). All followers get the same changes: the
+ * memory does not grow with their number.
+ */
+export class PublishedExpert {
+  /** Of the newest version. */
+  readonly values: Float32Array
+  /** After which the newest version was made. */
+  step: number
+  readonly #every: number
+  readonly #clock: Clock
+  #madeAt: number
+  readonly #series = randomId()
+  #number = 0
+  /** The latest ones, oldest first. */
+  readonly #changes: Change[] = []
+
+  /** @param every steps between two versions */
+  constructor(trained: Float32Array, { step, every, clock }: { step: number; every: number; clock: Clock }) {
+    this.values = new Float32Array(trained)
+    this.step = step
+    this.#every = every
+    this.#clock = clock
+    this.#madeAt = clock.now()
+  }
+
+  /** @param has the version of the peer that asks */
+  isDue(step: number, has: Version | undefined): boolean {
+    const isIdle = has && this.changesSince(has)?.length === 0 && this.#clock.now() - this.#madeAt >= IDLE_MS
+    return isIdle || step - this.step >= EARLY * this.#every
+  }
+
+  /** Whether nobody has asked for so long that one change would leave too much out. */
+  isOutdated(step: number): boolean {
+    return step - this.step > MOST_CHANGES * this.#every
+  }
+
+  /** Makes the next version. @param trained finite values, which this overwrites */
+  async advance(trained: Float32Array, step: number): Promise<void> {
+    addScaled(trained, this.values, -1)
+    const change: Uint8Array[] = []
+    const decoder = changeEncoding.decoder(trained)
+    for (const chunk of changeEncoding.encode(trained)) {
+      change.push(chunk)
+      decoder.write(chunk) // over the values that it was made of
+      await this.#clock.turn()
+    }
+    addScaled(this.values, trained, 1)
+    if (this.#changes.push(change) > MOST_CHANGES) this.#changes.shift()
+    this.#number += 1
+    this.#madeAt = this.#clock.now()
+    this.step = step
+  }
+
+  /** The newest version. @param step that the source has finished */
+  newest(step: number): Published {
+    const wait = Math.max(0, this.step + this.#every - step)
+    return { version: { series: this.#series, number: this.#number }, wait }
+  }
+
+  /** What leads from a version to the newest one; undefined if it is too old or none of these. */
+  changesSince({ series, number }: Version): readonly Change[] | undefined {
+    const first = this.#changes.length - (this.#number - number)
+    return series === this.#series && first >= 0 && number <= this.#number ? this.#changes.slice(first) : undefined
+  }
+}

@@ -1,0 +1,109 @@
+import type { Trainer } from '../../../compute/trainer/trainer.ts'
+import type { Clock } from '../../../core/clock.ts'
+import { settledDeadline, withDeadline } from '../../../core/deadline.ts'
+import type { ParameterLayout, Shard } from '../../../core/layout.ts'
+import { Semaphore } from '../../../core/semaphore.ts'
+import type { Refusal } from '../../../exchange/exactly-once/offer.ts'
+import type { Channel, PeerId, Transport } from '../../../network/transport.ts'
+import { ANSWER_TIMEOUT, transferTimeout } from '../../starting/joining/state-protocol.ts'
+import { ExpertSubjects } from './expert-subject.ts'
+import { FEEDBACK_PROTOCOL, feedbackEncoding, feedbackMessages } from './feedback-protocol.ts'
+import { FeedbackWeights } from './feedback-weights.ts'
+
+export interface ServeFeedbackComponents {
+  transport: Transport
+  parameters: Pick<Trainer, 'allocate' | 'applyFeedback'>
+  clock: Clock
+  run: string
+  /** Of the whole vector. */
+  layout: ParameterLayout
+  /** Steps that this peer has finished. */
+  step(): number
+  /** The experts that this peer trains. */
+  trained(): readonly string[]
+  /** Whether a peer is a live member of the run, and says that it trains. */
+  isTraining(peer: PeerId): boolean
+}
+
+/** Messages that are on their way in or wait for the end of a step: in all, and of one sender. Each takes a bit for a value. */
+const MOST_OPEN = { all: 16, each: 2 }
+
+/**
+ * Applies the feedback of other peers to the experts that this peer trains. A slow sender holds up no other.
+ * @param every steps between two messages of a sender
+ * @param over fires after this peer's last step: others then fetch its experts for the last time
+ */
+export async function serveFeedback(
+  components: ServeFeedbackComponents,
+  every: number,
+  over: AbortSignal,
+): Promise<void> {
+  const server = new FeedbackServer(components, every, over)
+  await components.transport.handle(FEEDBACK_PROTOCOL, (channel, signal) => server.answer(channel, signal))
+}
+
+class FeedbackServer {
+  readonly #c: ServeFeedbackComponents
+  readonly #every: number
+  readonly #over: AbortSignal
+  readonly #experts: ExpertSubjects
+  readonly #weights = new Map<string, FeedbackWeights>()
+  readonly #open = new Set<Channel>()
+  readonly #values: Float32Array<SharedArrayBuffer>
+  /** For `#values`. */
+  readonly #turns = new Semaphore(1)
+
+  constructor(components: ServeFeedbackComponents, every: number, over: AbortSignal) {
+    this.#c = components
+    this.#every = every
+    this.#over = over
+    this.#experts = new ExpertSubjects(components)
+    this.#values = components.parameters.allocate(this.#experts.longest)
+  }
+
+  async answer(channel: Channel, signal: AbortSignal): Promise<void> {
+    const { clock, step, trained, isTraining } = this.#c
+    const refuse = (reason: Refusal) => feedbackMessages.send(channel, { type: 'refused', reason }, signal)
+    const subject = await withDeadline(clock, ANSWER_TIMEOUT, 'the subject of feedback', signal, inner =>
+      feedbackMessages.receive(channel, ['feedback'], inner),
+    )
+    const shard = this.#experts.find(subject)
+    if (!shard || !isTraining(channel.peer)) return await refuse('mismatch')
+    if (this.#over.aborted || !trained().includes(shard.name)) return await refuse('cancelled')
+    const weight = this.#hasRoom(channel.peer) ? this.#weightsOf(shard).admit(channel.peer, step()) : undefined
+    if (weight === undefined) return await refuse('busy')
+    this.#open.add(channel)
+    await settledDeadline(clock, transferTimeout(shard.length), `feedback for ${shard.name}`, signal, async inner => {
+      const bytes = await receiveSigns(channel, shard, inner)
+      await this.#turns.run(() => this.#apply(shard, bytes, weight), inner)
+    }).finally(() => this.#open.delete(channel))
+  }
+
+  async #apply(shard: Shard, bytes: Uint8Array, weight: number): Promise<void> {
+    if (this.#over.aborted) return
+    const values = this.#values.subarray(0, shard.length)
+    feedbackEncoding.decoder(values).write(bytes)
+    await this.#c.parameters.applyFeedback(shard.name, values, weight)
+  }
+
+  #hasRoom(sender: PeerId): boolean {
+    const own = [...this.#open].filter(({ peer }) => peer === sender)
+    return this.#open.size < MOST_OPEN.all && own.length < MOST_OPEN.each
+  }
+
+  #weightsOf({ name }: Shard): FeedbackWeights {
+    if (!this.#weights.has(name)) this.#weights.set(name, new FeedbackWeights(this.#every))
+    return this.#weights.get(name)!
+  }
+}
+
+async function receiveSigns(channel: Channel, { length }: Shard, signal: AbortSignal): Promise<Uint8Array> {
+  await feedbackMessages.send(channel, { type: 'ready' }, signal)
+  const bytes = new Uint8Array(feedbackEncoding.encodedLength(length))
+  let received = 0
+  for await (const chunk of channel.receiveBulk(bytes.length, signal)) {
+    bytes.set(chunk, received)
+    received += chunk.length
+  }
+  return bytes
+}

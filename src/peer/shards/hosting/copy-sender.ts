@@ -1,0 +1,93 @@
+import { withDeadline } from '../../../core/deadline.ts'
+import { warn } from '../../../core/telemetry.ts'
+import type { PeerId } from '../../../network/transport.ts'
+import { heirsOf, offerPart } from '../../starting/joining/hand-over.ts'
+import { transferTimeout } from '../../starting/joining/state-protocol.ts'
+import type { SplitComponents } from './split-components.ts'
+
+/** Share of the time in which a host sends copies, and so of its link, at most. */
+const COPY_SHARE = 0.05
+
+/** Milliseconds of sending that it may have saved up. Early in a run, copies age fast. */
+const BURST_MS = 5000
+
+/** A copy is due when the part has this many times its steps, or any more after this long. */
+const DUE = { growth: 1.25, ms: 60_000 }
+
+const LOOK_MS = 250
+
+/** Rounds of refusals until a warning: the others may not have noticed yet that a second host is gone. */
+const ATTEMPTS = 2
+
+interface Sent {
+  holder: PeerId
+  steps: number
+  at: number
+}
+
+/** Keeps a recent copy of each part that this peer alone hosts at another member. */
+export class CopySender {
+  readonly #c: SplitComponents
+  readonly #sent = new Map<string, Sent>()
+  readonly #failures = new Map<string, number>()
+  readonly #recorded = new Map<string, PeerId | null>()
+
+  constructor(components: SplitComponents) {
+    this.#c = components
+  }
+
+  /** Rejects with the signal's reason. */
+  async run(signal: AbortSignal): Promise<never> {
+    const { clock, parts } = this.#c
+    for (let paidAt = -Infinity; ; ) {
+      const began = clock.now()
+      let leastMs = LOOK_MS
+      for (const name of parts.names)
+        if (this.#isDue(name) && !(await this.#send(name, signal)))
+          leastMs = 1000 * this.#c.specification.heartbeat.timeout
+      paidAt = Math.max(paidAt, began - BURST_MS / COPY_SHARE) + (clock.now() - began) / COPY_SHARE
+      await clock.sleep(Math.max(leastMs, paidAt - clock.now()), signal)
+    }
+  }
+
+  #isDue(name: string): boolean {
+    const { clock, parts, member } = this.#c
+    const [steps, sent] = [parts.own(name)?.steps, this.#sent.get(name)]
+    if (!steps || !member.isReady || member.membership.hosts(name).length > 0) return false
+    if (!sent || !member.membership.get(sent.holder)) return true
+    return steps >= DUE.growth * sent.steps || (steps !== sent.steps && clock.now() - sent.at >= DUE.ms)
+  }
+
+  /** @returns false if there are other members, and none took it */
+  async #send(name: string, signal: AbortSignal): Promise<boolean> {
+    const { clock, parts, member, progress, telemetry } = this.#c
+    const [{ shards, length }, { steps, version }] = [parts.layouts.get(name)!, parts.own(name)!]
+    const heirs = heirsOf(member.membership, name, parts.names)
+    for (const holder of heirs) {
+      if (version > 0) await progress.reports.swap(holder, signal)
+      const isKept = await withDeadline(clock, transferTimeout(length), `copying ${name}`, signal, inner =>
+        offerPart({ ...this.#c, reputation: member.reputation }, holder, shards, inner),
+      ).catch(() => signal.throwIfAborted())
+      if (!isKept) continue
+      this.#sent.set(name, { holder, steps, at: clock.now() })
+      this.#failures.delete(name)
+      this.#record(name, holder)
+      return true
+    }
+    this.#record(name, null)
+    if (heirs.length === 0) return true
+    this.#failures.set(name, 1 + (this.#failures.get(name) ?? 0))
+    if (this.#failures.get(name) === ATTEMPTS)
+      warn(
+        telemetry,
+        'part-not-copied',
+        `No other member takes a copy of ${name}, so the run depends on this peer's disk`,
+      )
+    return false
+  }
+
+  #record(shard: string, holder: PeerId | null): void {
+    if (this.#recorded.get(shard) !== holder) this.#c.telemetry.record({ type: 'shard-copy', shard, holder })
+    this.#recorded.set(shard, holder)
+  }
+}

@@ -1,0 +1,22 @@
+import type { Clock } from '../../../core/clock.ts'
+import { withDeadline } from '../../../core/deadline.ts'
+import type { ParameterLayout } from '../../../core/layout.ts'
+import { sharedFloats } from '../../../core/parameters.ts'
+import type { PeerId, Transport } from '../../../network/transport.ts'
+import { fetchState } from '../../starting/joining/fetch-state.ts'
+import { transferTimeout } from '../../starting/joining/state-protocol.ts'
+
+/** Fetches some shards as a vector of their own. @throws MurmurError `STATE_UNAVAILABLE`, `TIMED_OUT`; the signal's reason */
+export async function fetchPart(
+  { transport, clock, run }: { transport: Transport; clock: Clock; run: string },
+  layout: ParameterLayout,
+  peers: readonly PeerId[],
+  signal: AbortSignal,
+): Promise<{ parameters: Float32Array; steps: number }> {
+  const parameters = sharedFloats(layout.length)
+  const what = `fetching ${layout.shards[0]!.name}`
+  const { step } = await withDeadline(clock, transferTimeout(layout.length), what, signal, inner =>
+    fetchState({ transport, clock, run, layout, candidates: () => peers }, parameters, inner),
+  )
+  return { parameters, steps: step }
+}

@@ -1,0 +1,183 @@
+import type { PeerTrainer } from '../../../compute/trainer/trainer.ts'
+import { abortable } from '../../../core/abortable.ts'
+import type { Clock } from '../../../core/clock.ts'
+import { settledDeadline } from '../../../core/deadline.ts'
+import { isErrorCode, MurmurError } from '../../../core/errors.ts'
+import type { Shard } from '../../../core/layout.ts'
+import type { ProcessorTime } from '../../../core/processor-time.ts'
+import type { Random } from '../../../core/random.ts'
+import type { Reputation } from '../../../core/reputation.ts'
+import { type ReusedVectors, reusedVectors } from '../../../core/reused-vectors.ts'
+import { ALL_PEERS, type Telemetry, type TelemetryEvent, warn } from '../../../core/telemetry.ts'
+import { RefusedPartners } from '../../../exchange/aggregation/refused-partners.ts'
+import type { Averager, AveragerComponents, AveragerFactory } from '../../../exchange/averager.ts'
+import { deriveTransport } from '../../../network/derived-transport.ts'
+import type { Membership } from '../../../network/membership/membership.ts'
+import { idWithPath } from '../../../network/membership/status.ts'
+import { withReplaceableHandlers } from '../../../network/replaceable-handlers.ts'
+import type { PeerId, Transport } from '../../../network/transport.ts'
+import { withPaths } from '../../training/recording/with-paths.ts'
+
+interface HostedAveragingComponents extends Pick<AveragerComponents, 'contribution' | 'onWait' | 'lastStep'> {
+  transport: Transport
+  trainer: PeerTrainer
+  clock: Clock
+  /** See `SwarmMemberComponents`. */
+  processorTime?: (() => ProcessorTime) | undefined
+  random: Random
+  telemetry: Telemetry
+  membership: Membership
+  reputation: Reputation
+}
+
+interface HostedAveragingInit {
+  /** The run's id. */
+  run: string
+  /** Creates each averager. */
+  factory: AveragerFactory
+  /** Where this peer is. */
+  region: string | undefined
+  /** Milliseconds that an exchange under way may still take at the end. */
+  lastExchangeMs: number
+}
+
+const RECENT = 32
+
+/** Averages the shards that this peer hosts. When those change, another averager follows. */
+export class HostedAveraging {
+  averager: Averager
+  readonly refused: RefusedPartners
+  readonly #c: HostedAveragingComponents
+  readonly #init: HostedAveragingInit
+  readonly #transport: Transport
+  readonly #vectors: ReusedVectors
+  /** How far the partners of the latest exchanges were, as far as they were followed. */
+  readonly distances: number[] = []
+  /** The weight of its recent exchanges, as a decaying mean. Low where the defence holds it apart from everybody. */
+  acceptance = 1
+  /** See `AveragerComponents`. Set by a site that compares its training with the others'. */
+  isHeld = (): boolean => false
+  isAlike = false
+  /** For warnings. Set by a site that keeps a roster. */
+  nameOf = (peer: PeerId): string => peer
+  /** Keeps peers with an older or newer model out. Set by a site that compares versions. */
+  gate = { isApart: (_: PeerId): boolean => false, admits: async (_: PeerId): Promise<boolean> => true }
+  /** See `AveragerComponents.checksum`. Set by the same. */
+  model = { checksum: (): number | undefined => undefined, onOther: (_: PeerId): void => {} }
+  /** Called when a partner's values have entered the model. */
+  onReceived = (_: PeerId, _staleness: number): void => {}
+  /** Called after each exchange that came to pass, in either role. Set by a site that waits for one. */
+  onExchanged: ((exchange: { shard: string; staleness: number; ms: number }) => void) | undefined
+  #count = 0
+
+  constructor(components: HostedAveragingComponents, init: HostedAveragingInit, shards: readonly Shard[]) {
+    this.#c = components
+    this.#init = init
+    this.#transport = withReplaceableHandlers(this.#gated(components.transport))
+    this.#vectors = reusedVectors(components.trainer)
+    this.refused = new RefusedPartners(components.telemetry, peer => this.nameOf(peer))
+    this.averager = this.#create(shards)
+  }
+
+  /** From now on averages these shards. */
+  async replace(shards: readonly Shard[]): Promise<void> {
+    await this.stop()
+    this.acceptance = 1
+    if (!this.averager.shared) this.averager = this.#create(shards)
+    await this.averager.start()
+  }
+
+  /** Lets the exchange under way end. Nothing but the trainer's owner changes the parameters afterwards. Never rejects. */
+  async stop(): Promise<void> {
+    const { clock, telemetry } = this.#c
+    await settledDeadline(clock, this.#init.lastExchangeMs, 'the exchange under way', undefined, deadline =>
+      this.averager.stop(deadline),
+    ).catch(error => {
+      if (!isErrorCode(error, 'TIMED_OUT')) warn(telemetry, 'exchange-cut-short', error)
+    })
+    if (!this.averager.shared) this.#vectors.release()
+  }
+
+  #gated(transport: Transport): Transport {
+    const admit = async (peer: PeerId, signal: AbortSignal): Promise<void> => {
+      if (!(await abortable(this.gate.admits(peer), signal)))
+        throw new MurmurError({ code: 'CHANNEL_BROKEN', message: `Peer ${peer} holds another version of the model` })
+    }
+    return deriveTransport(transport, {
+      open: (peer, protocol, signal, bytes) =>
+        admit(peer, signal).then(() => transport.open(peer, protocol, signal, bytes)),
+      handle: (protocol, handler) =>
+        transport.handle(protocol, (channel, signal) =>
+          admit(channel.peer, signal).then(() => handler(channel, signal)),
+        ),
+    })
+  }
+
+  /** The same list if all are, since averagers notice a change by that. */
+  #level(peers: readonly PeerId[]): readonly PeerId[] {
+    const { isApart } = this.gate
+    return !this.averager?.shared && peers.some(isApart) ? peers.filter(peer => !isApart(peer)) : peers
+  }
+
+  #create(shards: readonly Shard[]): Averager {
+    const { membership, reputation, clock, processorTime } = this.#c
+    const { run, factory, region } = this.#init
+    const transport = this.#transport
+    const random = this.#c.random.fork('averaging')
+    const count = this.#count++
+    return factory({
+      transport,
+      parameters: this.#vectors.parameters,
+      shards,
+      tensors: this.#c.trainer.layout.tensors,
+      joining: () => membership.peers().some(({ state }) => state === 'joining'),
+      isAlike: () => this.isAlike,
+      checksum: () => this.model.checksum(),
+      onOtherModel: peer => this.model.onOther(peer),
+      isHeld: () => this.isHeld(),
+      run,
+      partners: shard => this.#level(membership.hosts(shard)),
+      training: shard => this.#level(membership.training(shard)),
+      shardsOf: peer => membership.get(peer)?.shards ?? [],
+      regionOf: peer => (peer === transport.id ? region : membership.get(peer)?.region),
+      progress: peer => membership.get(peer)?.step ?? 0,
+      recheck: peers => membership.recheck(peers),
+      reputation,
+      contribution: this.#c.contribution,
+      lastStep: this.#c.lastStep,
+      onWait: this.#c.onWait,
+      clock,
+      processorTime,
+      random: count === 0 ? random : random.fork(count), // exchanges must not repeat the ids of former ones
+      telemetry: withPaths({ record: event => this.#onEvent(event) }, transport),
+    })
+  }
+
+  /** Reports the exchanges that this peer initiated to observers too. */
+  #onEvent(event: TelemetryEvent): void {
+    this.#c.telemetry.record(event)
+    if (event.type !== 'exchange') return
+    if (event.outcome === 'ok') this.onExchanged?.(event)
+    if (event.outcome === 'ok' && (event.role === 'responder' || !this.averager.shared))
+      this.onReceived(event.partner, event.staleness)
+    if (event.outcome === 'ok' && this.distances.push(event.weight * event.distance) > RECENT) this.distances.shift()
+    if (event.outcome === 'ok' || event.outcome === 'too-far') this.acceptance += (event.weight - this.acceptance) / 4
+    // Not rounds, which name no shard: they fail for all members, whoever is to blame.
+    if (event.partner !== ALL_PEERS && (this.averager.shared || this.averager.hosts.includes(event.shard)))
+      this.refused.note(event)
+    if (event.role !== 'initiator') return
+    const { id, partner, shard, outcome, ms, staleness, distance, bytesSent, bytesReceived } = event
+    const exchange = {
+      id: idWithPath(id, event.path),
+      partner,
+      shard,
+      outcome,
+      ms,
+      staleness,
+      distance,
+      bytesSent,
+      bytesReceived,
+    }
+    this.#c.membership.reportExchange(exchange)
+  }
+}

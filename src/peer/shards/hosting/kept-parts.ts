@@ -1,0 +1,109 @@
+import type { Clock } from '../../../core/clock.ts'
+import type { ParameterLayout } from '../../../core/layout.ts'
+import { Semaphore } from '../../../core/semaphore.ts'
+import { type Telemetry, warn } from '../../../core/telemetry.ts'
+import type { Membership } from '../../../network/membership/membership.ts'
+import type { PeerId, Transport } from '../../../network/transport.ts'
+import { type CopyStore, memoryCopies, type PartCopy } from '../../../run/checkpoint/copy-store.ts'
+import { newestFirst, standsIn } from '../../../run/checkpoint/part-claims.ts'
+import { serveKeeping } from '../../starting/joining/hand-over.ts'
+import { shardDigest } from '../../starting/joining/state-protocol.ts'
+import { describeShards, type StateSnapshot } from '../../starting/joining/state-snapshot.ts'
+import { fetchPart } from './fetch-part.ts'
+import type { PartVersions } from './part-versions.ts'
+
+/** Parameters that a peer keeps in memory for each of its own, at most: half of what training takes. */
+const MOST_KEPT = 2
+
+interface KeepingComponents {
+  transport: Transport
+  clock: Clock
+  telemetry: Telemetry
+  membership: Pick<Membership, 'hosts'>
+  parts: PartVersions
+  copies?: CopyStore | undefined
+  run: string
+  /** Of this peer's own vector. */
+  layout: ParameterLayout
+}
+
+type KeptPart = StateSnapshot & { layout: ParameterLayout }
+
+/** Copies of stages, slices or experts that have one host or none. This peer does not train them: it sends them to the next host. */
+export class KeptParts {
+  readonly #c: KeepingComponents
+  readonly #store: CopyStore
+  /** So that one copy at a time passes through memory. */
+  readonly #turns = new Semaphore(1)
+  /** Peers that ask at the same time share these. */
+  readonly #loaded = new Map<string, WeakRef<KeptPart>>()
+
+  constructor(components: KeepingComponents) {
+    const { parts, layout, copies } = components
+    this.#c = components
+    // The first slice has the embedding, and may be several times as large as the others.
+    const room = Math.max(MOST_KEPT * layout.length, ...parts.layouts.values().map(({ length }) => length))
+    this.#store = copies ?? memoryCopies(room)
+  }
+
+  async start(): Promise<void> {
+    for (const name of this.#c.parts.names) await this.read(name)
+    await serveKeeping(this.#c, (...ask) => this.#turns.run(() => this.#keep(...ask), ask[2]))
+  }
+
+  /** Undefined if there is no copy, or it is damaged. */
+  async read(name: string): Promise<PartCopy | undefined> {
+    const { parts, telemetry } = this.#c
+    const stored = await this.#store.read(name).catch(error => void warn(telemetry, 'checkpoint-damaged', error))
+    const copy = stored?.parameters.length === parts.layouts.get(name)!.length ? stored : undefined
+    if (copy) parts.copies.set(name, { version: copy.version, steps: copy.steps })
+    else parts.copies.delete(name)
+    return copy
+  }
+
+  /** Whether this peer's copy is what a next host of the part needs. */
+  isNeeded(name: string): boolean {
+    const { parts, membership } = this.#c
+    const copy = parts.copies.get(name)
+    return copy !== undefined && membership.hosts(name).length === 0 && standsIn(copy, parts.known(name))
+  }
+
+  /** The copy of a part that somebody asks for and that has no host. */
+  async find(asked: readonly { name: string; layout: string }[]): Promise<KeptPart | undefined> {
+    for (const [name, layout] of this.#c.parts.layouts) {
+      const isAsked = layout.shards.some(shard =>
+        asked.some(each => each.name === shard.name && each.layout === shardDigest(layout, shard)),
+      )
+      if (isAsked && this.isNeeded(name))
+        return await this.#turns.run(async () => this.#loaded.get(name)?.deref() ?? (await this.#load(name, layout)))
+    }
+    return undefined
+  }
+
+  async #load(name: string, layout: ParameterLayout): Promise<KeptPart | undefined> {
+    const copy = await this.read(name)
+    if (!copy) return undefined
+    const { parameters: values, steps: step } = copy
+    const shards = await describeShards({ values, layout, clock: this.#c.clock })
+    const part: KeptPart = { values, layout, manifest: shards && { type: 'manifest', step, tokens: 0, shards } }
+    this.#loaded.set(name, new WeakRef(part))
+    return part
+  }
+
+  async #keep(name: string, from: PeerId, signal: AbortSignal): Promise<boolean> {
+    const { parts, membership } = this.#c
+    const layout = parts.layouts.get(name)
+    // A stage's further shards, such as stage-1.1, have come with its first.
+    if (!layout) return parts.copies.has(name.split('.')[0]!)
+    const hosts = membership.hosts(name)
+    if (parts.own(name) || hosts.some(peer => peer !== from)) return false
+    const { parameters, steps } = await fetchPart(this.#c, layout, [from], signal)
+    const [state, before] = [{ version: parts.heldBy(from, name)?.version ?? 0, steps }, parts.copies.get(name)]
+    // Only a host may go back, as to its checkpoint, and not by much.
+    if (before && (hosts.length > 0 ? !standsIn(state, before) : newestFirst(state, before) >= 0)) return true
+    await this.#store.write(name, { ...state, parameters }, layout)
+    this.#loaded.delete(name)
+    parts.copies.set(name, state)
+    return true
+  }
+}

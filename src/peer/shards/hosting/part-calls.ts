@@ -1,0 +1,49 @@
+import type { PeerTrainer } from '../../../compute/trainer/trainer.ts'
+import type { Clock } from '../../../core/clock.ts'
+import { type Division, partName } from '../../../core/part-layout.ts'
+import type { Reputation } from '../../../core/reputation.ts'
+import type { StageHost } from '../../../core/stage-host.ts'
+import type { Telemetry } from '../../../core/telemetry.ts'
+import { NextStage, type NextStageComponents } from '../../../exchange/pipeline/next-stage.ts'
+import { StageServer } from '../../../exchange/pipeline/stage-server.ts'
+import { SliceGroup } from '../../../exchange/slices/slice-group.ts'
+import { SliceServer } from '../../../exchange/slices/slice-server.ts'
+import type { PeerId, Transport } from '../../../network/transport.ts'
+
+interface PartCallsComponents extends Pick<NextStageComponents, 'format' | 'fineTunes' | 'nameOf' | 'hadHost'> {
+  transport: Transport
+  clock: Clock
+  telemetry: Telemetry
+  reputation: Reputation
+  trainer: PeerTrainer
+  run: string
+  /** Fires when the peer stops. @default never */
+  stopping?: AbortSignal
+  /** Live peers that host a shard. */
+  hosts(shard: string): readonly PeerId[]
+}
+
+/** What peers with different parts of a model do for each other. */
+export interface PartCalls {
+  kind: Division['kind']
+  part: Pick<StageHost, 'index' | 'count' | 'layouts'>
+  /** Calls the other parts. */
+  caller: { awaitHosts(signal: AbortSignal): Promise<void> }
+  /** Answers them. */
+  server: { start(): Promise<void> }
+}
+
+/** Connects a trainer's part of a model with the peers that have the others. @returns undefined if it has the whole model */
+export function connectPart({ trainer, hosts, ...rest }: PartCallsComponents): PartCalls | undefined {
+  const { stage, slice } = trainer
+  const components = { ...rest, parameters: trainer }
+  if (stage) {
+    const next = new NextStage({ ...components, stage, hosts: index => hosts(partName('stage', index)) })
+    stage.connect(next)
+    return { kind: 'stage', part: stage, caller: next, server: new StageServer({ ...components, stage, next }) }
+  }
+  if (!slice) return undefined
+  const caller = new SliceGroup({ ...components, slice, hosts: index => hosts(partName('slice', index)) })
+  slice.connect(caller)
+  return { kind: 'slice', part: slice, caller, server: new SliceServer({ ...components, slice }) }
+}

@@ -1,0 +1,147 @@
+import * as z from 'zod'
+import { withDeadline } from '../../../core/deadline.ts'
+import { messageOf } from '../../../core/errors.ts'
+import type { ParameterLayout } from '../../../core/layout.ts'
+import type { ShardResult } from '../../../core/run-report.ts'
+import { Semaphore } from '../../../core/semaphore.ts'
+import { warn } from '../../../core/telemetry.ts'
+import { receiveMessage, sendMessage } from '../../../network/messages.ts'
+import { request } from '../../../network/request.ts'
+import type { Channel, PeerId } from '../../../network/transport.ts'
+import type { PartStore } from '../../../run/checkpoint/collected-parts.ts'
+import { runId } from '../../../run/specification/run-id.ts'
+import { type FinishInit, lingerMs } from '../../ending/finish.ts'
+import { ANSWER_TIMEOUT, transferTimeout } from '../../starting/joining/state-protocol.ts'
+import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../../swarm-member.ts'
+import { fetchPart } from './fetch-part.ts'
+
+/** A host that has finished offers its part. A peer that wants it says so, fetches it as a joiner would, and then lets the host go. */
+const PROTOCOL = '/murmuration/collect/1.0.0'
+
+const offerSchema = z.object({ part: z.string().max(64) })
+const answerSchema = z.object({ wanted: z.boolean() })
+
+const POLL_MS = 250
+
+export interface CollectionComponents extends SwarmMemberComponents {
+  /** Where the other parts of the model go at the end of the run. @default it neither collects nor offers any */
+  storePart?: PartStore | undefined
+}
+
+type CollectionInit = FinishInit & Pick<SwarmMemberInit, 'specification' | 'resumed'>
+
+/** Brings the stages, slices or experts of a model together at the end of a run, one at a time, so the whole model need not fit in memory. */
+export class PartCollection {
+  readonly #c: CollectionComponents
+  readonly #member: SwarmMember
+  readonly #init: CollectionInit
+  readonly #parts: ReadonlyMap<string, ParameterLayout>
+  /** Parts of which it lacks the final parameters. */
+  readonly #wanted: Set<string>
+  /** Part -> hosts that it accepted an offer from: each gets one turn. */
+  readonly #tried = new Map<string, Set<PeerId>>()
+  readonly #chosen = new Map<string, PeerId>()
+  readonly #turns = new Semaphore(1)
+  #hasFinished = false
+
+  constructor(components: CollectionComponents, member: SwarmMember, init: CollectionInit) {
+    this.#c = components
+    this.#member = member
+    this.#init = init
+    this.#parts = (components.storePart && member.parts?.layouts) || new Map()
+    const names = [...this.#parts.keys()]
+    const { collect = member.hosts.includes(names[0] ?? '') } = init
+    this.#wanted = new Set(collect ? names.filter(name => !member.hosts.includes(name)) : [])
+  }
+
+  /** Accepts offers from now on: a host may finish long before this peer. */
+  async start(): Promise<void> {
+    if (this.#parts.size === 0) return
+    await this.#c.transport.handle(PROTOCOL, (channel, signal) => this.#answer(channel, signal))
+  }
+
+  /** From now on takes each part only from the host that the result names. */
+  expect(shards: readonly ShardResult[]): void {
+    for (const { name, hash, host } of shards) {
+      // A finished run that is started again alone has nothing to collect.
+      const isOld = this.#init.resumed?.progress?.result?.shards?.some(shard => shard.hash === hash)
+      if (hash && host && (!isOld || this.#member.membership.get(host.peer))) this.#chosen.set(name, host.peer)
+      else this.#wanted.delete(name)
+    }
+  }
+
+  /** Offers this peer's parts, whose parameters must be final, and waits for those that it wants. Rejects with the signal's reason. */
+  async finish(signal: AbortSignal): Promise<void> {
+    if (this.#parts.size === 0) return
+    const { clock, telemetry } = this.#c
+    const { membership, hosts } = this.#member
+    const end = clock.now() + lingerMs(this.#init)
+    this.#hasFinished = true
+    for (const part of hosts.filter(name => this.#parts.has(name))) {
+      const others = membership.peers().filter(({ shards }) => !shards.includes(part))
+      await Promise.allSettled(others.map(({ peer }) => this.#offer(peer, part, signal))) // a collector reports what it lacks
+    }
+    const isDue = (part: string) =>
+      membership.hosts(part).some(peer => this.#isChosen(part, peer) && !this.#tried.get(part)?.has(peer))
+    while (this.#wanted.values().some(isDue) && clock.now() < end) await clock.sleep(POLL_MS, signal)
+    await this.#turns.run(async () => {}, signal)
+    if (this.#wanted.size === 0) return
+    const message = `This peer did not receive the final ${[...this.#wanted].join(', ')}: start the peers again to collect it, with a longer --linger`
+    warn(telemetry, 'parts-missing', message)
+  }
+
+  async #offer(peer: PeerId, part: string, signal: AbortSignal): Promise<void> {
+    const { transport, clock } = this.#c
+    const within = <T>(ms: number, task: (inner: AbortSignal) => Promise<T>) =>
+      withDeadline(clock, ms, `offering ${part}`, signal, task)
+    const stream = within(ANSWER_TIMEOUT, inner => transport.open(peer, PROTOCOL, inner))
+    await request(stream, async channel => {
+      const { wanted } = await within(ANSWER_TIMEOUT, async inner => {
+        await sendMessage(channel, { part }, inner)
+        return await receiveMessage(channel, answerSchema, inner)
+      })
+      if (!wanted) return
+      this.#say(`sending ${part} to ${this.#member.averaging.nameOf(peer)}`)
+      // Every other part may be ahead of this one in the collector's queue.
+      const length = this.#parts.values().reduce((sum, layout) => sum + layout.length, 0)
+      await within(transferTimeout(length), inner => channel.receive(inner))
+    })
+  }
+
+  async #answer(channel: Channel, signal: AbortSignal): Promise<void> {
+    const { peer } = channel
+    const { part } = await withDeadline(this.#c.clock, ANSWER_TIMEOUT, 'an offer', signal, inner =>
+      receiveMessage(channel, offerSchema, inner),
+    )
+    const tried = this.#tried.get(part) ?? new Set()
+    const isHost = this.#member.membership.get(peer)?.shards.includes(part) === true
+    const wanted = isHost && this.#isChosen(part, peer) && this.#wanted.has(part) && !tried.has(peer)
+    await sendMessage(channel, { wanted }, signal)
+    if (!wanted) return
+    this.#tried.set(part, tried.add(peer))
+    await this.#turns
+      .run(() => this.#collect(part, peer, signal), signal)
+      .catch(error => warn(this.#c.telemetry, 'collect-failed', `Could not collect ${part}: ${messageOf(error)}`))
+    await sendMessage(channel, { wanted: false }, signal)
+  }
+
+  async #collect(name: string, host: PeerId, signal: AbortSignal): Promise<void> {
+    if (!this.#wanted.has(name)) return
+    const { transport, clock, storePart } = this.#c
+    const run = runId(this.#init.specification)
+    const isLast = this.#chosen.has(name) || this.#member.membership.training(name).every(peer => peer === host)
+    const layout = this.#parts.get(name)!
+    this.#say(`collecting ${name} from ${this.#member.averaging.nameOf(host)}`)
+    const { parameters, steps: step } = await fetchPart({ transport, clock, run }, layout, [host], signal)
+    await storePart?.({ name, layout, parameters, step })
+    if (isLast) this.#wanted.delete(name)
+  }
+
+  #isChosen(part: string, peer: PeerId): boolean {
+    return (this.#chosen.get(part) ?? peer) === peer
+  }
+
+  #say(detail: string): void {
+    if (this.#hasFinished) this.#c.telemetry.record({ type: 'state', state: 'lingering', detail })
+  }
+}

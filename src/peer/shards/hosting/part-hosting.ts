@@ -1,0 +1,200 @@
+import type { PeerTrainer } from '../../../compute/trainer/trainer.ts'
+import type { Clock } from '../../../core/clock.ts'
+import { median } from '../../../core/median.ts'
+import { partNames } from '../../../core/part-layout.ts'
+import type { Random } from '../../../core/random.ts'
+import type { Reputation } from '../../../core/reputation.ts'
+import type { Telemetry } from '../../../core/telemetry.ts'
+import { AwaitedHosts } from '../../../exchange/calls/awaited-hosts.ts'
+import type { ActivationFormat } from '../../../exchange/pipeline/protocol.ts'
+import type { Membership } from '../../../network/membership/membership.ts'
+import type { Member } from '../../../network/membership/membership-view.ts'
+import type { PeerId, Transport } from '../../../network/transport.ts'
+import { connectPart, type PartCalls } from './part-calls.ts'
+import type { PartVersions } from './part-versions.ts'
+import { starvedPart } from './starved-part.ts'
+
+interface PartHostingComponents {
+  transport: Transport
+  clock: Clock
+  telemetry: Telemetry
+  reputation: Reputation
+  membership: Membership
+  trainer: PeerTrainer
+  run: string
+  specification?: { activations?: ActivationFormat | undefined; base?: object | undefined }
+  parts?: Pick<PartVersions, 'known' | 'isAvailable'> | undefined
+  nameOf?(peer: PeerId): string
+}
+
+/** A peer's part of a model that is cut into stages or slices. */
+export class PartHosting {
+  readonly #c: PartHostingComponents
+  readonly #calls: PartCalls
+  /** By index. */
+  readonly #names: readonly string[]
+  /** Whether a peer with text has finished the run. */
+  #sawEnd = false
+  readonly #stopping: AbortController
+  readonly #moving = new AbortController()
+  #movesTo: number | undefined
+
+  /** @returns undefined for a model that is not cut */
+  static of(components: PartHostingComponents): PartHosting | undefined {
+    const { membership } = components
+    const hosts = (shard: string) => membership.hosts(shard)
+    const stopping = new AbortController()
+    const telemetry = reportingCalls(components)
+    const { activations, base } = components.specification ?? {}
+    // A few channels of a pretrained model are thousands of times larger than the rest, which int8 would round to zero.
+    const format = activations ?? (base ? 'float16' : 'int8')
+    const calls = connectPart({
+      ...components,
+      format,
+      fineTunes: base !== undefined,
+      telemetry,
+      hosts,
+      hadHost: hadHost(components),
+      stopping: stopping.signal,
+    })
+    return calls && new PartHosting(components, calls, stopping)
+  }
+
+  private constructor(components: PartHostingComponents, calls: PartCalls, stopping: AbortController) {
+    const { kind, part } = calls
+    this.#c = components
+    this.#calls = calls
+    this.#stopping = stopping
+    this.#names = partNames({ kind, count: part.count })
+  }
+
+  /** The first part trains on its own text, all others on what they get. */
+  get hasText(): boolean {
+    return this.#calls.part.index === 0
+  }
+
+  /** From now on other peers may call this one. */
+  async start(): Promise<void> {
+    await this.#calls.server.start()
+  }
+
+  /** Records the last calls. */
+  stop(): void {
+    this.#stopping.abort('stopped')
+  }
+
+  /** Resolves when all parts after the first have a host, or this peer is to host one of them itself. */
+  async awaitHosts(signal: AbortSignal): Promise<void> {
+    if (!this.hasText) return
+    await this.#calls.caller.awaitHosts(AbortSignal.any([signal, this.moving])).catch((error: unknown) => {
+      if (!this.moving.aborted) throw error
+    })
+  }
+
+  /** Fires when this peer is to host another part, `movesTo`. */
+  get moving(): AbortSignal {
+    return this.#moving.signal
+  }
+
+  get movesTo(): number | undefined {
+    return this.#movesTo
+  }
+
+  /**
+   * Looks now and then whether another part needs this peer more. Each host of a crowded part moves with the same chance, and on average
+   * one of them at a time.
+   * @param accepts whether this peer has room for a part
+   */
+  async watchOthers(
+    accepts: (part: number) => boolean,
+    random: Random,
+    heartbeat: number,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { clock, membership, telemetry } = this.#c
+    const own = this.#calls.part.index
+    const names = this.#names
+    const isOpen = (name: string): boolean =>
+      membership.hosts(name).length > 0 || this.#c.parts?.isAvailable(name) !== false
+    while (this.#movesTo === undefined) {
+      await clock.sleep(MOVE_HEARTBEATS * heartbeat * 1000, signal)
+      const hosts = names.map((name, part) =>
+        accepts(part) && (part === own || isOpen(name)) ? membership.hosts(name).length : Infinity,
+      )
+      hosts[own]!++
+      const part = starvedPart(hosts, own)
+      if (part === undefined || random.next() * hosts[own]! >= 1) continue
+      const detail = `moving from ${names[own]} (${hosts[own]} hosts) to ${names[part]} (${hosts[part]} hosts)`
+      telemetry.record({ type: 'state', state: 'stopping', detail })
+      this.#movesTo = part
+      this.#moving.abort(detail)
+    }
+  }
+
+  /**
+   * Says when no peer with text is left, as this one then has nothing to do.
+   * @param timeout seconds in which it should have heard of one
+   */
+  async watchText(timeout: number, signal: AbortSignal): Promise<void> {
+    if (this.hasText) return
+    const { clock, membership } = this.#c
+    const name = this.#names[0]!
+    const awaited = new AwaitedHosts(
+      { ...this.#c, hadHost: hadHost(this.#c), hosts: () => membership.hosts(name) },
+      new Map([[0, name]]),
+    )
+    await clock.sleep(timeout * 1000, signal)
+    while (!this.isOver()) {
+      await awaited.complete(signal)
+      await clock.sleep(LOOK_MS, signal)
+    }
+  }
+
+  /** Steps of the peers with text, which a learning rate follows. The median: one of them may claim anything. */
+  get step(): number {
+    const trained = this.#textPeers().filter(({ state }) => state !== 'joining')
+    return median(trained.map(({ step }) => step))
+  }
+
+  /** Whether all peers with text have finished the run. */
+  isOver(): boolean {
+    const peers = this.#textPeers()
+    this.#sawEnd ||= peers.some(({ state }) => state === 'lingering')
+    return this.#sawEnd && peers.every(({ state }) => state === 'lingering')
+  }
+
+  /** Goes on serving until no peer with text is left, whose last evaluation needs all parts. */
+  async serveOut(seconds: number, signal: AbortSignal): Promise<void> {
+    const { clock } = this.#c
+    const end = clock.now() + 1000 * seconds
+    while (!this.hasText && this.#textPeers().length > 0 && clock.now() < end) await clock.sleep(LOOK_MS, signal)
+  }
+
+  #textPeers(): Member[] {
+    return this.#c.membership.peers().filter(({ shards }) => shards.includes(this.#names[0]!))
+  }
+}
+
+/** Heartbeats between two looks at whether another part needs this peer: enough for a peer that moves to arrive. */
+const MOVE_HEARTBEATS = 30
+
+/** Milliseconds between two looks at who is left. */
+const LOOK_MS = 250
+
+const hadHost =
+  ({ parts }: PartHostingComponents) =>
+  (name: string): boolean =>
+    Boolean(parts?.known(name).steps)
+
+/** Reports the calls that this peer makes to observers too. */
+function reportingCalls({ membership, telemetry }: PartHostingComponents): Telemetry {
+  return {
+    record: event => {
+      telemetry.record(event)
+      if (event.type !== 'calls' || event.role !== 'initiator') return
+      const { partner, shard, ms, failed, bytesSent, bytesReceived } = event
+      const mean = ms.length > 0 ? ms.reduce((sum, each) => sum + each, 0) / ms.length : 0
+      membership.reportCalls({ partner, shard, ok: ms.length, ms: mean, failed, bytesSent, bytesReceived })
+    },
+  }
+}

@@ -1,0 +1,202 @@
+import { MurmurError } from '../../../core/errors.ts'
+import { isExpert } from '../../../core/expert-layout.ts'
+import { lowerMedian } from '../../../core/median.ts'
+import { warn } from '../../../core/telemetry.ts'
+import type { PeerId } from '../../../network/transport.ts'
+import type { AsideFolder } from '../../../run/checkpoint/checkpoint-store.ts'
+import type { ModelState } from '../../../run/checkpoint/model-state.ts'
+import { MISSED_STEPS, newestFirst, type PartState, standsIn } from '../../../run/checkpoint/part-claims.ts'
+import { oversizedExperts } from '../../starting/joining/expert-size.ts'
+import { fetchPart } from './fetch-part.ts'
+import type { PartWatch } from './part-watch.ts'
+import type { SplitComponents } from './split-components.ts'
+
+export interface RecoveryComponents extends SplitComponents {
+  /** Stores a model that this peer does not go on with. @returns its path, unless that failed */
+  keep(state: ModelState, folder: AsideFolder): Promise<string | undefined>
+}
+
+/** How a peer came to the run: see `PeerInit`. */
+export interface Arrival {
+  introducer?: PeerId | undefined
+  joins?: boolean | undefined
+  isFounding?: boolean | undefined
+}
+
+/**
+ * Finds the values of each part that a peer hosts: at another host, else in the newer of its own checkpoint and a member's copy. Without any,
+ * it waits. Initial values replace a trained part only by the organizer's order.
+ */
+export class PartRecovery {
+  readonly #c: RecoveryComponents
+  readonly #watch: PartWatch
+  readonly #arrival: Arrival
+
+  constructor(components: RecoveryComponents, watch: PartWatch, arrival: Arrival) {
+    this.#arrival = arrival
+    this.#c = components
+    this.#watch = watch
+  }
+
+  /**
+   * The trainer must be idle.
+   * @param follow catches up with the shards that others host too, and returns the names of those that it took
+   * @returns whether parameters were replaced
+   * @throws MurmurError `STATE_UNAVAILABLE` if the run is ended during a wait; the signal's reason
+   */
+  async run(follow: () => Promise<readonly string[]>, signal: AbortSignal): Promise<boolean> {
+    const { parts, member } = this.#c
+    const names = parts.names.filter(name => member.hosts.includes(name))
+    const isShared = (name: string): boolean => member.membership.hosts(name).length > 0
+    if (names.some(name => !isShared(name) || parts.orders(name) > 0)) await this.#watch.survey(names, signal)
+    await this.#awaitSuccessors(names, signal)
+    const before = new Map(names.map(name => [name, parts.own(name)]))
+    await this.#setAside(names.filter(name => (before.get(name)?.version ?? Infinity) < parts.known(name).version))
+    const trunkSteps = member.progress.step + parts.trunkLead
+    const taken = member.experts || names.every(isShared) ? await follow() : []
+    const newTrunkSteps = Math.max(trunkSteps, member.progress.step)
+    const states = new Map(names.map(name => [name, taken.includes(name) ? this.#ofHosts(name) : before.get(name)]))
+    try {
+      for (const [name, state] of states) states.set(name, await this.#recover(name, state, signal))
+    } finally {
+      this.#watch.tell([], [])
+      await this.#goOnFrom(states, newTrunkSteps)
+    }
+    return taken.length > 0 || names.some(name => states.get(name) !== before.get(name))
+  }
+
+  /** Whether averaging these values with the part's other hosts would set most of them back. */
+  lagsHosts(name: string, own: PartState | undefined): boolean {
+    const {
+      parts,
+      member: { membership },
+    } = this.#c
+    const hosts = membership.hosts(name).filter(peer => (parts.heldBy(peer, name)?.version ?? 0) === own?.version)
+    if (!own || hosts.length === 0) return false
+    const steps = lowerMedian(hosts.map(peer => membership.get(peer)!.step))
+    return steps - own.steps > MISSED_STEPS || !standsIn(own, { ...own, steps })
+  }
+
+  /** Members may know of a host that has trained on in this peer's absence, and whose heartbeat is yet to come. */
+  async #awaitSuccessors(names: readonly string[], signal: AbortSignal): Promise<void> {
+    const { parts, member, clock, transport, specification } = this.#c
+    const isUnheard = (name: string): boolean => {
+      const { host, steps } = parts.known(name)
+      return (
+        host?.peer !== transport.id &&
+        steps > (parts.own(name)?.steps ?? Infinity) &&
+        member.membership.hosts(name).length === 0
+      )
+    }
+    const { interval, timeout } = specification.heartbeat
+    for (const end = clock.now() + 1000 * timeout; names.some(isUnheard) && clock.now() < end; )
+      await clock.sleep(500 * interval, signal)
+  }
+
+  /** The peer's step becomes that of its least trained part, which so makes up what it has missed. */
+  async #goOnFrom(states: ReadonlyMap<string, PartState | undefined>, trunkSteps: number): Promise<void> {
+    const { parts, member, trainer } = this.#c
+    const step = Math.min(...states.values().map(state => state?.steps ?? member.progress.step))
+    if (step !== member.progress.step) await trainer.restore({ ...(await trainer.save()), step })
+    member.moveTo(step)
+    for (const [name, state] of states) if (state) parts.hold(name, state)
+    if (member.experts) parts.trunkLead = Math.max(0, trunkSteps - step)
+  }
+
+  #ofHosts(name: string): PartState {
+    const {
+      parts,
+      member: { membership, progress },
+    } = this.#c
+    const hosts = membership.hosts(name)
+    const versions = hosts.flatMap(peer => parts.heldBy(peer, name)?.version ?? [])
+    // The step that came with the download may be the trunk's.
+    const steps = isExpert(name) ? lowerMedian(hosts.map(peer => membership.get(peer)!.step)) : Infinity
+    return { version: Math.min(parts.known(name).version, ...versions), steps: Math.min(progress.step, steps) }
+  }
+
+  async #recover(name: string, own: PartState | undefined, signal: AbortSignal): Promise<PartState> {
+    const { parts, member, clock, transport, telemetry, specification } = this.#c
+    for (;;) {
+      const isHosted = member.membership.hosts(name).length > 0
+      const current = own && own.version >= parts.known(name).version ? own : undefined
+      if (current && isHosted && !this.lagsHosts(name, current)) return current
+      if (isHosted) await this.#watch.survey([name], signal)
+      if (!own && !this.#isTrained(name)) return { version: 0, steps: 0 }
+      const found = (await this.#takeNewer(name, current, signal)) ?? current
+      if (found) return found
+      if (!own && this.#hasNotBegun) return { version: 0, steps: 0 }
+      if (parts.mayReset(name) && !isHosted) {
+        warn(
+          telemetry,
+          'part-lost',
+          `${name} begins anew by the organizer's order, without its ${parts.known(name).steps} steps`,
+        )
+        return { version: parts.orders(name), steps: 0 }
+      }
+      if (transport.orders?.hasEnded())
+        throw new MurmurError({ code: 'STATE_UNAVAILABLE', message: `The run has ended, and no member has ${name}` })
+      if (!isHosted) this.#watch.tell([name], [name])
+      await clock.sleep(1000 * specification.heartbeat.interval, signal)
+      await this.#watch.survey([name], signal)
+    }
+  }
+
+  /** Training begins only when every part has a host. */
+  #isTrained(name: string): boolean {
+    const { parts, member, specification } = this.#c
+    const steps = [member.progress, ...member.membership.peers()].map(({ step }) => step)
+    return Boolean(specification.round) || [parts.known(name).steps, ...steps].some(step => step > 0)
+  }
+
+  /** Any member can claim steps. That holds up neither the founder of a new run, nor a peer whose inviter waits to begin. */
+  get #hasNotBegun(): boolean {
+    const { member, specification, parts } = this.#c
+    const { introducer, joins, isFounding = !joins } = this.#arrival
+    if (specification.round || member.progress.step > 0 || parts.names.some(name => parts.orders(name) > 0))
+      return false
+    if (!introducer) return isFounding
+    const inviter = member.membership.get(introducer)
+    return inviter?.state === 'training' && inviter.step === 0
+  }
+
+  async #takeNewer(name: string, own: PartState | undefined, signal: AbortSignal): Promise<PartState | undefined> {
+    const { parts, member, progress, telemetry } = this.#c
+    const isHost = (peer: PeerId): boolean => member.membership.hosts(name).includes(peer)
+    const holders = parts.holders(name).filter(held => !own || newestFirst(held, own) < 0)
+    // Earlier releases do not say what they hold.
+    const untold = progress.roster.sites.filter(
+      site => progress.roster.isPresent(site) && site.report && !site.report.parts,
+    )
+    const unknown = own || parts.known(name).version > 0 ? [] : untold.map(({ peer }) => ({ peer, version: 0 }))
+    for (const { peer, version } of [...holders, ...unknown]) {
+      const detail = `${name} from ${isHost(peer) ? '' : 'the copy at '}${progress.roster.named(peer).name}`
+      telemetry.record({ type: 'state', state: 'fetching', detail })
+      const steps = await this.#take(name, peer, signal)
+      if (steps !== undefined) return { version, steps }
+    }
+    return undefined
+  }
+
+  /** Puts a peer's values of the part into the trainer. @returns their steps, unless that failed */
+  async #take(name: string, peer: PeerId, signal: AbortSignal): Promise<number | undefined> {
+    const { parts, member, trainer, transport } = this.#c
+    const copy = await (peer === transport.id
+      ? member.kept?.read(name)
+      : fetchPart(this.#c, parts.layouts.get(name)!, [peer], signal).catch(() => signal.throwIfAborted()))
+    if (!copy) return undefined
+    const { parameters, step } = await trainer.save()
+    parameters.set(copy.parameters, member.shards.find(shard => shard.name === name)!.offset)
+    if (oversizedExperts(member.layout, parameters).length > 0) return undefined
+    await trainer.adopt(parameters, step)
+    return copy.steps
+  }
+
+  async #setAside(reset: readonly string[]): Promise<void> {
+    if (reset.length === 0) return
+    const { keep, trainer, telemetry } = this.#c
+    const path = await keep(await trainer.save(), 'own-model')
+    const message = `The organizer has reset ${reset.join(', ')}, so this peer takes the new version`
+    warn(telemetry, 'work-given-up', `${message}. Its former one ${path ? `is in ${path}` : 'could not be saved'}`)
+  }
+}

@@ -1,0 +1,154 @@
+import { isExpert } from '../../../core/expert-layout.ts'
+import type { ParameterLayout } from '../../../core/layout.ts'
+import type { Membership } from '../../../network/membership/membership.ts'
+import { isEstablished, type Status } from '../../../network/membership/status.ts'
+import type { PeerId, Transport } from '../../../network/transport.ts'
+import {
+  type KnownPart,
+  newestFirst,
+  type PartClaims,
+  type PartState,
+  type SavedParts,
+  standsIn,
+} from '../../../run/checkpoint/part-claims.ts'
+
+interface PartVersionsComponents {
+  transport: Transport
+  membership: Pick<Membership, 'get' | 'watch'>
+  step(): number
+  nameOf(peer: PeerId): string
+}
+
+interface PartVersionsInit {
+  layouts: readonly ParameterLayout[]
+  /** Hosted shards whose values this peer has from an earlier session. */
+  held: readonly string[]
+  saved?: SavedParts | undefined
+}
+
+export interface PartHolder extends PartState {
+  peer: PeerId
+}
+
+/** What a peer knows of each stage, slice or expert: its version, its steps, its last host, and who holds it. */
+export class PartVersions {
+  /** Of each part as a vector of its own, in the model's order. */
+  readonly layouts: ReadonlyMap<string, ParameterLayout>
+  /** Those that this peer keeps for other hosts. */
+  readonly copies = new Map<string, PartState>()
+  /** Experts that have had a host which was more than a heartbeat. */
+  readonly proven: Set<string>
+  /** Steps by which the trunk of a model with experts is ahead of this peer. */
+  trunkLead: number
+  readonly #c: PartVersionsComponents
+  readonly #known = new Map<string, KnownPart>()
+  readonly #own: SavedParts['own'] = {}
+  /** Parts whose host it has heard itself in this session, so that it needs nobody's word for their steps. */
+  readonly #heard = new Set<string>()
+  /** Of live peers. */
+  readonly #claims = new Map<PeerId, PartClaims>()
+
+  constructor(components: PartVersionsComponents, { layouts, held, saved }: PartVersionsInit) {
+    this.#c = components
+    this.layouts = new Map(layouts.map(layout => [layout.shards[0]!.name, layout]))
+    this.proven = new Set(saved?.proven)
+    this.trunkLead = saved?.trunkLead ?? 0
+    for (const name of this.names) {
+      this.#known.set(name, { name, version: 0, steps: 0, orders: 0, ...saved?.known.find(part => part.name === name) })
+      if (held.includes(name)) this.#own[name] = saved?.own[name] ?? { version: 0, lead: 0 }
+    }
+    components.membership.watch(({ change, peer }) => change === 'joined' || this.#claims.delete(peer))
+  }
+
+  get names(): string[] {
+    return [...this.layouts.keys()]
+  }
+
+  known(name: string): Readonly<KnownPart> {
+    return this.#known.get(name)!
+  }
+
+  /** What the trainer has; undefined for a part that this peer does not host, or has yet to get. */
+  own(name: string): PartState | undefined {
+    const own = this.#own[name]
+    return own && { version: own.version, steps: this.#c.step() + own.lead }
+  }
+
+  /** The trainer has these values now. */
+  hold(name: string, { version, steps }: PartState): void {
+    this.#own[name] = { version, lead: Math.max(0, steps - this.#c.step()) }
+    Object.assign(this.known(name), { version, steps, orders: this.orders(name) })
+  }
+
+  /** How often the organizer has ordered a reset. */
+  orders(name: string): number {
+    return this.#c.transport.orders?.resets?.(name) ?? 0
+  }
+
+  mayReset(name: string): boolean {
+    return this.orders(name) > this.known(name).orders
+  }
+
+  /** The part's values at another live peer, be they hosted or a copy. */
+  heldBy(peer: PeerId, name: string): PartState | undefined {
+    const held = this.#claims.get(peer)?.find(part => part.name === name)?.held
+    return held && held.version <= this.orders(name) ? held : undefined
+  }
+
+  /** The peers from which a new host may go on, this one included, the newest first. */
+  holders(name: string): PartHolder[] {
+    const { id } = this.#c.transport
+    return [id, ...this.#claims.keys()]
+      .flatMap(peer => {
+        const held = peer === id ? this.copies.get(name) : this.heldBy(peer, name)
+        return held && standsIn(held, this.known(name)) ? { peer, ...held } : []
+      })
+      .sort(newestFirst)
+  }
+
+  /** Whether a new host could begin at once, with the last one gone. */
+  isAvailable(name: string): boolean {
+    return this.known(name).steps === 0 || this.holders(name).length > 0 || this.mayReset(name)
+  }
+
+  onStatus(peer: PeerId, status: Status, isProven: boolean): void {
+    for (const name of isEstablished(status) ? status.shards : []) {
+      const known = this.#known.get(name)
+      if (!known || (this.heldBy(peer, name) ?? known).version < known.version) continue
+      if (isProven && isExpert(name)) this.proven.add(name)
+      else if (this.proven.has(name)) continue
+      this.#heard.add(name)
+      Object.assign(known, {
+        steps: status.step,
+        orders: this.orders(name),
+        host: { peer, name: this.#c.nameOf(peer) },
+      })
+    }
+  }
+
+  onClaims(peer: PeerId, claims: PartClaims = []): void {
+    if (!this.#c.membership.get(peer)) return
+    this.#claims.set(peer, claims)
+    for (const { held: _, ...told } of claims) {
+      const known = this.#known.get(told.name)
+      // A higher version is believed only with the signed order.
+      if (!known || told.version > this.orders(told.name)) continue
+      const orders = Math.max(known.orders, Math.min(told.orders, this.orders(told.name)))
+      const isNews = this.#heard.has(told.name) ? told.version > known.version : newestFirst(told, known) <= 0
+      Object.assign(known, isNews && told, { orders })
+    }
+  }
+
+  claims(): PartClaims {
+    return this.names.map(name => ({ ...this.known(name), held: this.own(name) ?? this.copies.get(name) }))
+  }
+
+  save(): SavedParts {
+    return structuredClone({
+      known: [...this.#known.values()],
+      proven: [...this.proven],
+      own: this.#own,
+      trunkLead: this.trunkLead,
+    })
+  }
+}

@@ -1,0 +1,13 @@
+import type { RunSpecification } from '../../../run/specification/schema.ts'
+import type { SwarmMember, SwarmMemberComponents } from '../../swarm-member.ts'
+import type { RunProgress } from '../../training/progress/run-progress.ts'
+import type { PartVersions } from './part-versions.ts'
+
+/** Of a peer whose model is split into stages, slices or sequence-routed experts. */
+export interface SplitComponents extends SwarmMemberComponents {
+  member: SwarmMember
+  progress: RunProgress
+  parts: PartVersions
+  specification: RunSpecification
+  run: string
+}

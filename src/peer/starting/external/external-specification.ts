@@ -1,0 +1,54 @@
+import { MurmurError } from '../../../core/errors.ts'
+import { CHOOSERS } from '../../../core/settings/merge.ts'
+import { sha256Of } from '../../../core/sha256.ts'
+import { elements } from '../../../pretrained/huggingface/safetensors.ts'
+import type { Override } from '../../../run/specification/overrides.ts'
+import { parseSpecification } from '../../../run/specification/parse.ts'
+import { EVALUATION_STEPS, type RunSpecification } from '../../../run/specification/schema.ts'
+import type { ExternalModel } from './external-trainer.ts'
+import { averagedTensors, encodeTensorList } from './tensor-list.ts'
+
+/** The other sections of run.yaml describe the built-in training loop. */
+const SECTIONS = [
+  'name',
+  'time',
+  'round',
+  'sites',
+  'averaging',
+  'shards',
+  'heartbeat',
+  'checkpoint',
+  'evaluation',
+  'limits',
+]
+
+/** Steps between checkpoints. Longer than the built-in default, because GPUs step faster. */
+const PERIOD = 1000
+
+/**
+ * The specification of a new run of a user's own model.
+ * @param settings keys of run.yaml, such as `{'averaging.algorithm': 'diloco'}`
+ * @throws MurmurError `SPECIFICATION_INVALID`, `MODEL_INVALID`
+ */
+export function externalSpecification(
+  model: ExternalModel,
+  settings: Readonly<Record<string, unknown>> = {},
+): RunSpecification {
+  const parameters = averagedTensors(model).reduce((sum, { shape }) => sum + elements(shape), 0)
+  const defaults = {
+    model: { kind: 'external', sha256: sha256Of(encodeTensorList(model)), parameters },
+    data: { partitions: 1 },
+    checkpoint: { every: PERIOD },
+    evaluation: { every: EVALUATION_STEPS.external },
+  }
+  // Choosing a variant resets its mapping, and the order of a dictionary should not matter.
+  const rank = (key: string): number => 2 * key.split('.').length - Number(CHOOSERS.includes(key.split('.').at(-1)!))
+  const entries = Object.entries(settings).toSorted(([a], [b]) => rank(a) - rank(b))
+  return parseSpecification(JSON.stringify(defaults), { overrides: entries.map(overrideOf) })
+}
+
+function overrideOf([key, value]: [string, unknown]): Override {
+  if (SECTIONS.includes(key.split('.')[0]!)) return { key, value: JSON.stringify(value), from: `Setting ${key}` }
+  const message = `Expected settings under ${SECTIONS.join(', ')}, got ${key}: your own loop decides the rest`
+  throw new MurmurError({ code: 'SPECIFICATION_INVALID', message, details: { key } })
+}

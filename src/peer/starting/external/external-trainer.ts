@@ -1,0 +1,136 @@
+import type { SiteState, StepReport } from '../../../compute/trainer/trainer.ts'
+import type { Moments } from '../../../core/parameters.ts'
+import type { LoopNotes, Reading } from '../../training/comparison/vitals.ts'
+
+export interface ExternalTensor {
+  name: string
+  shape: readonly number[]
+  /**
+   * A `statistic`, such as a running variance, gets the plain mean and no say in trust. A `constant` is not averaged. Once a tensor
+   * has a role, no quantization block spans two tensors. @default 'trained'
+   */
+  role?: 'trained' | 'statistic' | 'constant' | undefined
+}
+
+/** A tensor that training does not change. */
+interface FixedTensor {
+  shape: readonly number[]
+  /** At most 64 of its values, which must agree within 1% unless it is copied. */
+  sample: readonly number[]
+  /** Its values in the trainer's own encoding, as base64. With them, joiners copy the run's tensor. */
+  data?: string | undefined
+}
+
+/** What must be equal at all peers of a run. */
+export interface ExternalModel {
+  /** The tensors that are averaged. */
+  readonly tensors: readonly ExternalTensor[]
+  /** Samples of what does not travel, such as frozen weights. Those that two peers both name must agree within 1%. @default none */
+  readonly constants?: Readonly<Record<string, readonly number[]>> | undefined
+  /** Such as masks and permutations, by name. @default none */
+  readonly fixed?: Readonly<Record<string, FixedTensor>> | undefined
+  /** What its outputs mean, in order. @default unchecked */
+  readonly labels?: readonly string[] | undefined
+  /** What its inputs mean, in order. @default unchecked */
+  readonly features?: readonly string[] | undefined
+}
+
+interface ExternalPlan {
+  /** The step after which the loop ends. */
+  steps?: number | undefined
+  examples?: number | undefined
+  /** Whether the loop starts at the step that `onReady` names, so that a late one can skip some. @default it makes all */
+  skips?: boolean | undefined
+  /** Whether it also goes back to a lower `from` of `run`. @default as `skips` */
+  rewinds?: boolean | undefined
+}
+
+export type ExternalStep = Pick<StepReport, 'step' | 'loss'> &
+  Partial<StepReport> & {
+    /** What the loop measured in this step, for the sites to compare (docs/mistakes.md). @default none */
+    readings?: readonly Reading[] | undefined
+    /** @deprecated Ignored. */
+    conflict?: number | undefined
+  }
+
+interface ExternalSteps {
+  from: number
+  /** May be Infinity. */
+  until: number
+  /**
+   * Given under `all-reduce`. Await it before each update: it replaces the gradient, laid out like the tensors, by the mean of all sites'.
+   * If the round fails, the gradient is unchanged, or zero in a secure run.
+   */
+  averageGradient?: ((gradient: Float32Array) => Promise<void>) | undefined
+}
+
+/** What a loop may tell its peer at any time. */
+export interface LoopListener {
+  note(notes: LoopNotes): void
+  /** Its parameters must not be shared. The peer writes the common model and calls `recover`, or else fails. Under `pairwise`, a reload at all sites holds. */
+  discard(cause: 'nan' | 'reload'): void
+}
+
+/**
+ * A training loop of the user's own, as `external` of `startPeer` or `joinPeer`. Offsets count float32 values in its tensors, laid end to
+ * end in their order. `read`, `add` and `write` are called one at a time, also during a step or a pause. Partners wait for them, so a
+ * loop may queue a change until its step ends, as long as `read` includes it. Their arrays are valid only until they resolve.
+ */
+export interface ExternalTrainer extends ExternalModel {
+  /** Shown to others, such as `pytorch cuda`. @default 'external' */
+  readonly backend?: string | undefined
+  /** Name of the pretrained model under a LoRA adapter. */
+  readonly base?: string | undefined
+  /** Of the whole model, frozen ones included. A new run chooses its averaging by it. @default those in `tensors` */
+  readonly totalParameters?: number | undefined
+  /** Given if the loop has trained already: its parameters are then newer than the peer's checkpoint. */
+  readonly progress?: { step: number; tokens: number } | undefined
+  /** Given with `steps`, the loop keeps pace with the other sites (docs/sites.md). */
+  readonly plan?: ExternalPlan | undefined
+  /** The types of trained tensors that drop what 16 bits cannot hold, by name. @default `read` returns exactly what was written */
+  readonly rounded?: Readonly<Record<string, 'bfloat16' | 'float16'>> | undefined
+  /** Whether `run` calls `averageGradient`, which `all-reduce` needs. @default false */
+  readonly gradients?: boolean | undefined
+  /** Copies a bias-corrected moment of the optimizer, with zeros where it has none. Needs `mixMoment`. */
+  readMoment?: ((moment: keyof Moments, offset: number, into: Float32Array) => void | Promise<void>) | undefined
+  /** Moves that moment `share` of the way to these values. */
+  mixMoment?:
+    | ((moment: keyof Moments, offset: number, values: Float32Array, share: number) => void | Promise<void>)
+    | undefined
+  read(offset: number, into: Float32Array): void | Promise<void>
+  add(offset: number, delta: Float32Array, scale: number): void | Promise<void>
+  write(offset: number, values: Float32Array): void | Promise<void>
+  /**
+   * Makes the steps after `from` up to `until`, and reports each. Resolves early when the signal fires, or when the loop has finished.
+   */
+  run(steps: ExternalSteps, onStep: (step: ExternalStep) => void, signal: AbortSignal): Promise<void>
+  /** Asks `run` to resolve soon, with the loop at rest between two steps. @default its signal fires when it reports a step */
+  pause?(): void
+  /** Goes with each kept model, and comes back on a rollback. @default it has none */
+  readonly siteState?: SiteState | undefined
+  /** The validation loss, alone or with metrics for the report. With it, the peer refuses a final mean or a catch-up that is worse than its own parameters. */
+  evaluate?: ((signal?: AbortSignal) => number | ExternalEvaluation | Promise<number | ExternalEvaluation>) | undefined
+  /** Whether `evaluate` may measure the starting model before `onReady`. @default false */
+  readonly evaluatesFirst?: boolean | undefined
+  /** Called before `onReady` with the `data` of the run's fixed tensors, by name. */
+  onFixed?(data: Record<string, string>): void
+  /** Called once the parameters are those to train from: the swarm's, a checkpoint's, or still its own. */
+  onReady?(
+    step: number,
+    run?: { averagesGradients: boolean; isSparse?: boolean; isPairwise?: boolean; isSecure?: boolean },
+  ): void
+  /** Resets the optimizer, after the peer has written another model. @default NaN ends the peer */
+  recover?: (() => void | Promise<void>) | undefined
+  /** Called when `mixMoment` has replaced all moments by those of a site that has made these steps. @default they are never replaced */
+  onMoments?: ((steps: number) => void) | undefined
+  /** Called once, before anything else. */
+  connect?(peer: LoopListener): void
+}
+
+export interface ExternalEvaluation {
+  loss: number
+  /** Validation examples. @default unknown */
+  count?: number | undefined
+  /** Means by name. `exactMatch` is a share, and has a column of its own in the report. */
+  metrics?: Record<string, number> | undefined
+}

@@ -1,0 +1,28 @@
+import { readFile } from 'node:fs/promises'
+import { sha256Of } from '../../../core/sha256.ts'
+import { readRunSpecification, runPaths } from '../../../run/checkpoint/run-directory.ts'
+import { decodeTensorList, encodeTensorList, listPath, type TensorList } from './tensor-list.ts'
+
+/**
+ * A founder's model as it was described when the run in its directory began, so that the run keeps its id. A script may draw its fixed
+ * tensors anew at each start, and releases before tensor roles described less. Another model is returned as it is.
+ */
+export async function asFounded<Model extends TensorList>(own: Model, directory: string): Promise<Model> {
+  const paths = runPaths(directory)
+  const specification = await readRunSpecification(paths)
+  if (specification?.model.kind !== 'external') return own
+  const { sha256 } = specification.model
+  const path = listPath(paths.root, specification)
+  const content = await readFile(path).catch(() => undefined)
+  const stored = (content && decodeTensorList(content, path))?.fixed
+  const fixed = Object.entries(own.fixed ?? {}).map(([name, tensor]) => {
+    const first = stored?.[name]
+    return [name, first?.data !== undefined && first.shape.join() === tensor.shape.join() ? first : tensor] as const
+  })
+  const tensors = own.tensors.map(({ role: _, ...tensor }) => tensor)
+  const descriptions = [
+    { ...own, fixed: Object.fromEntries(fixed) },
+    { ...own, tensors, fixed: undefined, labels: undefined, features: undefined },
+  ]
+  return descriptions.find(model => sha256Of(encodeTensorList(model)) === sha256) ?? own
+}

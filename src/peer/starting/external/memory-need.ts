@@ -1,0 +1,70 @@
+import prettyBytes from 'pretty-bytes'
+import { MurmurError } from '../../../core/errors.ts'
+import type { ParameterLayout } from '../../../core/layout.ts'
+import { MOST_IN_MEMORY } from '../../../core/long-vector.ts'
+import { type Telemetry, warn } from '../../../core/telemetry.ts'
+import { sparseBytes } from '../../../exchange/sparse/sparse-averager.ts'
+import type { RunSpecification } from '../../../run/specification/schema.ts'
+import { shardsPerPiece } from '../../ending/shard-groups.ts'
+
+/** Of Node and libp2p. They are taken already when free memory is measured. */
+const PROCESS_BYTES = 250e6
+
+/** Copies of the model on disk beside the kept checkpoints: the next checkpoint, and two for joiners or the final mean. */
+const TEMPORARY_COPIES = 3
+
+/** The final mean holds three vectors of a piece, and the last piece's until they are collected. */
+const PIECE_BYTES = 16
+
+interface NeedInit {
+  specification: Pick<RunSpecification, 'averaging' | 'checkpoint'>
+  layout: ParameterLayout
+  /** Bytes. */
+  free: { memory: number; disk: number }
+}
+
+/** What a peer takes beside the user's loop. Vectors are counted as they are reserved, which is before they are filled or fetched. */
+export class MemoryNeed {
+  readonly #telemetry: Telemetry
+  readonly #init: NeedInit
+  #bytes = 0
+  #isAnnounced = false
+
+  /** @throws see `add` */
+  constructor(telemetry: Telemetry, init: NeedInit) {
+    this.#telemetry = telemetry
+    this.#init = init
+    const { length, shards } = init.layout
+    const piece = Math.min(length, shardsPerPiece(shards) * shards[0]!.length)
+    this.add(init.specification.averaging.algorithm === 'sparse' ? sparseBytes(length) : PIECE_BYTES * piece)
+  }
+
+  /** @throws MurmurError `USAGE` before training, if the need exceeds the free memory */
+  add(bytes: number): void {
+    const { specification, layout, free } = this.#init
+    this.#bytes += bytes
+    if (this.#isAnnounced || this.#bytes <= free.memory) return
+    const { algorithm } = specification.averaging
+    const other =
+      algorithm === 'pairwise'
+        ? ''
+        : ', or start the run with averaging.algorithm=pairwise, which holds one shard at a time'
+    throw new MurmurError({
+      code: 'USAGE',
+      message: `Averaging ${layout.length.toLocaleString('en')} parameters with ${algorithm} needs at least ${prettyBytes(this.#bytes)} of memory beside the model, and ${prettyBytes(free.memory)} are free. Free some, train a LoRA adapter${other}`,
+      details: { needed: this.#bytes, free: free.memory },
+    })
+  }
+
+  announce(): void {
+    const { specification, layout, free } = this.#init
+    this.#isAnnounced = true
+    const disk =
+      4 * layout.length * (specification.checkpoint.keep + (layout.length > MOST_IN_MEMORY ? TEMPORARY_COPIES : 1))
+    const detail = `this peer needs about ${prettyBytes(PROCESS_BYTES + this.#bytes)} of memory and up to ${prettyBytes(disk)} of disk`
+    this.#telemetry.record({ type: 'state', state: 'connecting', detail })
+    if (disk <= free.disk) return
+    const message = `Checkpoints and temporary copies may take ${prettyBytes(disk)}, and the run directory has ${prettyBytes(free.disk)} free. Choose another directory, or lower checkpoint.keep`
+    warn(this.#telemetry, 'disk-short', message)
+  }
+}

@@ -1,0 +1,172 @@
+import { readFile, writeFile } from 'node:fs/promises'
+import { basename } from 'node:path'
+import type { PeerTrainer } from '../../../compute/trainer/trainer.ts'
+import { systemClock } from '../../../core/clock.ts'
+import { traitsOf } from '../../../core/combinations/algorithms.ts'
+import { requireCombinable } from '../../../core/combinations/conflicts.ts'
+import { isErrorCode, MurmurError } from '../../../core/errors.ts'
+import { obtainableMemory } from '../../../core/free-memory.ts'
+import { replaceFile } from '../../../core/replace-file.ts'
+import { sha256Of } from '../../../core/sha256.ts'
+import { storageError } from '../../../core/storage.ts'
+import { type Telemetry, warn } from '../../../core/telemetry.ts'
+import type { PeerId, Transport } from '../../../network/transport.ts'
+import type { RunDirectory } from '../../../run/checkpoint/run-directory.ts'
+import { freeDisk, scratchVector } from '../../../run/checkpoint/scratch-file.ts'
+import { runFeatures } from '../../../run/specification/run-features.ts'
+import type { RunSpecification } from '../../../run/specification/schema.ts'
+import { fetchFile, serveFile } from '../joining/file-protocol.ts'
+import { ExternalHost } from './external-host.ts'
+import type { ExternalTrainer } from './external-trainer.ts'
+import { matchFixed, matchMeanings, matchTensors, requireSameConstants, withAdapterNames } from './match-tensors.ts'
+import { MemoryNeed } from './memory-need.ts'
+import {
+  adapterModelOf,
+  decodeTensorList,
+  encodeTensorList,
+  layoutOfList,
+  listPath,
+  type TensorList,
+} from './tensor-list.ts'
+
+interface Place {
+  specification: RunSpecification
+  directory: RunDirectory
+  transport: Transport
+  introducer?: PeerId | undefined
+}
+
+/** A built-in peer prints its invitation before it has opened its base and data, and only then knows its tensors. */
+const LIST_WAIT = { everyMs: 1000, attempts: 600 }
+
+/** @throws MurmurError `USAGE` if only the built-in trainer can take part in the run */
+function requireExternalRun(specification: RunSpecification): void {
+  const { kind } = specification.model
+  if (kind !== 'external' && kind !== 'adapter') {
+    const message = `This run trains murmur's own model of kind ${kind}: join it with \`murmur join\`. Your own loop can join a LoRA run, or one that such a loop started`
+    throw new MurmurError({ code: 'USAGE', message, details: { kind } })
+  }
+  requireCombinable({ ...runFeatures(specification), external: true })
+}
+
+/** Checks a user's own trainer against the run. @throws MurmurError `MODEL_MISMATCH`, `STATE_UNAVAILABLE`, `USAGE` */
+export async function openExternal(
+  trainer: ExternalTrainer,
+  place: Place,
+  telemetry: Telemetry,
+  signal: AbortSignal,
+): Promise<PeerTrainer> {
+  const { specification, transport } = place
+  requireExternalRun(specification)
+  const averagesGradients = traitsOf(specification.averaging).gradients === true
+  if (averagesGradients && !trainer.gradients) {
+    const message =
+      'This run uses all-reduce, and this trainer does not hand out gradients: in PyTorch, pass the optimizer to `start` or `join`'
+    throw new MurmurError({ code: 'SPECIFICATION_INVALID', message, details: { key: 'averaging.algorithm' } })
+  }
+  const list = await keepList(trainer, place, telemetry, signal)
+  const own = specification.model.kind === 'adapter' ? withAdapterNames(trainer) : trainer
+  const layout = layoutOfList(list, specification)
+  for (const message of matchMeanings(list, own)) warn(telemetry, 'meanings-unchecked', message)
+  const spans = matchTensors(layout, own)
+  requireSameConstants(list, own)
+  const copies = matchFixed(list, own)
+  if (Object.keys(copies).length > 0) trainer.onFixed?.(copies)
+  warnOfOtherBase(trainer, specification, telemetry)
+  await serveFile({ transport, clock: systemClock }, 'tensors', encodeTensorList(list))
+  const { root } = place.directory.paths
+  const need = new MemoryNeed(telemetry, {
+    specification,
+    layout,
+    free: { memory: obtainableMemory(), disk: await freeDisk(root) },
+  })
+  const host = new ExternalHost(
+    {
+      trainer,
+      clock: systemClock,
+      need,
+      averagesGradients,
+      averaging: specification.averaging,
+      scratch: length => scratchVector(root, length),
+    },
+    { layout, spans },
+  )
+  await host.statistics?.start()
+  const { backend, threads, tokensPerStep } = host.description
+  const shards = layout.shards.map(({ name }) => name)
+  const parameters = layout.tensors.reduce((sum, { length }) => sum + length, 0)
+  telemetry.record({ type: 'state', state: 'starting', detail: `${parameters} parameters on ${backend}` })
+  telemetry.record({ type: 'trainer', backend, threads, tokensPerStep, parameters, shards })
+  return host
+}
+
+/** Lets PEFT peers join a LoRA run through this built-in peer, without fetching its base. */
+export async function serveAdapterList(
+  { specification, transport }: Place,
+  { layout, stage }: PeerTrainer,
+): Promise<void> {
+  const { model } = specification
+  if (model.kind !== 'adapter' || stage) return
+  await serveFile({ transport, clock: systemClock }, 'tensors', encodeTensorList(adapterModelOf(layout, model)))
+}
+
+/** The run's list: the trainer's own if that is the run's, else a peer's. It is kept for a restart. */
+async function keepList(
+  trainer: ExternalTrainer,
+  place: Place,
+  telemetry: Telemetry,
+  signal: AbortSignal,
+): Promise<TensorList> {
+  const { specification, directory } = place
+  const { model } = specification
+  const path = listPath(directory.paths.root, specification)
+  const accept = (content: Uint8Array | undefined): TensorList | undefined =>
+    content && (model.kind !== 'external' || sha256Of(content) === model.sha256)
+      ? decodeTensorList(content, path)
+      : undefined
+  const own = model.kind === 'external' ? accept(encodeTensorList(trainer)) : undefined
+  const known = accept(await readFile(path).catch(() => undefined))
+  if (known) return known
+  if (!own) telemetry.record({ type: 'state', state: 'starting', detail: "asking for the run's tensors" })
+  const list = own ?? (await fetchList(place, accept, signal))
+  await replaceFile(path, temporary => writeFile(temporary, encodeTensorList(list))).catch((error: unknown) => {
+    throw storageError('write', path, error)
+  })
+  return list
+}
+
+async function fetchList(
+  { transport, introducer }: Place,
+  accept: (content: Uint8Array) => TensorList | undefined,
+  signal: AbortSignal,
+): Promise<TensorList> {
+  for (let attempt = 0, isStarting = true; isStarting && attempt < LIST_WAIT.attempts; attempt++) {
+    if (attempt > 0) await systemClock.sleep(LIST_WAIT.everyMs, signal)
+    isStarting = false
+    for (const peer of new Set([...(introducer ? [introducer] : []), ...transport.connected()])) {
+      const content = await fetchFile({ transport, clock: systemClock }, peer, 'tensors', signal).catch(
+        (error: unknown) => {
+          signal.throwIfAborted()
+          isStarting ||= peer === introducer && isErrorCode(error, 'PROTOCOL_MISMATCH')
+        },
+      )
+      const list = content && accept(content)
+      if (list) return list
+    }
+  }
+  const message =
+    "No peer sent the list of the run's tensors: is the run still going, with a current release of murmur?"
+  throw new MurmurError({ code: 'STATE_UNAVAILABLE', message })
+}
+
+/** A built-in peer may hold a quantised file of the same model, so only names can be compared. */
+function warnOfOtherBase({ base: own }: ExternalTrainer, { base }: RunSpecification, telemetry: Telemetry): void {
+  if (!own || !base) return
+  const stem = (name: string): string =>
+    basename(name.replace(/@[^:]*/, ''))
+      .toLowerCase()
+      .replace(/^.*:|([.-](i?q\d\w*|b?f\d\d))?\.gguf$/g, '')
+  if (stem(own) === stem(base.file)) return
+  const message = `The run fine-tunes ${base.file} and this peer ${own}: unless these are one model, averaging harms the adapter`
+  warn(telemetry, 'base-differs', message)
+}

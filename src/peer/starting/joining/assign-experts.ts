@@ -1,0 +1,108 @@
+import * as z from 'zod'
+import type { Clock } from '../../../core/clock.ts'
+import { withDeadline } from '../../../core/deadline.ts'
+import { expertName } from '../../../core/expert-layout.ts'
+import type { Status } from '../../../network/membership/status.ts'
+import { receiveMessage, sendMessage } from '../../../network/messages.ts'
+import { request } from '../../../network/request.ts'
+import type { PeerId, Transport } from '../../../network/transport.ts'
+
+const PROTOCOL = '/murmuration/experts/1.0.0'
+
+/** Milliseconds for an answer. */
+const TIMEOUT = 15_000
+
+/** Milliseconds in which a joiner is to begin: it may have a large text to prepare. Later, its expert is free for others. */
+const JOINING_MS = 15 * 60_000
+
+/** Joiners whose experts are remembered until they announce them, at most. */
+const MOST_REMEMBERED = 1024
+
+const askSchema = z.strictObject({ experts: z.int().min(1) })
+const answerSchema = z.strictObject({ expert: z.int().min(0) })
+
+interface ExpertAssignmentsInit {
+  /** This peer, and the indices of the experts that it hosts. */
+  id: PeerId
+  own: readonly number[]
+  /** Of the model. */
+  experts: number
+  /** Milliseconds after which a silent peer counts as lost. */
+  timeout: number
+}
+
+interface Hosted {
+  shards: readonly string[]
+  /** When the peer counts as lost, unless another status comes. */
+  until: number
+}
+
+/**
+ * Tells joiners which expert to host: the one that the fewest peers host. Answers before this peer trains, and remembers what it said,
+ * so that joiners who come together do not all take the same one.
+ */
+export class ExpertAssignments {
+  readonly #clock: Clock
+  readonly #experts: number
+  readonly #timeout: number
+  /** By peer: what it hosts, or is going to. */
+  readonly #hosted = new Map<PeerId, Hosted>()
+
+  constructor(clock: Clock, { id, own, experts, timeout }: ExpertAssignmentsInit) {
+    this.#clock = clock
+    this.#experts = experts
+    this.#timeout = timeout
+    this.#remember(id, own.map(expertName))
+  }
+
+  async serve(transport: Transport): Promise<void> {
+    await transport.handle(PROTOCOL, async (channel, signal) => {
+      await withDeadline(this.#clock, TIMEOUT, 'naming an expert', signal, async inner => {
+        await receiveMessage(channel, askSchema, inner)
+        await sendMessage(channel, { expert: this.assign(channel.peer) }, inner)
+      })
+    })
+  }
+
+  receive(peer: PeerId, { state, shards }: Pick<Status, 'state' | 'shards'>): void {
+    this.#remember(peer, state === 'leaving' ? [] : shards, this.#clock.now() + this.#timeout)
+  }
+
+  /** The same as before for a peer that asks again and has not come yet. */
+  assign(peer: PeerId): number {
+    this.#hosted.delete(peer)
+    const now = this.#clock.now()
+    const all = [...this.#hosted.values()].flatMap(({ shards, until }) => (until > now ? shards : []))
+    const hosts = Array.from({ length: this.#experts }, (_, i) => all.filter(name => name === expertName(i)).length)
+    const expert = hosts.indexOf(Math.min(...hosts))
+    this.#remember(peer, [expertName(expert)], now + JOINING_MS)
+    return expert
+  }
+
+  #remember(peer: PeerId, shards: readonly string[], until = Infinity): void {
+    this.#hosted.set(peer, { shards, until })
+    if (this.#hosted.size <= MOST_REMEMBERED) return
+    const [, oldest] = this.#hosted.keys() // the first is this peer itself
+    this.#hosted.delete(oldest!)
+  }
+}
+
+/**
+ * Asks a peer which expert to host.
+ * @param experts of the model
+ * @throws MurmurError `PEER_UNREACHABLE`, `PROTOCOL_MISMATCH`, `MESSAGE_INVALID`, `CHANNEL_BROKEN`, `TIMED_OUT`
+ */
+export async function askForExpert(
+  { transport, clock }: { transport: Transport; clock: Clock },
+  peer: PeerId,
+  experts: number,
+  signal: AbortSignal,
+): Promise<number> {
+  const schema = answerSchema.refine(answer => answer.expert < experts)
+  return await withDeadline(clock, TIMEOUT, `asking ${peer} for an expert`, signal, inner =>
+    request(transport.open(peer, PROTOCOL, inner), async channel => {
+      await sendMessage(channel, { experts }, inner)
+      return (await receiveMessage(channel, schema, inner)).expert
+    }),
+  )
+}

@@ -1,0 +1,39 @@
+import type { Clock } from '../../../core/clock.ts'
+import { MurmurError } from '../../../core/errors.ts'
+import { random } from '../../../core/random.ts'
+import type { Status } from '../../../network/membership/status.ts'
+import { StatusObserver } from '../../../network/membership/status-observer.ts'
+import type { PeerId, Transport } from '../../../network/transport.ts'
+
+/** @throws MurmurError `USAGE`, if a user gives an expert all text of a machine where nothing sorts texts by experts */
+export function refuseOwnText(ownText: boolean | undefined): void {
+  if (!ownText) return
+  const message = '--own-text needs sequence-routed experts: set `route: sequence`, or leave it out'
+  throw new MurmurError({ code: 'USAGE', message })
+}
+
+/**
+ * The one of some shards that the fewest peers of a run host; of several, one that depends on this peer's id. Listens to the peers for two
+ * heartbeats, before this one announces itself.
+ */
+export async function leastHosted(
+  { transport, clock }: { transport: Transport; clock: Clock },
+  { run, shards: open, heartbeat }: { run: string; shards: readonly string[]; heartbeat: number },
+  signal: AbortSignal,
+): Promise<string> {
+  const hosted = new Map<PeerId, readonly string[]>()
+  const onStatus = (peer: PeerId, { state, shards }: Status) => {
+    hosted.set(peer, state === 'leaving' ? [] : shards)
+  }
+  const observer = new StatusObserver({ transport, clock }, { run, onStatus })
+  await observer.start(signal)
+  try {
+    await clock.sleep(2000 * heartbeat, signal)
+  } finally {
+    observer.stop()
+  }
+  const all = [...hosted.values()].flat()
+  const counts = open.map(shard => all.filter(name => name === shard).length)
+  const fewest = open.filter((_, i) => counts[i] === Math.min(...counts))
+  return fewest[random(transport.id).fork('host').integer(fewest.length)]!
+}

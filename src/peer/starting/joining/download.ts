@@ -1,0 +1,197 @@
+import { withDeadline } from '../../../core/deadline.ts'
+import { isExpert } from '../../../core/expert-layout.ts'
+import { copyLong, filling, type LongVector } from '../../../core/long-vector.ts'
+import { scratchOf, sharedFloats } from '../../../core/parameters.ts'
+import { partOf } from '../../../core/part-layout.ts'
+import { warn } from '../../../core/telemetry.ts'
+import { isEstablished } from '../../../network/membership/status.ts'
+import type { PeerId } from '../../../network/transport.ts'
+import { lossOf } from '../../../run/checkpoint/model-state.ts'
+import { runId } from '../../../run/specification/run-id.ts'
+import type { Pace } from '../../../run/specification/sites.ts'
+import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../../swarm-member.ts'
+import { LARGEST_EXPERT, oversizedExperts } from './expert-size.ts'
+import { fetchCheckedState } from './fetch-checked-state.ts'
+import { fetchProgress } from './fetch-progress.ts'
+import type { FetchedState } from './fetch-state.ts'
+import { transferTimeout } from './state-protocol.ts'
+
+type DownloadComponents = SwarmMemberComponents & { member: SwarmMember; pace: Pace }
+type DownloadInit = Pick<SwarmMemberInit, 'specification' | 'introducer' | 'resumed'>
+
+/** Peers to ask, the best first. */
+type Sources = () => PeerId[]
+
+/** Milliseconds in which a joiner finds a peer that sends the parameters, beside the time that they take. */
+const FIND_MS = 120_000
+
+/** Members that send beside the first, and the length from which a model is worth their copies. */
+const MIRRORS = { most: 3, values: 2 ** 20 }
+
+/** Fetches the shards that a peer hosts, be they a whole model, experts, a stage or a slice. */
+export class Download {
+  /** Hosted shards that an earlier session did not host: its values of them are not the swarm's. */
+  readonly added: readonly string[]
+  /** The shards that came with the last fetch. */
+  taken: readonly string[] = []
+  readonly #c: DownloadComponents
+  readonly #init: DownloadInit
+  readonly #isNew: boolean
+
+  constructor(components: DownloadComponents, init: DownloadInit) {
+    this.#c = components
+    this.#init = init
+    this.#isNew = init.introducer !== undefined && !init.resumed
+    this.added = components.member.hosts.filter(name => init.resumed?.hosts?.includes(name) === false)
+  }
+
+  /** @param holders of the wanted model; none if any peer's will do */
+  sources(first: readonly PeerId[], holders: readonly PeerId[]): Sources {
+    const { member } = this.#c
+    const invited = this.#isNew ? [this.#init.introducer!] : []
+    return () => {
+      // A keeper sends its copy only while no site is there.
+      const sites = member.established()
+      const live = holders.filter(peer =>
+        sites.length > 0 ? sites.includes(peer) : member.membership.get(peer)?.state === 'serving',
+      )
+      const hosts = this.added.flatMap(name => member.membership.hosts(name))
+      const all = [...new Set([...invited, ...first, ...hosts, ...live, ...sites])]
+      const takesAny = holders.length === 0 || this.added.length > 0 || (this.#isNew && live.length === 0)
+      return takesAny ? all : all.filter(peer => live.includes(peer))
+    }
+  }
+
+  /** The caller releases the parameters. @throws MurmurError `STATE_UNAVAILABLE`, `TIMED_OUT`; the signal's reason */
+  async fetch(sources: Sources, signal: AbortSignal): Promise<FetchedState & { parameters: LongVector }> {
+    const { trainer } = this.#c
+    if (!trainer.paged) {
+      const parameters = sharedFloats(trainer.layout.length)
+      return { ...(await this.#fetchHosted(parameters, sources, signal)), parameters }
+    }
+    const parameters = scratchOf(trainer, trainer.layout.length)
+    if (this.#isUntrained) await filling(parameters, copyLong(parameters, trainer.paged))
+    return { ...(await filling(parameters, this.#fetch(parameters, { sources, alone: [] }, signal))), parameters }
+  }
+
+  /** It then has the pretrained or initial weights, as the swarm may still have. */
+  get #isUntrained(): boolean {
+    return this.#c.member.progress.step === 0
+  }
+
+  /** @param alone shards that no other peer hosts */
+  async #fetch(
+    into: LongVector,
+    { sources: candidates, alone }: { sources: Sources; alone: readonly string[] },
+    signal: AbortSignal,
+  ): Promise<FetchedState> {
+    const { trainer, clock, telemetry, member, pace } = this.#c
+    const { membership, layout: whole, shared } = member
+    const detail = alone.length > 0 ? `all but ${alone.join(', ')}, which no other peer hosts` : undefined
+    telemetry.record({ type: 'state', state: 'fetching', ...(detail && { detail }) })
+    const layout = { ...whole, shards: whole.shards.filter(({ name }) => !alone.includes(name)) }
+    // Under gossip, no two members have the same values once they train.
+    const areAlike = shared !== undefined || membership.peers().every(({ step }) => step === 0)
+    const components = {
+      ...this.#c,
+      layout,
+      candidates,
+      run: runId(this.#init.specification),
+      mirrors: areAlike && layout.length >= MIRRORS.values ? candidates().slice(1, 1 + MIRRORS.most) : [],
+      optional: isExpert,
+      holdsValues: this.#isUntrained,
+      scratch: trainer.scratch?.bind(trainer),
+      onProgress: fetchProgress(clock, (detail, fraction) =>
+        telemetry.record({ type: 'state', state: 'fetching', detail, fraction }),
+      ),
+      others: () => membership.peers().filter(each => isEstablished(each) && candidates().includes(each.peer)),
+      hasDistinctData: pace.mode !== 'free',
+      measure: (parameters: LongVector) => lossOf(trainer, { parameters, step: member.progress.step }, signal),
+    }
+    return await withDeadline(
+      clock,
+      FIND_MS + transferTimeout(layout.length),
+      'fetching the parameters',
+      signal,
+      deadline => fetchCheckedState(components, into, deadline),
+    )
+  }
+
+  /** For the built-in trainer, which may host experts. */
+  async #fetchHosted(
+    parameters: Float32Array<SharedArrayBuffer>,
+    sources: Sources,
+    signal: AbortSignal,
+  ): Promise<FetchedState> {
+    const { trainer, telemetry } = this.#c
+    const { membership, layout: whole, experts } = this.#c.member
+    const alone = experts?.unshared() ?? []
+    // Shards that are not hosted, or not by others, stay as they are.
+    const keepsSome = alone.length > 0 || whole.shards.length < trainer.layout.shards.length
+    if (keepsSome || this.#isUntrained) await trainer.snapshot(0, parameters, signal)
+    const restore = await this.#saveExperts(parameters, signal)
+    const fetched = await this.#fetch(parameters, { sources, alone }, signal)
+    for (const name of fetched.missing) {
+      restore(name)
+      const message = `${membership.hosts(name).map(this.#c.member.averaging.nameOf).join(', ')} claims to host ${name}, but did not send it`
+      warn(telemetry, 'expert-not-served', new Error(message))
+    }
+    const unknown = [...alone, ...fetched.missing].filter(name => !this.#init.resumed || this.added.includes(name))
+    await experts?.begin(unknown, parameters, signal)
+    const kept = [...alone, ...fetched.missing]
+    // No witness contradicts the only host of an expert.
+    for (const { name } of oversizedExperts(whole, parameters)) {
+      restore(name)
+      kept.push(name)
+      const message = `This peer keeps its own ${name}: the values that it received are over ${LARGEST_EXPERT} times as large as the trunk's`
+      warn(telemetry, 'expert-refused', new Error(message))
+    }
+    this.taken = this.#c.member.hosts.filter(name => !kept.includes(name))
+    return fetched
+  }
+
+  /**
+   * Copies this peer's own experts, which measuring a loss overwrites in the trainer.
+   * @returns what puts one of them back into `parameters`
+   */
+  async #saveExperts(parameters: Float32Array, signal: AbortSignal): Promise<(expert: string) => void> {
+    const { trainer, member } = this.#c
+    const saved = new Map<string, { values: Float32Array; offset: number }>()
+    for (const { name, offset, length } of member.shards.filter(({ name }) => isExpert(name))) {
+      const values = sharedFloats(length)
+      await trainer.snapshot(offset, values, signal)
+      saved.set(name, { values, offset })
+    }
+    return expert => {
+      const { values, offset } = saved.get(expert)!
+      parameters.set(values, offset)
+    }
+  }
+
+  /** Waits as long as a live peer may be silent if this one knows who is there, and else for two heartbeats. */
+  async awaitHosts(signal: AbortSignal): Promise<void> {
+    const { member, pace } = this.#c
+    const shards = this.#isNew ? member.hosts.filter(name => isExpert(name) || partOf(name) !== undefined) : this.added
+    // The introducer has all that is needed. But a short loop could end before the first heartbeat arrives, and wait for nobody.
+    if (this.#isNew && shards.length === 0 && pace.mode === 'free' && pace.sites === 'replaceable') return
+    const { introducer, specification } = this.#init
+    const { interval, timeout } = specification.heartbeat
+    const heard = new AbortController()
+    const look = () => {
+      if (this.#hasHeard(shards)) heard.abort()
+    }
+    const unwatch = member.membership.watch(look)
+    look()
+    const over = AbortSignal.any([signal, heard.signal])
+    await this.#c.clock.sleep(1000 * (introducer ? timeout : 2 * interval), over).catch(() => signal.throwIfAborted())
+    unwatch()
+  }
+
+  /** Whether the inviting peer, or else any, has sent its status, and so have hosts of these shards. */
+  #hasHeard(shards: readonly string[]): boolean {
+    const { membership } = this.#c.member
+    const { introducer } = this.#init
+    const someone = introducer ? membership.get(introducer) !== undefined : membership.peers().length > 0
+    return someone && shards.every(name => membership.hosts(name).length > 0)
+  }
+}

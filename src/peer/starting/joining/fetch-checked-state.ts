@@ -1,0 +1,120 @@
+import type { Shard } from '../../../core/layout.ts'
+import { copyLong, type LongVector, release } from '../../../core/long-vector.ts'
+import { lowerMedian } from '../../../core/median.ts'
+import { type ParameterHost, scratchOf } from '../../../core/parameters.ts'
+import type { PeerId } from '../../../network/transport.ts'
+import { type FetchedState, type FetchStateComponents, fetchState } from './fetch-state.ts'
+import { askWitnesses, type Witness } from './witnesses.ts'
+
+export interface FetchCheckedComponents extends FetchStateComponents, Pick<ParameterHost, 'scratch'> {
+  /** Other peers that have the swarm's parameters, and the shards that each of them hosts. */
+  others(): readonly { peer: PeerId; shards: readonly string[] }[]
+  /** Loss on this peer's own data; undefined where it cannot be measured. */
+  measure(parameters: LongVector): Promise<number | undefined>
+  /** Witnesses then decide instead of that loss: on data that no other site has, an untrained model can beat the swarm's. */
+  hasDistinctData?: boolean
+}
+
+/** What one peer sent, and what the others say about it. */
+interface Candidate {
+  parameters: LongVector
+  fetched: FetchedState
+  /** Peers with parameters like these, less those with others. */
+  support: number
+  /** Local steps, as the peers with such parameters say. */
+  step: number
+  witnesses: readonly Witness[]
+}
+
+/** Peers whose parameters are fetched at most. */
+const MOST_FETCHED = 3
+
+/**
+ * Fetches the swarm's parameters and asks other peers whether theirs are alike: what a peer says about its progress is believed as far as
+ * they agree. Where most do not, one of those sends its own, and the loss on this peer's data decides.
+ * @throws see `fetchState`
+ */
+export async function fetchCheckedState(
+  components: FetchCheckedComponents,
+  into: LongVector,
+  signal: AbortSignal,
+): Promise<FetchedState> {
+  const candidates = [await check(components, into, signal)]
+  while (candidates.at(-1)!.support < 0 && candidates.length < MOST_FETCHED) {
+    const others = withOthers(components, candidates)
+    if (others.length === 0) break
+    const copy = scratchOf(components, into.length)
+    await copyLong(copy, into)
+    const other = await check({ ...components, candidates: () => others, mirrors: [] }, copy, signal).catch(() =>
+      release(copy),
+    )
+    signal.throwIfAborted()
+    if (!other) break
+    candidates.push(other)
+  }
+  const { parameters, fetched, step } = await best(components, candidates)
+  if (parameters !== into) await copyLong(into, parameters)
+  for (const other of candidates.slice(1)) release(other.parameters)
+  return { ...fetched, step }
+}
+
+async function check(
+  components: FetchCheckedComponents,
+  parameters: LongVector,
+  signal: AbortSignal,
+): Promise<Candidate> {
+  const hashes = new Map<Shard, string>()
+  const arrived = Promise.withResolvers<LongVector>()
+  const digestOf = (of: ReadonlyMap<Shard, string | undefined>): string =>
+    components.layout.shards.map(shard => of.get(shard)).join(' ')
+  const ask = (digest: string, sources: readonly PeerId[]): Promise<Witness[]> => {
+    const peers = components.others().filter(({ peer }) => !sources.includes(peer))
+    return askWitnesses({ ...components, peers }, arrived.promise, digest, signal).catch(() => [])
+  }
+  // Witnesses are asked at once, because they train on during a long download.
+  let asked: { digest: string; answers: Promise<Witness[]> } | undefined
+  const onOffer: FetchStateComponents['onOffer'] = (offered, source) => {
+    const digest = digestOf(offered)
+    if (digest !== asked?.digest) asked = { digest, answers: ask(digest, [source]) }
+  }
+  const fetched = await fetchState({ ...components, hashes, onOffer }, parameters, signal)
+  arrived.resolve(parameters)
+  const early = asked?.digest === digestOf(hashes) ? await asked.answers : []
+  const witnesses = early.length > 0 ? early : await ask(digestOf(hashes), fetched.sources)
+  signal.throwIfAborted()
+  const friends = witnesses.filter(({ agrees }) => agrees)
+  const step = lowerMedian([fetched.step, ...friends.map(friend => friend.step)])
+  return { parameters, fetched, support: 2 * friends.length - witnesses.length, step, witnesses }
+}
+
+/** Peers that may have other parameters than these, those first that do: the others can stand in where all of them are busy. */
+function withOthers({ others }: FetchCheckedComponents, candidates: readonly Candidate[]): PeerId[] {
+  const witnesses = candidates.flatMap(candidate => candidate.witnesses)
+  const known = new Set(candidates.flatMap(({ fetched }) => fetched.sources))
+  for (const { peer, agrees } of witnesses) if (agrees) known.add(peer)
+  const opponents = witnesses.filter(({ agrees }) => !agrees)
+  return [...new Set([...opponents, ...others()].map(({ peer }) => peer))].filter(peer => !known.has(peer))
+}
+
+async function best(
+  { measure, hasDistinctData }: FetchCheckedComponents,
+  candidates: readonly Candidate[],
+): Promise<Candidate> {
+  const [first, ...others] = candidates as [Candidate, ...Candidate[]]
+  if (others.length === 0) return first
+  if (hasDistinctData && candidates.every(({ witnesses }) => witnesses.length > 1)) {
+    // Honest sites may be too far apart to agree, and are still nearest to each other.
+    const remoteness = ({ witnesses }: Candidate): number => lowerMedian(witnesses.map(({ distance }) => distance))
+    return candidates.reduce((a, b) => (remoteness(b) < remoteness(a) ? b : a))
+  }
+  let chosen = { candidate: first, loss: await measure(first.parameters) }
+  for (const candidate of others) {
+    const loss = await measure(candidate.parameters)
+    const isBetter =
+      loss !== undefined && chosen.loss !== undefined
+        ? loss < chosen.loss
+        : candidate.support > chosen.candidate.support
+    if (isBetter) chosen = { candidate, loss }
+  }
+  return chosen.candidate
+}

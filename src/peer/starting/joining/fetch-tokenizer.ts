@@ -1,0 +1,28 @@
+import type { Clock } from '../../../core/clock.ts'
+import { MurmurError } from '../../../core/errors.ts'
+import type { PeerId, Transport } from '../../../network/transport.ts'
+import { requireTokenizerHash } from '../../../run/model/run-tokenizer.ts'
+import type { RunSpecification } from '../../../run/specification/schema.ts'
+import { fetchFile } from './file-protocol.ts'
+
+/**
+ * The file of a running swarm's tokenizer, where it has one: the path in its specification is another machine's.
+ * @param peers of the run
+ * @throws MurmurError `PEER_UNREACHABLE` without a peer; `TOKENIZER_INVALID`; see `fetchFile`
+ */
+export async function fetchTokenizer(
+  components: { transport: Transport; clock: Clock },
+  { data }: RunSpecification,
+  [peer]: readonly PeerId[],
+  signal: AbortSignal,
+): Promise<Uint8Array | undefined> {
+  if (data.kind !== 'text' || data.tokenizer.kind !== 'file') return undefined
+  if (peer) {
+    return requireTokenizerHash(
+      data.tokenizer,
+      await fetchFile(components, peer, 'tokenizer', signal),
+      'a peer sent it',
+    )
+  }
+  throw new MurmurError({ code: 'PEER_UNREACHABLE', message: "Found no peer that could send the run's tokenizer" })
+}

@@ -1,0 +1,121 @@
+import * as z from 'zod'
+import type { Clock } from '../../../core/clock.ts'
+import { withDeadline } from '../../../core/deadline.ts'
+import type { Shard } from '../../../core/layout.ts'
+import type { Reputation } from '../../../core/reputation.ts'
+import { type Telemetry, warn } from '../../../core/telemetry.ts'
+import type { Membership } from '../../../network/membership/membership.ts'
+import type { Member } from '../../../network/membership/membership-view.ts'
+import { isEstablished } from '../../../network/membership/status.ts'
+import { receiveMessage, sendMessage } from '../../../network/messages.ts'
+import { request } from '../../../network/request.ts'
+import type { PeerId, Transport } from '../../../network/transport.ts'
+import { ANSWER_TIMEOUT } from './state-protocol.ts'
+
+/**
+ * The only host of an expert, a stage or a slice asks another peer to keep a copy, now and then and before it leaves. That one fetches the
+ * shards and answers whether it has them.
+ */
+const PROTOCOL = '/murmuration/keep/1.0.0'
+
+const askSchema = z.strictObject({ run: z.string().max(128), shard: z.string().max(64) })
+const answerSchema = z.strictObject({ kept: z.boolean() })
+
+interface HandOverComponents {
+  transport: Transport
+  clock: Clock
+  telemetry: Telemetry
+  membership: Pick<Membership, 'peers' | 'hosts'>
+  /** That of `serveState`, if the heir fetches from there. */
+  reputation?: Reputation
+  run: string
+}
+
+/**
+ * Milliseconds to hand a shard over, bytes a millisecond below which that is given up, and peers that are asked at most. A busy machine
+ * needs several seconds, and a lost shard costs more than a slow exit.
+ */
+const HAND_OVER = { ms: 10_000, slowest: 1000, asked: 8 }
+
+/** Answers those hosts. @param keep fetches a shard from a peer; returns false if it does not want it */
+export async function serveKeeping(
+  { transport, clock, run: own }: Pick<HandOverComponents, 'transport' | 'clock' | 'run'>,
+  keep: (shard: string, from: PeerId, signal: AbortSignal) => Promise<boolean>,
+): Promise<void> {
+  await transport.handle(PROTOCOL, async (channel, signal) => {
+    const { run, shard } = await withDeadline(clock, ANSWER_TIMEOUT, 'keeping a shard', signal, inner =>
+      receiveMessage(channel, askSchema, inner),
+    )
+    const kept = run === own && (await keep(shard, channel.peer, signal))
+    await sendMessage(channel, { kept }, signal)
+  })
+}
+
+/**
+ * The members to ask for keeping a part, the best first: hosts of the part before it, so that each link carries one copy in each direction.
+ * @param parts all of the model, in order
+ */
+export function heirsOf(membership: Pick<Membership, 'peers'>, part: string, parts: readonly string[]): PeerId[] {
+  const before = parts.map((_, i) => parts.at(parts.indexOf(part) - 1 - i)!)
+  const rank = ({ shards, state }: Member): number =>
+    before.findIndex(name => shards.includes(name)) + (state === 'training' ? 0 : parts.length)
+  return membership
+    .peers()
+    .filter(isEstablished)
+    .sort((a, b) => rank(a) - rank(b) || a.shards.length - b.shards.length || (a.peer < b.peer ? -1 : 1))
+    .slice(0, HAND_OVER.asked)
+    .map(({ peer }) => peer)
+}
+
+/**
+ * Hands each part that no other peer hosts to one that trains on and has room for it. Never rejects.
+ * @param held the shards of each part
+ */
+export async function handOver(
+  components: HandOverComponents,
+  held: readonly (readonly Shard[])[],
+  parts: readonly string[],
+): Promise<void> {
+  const { membership, telemetry, clock } = components
+  const training = membership.peers().filter(({ state }) => state === 'training')
+  for (const shards of training.length > 0 ? held : []) {
+    const { name } = shards[0]!
+    if (membership.hosts(name).length > 0) continue
+    const ms = shards.reduce((sum, { length }) => sum + HAND_OVER.ms + (4 * length) / HAND_OVER.slowest, 0)
+    const kept = await withDeadline(clock, ms, `handing ${name} over`, undefined, async deadline => {
+      for (const heir of heirsOf({ peers: () => training }, name, parts)) {
+        deadline.throwIfAborted()
+        const detail = `handing ${name} over to ${training.find(({ peer }) => peer === heir)!.name ?? heir}`
+        telemetry.record({ type: 'state', state: 'stopping', detail })
+        if (await offerPart(components, heir, shards, deadline)) return true
+      }
+      return false
+    }).catch(() => false)
+    if (!kept)
+      warn(telemetry, 'shard-lost', `No other peer hosts ${name} or took it over: restart this peer to bring it back`)
+  }
+}
+
+/** Names each shard, as earlier releases keep them one by one. Never rejects. @returns whether the peer has them now */
+export async function offerPart(
+  components: Pick<HandOverComponents, 'transport' | 'run' | 'reputation'>,
+  peer: PeerId,
+  shards: readonly Shard[],
+  signal: AbortSignal,
+): Promise<boolean> {
+  for (const { name } of shards) if (!(await ask(components, peer, name, signal).catch(() => false))) return false
+  return true
+}
+
+async function ask(
+  { transport, run, reputation }: Pick<HandOverComponents, 'transport' | 'run' | 'reputation'>,
+  peer: PeerId,
+  shard: string,
+  signal: AbortSignal,
+): Promise<boolean> {
+  reputation?.invite(peer)
+  return await request(transport.open(peer, PROTOCOL, signal), async channel => {
+    await sendMessage(channel, { run, shard }, signal)
+    return (await receiveMessage(channel, answerSchema, signal)).kept
+  })
+}

@@ -1,0 +1,32 @@
+import { systemClock } from '../../../core/clock.ts'
+import type { MurmurError } from '../../../core/errors.ts'
+import { followFile } from '../../../core/follow-file.ts'
+import { RunAccess } from '../../../network/access/run-access.ts'
+import { readRevocations, saveRevocations } from '../../../run/access/run-key.ts'
+import type { RunPaths } from '../../../run/checkpoint/run-directory.ts'
+
+/**
+ * A peer's access to its run, with the revocations in its run directory: those that `murmur invite` adds count at once, and those that
+ * other members know are kept.
+ * @param onExcluded called when this peer itself is revoked
+ * @param signal ends it
+ * @throws MurmurError `STORAGE_FAILED`
+ */
+export async function openAccess(
+  paths: RunPaths,
+  onExcluded: (error: MurmurError) => void,
+  signal: AbortSignal,
+): Promise<RunAccess> {
+  const access = new RunAccess(
+    { clock: systemClock },
+    {
+      revocations: await readRevocations(paths),
+      onExcluded,
+      onRevocations: list => {
+        saveRevocations(paths, list).catch(() => {}) // other members still know
+      },
+    },
+  )
+  void followFile(systemClock, paths.revocations, async () => access.adopt(await readRevocations(paths)), signal)
+  return access
+}

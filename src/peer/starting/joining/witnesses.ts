@@ -1,0 +1,187 @@
+import * as z from 'zod'
+import type { Clock } from '../../../core/clock.ts'
+import { withDeadline } from '../../../core/deadline.ts'
+import { MurmurError } from '../../../core/errors.ts'
+import { MAX_SHARDS, type ParameterLayout, type Shard } from '../../../core/layout.ts'
+import { type LongSource, readRange } from '../../../core/long-vector.ts'
+import { type ParameterHost, type Stamp, sharedFloats } from '../../../core/parameters.ts'
+import { type Random, random } from '../../../core/random.ts'
+import { Semaphore } from '../../../core/semaphore.ts'
+import { receiveMessage, sendMessage } from '../../../network/messages.ts'
+import { request } from '../../../network/request.ts'
+import type { PeerId, Transport } from '../../../network/transport.ts'
+import { shardDigest } from './state-protocol.ts'
+
+/**
+ * A joiner compares the parameters that one peer sent it with those of others, at places that it names when their hashes are fixed. That costs
+ * a few kilobytes, however large the model is.
+ */
+export const WITNESS_PROTOCOL = '/murmuration/witness/1.0.0'
+
+/** Values in a row that are compared, and how many rows. */
+const ROW = 16
+const ROWS = 32
+
+/** Milliseconds for an answer, which waits for the end of a step. */
+const TIMEOUT = 15_000
+
+/** Peers that are asked at most, all at once. */
+const MOST_ASKED = 8
+
+/** Once this share of them has answered, the others get as long again: they may be dead. So many that a third of liars is in the minority. */
+const ENOUGH = 3 / 4
+
+/**
+ * Peers that average differ by a hundredth of their size. Parameters that are further apart than this do not belong to the same training.
+ */
+const FAR = 0.25
+
+const askSchema = z.strictObject({
+  run: z.string().max(128),
+  /** `layout` is the `shardDigest`. */
+  shards: z.array(z.strictObject({ name: z.string().max(256), layout: z.string().max(64) })).max(MAX_SHARDS),
+  /** The index of a shard, and a place in it. */
+  rows: z.array(z.tuple([z.int().min(0), z.int().min(0)])).length(ROWS),
+})
+const answerSchema = z.strictObject({
+  step: z.int().min(0),
+  values: z.array(z.number()).length(ROW * ROWS),
+})
+
+interface ServingComponents {
+  transport: Transport
+  clock: Clock
+  parameters: Pick<ParameterHost, 'snapshot'>
+  run: string
+  /** Its `shards` are those that this peer hosts. */
+  layout: ParameterLayout
+  /** Whether this peer has the swarm's parameters. */
+  ready(): boolean
+}
+
+/** Tells joiners single values of this peer's parameters. One at a time, as each may wait for the end of a step. */
+export async function serveWitness(components: ServingComponents): Promise<void> {
+  const { transport, clock, parameters, run } = components
+  const turns = new Semaphore(1)
+  const values = sharedFloats(ROW * ROWS)
+  await transport.handle(WITNESS_PROTOCOL, (channel, signal) =>
+    withDeadline(clock, TIMEOUT, `a request from ${channel.peer}`, signal, async inner => {
+      const ask = await receiveMessage(channel, askSchema, inner)
+      const { layout, ready } = components
+      const offsets = ask.rows.map(([index, place]) => {
+        const asked = ask.shards[index]
+        const shard = layout.shards.find(({ name }) => name === asked?.name)
+        const isOurs = shard && place + ROW <= shard.length && shardDigest(layout, shard) === asked?.layout
+        if (isOurs && ask.run === run && ready()) return shard.offset + place
+        throw new MurmurError({
+          code: 'RUN_MISMATCH',
+          message: `This peer has no parameters to compare with ${channel.peer}`,
+        })
+      })
+      await turns.run(async () => {
+        const read = () =>
+          Promise.all(
+            offsets.map((offset, i) => parameters.snapshot(offset, values.subarray(i * ROW, (i + 1) * ROW), inner)),
+          )
+        // A step may end while they are read. A GPU ends one during every attempt.
+        let stamps = await read()
+        if (new Set(stamps.map(({ step }) => step)).size > 1) stamps = await read()
+        const [{ step }] = stamps as [Stamp]
+        await sendMessage(channel, { step, values: [...values] }, inner)
+      }, inner)
+    }),
+  )
+}
+
+interface AskingComponents extends Pick<ServingComponents, 'transport' | 'clock' | 'run' | 'layout'> {
+  /** Peers that may know better, and the shards that each of them hosts. */
+  peers: readonly { peer: PeerId; shards: readonly string[] }[]
+}
+
+/** What another peer's parameters say about some that a joiner received. */
+export interface Witness {
+  peer: PeerId
+  agrees: boolean
+  /** Between its values and those in question, relative to their size. */
+  distance: number
+  /** Local steps that it has finished. */
+  step: number
+}
+
+/**
+ * Asks other peers whether their parameters are like these. Those that do not answer, or host none of the shards, are left out.
+ * @param values the whole vector, which may still be on its way
+ * @param digest of all values: nobody who chose them knew at which places they would be compared
+ */
+export async function askWitnesses(
+  components: AskingComponents,
+  values: LongSource | Promise<LongSource>,
+  digest: string,
+  signal: AbortSignal,
+): Promise<Witness[]> {
+  const { transport, clock, run, layout, peers } = components
+  const begun = clock.now()
+  let answeredAt = begun
+  const ask = async ({ peer, shards: hosted }: AskingComponents['peers'][number]): Promise<Witness> => {
+    const shards = layout.shards.filter(({ name, length }) => hosted.includes(name) && length >= ROW)
+    const rows = drawRows(shards, random(`${digest} ${transport.id} ${peer}`))
+    const named = shards.map(shard => ({ name: shard.name, layout: shardDigest(layout, shard) }))
+    const { step, values: theirs } = await withDeadline(clock, TIMEOUT, `${peer} to compare`, signal, inner =>
+      request(transport.open(peer, WITNESS_PROTOCOL, inner), async channel => {
+        await sendMessage(channel, { run, shards: named, rows }, inner)
+        return await receiveMessage(channel, answerSchema, inner)
+      }),
+    )
+    answeredAt = clock.now()
+    const own = new Float32Array(ROW * ROWS)
+    for (const [i, [index, place]] of rows.entries())
+      await readRange(await values, shards[index]!.offset + place, own.subarray(i * ROW, (i + 1) * ROW))
+    const distance = relativeDistance([...own], theirs)
+    return { peer, step, agrees: distance < FAR, distance: Number.isNaN(distance) ? Infinity : distance }
+  }
+  const asked = random(`${digest} ${transport.id}`)
+    .shuffle([...peers])
+    .slice(0, MOST_ASKED)
+  const answers: Witness[] = []
+
+  const enough = Promise.withResolvers<void>()
+  const over = new AbortController()
+  const asking = asked.map(async each => {
+    const answer = await ask(each)
+    answers.push(answer)
+    const alike = answers.filter(({ agrees }) => agrees === answer.agrees).length
+    if (2 * alike > asked.length) enough.resolve() // the others, some of which may be dead, cannot change it
+    if (answers.length === Math.ceil(ENOUGH * asked.length)) {
+      clock.sleep(answeredAt - begun, over.signal).then(enough.resolve, () => {})
+    }
+  })
+  await Promise.race([Promise.allSettled(asking), enough.promise])
+  over.abort('enough')
+  signal.throwIfAborted()
+  return [...answers]
+}
+
+/** Every place is as likely as any other. */
+function drawRows(shards: readonly Shard[], random: Random): [number, number][] {
+  const starts = shards.map(({ length }) => length - ROW + 1)
+  const all = starts.reduce((sum, count) => sum + count, 0)
+  if (all === 0) throw new MurmurError({ code: 'RUN_MISMATCH', message: 'There is nothing to compare' })
+  return Array.from({ length: ROWS }, () => {
+    let place = random.integer(all)
+    const index = starts.findIndex(count => {
+      if (place < count) return true
+      place -= count
+      return false
+    })
+    return [index, place]
+  })
+}
+
+function relativeDistance(a: readonly number[], b: readonly number[]): number {
+  let [squares, size] = [0, 0]
+  for (const [i, value] of a.entries()) {
+    squares += (value - b[i]!) ** 2
+    size += value ** 2 + b[i]! ** 2
+  }
+  return Math.sqrt(squares / Math.max(size / 2, Number.MIN_VALUE))
+}

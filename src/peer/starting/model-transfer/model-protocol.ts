@@ -1,0 +1,35 @@
+import * as z from 'zod'
+import { SLOWEST_LINK } from '../../../core/slowest-link.ts'
+import { messages } from '../../../network/messages.ts'
+
+/**
+ * The messages by which a joiner gets a model's file, as JSON. One stream, in this order (bulk in brackets):
+ *
+ *     joiner      want                       want ...
+ *     source             piece [bytes]              piece [bytes] ... | refused
+ *
+ * A `want` names a file by its hash, and where a piece of it begins. The file is checked as a whole.
+ */
+export const MODEL_PROTOCOL = '/murmuration/model/1.0.0'
+
+/** Milliseconds for an answer. */
+export const ANSWER_TIMEOUT = 15_000
+
+/** Bytes of a piece, the last one excepted: what one deadline is for. */
+export const PIECE = 4 * 1024 * 1024
+
+/** Milliseconds for that many bytes. */
+export const transferTimeout = (bytes: number): number => ANSWER_TIMEOUT + bytes / SLOWEST_LINK
+
+const want = z.strictObject({
+  type: z.literal('want'),
+  sha256: z.string().regex(/^[0-9a-f]{64}$/),
+  begin: z.int().min(0),
+})
+const piece = z.strictObject({ type: z.literal('piece'), bytes: z.int().min(1).max(PIECE) })
+const refused = z.strictObject({ type: z.literal('refused'), reason: z.enum(['busy', 'missing']) })
+
+export type Want = z.infer<typeof want>
+export type Refusal = z.infer<typeof refused>
+
+export const modelMessages = messages(z.discriminatedUnion('type', [want, piece, refused]))

@@ -1,0 +1,86 @@
+import { copyTensors } from '../../../compute/replica/named-tensors.ts'
+import type { PeerTrainer, TrainerState } from '../../../compute/trainer/trainer.ts'
+import { alignStored } from '../../../core/aligned-layout.ts'
+import { isExpert, withoutExperts } from '../../../core/expert-layout.ts'
+import { sharedFloats } from '../../../core/parameters.ts'
+import { partOf } from '../../../core/part-layout.ts'
+import { type Telemetry, warn } from '../../../core/telemetry.ts'
+import { latestCheckpoint, latestPaged } from '../../../run/checkpoint/checkpoint.ts'
+import type { CheckpointState } from '../../../run/checkpoint/checkpoint-file.ts'
+import { adoptModel, inMemory } from '../../../run/checkpoint/model-state.ts'
+import type { RunDirectory } from '../../../run/checkpoint/run-directory.ts'
+import type { SwarmMemberInit } from '../../swarm-member.ts'
+import type { FirstWeights } from './first-weights.ts'
+
+// With what a peer begins: the checkpoint of its last session, or given weights.
+
+/** Continues from the newest checkpoint of the run, if there is one. */
+export async function resume(
+  trainer: PeerTrainer,
+  directory: RunDirectory,
+  run: string,
+  telemetry: Telemetry,
+): Promise<SwarmMemberInit['resumed']> {
+  const { tensors, shards } = trainer.layout
+  // A peer may host other experts than before, or another stage.
+  const mayDiffer = shards.some(({ name }) => isExpert(name) || partOf(name) !== undefined)
+  const expected = { runId: run, ...(!mayDiffer && { tensors }) }
+  const found = await (trainer.paged ? latestPaged : latestCheckpoint)(directory.paths.checkpoints, expected)
+  if (!found) return undefined
+  for (const { message } of found.problems) {
+    warn(telemetry, 'checkpoint-damaged', message)
+  }
+  // The snapshot of a running swarm has no optimizer state.
+  const isWhole = !mayDiffer && Object.keys(found.state.optimizer).length > 0
+  if (trainer.paged) await adoptModel(trainer, alignStored(trainer.layout, found.state.parameters), found.state.step)
+  else {
+    const state = { ...found.state, parameters: await inMemory(found.state.parameters) }
+    await trainer.restore(isWhole ? state : await fittedState(state, trainer))
+  }
+  const { step, tokens, othersTokens, hosts, progress } = found.state
+  const detail = `resuming from step ${step} (${found.path})`
+  telemetry.record({ type: 'state', state: 'starting', detail, resumed: { step, tokens } })
+  return { step, tokens, othersTokens, hosts, ...(progress && { progress }) }
+}
+
+/** What the trainer's parameters have in common with those of a checkpoint; the others keep their initial values. */
+export async function fittedState(
+  state: TrainerState & Pick<CheckpointState, 'tensors' | 'hosts'>,
+  trainer: PeerTrainer,
+): Promise<TrainerState> {
+  const { tensors } = trainer.layout
+  const initial = await trainer.save()
+  const { parameters, optimizer } = initial
+  const known = new Set(state.tensors.map(({ name }) => name))
+  // All slices have tensors of the same names.
+  const isOtherPart = partIn(state.hosts) !== partIn(trainer.layout.shards.map(({ name }) => name))
+  if (isOtherPart || !tensors.some(({ name }) => known.has(name))) return { ...initial, step: state.step }
+  copyTensors({ tensors: state.tensors, values: state.parameters }, { tensors, values: parameters })
+  for (const [name, vector] of Object.entries(optimizer)) {
+    const before = state.optimizer[name]
+    if (before) copyTensors(before, vector)
+  }
+  // A new round reads its data from the beginning.
+  return { ...state, parameters, optimizer, ...(state.step === 0 && { batches: initial.batches }) }
+}
+
+/** The stage or slice that a peer with these shards hosts. */
+const partIn = (shards: readonly string[] = []): number | undefined => partOf(shards[0] ?? '')
+
+export async function loadWeights(
+  weights: FirstWeights,
+  trainer: PeerTrainer,
+  resumed: boolean,
+  telemetry: Telemetry,
+): Promise<void> {
+  if (resumed) {
+    const message = `Ignoring --weights ${weights.path}, because the run resumes from its checkpoint`
+    warn(telemetry, 'weights-ignored', message)
+    return
+  }
+  for (const message of weights.warnings ?? []) warn(telemetry, 'weights-differ', message)
+  const parameters = sharedFloats(trainer.layout.length)
+  await weights.read(withoutExperts(trainer.layout), parameters)
+  await trainer.adopt(parameters, 0)
+  telemetry.record({ type: 'state', state: 'starting', detail: `begins with the weights of ${weights.path}` })
+}

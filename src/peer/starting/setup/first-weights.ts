@@ -1,0 +1,77 @@
+import { createModel, type ModelConfig } from '../../../compute/models/registry.ts'
+import type { ParameterLayout } from '../../../core/layout.ts'
+import { differingSettings } from '../../../pretrained/architectures/compare-settings.ts'
+import { isGguf } from '../../../pretrained/gguf/is-gguf.ts'
+import { describeGguf } from '../../../pretrained/gguf/open-gguf.ts'
+import { madeWith } from '../../../pretrained/huggingface/described-model.ts'
+import { describePeft } from '../../../pretrained/huggingface/read-peft.ts'
+import { openWeights } from '../../../pretrained/huggingface/weights.ts'
+import { invalidModel } from '../../../pretrained/invalid-model.ts'
+import { readFields } from '../../../pretrained/read-fields.ts'
+import { requireBase } from '../../../run/adapters/open-adapter.ts'
+import { peftStart } from '../../../run/adapters/peft-start.ts'
+import { openCheckpoint } from '../../../run/checkpoint/open-checkpoint.ts'
+
+/** Parameters to begin with, instead of random ones. */
+export interface FirstWeights {
+  /** Where they are from, for messages. */
+  readonly path: string
+  /** Reasons why they may not suit the run. */
+  readonly warnings?: readonly string[]
+  /** Fills `into` with the values of the layout's tensors. @throws MurmurError if they do not fit */
+  read(layout: ParameterLayout, into: Float32Array): Promise<void>
+}
+
+/**
+ * Opens the weights for a run's model: a GGUF file, a PEFT adapter, or what `openWeights` opens.
+ * @throws MurmurError `CHECKPOINT_INVALID` for a model that computes something else, `MODEL_MISMATCH` for an adapter of another base,
+ *   `STORAGE_FAILED`
+ */
+export async function openFirstWeights(path: string, run: Parameters<typeof peftStart>[1]): Promise<FirstWeights> {
+  const { model, base } = run
+  const peft = await describePeft(path)
+  if (peft) {
+    const { values, warnings } = await peftStart(peft, run)
+    const read: FirstWeights['read'] = async ({ tensors }, into) => {
+      for (const { name, offset, length } of tensors) into.set(values.get(name) ?? new Float32Array(length), offset)
+    }
+    return { path, warnings, read }
+  }
+  if (await isGguf(path)) return await ggufWeights(path, model)
+  const weights = await openWeights(path)
+  weights.requireSameFunction(model)
+  if (!base) return weights
+  const opened = await openCheckpoint(path, () => {})
+  requireBase(opened, { path: base.file, sha256: base.sha256 })
+  const { model: before } = opened.specification
+  return before.kind === 'adapter' && model.kind === 'adapter'
+    ? withScaledB(weights, before.alpha / model.alpha)
+    : weights
+}
+
+/** Makes up for another LoRA alpha, so that the run begins with the same function. */
+function withScaledB(weights: FirstWeights, factor: number): FirstWeights {
+  return {
+    path: weights.path,
+    async read(layout, into) {
+      await weights.read(layout, into)
+      for (const { offset, length } of layout.tensors.filter(({ name }) => name.endsWith('.lora_B.weight')))
+        for (let i = offset; i < offset + length; i++) into[i]! *= factor
+    },
+  }
+}
+
+async function ggufWeights(path: string, model: ModelConfig): Promise<FirstWeights> {
+  const { settings: values, read } = await describeGguf(path)
+  const settings = readFields(createModel.settings, { path, values })
+  // Tensors that depend on the context have other shapes, and each expert starts from the same weights.
+  const matters = (key: string): boolean =>
+    !['context', 'declaredContext'].includes(key) && (key in settings || model.kind === 'llama')
+  const key = differingSettings(settings, model).find(matters)
+  if (key !== undefined) {
+    const [found, expected] = [settings, model].map(each => each[key as keyof ModelConfig])
+    const { context: _, ...fitting } = settings as Extract<ModelConfig, { context: number }>
+    throw invalidModel(path, `${madeWith(key, found, expected)}; it fits model: ${JSON.stringify(fitting)}`)
+  }
+  return { path, read: (layout, into) => read(layout, into, layout) }
+}

@@ -1,0 +1,32 @@
+import { identifyTokenizer } from '../../../run/model/run-tokenizer.ts'
+import { identifyModels } from '../../../run/model-files/identify-models.ts'
+import { ModelCache } from '../../../run/model-files/model-cache.ts'
+import { requireTokens } from '../../../run/model-files/require-tokens.ts'
+import type { RunSpecification } from '../../../run/specification/schema.ts'
+import { type OwnData, settleRun } from '../../training/progress/settle-run.ts'
+
+/**
+ * The specification with the hashes of the files that this user names in it, which all peers of the run need: models and a tokenizer.
+ * @param directory what relative paths are relative to
+ * @throws MurmurError see `identifyModels`, `identifyTokenizer`, `requireTokens`
+ */
+export async function identifyContents(
+  given: RunSpecification,
+  directory: string,
+  signal: AbortSignal,
+): Promise<RunSpecification> {
+  const cache = new ModelCache()
+  const specification = await identifyTokenizer(await identifyModels(given, directory, cache, signal), directory)
+  await requireTokens(specification, directory, cache)
+  return specification
+}
+
+/** The same with all else that names a run and depends on those files. @throws MurmurError see `identifyContents`, `settleRun` */
+export async function identifyFiles(
+  given: RunSpecification,
+  directory: string,
+  signal: AbortSignal,
+  own: OwnData = {},
+): Promise<RunSpecification> {
+  return await settleRun(await identifyContents(given, directory, signal), { ...own, signal })
+}

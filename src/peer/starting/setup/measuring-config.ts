@@ -1,0 +1,14 @@
+import type { TrainerConfig } from '../../../compute/trainer/trainer-config.ts'
+import { type TrainerMachine, type TrainerRole, trainerConfig } from '../../../run/model/trainer-settings.ts'
+import { keptModel } from '../../../run/model-files/kept-model.ts'
+import { openFrozenModels } from '../../../run/model-files/open-frozen-models.ts'
+
+/**
+ * The settings of a trainer that only measures a model: what it learned from a teacher, it knows without it.
+ * @throws MurmurError `MODEL_MISSING` without the base of an adapter on this machine
+ */
+export async function measuringConfig(role: TrainerRole, machine: TrainerMachine): Promise<TrainerConfig> {
+  const { base } = role.specification
+  const models = await openFrozenModels({ base }, model => keptModel(model))
+  return { ...trainerConfig({ ...role, models }, machine), distillation: undefined }
+}

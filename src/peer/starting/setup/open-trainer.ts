@@ -1,0 +1,56 @@
+import type { Trainer } from '../../../compute/trainer/trainer.ts'
+import type { TrainerConfig } from '../../../compute/trainer/trainer-config.ts'
+import { workerTrainer } from '../../../compute/trainer/worker-trainer.ts'
+import { systemClock } from '../../../core/clock.ts'
+import { isExpert, trainedShards } from '../../../core/expert-layout.ts'
+import { partOf } from '../../../core/part-layout.ts'
+import { type Telemetry, warn } from '../../../core/telemetry.ts'
+import { tokenisingReport } from './tokenising-report.ts'
+
+/** A trainer in a thread of its own, which records what it is, and can judge long answers for the report. @throws MurmurError see `workerTrainer` */
+export async function openTrainer(config: TrainerConfig, telemetry: Telemetry, signal: AbortSignal): Promise<Trainer> {
+  const trainer = await workerTrainer(config, {
+    signal,
+    onTokenising: tokenisingReport(telemetry, systemClock),
+    onNotice: ({ message }) => warn(telemetry, 'backend-fallback', message),
+  })
+  const { layout, description } = trainer
+  const { trains } = config.own
+  const shards = trains ? trainedShards(layout, trains) : layout.shards.map(({ name }) => name)
+  const { backend, threads, tokensPerStep, memory, privacyWarning } = description
+  telemetry.record({ type: 'state', state: 'starting', detail: describe(trainer, shards) })
+  telemetry.record({
+    type: 'trainer',
+    backend,
+    threads,
+    tokensPerStep,
+    parameters: layout.length,
+    shards,
+    ...(memory && { memory: memory.summary }),
+  })
+  if (memory?.warning) warn(telemetry, 'memory-limit', memory.warning)
+  for (const message of description.dataWarnings ?? []) warn(telemetry, 'data-skipped', message)
+  if (privacyWarning) warn(telemetry, 'privacy-noise', privacyWarning)
+  if (description.validationExamples && config.own.data) {
+    const { findSystemMessage } = await import('../../../run/adapters/system-message.ts')
+    const systemMessage = await findSystemMessage(config, telemetry, signal).catch(async (error: unknown) => {
+      await trainer.close()
+      throw error
+    })
+    Object.assign(trainer, { systemMessage })
+  }
+  if (!description.hasLongAnswers || config.model.kind !== 'adapter' || config.division) return trainer
+  const { answerJudge } = await import('../../training/report/judge-answers.ts')
+  return Object.assign(trainer, { judgeAnswers: answerJudge(config, trainer, systemClock) })
+}
+
+function describe({ description, layout }: Trainer, shards: readonly string[]): string {
+  const { backend, threads, data, privacy } = description
+  const cores = navigator.hardwareConcurrency
+  const parts = shards.filter(name => isExpert(name) || partOf(name) !== undefined)
+  const hosted = parts.length > 0 ? ` with ${parts.join(', ')}` : ''
+  const noise = privacy
+    ? `; noise ${privacy.noise.toPrecision(3)} for epsilon ${privacy.epsilon} on ${privacy.examples} examples`
+    : ''
+  return `${layout.length} parameters${hosted} on ${backend}, ${threads} thread${threads === 1 ? '' : 's'} of ${cores} cores; ${data}${noise}`
+}

@@ -1,0 +1,124 @@
+import { isErrorCode } from '../../../core/errors.ts'
+import { registerPeer } from '../../../core/machine-share.ts'
+import { newAttempt, placeRun, runsFrom } from '../../../run/checkpoint/place-run.ts'
+import { readPrivacy } from '../../../run/checkpoint/privacy-file.ts'
+import { openRunDirectory, type RunDirectory, runPaths } from '../../../run/checkpoint/run-directory.ts'
+import { identifyRouter, keepRouter } from '../../../run/model/run-router.ts'
+import { keepTokenizer } from '../../../run/model/run-tokenizer.ts'
+import { dataFingerprint } from '../../../run/own-data/data-fingerprint.ts'
+import { type FounderInit, founderData } from '../../../run/own-data/founder-data.ts'
+import { sharedSpecification } from '../../../run/own-data/shared-specification.ts'
+import type { SiteData } from '../../../run/own-data/site-data.ts'
+import { parseCanonical } from '../../../run/specification/canonical.ts'
+import { withDefaultAveraging } from '../../../run/specification/default-averaging.ts'
+import { frozenModels } from '../../../run/specification/frozen-models.ts'
+import { withInheritedMasks } from '../../../run/specification/inherited-masks.ts'
+import { withModelFile } from '../../../run/specification/model-file.ts'
+import { runId } from '../../../run/specification/run-id.ts'
+import type { RunSpecification } from '../../../run/specification/schema.ts'
+import type { Announcement } from '../../rounds/announcement.ts'
+import { beginRound, keptRoundAt, type RoundRequest, recordData } from '../../rounds/begin-round.ts'
+import { completeReplacement } from '../../rounds/replace-run.ts'
+import type { RunPeerInit, RunRole } from '../../run-peer.ts'
+import { allowCopies } from '../model-transfer/allowed-copies.ts'
+import { countParameters } from './count-parameters.ts'
+import { type FirstWeights, openFirstWeights } from './first-weights.ts'
+import { identifyFiles } from './identify-files.ts'
+
+export interface OwnRunInit extends FounderInit, RoundRequest, Pick<RunPeerInit, 'privacy' | 'hosts' | 'external'> {
+  /** Weights to begin with, instead of random ones: opened, or their path. That of a kept round begins the next round there. */
+  weights?: string | FirstWeights
+  /** What the path of the tokenizer is relative to. @default the working directory */
+  tokenizerFolder?: string | undefined
+  mayLackData?: boolean
+  /** No other peer starts the same run by itself. */
+  isUnique?: boolean
+  announcement?: Announcement | undefined
+}
+
+type OwnRun = Pick<
+  RunRole,
+  'specification' | 'directory' | 'continues' | 'continuedBy' | 'tokenizerSource' | 'weights' | 'dataWarning'
+> & { router: Uint8Array | undefined; files: SiteData }
+
+/** The run of this user's own specification, in its directory. */
+export async function openOwnRun(
+  given: RunSpecification,
+  init: OwnRunInit,
+  resources: AsyncDisposableStack,
+  signal: AbortSignal,
+): Promise<OwnRun> {
+  const here = init.tokenizerFolder ?? process.cwd()
+  await completeReplacement(init.directory)
+  const { own, named, history } = await founderData(given, init)
+  const files = { ...own, model: own.model ?? withModelFile(given, undefined, '.').model }
+  const place = { paths: runPaths(init.directory), data: files.data, redaction: files.reading?.redaction }
+  const { specification: local, router } = await identifyRouter(
+    await identifyFiles(given, here, signal, { ...init, ...files }),
+    place,
+    signal,
+  )
+  // Checked before anything is written.
+  const from = typeof init.weights === 'string' ? keptRoundAt(init.directory, init.weights) : undefined
+  const path = from ? undefined : init.weights
+  const weights = typeof path === 'string' ? await openFirstWeights(path, local) : path
+  const fingerprint = await dataFingerprint(place.paths, local, files, signal).catch((error: unknown) => {
+    if (init.mayLackData && isErrorCode(error, 'CORPUS_MISSING')) return undefined
+    throw error
+  })
+  // A model that cannot be counted cannot be trained either, and the trainer says better why.
+  const size = async (): Promise<number> =>
+    init.hosts
+      ? 0
+      : Math.max(
+          init.external?.totalParameters ?? 0,
+          await countParameters(local, { ...files, folder: here }).catch(() => 0),
+        )
+  const isPrivate = !init.hosts && Boolean(init.privacy ?? (await readPrivacy(place.paths.privacy)))
+  const { isUnique = false, nextRound, trial, announcement } = init
+  const { number = 0, run: announcedRun = '', specification: text } = announcement?.round ?? {}
+  const last = (await runsFrom(place.paths.root)).runs.at(-1)?.specification
+  const isBehind = text !== undefined && number > (last?.round ?? 1)
+  // A run that came to nothing, often by a mistake, binds its successor to nothing.
+  const earlier = isBehind ? parseCanonical(text) : history.runs.findLast(run => last && runId(run) === runId(last))
+  const averaged = await withDefaultAveraging(withInheritedMasks(local, earlier), history.runs, size, { isPrivate })
+  const asked = await sharedSpecification(averaged, files, history)
+  const round = { data: files.data, fingerprint, hasOtherPaths: !history.sameData, privacy: init.privacy }
+  const announced = announcement && { round: number, run: announcedRun, removed: announcement.removed }
+  const begun = await beginRound(init.directory, asked, { ...round, nextRound, trial, isUnique, from, announced })
+  // Another training than one with the same settings from random weights.
+  const branches = isUnique && weights !== undefined && last === undefined
+  const first = branches ? { ...asked, origin: { attempt: newAttempt() } } : asked
+  const { specification, continues, continuedBy, ...placed } =
+    begun ?? (await placeRun(init.directory, first, isUnique))
+  const directory = await openDirectory(placed.directory, resources)
+  await directory.claim(specification)
+  const dataWarning = await recordData(directory.paths, specification, { ...files, named, fingerprint })
+  await keepTokenizer(directory.paths, local, { directory: here })
+  await joinMachine(resources)
+  if (router) await keepRouter(directory.paths, specification, async () => router)
+  for (const { file } of frozenModels(specification)) await allowCopies(directory.paths, file.sha256)
+  return {
+    specification,
+    directory,
+    continues,
+    continuedBy,
+    dataWarning,
+    tokenizerSource: { directory: here },
+    weights,
+    router,
+    files,
+  }
+}
+
+export async function openDirectory(path: string, resources: AsyncDisposableStack): Promise<RunDirectory> {
+  const directory = await openRunDirectory(path)
+  resources.defer(() => directory.close())
+  return directory
+}
+
+/** From now on other peers on this machine leave this one its share of the cores. */
+export async function joinMachine(resources: AsyncDisposableStack): Promise<void> {
+  const registration = await registerPeer()
+  resources.defer(() => registration?.release())
+}

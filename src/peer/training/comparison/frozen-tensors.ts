@@ -1,0 +1,46 @@
+import { type Telemetry, warn } from '../../../core/telemetry.ts'
+import { namesText } from '../../../run/records/result-text.ts'
+import type { Roster, Site } from '../progress/roster.ts'
+import type { Fingerprint } from './vitals.ts'
+
+/** Between fingerprints of tensors in the same types. Devices sum in different orders. */
+const EXACT = 1e-4
+
+interface FrozenComponents {
+  telemetry: Telemetry
+  roster: Roster
+  own(): Fingerprint | undefined
+}
+
+/** A model's hash covers what is averaged. This compares the rest of a loop's model: frozen weights and constants. */
+export class FrozenTensors {
+  readonly #c: FrozenComponents
+  #hasWarned = false
+
+  constructor(components: FrozenComponents) {
+    this.#c = components
+  }
+
+  get remedy(): string | undefined {
+    const { roster } = this.#c
+    const differing = roster.sites.filter(site => !site.gone && !this.agreesWith(site))
+    if (differing.length === 0) return undefined
+    const names = namesText(differing.map(({ peer }) => roster.named(peer)))
+    return `Tensors that are not averaged differ from those at ${names}, so the sites hold different models. Load the same frozen weights everywhere, and name those that change in roles= or local=`
+  }
+
+  /** True where nothing can be compared, as with a base that only one of the two has quantized. */
+  agreesWith({ report }: Site): boolean {
+    const [own, other] = [this.#c.own(), report?.vitals?.fingerprint]
+    if (own?.values.length === 0 || other?.values.length === 0) return false
+    if (!own || own.of !== other?.of) return true
+    const tolerance = EXACT + (own.types === other.types ? 0 : own.rounding + other.rounding)
+    return own.values.every((value, i) => Math.abs(value - other.values[i]!) <= tolerance)
+  }
+
+  onReport(site: Site): void {
+    if (this.#hasWarned || site.gone || this.agreesWith(site)) return
+    this.#hasWarned = true
+    warn(this.#c.telemetry, 'tensors-differ', this.remedy)
+  }
+}

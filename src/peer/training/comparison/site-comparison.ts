@@ -1,0 +1,264 @@
+import type { PeerTrainer } from '../../../compute/trainer/trainer.ts'
+import type { Clock } from '../../../core/clock.ts'
+import { traitsOf } from '../../../core/combinations/algorithms.ts'
+import { type Telemetry, warn } from '../../../core/telemetry.ts'
+import type { PeerId, Transport } from '../../../network/transport.ts'
+import { DEFAULT_TOLERANCE } from '../../../run/specification/sites.ts'
+import type { SwarmMember, SwarmMemberInit } from '../../swarm-member.ts'
+import type { Disclosure } from '../disclosure/disclosure.ts'
+import type { Roster, Site } from '../progress/roster.ts'
+import type { SiteReports } from '../progress/site-reports.ts'
+import { Concerns } from './concerns.ts'
+import { differenceText, findDifference, hasEnded, mayBeLeftOut } from './difference.ts'
+import { FrozenTensors } from './frozen-tensors.ts'
+import { StopVote } from './stop-vote.ts'
+import {
+  type Difference,
+  isLeftOut,
+  type LoopNotes,
+  OPENING_STEPS,
+  OwnReadings,
+  type Reading,
+  type Vitals,
+} from './vitals.ts'
+
+/** Milliseconds for which a site keeps its work to itself while the others' first steps are missing. */
+const DOUBT_MS = 120_000
+
+/** Steps before a site may try again whose difference is not in its rate, doubled at each try: gradients also shrink as it fits its data. */
+const RETRY_STEPS = 60
+
+/** What only a user's own loop has. A built-in trainer has the run's settings. */
+interface Loop {
+  /** Of its latest step. */
+  readonly readings: readonly Reading[]
+  readonly notes: LoopNotes
+  recover(): Promise<void>
+  onNotes: (() => void) | undefined
+  /** Makes the peer replace its parameters by the common model. */
+  discard(cause: 'readmission'): void
+}
+
+interface ComparisonComponents {
+  trainer: PeerTrainer & Partial<Loop>
+  transport: Pick<Transport, 'id'>
+  clock: Clock
+  telemetry: Telemetry
+  member: SwarmMember
+  roster: Roster
+  reports: SiteReports
+  disclosure: Disclosure
+}
+
+/** Finds honest mistakes: each site compares its own training with the others', and withdraws if it is the odd one. */
+export class SiteComparison {
+  readonly concerns: Concerns
+  readonly frozen: FrozenTensors
+  readonly stopVote: StopVote
+  readonly #c: ComparisonComponents
+  readonly #init: SwarmMemberInit
+  #own = new OwnReadings()
+  /** The sites of which the user has been told, and whether as left out. */
+  readonly #told = new WeakMap<Site, boolean>()
+  /** Those that have been sent this site's latest finding. */
+  #informed: WeakSet<Site> | undefined
+  #retry = { steps: 0, count: 0 }
+  #difference: Difference | undefined
+  #steps = 0
+  #doubtedAt: number | undefined
+  #isOver = false
+
+  constructor(components: ComparisonComponents, init: SwarmMemberInit) {
+    this.#c = components
+    this.#init = init
+    components.member.averaging.isHeld = () => this.#isHeld()
+    const { trainer, transport, roster } = components
+    this.concerns = new Concerns({ ...components, self: transport.id, broadcast: () => this.#broadcast() })
+    this.frozen = new FrozenTensors({ ...components, own: () => trainer.notes?.fingerprint })
+    this.stopVote = new StopVote(roster)
+    if (trainer.notes) trainer.onNotes = () => this.#onNotes()
+    const { optimizer, model } = init.specification
+    // PEFT loops may join its run.
+    if (!components.trainer.readings && model.kind === 'adapter' && optimizer.kind === 'adamw')
+      this.#own.add(
+        [{ measure: 'rate', of: 'Adam', value: optimizer.learningRate, ceiling: optimizer.learningRate }],
+        1,
+      )
+  }
+
+  /** What may leave this site. */
+  get vitals(): Vitals | undefined {
+    const { trainer, disclosure } = this.#c
+    const { fingerprint, wantsToStop } = trainer.notes ?? {}
+    const [readings, concerns] = [this.#own.all, this.concerns.own]
+    const steps = trainer.readings ? this.#steps : OPENING_STEPS
+    return disclosure.vitals({ steps, readings, difference: this.#difference, fingerprint, wantsToStop, concerns })
+  }
+
+  /** What to do about the first site that differs, this one included. */
+  get remedy(): string | undefined {
+    const { roster } = this.#c
+    const found = [
+      { name: this.#name, difference: this.#difference },
+      ...roster.sites.map(({ peer, report }) => ({ ...roster.named(peer), difference: report?.vitals?.difference })),
+    ].sort((a, b) => a.name.localeCompare(b.name, 'en'))
+    const first = found.find(({ difference }) => difference?.isLeftOut) ?? found.find(({ difference }) => difference)
+    const text = first ? differenceText(first.name, first.difference!) : (this.frozen.remedy ?? this.concerns.remedy)
+    return text && `${text}.`
+  }
+
+  onStep(loss: number): void {
+    const { trainer, reports, member, disclosure } = this.#c
+    if (trainer.notes?.wantsToStop) this.stopVote.count()
+    if (member.isLeftOut) this.#considerReturn()
+    if (!trainer.readings || member.isLeftOut) return
+    if (this.#difference?.isLeftOut) this.#beginAgain()
+    const { averaging } = this.#init.specification
+    const isSecure = 'secure' in averaging && averaging.secure
+    const isOpening = this.#steps < OPENING_STEPS
+    const isDoubted = this.#doubtedAt !== undefined
+    if (!isOpening && !isDoubted && trainer.readings.length === 0) return
+    // A finding travels with its ratio, which would give the reading away.
+    const comparesAll = !isSecure && disclosure.allows('statistics')
+    const readings = trainer.readings.filter(({ measure }) => comparesAll || measure === 'rate')
+    // A fast site keeps its first readings until slow ones have theirs.
+    if (isOpening || !this.#isHeld()) this.#own.add(readings, loss)
+    if (isOpening) this.#steps++
+    this.#judge()
+    reports.publish()
+  }
+
+  onReport(peer: PeerId): void {
+    const { roster, telemetry, trainer } = this.#c
+    const site = roster.get(peer)
+    if (!site) return
+    const difference = site.report?.vitals?.difference
+    if (difference && !this.#told.get(site) && this.#told.get(site) !== difference.isLeftOut) {
+      this.#told.set(site, difference.isLeftOut)
+      warn(telemetry, 'site-differs', differenceText(roster.named(peer).name, difference))
+    }
+    this.concerns.onReport(site)
+    this.frozen.onReport(site)
+    if (trainer.notes?.wantsToStop) this.stopVote.count()
+    this.#inform()
+    this.#judge()
+  }
+
+  /** Decides by what is known, since the final model cannot wait. */
+  onFinished(): void {
+    this.#doubtedAt = -Infinity
+    this.#judge()
+    this.#isOver = true
+    this.#steps = OPENING_STEPS
+  }
+
+  get #name(): string {
+    return this.#c.roster.named(this.#c.transport.id).name
+  }
+
+  /** Rounds need all their members. */
+  get #canWithdraw(): boolean {
+    const { weights, synchronous } = traitsOf(this.#init.specification.averaging)
+    return weights === true && !synchronous && this.#init.averager === undefined
+  }
+
+  #onNotes(): void {
+    const { hasReloaded = false, wantsToStop } = this.#c.trainer.notes!
+    this.concerns.set('reload', hasReloaded)
+    if (!wantsToStop) return
+    this.#broadcast()
+    this.stopVote.count()
+  }
+
+  #considerReturn(): void {
+    const { trainer } = this.#c
+    const [difference, retry] = [this.#difference, this.#retry]
+    if (!difference || !trainer.recover) return
+    const isCertain = difference.measure === 'rate' && retry.count === 0
+    if (++retry.steps < RETRY_STEPS * 2 ** retry.count && !isCertain) return
+    const others = this.#others().map(({ readings }) => readings)
+    if (!hasEnded(difference, trainer.readings ?? [], others, this.#tolerance)) return
+    this.#retry = { steps: 0, count: retry.count + 1 }
+    trainer.discard?.('readmission')
+  }
+
+  /** It has the common model again, and is judged as a newcomer is. */
+  #beginAgain(): void {
+    this.#own = new OwnReadings()
+    this.#steps = 0
+    this.#difference = this.#doubtedAt = undefined
+    this.#c.telemetry.record({
+      type: 'state',
+      state: 'training',
+      detail: 'agrees with the other sites, and counts again',
+    })
+    this.#broadcast()
+  }
+
+  get #tolerance(): number {
+    return this.#init.specification.sites?.tolerance ?? DEFAULT_TOLERANCE
+  }
+
+  #isHeld(): boolean {
+    const { trainer, clock } = this.#c
+    if (!trainer.readings || this.#isOver || !this.#canWithdraw) return false
+    // The loop's first step changes the model before it is reported.
+    if (this.#steps === 0 || this.#difference?.isLeftOut) return this.#others().length > 1
+    return clock.now() < (this.#doubtedAt ?? -Infinity) + DOUBT_MS
+  }
+
+  /** A site of an earlier release reports no vitals, and has no say. */
+  #others(): Vitals[] {
+    return this.#c.roster
+      .followed()
+      .filter(site => !isLeftOut(site))
+      .flatMap(({ report }) => (report ? (report.vitals ?? []) : { steps: 0, readings: [] }))
+  }
+
+  #judge(): void {
+    const { trainer, member, clock } = this.#c
+    if (!trainer.readings || this.#isOver) return
+    if (this.#difference?.isLeftOut) return
+    const tolerance = this.#tolerance
+    const [own, others] = [this.#own.all, this.#others()]
+    const readings = others.map(other => other.readings)
+    const unheard = others.filter(({ steps }) => steps === 0).length
+    const found = findDifference(own, readings, tolerance)
+    member.averaging.isAlike = own.length > 0 && others.length > 0 && !found && !this.#difference
+    // One batch may be unusual, so a finding waits for several of each site.
+    const isEarly = this.#steps < OPENING_STEPS || others.some(({ steps }) => steps < OPENING_STEPS)
+    const isDoubted = isEarly && (found !== undefined || mayBeLeftOut(own, readings, { tolerance, unheard }))
+    this.#doubtedAt = isDoubted ? (this.#doubtedAt ?? clock.now()) : undefined
+    const isCertain = found?.measure === 'rate' && unheard === 0
+    if (found && (isCertain || clock.now() >= (this.#doubtedAt ?? -Infinity) + DOUBT_MS))
+      this.#announce({ ...found, isLeftOut: found.isLeftOut && this.#canWithdraw })
+    // The other side has mended its setup, or has been left out.
+    if (!found && this.#difference?.measure === 'rate' && others.length > 0 && !isEarly) this.#difference = undefined
+  }
+
+  #announce(difference: Difference): void {
+    const { member, telemetry } = this.#c
+    if (this.#difference && !difference.isLeftOut) return
+    this.#difference = difference
+    warn(telemetry, 'site-differs', differenceText(this.#name, difference))
+    if (difference.isLeftOut) member.withdraw()
+    this.#broadcast()
+  }
+
+  #broadcast(): void {
+    this.#c.reports.publish()
+    this.#informed = new WeakSet()
+    this.#inform()
+  }
+
+  /** In a large swarm, few sites follow this one's reports. */
+  #inform(): void {
+    const { roster, reports } = this.#c
+    const informed = this.#informed
+    if (!informed) return
+    for (const site of roster.sites.filter(each => roster.isPresent(each) && !informed.has(each))) {
+      informed.add(site)
+      void reports.swap(site.peer, new AbortController().signal)
+    }
+  }
+}

@@ -1,0 +1,66 @@
+import type { Clock } from '../../../core/clock.ts'
+import { processorTime } from '../../../core/processor-time.ts'
+import type { CostEvent, Telemetry } from '../../../core/telemetry.ts'
+import { addCost, type CostTotals, noCost } from '../../../run/records/cost-totals.ts'
+import { type EnergyInit, EnergyMeter } from './energy-meter.ts'
+
+/** Far below the minutes in which a RAPL counter wraps around. */
+const SAMPLE_MS = 5000
+
+/** Measures what this process spends on its tokens, between `start` and `stop`. */
+export class CostMeter {
+  /** Up to the latest sample. */
+  totals: CostTotals = noCost
+  readonly #clock: Clock
+  readonly #init: EnergyInit
+  #running: { energy: EnergyMeter; telemetry: Telemetry; stopped: AbortController } | undefined
+  #interval = { began: 0, cpuMs: 0, tokens: 0, bytes: 0 }
+
+  constructor(clock: Clock, init: EnergyInit) {
+    this.#clock = clock
+    this.#init = init
+  }
+
+  /** Idempotent. @param telemetry gets each sample */
+  start(telemetry: Telemetry): void {
+    if (this.#running) return
+    this.#running = { energy: new EnergyMeter(this.#init), telemetry, stopped: new AbortController() }
+    this.#beginInterval()
+    void this.#follow(this.#running.energy, this.#running.stopped.signal)
+  }
+
+  /** Idempotent. */
+  stop(): void {
+    this.#sample()
+    this.#running?.stopped.abort()
+    this.#running = undefined
+  }
+
+  count({ tokens = 0, bytes = 0 }: Partial<Pick<CostEvent, 'tokens' | 'bytes'>>): void {
+    this.#interval.tokens += tokens
+    this.#interval.bytes += bytes
+  }
+
+  async #follow(energy: EnergyMeter, signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      await energy.pollGpu()
+      await this.#clock.sleep(SAMPLE_MS, signal, { ref: false }).catch(() => {}) // stopped
+      if (!signal.aborted) this.#sample()
+    }
+  }
+
+  #sample(): void {
+    if (!this.#running) return
+    const { began, cpuMs, tokens, bytes } = this.#interval
+    this.#beginInterval()
+    const cpuSeconds = (this.#interval.cpuMs - cpuMs) / 1000
+    const energy = this.#running.energy.take((this.#interval.began - began) / 1000, cpuSeconds)
+    const event: CostEvent = { type: 'cost', tokens, bytes, cpuSeconds, ...(energy && { energy }) }
+    this.totals = addCost(this.totals, event)
+    this.#running.telemetry.record(event)
+  }
+
+  #beginInterval(): void {
+    this.#interval = { began: this.#clock.now(), cpuMs: processorTime().process, tokens: 0, bytes: 0 }
+  }
+}

@@ -1,0 +1,66 @@
+import { availableParallelism, cpus } from 'node:os'
+import type { Energy } from '../../../core/telemetry.ts'
+import { readSystem, type System } from '../resources/read-system.ts'
+import { gpuWatts } from './nvidia-smi.ts'
+import { Rapl } from './rapl.ts'
+
+export interface EnergyInit {
+  /** Name of what computes, such as `cuda`. */
+  backend: string
+  /** What the whole machine draws under full load, for an estimate where no sensor is readable. @default no estimate */
+  watts?: number | undefined
+}
+
+interface MachineLoad {
+  cores: number
+  /** Of all processes since boot. */
+  busySeconds: number
+}
+
+/** This process's part of the machine's energy. The parts of several processes add up to at most the whole. */
+export class EnergyMeter {
+  readonly #system: System
+  readonly #load: () => MachineLoad
+  readonly #rapl: Rapl
+  readonly #watts: number | undefined
+  readonly #usesGpu: boolean
+  #gpuWatts: number | undefined
+  #busySeconds: number
+
+  constructor({ backend, watts }: EnergyInit, system: System = readSystem(), load: () => MachineLoad = machineLoad) {
+    this.#system = system
+    this.#load = load
+    this.#rapl = new Rapl(system)
+    this.#watts = watts
+    this.#usesGpu = /cuda|webgpu/.test(backend)
+    this.#busySeconds = load().busySeconds
+  }
+
+  /** Only on a GPU backend: nvidia-smi wakes a sleeping card. */
+  async pollGpu(): Promise<void> {
+    if (this.#usesGpu) this.#gpuWatts = await gpuWatts(this.#system, process.pid)
+  }
+
+  /** Energy in the `seconds` since the last call, in which this process took `cpuSeconds`. */
+  take(seconds: number, cpuSeconds: number): Energy | undefined {
+    const { cores, busySeconds } = this.#load()
+    const share = cpuSeconds && cpuSeconds / Math.max(cpuSeconds, busySeconds - this.#busySeconds)
+    this.#busySeconds = busySeconds
+    const rapl = this.#rapl.take(seconds)
+    if (this.#gpuWatts !== undefined) {
+      const joules = this.#gpuWatts * seconds + share * (rapl ?? 0)
+      return { joules, sources: rapl === undefined ? ['nvidia-smi'] : ['nvidia-smi', 'rapl'] }
+    }
+    // Beside a GPU, the processor alone would be a small part passed off as the whole.
+    if (rapl !== undefined && !this.#usesGpu) return { joules: share * rapl, sources: ['rapl'] }
+    if (this.#watts === undefined) return undefined
+    const fullLoadSeconds = this.#usesGpu ? share * seconds : cpuSeconds / cores
+    return { joules: this.#watts * fullLoadSeconds, sources: ['estimate'] }
+  }
+}
+
+function machineLoad(): MachineLoad {
+  const cores = cpus()
+  const ms = cores.reduce((sum, { times }) => sum + times.user + times.nice + times.sys, 0)
+  return { cores: cores.length || availableParallelism(), busySeconds: ms / 1000 }
+}

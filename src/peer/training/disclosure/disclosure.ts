@@ -1,0 +1,70 @@
+import { type CategoryName, maySend } from '../../../core/disclosure-categories.ts'
+import type { RunReport, SiteScores } from '../../../core/run-report.ts'
+import type { Concern, Reading, Vitals } from '../comparison/vitals.ts'
+import type { GuaranteeSources } from './guarantee.ts'
+
+const READINGS: Record<Reading['measure'], CategoryName> = {
+  rate: 'setup',
+  statistic: 'statistics',
+  gradient: 'training',
+  update: 'training',
+  loss: 'training',
+}
+
+const CONCERNS: Record<Concern, CategoryName> = { spike: 'training', answers: 'validation', reload: 'decisions' }
+
+export interface DisclosureComponents extends GuaranteeSources {
+  reportStore?: { readonly baseline: Pick<SiteScores, 'withheld'> | undefined } | undefined
+}
+
+export interface DisclosureInit {
+  /** Whether other sites get this site's losses and metrics. @default as before a restart; else true, unless it protects its data */
+  shareMetrics?: boolean | undefined
+}
+
+/** What this site may send. Ask at the time of sending: a user's loop can turn private after it has joined. */
+export class Disclosure {
+  readonly #c: DisclosureComponents
+  readonly #init: DisclosureInit
+
+  constructor(components: DisclosureComponents, init: DisclosureInit) {
+    this.#c = components
+    this.#init = init
+  }
+
+  get isPrivate(): boolean {
+    const { privacy, trainer } = this.#c
+    return Boolean(privacy ?? trainer.description.privacy ?? trainer.notes?.isPrivate)
+  }
+
+  get sharesMetrics(): boolean {
+    return this.#init.shareMetrics ?? !(this.#c.reportStore?.baseline?.withheld || this.isPrivate)
+  }
+
+  allows(category: CategoryName): boolean {
+    return maySend(category, this)
+  }
+
+  /** The part that may travel. */
+  vitals(own: Vitals): Vitals {
+    const concerns = own.concerns?.filter(concern => this.allows(CONCERNS[concern]))
+    return {
+      ...own,
+      readings: own.readings.filter(({ measure }) => this.allows(READINGS[measure])),
+      concerns: concerns?.length ? concerns : undefined,
+    }
+  }
+}
+
+/** The part of a site's row that may leave it, in a message or in a file that is meant to be sent on. */
+export function shareable<T extends SiteScores>(site: T): T {
+  const choices = { isPrivate: site.privacy !== undefined, sharesMetrics: !site.withheld }
+  const incidents = site.incidents?.filter(({ kind }) => maySend(kind === 'spike' ? 'training' : 'validation', choices))
+  return {
+    ...site,
+    ...(!maySend('validation', choices) && { before: null, after: null, curve: [] }),
+    ...(incidents && { incidents }),
+  }
+}
+
+export const shareableReport = (report: RunReport): RunReport => ({ ...report, sites: report.sites.map(shareable) })

@@ -1,0 +1,36 @@
+import { abortable } from '../../../core/abortable.ts'
+import type { Clock } from '../../../core/clock.ts'
+
+const POLL_MS = 1000
+
+/** Why the peer may not train now; undefined if it may. Never rejects. */
+export type PauseReason = () => Promise<string | undefined>
+
+/** Runs `work` with a signal that also fires when a pause is due. @returns the reason of that pause */
+export async function untilPause(
+  clock: Clock,
+  pauseReason: PauseReason,
+  work: (signal: AbortSignal) => Promise<void>,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  const ended = new AbortController()
+  const due = new AbortController()
+  const changed = nextReason(clock, pauseReason, undefined, ended.signal).catch(() => undefined) // the work ended first
+  void changed.then(reason => reason && due.abort(reason))
+  await work(AbortSignal.any([signal, due.signal])).finally(() => ended.abort())
+  return await changed
+}
+
+/** Resolves when the reason is no longer `current`. Rejects with the signal's reason. */
+export async function nextReason(
+  clock: Clock,
+  pauseReason: PauseReason,
+  current: string | undefined,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  for (;;) {
+    await clock.sleep(POLL_MS, signal)
+    const reason = await abortable(pauseReason(), signal)
+    if (reason !== current) return reason
+  }
+}

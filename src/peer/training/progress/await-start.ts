@@ -1,0 +1,147 @@
+import { MurmurError } from '../../../core/errors.ts'
+import { SLOWEST_LINK } from '../../../core/slowest-link.ts'
+import { warn } from '../../../core/telemetry.ts'
+import type { RunSpecification } from '../../../run/specification/schema.ts'
+import type { SwarmMember, SwarmMemberComponents } from '../../swarm-member.ts'
+import type { CurrentWait } from './current-wait.ts'
+
+/** Milliseconds to wait for a quorum. */
+const QUORUM_MS = 60_000
+/** Joiners have to fetch the base first, or to load a model and data of their own. */
+const LONG_QUORUM_MS = 1_800_000
+
+/** Milliseconds to wait for a host of every expert, which somebody may have to start by hand. */
+const HOSTS_MS = 3_600_000
+
+/** Milliseconds between two looks at the quorum of another peer, and for which that holds this one at most. */
+const HELD_MS = { look: 100, most: 86_400_000 }
+
+/** See `PeerInit`. */
+interface StartInit {
+  specification: RunSpecification
+  resumed?: { step: number; progress?: unknown } | undefined
+  quorum?: number
+  minSites?: number | undefined
+  introducer?: string | undefined
+  waitTimeout?: number | undefined
+}
+
+type QuorumInit = StartInit & { isOver(): boolean; waiting: CurrentWait }
+
+/** Peers that begin together have the same steps before them, and none is done before another has begun. */
+export async function awaitQuorum(
+  components: SwarmMemberComponents,
+  member: SwarmMember,
+  init: QuorumInit,
+  signal: AbortSignal,
+): Promise<void> {
+  await awaitOwnQuorum(components, member, init, signal)
+  if (init.introducer && member.progress.step === 0) await awaitOthersQuorum(components, member, init, signal)
+  await requireMinimum(components, member, init, signal)
+  init.waiting.set(undefined)
+  member.membership.update({ quorum: undefined })
+}
+
+/** With this one. A paused peer has come, and may not train for hours. */
+const countPresent = ({ membership }: SwarmMember): number =>
+  1 + membership.peers().filter(({ state }) => state !== 'joining' && state !== 'serving').length
+
+/** Each site counts for itself, so that the joiners do not begin when the founder gives up. @throws MurmurError `TIMED_OUT` */
+async function requireMinimum(
+  { clock }: SwarmMemberComponents,
+  member: SwarmMember,
+  { minSites = 1, specification, isOver }: QuorumInit,
+  signal: AbortSignal,
+): Promise<void> {
+  const hasBegun = (): boolean => member.progress.step > 0 || member.membership.peers().some(({ step }) => step > 0)
+  // A joiner may not have heard all whom the founder has.
+  const end = clock.now() + 2000 * specification.heartbeat.timeout
+  while (countPresent(member) < minSites && !hasBegun() && !isOver()) {
+    const message = `Fewer than ${minSites} sites joined in time, so nothing was trained`
+    if (clock.now() >= end) throw new MurmurError({ code: 'TIMED_OUT', message, details: { minSites } })
+    await clock.sleep(HELD_MS.look, signal)
+  }
+}
+
+/** A joiner waits for as long as the founder does. Any member can claim to wait, so the run's first step ends this. */
+async function awaitOthersQuorum(
+  { clock, telemetry, transport }: SwarmMemberComponents,
+  member: SwarmMember,
+  { introducer = '', specification, isOver, waiting }: QuorumInit,
+  signal: AbortSignal,
+): Promise<void> {
+  const { membership } = member
+  const began = clock.now()
+  for (let [waitedMs, isTold] = [0, false]; waitedMs < HELD_MS.most; waitedMs = clock.now() - began) {
+    const peers = membership.peers()
+    if (isOver() || peers.some(({ step }) => step > 0)) return
+    const quorum = Math.max(1, ...peers.map(each => each.quorum ?? 1))
+    const more = quorum - countPresent(member)
+    // An inviter that is held itself has heard a heartbeat which this peer is yet to get.
+    const inviter = membership.get(introducer)
+    const mayWait = inviter
+      ? inviter.state === 'joining' || inviter.quorum === 1
+      : transport.connected().includes(introducer)
+    if (more <= 0 && (quorum > 1 || !mayWait || waitedMs >= 1000 * specification.heartbeat.timeout)) return
+    if (more > 0) {
+      membership.update({ quorum: 1 })
+      if (!isTold) telemetry.record({ type: 'state', state: 'connecting', detail: `waiting for ${quorum} peers` })
+      isTold = true
+      waiting.set({ reason: 'quorum', sites: [], more, waitedMs })
+    }
+    await clock.sleep(HELD_MS.look, signal)
+  }
+}
+
+async function awaitOwnQuorum(
+  { clock, telemetry, trainer, baseBytesSent }: SwarmMemberComponents,
+  member: SwarmMember,
+  init: QuorumInit,
+  signal: AbortSignal,
+): Promise<void> {
+  const { quorum = 1, specification, waitTimeout } = init
+  const missing = () => (init.isOver() ? 0 : quorum - countPresent(member))
+  const usualMs = specification.base || specification.model.kind === 'external' ? LONG_QUORUM_MS : QUORUM_MS
+  let end = clock.now() + (waitTimeout === undefined ? usualMs : waitTimeout * 1000)
+  // A joiner's transfer fails by itself when it stalls. This bounds a peer that only claims to be joining.
+  const latest = end + (4 * trainer.layout.length) / SLOWEST_LINK
+  if (missing() > 0) telemetry.record({ type: 'state', state: 'connecting', detail: `waiting for ${quorum} peers` })
+  for (const began = clock.now(); missing() > 0 && clock.now() < end; ) {
+    member.membership.update({ quorum })
+    init.waiting.set({
+      reason: 'quorum',
+      sites: [],
+      more: missing(),
+      waitedMs: clock.now() - began,
+      limitMs: end - began,
+    })
+    const [ms, before] = [specification.heartbeat.interval * 500, baseBytesSent?.() ?? 0]
+    await clock.sleep(ms, signal)
+    const sent = baseBytesSent?.() ?? 0
+    const isComing = sent > before || member.membership.peers().some(({ state }) => state === 'joining')
+    if (isComing && waitTimeout === undefined) end = Math.min(latest + sent / SLOWEST_LINK, clock.now() + usualMs)
+  }
+  if (missing() > 0) warn(telemetry, 'quorum-missed', new Error(`${missing()} of ${quorum} peers have not joined`))
+}
+
+/** A run with experts begins when each has a host: else one that comes late would have seen less text than the others. */
+export async function awaitExperts(
+  { clock, telemetry }: SwarmMemberComponents,
+  member: SwarmMember,
+  init: StartInit,
+  signal: AbortSignal,
+): Promise<void> {
+  const { membership, progress } = member
+  // An extended run begins with the earlier one's step, but without its progress.
+  const first = init.resumed && !init.resumed.progress ? init.resumed.step : 0
+  const begins = () => progress.step === first && membership.peers().every(({ step }) => step <= first)
+  const end = clock.now() + HOSTS_MS
+  for (let said = ''; begins() && clock.now() < end; ) {
+    const missing = member.experts?.orphans().join(', ') ?? ''
+    if (missing === '') return
+    const message = `Waiting for a host of ${missing}: start more peers, or host more here with --host`
+    if (missing !== said) warn(telemetry, 'expert-missing', new Error(message))
+    said = missing
+    await clock.sleep(init.specification.heartbeat.interval * 500, signal)
+  }
+}

@@ -1,0 +1,95 @@
+import type { PeerTrainer } from '../../../compute/trainer/trainer.ts'
+import type { RunSpecification } from '../../../run/specification/schema.ts'
+import { STEPS_OF_TIME } from '../../../run/specification/sites.ts'
+import type { SwarmMember } from '../../swarm-member.ts'
+import type { PrivacyBudget } from './privacy-budget.ts'
+import type { SitePlan } from './site-plan.ts'
+
+/** An explicit reason: the exception that `abort` makes by default says less. */
+const SPENT = 'the budget is spent'
+
+export interface BudgetComponents {
+  trainer: PeerTrainer
+  plan: SitePlan
+  /** Of a peer that protects its data. */
+  privacy?: PrivacyBudget | undefined
+}
+
+/**
+ * How long a peer trains: for a number of its own steps, for a time, or until the swarm has trained on a number of tokens; and not for longer than its
+ * data stays private.
+ */
+export class Budget {
+  readonly #trainer: PeerTrainer
+  readonly #plan: SitePlan
+  readonly #member: SwarmMember
+  readonly #length: Pick<RunSpecification, 'time' | 'tokens'>
+  readonly #privacy: PrivacyBudget | undefined
+  readonly #spent = new AbortController()
+
+  constructor(
+    { trainer, plan, privacy }: BudgetComponents,
+    member: SwarmMember,
+    length: Pick<RunSpecification, 'time' | 'tokens'>,
+  ) {
+    this.#trainer = trainer
+    this.#plan = plan
+    this.#privacy = privacy
+    this.#member = member
+    this.#length = length
+    plan.cut.addEventListener('abort', () => this.#spent.abort(SPENT))
+  }
+
+  /** Fires when the swarm has trained on all tokens; at a peer without text, when those with text are done; or when the trainer says so. */
+  get spent(): AbortSignal {
+    return this.#trainer.finished ?? this.#spent.signal
+  }
+
+  /** The step after which this peer is done; with a budget of tokens, if the others trained no more. */
+  lastStep(): number {
+    const last = this.#lastOfRun()
+    return this.#privacy?.isSpent ? Math.min(last, this.#member.progress.step) : last
+  }
+
+  /** Whether the peer is done because its data would not stay private, and not because the run is over. */
+  get endsEarly(): boolean {
+    return this.#member.progress.step === this.lastStep() && this.lastStep() < this.#lastOfRun()
+  }
+
+  #lastOfRun(): number {
+    if (this.#trainer.finished) return Infinity
+    if (this.#member.part?.hasText === false) return Infinity // until those with text are done
+    const { time, tokens = 0 } = this.#length
+    const { step } = this.#member.progress
+    const { steps, isPastDeadline } = this.#plan
+    if (this.#plan.cut.aborted || isPastDeadline) return step
+    if (time !== undefined) return Infinity
+    const left = Math.max(0, tokens - this.#swarmTokens())
+    return steps ?? step + Math.ceil(left / this.#trainer.description.tokensPerStep)
+  }
+
+  /** With a budget of tokens, the schedule follows what all peers have trained on, and training ends with the budget. */
+  followSwarm(): { swarmTokens?: number } {
+    const { time, tokens } = this.#length
+    const plan = this.#plan
+    const { part, progress } = this.#member
+    const servesOthers = part?.hasText === false
+    if (servesOthers && part.isOver()) this.#spent.abort(SPENT)
+    if (plan.isPastDeadline && !servesOthers) this.#spent.abort(SPENT)
+    if (tokens === undefined) {
+      if (servesOthers) this.#trainer.leadSchedule?.(part.step - progress.step)
+      else if (time !== undefined)
+        this.#trainer.leadSchedule?.(Math.floor(plan.done * STEPS_OF_TIME) - progress.step, undefined, plan.damping)
+      else if (plan.pace.mode === 'paced') this.#trainer.leadSchedule?.(0, plan.steps)
+      return {}
+    }
+    const swarmTokens = Math.max(this.#swarmTokens(), Math.floor(plan.done * tokens))
+    const steps = Math.floor(swarmTokens / this.#trainer.description.tokensPerStep)
+    this.#trainer.leadSchedule?.(steps - progress.step, undefined, plan.damping)
+    return { swarmTokens }
+  }
+
+  #swarmTokens(): number {
+    return this.#member.progress.tokens + this.#member.others.total
+  }
+}

@@ -1,0 +1,140 @@
+import type { Clock } from '../../../core/clock.ts'
+import { DELIVERY_RENEWAL_MS, type Delivery, type SiteDelivery } from '../../../core/delivery.ts'
+import { median } from '../../../core/median.ts'
+import { type Telemetry, warn } from '../../../core/telemetry.ts'
+import type { PeerId } from '../../../network/transport.ts'
+import { undeliveredText, weakLinkText } from '../../../run/records/delivery-text.ts'
+import { deliverySchema } from '../../../run/records/report-schema.ts'
+import type { Roster, Site } from './roster.ts'
+
+/** Shares that are too little. Delivery lags while a site trains, and most of all in its first steps. */
+const LOW = { atEnd: 0.5, meanwhile: 0.25, afterSteps: 100 }
+
+/** A weak link matters below this delivered share, and this share of the usual density. */
+const WEAK = { delivered: 0.85, density: 0.25 }
+
+interface DeliveriesComponents {
+  self: PeerId
+  clock: Pick<Clock, 'now'>
+  telemetry: Telemetry
+  roster: Roster
+  measure(): Delivery | undefined
+  publish(): void
+  /** Swaps reports with a site, without waiting. */
+  ask(peer: PeerId): void
+}
+
+/** Records how much of each site's change reaches the shared model, and warns if it is little. */
+export class Deliveries {
+  /** Rounded and seldom renewed, so that reports stay short and alike. */
+  own: SiteDelivery | undefined
+  readonly #c: DeliveriesComponents
+  readonly #recorded = new WeakMap<Site, { at: number; text: string }>()
+  readonly #contactAt = new WeakMap<Site, number>()
+  #steps = 0
+  #renewedAt = -Infinity
+  #wasLow = false
+  #hasWarned = false
+
+  constructor(components: DeliveriesComponents) {
+    this.#c = components
+  }
+
+  onStep(): void {
+    this.#steps++
+    if (this.#c.clock.now() - this.#renewedAt < DELIVERY_RENEWAL_MS) return
+    if (!this.#renew(this.#steps >= LOW.afterSteps ? LOW.meanwhile : 0)) return
+    this.#askLongestUnheard()
+    if (this.#hasWarned) return
+    // One renewal later, the other sites that the same link limits have said so too.
+    const message = this.#warning()
+    this.#hasWarned = this.#wasLow && message !== undefined
+    this.#wasLow = message !== undefined
+    if (this.#hasWarned) warn(this.#c.telemetry, 'change-undelivered', message)
+  }
+
+  /** After the final flush. */
+  onFlushed(): void {
+    this.#renew(LOW.atEnd)
+  }
+
+  onReport(peer: PeerId): void {
+    const site = this.#c.roster.get(peer)
+    if (!site) return
+    const now = this.#c.clock.now()
+    this.#contactAt.set(site, now)
+    // A site must not be able to fill this one's log.
+    if (now - (this.#recorded.get(site)?.at ?? -Infinity) >= DELIVERY_RENEWAL_MS / 2) this.#record(site)
+  }
+
+  /** When the others have sent their last reports. */
+  conclude(): void {
+    for (const site of this.#c.roster.sites) this.#record(site)
+    const message = this.#warning()
+    if (message) warn(this.#c.telemetry, 'change-undelivered', message)
+  }
+
+  /** @returns false if there is nothing to tell yet */
+  #renew(least: number): boolean {
+    const { measure, clock, telemetry, self, publish } = this.#c
+    const exact = measure()
+    const own = exact && deliverySchema.safeParse({ ...rounded(exact), isLow: exact.delivered < least }).data
+    // After a rollback or a fetched model the measurement begins anew, and lags as at the start.
+    if (!own && this.own) this.#steps = 0
+    if (!own) return false
+    this.own = own
+    this.#renewedAt = clock.now()
+    telemetry.record({ type: 'delivery', peer: self, delivery: own })
+    publish()
+    return true
+  }
+
+  #record(site: Site): void {
+    const delivery = site.report?.delivery
+    const text = JSON.stringify(delivery)
+    if (!delivery || text === this.#recorded.get(site)?.text) return
+    this.#recorded.set(site, { at: this.#c.clock.now(), text })
+    this.#c.telemetry.record({ type: 'delivery', peer: site.peer, delivery })
+  }
+
+  /** A site of a large swarm follows the reports of few others, and one that trains freely of none. */
+  #askLongestUnheard(): void {
+    const { roster, clock, ask } = this.#c
+    const at = (site: Site): number => this.#contactAt.get(site) ?? Number.MIN_SAFE_INTEGER
+    const [site] = roster.sites.filter(each => roster.isPresent(each)).sort((a, b) => at(a) - at(b))
+    if (!site || clock.now() - at(site) < DELIVERY_RENEWAL_MS) return
+    this.#contactAt.set(site, clock.now())
+    ask(site.peer)
+  }
+
+  #warning(): string | undefined {
+    const { roster, self } = this.#c
+    const nameOf = (peer: PeerId): string => roster.named(peer).name
+    const others = roster.sites.map(({ peer, report }) => ({ name: nameOf(peer), delivery: report?.delivery }))
+    const sites = [{ name: nameOf(self), delivery: this.own }, ...others]
+    const weak = this.#steps >= LOW.afterSteps ? weakLink(sites.flatMap(({ delivery }) => delivery ?? [])) : undefined
+    return undeliveredText(sites, nameOf) ?? (weak && weakLinkText(nameOf(weak)))
+  }
+}
+
+/** The site whose link limits most sites, or makes its own updates far sparser than theirs. That costs accuracy long before delivery is low. */
+function weakLink(all: readonly Delivery[]): PeerId | undefined {
+  if (all.length < 3) return undefined // either end may be the slow one
+  const usual = median(all.map(({ density }) => density))
+  const limitsMost = (peer: PeerId): boolean =>
+    2 * all.filter(({ limitedBy }) => limitedBy === peer).length > all.length
+  return all.find(
+    ({ limitedBy, delivered, density }) =>
+      limitedBy && delivered < WEAK.delivered && (limitsMost(limitedBy) || density < WEAK.density * usual),
+  )?.limitedBy
+}
+
+function rounded({ density, period, delivered, ...limit }: Delivery): Delivery {
+  return {
+    density: Number(density.toPrecision(2)),
+    period: Number(period.toPrecision(3)),
+    // Downwards, so that 100% means all, and a share that is too little never reads as 50%.
+    delivered: Math.max(0, Math.floor(100 * delivered + 1e-6) / 100),
+    ...limit,
+  }
+}

@@ -1,0 +1,93 @@
+import { abortable } from '../../../core/abortable.ts'
+import type { Clock } from '../../../core/clock.ts'
+import type { RunSpecification } from '../../../run/specification/schema.ts'
+import type { SwarmMember } from '../../swarm-member.ts'
+import type { SitePlan } from './site-plan.ts'
+import type { WaitTimes } from './wait-times.ts'
+
+/** Share of the run after which a paced site waits for an exchange, if it has had none. */
+const UNMIXED = 0.05
+
+/** Exchanging so many values takes a minute, so even a short run makes some steps between two waits. */
+const LARGE = { values: 2 ** 25, steps: 10 }
+
+/** Further exchanges still help a little, as some carry moments. They are worth waiting for if each takes less than this. */
+const COSTLY_MS = 100
+
+interface MixingComponents {
+  clock: Clock
+  member: SwarmMember
+  plan: SitePlan
+  waits: WaitTimes
+  /** Called when `isWaiting` has changed. */
+  onChange(): void
+}
+
+/** Fast sites on slow links would keep pace and yet train alone. This holds them until they have averaged. */
+export class Mixing {
+  isWaiting = false
+  readonly #c: MixingComponents
+  /** False where the user has set a period or a budget. */
+  readonly #isAutomatic: boolean
+  readonly #isPairwise: boolean
+  #mixed = { done: 0, exchanges: 0 }
+
+  constructor(components: MixingComponents, { averaging }: RunSpecification) {
+    this.#c = components
+    this.#isPairwise = averaging.algorithm === 'pairwise'
+    this.#isAutomatic =
+      'every' in averaging && averaging.every === 'auto' && !('budget' in averaging && averaging.budget)
+  }
+
+  async awaitIfOverdue(signal: AbortSignal): Promise<void> {
+    const { member, plan } = this.#c
+    if (!this.#isAutomatic) return
+    if (member.shared) {
+      const overdue = member.shared.overdue(UNMIXED * plan.stepsPerRun, signal)
+      return overdue && (await this.#waitFor(overdue, signal))
+    }
+    const { counters, hosts } = member.averaging.averager
+    const exchanges = (): number => counters.ok + counters.served
+    if (exchanges() - this.#mixed.exchanges < hosts.length) {
+      const isLarge = member.shards.reduce((sum, { length }) => sum + length, 0) > LARGE.values
+      if (plan.done - this.#mixed.done < Math.max(UNMIXED, isLarge ? LARGE.steps / plan.stepsPerRun : 0)) return
+      await this.#waitFor(Promise.race([this.exchangeAll(), this.#mixedEnough()]), signal)
+      member.averaging.onExchanged = undefined
+    }
+    this.#mixed = { done: plan.done, exchanges: exchanges() }
+  }
+
+  async exchangeAll(): Promise<void> {
+    if (!this.#isAutomatic) return
+    const { membership, averaging } = this.#c.member
+    const shards = averaging.averager.hosts.filter(shard => membership.hosts(shard).length > 0)
+    await Promise.all(shards.map(shard => averaging.averager.exchange(shard)))
+  }
+
+  /**
+   * A site's own exchange queues behind the one under way and behind its partners', which mix just as well. So the wait also ends
+   * once each shard has had as many exchanges as it has partners, of values that hold most of the steps since the last wait.
+   */
+  #mixedEnough(): Promise<void> {
+    const { membership, averaging } = this.#c.member
+    const due = new Map(averaging.averager.hosts.map(shard => [shard, membership.hosts(shard).length]))
+    return new Promise(resolve => {
+      averaging.onExchanged = ({ shard, staleness, ms }) => {
+        if (!this.#isPairwise || ms < COSTLY_MS || staleness > (UNMIXED / 2) * this.#c.plan.stepsPerRun) return
+        due.set(shard, (due.get(shard) ?? 0) - 1)
+        if (due.values().every(left => left <= 0)) resolve()
+      }
+    })
+  }
+
+  async #waitFor(traffic: Promise<unknown>, signal: AbortSignal): Promise<void> {
+    const { clock, waits, onChange } = this.#c
+    const began = clock.now()
+    this.isWaiting = true
+    onChange()
+    await abortable(traffic, signal).catch(() => {}) // stopped
+    waits.add('networkMs', clock.now() - began)
+    this.isWaiting = false
+    onChange()
+  }
+}

@@ -1,0 +1,74 @@
+import type { Pace } from '../../../run/specification/sites.ts'
+import type { SwarmMember } from '../../swarm-member.ts'
+import type { Mixing } from './mixing.ts'
+import type { Pacer } from './pacer.ts'
+import type { Roster } from './roster.ts'
+import type { SitePlan } from './site-plan.ts'
+import type { SiteReport } from './site-report.ts'
+
+/** A site reports after this share of the run or these steps. Both are well within the lead, or two sites could wait for each other. */
+const REPORTED = { share: 0.002, steps: 8 }
+
+/** A site looks at the others after this share of the run, these steps or this time at the latest, since one may join. */
+const LOOKS = { inRun: 50, steps: 100, ms: 10_000 }
+
+/** What differs between the modes of `Pace`. */
+export interface PacePolicy {
+  /** Waits until this site may go on. @returns the last step that it may make before it asks again */
+  permit(signal: AbortSignal): Promise<number>
+  /** What it tells the others beside its step. */
+  progress(): SiteReport['progress']
+  /** @param since its progress since the last report */
+  isReportDue(since: { share: number; steps: number }): boolean
+  /** Another site has reported while this one trains. */
+  onReport?(): void
+}
+
+interface PolicyComponents {
+  plan: SitePlan
+  roster: Roster
+  pacer: Pacer
+  mixing: Mixing
+  member: SwarmMember
+}
+
+const free = (): PacePolicy => ({ permit: async () => Infinity, progress: () => ({}), isReportDue: () => false })
+
+const paced = ({ plan, pacer, mixing, member }: PolicyComponents): PacePolicy => ({
+  async permit(signal) {
+    const { step } = member.progress
+    if (step >= plan.steps!) return Infinity
+    const look = nextLook(plan, step)
+    const last = await pacer.permit(step, signal)
+    await mixing.awaitIfOverdue(signal)
+    return member.averaging.averager.barriers ? Infinity : Math.min(last, look)
+  },
+  progress: () => ({ done: plan.done, ...(mixing.isWaiting && { waitsForNetwork: true }) }),
+  isReportDue: ({ share, steps }) => share >= REPORTED.share || steps >= REPORTED.steps,
+})
+
+const deadline = ({ plan, roster, member }: PolicyComponents): PacePolicy => ({
+  async permit() {
+    if (member.averaging.averager.barriers) return Infinity
+    if (plan.pace.sites === 'needed') {
+      const training = roster.followed().filter(({ done, hasFinished }) => done !== undefined && !hasFinished)
+      // A site in its first step has taken at least as long as this one so far.
+      plan.slowestMs = Math.max(0, ...training.map(({ report }) => report?.progress?.stepMs || plan.computeMs))
+    }
+    return nextLook(plan, member.progress.step)
+  },
+  progress: () => ({ done: plan.done, stepMs: plan.stepMs }),
+  isReportDue: ({ share }) => share >= REPORTED.share,
+  onReport() {
+    if (roster.front() > plan.done) plan.moveTo(roster.front())
+  },
+})
+
+export const PACE_POLICIES: Record<Pace['mode'], (components: PolicyComponents) => PacePolicy> = {
+  free,
+  paced,
+  deadline,
+}
+
+const nextLook = (plan: SitePlan, step: number): number =>
+  step + Math.ceil(Math.min(LOOKS.steps, step + 1, plan.stepsPerRun / LOOKS.inRun, LOOKS.ms / (plan.stepMs || 1)))

@@ -1,0 +1,269 @@
+import prettyMilliseconds from 'pretty-ms'
+import type { Clock } from '../../../core/clock.ts'
+import { type Telemetry, warn } from '../../../core/telemetry.ts'
+import { isLeftOut } from '../comparison/vitals.ts'
+import type { CurrentWait } from './current-wait.ts'
+import type { Roster, Site } from './roster.ts'
+import type { SitePlan } from './site-plan.ts'
+
+/** How far a site may be ahead of another: a share of the run that shrinks towards its end, and at most some steps. */
+const LEAD = { first: 0.02, last: 0.005, steps: 32 }
+
+/**
+ * Reports take time, so with a lead of less than some steps equal sites wait for each other. A short run allows only as many as
+ * `LEAD.first`, or one if that is at most this share: a site that ends further ahead is missing from the model.
+ */
+const LEAST_LEAD = { steps: 3, share: 0.05 }
+
+/** Over a whole run, a site waits for another at most this many times its patience, plus this many times its own computing. */
+const IN_ALL = { patiences: 3, computing: 100 }
+
+/** Progress for which a site waits anew. Less would let a member hold it for ever. */
+const PROGRESS = { share: 0.005, steps: 8 }
+
+/** How far a site may lag when it counts again. */
+const NEAR = { share: 0.1, steps: 128 }
+
+/** A site that is taking another model is not worth a warning for so long. */
+const COMING_MS = 30_000
+
+/** An all-reduce step that another site has begun ends a wait after this long, well before its round would exclude this site. */
+export const NEEDED_MS = 12_000
+
+const TICK_MS = 500
+
+/** Milliseconds, over a whole run, for which a site may plead that it is itself waiting. Nobody can verify that. */
+const MOST_PLEADED_MS = 1_800_000
+
+/** Milliseconds after the organizer's order in which a site that is away can still join the ending. */
+const LAST_CALL_MS = 30_000
+
+interface PacerComponents {
+  clock: Clock
+  telemetry: Telemetry
+  plan: SitePlan
+  roster: Roster
+  self: string
+  waiting: Pick<CurrentWait, 'set'>
+  /** See `Claim`. */
+  checksum?(): number | undefined
+  /** Called while this site waits, with the milliseconds since the last call and since the wait began. */
+  onWait(slowest: Site, ms: number, waitedMs: number): void
+}
+
+interface PacerInit {
+  /** Longest wait for a site that is away, and for one that is present. */
+  patienceMs: { away: number; present: number }
+  /** Whether the averaging algorithm has barriers. They keep present sites in step, and a second rule could deadlock with them. */
+  isSynchronous: boolean
+  /** Whether a present site takes part in those rounds. A broken connection ends that sooner than its presence. @default it does */
+  isInRounds?(site: Site): boolean
+}
+
+/** Whoever trains alone erases what the others taught. So a site waits for those behind it, for a bounded time. */
+export class Pacer {
+  /** Longest wait for a site that is away. */
+  readonly awayMs: number
+  readonly #c: PacerComponents
+  readonly #init: PacerInit
+  readonly #excusedAt = new WeakMap<Site, number>()
+  readonly #announced = new WeakSet<Site>()
+  readonly #pleadedMs = new WeakMap<Site, number>()
+  /** The part of the present wait that is each site's fault. */
+  readonly #blamed = new Map<Site, number>()
+  #lastCall = Infinity
+
+  constructor(components: PacerComponents, init: PacerInit) {
+    this.#c = components
+    this.#init = init
+    this.awayMs = init.patienceMs.away
+  }
+
+  /** Waits until this site may make another step. @returns the last step that it may make */
+  async permit(step: number, signal: AbortSignal): Promise<number> {
+    const behind = (): Site[] =>
+      this.#c.plan.cut.aborted ? [] : this.#pacing().filter(site => this.#limitBy(site) <= step)
+    this.#readmit()
+    await this.#await(behind, signal)
+    return Math.max(step + 1, Math.min(...this.#pacing().map(site => this.#limitBy(site))))
+  }
+
+  /** After the last step: waits for the others as long as they make progress. */
+  async awaitEnd(signal: AbortSignal): Promise<void> {
+    const { roster } = this.#c
+    const isAwaited = (site: Site): boolean => this.#isAwaitedAtEnd(site)
+    this.#readmit()
+    const progress = (): number =>
+      Math.min(
+        1,
+        ...roster
+          .followed()
+          .filter(isAwaited)
+          .map(({ done = 1 }) => done),
+      )
+    await this.#await(() => roster.sites.filter(isAwaited), signal, progress)
+  }
+
+  /** The run ends now: with all sites that are there, however slow, and soon without the rest. */
+  hurry(): void {
+    const { roster, clock } = this.#c
+    this.#lastCall = clock.now() + LAST_CALL_MS
+    for (const site of roster.sites) if (roster.isPresent(site)) Object.assign(site, { isExcused: false, heldMs: 0 })
+  }
+
+  /** The sites that are away, and may still come back in time. */
+  expected(): Site[] {
+    const { roster } = this.#c
+    return roster.sites.filter(site => !roster.isPresent(site) && this.#isAwaitedAtEnd(site))
+  }
+
+  /** Whether a wait must end, because another site's all-reduce step needs this one. */
+  isNeeded(waitedMs: number): boolean {
+    const { roster, plan, checksum } = this.#c
+    // On a slow link, a site may still be in the step that this one has finished.
+    const hasBegunNext = (site: Site): boolean => {
+      const { isStepping = false, steppingFrom = checksum?.() } = site.report?.progress ?? {}
+      return isStepping && steppingFrom === checksum?.() && !roster.isApart(site)
+    }
+    return plan.done < 1 && waitedMs > NEEDED_MS && roster.followed().some(hasBegunNext)
+  }
+
+  #isAwaitedAtEnd(site: Site): boolean {
+    const { roster, clock } = this.#c
+    if (site.isExcused || site.report?.result) return false
+    if (roster.isPresent(site)) return site.counts && !site.hasFinished
+    if (site.hasFinished && (site.status?.state ?? 'leaving') === 'leaving') return false
+    if (clock.now() > this.#lastCall && site.status?.state !== 'joining') return false
+    return site.done !== undefined && clock.now() - site.seenAt < this.awayMs
+  }
+
+  /** A slow site cannot catch up by itself, so it counts again once it has moved and is near. */
+  #readmit(): void {
+    const { roster, plan } = this.#c
+    for (const site of roster.sites.filter(each => each.isExcused && roster.isPresent(each))) {
+      const { done = 0 } = site
+      const hasMoved = done >= (this.#excusedAt.get(site) ?? 0) + this.#progress
+      const near = Math.min(NEAR.share, NEAR.steps / plan.stepsPerRun)
+      if ((hasMoved || done < this.#excusedAt.get(site)!) && done > plan.done - near && !this.#hasHeldTooLong(site))
+        site.isExcused = false
+    }
+  }
+
+  get #progress(): number {
+    return Math.min(PROGRESS.share, PROGRESS.steps / this.#c.plan.stepsPerRun || 1)
+  }
+
+  #hasHeldTooLong({ heldMs }: Site): boolean {
+    return heldMs > IN_ALL.patiences * this.#init.patienceMs.present + IN_ALL.computing * this.#c.plan.computeMs
+  }
+
+  #pacing(): Site[] {
+    const { roster } = this.#c
+    const away = roster.sites.filter(site => !roster.isPresent(site) || this.#init.isInRounds?.(site) === false)
+    return [...(this.#init.isSynchronous ? [] : roster.followed()), ...away].filter(
+      site => site.done !== undefined && !site.hasFinished && !site.isExcused,
+    )
+  }
+
+  /** Always beyond the site's own position, so the last site can always step. */
+  #limitBy({ done = 0, report }: Site): number {
+    const { plan } = this.#c
+    const coarsest = Math.min(plan.stepsPerRun, report?.plan.steps ?? Infinity)
+    const lead = Math.min(LEAD.first + done * (LEAD.last - LEAD.first), LEAD.steps / coarsest)
+    const step = 1 / Math.max(plan.stepsPerRun, report?.plan.steps ?? 0)
+    const least = Math.min(LEAST_LEAD.steps * step, Math.max(LEAD.first, step), LEAST_LEAD.share)
+    return plan.stepAt(done + Math.max(lead, least)) + 1
+  }
+
+  /** @param progress of the awaited sites, once this one has finished */
+  async #await(awaited: () => Site[], signal: AbortSignal, progress?: () => number): Promise<void> {
+    const { clock, roster, onWait, waiting } = this.#c
+    let [reached, waitedMs] = [progress?.() ?? 0, 0]
+    const blamed = this.#blamed
+    while (!signal.aborted) {
+      const sites = awaited().filter(site => this.#keepsWaiting(site, blamed.get(site) ?? 0))
+      if (sites.length === 0) break
+      if (!progress && this.isNeeded(waitedMs)) return waiting.set(undefined) // the wait goes on after that step
+      const away = sites.filter(site => !roster.isPresent(site))
+      waiting.set({
+        reason: away[0] ? 'away' : 'behind',
+        sites: (away[0] ? away : sites).map(({ peer }) => roster.named(peer)),
+        waitedMs,
+        limitMs: away[0] && this.#awayLimit(),
+      })
+      const began = clock.now()
+      const limits = sites.map(site => this.#limitBy(site))
+      await roster.changed.wait(TICK_MS, signal)
+      const ms = Math.min(2 * TICK_MS, clock.now() - began) // any more, and it was this machine that slept
+      waitedMs += ms
+      for (const site of sites.filter(each => !this.#pleads(each, ms))) {
+        site.heldMs += ms
+        blamed.set(site, (blamed.get(site) ?? 0) + ms)
+      }
+      // A site that is far behind needs many steps to end this wait, and is no slower for that.
+      for (const [i, site] of sites.entries()) if (!progress && this.#limitBy(site) > limits[i]!) blamed.delete(site)
+      onWait(
+        sites.reduce((a, b) => ((b.done ?? 0) < (a.done ?? 0) ? b : a)),
+        ms,
+        waitedMs,
+      )
+      if (!progress || progress() < reached + this.#progress) continue
+      ;[reached, waitedMs] = [progress(), 0]
+      blamed.clear()
+    }
+    blamed.clear()
+    waiting.set(undefined)
+  }
+
+  #awayLimit(): number {
+    return Math.min(this.awayMs, this.#lastCall < Infinity ? LAST_CALL_MS : Infinity)
+  }
+
+  /** A site that waits for a third one is not slow. */
+  #pleads(site: Site, ms: number): boolean {
+    const { roster, self } = this.#c
+    const wait = roster.isPresent(site) && site.report?.wait
+    if (!wait || wait.sites.some(({ peer }) => peer === self)) return false
+    this.#pleadedMs.set(site, (this.#pleadedMs.get(site) ?? 0) + ms)
+    return this.#pleadedMs.get(site)! < MOST_PLEADED_MS
+  }
+
+  /** To wait for a site that most others have given up would only make them wait for this one. */
+  #isGivenUp({ peer, status }: Site, waitedMs: number): boolean {
+    const { roster } = this.#c
+    // After a partition, the other side has given up even the sites that are now taking its model along with this one.
+    if (status?.state === 'joining' && waitedMs < COMING_MS) return false
+    const others = roster.followed().filter(site => !roster.isApart(site))
+    const dropping = others.filter(({ report }) => report?.dropped?.includes(peer)).length
+    return 2 * dropping > others.length || (dropping > 0 && this.isNeeded(waitedMs))
+  }
+
+  #keepsWaiting(site: Site, waitedMs: number): boolean {
+    const { roster, telemetry } = this.#c
+    const isPresent = roster.isPresent(site)
+    if (!isPresent && isLeftOut(site)) site.isExcused = true
+    if (site.isExcused) return false
+    const patience = this.#init.patienceMs[isPresent ? 'present' : 'away']
+    const isOver = waitedMs >= patience || this.#hasHeldTooLong(site) || (!isPresent && this.#isGivenUp(site, waitedMs))
+    if (isPresent && !isOver) this.#announced.delete(site)
+    const isComing = site.status?.state === 'joining' && waitedMs < COMING_MS
+    if (!isOver && (isPresent || isComing || this.#announced.has(site))) return true
+    const who = `${roster.named(site.peer).name} (${Math.floor(100 * (site.done ?? 0))}%)`
+    if (isOver) {
+      site.isExcused = true
+      this.#excusedAt.set(site, site.done ?? 0)
+      const why = isPresent
+        ? 'is too slow to wait for; a run with --time waits for nobody'
+        : `did not ${site.status?.state === 'joining' ? 'finish rejoining' : 'come back'} in time; --linger sets that time`
+      warn(telemetry, 'site-dropped', `The run goes on without ${who}, which ${why}`)
+      return false
+    }
+    this.#announced.add(site)
+    warn(
+      telemetry,
+      'site-away',
+      `Waiting up to ${prettyMilliseconds(this.#awayLimit())} for ${who}, which is away; --linger sets that time, and \`murmur remove\` ends the wait`,
+    )
+    return true
+  }
+}

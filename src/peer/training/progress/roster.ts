@@ -1,0 +1,176 @@
+import type { Clock } from '../../../core/clock.ts'
+import { Condition } from '../../../core/condition.ts'
+import { lowerMedian } from '../../../core/median.ts'
+import { distinctName, PEER_ID } from '../../../core/peer-name.ts'
+import type { NamedSite } from '../../../core/telemetry.ts'
+import { isEstablished, type Status } from '../../../network/membership/status.ts'
+import type { PeerId } from '../../../network/transport.ts'
+import type { KnownSite } from '../../../run/checkpoint/saved-progress.ts'
+import { MOST_LISTED, type SiteReport } from './site-report.ts'
+
+/** In a larger swarm a site follows log2(n) others, and the pace reaches it through them. */
+const ALL_FOLLOWED = 8
+
+export interface Site extends KnownSite {
+  report?: SiteReport
+  /** Its latest heartbeat in this session. */
+  status?: Status
+  /** When it was last there to train, on the local clock. */
+  seenAt: number
+  /** Whether it is more than a heartbeat: it has averaged with this site, or reported its progress. */
+  counts: boolean
+  /** Milliseconds that this site has waited for it. */
+  heldMs: number
+}
+
+interface RosterComponents {
+  self: PeerId
+  /** This site's. */
+  name?: string | undefined
+  clock: Clock
+  isLive(peer: PeerId): boolean
+  isProven(peer: PeerId): boolean
+  /** Whether it holds another version of the model. @default none does */
+  isApart?(peer: PeerId): boolean
+  /** Whether that is known yet. @default it is */
+  isCompared?(peer: PeerId): boolean
+}
+
+/** The other sites of a run. Unlike membership, it remembers those that are gone, since the model still needs their data. */
+export class Roster {
+  readonly changed: Condition
+  readonly #c: RosterComponents
+  readonly #most: number
+  readonly #sites = new Map<PeerId, Site>()
+
+  constructor(
+    components: RosterComponents,
+    { most, known = [] }: { most: number; known?: readonly KnownSite[] | undefined },
+  ) {
+    this.#c = components
+    this.#most = most
+    this.changed = new Condition(components.clock)
+    for (const site of known)
+      this.#sites.set(site.peer, { ...site, seenAt: components.clock.now(), counts: true, heldMs: 0 })
+  }
+
+  get sites(): Site[] {
+    return [...this.#sites.values()]
+  }
+
+  get(peer: PeerId): Site | undefined {
+    return this.#sites.get(peer)
+  }
+
+  /** Also for this site itself. */
+  named(peer: PeerId): NamedSite {
+    const all = [{ peer: this.#c.self, name: this.#c.name }, ...this.sites]
+    const name = all.find(site => site.peer === peer)?.name
+    if (!name) return { peer, name: PEER_ID.test(peer) ? peer.slice(-6) : peer }
+    return {
+      peer,
+      name: all.some(other => other.name === name && other.peer !== peer) ? distinctName(name, peer) : name,
+    }
+  }
+
+  /** Nobody waits for this site any more. */
+  release(peer: PeerId, gone: NonNullable<Site['gone']>): void {
+    const site = this.#sites.get(peer)
+    if (site) Object.assign(site, { gone, isExcused: true })
+    this.changed.notifyAll()
+  }
+
+  /** What this site tells the others about those that it goes on without. */
+  absences(): Pick<SiteReport, 'dropped' | 'departures'> {
+    const out = this.sites.filter(site => site.isExcused && !this.isPresent(site)).slice(-MOST_LISTED)
+    if (out.length === 0) return {}
+    return {
+      dropped: out.map(({ peer }) => peer),
+      departures: out.flatMap(({ peer, gone }) =>
+        gone?.signature === undefined ? [] : { peer, signature: gone.signature },
+      ),
+    }
+  }
+
+  /** @returns whether the site is new, or in another state */
+  onStatus(peer: PeerId, status: Status): boolean {
+    const site = this.#sites.get(peer) ?? (status.state === 'serving' ? undefined : this.#add(peer))
+    if (!site) return false
+    const isNews = site.status?.state !== status.state
+    if (site.status && site.status.startedAt !== status.startedAt) delete site.report?.result
+    site.status = status
+    site.name = status.name ?? ''
+    site.counts ||= this.#c.isProven(peer)
+    if (status.state === 'training' || status.state === 'lingering') {
+      site.hasFinished = status.state === 'lingering'
+      site.seenAt = this.#c.clock.now()
+    }
+    if (isNews) this.changed.notifyAll()
+    return isNews
+  }
+
+  onReport(peer: PeerId, report: SiteReport): void {
+    const site = this.#sites.get(peer)
+    if (!site || report.departures?.some(each => each.peer === peer)) return
+    site.report = report
+    if (report.progress) site.done = report.progress.done
+    site.counts ||= report.progress !== undefined
+    this.changed.notifyAll()
+  }
+
+  /** Whether it is live and holds the swarm's parameters. */
+  isPresent({ peer, status, gone }: Site): boolean {
+    return !gone && status !== undefined && isEstablished(status) && this.#c.isLive(peer)
+  }
+
+  isApart({ peer }: Site): boolean {
+    return this.#c.isApart?.(peer) ?? false
+  }
+
+  /** Where the pace is passed on from site to site, leads add up so many times. */
+  get hops(): number {
+    return this.#sites.size > ALL_FOLLOWED ? Math.log2(this.#sites.size) : 1
+  }
+
+  /** The present sites whose progress this one follows. */
+  followed(): Site[] {
+    const present = this.sites.filter(site => this.isPresent(site))
+    if (present.length <= ALL_FOLLOWED) return present
+    const place = ({ peer }: Site): string => (peer > this.#c.self ? 'a' : 'b') + peer
+    return present.sort((a, b) => (place(a) < place(b) ? -1 : 1)).filter((_, i) => (i & (i + 1)) === 0)
+  }
+
+  /** How far the others are. Half of them cannot raise it by lying. */
+  front(): number {
+    return lowerMedian(
+      this.followed()
+        .filter(site => this.#c.isCompared?.(site.peer) !== false && !this.isApart(site))
+        .flatMap(({ report, done }) => (report?.progress ? ((report.isOrdered ? report.stoppedAt : done) ?? []) : 0)),
+    )
+  }
+
+  save(): KnownSite[] {
+    return this.sites
+      .filter(({ counts, gone }) => counts || gone)
+      .map(({ peer, name, done, hasFinished, isExcused, gone }) => ({
+        peer,
+        name,
+        done,
+        hasFinished,
+        isExcused,
+        gone,
+      }))
+  }
+
+  #add(peer: PeerId): Site | undefined {
+    if (this.#sites.size >= this.#most) {
+      const gone = this.sites.find(site => !this.#c.isLive(site.peer) && (!site.counts || site.isExcused))
+      if (!gone) return undefined
+      this.#sites.delete(gone.peer)
+    }
+    const seenAt = this.#c.clock.now()
+    const site = { peer, name: '', hasFinished: false, isExcused: false, seenAt, counts: false, heldMs: 0 }
+    this.#sites.set(peer, site)
+    return site
+  }
+}

@@ -1,0 +1,537 @@
+import type { StepReport } from '../../../compute/trainer/trainer.ts'
+import { traitsOf } from '../../../core/combinations/algorithms.ts'
+import { median } from '../../../core/median.ts'
+import { type RunResult, warn } from '../../../core/telemetry.ts'
+import type { Status } from '../../../network/membership/status.ts'
+import { Quota } from '../../../network/quota.ts'
+import type { PeerId } from '../../../network/transport.ts'
+import type { SavedProgress } from '../../../run/checkpoint/saved-progress.ts'
+import { runId } from '../../../run/specification/run-id.ts'
+import { type Pace, trainsTogether } from '../../../run/specification/sites.ts'
+import { History, isForgotten } from '../../recovery/history.ts'
+import { Majority } from '../../recovery/majority.ts'
+import { Models } from '../../recovery/models.ts'
+import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../../swarm-member.ts'
+import { SiteComparison } from '../comparison/site-comparison.ts'
+import { isLeftOut } from '../comparison/vitals.ts'
+import { Disclosure, type DisclosureComponents, type DisclosureInit } from '../disclosure/disclosure.ts'
+import { CurrentWait } from './current-wait.ts'
+import { Deliveries } from './deliveries.ts'
+import { EarlyStopping, type SiteLoss } from './early-stopping.ts'
+import { Lockstep } from './lockstep.ts'
+import { Mixing } from './mixing.ts'
+import { PACE_POLICIES, type PacePolicy } from './pace-policies.ts'
+import { Pacer } from './pacer.ts'
+import { ProgressLog } from './progress-log.ts'
+import { Roster, type Site } from './roster.ts'
+import { SitePlan } from './site-plan.ts'
+import type { Departure, SiteReport } from './site-report.ts'
+import { SiteReports } from './site-reports.ts'
+import { WaitTimes } from './wait-times.ts'
+import { WeightWarnings } from './weight-warnings.ts'
+
+/** A model is stale if it is behind by this share of the run or these steps, plus two. */
+const STALE = { share: 0.05, steps: 64 }
+
+/** In the final mean, a site's weight is within this factor of the median. */
+const WEIGHT_RANGE = 16
+
+/** Mean weight of a site's exchanges below which it trains as good as alone. */
+const OUTCAST = 0.1
+
+/** Steps that a user's loop may make before it has noticed that the run is over. */
+const OVERRUN_STEPS = 110
+
+/** Steps after which a site that shares a model can take another. */
+const FORK_STEPS = 50
+
+const FIRST_REPORTS_MS = 5000
+
+/** A site's place in its run: connects its own plan with what the other sites report. */
+export class RunProgress {
+  readonly plan: SitePlan
+  readonly pace: Pace
+  readonly waits: WaitTimes
+  readonly waiting: CurrentWait
+  readonly roster: Roster
+  readonly reports: SiteReports
+  readonly pacer: Pacer
+  readonly lockstep: Lockstep
+  readonly comparison: SiteComparison
+  readonly disclosure: Disclosure
+  readonly deliveries: Deliveries
+  readonly history: History
+  readonly models: Models
+  /** Called when this site cannot follow the others by averaging. */
+  onLagging: ((cause: 'slow' | 'outcast' | 'behind') => void) | undefined
+  /** Of this session, or of the checkpoint. */
+  result: RunResult | undefined
+  /** Set for the others to read, when this site has its final model. */
+  outcome: SiteReport['result']
+  finalShards: SiteReport['finalShards']
+  reloadedAt: SiteReport['reloadedAt']
+  /** Whether this site first joined when the run was almost over. */
+  isLate = false
+  /** Hash of the run's starting model, if this site has had it. */
+  start: string | undefined
+  /** Share of the run at which it ended early, and whether the organizer ordered that. */
+  stoppedAt: number | undefined
+  isOrdered: boolean | undefined
+  /** Called with what another site says about those that have left, unchecked. */
+  onDepartures: ((sender: PeerId, departures: readonly Departure[]) => void) | undefined
+  readonly #stopping: EarlyStopping | undefined
+  #validation: SiteReport['validation']
+  readonly #c: SwarmMemberComponents
+  readonly #member: SwarmMember
+  readonly #init: SwarmMemberInit
+  readonly #policy: PacePolicy
+  readonly #mixing: Mixing
+  /** Where sites divide one corpus, it does not matter whose steps a model holds. */
+  readonly #majority: Majority | undefined
+  readonly log: ProgressLog
+  readonly #weights: WeightWarnings
+  /** A site must not be able to fill this one's log. */
+  readonly #divergences: Quota
+  readonly #training = new AbortController()
+  #phase: 'joining' | 'training' | 'finished' = 'joining'
+  #isAway = false
+  #diverged: SiteReport['diverged']
+  #overrunAt: number | undefined
+  #rejoinedAt = -Infinity
+  #reported = { done: 0, step: 0 }
+
+  constructor(
+    components: SwarmMemberComponents & DisclosureComponents,
+    member: SwarmMember,
+    init: SwarmMemberInit & DisclosureInit,
+    lingerMs: number,
+  ) {
+    this.#c = components
+    this.#member = member
+    this.#init = init
+    const { specification: run } = init
+    const saved = init.resumed?.progress
+    const { membership, reputation, others, averaging } = member
+    const counters = { step: () => member.progress.step, swarmTokens: () => member.progress.tokens + others.total }
+    const disclosure = new Disclosure(components, init)
+    this.disclosure = disclosure
+    const plan = new SitePlan({ ...components, ...counters, disclosure }, run, saved)
+    const roster = new Roster(
+      {
+        self: components.transport.id,
+        name: init.name,
+        clock: components.clock,
+        isLive: peer => membership.get(peer) !== undefined,
+        isProven: peer => reputation.isProven(peer),
+        isApart: peer => this.models.isApart(peer),
+        isCompared: peer => this.models.hasAsked(peer) || !this.models.areCompared,
+      },
+      { most: run.limits.peers, known: init.alone ? [] : saved?.sites },
+    )
+    this.plan = plan
+    this.pace = plan.pace
+    this.waits = new WaitTimes(components, run)
+    this.roster = roster
+    this.waiting = new CurrentWait({ ...components, membership, onChange: () => this.reports.publish() })
+    this.#divergences = new Quota(components.clock, { most: 5, ms: 600_000 })
+    this.result = saved?.result
+    this.stoppedAt = saved?.stoppedAt
+    this.isOrdered = saved?.isOrdered
+    if (run.evaluation.patience) this.#stopping = new EarlyStopping(run.evaluation.patience)
+    this.reports = new SiteReports({
+      ...components,
+      run: runId(run),
+      own: () => this.#report(),
+      claimFor: peer => this.models.claimFor(peer),
+      onReport: (...report) => this.#onReport(...report),
+    })
+    this.history = new History(
+      {
+        ...counters,
+        self: components.transport.id,
+        plan,
+        roster,
+        averagesGradients: averaging.averager.reduceGradient !== undefined,
+      },
+      saved,
+    )
+    const { history, reports, pace } = this
+    this.models = new Models({ ...components, member, history, reports, pace, tolerance: () => this.#tolerance }, init)
+    if (pace.sites !== 'replaceable')
+      this.#majority = new Majority({ ...components, roster, history }, 1000 * run.heartbeat.interval)
+    this.comparison = new SiteComparison({ ...components, member, roster, reports, disclosure }, init)
+    this.comparison.stopVote.onAgreed = () => {
+      if (this.#phase !== 'training' || plan.done >= 1) return
+      this.stoppedAt = plan.done
+      this.endNow()
+    }
+    averaging.nameOf = peer => roster.named(peer).name
+    this.log = new ProgressLog({ ...components, plan, roster })
+    this.#weights = new WeightWarnings({ ...components, plan, roster }, run)
+    this.deliveries = new Deliveries({
+      ...components,
+      self: components.transport.id,
+      roster,
+      measure: () => member.shared?.delivery,
+      publish: () => this.reports.publish(),
+      ask: peer => void this.reports.swap(peer, this.#training.signal),
+    })
+    this.pacer = new Pacer(
+      {
+        ...components,
+        plan,
+        roster,
+        self: components.transport.id,
+        waiting: this.waiting,
+        checksum: () => this.models.checksum,
+        onWait: (...wait) => this.#onWait(...wait),
+      },
+      {
+        patienceMs: { away: lingerMs, present: Math.max(lingerMs, 1000 * run.heartbeat.timeout) },
+        isSynchronous: averaging.averager.barriers !== undefined,
+        isInRounds: ({ peer }) =>
+          !averaging.averager.reduceGradient || membership.hosts(member.hosts[0]!).includes(peer),
+      },
+    )
+    this.#mixing = new Mixing(
+      { ...components, member, plan, waits: this.waits, onChange: () => this.reports.publish() },
+      run,
+    )
+    const parts = { plan, roster, member, pacer: this.pacer, mixing: this.#mixing }
+    this.#policy = PACE_POLICIES[plan.pace.mode](parts)
+    const { models, waiting, waits } = this
+    this.lockstep = new Lockstep({ ...components, ...parts, models, waiting, waits })
+    membership.watch(() => this.#follow())
+  }
+
+  onStatus(peer: PeerId, status: Status): void {
+    const { startedAt } = this.roster.get(peer)?.status ?? status
+    if (this.roster.onStatus(peer, status)) this.#follow()
+    this.models.onStatus(peer, status, startedAt !== status.startedAt)
+    if (this.#phase !== 'joining' && !this.#isAway) this.#majority?.update()
+  }
+
+  /** Waits a moment for the first reports of the sites that are present. */
+  async hear(signal: AbortSignal): Promise<void> {
+    const { clock } = this.#c
+    const end = clock.now() + FIRST_REPORTS_MS
+    while (
+      this.pace.mode !== 'free' &&
+      this.roster.followed().some(({ report }) => !report?.progress) &&
+      clock.now() < end
+    ) {
+      await this.roster.changed.wait(Math.ceil(end - clock.now()), signal)
+      signal.throwIfAborted()
+    }
+  }
+
+  get hasFinished(): boolean {
+    return this.#phase === 'finished'
+  }
+
+  /** @returns the step at which a model of this share of the run is trained on; `step` where sites train freely */
+  moveTo({ done, step }: { done: number; step: number }): number {
+    if (this.hasFinished) return this.#member.progress.step
+    return this.pace.mode === 'free' ? step : this.plan.moveTo(done)
+  }
+
+  /** Reports no progress while its model is replaced. */
+  async whileAway<T>(replace: () => Promise<T>): Promise<T> {
+    this.#isAway = true
+    const replaced = await replace()
+    this.#isAway = false
+    if (this.pace.mode === 'deadline' && !this.plan.cut.aborted) this.history.done = this.plan.done
+    this.#rejoinedAt = this.plan.done
+    this.#publish()
+    return replaced
+  }
+
+  async tellDivergence(diverged: NonNullable<SiteReport['diverged']>, signal: AbortSignal): Promise<void> {
+    this.#diverged = diverged
+    if (diverged.recovers) warn(this.#c.telemetry, 'site-diverged', divergenceText('This site', diverged))
+    const told = this.pace.sites === 'replaceable' ? [] : this.#member.established()
+    const telling = Promise.all(told.map(peer => this.reports.swap(peer, signal)))
+    if (!diverged.recovers) await telling
+  }
+
+  /** It holds the swarm's parameters. */
+  onJoined(): void {
+    const { plan } = this
+    const { resumed } = this.#init
+    this.#phase = 'training'
+    this.#publish()
+    this.isLate = !resumed && this.pace.sites !== 'replaceable' && isForgotten(0, plan.done)
+    if (this.isLate)
+      warn(
+        this.#c.telemetry,
+        'joined-late',
+        `This site joined at ${Math.floor(100 * plan.done)}% of the run, too late for its data to count. It still gets the model`,
+      )
+    this.#weights.onJoined(this.#member.averaging.averager.barriers !== undefined)
+  }
+
+  /** Waits for slower sites. @returns the last step that this site may make before it asks again */
+  async permit(signal: AbortSignal): Promise<number> {
+    if (this.plan.cut.aborted) return Infinity
+    const { shared, progress } = this.#member
+    if (this.pace.mode !== 'free') this.#keepUp()
+    const since = this.#c.clock.now()
+    const last = await this.#policy.permit(signal)
+    if (this.models.checksum === undefined) return shared ? Math.min(last, progress.step + FORK_STEPS) : last
+    await this.lockstep.permit(since, signal)
+    return progress.step + 1
+  }
+
+  /** See `Claim.tolerance`. */
+  get #tolerance(): number {
+    const { plan, roster } = this
+    const { averaging, heartbeat } = this.#init.specification
+    const { barriers, reduceGradient } = this.#member.averaging.averager
+    const steps = Math.min(plan.stepsPerRun, ...roster.followed().map(({ report }) => report?.plan.steps ?? Infinity))
+    // Rounds let a fast site get a whole period ahead, and under a deadline news takes its time.
+    const period = barriers && !reduceGradient && 'every' in averaging ? Number(averaging.every) : 0
+    const unheard = this.pace.mode === 'deadline' ? (1000 * heartbeat.timeout) / plan.stepMs : 0
+    const share =
+      Math.max(STALE.steps * roster.hops, unheard) / steps || heartbeat.timeout / (this.#init.specification.time ?? 1)
+    return Math.min(1, Math.min(STALE.share, share) + (2 + period) / steps)
+  }
+
+  #keepUp(): void {
+    const { plan, roster, history } = this
+    plan.begin()
+    this.log.note()
+    this.#weights.checkSizes()
+    if (this.#member.averaging.averager.barriers || this.#member.isLeftOut) return
+    if (this.#isOutcast()) this.onLagging?.('outcast')
+    else if (
+      roster.front() - history.done > this.#tolerance &&
+      Math.abs(plan.done - this.#rejoinedAt) > this.#tolerance / 2
+    )
+      this.onLagging?.('slow')
+  }
+
+  onStep(report: StepReport): void {
+    const { plan, history } = this
+    plan.onStep(report)
+    this.deliveries.onStep()
+    const { done } = plan
+    // A step in which the machine slept leaves the parameters stale, though the clock has kept up.
+    const hasSlept =
+      this.pace.mode === 'deadline' && done - history.done > this.#tolerance && this.roster.sites.length > 0
+    history.onStep(hasSlept || plan.cut.aborted ? Math.min(1, history.done + 1 / plan.stepsPerRun) : done)
+    if (report.step === this.#overrunAt)
+      warn(
+        this.#c.telemetry,
+        'plan-exceeded',
+        'The run is over, but this loop trains on, so the model may forget the other sites. End the loop when swarm.progress reaches 1',
+      )
+    if (this.pace.mode === 'free') return
+    if (plan.isOwnLoop && report.step === plan.steps! + 1)
+      warn(
+        this.#c.telemetry,
+        'plan-exceeded',
+        `The loop goes on beyond total_steps=${plan.steps}, so it trains alone and the model forgets the other sites. A resumed loop should start at swarm.steps`,
+      )
+    const since = { share: done - this.#reported.done, steps: report.step - this.#reported.step }
+    if (this.#policy.isReportDue(since)) this.#publish()
+    this.log.note()
+  }
+
+  /** Called with each validation loss that other sites may know. */
+  onValidation({ step, loss }: { step: number; loss: number }): void {
+    if (this.#phase === 'finished') return
+    this.#validation = { step, loss }
+    this.#considerStopping()
+    this.#publish()
+  }
+
+  /** The latest of this site, and of those that are present and share theirs. */
+  validationLosses(own: SiteReport['validation']): SiteLoss[] {
+    const byExamples = this.#init.specification.sites?.weights === 'examples'
+    const self = { peer: this.#c.transport.id, report: { validation: own, plan: this.plan } }
+    return [self, ...this.roster.followed()].flatMap(({ peer, report }) =>
+      report?.validation ? { peer, ...report.validation, weight: (byExamples && report.plan.examples) || 1 } : [],
+    )
+  }
+
+  /** Ends training before the planned end. A user's own loop finds out by its progress, which is now 1. */
+  endNow(): void {
+    this.plan.endNow()
+    if (this.plan.isOwnLoop) this.#overrunAt ??= this.#member.progress.step + OVERRUN_STEPS
+    this.#publish()
+    this.log.note({ now: true })
+  }
+
+  endByOrder(): void {
+    this.pacer.hurry()
+    if (this.#phase === 'finished' || this.plan.done >= 1) return
+    this.stoppedAt = this.plan.done
+    this.isOrdered = true
+    this.endNow()
+  }
+
+  /** After its last step, and again when the wait for the others is over. */
+  onFinished(): void {
+    this.#phase = 'finished'
+    this.#training.abort('finished')
+    this.comparison.onFinished()
+    this.#publish()
+    if (this.pace.mode !== 'free') this.log.note({ now: true })
+  }
+
+  /** Its weight in the final mean; undefined in a run without weights. */
+  finalWeight(): number | undefined {
+    if (!trainsTogether(this.#init.specification) || this.#member.averaging.averager.barriers) return undefined
+    const own = this.plan.weight
+    if (own === undefined) return 1
+    const usual = median([own, ...this.roster.followed().flatMap(({ report }) => report?.plan.weight ?? [])])
+    return Math.min(WEIGHT_RANGE, Math.max(1 / WEIGHT_RANGE, own / usual))
+  }
+
+  save(): SavedProgress | undefined {
+    const parts = this.#member.parts?.save()
+    const saved = parts ? { sites: [], result: this.result, ...this.#savePlan(), parts } : this.#savePlan()
+    return (this.models.areCompared && (saved || !this.#init.alone)) || this.history.rollbacks > 0
+      ? {
+          sites: [],
+          ...saved,
+          modelVersion: this.history.version,
+          ...(this.history.unshared && { unshared: this.history.unshared }),
+        }
+      : saved
+  }
+
+  #savePlan(): SavedProgress | undefined {
+    const { plan, roster, result } = this
+    const sites = this.pace.sites !== 'replaceable' ? roster.save() : []
+    if (this.#member.isLeftOut && !result && !plan.cut.aborted)
+      return { done: plan.done, steps: plan.steps, sites, isLeftOut: true }
+    if (plan.cut.aborted)
+      return {
+        done: 1,
+        isCut: true,
+        stoppedAt: this.stoppedAt,
+        isOrdered: this.isOrdered,
+        steps: plan.steps,
+        sites,
+        result,
+      }
+    if (this.pace.mode !== 'free') return { done: plan.done, steps: plan.steps, sites, result }
+    return sites.length > 0 || result?.finalMean ? { sites, result } : undefined
+  }
+
+  /**
+   * A site that most others refuse only drifts further, so it starts again from their model. One partner alone may be the one at
+   * fault, and an attacker that has pulled this site away never refuses it.
+   */
+  #isOutcast(): boolean {
+    const others = this.roster.followed().filter(site => !isLeftOut(site))
+    const { refused, acceptance } = this.#member.averaging
+    return (
+      traitsOf(this.#init.specification.averaging).rejoinsOutcasts === true &&
+      others.length >= 2 &&
+      this.plan.done - this.#rejoinedAt > this.#tolerance &&
+      (acceptance < OUTCAST || 2 * others.filter(({ peer }) => refused.has(peer)).length > others.length)
+    )
+  }
+
+  #publish(): void {
+    this.#reported = { done: this.plan.done, step: this.#member.progress.step }
+    this.reports.publish()
+  }
+
+  #report(): SiteReport {
+    const { steps, examples, weight } = this.plan
+    const progress =
+      this.#phase === 'joining' || this.#isAway
+        ? undefined
+        : {
+            step: this.#member.progress.step,
+            ...this.#policy.progress(),
+            ...(this.models.isStepping && { isStepping: true, steppingFrom: this.models.steppingFrom }),
+          }
+    const { start, stoppedAt, outcome: result } = this
+    return {
+      version: 1,
+      plan: { steps, examples, weight },
+      progress,
+      start,
+      vitals: this.comparison.vitals,
+      diverged: this.#diverged,
+      reloadedAt: this.reloadedAt,
+      validation: this.#member.isLeftOut ? undefined : this.#validation,
+      stoppedAt,
+      isOrdered: this.isOrdered,
+      wait: this.waiting.value,
+      delivery: this.deliveries.own,
+      ...this.roster.absences(),
+      parts: this.#member.parts?.claims(),
+      finalShards: this.finalShards,
+      result,
+    }
+  }
+
+  #onReport(peer: PeerId, report: SiteReport): void {
+    const { roster } = this
+    const isNewPlan = roster.get(peer)?.report?.plan.examples !== report.plan.examples
+    const { diverged } = report
+    const known = roster.get(peer)
+    if (diverged && known && known.report?.diverged?.step !== diverged.step && this.#divergences.admits(peer))
+      warn(this.#c.telemetry, 'site-diverged', divergenceText(roster.named(peer).name, diverged))
+    roster.onReport(peer, report)
+    this.#member.parts?.onClaims(peer, report.parts)
+    if (isNewPlan) this.#fitPlan()
+    this.models.onReport(peer, report)
+    // A site that has yet to follow a rollback is not ahead: this one would repeat all those steps on its own data alone.
+    if (known?.done && (this.models.get(peer)?.version.rollbacks ?? Infinity) < this.history.rollbacks)
+      known.done = Math.min(known.done, this.history.rolledBackTo)
+    this.comparison.onReport(peer)
+    this.#weights.checkPlans()
+    this.deliveries.onReport(peer)
+    if (report.departures) this.onDepartures?.(peer, report.departures)
+    this.#considerStopping()
+    if (this.#phase === 'training' && !this.#isAway) this.#policy.onReport?.()
+  }
+
+  #fitPlan(): void {
+    const { plan, roster } = this
+    // Once a site has finished, a longer run would leave it behind.
+    if (this.pace.mode === 'free' || this.hasFinished || roster.sites.some(({ hasFinished }) => hasFinished)) return
+    const { steps = 1 } = plan
+    plan.fit(roster.sites.flatMap(site => site.report?.plan.examples ?? []))
+    this.history.done *= steps / (plan.steps ?? 1)
+    this.#publish()
+  }
+
+  /** The first site that decides ends the run for all. One that is far behind it catches up instead, and so ends too. */
+  #considerStopping(): void {
+    const { plan, roster } = this
+    if (!this.#stopping || this.#phase !== 'training' || plan.done >= 1) return
+    const sites = [{ peer: this.#c.transport.id, report: this.#report() }, ...roster.followed()]
+    const [stoppedAt] = sites.flatMap(({ report }) => (report?.isOrdered ? [] : (report?.stoppedAt ?? [])))
+    if (this.pace.mode !== 'free' && (stoppedAt ?? 0) > plan.done + 2 * STALE.share + 2 / plan.stepsPerRun) return
+    const losses = this.validationLosses(this.#report().validation)
+    if (stoppedAt === undefined && !this.#stopping.update(losses)) return
+    this.stoppedAt = stoppedAt ?? plan.done
+    this.endNow()
+  }
+
+  #follow(): void {
+    if (this.pace.mode !== 'free' || this.#stopping || this.plan.isOwnLoop)
+      this.reports.follow(this.roster.followed().map(({ peer }) => peer))
+  }
+
+  #onWait(site: Site, ms: number, waitedMs: number): void {
+    // A site that waits for its link does not set the pace: the link does.
+    const isNetwork = this.roster.isPresent(site) && site.report?.progress?.waitsForNetwork
+    this.waits.add(isNetwork ? 'networkMs' : 'sitesMs', ms)
+    this.log.onWait(site, isNetwork ? 0 : ms)
+    // Steps begin exchanges, so a waiting site begins its own: after 8, 16, 32 ... seconds, as there is less and less to mix.
+    const doublings = (waited: number): number => Math.floor(Math.log2(Math.max(1, waited / 4000)))
+    if (this.#phase !== 'finished' && !isNetwork && doublings(waitedMs) !== doublings(waitedMs - ms))
+      void this.#mixing.exchangeAll()
+  }
+}
+
+const divergenceText = (name: string, { step, recovers }: NonNullable<SiteReport['diverged']>): string =>
+  `${name} met NaN or infinity near its step ${step}, and ${recovers ? 'goes on from the common model' : 'has stopped'}. Check its data, learning rate and precision`

@@ -1,0 +1,120 @@
+import { isFolder } from '../../../compute/data/images/find-images.ts'
+import { surveyImages } from '../../../compute/data/images/survey-images.ts'
+import { epochSteps } from '../../../compute/data/open-data.ts'
+import { shippedText } from '../../../compute/data/shipped-text.ts'
+import { formatOfModel } from '../../../compute/data/text-format.ts'
+import { findTextFiles } from '../../../compute/data/text-input.ts'
+import type { TokeniseInit } from '../../../compute/data/tokenise.ts'
+import { createSchedule } from '../../../compute/optim/schedule.ts'
+import { openPartition } from '../../../compute/trainer/open-run.ts'
+import type { TrainerConfig } from '../../../compute/trainer/trainer-config.ts'
+import { MurmurError } from '../../../core/errors.ts'
+import { describeGguf } from '../../../pretrained/gguf/open-gguf.ts'
+import type { DescribedModel } from '../../../pretrained/load-model.ts'
+import { tuningFormat } from '../../../pretrained/tuning-format.ts'
+import { weightScale } from '../../../pretrained/weight-scale.ts'
+import { findTokenizer } from '../../../run/model/run-tokenizer.ts'
+import { type TrainerMachine, trainerConfig } from '../../../run/model/trainer-settings.ts'
+import { keptModel } from '../../../run/model-files/kept-model.ts'
+import { withReading } from '../../../run/own-data/site-data.ts'
+import { dataFiles } from '../../../run/specification/data-files.ts'
+import { longestWarmup } from '../../../run/specification/derived-defaults.ts'
+import { hasFrozenA, privateRate } from '../../../run/specification/private-defaults.ts'
+import { isSettled, type RunSpecification } from '../../../run/specification/schema.ts'
+import { obstacleToPacing, siteSettings, trainsTogether } from '../../../run/specification/sites.ts'
+import { stepsOfEpochs } from './epochs.ts'
+
+/** An example costs only its own length, but every window of a document costs the whole context. */
+const CONTEXT = { examples: 1024, documents: 128 }
+
+/** Where the data of the peer that starts a run is. */
+export type OwnData = Pick<TrainerMachine, 'data' | 'validation' | 'reading'> &
+  TokeniseInit & {
+    tokenizerFolder?: string | undefined
+    /** The run exists already, and keeps its rules. */
+    isStored?: boolean | undefined
+  }
+
+/**
+ * Fills in what depends on the founder's base and data: the classes and size of images, an adapter's context, and `steps` for `epochs`.
+ * @param written with the hashes of its files
+ * @throws MurmurError see `openPartition`
+ */
+export async function settleRun(written: RunSpecification, own: OwnData): Promise<RunSpecification> {
+  const given = withSites(await withImageFormat(await withScaleOfA(written), own), own)
+  if (isSettled(given)) return given
+  const config = await dataConfig(given, own)
+  const { epochs, ...specification } = { ...given, model: config.model }
+  if (epochs === undefined) return specification
+  const data = await openPartition(config, 0, { signal: own.signal, onProgress: own.onProgress })
+  data.train.close()
+  const steps = stepsOfEpochs(epochs, epochSteps(data, config.batch))
+  const { schedule, optimizer } = specification
+  const isDefault = schedule.warmup === createSchedule.settings.parse({ kind: schedule.kind }).warmup
+  const warmup = isDefault ? Math.min(schedule.warmup, longestWarmup(optimizer, steps)) : schedule.warmup
+  const sites = trainsTogether(specification) && { sites: { ...specification.sites!, epochs } }
+  const followsSteps = hasFrozenA(given.model) && optimizer.learningRate === privateRate()
+  const rate = followsSteps && { optimizer: { ...optimizer, learningRate: privateRate(steps) } }
+  return { ...specification, ...sites, ...rate, steps, schedule: { ...schedule, warmup } }
+}
+
+/** The weights of bases differ tenfold in size. With an A of their size, one learning rate changes all by the same share. */
+async function withScaleOfA(run: RunSpecification): Promise<RunSpecification> {
+  const { model, base } = run
+  if (model.kind !== 'adapter' || model.frozenA !== true || !base) return run
+  return { ...run, model: { ...model, frozenA: await weightScale(await describeGguf(await keptModel(base))) } }
+}
+
+/** Sites bring their own data, unless the run's file names one corpus and cuts it into partitions. */
+function withSites(run: RunSpecification, own: OwnData): RunSpecification {
+  const namesFiles = (own.data ?? dataFiles(run)).some(path => path !== shippedText)
+  const isCorpus = run.data.partitions > 1 && dataFiles(run).length > 0 && (run.data.kind === 'text' || !own.data)
+  const isOwn = run.model.kind === 'external' || (namesFiles && !isCorpus)
+  return isOwn && !own.isStored && !run.sites && !obstacleToPacing(run)
+    ? { ...run, sites: siteSettings.parse({}) }
+    : run
+}
+
+async function withImageFormat(given: RunSpecification, own: OwnData): Promise<RunSpecification> {
+  const { data } = given
+  if (data.kind !== 'images' || (data.classes && data.size && data.color !== undefined)) return given
+  const paths = own.data ?? dataFiles(given)
+  const isIdx = paths.length === 2 && !isFolder(paths[0]!, '.')
+  if (isIdx) return given
+  return { ...given, data: { ...data, ...(await surveyImages(paths, '.', data, own.signal)) } }
+}
+
+/** Enough of a trainer's configuration to open the run's data, before it has a directory. No weights are read. */
+export async function dataConfig(
+  specification: RunSpecification,
+  { data, validation, reading, tokenizerFolder = '.' }: OwnData,
+): Promise<TrainerConfig> {
+  const { base, teacher, data: text } = specification
+  const source = teacher?.template ? teacher : base
+  const described = source && (await describeGguf(await keptModel(source)))
+  const config = trainerConfig({ specification, partition: 0 }, { data, validation, reading, compute: {} })
+  const tokenizerContent =
+    text.kind === 'text' && text.tokenizer.kind === 'file'
+      ? await findTokenizer(text.tokenizer, { directory: tokenizerFolder }, specification)
+      : undefined
+  const format = described && (source === base ? await tuningFormat(described) : formatOfModel(described))
+  return {
+    ...config,
+    model: await withContext({ ...specification, data: withReading(text, reading) }, described, data),
+    own: { ...config.own, tokenizerContent, format },
+  }
+}
+
+async function withContext(
+  { model, data }: RunSpecification,
+  base: DescribedModel | undefined,
+  paths: OwnData['data'],
+): Promise<RunSpecification['model']> {
+  if (model.kind !== 'adapter' || model.context > 0 || data.kind !== 'text' || !base) return model
+  const { content } = await findTextFiles({ paths: paths ?? data.paths, directory: process.cwd() }, data)
+  const { virtualTokens = 0 } = model
+  const longest = Number(base.settings.context)
+  if (virtualTokens < longest) return { ...model, context: Math.min(CONTEXT[content], longest - virtualTokens) }
+  const message = `Expected \`adapter.virtualTokens\` to be below ${longest}, the base's context, got ${virtualTokens}`
+  throw new MurmurError({ code: 'SPECIFICATION_INVALID', message })
+}

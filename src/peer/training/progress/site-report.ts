@@ -1,0 +1,103 @@
+import * as z from 'zod'
+import { finalShards, partClaims } from '../../../run/checkpoint/part-claims.ts'
+import {
+  deliverySchema,
+  measured,
+  missingReason,
+  modelHash,
+  scoresSchema,
+  waitSchema,
+} from '../../../run/records/report-schema.ts'
+import { claimSchema } from '../../recovery/claim.ts'
+import { vitalsSchema } from '../comparison/vitals.ts'
+
+export const SITE_PROTOCOL = '/murmuration/site/1.0.0'
+
+export const MOST_LISTED = 64
+
+const peerId = z.string().max(128)
+
+const departure = z.object({ peer: peerId, signature: z.base64().max(128) })
+
+export type Departure = z.output<typeof departure>
+
+/** What a site says about itself: claims, all of them. Later versions may add fields, which are dropped here. */
+export const siteReport = z.object({
+  version: z.int().min(1),
+  plan: z.object({
+    steps: z.int().min(1).optional(),
+    examples: z.int().min(0).optional(),
+    /** See `Contribution.weight`. */
+    weight: z.number().min(1e-30).max(1e30).optional(),
+  }),
+  /** Absent until it holds the swarm's parameters. */
+  progress: z
+    .object({
+      step: z.int().min(0).optional(),
+      /** Under a deadline: milliseconds from one step to the next. */
+      stepMs: z.number().min(0).optional(),
+      /** Whether it stands still until its exchanges are through. */
+      waitsForNetwork: z.boolean().optional(),
+      /** Under all-reduce: whether it has begun a step, which needs all others. */
+      isStepping: z.boolean().optional(),
+      /** Its `Claim.checksum` before that step. */
+      steppingFrom: z.int().min(0).optional(),
+      /** Share of the run that is over there; absent if its loop has no known end. */
+      done: z.number().min(0).max(1).optional(),
+    })
+    .optional(),
+  /** Only in a request to compare models, and in its answer. */
+  model: claimSchema.optional().catch(undefined),
+  /** Where its loop last loaded other weights: a share of the run, or a step where sites train freely. */
+  reloadedAt: z.number().min(0).optional().catch(undefined),
+  /** Its latest step with NaN, and whether it went on from the common model. */
+  diverged: z
+    .object({ step: z.int().min(0), recovers: z.boolean() })
+    .optional()
+    .catch(undefined),
+  vitals: vitalsSchema.optional().catch(undefined),
+  /** Hash of the run's starting model, if the site has had it. */
+  start: modelHash.optional(),
+  /** With early stopping: its latest validation loss, and the share of the run at which it stopped. */
+  validation: z
+    .object({ step: z.int().min(0), loss: measured })
+    .optional()
+    .catch(undefined),
+  stoppedAt: z.number().min(0).max(1).optional(),
+  /** Whether the organizer ended the run at `stoppedAt`. */
+  isOrdered: z.boolean().optional(),
+  wait: waitSchema.optional().catch(undefined),
+  delivery: deliverySchema.optional().catch(undefined),
+  /** Absent sites that it no longer waits for, and sites that have left for good. */
+  dropped: z.array(peerId).max(MOST_LISTED).optional(),
+  departures: z.array(departure).max(MOST_LISTED).optional(),
+  /** Only where the model is split. */
+  parts: partClaims.optional().catch(undefined),
+  finalShards: finalShards.optional().catch(undefined),
+  result: z
+    .object({
+      model: modelHash,
+      /** Its `--wait-for`, which no remedy should advise again. */
+      quorum: z.int().min(1).optional().catch(undefined),
+      scores: scoresSchema.optional().catch(undefined),
+      missing: z
+        .array(
+          z.object({
+            peer: peerId,
+            name: z
+              .string()
+              .regex(/^[\p{L}\p{N}._ -]{1,128}$/u)
+              .optional()
+              .catch(undefined),
+            reason: missingReason.catch('absent'),
+          }),
+        )
+        .max(MOST_LISTED),
+    })
+    .optional(),
+})
+
+export type SiteReport = z.output<typeof siteReport>
+
+/** Opens a stream. The answer is a report, and with `follow` another one whenever there is news. */
+export const reportRequest = z.object({ run: z.string().max(128), follow: z.boolean(), report: siteReport })

@@ -1,0 +1,165 @@
+import * as z from 'zod'
+import type { Clock } from '../../../core/clock.ts'
+import { Condition } from '../../../core/condition.ts'
+import { withDeadline } from '../../../core/deadline.ts'
+import { receiveMessage, sendMessage } from '../../../network/messages.ts'
+import { Quota } from '../../../network/quota.ts'
+import { request } from '../../../network/request.ts'
+import type { Channel, PeerId, Transport } from '../../../network/transport.ts'
+import { reportRequest, SITE_PROTOCOL, type SiteReport, siteReport } from './site-report.ts'
+
+/** Milliseconds: least and most between two reports on a stream, for an answer, and until a broken stream is opened again. */
+const MS = { least: 10, most: 5000, answer: 15_000, retry: 500 }
+
+/** A follower that asks for `deltas` gets only the names of the fields that are the `same` as in the stream's last report. */
+const deltaRequest = reportRequest.extend({ deltas: z.boolean().optional() })
+const delta = siteReport.extend({ same: z.array(z.string()).optional() })
+
+/** Fields that every message holds, so that it is a valid report by itself. */
+const ALWAYS_SENT = ['version', 'plan', 'progress']
+
+interface SiteReportsComponents {
+  transport: Transport
+  clock: Clock
+  run: string
+  own(): SiteReport
+  claimFor?(peer: PeerId): SiteReport['model']
+  onReport(peer: PeerId, report: SiteReport): void
+}
+
+/** Carries site reports on direct streams. Heartbeats would not do: one of them is hundreds of steps of a fast site. */
+export class SiteReports {
+  readonly #c: SiteReportsComponents
+  readonly #changed: Condition
+  readonly #quota: Quota
+  readonly #stopped = new AbortController()
+  readonly #followed = new Map<PeerId, AbortController>()
+  /** One stream for each: a new one ends the former. */
+  readonly #followers = new Map<PeerId, Channel>()
+  #edition = 0
+
+  constructor(components: SiteReportsComponents) {
+    this.#c = components
+    this.#changed = new Condition(components.clock)
+    this.#quota = new Quota(components.clock, { most: 20, ms: 1000 })
+  }
+
+  async start(): Promise<void> {
+    await this.#c.transport.handle(SITE_PROTOCOL, (channel, signal) =>
+      this.#answer(channel, AbortSignal.any([signal, this.#stopped.signal])),
+    )
+  }
+
+  stop(): void {
+    this.follow([])
+    this.#stopped.abort('stopped')
+  }
+
+  /** Sends this site's report to its followers. */
+  publish(): void {
+    this.#edition++
+    this.#changed.notifyAll()
+  }
+
+  /** From now on receives the reports of these sites. */
+  follow(peers: readonly PeerId[]): void {
+    if (this.#stopped.signal.aborted) return
+    for (const [peer, following] of this.#followed) {
+      if (peers.includes(peer)) continue
+      following.abort('no longer followed')
+      this.#followed.delete(peer)
+    }
+    for (const peer of peers.filter(each => !this.#followed.has(each))) {
+      const following = new AbortController()
+      this.#followed.set(peer, following)
+      this.#keepFollowing(peer, following.signal).catch(() => {}) // no longer followed
+    }
+  }
+
+  /** Sends one report and receives one. @returns false if the site did not answer, as those of earlier releases do not */
+  async swap(peer: PeerId, signal: AbortSignal): Promise<boolean> {
+    return (await this.#ask(peer, 'swap', signal)) !== undefined
+  }
+
+  /** The same, with what both say about their models. */
+  compare(peer: PeerId, signal: AbortSignal): Promise<SiteReport | undefined> {
+    return this.#ask(peer, 'compare', signal)
+  }
+
+  #reportFor(peer: PeerId, compares: boolean): SiteReport {
+    return compares ? { ...this.#c.own(), model: this.#c.claimFor?.(peer) } : this.#c.own()
+  }
+
+  async #keepFollowing(peer: PeerId, signal: AbortSignal): Promise<never> {
+    for (let failures = 0; ; ) {
+      failures = (await this.#ask(peer, 'follow', signal)) ? 0 : failures + 1
+      await this.#c.clock.sleep(Math.min(MS.most, MS.retry * 2 ** failures), signal)
+    }
+  }
+
+  /** @returns the last report that came */
+  async #ask(
+    peer: PeerId,
+    purpose: 'swap' | 'compare' | 'follow',
+    signal: AbortSignal,
+  ): Promise<SiteReport | undefined> {
+    const { transport, clock, run, onReport } = this.#c
+    const follow = purpose === 'follow'
+    let answer: SiteReport | undefined
+    const stream = this.#soon(signal, inner => transport.open(peer, SITE_PROTOCOL, inner))
+    await request(stream, async channel => {
+      const own = this.#reportFor(peer, purpose === 'compare')
+      await this.#soon(signal, inner => sendMessage(channel, { run, follow, deltas: true, report: own }, inner))
+      for (let last: [string, unknown][] = []; ; ) {
+        const { same, ...changed } = await this.#soon(signal, inner => receiveMessage(channel, delta, inner))
+        const report = { ...Object.fromEntries(last.filter(([field]) => same?.includes(field))), ...changed }
+        last = Object.entries(report)
+        onReport(peer, report)
+        answer = report
+        if (!follow) return
+        await clock.sleep(MS.least / 2, signal) // a flood only fills the sender's buffers
+      }
+    }).catch(() => {}) // membership finds out whether the site is gone
+    return answer
+  }
+
+  async #answer(channel: Channel, signal: AbortSignal): Promise<void> {
+    const { clock, run, onReport } = this.#c
+    const { peer } = channel
+    if (!this.#quota.admits(peer)) return
+    const asked = await this.#soon(signal, inner => receiveMessage(channel, deltaRequest, inner))
+    if (asked.run !== run) return
+    onReport(peer, asked.report)
+    const own = (): SiteReport => this.#reportFor(peer, !asked.follow && asked.report.model !== undefined)
+    const encode = asked.deltas ? deltaEncoder() : (report: SiteReport) => report
+    const send = (): Promise<void> => this.#soon(signal, inner => sendMessage(channel, encode(own()), inner))
+    if (!asked.follow) return await send()
+    this.#followers.set(peer, channel)
+    try {
+      while (this.#followers.get(peer) === channel) {
+        const edition = this.#edition
+        await send()
+        await clock.sleep(MS.least, signal)
+        if (edition === this.#edition) await this.#changed.wait(MS.most, signal)
+      }
+    } finally {
+      if (this.#followers.get(peer) === channel) this.#followers.delete(peer)
+    }
+  }
+
+  #soon<T>(signal: AbortSignal, task: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    return withDeadline(this.#c.clock, MS.answer, 'a site report', signal, task)
+  }
+}
+
+/** For the reports of one stream, in order. */
+function deltaEncoder(): (report: SiteReport) => object {
+  let last = new Map<string, string>()
+  return report => {
+    const fields = Object.entries(report).filter(([, value]) => value !== undefined)
+    const texts = new Map(fields.map(([field, value]) => [field, JSON.stringify(value)]))
+    const same = [...texts.keys()].filter(field => !ALWAYS_SENT.includes(field) && texts.get(field) === last.get(field))
+    last = texts
+    return same.length > 0 ? { ...Object.fromEntries(fields.filter(([field]) => !same.includes(field))), same } : report
+  }
+}

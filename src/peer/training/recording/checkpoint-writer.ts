@@ -1,0 +1,91 @@
+import { MurmurError } from '../../../core/errors.ts'
+import { release } from '../../../core/long-vector.ts'
+import { allFinite } from '../../../core/vector.ts'
+import { type CheckpointStore, pagedStore, type StoreOf } from '../../../run/checkpoint/checkpoint-store.ts'
+import { type ModelState, stateToKeep } from '../../../run/checkpoint/model-state.ts'
+import type { SwarmMember, SwarmMemberComponents } from '../../swarm-member.ts'
+import type { RunProgress } from '../progress/run-progress.ts'
+import type { Scorecard } from '../report/scorecard.ts'
+
+/** However few the steps, a checkpoint follows the last after this long, unless writing would take more than this share of the time. */
+const CHECKPOINTS = { ms: 300_000, share: 0.05 }
+
+interface WriterComponents extends SwarmMemberComponents {
+  checkpoints: CheckpointStore
+  member: SwarmMember
+  progress: RunProgress
+  scorecard: Scorecard
+}
+
+/** Gathers a training peer's state for its store. One write at a time. */
+export class CheckpointWriter {
+  readonly #c: WriterComponents
+  #dueAt = Infinity
+
+  constructor(components: WriterComponents) {
+    this.#c = components
+  }
+
+  get isOverdue(): boolean {
+    return this.#c.clock.now() >= this.#dueAt
+  }
+
+  /** Something has happened that a crash should not undo. */
+  markDue(): void {
+    this.#dueAt = -Infinity
+  }
+
+  /** @param taken @default the current state */
+  async save(taken?: ModelState): Promise<void> {
+    const [{ outer }, store] = [this.#c.member.averaging.averager, this.#c.checkpoints.outer]
+    if (!outer || !store) await this.#write(taken)
+    else await outer.hold(async state => await store.write(state, await this.#write(taken)))
+  }
+
+  /** Sets aside a whole checkpoint of the model that a rollback gives up, so that another order can return to it. */
+  async saveAbandoned(own: ModelState): Promise<{ path: string } | undefined> {
+    const { checkpoints, member } = this.#c
+    const taken = member.shared && !member.shared.isBehindTrainer ? undefined : own
+    return await this.#withState(taken, async state => await pagedStore(checkpoints).writeAside?.(state, 'own-model'))
+  }
+
+  /** @returns the checkpoint's step */
+  async #write(taken: ModelState | undefined): Promise<number> {
+    const { clock, checkpoints, telemetry, member, scorecard } = this.#c
+    const start = clock.now()
+    this.#dueAt = start + CHECKPOINTS.ms
+    const written = await this.#withState(taken, async state => ({
+      step: state.step,
+      ...(await pagedStore(checkpoints).write({ ...state, ...(member.hasGoneBack && { replacesNewer: true }) })),
+    }))
+    this.#dueAt += Math.max(0, (clock.now() - start) / CHECKPOINTS.share - CHECKPOINTS.ms)
+    await scorecard.save()
+    telemetry.record({ type: 'checkpoint', ...written, ms: clock.now() - start })
+    return written.step
+  }
+
+  async #withState<T>(
+    taken: ModelState | undefined,
+    write: (state: Parameters<StoreOf<ModelState>['write']>[0]) => Promise<T>,
+  ): Promise<T> {
+    const { trainer, member, progress } = this.#c
+    const { version, ...state } = taken ? { ...taken, version: undefined } : await stateToKeep(trainer, member.shared)
+    // Pages are checked as they are read.
+    if (!version && state.parameters instanceof Float32Array && !allFinite(state.parameters))
+      throw new MurmurError({
+        code: 'VALUES_INVALID',
+        message: `Expected the parameters of step ${state.step} to be finite`,
+      })
+    // After a restart, a site of a secure run must have something that it may show to joiners.
+    const { values: common, generation } = member.commonMean ?? {}
+    const origin = common ? { generation } : version && { version }
+    return await write({
+      ...state,
+      ...(common && { parameters: common }),
+      tokens: member.progress.tokens,
+      othersTokens: member.others.counts(),
+      hosts: member.hosts,
+      progress: origin ? { sites: [], ...progress.save(), ...origin } : progress.save(),
+    }).finally(() => taken ?? release(state.parameters))
+  }
+}

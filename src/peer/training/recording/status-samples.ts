@@ -1,0 +1,81 @@
+import type { Clock } from '../../../core/clock.ts'
+import { isExpert } from '../../../core/expert-layout.ts'
+import { partOf } from '../../../core/part-layout.ts'
+import type { Telemetry } from '../../../core/telemetry.ts'
+import type { Status } from '../../../network/membership/status.ts'
+
+/** Least milliseconds between two records of one peer's status. */
+const EVERY_MS = 10_000
+
+/** Least milliseconds between two records on average, however many peers: 43,200 lines of some 300 bytes a day, 13 MB. */
+const SPACING_MS = 2000
+
+/** A peer that crashed never says that it leaves. */
+const SILENT_MS = 600_000
+
+/** Peers remembered; a malicious peer could invent any number. */
+const MAX_PEERS = 4096
+
+/** A longer list of shards is not recorded: a malicious peer could fill the disk. */
+const MAX_SHARDS_CHARACTERS = 300
+
+interface Sample {
+  /** Of its last status, recorded or not. */
+  heardAt: number
+  /** Of the last one that was recorded. */
+  at: number
+  /** Its steps were done. */
+  finished: boolean
+}
+
+/**
+ * Records what other peers publish about themselves, now and then, so that a peer's records show the whole swarm: also
+ * the first status after a peer's last step, and the one with which it leaves.
+ */
+export class StatusSamples {
+  readonly #telemetry: Telemetry
+  readonly #clock: Pick<Clock, 'now'>
+  /** In the order of their last records. */
+  readonly #latest = new Map<string, Sample>()
+
+  constructor({ telemetry, clock }: { telemetry: Telemetry; clock: Pick<Clock, 'now'> }) {
+    this.#telemetry = telemetry
+    this.#clock = clock
+  }
+
+  receive(peer: string, status: Status): void {
+    const now = this.#clock.now()
+    this.#forgetSilent(now)
+    const before = this.#latest.get(peer)
+    const leaves = status.state === 'leaving'
+    if (!before && (leaves || this.#latest.size >= MAX_PEERS)) return
+    if (before) before.heardAt = now
+    if (before && !leaves && !this.#isDue(before, status, now)) return
+    this.#latest.delete(peer)
+    const finished = before?.finished || status.state === 'lingering'
+    if (!leaves) this.#latest.set(peer, { heardAt: now, at: now, finished })
+    const { name, state, step, tokens, loss, staleness, tokensPerSecond, backend, shards } = status
+    this.#telemetry.record({
+      ...{ type: 'status', peer, name, state, step, tokens, loss, staleness, tokensPerSecond, backend },
+      ...(isWorthRecording(shards) && { shards }),
+    })
+  }
+
+  #forgetSilent(now: number): void {
+    for (const [peer, { heardAt }] of this.#latest) {
+      if (now - heardAt < SILENT_MS) return
+      this.#latest.delete(peer)
+    }
+  }
+
+  #isDue({ at, finished }: Sample, { state }: Status, now: number): boolean {
+    const spacing = Math.max(EVERY_MS, SPACING_MS * this.#latest.size)
+    return now - at >= spacing || (state === 'lingering' && !finished)
+  }
+}
+
+/** Without experts, stages or slices every peer hosts the same. */
+function isWorthRecording(shards: readonly string[]): boolean {
+  if (JSON.stringify(shards).length > MAX_SHARDS_CHARACTERS) return false
+  return shards.some(shard => isExpert(shard) || partOf(shard) !== undefined)
+}

@@ -1,0 +1,81 @@
+import { partOf } from '../../../core/part-layout.ts'
+import type { Incident, ReportedSite, RunReport, SiteScores } from '../../../core/run-report.ts'
+import type { ReportEvent, RunResult } from '../../../core/telemetry.ts'
+import { MOST_SITES } from '../../../run/records/report-schema.ts'
+import type { RunProgress } from '../progress/run-progress.ts'
+
+const SITES_IN_EVENT = 32
+
+const UNKNOWN: SiteScores = { steps: null, before: null, after: null, measuredLate: false, withheld: false, curve: [] }
+
+/** @param earlier supplies the sites that are no longer there, if it is about the same model */
+export function buildReport(
+  { roster, plan, stoppedAt, isOrdered, deliveries }: RunProgress,
+  result: RunResult,
+  own: SiteScores & Pick<ReportedSite, 'id' | 'name'>,
+  earlier: RunReport | undefined,
+): RunReport {
+  const listed = new Set([...result.sharedWith, ...result.notSharedWith, ...result.missing].map(({ peer }) => peer))
+  const others = roster.sites
+    .filter(({ peer, report }) => listed.has(peer) || report?.result?.scores?.after)
+    .filter(({ status }) => !partOf(status?.shards[0] ?? '')) // later stages and slices have no data to report on
+    .map(({ peer, report, status }) => ({
+      id: peer,
+      name: roster.named(peer).name,
+      examples: report?.plan.examples ?? null,
+      ...(report?.delivery && { delivery: report.delivery }),
+      ...(report?.result?.scores ?? { ...UNKNOWN, steps: report?.progress?.step ?? status?.step ?? null }),
+    }))
+  const delivered = deliveries.own && { delivery: deliveries.own }
+  const sites = [{ ...own, examples: plan.examples ?? null, ...delivered }, ...others].map(site => ({
+    ...site,
+    share: null,
+    otherModel: result.notSharedWith.some(({ peer }) => peer === site.id),
+    missing: result.missing.find(({ peer }) => peer === site.id)?.reason ?? null,
+  }))
+  // An order finds the sites at slightly different points.
+  const points = [stoppedAt, ...result.sharedWith.map(({ peer }) => roster.get(peer)?.report?.stoppedAt)]
+  const stop = isOrdered
+    ? { stoppedAt: Math.max(...points.map(at => at ?? 0)), stoppedBy: 'organizer' as const }
+    : { stoppedAt: stoppedAt ?? null }
+  return mergeReports(earlier, { model: result.model, ...stop, sites, shards: result.shards }, own.id)
+}
+
+/** A report's author is believed about itself, and about sites of which no results are known yet. */
+export function mergeReports(earlier: RunReport | undefined, later: RunReport, author: string): RunReport {
+  const known = earlier?.model === later.model ? earlier : undefined
+  const rows = new Map(known?.sites.map(site => [site.id, site]))
+  for (const site of later.sites) {
+    const row = rows.get(site.id)
+    const isNews = row ? site.id === author || (site.after && !row.after) : rows.size < MOST_SITES
+    // A site that returns after the end may have made steps that the model never got.
+    const steps = row?.steps ?? (known && site.missing ? 0 : site.steps)
+    const delivery = site.delivery ?? row?.delivery
+    if (isNews) rows.set(site.id, { ...site, name: row?.name ?? site.name, steps, ...(delivery && { delivery }) })
+  }
+  const total = rows.values().reduce((sum, { steps }) => sum + (steps ?? 0), 0)
+  const sites = Array.from(rows.values(), site => ({
+    ...site,
+    share: site.steps === null || total === 0 ? null : site.steps / total,
+  }))
+  sites.sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }))
+  const { stoppedAt, stoppedBy } = known ?? later
+  return {
+    model: later.model,
+    stoppedAt,
+    ...(stoppedBy && { stoppedBy }),
+    sites,
+    ...(later.shards && { shards: later.shards }),
+  }
+}
+
+const latestOfKinds = (all: readonly Incident[]): Incident[] => [
+  ...new Map(all.map(each => [each.kind, each])).values(),
+]
+
+export function reportEvent({ sites, ...report }: RunReport): ReportEvent {
+  const listed = sites
+    .slice(0, SITES_IN_EVENT)
+    .map(site => ({ ...site, curve: [], ...(site.incidents && { incidents: latestOfKinds(site.incidents) }) }))
+  return { type: 'report', ...report, sites: listed, omitted: sites.length - listed.length }
+}

@@ -1,0 +1,33 @@
+import { remember } from '../../../core/remember.ts'
+import type { RunReport } from '../../../core/run-report.ts'
+import type { PeerId } from '../../../network/transport.ts'
+import { MOST_SITES } from '../../../run/records/report-schema.ts'
+import { mergeReports } from './build-report.ts'
+
+/** A site can write any row into the report that it hands to a keeper. A row stays if the keeper has met that site, or most reports list it. */
+export class KnownRows {
+  readonly #met = new Map<PeerId, true>()
+  readonly #lists = new Map<PeerId, ReadonlySet<PeerId>>()
+
+  meet(peer: PeerId): void {
+    remember(this.#met, peer, true, 16 * MOST_SITES)
+  }
+
+  merge(held: RunReport | undefined, offered: RunReport, author: PeerId): RunReport {
+    const list = (by: PeerId, { sites }: RunReport): void =>
+      void remember(this.#lists, by, new Set(sites.map(({ id }) => id)), MOST_SITES)
+    if (held?.model !== offered.model) this.#lists.clear()
+    else if (this.#lists.size === 0) {
+      // The report is from before a restart.
+      list('', held)
+      for (const { id } of held.sites) this.meet(id)
+    }
+    this.meet(author)
+    list(author, offered)
+    const lists = [...this.#lists.values()]
+    const isKnown = (id: PeerId): boolean =>
+      this.#met.has(id) || 2 * lists.filter(each => each.has(id)).length > lists.length
+    const known = (report: RunReport): RunReport => ({ ...report, sites: report.sites.filter(({ id }) => isKnown(id)) })
+    return mergeReports(held && known(held), known(offered), author)
+  }
+}

@@ -1,0 +1,285 @@
+import type { Evaluation, PeerTrainer } from '../../../compute/trainer/trainer.ts'
+import { rawBytes } from '../../../core/raw-bytes.ts'
+import type { RunReport, Score, SiteScores } from '../../../core/run-report.ts'
+import { sha256Of } from '../../../core/sha256.ts'
+import { warn } from '../../../core/telemetry.ts'
+import type { Baseline, ReportStore } from '../../../run/records/report-files.ts'
+import { METRIC_NAME, MOST_METRICS, MOST_POINTS, measured, scoreSchema } from '../../../run/records/report-schema.ts'
+import { predictsTokens } from '../../../run/specification/sites.ts'
+import { type FinishInit, lingerMs } from '../../ending/finish.ts'
+import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../../swarm-member.ts'
+import type { DisclosureInit } from '../disclosure/disclosure.ts'
+import { guaranteeOf } from '../disclosure/guarantee.ts'
+import type { RunProgress } from '../progress/run-progress.ts'
+import { GENERATION, generationMs, scoredExamples } from './report-budget.ts'
+import type { TimedEvaluation } from './validation.ts'
+
+/** Shares of the run before which foreign labels mean nothing: a base has its own spelling, and other sites' classes are still confused. */
+const SETTLED = { respelled: 0.25, others: 0.75 }
+
+type GeneratedScore = Pick<Score, 'generated' | 'metrics'>
+
+/**
+ * Lets each of some adapters answer the same validation prompts, as many as fit into `ms`. Only numbers come back.
+ * @param init `most` prompts
+ */
+export type JudgeAnswers = (
+  adapters: readonly Float32Array[],
+  init: Pick<SwarmMemberInit, 'specification'> & { ms: number; most: number },
+  signal: AbortSignal,
+) => Promise<GeneratedScore[]>
+
+export interface ScorecardComponents extends SwarmMemberComponents {
+  /** @default the report has only the first and the last validation of this session */
+  reportStore?: ReportStore | undefined
+}
+
+export interface ScorecardInit extends SwarmMemberInit, DisclosureInit, Pick<FinishInit, 'linger'> {}
+
+export const hashOfModel = (parameters: Float32Array): string => sha256Of(rawBytes(parameters))
+
+/** One site's row of the report: how the starting and the final model do on its own validation data. */
+export class Scorecard {
+  readonly scores: SiteScores
+  /** Once the run is over. */
+  report: RunReport | undefined
+  bestLoss: Baseline['bestLoss']
+  readonly #c: ScorecardComponents & { trainer: PeerTrainer & { judgeAnswers?: JudgeAnswers } }
+  readonly #member: SwarmMember
+  readonly #progress: RunProgress
+  readonly #init: ScorecardInit
+  /** The model that the trainer had before it joined. */
+  #initial: { model: string; score: Score | null } | undefined
+  /** The adapter that `before` is of. It generates at the end, when the run's time is known. */
+  #start: Float32Array | undefined
+  #starting: TimedEvaluation | undefined
+  #hasWarned = false
+
+  constructor(components: ScorecardComponents, member: SwarmMember, progress: RunProgress, init: ScorecardInit) {
+    this.#c = components
+    this.#member = member
+    this.#progress = progress
+    this.#init = init
+    const saved = components.reportStore?.baseline
+    const kept = init.resumed && saved
+    const { step } = member.progress
+    const { skipped } = components.trainer.description
+    this.scores = {
+      ...(skipped && progress.disclosure.allows('statistics') ? { skipped } : {}),
+      steps: Math.min(step, kept?.steps ?? step),
+      before: kept?.before ?? null,
+      after: null,
+      measuredLate: kept?.measuredLate ?? false,
+      get withheld() {
+        return !progress.disclosure.allows('validation')
+      },
+      curve: kept?.curve.filter(([at]) => at <= step) ?? [],
+      ...(kept?.incidents && { incidents: kept.incidents }),
+    }
+    this.#notePrivacy()
+    this.bestLoss = saved?.bestLoss
+    progress.start = kept?.start
+    progress.log.endingMs = () => this.#endingMs()
+  }
+
+  /** A joiner is about to get a partly trained model. Its initial parameters are usually those that the run began with. */
+  async measureInitial(signal: AbortSignal): Promise<void> {
+    const { plan } = this.#progress
+    if (!this.#lacksBefore || plan.pace.mode === 'free' || plan.isOwnLoop || this.#member.progress.step > 0) return
+    if (this.#init.introducer && this.#init.specification.parent) return
+    const model = hashOfModel((await this.#c.trainer.save()).parameters)
+    if (this.#init.introducer) this.#initial = { model, score: await this.#measure('starting', signal) }
+    else this.#progress.start = model
+  }
+
+  /** Called when the site holds the parameters that it trains from. */
+  async measureBefore(signal: AbortSignal): Promise<void> {
+    const { roster, plan } = this.#progress
+    const initial = this.#initial
+    if (initial && roster.sites.some(({ report }) => report?.start === initial.model)) {
+      this.#progress.start = initial.model
+      this.scores.before = initial.score
+    }
+    if (this.scores.before) return
+    this.#start = undefined
+    const { progress, membership } = this.#member
+    const sources = this.#init.introducer ? membership.peers() : []
+    this.scores.measuredLate = plan.done > 0 || [progress, ...sources].some(({ step }) => step > 0)
+    // Elsewhere the first validation measures the same.
+    const needsOwn = this.#scoresAnswers || this.#c.trainer.description.evaluatesFirst
+    if (!this.#lacksBefore || !needsOwn || plan.done >= 1) return
+    this.scores.before = await this.#measure('starting', signal)
+  }
+
+  /** Called after the last validation, when the parameters are final. */
+  async measureAfter(signal: AbortSignal): Promise<void> {
+    if (!this.#scoresAnswers) return
+    const { scores } = this
+    scores.after = await this.#measure('final', signal)
+    const [after, before] = await this.#generate(signal).catch((error: unknown) => {
+      if (!signal.aborted) warn(this.#c.telemetry, 'evaluation-failed', error)
+      return []
+    })
+    scores.after = withGenerated(scores.after, after)
+    scores.before = withGenerated(scores.before, before)
+  }
+
+  onStep(): void {
+    this.scores.steps!++
+    this.#notePrivacy()
+  }
+
+  #notePrivacy(): void {
+    const privacy = guaranteeOf(this.#c)
+    if (privacy) this.scores.privacy = privacy
+  }
+
+  /** @param evaluation undefined if it failed */
+  onValidation(evaluation: Evaluation | undefined): void {
+    const { scores } = this
+    const score = evaluation ? this.#scoreOf(evaluation) : null
+    scores.after = score
+    if (!evaluation || !score) return
+    this.#checkLabels(evaluation)
+    const { step } = evaluation
+    if (!scores.before && !this.#scoresAnswers && this.#progress.plan.done < 1) scores.before = score
+    scores.curve = thinned([...scores.curve.filter(([at]) => at < step), [step, score.loss]])
+  }
+
+  /** @throws MurmurError `STORAGE_FAILED` */
+  async save(): Promise<void> {
+    const { after: _, ...baseline } = this.scores
+    await this.#c.reportStore?.writeBaseline({
+      ...baseline,
+      start: this.#progress.start,
+      bestLoss: this.bestLoss,
+      systemMessage: this.#c.trainer.systemMessage,
+    })
+    if (this.report) await this.#c.reportStore?.writeReport(this.report)
+  }
+
+  /** The first point of the curve, if it is known. Asked again, a user's loop would answer only after its first update. */
+  get first(): TimedEvaluation | undefined {
+    const isCurrent = this.#starting?.evaluation.step === this.#member.progress.step
+    return isCurrent && this.#c.trainer.description.evaluatesFirst ? this.#starting : undefined
+  }
+
+  /** Measuring the final model takes as long as the starting one did. Before a final mean, a site also validates its own. */
+  #endingMs(): number {
+    const { plan } = this.#progress
+    const {
+      specification: { batch, evaluation },
+      alone,
+    } = this.#init
+    const count = this.#scoresAnswers ? this.scores.before?.count : undefined
+    const own = alone || this.#member.shared ? 0 : Math.min(1, (batch * evaluation.batches) / (count ?? 1))
+    const allowed = this.#c.trainer.judgeAnswers ? generationMs(plan.computeMs / plan.done || 0, this.#waitMs) : 0
+    const ms = this.#starting?.ms ?? 0
+    return (1 + own) * ms + Math.min(allowed, GENERATION.ofMeasuring * ms)
+  }
+
+  get #waitMs(): number {
+    return this.#init.alone ? Infinity : lingerMs(this.#init)
+  }
+
+  /** Those that another site can have taught the model. */
+  #foreignLabels({ foreignLabels: found }: Evaluation): Evaluation['foreignLabels'] {
+    const { plan, roster } = this.#progress
+    return found && roster.sites.length > 0 && plan.done >= SETTLED[found.areRespelled ? 'respelled' : 'others']
+      ? found
+      : undefined
+  }
+
+  #checkLabels(evaluation: Evaluation): void {
+    const found = this.#foreignLabels(evaluation)
+    this.#progress.comparison.concerns.set('answers', found !== undefined)
+    if (!found || this.#hasWarned) return
+    this.#hasWarned = true
+    const cause = found.areRespelled
+      ? 'Another site seems to spell them differently'
+      : 'Another site may name the same classes differently'
+    const message = `The model answers ${Math.ceil(100 * found.share)}% of this site's validation prompts with labels that its data never uses. ${cause}: read the answers with \`murmur evaluate --show\`, and agree on one list`
+    warn(this.#c.telemetry, 'foreign-labels', message)
+  }
+
+  get #lacksBefore(): boolean {
+    return this.#c.reportStore !== undefined && !this.scores.before
+  }
+
+  get #scoresAnswers(): boolean {
+    return this.#c.reportStore !== undefined && this.#c.trainer.description.scoresAnswers === true
+  }
+
+  async #measure(which: 'starting' | 'final', signal: AbortSignal): Promise<Score | null> {
+    const { trainer, telemetry, clock } = this.#c
+    if (!trainer.evaluate || !this.#member.hasText || signal.aborted) return null
+    const state = which === 'final' ? 'lingering' : 'connecting'
+    if (this.#scoresAnswers) telemetry.record({ type: 'state', state, detail: `measuring the ${which} model` })
+    try {
+      if (which === 'starting' && trainer.judgeAnswers) this.#start = await this.#parameters()
+      const began = clock.now()
+      const answers = scoredExamples(this.#init.specification, trainer.description.tokensPerStep)
+      const evaluation = await trainer.evaluate(signal, { answers })
+      if (which === 'final') this.#checkLabels(evaluation)
+      // A loop's `evaluate` may not work before its first step.
+      else if (Number.isFinite(evaluation.loss)) this.#starting = { evaluation, ms: clock.now() - began }
+      return this.#scoreOf(evaluation)
+    } catch (error) {
+      if (!signal.aborted) warn(telemetry, 'evaluation-failed', error)
+      return null
+    }
+  }
+
+  async #parameters(): Promise<Float32Array> {
+    return (await this.#c.trainer.save()).parameters.slice()
+  }
+
+  /** Of the final model, and of the starting one unless the site has restarted since. */
+  async #generate(signal: AbortSignal): Promise<GeneratedScore[]> {
+    const { trainer, telemetry, transport, reportStore } = this.#c
+    const most = this.scores.after?.count
+    if (!trainer.judgeAnswers || !most) return []
+    const final = await this.#parameters()
+    // Repeating the command of a finished run trains nothing, so it has no time to generate.
+    const earlier = reportStore?.report?.model === hashOfModel(final) ? reportStore.report.sites : []
+    const known = earlier.find(({ id }) => id === transport.id)?.after
+    if (known?.generated && Math.abs(known.loss - this.scores.after!.loss) < 1e-4) return [known]
+    const { specification } = this.#init
+    const ms = generationMs(this.#progress.plan.computeMs, this.#waitMs)
+    if (ms === 0) return []
+    telemetry.record({ type: 'state', state: 'lingering', detail: 'generating answers for the report' })
+    return await trainer.judgeAnswers(this.#start ? [final, this.#start] : [final], { specification, ms, most }, signal)
+  }
+
+  #scoreOf(evaluation: Evaluation): Score | null {
+    const { loss, count, metrics: all } = evaluation
+    const foreign = this.#foreignLabels(evaluation)
+    const { exactMatch = null, ...others } = all
+    const ofTokens = predictsTokens(this.#init.specification) && !this.#progress.plan.isOwnLoop
+    const metrics = Object.entries(others)
+      .filter(([name, value]) => METRIC_NAME.test(name) && measured.safeParse(value).success)
+      .slice(0, MOST_METRICS)
+      .map(([name, value]) => [name === 'accuracy' && ofTokens ? 'tokenAccuracy' : name, value])
+    const long = this.#c.trainer.description.hasLongAnswers && { generated: 0 }
+    return (
+      scoreSchema.safeParse({
+        loss,
+        ...long,
+        ...(foreign && { foreignLabels: foreign.share }),
+        exactMatch,
+        count: count ?? null,
+        metrics: Object.fromEntries(metrics),
+      }).data ?? null
+    )
+  }
+}
+
+const withGenerated = (score: Score | null, more: GeneratedScore | undefined): Score | null =>
+  score && more ? { ...score, generated: more.generated, metrics: { ...more.metrics, ...score.metrics } } : score
+
+/** Drops the point whose neighbours are closest, so that a long run stays evenly covered. */
+function thinned(curve: SiteScores['curve']): SiteScores['curve'] {
+  if (curve.length <= MOST_POINTS) return curve
+  const gaps = curve.slice(2).map(([step], i) => step - curve[i]![0])
+  return curve.toSpliced(1 + gaps.indexOf(Math.min(...gaps)), 1)
+}

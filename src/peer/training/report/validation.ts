@@ -1,0 +1,124 @@
+import type { Evaluation } from '../../../compute/trainer/trainer.ts'
+import { isErrorCode, MurmurError } from '../../../core/errors.ts'
+import { SingleFlight } from '../../../core/single-flight.ts'
+import { warn } from '../../../core/telemetry.ts'
+import { EVALUATION_STEPS, type RunSpecification } from '../../../run/specification/schema.ts'
+import type { SwarmMember, SwarmMemberComponents } from '../../swarm-member.ts'
+import type { SitePlan } from '../progress/site-plan.ts'
+
+/** A short run validates after this share of it and these steps, as long as that takes at most this share of the time. */
+export const SHORT_RUN = { share: 0.1, steps: 5, time: 0.1 }
+
+/** A forward pass takes about this share of a training step. */
+const FORWARD = 0.5
+
+export interface TimedEvaluation {
+  evaluation: Evaluation
+  ms: number
+}
+
+interface ValidationComponents extends Pick<SwarmMemberComponents, 'trainer' | 'clock' | 'telemetry'> {
+  member: SwarmMember
+  plan: SitePlan
+  /** Called when one falls due during training. @returns its result, if the parameters are being measured anyway */
+  onDue?(signal: AbortSignal): Promise<Evaluation | undefined> | undefined
+  /** @param evaluation undefined if it failed */
+  onResult(evaluation: Evaluation | undefined): void
+}
+
+/** Decides when a peer measures its validation loss, and does so in the background. */
+export class Validation {
+  readonly #c: ValidationComponents
+  readonly #run: RunSpecification
+  readonly #flight = new SingleFlight((isDue?: boolean) => this.#evaluate(isDue))
+  #signal: AbortSignal | undefined
+  #known: TimedEvaluation | undefined
+  #loss: number | null = null
+  #last = { step: 0, done: 0, leastMs: Infinity }
+  /** Since the end of the first validation. */
+  #spent: { since: number; ms: number } | undefined
+
+  constructor(components: ValidationComponents, run: RunSpecification) {
+    this.#c = components
+    this.#run = run
+  }
+
+  /** Validates now, unless that is under way. @param known a result for the present parameters, which is then used instead */
+  start(signal: AbortSignal, known?: TimedEvaluation): void {
+    this.#known = known
+    this.#signal = signal
+    this.#flight.start()
+  }
+
+  idle(): Promise<void> {
+    return this.#flight.idle()
+  }
+
+  onStep(step: number): void {
+    if (!this.#waitsForRound(step) && this.#isDue(step)) this.#flight.start(true)
+  }
+
+  /** After a synchronous round of averaging. */
+  onRound(step: number): void {
+    if (this.#waitsForRound(step) && this.#isDue(step)) this.#flight.start(true)
+  }
+
+  /** The loss of the parameters as they are; null if it cannot be measured. */
+  async measure(signal: AbortSignal): Promise<number | null> {
+    await this.idle()
+    if (signal.aborted) return null
+    this.start(signal)
+    await this.idle()
+    return this.#loss
+  }
+
+  /** Experiments compare external runs by these losses, and a site's model is at its worst just before a round. */
+  #waitsForRound(step: number): boolean {
+    return this.#run.model.kind === 'external' && this.#c.member.averaging.averager.barriers?.after(step - 1) === step
+  }
+
+  #isDue(step: number): boolean {
+    const { plan, clock } = this.#c
+    const { every, batches } = this.#run.evaluation
+    const isDefault = every === EVALUATION_STEPS[this.#run.model.kind === 'external' ? 'external' : 'builtIn']
+    if (step === plan.steps && isDefault) return false // the ending validates anyway
+    if (step % every === 0) return true
+    if (!isDefault || !this.#spent || plan.done > 1 - SHORT_RUN.share / 2) return false
+    if (step - this.#last.step < SHORT_RUN.steps || plan.done - this.#last.done < 0.999 * SHORT_RUN.share) return false
+    // The first validation also compiles its graphs.
+    const mayBeInflated = this.#spent.ms === 0 && !plan.isOwnLoop
+    const ms = Math.min(this.#last.leastMs, mayBeInflated ? FORWARD * batches * plan.stepMs : Infinity)
+    return this.#spent.ms + ms <= SHORT_RUN.time * (clock.now() - this.#spent.since + ms)
+  }
+
+  async #evaluate(isDue = false): Promise<void> {
+    const { trainer, telemetry, clock, member, plan, onResult } = this.#c
+    if (!member.hasText || !trainer.evaluate) return
+    const at = { step: member.progress.step, done: plan.done }
+    // It may have to wait for a step, whose time is not its own.
+    const otherMs = (): number => clock.now() - plan.computeMs
+    const began = otherMs()
+    const known = this.#known
+    this.#known = undefined
+    this.#loss = null
+    try {
+      const scored = isDue && this.#signal ? this.#c.onDue?.(this.#signal) : undefined
+      const evaluation = known?.evaluation ?? (scored && (await scored)) ?? (await trainer.evaluate(this.#signal))
+      const { count: _, foreignLabels: __, ...recorded } = evaluation
+      if (!Number.isFinite(evaluation.loss)) {
+        const message = `Expected the validation loss of step ${evaluation.step} to be finite`
+        throw new MurmurError({ code: 'VALUES_INVALID', message })
+      }
+      telemetry.record({ type: 'evaluation', ...recorded })
+      this.#loss = evaluation.loss
+      onResult(evaluation)
+    } catch (error) {
+      if (!this.#signal?.aborted || !isErrorCode(error, 'CANCELLED')) warn(telemetry, 'evaluation-failed', error)
+      onResult(undefined)
+    }
+    const ms = known?.ms ?? Math.max(0, otherMs() - began)
+    this.#last = { ...at, leastMs: Math.min(ms, this.#last.leastMs) }
+    if (this.#spent) this.#spent.ms += ms
+    else this.#spent = { since: clock.now(), ms: 0 }
+  }
+}

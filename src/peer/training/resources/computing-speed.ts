@@ -1,0 +1,23 @@
+import { median } from '../../../core/median.ts'
+import type { Recorded } from '../../../core/telemetry.ts'
+import type { RecordSink } from '../../../run/records/recorder.ts'
+
+/** Steps of which the median counts. */
+const RECENT = 32
+
+/** How fast a peer computes its part of the model, from its events. */
+export class ComputingSpeed implements RecordSink {
+  #tokensPerStep = 0
+  #stepMs: readonly number[] = []
+
+  write(event: Recorded): void {
+    if (event.type === 'trainer') this.#tokensPerStep = event.tokensPerStep
+    else if (event.type === 'step') this.#stepMs = [...this.#stepMs, event.stepMs].slice(-RECENT)
+  }
+
+  /** Without waiting for other peers; null before the first steps. */
+  get tokensPerSecond(): number | null {
+    const ms = median(this.#stepMs)
+    return ms > 0 && this.#tokensPerStep > 0 ? (1000 * this.#tokensPerStep) / ms : null
+  }
+}

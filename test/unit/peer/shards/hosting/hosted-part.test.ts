@@ -1,0 +1,36 @@
+import test from 'ava'
+import { memoryNetwork } from '../../../../../src/network/memory.ts'
+import { choosePart } from '../../../../../src/peer/shards/hosting/hosted-part.ts'
+import type { RunDirectory } from '../../../../../src/run/checkpoint/run-directory.ts'
+import { parseSpecification } from '../../../../../src/run/specification/parse.ts'
+
+const peer = {
+  specification: parseSpecification('slices: 2'),
+  directory: { paths: { checkpoints: 'none' } } as RunDirectory,
+  transport: memoryNetwork().transport('a'),
+  isFirst: true,
+  hasText: true,
+}
+const { signal } = new AbortController()
+
+test('the first peer of a run takes the first part, unless its user names another', async t => {
+  t.deepEqual(await choosePart(peer, {}, signal), { part: 0, movesTo: [0, 1] })
+  t.deepEqual(await choosePart(peer, { experts: ['slice-1'] }, signal), { part: 1, movesTo: [] })
+})
+
+test('a joiner that named no text never hosts the part that trains on it', async t => {
+  await using resources = new AsyncDisposableStack()
+  resources.defer(() => peer.transport.stop())
+  await peer.transport.start()
+  const chosen = await choosePart({ ...peer, isFirst: false, hasText: false }, {}, signal)
+  t.deepEqual(chosen, { part: 1, movesTo: [1] })
+})
+
+test('what a model in slices does not have is refused', async t => {
+  const message = 'Expected --host to name one of slice-0, slice-1, got stage-1'
+  await t.throwsAsync(choosePart(peer, { experts: ['stage-1'] }, signal), { code: 'USAGE', message })
+  await t.throwsAsync(choosePart(peer, { ownText: true }, signal), {
+    code: 'USAGE',
+    message: /^--own-text needs sequence-routed experts/,
+  })
+})

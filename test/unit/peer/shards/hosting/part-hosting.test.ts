@@ -1,0 +1,89 @@
+import { randomUUID } from 'node:crypto'
+import test from 'ava'
+import type { Trainer } from '../../../../../src/compute/trainer/trainer.ts'
+import { type Clock, systemClock } from '../../../../../src/core/clock.ts'
+import { sharedFloats } from '../../../../../src/core/parameters.ts'
+import { random } from '../../../../../src/core/random.ts'
+import { Reputation } from '../../../../../src/core/reputation.ts'
+import { silentTelemetry, type TelemetryEvent } from '../../../../../src/core/telemetry.ts'
+import { NextStage } from '../../../../../src/exchange/pipeline/next-stage.ts'
+import type { Membership } from '../../../../../src/network/membership/membership.ts'
+import { memoryNetwork } from '../../../../../src/network/memory.ts'
+import { PartHosting } from '../../../../../src/peer/shards/hosting/part-hosting.ts'
+import { virtualClock } from '../../../../support/virtual-clock.ts'
+
+/** Of the second of three stages, at peer `b`. */
+function secondStage(membership: object, events: TelemetryEvent[] = [], clock: Clock = systemClock) {
+  const network = memoryNetwork()
+  const transport = network.transport('b')
+  const stage = { index: 1, count: 3, activations: 1, places: 1, layouts: [], connect() {}, pass: async () => 1 }
+  const part = PartHosting.of({
+    transport,
+    clock,
+    reputation: new Reputation(clock),
+    telemetry: { record: event => void events.push(event) },
+    membership: { peers: () => [], hosts: () => [], ...membership } as unknown as Membership,
+    trainer: { stage, allocate: sharedFloats } as unknown as Trainer,
+    run: 'r',
+  })!
+  return { network, transport, part }
+}
+
+test('the learning rate of a later stage follows the peers with text, and no single one of them', t => {
+  const steps = [100, 102, Number.MAX_SAFE_INTEGER]
+  const peers = steps.map(step => ({ step, state: 'training', shards: ['stage-0'] }))
+  t.is(secondStage({ peers: () => peers }).part.step, 102)
+})
+
+test('a peer tells observers of the calls that it makes, and not of those that it answers; it records the last ones when it stops', async t => {
+  const events: TelemetryEvent[] = []
+  const { network, transport, part } = secondStage({ reportCalls: () => t.fail() }, events)
+  const caller = network.transport('a')
+  for (const each of [caller, transport]) {
+    await each.start()
+    t.teardown(() => each.stop())
+  }
+  const { signal } = new AbortController()
+  await caller.dial('/memory/b', signal)
+  await part.start()
+  const reputation = new Reputation(systemClock)
+  const components = { transport: caller, clock: systemClock, telemetry: silentTelemetry, reputation, run: 'r' }
+  const next = new NextStage({ ...components, stage: { index: 0, count: 3, activations: 1 }, hosts: () => ['b'] })
+  const values = sharedFloats(1)
+  const passed = next.pass({ id: randomUUID(), trains: false }, values, values, signal)
+  await t.throwsAsync(passed, { message: /did not return/ })
+  part.stop()
+  while (events.length === 0) await systemClock.turn()
+  t.like(events[0], { type: 'calls', role: 'responder' })
+})
+
+test('a peer without text says once when nobody with text is left', async t => {
+  const clock = virtualClock()
+  const events: TelemetryEvent[] = []
+  let hosts = ['a']
+  const { part } = secondStage({ hosts: () => hosts }, events, clock)
+  const over = new AbortController()
+  const watching = part.watchText(10, over.signal)
+  await clock.advance(20_000)
+  t.deepEqual(events, [])
+  hosts = []
+  await clock.advance(60_000)
+  const message = 'Waiting for a host of stage-0: start more peers, with --host stage-0'
+  t.deepEqual(events, [{ type: 'warning', reason: 'part-missing', message }])
+  over.abort()
+  await watching.catch(() => {})
+})
+
+for (const hasRoom of [true, false]) {
+  test(`a peer ${hasRoom ? 'moves to a stage without hosts' : 'stays where it is without memory for another stage'}`, async t => {
+    const clock = virtualClock()
+    const hosts = (shard: string) => (shard === 'stage-1' ? ['c'] : [])
+    const { part } = secondStage({ hosts }, [], clock)
+    const over = new AbortController()
+    const watching = part.watchOthers(index => index !== 2 || hasRoom, random('b'), 1, over.signal)
+    await clock.advance(3_600_000)
+    over.abort()
+    await watching.catch(() => {})
+    t.is(part.movesTo, hasRoom ? 2 : undefined)
+  })
+}

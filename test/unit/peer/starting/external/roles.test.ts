@@ -1,0 +1,99 @@
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import test from 'ava'
+import { alignStored, storedValues } from '../../../../../src/core/aligned-layout.ts'
+import { rootMeanSquare } from '../../../../../src/core/vector.ts'
+import { requirePlausible } from '../../../../../src/exchange/aggregation/plausible.ts'
+import { externalSpecification } from '../../../../../src/peer/starting/external/external-specification.ts'
+import { asFounded } from '../../../../../src/peer/starting/external/founded-model.ts'
+import { matchFixed, matchMeanings, matchTensors } from '../../../../../src/peer/starting/external/match-tensors.ts'
+import { SpanMap } from '../../../../../src/peer/starting/external/span-map.ts'
+import {
+  encodeTensorList,
+  layoutOfList,
+  type TensorList,
+} from '../../../../../src/peer/starting/external/tensor-list.ts'
+import { canonicalSpecification } from '../../../../../src/run/specification/run-id.ts'
+
+const list: TensorList = {
+  tensors: [
+    { name: 'weight', shape: [600], role: 'trained' },
+    { name: 'bias', shape: [3], role: 'trained' },
+    { name: 'variance', shape: [2000], role: 'statistic' },
+  ],
+  constants: {},
+}
+const layout = layoutOfList(list, externalSpecification(list, { shards: 2 }))
+const values = Float32Array.from({ length: 2603 }, (_, i) => (i < 603 ? 1 / (i + 1) : 1e9 * i))
+
+test('tensors and shards begin at blocks, and no shard holds only statistics', t => {
+  t.deepEqual(
+    layout.tensors.map(({ offset }) => offset),
+    [0, 768, 1024],
+  )
+  t.deepEqual(layout.shards, [
+    { name: 'shard-0', offset: 0, length: 512 },
+    { name: 'shard-1', offset: 512, length: 2512, statistics: [[512, 2512]] },
+  ])
+})
+
+test('statistics add nothing to the norm, and reach trainer and files unchanged', async t => {
+  const map = new SpanMap(matchTensors(layout, list))
+  const vector = new Float32Array(layout.length).fill(Number.NaN)
+  const back = new Float32Array(values.length)
+  for (const [start, end] of [
+    [0, 700],
+    [700, 1500],
+    [1500, layout.length],
+  ] as const) {
+    await map.read(start, vector.subarray(start, end), (own, into) => into.set(values.subarray(own, own + into.length)))
+    await map.write(start, vector.subarray(start, end), (own, part) => back.set(part, own))
+  }
+  t.deepEqual(back, values)
+  t.is(rootMeanSquare(vector), rootMeanSquare(vector.slice().fill(0, 1024)))
+  t.deepEqual(
+    (await Array.fromAsync(storedValues(layout.tensors, vector))).flatMap(part => [...part]),
+    [...values],
+  )
+  const loaded = new Float32Array(layout.length)
+  await alignStored(layout, values).read(0, loaded.fill(9).subarray(0, 700))
+  await alignStored(layout, values).read(700, loaded.subarray(700))
+  t.deepEqual(loaded, vector)
+})
+
+test('a founder from before roles keeps the list of its run', async t => {
+  const released = '{"tensors":[{"name":"w","shape":[2]},{"name":"mask","shape":[3,3]}],"constants":{}}'
+  const directory = await mkdtemp(join(tmpdir(), 'murmur-founded-'))
+  t.teardown(() => rm(directory, { recursive: true }))
+  await writeFile(join(directory, 'run.yaml'), canonicalSpecification(externalSpecification(JSON.parse(released))))
+  const now: TensorList = {
+    tensors: [
+      { name: 'w', shape: [2], role: 'trained' },
+      { name: 'mask', shape: [3, 3], role: 'constant' },
+    ],
+    constants: {},
+    fixed: { mask: { shape: [3, 3], sample: [1] } },
+    labels: ['a', 'b'],
+  }
+  t.is(String(encodeTensorList(await asFounded(now, directory))), released)
+})
+
+test('a constant that is not copied must agree', t => {
+  const withScales = (sample: number[]) => ({ ...list, fixed: { scales: { shape: [2], sample } } })
+  t.deepEqual(matchFixed(withScales([1, 2]), withScales([1, 2.001])), {})
+  t.throws(() => matchFixed(withScales([1, 2]), withScales([2, 1])), { message: /scales is a constant/ })
+})
+
+test('features are compared where both sides declare them', t => {
+  const run = { ...list, features: ['age', 'sex'] }
+  t.deepEqual(matchMeanings(run, run), [])
+  t.regex(matchMeanings(run, list).join(), /^Only the run declares its features/)
+  t.throws(() => matchMeanings(run, { ...list, features: ['age', 'sex', '\x1b[2J'] }), {
+    message: /features\[2\] is "\?\[2J" here and missing in the run/,
+  })
+})
+
+test('a model that began at zero accepts a partner that is fifty steps ahead', t => {
+  t.notThrows(() => requirePlausible('p', 0.05, 0.001))
+})
