@@ -108,7 +108,7 @@ export class Recovery {
     const isComing = ({ peer, state }: { peer: PeerId; state: string }): boolean =>
       state === 'joining' ? roster.get(peer)?.counts === true : state !== 'serving' && models.isApart(peer)
     // The organizer's order may have woken this site, which has heard nobody yet.
-    if (progress.isOrdered && !progress.result && roster.sites.length > 0 && roster.followed().length === 0)
+    if (progress.earlyEnd.isOrdered && !progress.result && roster.sites.length > 0 && roster.followed().length === 0)
       await clock.sleep(2000 * this.#init.specification.heartbeat.interval, signal)
     let began: number | undefined
     await this.during(async interrupted => {

@@ -126,7 +126,7 @@ export class Keepers {
     signal.throwIfAborted()
     const { roster } = this.#progress
     for (const site of roster.sites) site.isExcused ||= !roster.isPresent(site)
-    this.#progress.endNow()
+    this.#progress.earlyEnd.endNow()
   }
 
   /** Any member can call itself a keeper. So none is believed while most sites are there, or against a mean that this site took part in. */

@@ -1,6 +1,8 @@
+import { median } from '../../../core/median.ts'
 import type { Contribution, SharedMoments } from '../../../exchange/averager.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
 import { trainsTogether } from '../../../run/specification/sites.ts'
+import type { Roster } from './roster.ts'
 import type { SitePlan } from './site-plan.ts'
 
 /** Exchanges of each shard that a site begins over a run, at least, if its link allows; but only one in so many steps. */
@@ -29,4 +31,14 @@ export function contributionOf(
       return plan().pace.sites === 'needed' ? moments : 'none'
     },
   }
+}
+
+/** In the final mean, a site's weight is within this factor of the median. */
+const WEIGHT_RANGE = 16
+
+/** A site's weight in the final mean of a run with weights. */
+export function finalWeight({ weight: own }: SitePlan, roster: Roster): number {
+  if (own === undefined) return 1
+  const usual = median([own, ...roster.followed().flatMap(({ report }) => report?.plan.weight ?? [])])
+  return Math.min(WEIGHT_RANGE, Math.max(1 / WEIGHT_RANGE, own / usual))
 }

@@ -1,6 +1,4 @@
 import type { StepReport } from '../../../compute/trainer/trainer.ts'
-import { traitsOf } from '../../../core/combinations/algorithms.ts'
-import { median } from '../../../core/median.ts'
 import { type RunResult, warn } from '../../../core/telemetry.ts'
 import type { Status } from '../../../network/membership/status.ts'
 import { Quota } from '../../../network/quota.ts'
@@ -13,34 +11,24 @@ import { Majority } from '../../recovery/majority.ts'
 import { Models } from '../../recovery/models.ts'
 import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../../swarm-member.ts'
 import { SiteComparison } from '../comparison/site-comparison.ts'
-import { isLeftOut } from '../comparison/vitals.ts'
 import { Disclosure, type DisclosureComponents, type DisclosureInit } from '../disclosure/disclosure.ts'
+import { finalWeight } from './contribution.ts'
 import { CurrentWait } from './current-wait.ts'
 import { Deliveries } from './deliveries.ts'
-import { EarlyStopping, type SiteLoss } from './early-stopping.ts'
+import { EarlyEnd } from './early-end.ts'
+import { Lag } from './lag.ts'
 import { Lockstep } from './lockstep.ts'
 import { Mixing } from './mixing.ts'
 import { PACE_POLICIES, type PacePolicy } from './pace-policies.ts'
 import { Pacer } from './pacer.ts'
 import { ProgressLog } from './progress-log.ts'
+import { progressToSave } from './progress-to-save.ts'
 import { Roster, type Site } from './roster.ts'
 import { SitePlan } from './site-plan.ts'
 import type { Departure, SiteReport } from './site-report.ts'
 import { SiteReports } from './site-reports.ts'
 import { WaitTimes } from './wait-times.ts'
 import { WeightWarnings } from './weight-warnings.ts'
-
-/** A model is stale if it is behind by this share of the run or these steps, plus two. */
-const STALE = { share: 0.05, steps: 64 }
-
-/** In the final mean, a site's weight is within this factor of the median. */
-const WEIGHT_RANGE = 16
-
-/** Mean weight of a site's exchanges below which it trains as good as alone. */
-const OUTCAST = 0.1
-
-/** Steps that a user's loop may make before it has noticed that the run is over. */
-const OVERRUN_STEPS = 110
 
 /** Steps after which a site that shares a model can take another. */
 const FORK_STEPS = 50
@@ -62,6 +50,7 @@ export class RunProgress {
   readonly deliveries: Deliveries
   readonly history: History
   readonly models: Models
+  readonly earlyEnd: EarlyEnd
   /** Called when this site cannot follow the others by averaging. */
   onLagging: ((cause: 'slow' | 'outcast' | 'behind') => void) | undefined
   /** Of this session, or of the checkpoint. */
@@ -74,18 +63,15 @@ export class RunProgress {
   isLate = false
   /** Hash of the run's starting model, if this site has had it. */
   start: string | undefined
-  /** Share of the run at which it ended early, and whether the organizer ordered that. */
-  stoppedAt: number | undefined
-  isOrdered: boolean | undefined
   /** Called with what another site says about those that have left, unchecked. */
   onDepartures: ((sender: PeerId, departures: readonly Departure[]) => void) | undefined
-  readonly #stopping: EarlyStopping | undefined
   #validation: SiteReport['validation']
   readonly #c: SwarmMemberComponents
   readonly #member: SwarmMember
   readonly #init: SwarmMemberInit
   readonly #policy: PacePolicy
   readonly #mixing: Mixing
+  readonly #lag: Lag
   /** Where sites divide one corpus, it does not matter whose steps a model holds. */
   readonly #majority: Majority | undefined
   readonly log: ProgressLog
@@ -96,8 +82,6 @@ export class RunProgress {
   #phase: 'joining' | 'training' | 'finished' = 'joining'
   #isAway = false
   #diverged: SiteReport['diverged']
-  #overrunAt: number | undefined
-  #rejoinedAt = -Infinity
   #reported = { done: 0, step: 0 }
 
   constructor(
@@ -135,9 +119,12 @@ export class RunProgress {
     this.waiting = new CurrentWait({ ...components, membership, onChange: () => this.reports.publish() })
     this.#divergences = new Quota(components.clock, { most: 5, ms: 600_000 })
     this.result = saved?.result
-    this.stoppedAt = saved?.stoppedAt
-    this.isOrdered = saved?.isOrdered
-    if (run.evaluation.patience) this.#stopping = new EarlyStopping(run.evaluation.patience)
+    const onEnded = (): void => {
+      this.#publish()
+      this.log.note({ now: true })
+    }
+    const { telemetry, transport } = components
+    this.earlyEnd = new EarlyEnd({ self: transport.id, telemetry, member, plan, roster, onEnded }, run, saved)
     this.reports = new SiteReports({
       ...components,
       run: runId(run),
@@ -156,14 +143,16 @@ export class RunProgress {
       saved,
     )
     const { history, reports, pace } = this
-    this.models = new Models({ ...components, member, history, reports, pace, tolerance: () => this.#tolerance }, init)
+    this.#lag = new Lag({ member, plan, roster, history }, run)
+    this.models = new Models(
+      { ...components, member, history, reports, pace, tolerance: () => this.#lag.tolerance },
+      init,
+    )
     if (pace.sites !== 'replaceable')
       this.#majority = new Majority({ ...components, roster, history }, 1000 * run.heartbeat.interval)
     this.comparison = new SiteComparison({ ...components, member, roster, reports, disclosure }, init)
     this.comparison.stopVote.onAgreed = () => {
-      if (this.#phase !== 'training' || plan.done >= 1) return
-      this.stoppedAt = plan.done
-      this.endNow()
+      if (this.#phase === 'training') this.earlyEnd.stop('vote')
     }
     averaging.nameOf = peer => roster.named(peer).name
     this.log = new ProgressLog({ ...components, plan, roster })
@@ -241,7 +230,7 @@ export class RunProgress {
     const replaced = await replace()
     this.#isAway = false
     if (this.pace.mode === 'deadline' && !this.plan.cut.aborted) this.history.done = this.plan.done
-    this.#rejoinedAt = this.plan.done
+    this.#lag.onRejoined()
     this.#publish()
     return replaced
   }
@@ -282,32 +271,12 @@ export class RunProgress {
     return progress.step + 1
   }
 
-  /** See `Claim.tolerance`. */
-  get #tolerance(): number {
-    const { plan, roster } = this
-    const { averaging, heartbeat } = this.#init.specification
-    const { barriers, reduceGradient } = this.#member.averaging.averager
-    const steps = Math.min(plan.stepsPerRun, ...roster.followed().map(({ report }) => report?.plan.steps ?? Infinity))
-    // Rounds let a fast site get a whole period ahead, and under a deadline news takes its time.
-    const period = barriers && !reduceGradient && 'every' in averaging ? Number(averaging.every) : 0
-    const unheard = this.pace.mode === 'deadline' ? (1000 * heartbeat.timeout) / plan.stepMs : 0
-    const share =
-      Math.max(STALE.steps * roster.hops, unheard) / steps || heartbeat.timeout / (this.#init.specification.time ?? 1)
-    return Math.min(1, Math.min(STALE.share, share) + (2 + period) / steps)
-  }
-
   #keepUp(): void {
-    const { plan, roster, history } = this
-    plan.begin()
+    this.plan.begin()
     this.log.note()
     this.#weights.checkSizes()
-    if (this.#member.averaging.averager.barriers || this.#member.isLeftOut) return
-    if (this.#isOutcast()) this.onLagging?.('outcast')
-    else if (
-      roster.front() - history.done > this.#tolerance &&
-      Math.abs(plan.done - this.#rejoinedAt) > this.#tolerance / 2
-    )
-      this.onLagging?.('slow')
+    const cause = this.#lag.cause()
+    if (cause) this.onLagging?.(cause)
   }
 
   onStep(report: StepReport): void {
@@ -317,14 +286,9 @@ export class RunProgress {
     const { done } = plan
     // A step in which the machine slept leaves the parameters stale, though the clock has kept up.
     const hasSlept =
-      this.pace.mode === 'deadline' && done - history.done > this.#tolerance && this.roster.sites.length > 0
+      this.pace.mode === 'deadline' && done - history.done > this.#lag.tolerance && this.roster.sites.length > 0
     history.onStep(hasSlept || plan.cut.aborted ? Math.min(1, history.done + 1 / plan.stepsPerRun) : done)
-    if (report.step === this.#overrunAt)
-      warn(
-        this.#c.telemetry,
-        'plan-exceeded',
-        'The run is over, but this loop trains on, so the model may forget the other sites. End the loop when swarm.progress reaches 1',
-      )
+    this.earlyEnd.onStep(report.step)
     if (this.pace.mode === 'free') return
     if (plan.isOwnLoop && report.step === plan.steps! + 1)
       warn(
@@ -345,29 +309,9 @@ export class RunProgress {
     this.#publish()
   }
 
-  /** The latest of this site, and of those that are present and share theirs. */
-  validationLosses(own: SiteReport['validation']): SiteLoss[] {
-    const byExamples = this.#init.specification.sites?.weights === 'examples'
-    const self = { peer: this.#c.transport.id, report: { validation: own, plan: this.plan } }
-    return [self, ...this.roster.followed()].flatMap(({ peer, report }) =>
-      report?.validation ? { peer, ...report.validation, weight: (byExamples && report.plan.examples) || 1 } : [],
-    )
-  }
-
-  /** Ends training before the planned end. A user's own loop finds out by its progress, which is now 1. */
-  endNow(): void {
-    this.plan.endNow()
-    if (this.plan.isOwnLoop) this.#overrunAt ??= this.#member.progress.step + OVERRUN_STEPS
-    this.#publish()
-    this.log.note({ now: true })
-  }
-
   endByOrder(): void {
     this.pacer.hurry()
-    if (this.#phase === 'finished' || this.plan.done >= 1) return
-    this.stoppedAt = this.plan.done
-    this.isOrdered = true
-    this.endNow()
+    if (this.#phase !== 'finished') this.earlyEnd.stop('order')
   }
 
   /** After its last step, and again when the wait for the others is over. */
@@ -382,57 +326,11 @@ export class RunProgress {
   /** Its weight in the final mean; undefined in a run without weights. */
   finalWeight(): number | undefined {
     if (!trainsTogether(this.#init.specification) || this.#member.averaging.averager.barriers) return undefined
-    const own = this.plan.weight
-    if (own === undefined) return 1
-    const usual = median([own, ...this.roster.followed().flatMap(({ report }) => report?.plan.weight ?? [])])
-    return Math.min(WEIGHT_RANGE, Math.max(1 / WEIGHT_RANGE, own / usual))
+    return finalWeight(this.plan, this.roster)
   }
 
   save(): SavedProgress | undefined {
-    const parts = this.#member.parts?.save()
-    const saved = parts ? { sites: [], result: this.result, ...this.#savePlan(), parts } : this.#savePlan()
-    return (this.models.areCompared && (saved || !this.#init.alone)) || this.history.rollbacks > 0
-      ? {
-          sites: [],
-          ...saved,
-          modelVersion: this.history.version,
-          ...(this.history.unshared && { unshared: this.history.unshared }),
-        }
-      : saved
-  }
-
-  #savePlan(): SavedProgress | undefined {
-    const { plan, roster, result } = this
-    const sites = this.pace.sites !== 'replaceable' ? roster.save() : []
-    if (this.#member.isLeftOut && !result && !plan.cut.aborted)
-      return { done: plan.done, steps: plan.steps, sites, isLeftOut: true }
-    if (plan.cut.aborted)
-      return {
-        done: 1,
-        isCut: true,
-        stoppedAt: this.stoppedAt,
-        isOrdered: this.isOrdered,
-        steps: plan.steps,
-        sites,
-        result,
-      }
-    if (this.pace.mode !== 'free') return { done: plan.done, steps: plan.steps, sites, result }
-    return sites.length > 0 || result?.finalMean ? { sites, result } : undefined
-  }
-
-  /**
-   * A site that most others refuse only drifts further, so it starts again from their model. One partner alone may be the one at
-   * fault, and an attacker that has pulled this site away never refuses it.
-   */
-  #isOutcast(): boolean {
-    const others = this.roster.followed().filter(site => !isLeftOut(site))
-    const { refused, acceptance } = this.#member.averaging
-    return (
-      traitsOf(this.#init.specification.averaging).rejoinsOutcasts === true &&
-      others.length >= 2 &&
-      this.plan.done - this.#rejoinedAt > this.#tolerance &&
-      (acceptance < OUTCAST || 2 * others.filter(({ peer }) => refused.has(peer)).length > others.length)
-    )
+    return progressToSave(this, this.#member, this.#init.alone)
   }
 
   #publish(): void {
@@ -450,7 +348,8 @@ export class RunProgress {
             ...this.#policy.progress(),
             ...(this.models.isStepping && { isStepping: true, steppingFrom: this.models.steppingFrom }),
           }
-    const { start, stoppedAt, outcome: result } = this
+    const { start, outcome: result } = this
+    const { stoppedAt, isOrdered } = this.earlyEnd
     return {
       version: 1,
       plan: { steps, examples, weight },
@@ -461,7 +360,7 @@ export class RunProgress {
       reloadedAt: this.reloadedAt,
       validation: this.#member.isLeftOut ? undefined : this.#validation,
       stoppedAt,
-      isOrdered: this.isOrdered,
+      isOrdered,
       wait: this.waiting.value,
       delivery: this.deliveries.own,
       ...this.roster.absences(),
@@ -503,21 +402,12 @@ export class RunProgress {
     this.#publish()
   }
 
-  /** The first site that decides ends the run for all. One that is far behind it catches up instead, and so ends too. */
   #considerStopping(): void {
-    const { plan, roster } = this
-    if (!this.#stopping || this.#phase !== 'training' || plan.done >= 1) return
-    const sites = [{ peer: this.#c.transport.id, report: this.#report() }, ...roster.followed()]
-    const [stoppedAt] = sites.flatMap(({ report }) => (report?.isOrdered ? [] : (report?.stoppedAt ?? [])))
-    if (this.pace.mode !== 'free' && (stoppedAt ?? 0) > plan.done + 2 * STALE.share + 2 / plan.stepsPerRun) return
-    const losses = this.validationLosses(this.#report().validation)
-    if (stoppedAt === undefined && !this.#stopping.update(losses)) return
-    this.stoppedAt = stoppedAt ?? plan.done
-    this.endNow()
+    if (this.#phase === 'training') this.earlyEnd.consider(this.#member.isLeftOut ? undefined : this.#validation)
   }
 
   #follow(): void {
-    if (this.pace.mode !== 'free' || this.#stopping || this.plan.isOwnLoop)
+    if (this.pace.mode !== 'free' || this.earlyEnd.watchesLosses || this.plan.isOwnLoop)
       this.reports.follow(this.roster.followed().map(({ peer }) => peer))
   }
 

@@ -10,7 +10,7 @@ const UNKNOWN: SiteScores = { steps: null, before: null, after: null, measuredLa
 
 /** @param earlier supplies the sites that are no longer there, if it is about the same model */
 export function buildReport(
-  { roster, plan, stoppedAt, isOrdered, deliveries }: RunProgress,
+  { roster, plan, earlyEnd, deliveries }: RunProgress,
   result: RunResult,
   own: SiteScores & Pick<ReportedSite, 'id' | 'name'>,
   earlier: RunReport | undefined,
@@ -33,6 +33,7 @@ export function buildReport(
     otherModel: result.notSharedWith.some(({ peer }) => peer === site.id),
     missing: result.missing.find(({ peer }) => peer === site.id)?.reason ?? null,
   }))
+  const { stoppedAt, isOrdered } = earlyEnd
   // An order finds the sites at slightly different points.
   const points = [stoppedAt, ...result.sharedWith.map(({ peer }) => roster.get(peer)?.report?.stoppedAt)]
   const stop = isOrdered

@@ -142,6 +142,6 @@ export class SecureRun implements Barriers {
     const { step } = member.progress
     if ((!this.#isFinished && plan.done < 1 - NEGLIGIBLE) || step - mean.step > NEGLIGIBLE * step)
       this.#wait.warnOfEnd(mean.step)
-    if (!this.#isFinished && plan.done < 1) progress.endNow()
+    if (!this.#isFinished && plan.done < 1) progress.earlyEnd.endNow()
   }
 }

@@ -96,6 +96,6 @@ export class SecureSteps {
   #end(): void {
     const { progress, member } = this.#c
     if (progress.plan.done < 1 - NEGLIGIBLE) this.#wait.warnOfEnd(member.progress.step)
-    if (progress.plan.done < 1) progress.endNow()
+    if (progress.plan.done < 1) progress.earlyEnd.endNow()
   }
 }

@@ -1,0 +1,75 @@
+import { traitsOf } from '../../../core/combinations/algorithms.ts'
+import type { RunSpecification } from '../../../run/specification/schema.ts'
+import type { History } from '../../recovery/history.ts'
+import type { SwarmMember } from '../../swarm-member.ts'
+import { isLeftOut } from '../comparison/vitals.ts'
+import type { Roster } from './roster.ts'
+import type { SitePlan } from './site-plan.ts'
+
+/** A model is stale if it is behind by this share of the run or these steps, plus two. */
+export const STALE = { share: 0.05, steps: 64 }
+
+/** Mean weight of a site's exchanges below which it trains as good as alone. */
+const OUTCAST = 0.1
+
+interface LagComponents {
+  member: SwarmMember
+  plan: SitePlan
+  roster: Roster
+  history: History
+}
+
+/** How far a site's model may trail the others', and whether averaging can still close the gap. */
+export class Lag {
+  readonly #c: LagComponents
+  readonly #run: RunSpecification
+  #rejoinedAt = -Infinity
+
+  constructor(components: LagComponents, run: RunSpecification) {
+    this.#c = components
+    this.#run = run
+  }
+
+  /** See `Claim.tolerance`. */
+  get tolerance(): number {
+    const { plan, roster, member } = this.#c
+    const { averaging, heartbeat, time } = this.#run
+    const { barriers, reduceGradient } = member.averaging.averager
+    const steps = Math.min(plan.stepsPerRun, ...roster.followed().map(({ report }) => report?.plan.steps ?? Infinity))
+    // Rounds let a fast site get a whole period ahead, and under a deadline news takes its time.
+    const period = barriers && !reduceGradient && 'every' in averaging ? Number(averaging.every) : 0
+    const unheard = plan.pace.mode === 'deadline' ? (1000 * heartbeat.timeout) / plan.stepMs : 0
+    const share = Math.max(STALE.steps * roster.hops, unheard) / steps || heartbeat.timeout / (time ?? 1)
+    return Math.min(1, Math.min(STALE.share, share) + (2 + period) / steps)
+  }
+
+  /** The site's model was replaced. */
+  onRejoined(): void {
+    this.#rejoinedAt = this.#c.plan.done
+  }
+
+  /** Why this site cannot follow the others by averaging, if it cannot. */
+  cause(): 'slow' | 'outcast' | undefined {
+    const { plan, roster, history, member } = this.#c
+    if (member.averaging.averager.barriers || member.isLeftOut) return undefined
+    if (this.#isOutcast()) return 'outcast'
+    const { tolerance } = this
+    const isSlow = roster.front() - history.done > tolerance && Math.abs(plan.done - this.#rejoinedAt) > tolerance / 2
+    return isSlow ? 'slow' : undefined
+  }
+
+  /**
+   * A site that most others refuse only drifts further, so it starts again from their model. One partner alone may be the one at
+   * fault, and an attacker that has pulled this site away never refuses it.
+   */
+  #isOutcast(): boolean {
+    const others = this.#c.roster.followed().filter(site => !isLeftOut(site))
+    const { refused, acceptance } = this.#c.member.averaging
+    return (
+      traitsOf(this.#run.averaging).rejoinsOutcasts === true &&
+      others.length >= 2 &&
+      this.#c.plan.done - this.#rejoinedAt > this.tolerance &&
+      (acceptance < OUTCAST || 2 * others.filter(({ peer }) => refused.has(peer)).length > others.length)
+    )
+  }
+}

@@ -1,0 +1,42 @@
+import type { RunResult } from '../../../core/telemetry.ts'
+import type { SavedProgress } from '../../../run/checkpoint/saved-progress.ts'
+import type { History } from '../../recovery/history.ts'
+import type { Models } from '../../recovery/models.ts'
+import type { SwarmMember } from '../../swarm-member.ts'
+import type { EarlyEnd } from './early-end.ts'
+import type { Roster } from './roster.ts'
+import type { SitePlan } from './site-plan.ts'
+
+interface SiteProgress {
+  plan: SitePlan
+  roster: Roster
+  history: History
+  models: Models
+  earlyEnd: EarlyEnd
+  result: RunResult | undefined
+}
+
+/** What a checkpoint keeps of a site's place in its run; undefined where its step says it all. */
+export function progressToSave(
+  progress: SiteProgress,
+  member: SwarmMember,
+  isAlone: boolean | undefined,
+): SavedProgress | undefined {
+  const { history, models, result } = progress
+  const parts = member.parts?.save()
+  const plan = planToSave(progress, member.isLeftOut)
+  const saved = parts ? { sites: [], result, ...plan, parts } : plan
+  return (models.areCompared && (saved || !isAlone)) || history.rollbacks > 0
+    ? { sites: [], ...saved, modelVersion: history.version, ...(history.unshared && { unshared: history.unshared }) }
+    : saved
+}
+
+function planToSave({ plan, roster, earlyEnd, result }: SiteProgress, isLeftOut: boolean): SavedProgress | undefined {
+  const { done, steps, pace } = plan
+  const { stoppedAt, isOrdered } = earlyEnd
+  const sites = pace.sites !== 'replaceable' ? roster.save() : []
+  if (isLeftOut && !result && !plan.cut.aborted) return { done, steps, sites, isLeftOut }
+  if (plan.cut.aborted) return { done: 1, isCut: true, stoppedAt, isOrdered, steps, sites, result }
+  if (pace.mode !== 'free') return { done, steps, sites, result }
+  return sites.length > 0 || result?.finalMean ? { sites, result } : undefined
+}
