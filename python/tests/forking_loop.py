@@ -12,6 +12,8 @@ with murmur_mesh.start(network(), None, **LOCAL) as swarm:
     for _ in DataLoader(range(100), num_workers=1, multiprocessing_context="fork"):
         swarm.step(1.0)
         print(
-            f"\npids {swarm._session.peer.process.pid} {multiprocessing.active_children()[0].pid}\n", end="", flush=True
+            f"\npids {swarm._connection.session.peer.process.pid} {multiprocessing.active_children()[0].pid}\n",
+            end="",
+            flush=True,
         )
         signal.pause()

@@ -46,7 +46,7 @@ def test_sites_take_only_common_steps_though_a_peer_is_killed():
         with swarm:
             for made, _ in enumerate(swarm.batches(range(8))):
                 if (index, made) == (1, 5):
-                    os.kill(swarm._session.peer.process.pid, signal.SIGKILL)
+                    os.kill(swarm._connection.session.peer.process.pid, signal.SIGKILL)
                 optimizer.zero_grad()
                 (loss := loss_of(wrapped, index)).backward()
                 common = float(model[1].bias.grad) + 2 * (index - WEIGHTED)

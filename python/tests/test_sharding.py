@@ -182,7 +182,7 @@ def test_the_leader_reaches_all_weights_and_moments_without_a_collective(kind):
                 answer(Request("add", 7, length), ones)
                 answer(Request("mix-moment", 7, length, "first", 0.5), ones)
             dist.barrier()
-            swarm._wait(lambda _: True)
+            swarm._connection.wait(lambda _: True)
             assert (weights(model) - before).round().sum() == length
             if dist.get_rank() == 0:
                 np.testing.assert_allclose(

@@ -281,7 +281,7 @@ def test_training_outlives_the_peer_process_and_rejoins(victim):
     with mesh(models, {"averaging.every": 2, "averaging.codec": "float32"}) as swarms:
         swarm = swarms[victim]
         until(lambda: swarm.exchanges > 0, *swarms)
-        swarm._session.peer.process.kill()
+        swarm._connection.session.peer.process.kill()
         with pytest.warns(MurmurWarning, match="killed by signal 9.*training goes on"):
             until(lambda: swarm.exchanges == 0, swarm)
         shift(models[victim], 0.02)
@@ -295,7 +295,7 @@ def test_training_outlives_the_peer_process_and_rejoins(victim):
 def test_a_peer_process_that_hangs_is_replaced(monkeypatch):
     with murmur_mesh.start(network(), None, **LOCAL) as swarm:
         swarm.step(1.0)
-        process = swarm._session.peer.process
+        process = swarm._connection.session.peer.process
         process.send_signal(signal.SIGSTOP)
         with monkeypatch.context() as patch:
             patch.setattr(_peer, "SILENCE_SECONDS", 0.5)

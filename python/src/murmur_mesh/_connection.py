@@ -1,0 +1,148 @@
+"""A site's connection to its run: starts the peer, resumes the site's own state, and saves it when leaving."""
+
+import atexit
+import os
+import threading
+from collections.abc import Mapping
+from typing import Any
+
+from ._errors import warn
+from ._options import Options
+from ._session import Session
+from ._termination import exit_on_sigterm
+from ._training import Training
+from ._turns import Condition, Turns
+
+LINGER_SECONDS = 600
+
+_open: list["Connection"] = []
+
+
+class Connection:
+    """Open once it is made. Only the leading rank has a session."""
+
+    def __init__(
+        self, training: Training, turns: Turns, plan: dict[str, Any], run: Mapping[str, object], options: Options
+    ) -> None:
+        self._training, self._turns, self._plan = training, turns, plan
+        self._site, self._optimizer = training.site, training.optimizer
+        self._origin = os.getpid(), threading.get_ident(), "invitation" in run
+        self._stopping = threading.RLock()
+        self.session: Session | None = None
+        self.has_trained = self.is_closed = False
+        self.steps = 0
+        self._restore_sigterm = exit_on_sigterm()
+        try:
+            self._replace_earlier()
+            self._connect(run, options)
+        except BaseException:
+            self.release()
+            raise
+        atexit.register(self.stop)
+        _open.append(self)
+
+    @property
+    def is_secure(self) -> bool:
+        return "secure" in self._turns.known["ready"]
+
+    def _replace_earlier(self) -> None:
+        """A notebook's cell that is run again finds the swarm of its first run still open."""
+        for earlier in [each for each in _open if each._origin == self._origin]:
+            place = earlier._training.directory
+            if place == self._training.directory or earlier._training.trained == self._training.trained:
+                earlier.stop()
+                warn(f"An earlier swarm with this model or directory was still open, and has been stopped: {place}")
+
+    def _connect(self, run: Mapping[str, object], options: Options) -> None:
+        training, directory = self._training, self._training.directory
+        step, quiet = options.pop("step", None), options.pop("quiet", False)
+        if self._optimizer:
+            training.frozen.warn_of_held(self._optimizer.updated)
+        training.requests.connect()
+        trainer = training.describe() | {"plan": self._plan | {"rewinds": run.get("rewinds", True)}}
+        self.is_new = is_new = not any(directory.glob("checkpoints/*.safetensors"))
+        # A joiner at step 0 takes the swarm's parameters in any case.
+        has_own_state = bool(step) or (step == 0 and "invitation" not in run)
+        if self._site.is_leader:
+            if step or (has_own_state and not is_new):
+                trainer["progress"] = {"step": step, "tokens": 0}
+            flags = {"linger": LINGER_SECONDS, **options, "directory": directory}
+            self.session = Session(flags, {**run, "trainer": trainer}, training.requests, quiet=quiet)
+        self._turns.session = self.session
+        if training.privacy.is_private:
+            self.tell({"type": "private"})
+        self.tell({"type": "fingerprint", "fingerprint": training.frozen.fingerprint(is_final=False)})
+        self.wait(Session.has_joined)
+        fixed = self._site.share(self.session.fixed if self.session else {})
+        training.state.copy_constants(fixed, has_trained=has_own_state)
+        if has_own_state:
+            training.declared.begin_at(step or 0)
+        else:
+            # A run with changed settings continues in a new directory.
+            for place in dict.fromkeys([directory, self._turns.directory]):
+                training.state.resume(place)
+                training.declared.resume(place, schedules=self.steps > 0)
+        training.state.begin(is_new=is_new)
+        if self._optimizer and not (has_own_state or self._turns.has_new_optimizer):
+            self._optimizer.resume(self._turns.directory, self.steps)
+        is_secret = training.privacy.is_private or self.is_secure
+        self._untrained_fingerprint = training.frozen.fingerprint(is_final=True) if is_secret else None
+
+    def notice_opacus(self) -> None:
+        if self._training.privacy.has_turned_private():
+            self.tell({"type": "private"})
+            self._untrained_fingerprint = self._training.frozen.fingerprint(is_final=True)
+
+    def send_final_fingerprint(self) -> None:
+        self._training.reshard()
+        frozen, untrained = self._training.frozen, self._untrained_fingerprint
+        fingerprint = frozen.fingerprint(is_final=True)
+        if problem := frozen.problem():  # an error would now cost the script its model
+            warn(problem)
+        # What training has changed depends on the data, which a private or secure site shows to nobody.
+        if problem or (untrained and untrained != fingerprint):
+            fingerprint["values"] = []
+        self.tell({"type": "fingerprint", "fingerprint": fingerprint})
+
+    def tell(self, message: dict[str, Any]) -> None:
+        if self.session:
+            self.session.declare(message)
+
+    def wait(self, condition: Condition) -> None:
+        self._turns.wait(condition)
+        self.steps = self._turns.steps
+
+    def stop(self) -> None:
+        """Leaves with a checkpoint. Makes no collective call, because other ranks may have failed."""
+        with self._stopping:  # a collected callback may be stopping it in another thread
+            if not self.is_closed:
+                self.is_closed = True
+                self._save_and_release()
+
+    def _save_and_release(self) -> None:
+        requests = self._training.requests
+        try:
+            self._training.reloads.close()
+            requests.leave()
+            if self.session:
+                self.session.leave(final_mean=False)
+                while not self.session.has_left():
+                    self.session.wait_for_news()
+                requests.close()  # so that all ranks save at once
+            step = self.session.step if self.session else self.steps
+            self._training.save(self._turns.directory, step if self.has_trained else None)
+        finally:
+            self.release()
+
+    def release(self) -> None:
+        self.is_closed = True
+        atexit.unregister(self.stop)
+        if self in _open:
+            _open.remove(self)
+        self._training.unhook()
+        if self.session:
+            self.session.close()
+        self._training.requests.close()
+        if self._turns.preemption:
+            self._turns.preemption.close()
+        self._restore_sigterm()

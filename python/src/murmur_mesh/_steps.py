@@ -1,0 +1,175 @@
+"""What happens around each optimizer step: averaging its gradient, reporting it, and vetting its weights."""
+
+import math
+import time
+from collections import Counter
+from dataclasses import dataclass
+from functools import partial
+
+from torch import nn
+
+from ._connection import Connection
+from ._errors import MurmurError, warn
+from ._session import Session
+from ._training import Training
+from ._turns import Turns
+
+# Share of its steps that a loop may have skipped, and still count as complete.
+MOST_SKIPPED = 0.25
+NOT_AVERAGED = "all-reduce cannot average this step, which did not call optimizer.step(), as in a CUDA graph"
+
+
+class Steps:
+    """Hooks into the optimizer, if there is one."""
+
+    def __init__(
+        self,
+        training: Training,
+        turns: Turns,
+        connection: Connection,
+        *,
+        has_invited: bool,
+        awaits_quorum: bool,
+        has_partners: bool,
+    ) -> None:
+        self._training, self._turns, self._connection = training, turns, connection
+        self._site, self._optimizer = training.site, training.optimizer
+        self.has_invited, self._awaits_quorum, self._has_partners = has_invited, awaits_quorum, has_partners
+        self.calls = 0
+        """Batches, of which several may make a step."""
+        self.steps_by_batches: Counter[int] = Counter()
+        self._accumulated = _Accumulated()
+        self._has_averaged = False
+        self._was_finite = True
+        self._reported_at = self._returned_at = time.perf_counter()
+        if watched := self._optimizer:
+            watched.before_step = self._before_update
+            watched.after_step = partial(training.reloads.note, "optimizer")
+            watched.average = self._average if turns.known["ready"].get("gradients") else None
+
+    def add_batch(self, loss: float, tokens: int) -> None:
+        self._accumulated.add(loss, tokens)
+        self.calls += 1
+
+    def start_timing(self) -> None:
+        """The loop has control again, so what follows counts as its next step."""
+        self._returned_at = time.perf_counter()
+
+    def check_averaged(self) -> None:
+        if self._optimizer and self._optimizer.average and not self._has_averaged:
+            if self._connection.is_secure:
+                self._connection.release()  # without a checkpoint, which joiners would get
+                raise MurmurError(f"{NOT_AVERAGED}. A secure run must not show it to others, so this site stops")
+            warn(NOT_AVERAGED)
+        self._has_averaged = False
+
+    def vet_final_weights(self) -> None:
+        self._vet(has_reloaded=self._take_reload(), may_be_nan=True)
+
+    def _before_update(self) -> None:
+        began = time.perf_counter()
+        if self._turns.preemption:
+            self._turns.preemption.exit_together()
+        self._connection.notice_opacus()
+        self._training.privacy.check_seed()
+        if self._awaits_quorum and not self._connection.has_trained:
+            # Joiners with the same weights then need not fetch them. Nobody can come while the invitation is unknown.
+            self._awaits_quorum = False
+            self._turns.poll(lambda session: not self.has_invited or session.may_update())
+        self._returned_at += time.perf_counter() - began
+        self._training.reloads.is_found()  # a swap that was undone in place is no longer seen after the update
+
+    def _average(self, updated: set[nn.Parameter], scale: float) -> None:
+        """Under `all-reduce`, inside the optimizer's step. A failed round leaves the own gradient, unless secure."""
+        self._has_averaged = True
+        training, began = self._training, time.perf_counter()
+        if self._connection.is_secure and not self._site.share(
+            self._connection.session is not None and self._connection.session.can_average()
+        ):
+            self._connection.wait(Session.may_sum)
+        elif not self._connection.has_trained and self._site.share(self.has_invited):
+            self._connection.wait(Session.may_begin)
+        training.gradients.stage(updated, scale)
+        self._site.sum(0)  # the peer may read only when all ranks have staged theirs
+        is_offered = self._connection.session is not None and self._connection.session.offer_gradient()
+        self._turns.poll(lambda session: not is_offered or session.has_averaged())
+        self._returned_at += time.perf_counter() - began
+        if self._connection.is_secure:
+            has_mean = bool(is_offered and self._connection.session and self._connection.session.has_mean())
+            training.gradients.hide_own(has_mean=self._site.share(has_mean))
+        training.gradients.commit(scale)
+
+    def count_step(self) -> None:
+        training, step_seconds = self._training, time.perf_counter() - self._returned_at
+        own, self._accumulated = self._accumulated, _Accumulated()
+        self.steps_by_batches[own.count] += 1
+        training.declared.count_step()
+        if training.batches:
+            training.batches.mark(self._connection.steps + 1)
+        has_reloaded, is_mid_run = self._take_reload(), self._connection.has_trained
+        if not self._connection.has_trained:
+            self._connection.wait(Session.may_begin)
+            self._connection.has_trained = True
+            self._reported_at = time.perf_counter() - step_seconds
+        own_tokens = training.privacy.tokens(own.tokens)
+        losses, batches, tokens, reloads = self._site.sum(own.losses, own.count, own_tokens, has_reloaded)
+        # A loop that does not know its loss passes NaN at every step.
+        was_finite, self._was_finite = self._was_finite, math.isfinite(losses)
+        if reloads or (was_finite and not self._was_finite):
+            self._vet(has_reloaded=has_reloaded, may_be_nan=not self._was_finite, is_mid_run=is_mid_run)
+        self._has_partners |= self._turns.known.get("status", {}).get("peers", 1) > 1
+        training.reloads.guards_reads = any(each in self._turns.known["ready"] for each in ("sparse", "pairwise"))
+        now = time.perf_counter()
+        measurements = {
+            "loss": losses / batches if training.privacy.records_loss and batches else math.nan,
+            "learningRate": self._optimizer.learning_rate if self._optimizer else math.nan,
+            "readings": training.vitals.take(self._connection.steps + 1),
+            "stepMs": 1000 * step_seconds,
+            "wallMs": 1000 * (now - self._reported_at),
+        }
+        self._reported_at = now
+        if self._connection.session:
+            self._connection.session.report(int(tokens), measurements)
+        self._connection.wait(Session.may_continue)
+        training.declared.move_to(self._connection.steps)
+
+    def count_skipped_steps(self, missing: int) -> None:
+        """GradScaler skips steps that overflow. Such a loop has seen all its batches, so it has not ended early."""
+        ((batches, _),) = self.steps_by_batches.most_common(1)
+        made = self.steps_by_batches.total()
+        if missing <= min(self.calls // batches - made, MOST_SKIPPED * (made + missing)):
+            for _ in range(missing):
+                self.count_step()
+
+    def _take_reload(self) -> bool:
+        """Without partners, whatever the loop loads is the run's model."""
+        return self._training.reloads.is_found() and self._has_partners and self._site.is_leader
+
+    def _vet(self, *, has_reloaded: bool, may_be_nan: bool, is_mid_run: bool = False) -> None:
+        """Exchanges weights that must not be shared for the common model."""
+        cause = "nan" if may_be_nan and not self._training.is_finite() else None
+        ready = self._turns.known["ready"] if has_reloaded else {}
+        if "sparse" in ready or ("pairwise" in ready and is_mid_run):
+            cause = cause or "reload"
+        elif has_reloaded:
+            warn(
+                "The loop loaded other weights. They are averaged with the other sites', so that holds only if all "
+                "sites do the same: `murmur rollback` returns them together"
+            )
+        if cause and self._connection.session:
+            self._connection.session.discard(cause)
+        if self._site.share(cause):
+            self._connection.wait(Session.may_continue)
+            self._was_finite = True
+
+
+@dataclass
+class _Accumulated:
+    losses: float = 0.0
+    tokens: int = 0
+    count: int = 0
+
+    def add(self, loss: float, tokens: int) -> None:
+        if tokens < 0:
+            raise ValueError(f"Expected at least 0 tokens, got {tokens}")
+        self.losses, self.tokens, self.count = self.losses + loss, self.tokens + tokens, self.count + 1
