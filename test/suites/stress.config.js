@@ -1,4 +1,4 @@
-import config, { SELF_CONTAINED } from './ava.config.js'
+import config, { SELF_CONTAINED } from '../../ava.config.js'
 
 /** `npm run test:stress`: seeded attacks, faults and fuzzing, long simulations, and training on a software GPU. Each file computes for minutes. */
 export default {

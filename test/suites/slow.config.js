@@ -1,6 +1,6 @@
-import config, { SELF_CONTAINED } from './ava.config.js'
-import stress from './ava.stress.config.js'
-import { quickFiles } from './test/support/quick-files.ts'
+import config, { SELF_CONTAINED } from '../../ava.config.js'
+import { quickFiles } from '../support/quick-files.ts'
+import stress from './stress.config.js'
 
 const elsewhere = [...quickFiles, ...stress.files, 'test/alone/**', 'test/reference/**']
 
