@@ -24,7 +24,7 @@ export const SELF_CONTAINED = { HF_HUB_OFFLINE: '1', MURMUR_PYTHON: join(root, '
 export default {
   files: ['test/**/*.test.ts'],
   extensions: { ts: 'module' },
-  require: ['./test/support/new-connections.ts'],
+  require: ['./test/support/new-connections.ts', './test/support/loopback-only.ts'],
   workerThreads: false,
   nodeArguments: [...GC_OPTIONS, NO_SOURCE_MAPS, await bundledPackages(), RESOLVE_SOURCE],
   // Most processes load the same modules: these are compiled once, which halves the time of many files.
