@@ -1,7 +1,7 @@
 /** Checks the Node that a clone's npm scripts run with: that of bin/optional-node if it could be installed, else the system's. */
 import { existsSync, readFileSync } from 'node:fs'
 
-const TOO_OLD = 3 // docs/exit-codes.md
+const TOO_OLD = 3 // docs/reference/exit-codes.md
 const { engines } = JSON.parse(readFileSync(new URL('../package.json', import.meta.url), 'utf8'))
 const needed = engines.node.replace('>=', '')
 const found = process.versions.node

@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 // This file must load under any Node since 14: plain syntax, and nothing imported before the version was looked at.
 const needed = 24
-const TOO_OLD = 3 // docs/exit-codes.md
+const TOO_OLD = 3 // docs/reference/exit-codes.md
 
 if (Number(process.versions.node.split('.')[0]) < needed) {
   const advice =

@@ -41,7 +41,7 @@ function keepOnly(name, folder) {
   for (const other of readdirSync(folder)) if (other !== name) rmSync(join(folder, other), { recursive: true })
 }
 
-/** `ONNXRUNTIME_NODE_INSTALL=true` replaces these empty files: docs/backends.md. */
+/** `ONNXRUNTIME_NODE_INSTALL=true` replaces these empty files: docs/guides/backends.md. */
 function declineCuda(folder) {
   for (const name of ['cuda', 'shared', 'tensorrt']) {
     const path = join(folder, `libonnxruntime_providers_${name}.so`)

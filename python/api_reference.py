@@ -1,4 +1,4 @@
-"""Prints docs/api/python.md. It parses the package instead of importing it, so it needs no PyTorch."""
+"""Prints docs/reference/api/python.md. It parses the package instead of importing it, so it needs no PyTorch."""
 
 import ast
 import inspect
@@ -12,8 +12,8 @@ INTRODUCTION = """# Python API
 
 <!-- Written by `npm run docs:api`: change the docstrings, not this page. -->
 
-These are the public names of `murmur_mesh`. [PyTorch](../pytorch.md) shows how to use them. Each heading links to the
-source."""
+These are the public names of `murmur_mesh`. [PyTorch](../../guides/pytorch.md) shows how to use them. Each heading
+links to the source."""
 
 Definition = ast.FunctionDef | ast.ClassDef
 
@@ -92,7 +92,7 @@ def reference() -> str:
     paragraphs = [INTRODUCTION]
     for name, module, node in sorted(exports(), key=lambda each: (isinstance(each[2], ast.ClassDef), each[0])):
         paragraphs += [
-            f"## [{name}](../../python/src/murmur_mesh/{module}.py)",
+            f"## [{name}](../../../python/src/murmur_mesh/{module}.py)",
             ast.get_docstring(node) or "",
             f"```python\n{signature(node)}\n```",
             table(node) if isinstance(node, ast.ClassDef) else "",

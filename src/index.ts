@@ -4,7 +4,7 @@
  */
 
 export type { ChatMessage } from './compute/data/chat-template.ts'
-// For models of your own: docs/custom-models.md.
+// For models of your own: docs/guides/custom-models.md.
 export { classifier } from './compute/models/classifier.ts'
 export { normal, ones, zeros } from './compute/models/initialize.ts'
 export { accuracy, crossEntropy, gelu, layerNorm, linear } from './compute/models/layers.ts'
@@ -23,7 +23,7 @@ export { type Random, random } from './core/random.ts'
 export { Reputation } from './core/reputation.ts'
 export type { Recorded, Telemetry, TelemetryEvent } from './core/telemetry.ts'
 export { buildTrainer, workerTrainer, writeCheckpoint } from './deprecated-api.ts'
-// For averaging of your own: docs/averaging.md.
+// For averaging of your own: docs/guides/averaging.md.
 export type { Averager, AveragerComponents, AveragerFactory } from './exchange/averager.ts'
 export { createAverager } from './exchange/averaging/registry.ts'
 export { synchronousAverager } from './exchange/averaging/synchronous-rule.ts'
@@ -48,7 +48,7 @@ export {
 export { createPeer, type Peer, type PeerComponents, type PeerInit } from './peer/peer.ts'
 export type { Listening } from './peer/run-peer.ts'
 export type { NetworkInit } from './peer/starting/connection/open-transport.ts'
-// For a training loop of your own: docs/external-trainers.md.
+// For a training loop of your own: docs/reference/external-trainers.md.
 export { externalSpecification } from './peer/starting/external/external-specification.ts'
 export type {
   ExternalModel,
@@ -57,7 +57,7 @@ export type {
   ExternalTrainer,
   LoopListener,
 } from './peer/starting/external/external-trainer.ts'
-// Generating with a pretrained or fine-tuned model: docs/models.md.
+// Generating with a pretrained or fine-tuned model: docs/reference/models.md.
 export type { ModelProgress } from './pretrained/model-progress.ts'
 export { formatInvitation, type Invitation, parseInvitation } from './run/access/invitation.ts'
 // Checkpoints and records.

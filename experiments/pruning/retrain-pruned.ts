@@ -35,7 +35,9 @@ const LENGTH = 257
 const whole = await openGguf(values.model)
 const pruned = await new Pruner(whole, { threads: 2, onProgress: () => {} }).prune(Number(values.remove), signal)
 const pages = await Promise.all(
-  ['averaging', 'security', 'network', 'dashboard'].map(name => readFile(`docs/${name}.md`, 'utf8')),
+  ['guides/averaging', 'reference/security', 'guides/network', 'guides/dashboard'].map(name =>
+    readFile(`docs/${name}.md`, 'utf8'),
+  ),
 )
 const sequences = pages.map(page => whole.tokenizer.encode(page.slice(0, 4000)).subarray(0, LENGTH))
 

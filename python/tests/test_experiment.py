@@ -28,7 +28,7 @@ def run(**changes):
 
 
 def test_an_unchanged_script_runs_with_the_settings_of_its_arm():
-    page = (Path(__file__).parents[2] / "docs/own-rule.md").read_text(encoding="utf-8")
+    page = (Path(__file__).parents[2] / "docs/guides/own-rule.md").read_text(encoding="utf-8")
     Path("rule.mjs").write_text(page.split("```js\n")[1].split("```")[0])
     # With this gain, the manual's rule is local SGD.
     arms = [{"name": "local", "run": {"averaging": {"module": "rule.mjs", "every": 5, "options": {"gain": 1}}}}]

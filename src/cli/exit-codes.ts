@@ -11,7 +11,7 @@ interface ExitCode {
   meaning: string
 }
 
-/** One exit code per kind of failure, so that scripts can tell them apart. A test compares docs/exit-codes.md. */
+/** One exit code per kind of failure, so that scripts can tell them apart. A test compares docs/reference/exit-codes.md. */
 const failures: Record<ErrorCode, ExitCode> = {
   USAGE: { exit: 2, meaning: 'An unknown command or option, or an invalid argument.' },
   SPECIFICATION_INVALID: {
@@ -95,7 +95,7 @@ export function exitCodeOf(code: ErrorCode): number {
   return failures[code].exit
 }
 
-/** Every exit code with its meaning, in numerical order: the rows of docs/exit-codes.md. */
+/** Every exit code with its meaning, in numerical order: the rows of docs/reference/exit-codes.md. */
 export function exitCodeTable(): (ExitCode & { name: string })[] {
   return [
     { exit: SUCCESS, name: '', meaning: 'Success. Also for `start`, `join` and `train` after one Ctrl-C.' },

@@ -8,7 +8,7 @@ import {
 } from './layout.ts'
 import { type LongSource, type PagedSource, pagesOf, readRange } from './long-vector.ts'
 
-// A layout for models whose tensors differ in magnitude by any factor: see docs/decisions/tensor-roles.md.
+// A layout for models whose tensors differ in magnitude by any factor: see docs/internals/decisions/tensor-roles.md.
 
 export interface AlignmentInit {
   shards: number | 'auto'

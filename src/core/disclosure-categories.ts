@@ -1,5 +1,5 @@
 // The one place that decides what a site may send. test/disclosure assigns every field of every message to one of these categories, and
-// writes "What travels" in docs/security.md from them.
+// writes "What travels" in docs/reference/security.md from them.
 
 export interface Category {
   title: string

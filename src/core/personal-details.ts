@@ -12,7 +12,7 @@ export type DetailKind = keyof typeof NOUNS
 
 export const DETAIL_KINDS = Object.keys(NOUNS) as DetailKind[]
 
-/** What a site's data gives away, without values or paths. It stays at that site: docs/personal-data.md. */
+/** What a site's data gives away, without values or paths. It stays at that site: docs/guides/personal-data.md. */
 export interface PersonalDetails {
   /** Occurrences in training and validation data, by kind or by the name of a site's own pattern. Empty for clean data. */
   found: Record<string, number>

@@ -89,7 +89,7 @@ export interface ShardResult {
   host: { peer: string; name: string } | null
 }
 
-/** What each site gained from a run: docs/report.md. */
+/** What each site gained from a run: docs/guides/report.md. */
 export interface RunReport {
   /** See `RunResult.model`. */
   model: string

@@ -362,7 +362,7 @@ interface ResultEvent extends RunResult {
 
 export interface WarningEvent {
   type: 'warning'
-  /** One of docs/warnings.md. Events of other releases may have others. */
+  /** One of docs/reference/warnings.md. Events of other releases may have others. */
   reason: string
   message: string
 }

@@ -1,6 +1,6 @@
 type Explanation = readonly [cause: string, remedy: string]
 
-/** Every reason for which a peer warns, by topic. `npm run docs:api` writes docs/warnings.md from it. */
+/** Every reason for which a peer warns, by topic. `npm run docs:api` writes docs/reference/warnings.md from it. */
 export const WARNINGS = {
   Learning: {
     'loss-spike': [

@@ -1,7 +1,7 @@
 import type { WarningReason } from '../core/warnings.ts'
 /** Something that the user should mend, and that does not stop the transport. */
 export interface NetworkProblem {
-  /** One of docs/warnings.md, unless the transport is a user's own. */
+  /** One of docs/reference/warnings.md, unless the transport is a user's own. */
   reason: string
   message: string
 }

@@ -10,8 +10,8 @@ test('every kernel of tfjs has a rule or a reason for its absence, and there are
   t.deepEqual(known.toSorted(), [...new Set(Object.values(kernelNames) as string[])].toSorted())
 })
 
-test('docs/kernels.md is up to date', async t => {
-  const page = readFileSync(new URL('../../docs/kernels.md', import.meta.url), 'utf8')
-  const command = `node -e 'import("./test/compliance/kernels/reference.ts").then(async r => require("fs").writeFileSync("docs/kernels.md", await r.kernelReference()))'`
+test('docs/internals/kernels.md is up to date', async t => {
+  const page = readFileSync(new URL('../../docs/internals/kernels.md', import.meta.url), 'utf8')
+  const command = `node -e 'import("./test/compliance/kernels/reference.ts").then(async r => require("fs").writeFileSync("docs/internals/kernels.md", await r.kernelReference()))'`
   t.is(page, await kernelReference(), `Write it again: ${command}`)
 })

@@ -143,7 +143,7 @@ chain('ZeroPadding2D and Cropping2D', () => [
     ],
   }),
 ])
-// To the nearest pixel it cannot be compared: the gradient of tfjs's own backend is wrong (docs/kernels.md).
+// To the nearest pixel it cannot be compared: the gradient of tfjs's own backend is wrong (docs/internals/kernels.md).
 chain('UpSampling2D, bilinear', () => [
   layers.conv2d({ filters: 2, kernelSize: 3 }),
   layers.upSampling2d({ size: [2, 2], interpolation: 'bilinear' }),
@@ -305,7 +305,7 @@ for (const [name, make] of Object.entries(dropouts)) {
   })
 }
 
-/** Listed in docs/custom-models.md. */
+/** Listed in docs/guides/custom-models.md. */
 const untraced: Readonly<Record<string, { make: () => Layer[]; kernels: readonly string[] }>> = {
   GaussianNoise: { make: () => [layers.gaussianNoise({ stddev: 1 })], kernels: ['randomNormal'] },
   GaussianDropout: { make: () => [layers.gaussianDropout({ rate: 0.5 })], kernels: ['randomNormal'] },

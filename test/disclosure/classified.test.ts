@@ -38,6 +38,6 @@ test('a private site runs no feature that sends activations', t => {
 })
 
 test('"What travels" is up to date', t => {
-  const page = readFileSync(join(ROOT, 'docs/security.md'), 'utf8')
+  const page = readFileSync(join(ROOT, 'docs/reference/security.md'), 'utf8')
   t.is(page, withWhatTravels(page), 'Run: npm run docs:api')
 })

@@ -6,7 +6,7 @@ const CONTENTS: Record<CategoryName, string> = {
   setup:
     "From the founder, all of `run.yaml`: among it `data.system`, the column names in `data.fields`, image class names and a soft prompt's initial text. The base, teacher and tokenizer, with metadata and chat template. A model's Hub name or the last part of its path; a custom model's file name and hash. A loop's tensor names and shapes, labels, feature names and learning rate. Each site's epsilon.",
   model:
-    'Parameters or gradients, optimizer state and copies of shards, with their hashes, samples and distances. Under `sparse`, sketches, singular vectors and the indices of the largest changes, which show the embedding rows that a site has used. All can [leak training data](privacy.md).',
+    'Parameters or gradients, optimizer state and copies of shards, with their hashes, samples and distances. Under `sparse`, sketches, singular vectors and the indices of the largest changes, which show the embedding rows that a site has used. All can [leak training data](../guides/privacy.md).',
   buffers:
     "Running statistics, a loop's other buffers and constants, and samples and projections of its frozen weights. `local=` keeps a tensor at home.",
   amount:
@@ -42,7 +42,7 @@ function row(name: CategoryName): string {
   return `| ${title} | ${CONTENTS[name]} | ${withoutMetrics} | ${withPrivacy} |\n`
 }
 
-/** docs/security.md, with the first table under "What travels" renewed. */
+/** docs/reference/security.md, with the first table under "What travels" renewed. */
 export function withWhatTravels(page: string): string {
   const head =
     '| Category | Other members receive | With `--no-share-metrics` | From a private site |\n|---|---|---|---|\n'

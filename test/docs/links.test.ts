@@ -57,7 +57,7 @@ test(
 test('the README links to every page of the manual', t => {
   const linked = linksOf('README.md')
   t.deepEqual(
-    pages.filter(page => dirname(page) === 'docs' && !linked.includes(page)),
+    pages.filter(page => /^docs\/\w+$/.test(dirname(page)) && !linked.includes(page)),
     [],
   )
 })

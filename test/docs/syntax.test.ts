@@ -43,9 +43,7 @@ test('commands and flags in running text exist', t => {
 })
 
 test('the first command of every task page is one that is run', t => {
-  const references =
-    /\/(api\/.*|decisions\/.*|benchmarks|combinations|compatibility|dashboard-api|exit-codes|glossary|kernels|metrics|mistakes|protocol|results|run-specification|simulation|warnings)\.md$/
-  for (const page of pages.filter(page => page.startsWith('docs/') && !references.test(page))) {
+  for (const page of pages.filter(page => page.startsWith('docs/guides/'))) {
     const first = blocksOf(page).find(({ language }) => language === 'bash')
     t.true(first !== undefined && (isRunnable(first) || first.marks.ci === 'tutorial'), page)
   }

@@ -2,7 +2,7 @@ import { parseArgs } from 'node:util'
 import { processFolder } from '../support/tiny-text.ts'
 import { fuzz } from './fuzz.ts'
 
-/** `npm run fuzz`: see docs/security.md. */
+/** `npm run fuzz`: see docs/reference/security.md. */
 const { values } = parseArgs({
   options: {
     messages: { type: 'string', default: '100000' },

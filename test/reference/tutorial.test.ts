@@ -50,7 +50,7 @@ function terminal(t: ExecutionContext, [program, ...args]: string[], cwd: string
 withPython('the tutorial works as printed, with the real model', async t => {
   const cwd = folderWith({})
   symlinkSync(join(root, 'texts'), join(cwd, 'texts'))
-  const blocks = blocksOf('docs/tutorial.md')
+  const blocks = blocksOf('docs/guides/tutorial.md')
   const terminals: ReturnType<typeof terminal>[] = []
   let [invitation, server] = ['', '']
   for (const { text } of blocks.filter(({ marks }) => marks.ci === 'tutorial')) {

@@ -62,7 +62,7 @@ function steadyDisagreement(drift: number, rule: Rule | undefined): number {
   return Math.sqrt(sum / (rounds / 2))
 }
 
-/** Prints the comparison behind docs/protocol.md#quantization-error with `ava -v`. */
+/** Prints the comparison behind docs/internals/protocol.md#quantization-error with `ava -v`. */
 test('firm shrinkage is never far from the best rule, and by far the best where peers agree', t => {
   for (const drift of [0, 1e-5, 1e-4, 1e-3]) {
     const results = Object.entries(rules).map(([name, rule]) => ({ name, rms: steadyDisagreement(drift, rule) }))

@@ -1,4 +1,4 @@
-"""Train your own PyTorch model with other sites, by gossip. See docs/pytorch.md."""
+"""Train your own PyTorch model with other sites, by gossip. See docs/guides/pytorch.md."""
 
 from importlib import import_module
 from typing import TYPE_CHECKING

@@ -4,7 +4,7 @@ VALUES_INVALID = 42
 
 
 class MurmurError(RuntimeError):
-    """The peer could not start or join. `exit_code` is one of docs/exit-codes.md."""
+    """The peer could not start or join. `exit_code` is one of docs/reference/exit-codes.md."""
 
     def __init__(self, message: str, exit_code: int = 2) -> None:
         super().__init__(message)

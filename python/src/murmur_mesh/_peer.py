@@ -1,4 +1,4 @@
-"""One `murmur bridge` child process, and the client's side of its protocol (docs/external-trainers.md)."""
+"""One `murmur bridge` child process, and the client's side of its protocol (docs/reference/external-trainers.md)."""
 
 import json
 import math

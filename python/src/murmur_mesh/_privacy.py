@@ -1,4 +1,7 @@
-"""A site that trains with Opacus: what it tells its peer, and what would void its guarantee. See docs/privacy.md."""
+"""A site that trains with Opacus: what it tells its peer, and what would void its guarantee.
+
+See docs/guides/privacy.md.
+"""
 
 import gc
 from typing import Any

@@ -44,7 +44,7 @@ class SiteState:
         return bool(self._shards) and not (directory / self._site.own_file(FILE)).exists()
 
     def describe(self) -> dict[str, dict[str, Any]]:
-        """The `fixed` tensors of docs/external-trainers.md."""
+        """The `fixed` tensors of docs/reference/external-trainers.md."""
         fixed: dict[str, dict[str, Any]] = {}
         room = COPIED_BYTES
         for entry in self._constants:

@@ -310,7 +310,7 @@ def join(model: nn.Module, optimizer: Optimizers | None, invitation: str, **opti
 
 
 def describe(invitation: str) -> dict[str, Any]:
-    """The specification of a run (docs/run-specification.md), without joining it."""
+    """The specification of a run (docs/reference/run-specification.md), without joining it."""
     peer = Peer({}, {"invitation": invitation}, None, quiet=True)
     try:
         while not peer.has_ended():

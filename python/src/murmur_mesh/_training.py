@@ -71,7 +71,7 @@ class Training:
         self.vitals = Vitals(entries if site.is_leader else [], optimizers, private=self.privacy.is_private)
 
     def describe(self) -> dict[str, Any]:
-        """The `trainer` of docs/external-trainers.md."""
+        """The `trainer` of docs/reference/external-trainers.md."""
         trainer = announcement(self.model, self.entries, self.site) | self._meanings
         trainer |= {"evaluates": self._evaluate is not None, "gradients": self.optimizer is not None}
         trainer |= {"rounded": self.parameters.rounded(), "fixed": self.state.describe() if self.site.is_leader else {}}

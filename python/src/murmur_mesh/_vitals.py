@@ -1,4 +1,4 @@
-"""Measures the loop's own steps, so that sites can find one that was set up differently: docs/mistakes.md."""
+"""Measures the loop's own steps, so that sites can find one that was set up differently: docs/reference/mistakes.md."""
 
 import math
 from collections.abc import Callable, Iterator, Sequence

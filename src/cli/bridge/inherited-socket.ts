@@ -14,7 +14,7 @@ export function inheritedSocket(): { socket: Socket; chunks: AsyncIterator<Uint8
   const isPipe = process.platform === 'win32' && (input.mode & constants.S_IFMT) === constants.S_IFIFO
   if (!input.isSocket() && !isPipe) {
     const message =
-      'Expected a socket as standard input: the Python package murmur_mesh starts this command (docs/pytorch.md)'
+      'Expected a socket as standard input: the Python package murmur_mesh starts this command (docs/guides/pytorch.md)'
     throw new MurmurError({ code: 'USAGE', message })
   }
   const buffer = new Uint8Array(BUFFER_BYTES)

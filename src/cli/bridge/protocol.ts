@@ -5,7 +5,7 @@ import { tensorListSchema } from '../../peer/starting/external/tensor-list.ts'
 import { fingerprintSchema, readingsSchema } from '../../peer/training/comparison/vitals.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 
-// The messages between a peer and the program that started it: docs/external-trainers.md.
+// The messages between a peer and the program that started it: docs/reference/external-trainers.md.
 
 export const BRIDGE_VERSION = 1
 

@@ -18,7 +18,7 @@ export function addInit(program: Command, run: Runner): void {
     ],
   })
     .argument('[path]', 'File to write; - prints to stdout', 'run.yaml')
-    .option('--model <kind>', 'Kind of model, as listed in docs/run-specification.md', 'gpt')
+    .option('--model <kind>', 'Kind of model, as listed in docs/reference/run-specification.md', 'gpt')
     .option('--force', 'Overwrite an existing file')
   addSettingOptions(command).action(run(init))
 }

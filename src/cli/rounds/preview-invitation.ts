@@ -64,7 +64,7 @@ export async function previewInvitation(
   )
 }
 
-/** docs/security.md has every field. */
+/** docs/reference/security.md has every field. */
 function whatTravels(specification: RunSpecification): string[] {
   const { secure, gradientAveraging, stages, slices, experts, mixture } = runFeatures(specification)
   const what = gradientAveraging ? 'gradients' : 'parameters and optimizer moments'

@@ -36,7 +36,7 @@ export interface BackendOrderInit {
 export async function orderBackends(choice: BackendChoice, init: BackendOrderInit = {}): Promise<BackendOrder> {
   if (choice === 'pytorch') {
     const message =
-      '--backend pytorch computes pretrained models and their LoRA adapters (--base). For other models, choose another backend or write your own loop (docs/pytorch.md)'
+      '--backend pytorch computes pretrained models and their LoRA adapters (--base). For other models, choose another backend or write your own loop (docs/guides/pytorch.md)'
     throw new MurmurError({ code: 'USAGE', message })
   }
   requireEngine()

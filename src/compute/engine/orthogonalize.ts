@@ -8,7 +8,7 @@ import type { Engine, InferenceGraph } from './engine.ts'
 /**
  * a, b and c of a s + b s^3 + c s^5 for each iteration (Amsel et al. 2025, arXiv:2505.16932). Each polynomial has the least distance from 1
  * over the singular values s that the one before leaves, and 2% above them for rounding. Together they map 0.01 to 1 into 0.71 to 1.29.
- * Five iterations train no better (docs/decisions/measured-defaults.md).
+ * Five iterations train no better (docs/internals/decisions/measured-defaults.md).
  */
 const POLYNOMIALS = [
   [7.9424, -22.2873, 15.8239],

@@ -8,7 +8,7 @@ const routes = ['sequence', 'token'] as const
 
 const TOKEN = 'route: token'
 
-/** The default of `copyShare` without feedback, the best of four values on one seed: docs/decisions/measured-defaults.md. Another default would change runs but not their ids. */
+/** The default of `copyShare` without feedback, the best of four values on one seed: docs/internals/decisions/measured-defaults.md. Another default would change runs but not their ids. */
 const COPY_SHARE = 0.75
 
 /** With feedback, an expert learns from the tokens that pass its copies too, and a preference only costs loss. */

@@ -4,7 +4,9 @@ import { count, fileHash, keyDocumentation, settings } from '../../core/settings
 import type { ModelFactory } from './model-kind.ts'
 
 const options = settings(
-  { description: "A model in each peer's own program, such as PyTorch (docs/pytorch.md), which fills these in." },
+  {
+    description: "A model in each peer's own program, such as PyTorch (docs/guides/pytorch.md), which fills these in.",
+  },
   {
     sha256: fileHash('SHA-256 of the list of its tensors.'),
     parameters: count(1e12).default(1).register(keyDocumentation, { description: 'Values that peers average.' }),
@@ -15,7 +17,7 @@ export function externalModelError(): MurmurError {
   return new MurmurError({
     code: 'MODEL_MISSING',
     message:
-      "This run's model exists only in its peers' own programs: join with `murmur_mesh.join` in Python, and load a checkpoint with safetensors (docs/pytorch.md)",
+      "This run's model exists only in its peers' own programs: join with `murmur_mesh.join` in Python, and load a checkpoint with safetensors (docs/guides/pytorch.md)",
   })
 }
 

@@ -30,7 +30,7 @@ export const headGain = ({ vocabulary }: EmbeddingSizes): number =>
 /**
  * Standard deviation of a transformer's initial embeddings, with which the first logits have one of 0.4. GPT-2's 0.02 is about one step of
  * a small model: peers then overwrite their common start before they first exchange. Rare tokens get few steps and would keep large
- * initial values as noise. docs/decisions/measured-defaults.md has the measurements.
+ * initial values as noise. docs/internals/decisions/measured-defaults.md has the measurements.
  */
 export const embeddingDeviation = (sizes: EmbeddingSizes): number => 0.4 / headGain(sizes) / Math.sqrt(sizes.width)
 

@@ -7,7 +7,7 @@ import { openModule } from './module-model.ts'
 const MODULE_FORM = 'a relative path of a .ts, .mts, .js or .mjs file, below the folder of the run file, without colons'
 
 const options = settings(
-  { description: 'A model of your own in a file (docs/custom-models.md). This key may be left out.' },
+  { description: 'A model of your own in a file (docs/guides/custom-models.md). This key may be left out.' },
   {
     module: path()
       .regex(/^(?!\/)[^\p{Cc}\\:]*\.m?[tj]s$/u) // no drive and no alternate data stream

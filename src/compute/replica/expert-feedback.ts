@@ -23,7 +23,7 @@ const SHARED_RATE = { steps: 50, factor: 0.5 }
 
 /**
  * Lets an expert learn from the tokens that pass its copies. A peer with a copy adds up the gradients, and the peer that trains the
- * expert takes a step against their sum. Only signs travel, and those of a plain sum teach nothing (docs/decisions/measured-defaults.md). So the sum is
+ * expert takes a step against their sum. Only signs travel, and those of a plain sum teach nothing (docs/internals/decisions/measured-defaults.md). So the sum is
  * orthogonalised first, as Muon does with its momentum.
  */
 export class ExpertFeedback {

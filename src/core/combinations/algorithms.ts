@@ -1,4 +1,4 @@
-/** What an averaging algorithm supports. Checks, warnings and docs/combinations.md follow from this. */
+/** What an averaging algorithm supports. Checks, warnings and docs/reference/combinations.md follow from this. */
 interface AlgorithmTraits {
   /** How a run ends: with the mean of all models, with the model that all share already, or with one model a peer. */
   ending: 'mean' | 'shared' | 'alone'

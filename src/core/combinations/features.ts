@@ -1,4 +1,4 @@
-/** What does not combine with everything else: its name in docs/combinations.md, and how a user asks for it. */
+/** What does not combine with everything else: its name in docs/reference/combinations.md, and how a user asks for it. */
 export const FEATURES = {
   lora: { name: 'LoRA', by: '`base` with `adapter`' },
   promptTuning: { name: 'Prompt tuning', by: '`adapter.virtualTokens`' },

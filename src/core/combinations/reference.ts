@@ -34,7 +34,7 @@ const BY_DEFAULT: readonly { of: Feature; feature: Feature; off: string }[] = [
   { of: 'mixture', feature: 'someExperts', off: '`--host all`' },
 ]
 
-/** docs/combinations.md */
+/** docs/reference/combinations.md */
 export function combinationsReference(): string {
   return `# Which features combine
 

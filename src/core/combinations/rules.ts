@@ -6,7 +6,7 @@ import { FEATURES, type Feature } from './features.ts'
 export interface Rule {
   any: readonly Feature[]
   with: readonly Feature[]
-  /** For docs/combinations.md. */
+  /** For docs/reference/combinations.md. */
   reason: string
   /** Between two features of run.yaml: the key that is refused. `message` then says what it is expected to be. */
   key?(one: Feature): string

@@ -1,6 +1,6 @@
 import * as z from 'zod'
 
-/** The documentation of a key, in run.yaml and in docs/run-specification.md. */
+/** The documentation of a key, in run.yaml and in docs/reference/run-specification.md. */
 export interface KeyDocumentation {
   description: string
   unit?: string

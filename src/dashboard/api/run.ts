@@ -1,7 +1,7 @@
 import type { AlertThresholds } from './alert.ts'
 
 /**
- * The shapes of `/api/...`, which the page, `murmur status` and scripts read (docs/dashboard-api.md). Every time
+ * The shapes of `/api/...`, which the page, `murmur status` and scripts read (docs/reference/dashboard-api.md). Every time
  * is in milliseconds since the Unix epoch; what is unknown is null, and so is a number that is not finite.
  */
 

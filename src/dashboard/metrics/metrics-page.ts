@@ -18,7 +18,7 @@ const MAX_PEERS = 256
 const MISNAMED = ['handles', 'requests', 'resources'].map(what => `murmur_dashboard_nodejs_active_${what}_total`)
 
 /**
- * The swarm's state at the moment of the request as Prometheus metrics (docs/metrics.md).
+ * The swarm's state at the moment of the request as Prometheus metrics (docs/reference/metrics.md).
  * @param mesh metrics of this process's own connections, if it has any
  */
 export function metricsPage(mesh?: Registry): MetricsPage {

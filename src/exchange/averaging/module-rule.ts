@@ -6,7 +6,7 @@ import { every } from './due-shards.ts'
 import { barrierTimeout } from './synchronous.ts'
 
 const options = settings(
-  { description: 'A rule of your own in a file (docs/own-rule.md). This key may be left out.' },
+  { description: 'A rule of your own in a file (docs/guides/own-rule.md). This key may be left out.' },
   {
     module: path().register(keyDocumentation, {
       description: 'The file. It is never sent: a joiner names its copy with --rule.',

@@ -27,5 +27,5 @@ const options = settings(
   },
 )
 
-/** The shared model is the start plus the sum of all published updates: docs/decisions/sparse-updates.md. */
+/** The shared model is the start plus the sum of all published updates: docs/internals/decisions/sparse-updates.md. */
 export const sparse = algorithm(options, init => components => new SparseAverager(components, init))

@@ -51,7 +51,7 @@ interface Attempt {
 
 /**
  * Initiates exchanges, one at a time: offers one, swaps values with the partner, asks it to apply its half of the correction
- * and, once it has, applies its own. The order matters: see docs/protocol.md#failures.
+ * and, once it has, applies its own. The order matters: see docs/internals/protocol.md#failures.
  */
 export class Initiator {
   readonly #components: InitiatorComponents

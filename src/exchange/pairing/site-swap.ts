@@ -19,7 +19,7 @@ type Header = z.infer<typeof header>
 const BYTES_PER_VALUE = { both: 2, second: 1, none: 0 }
 const CHUNK_BYTES = 64 * 1024
 
-/** Moments go with one in so many exchanges of a shard: more often gained nothing (docs/decisions/unequal-sites.md). */
+/** Moments go with one in so many exchanges of a shard: more often gained nothing (docs/internals/decisions/unequal-sites.md). */
 const MOMENTS_EVERY = 4
 
 /** Reads in a row after which the optimizer probably has no moments, as plain SGD. Each costs twice the read of a shard. */

@@ -4,7 +4,7 @@ import { type Block, edgesOf, type Part } from './parts.ts'
 
 // Along a matrix's leading singular vectors the loss is steep: a site gets to its own optimum within a few steps, and an outer learning
 // rate above 1 overshoots. All sites must damp the same vectors, or their pulls no longer cancel at the common optimum. So they run one
-// power iteration together: docs/decisions/sparse-updates.md.
+// power iteration together: docs/internals/decisions/sparse-updates.md.
 
 /** Power iterations on a site's own change, until it has heard from others. */
 const FIRST_ITERATIONS = 2

@@ -5,7 +5,7 @@ import type { SharedSum, SparseComponents } from './shared-sum.ts'
 /** Another site's weight counts within this factor of the median. */
 const WEIGHT_RANGE = 16
 
-/** Chosen on the tuning recipes: docs/decisions/sparse-updates.md. */
+/** Chosen on the tuning recipes: docs/internals/decisions/sparse-updates.md. */
 const RULE = {
   /** What each further site adds to the outer learning rate, and its limit. */
   perSite: 1.5,

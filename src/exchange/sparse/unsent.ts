@@ -48,7 +48,7 @@ export function accumulate(unsent: Float32Array, change: Float32Array, kept: num
 
 /**
  * Where another site has moved a value the way that this one still means to, that much is done. Sites that agree would otherwise overshoot
- * one after the other: docs/decisions/sparse-updates.md.
+ * one after the other: docs/internals/decisions/sparse-updates.md.
  */
 export function discount(unsent: Uint16Array, chunk: CodedChunk, scale = 1): void {
   const [places, changes] = entriesOf(chunk)

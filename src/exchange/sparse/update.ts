@@ -8,7 +8,7 @@ import { directionsLength } from './directions.ts'
 import { sumsLength } from './moment-sums.ts'
 import { inTurns, lengthOf, type Part, type Range } from './parts.ts'
 
-// A change to one part of the shared model, and its bytes: docs/protocol.md#sparse-updates.
+// A change to one part of the shared model, and its bytes: docs/internals/protocol.md#sparse-updates.
 
 /** Changes are multiples of this, so float32 adds them exactly, in any order, while a parameter stays below 8. */
 export const GRID = 2 ** -21

@@ -64,7 +64,7 @@ const settings = {
   /** The faults of `murmur chaos`, drawn from the cell's seed. */
   faults: faultsSchema,
   attack: attackSchema,
-  /** Every peer protects its data like this: see docs/privacy.md. */
+  /** Every peer protects its data like this: see docs/guides/privacy.md. */
   privacy: privacySettings,
   mixing,
   /** Variables for the experiment's `command`, such as a learning rate. */

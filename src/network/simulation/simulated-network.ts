@@ -32,7 +32,7 @@ export interface SimulatedNetworkInit {
 }
 
 /**
- * A network in virtual time, or in real time with modelled links. docs/simulation.md says what is modelled and what is not. All chance comes from
+ * A network in virtual time, or in real time with modelled links. docs/internals/simulation.md says what is modelled and what is not. All chance comes from
  * the random port, one stream for each sender, so the same peers do the same on every machine.
  */
 export interface SimulatedNetwork {

@@ -47,7 +47,7 @@ export interface Continuation {
 
 /**
  * Finds the directory for a run with these settings. A run with other settings continues the last one from its newest checkpoint, as a
- * run of its own in the next directory: `runs/a`, `runs/a-2`, `runs/a-3`. See docs/decisions/changed-settings.md.
+ * run of its own in the next directory: `runs/a`, `runs/a-2`, `runs/a-3`. See docs/internals/decisions/changed-settings.md.
  * @param path the directory of the first run
  * @param isUnique see `newAttempt`
  * @throws MurmurError `RUN_MISMATCH` when the last run cannot continue with these settings; `CHECKPOINT_INVALID`, `STORAGE_FAILED`,

@@ -29,7 +29,7 @@ export async function stageShards(path: string, stages: number, blocks?: readonl
   const described = await describeGguf(path)
   if (described.outlined) {
     const name = JSON.stringify(described.outlined.model.config.model_type)
-    const message = `The architecture ${name} cannot be split: leave out \`stages\`, or choose a base of a built-in family (docs/models.md)`
+    const message = `The architecture ${name} cannot be split: leave out \`stages\`, or choose a base of a built-in family (docs/reference/models.md)`
     throw new MurmurError({ code: 'USAGE', message })
   }
   const { model } = await createDescribed(described)

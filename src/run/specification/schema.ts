@@ -104,7 +104,7 @@ export const specificationSchema = z
     }),
     teacher: teacher.optional().register(keyDocumentation, {
       description:
-        'A larger model with the same tokenizer, to distil into a `gpt` or `llama` (docs/compression.md#distillation). Short form: `teacher: model.gguf`.',
+        'A larger model with the same tokenizer, to distil into a `gpt` or `llama` (docs/guides/compression.md#distillation). Short form: `teacher: model.gguf`.',
     }),
     quantization: z.enum(['int8', 'int4']).optional().register(keyDocumentation, {
       description:
@@ -159,7 +159,7 @@ export const specificationSchema = z
     }),
     sites: siteSettings.optional().register(keyDocumentation, {
       description:
-        'How sites with their own data count (docs/sites.md). New runs on such data have it; without it, peers train freely.',
+        'How sites with their own data count (docs/guides/sites.md). New runs on such data have it; without it, peers train freely.',
     }),
     optimizer: createOptimizer.settings
       .prefault({})

@@ -43,7 +43,7 @@ export function obstacleToPacing(run: Run): string | undefined {
   return run.heartbeat.scope === 'neighbours' ? '`heartbeat.scope: neighbours`' : undefined
 }
 
-/** Whether every site counts until the end: docs/sites.md. */
+/** Whether every site counts until the end: docs/guides/sites.md. */
 export const trainsTogether = (run: Run): boolean =>
   run.sites !== undefined && run.sites.pace !== 'free' && obstacleToPacing(run) === undefined
 

@@ -12,7 +12,7 @@ import { asCompute, specsOf } from './compute.ts'
 import { generators } from './generators.ts'
 
 /**
- * Generates docs/kernels.md from the tables of rules and the operators that they emit for the cases of the compliance
+ * Generates docs/internals/kernels.md from the tables of rules and the operators that they emit for the cases of the compliance
  * suite.
  */
 export async function kernelReference(): Promise<string> {

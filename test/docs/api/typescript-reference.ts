@@ -7,8 +7,8 @@ const INTRODUCTION = `# TypeScript API
 <!-- Written by \`npm run docs:api\`: change the source's comments, not this page. -->
 
 These are the exports of \`murmur-mesh\`. For examples, see [generating text](../models.md#library-api),
-[your own training loop](../external-trainers.md#javascript), [custom models](../custom-models.md) and
-[custom averaging](../averaging.md#custom-codecs-topologies-and-algorithms). Each heading links to the source.`
+[your own training loop](../external-trainers.md#javascript), [custom models](../../guides/custom-models.md) and
+[custom averaging](../../guides/averaging.md#custom-codecs-topologies-and-algorithms). Each heading links to the source.`
 
 /** An export belongs to the first section that matches its file below src/. */
 const SECTIONS: Readonly<Record<string, RegExp>> = {
@@ -25,7 +25,7 @@ const SECTIONS: Readonly<Record<string, RegExp>> = {
 /** An inferred type beyond this many characters says less than the link to its source. */
 const LONGEST_TYPE = 200
 
-/** The text of docs/api/typescript.md. */
+/** The text of docs/reference/api/typescript.md. */
 export function typescriptReference(): string {
   const { config } = ts.readConfigFile(join(root, 'tsconfig.json'), ts.sys.readFile)
   const index = join(root, 'src/index.ts')
@@ -47,7 +47,7 @@ export function typescriptReference(): string {
     ...sections
       .get(title)!
       .flatMap(symbol => [
-        `### [${symbol.name}](../../src/${pathOf(symbol)})`,
+        `### [${symbol.name}](../../../src/${pathOf(symbol)})`,
         !exported.includes(symbol) && 'An argument type, which is not exported by name.',
         commentOf(checker, symbol),
         definitionOf(checker, symbol),

@@ -8,8 +8,8 @@ import { typescriptReference } from './typescript-reference.ts'
 import { warningsPage } from './warnings-page.ts'
 
 const python = process.env.MURMUR_TEST_PYTHON ?? 'python3'
-writeFileSync(join(root, 'docs/api/python.md'), execFileSync(python, [join(root, 'python/api_reference.py')]))
-writeFileSync(join(root, 'docs/api/typescript.md'), typescriptReference())
-writeFileSync(join(root, 'docs/warnings.md'), warningsPage())
-const security = join(root, 'docs/security.md')
+writeFileSync(join(root, 'docs/reference/api/python.md'), execFileSync(python, [join(root, 'python/api_reference.py')]))
+writeFileSync(join(root, 'docs/reference/api/typescript.md'), typescriptReference())
+writeFileSync(join(root, 'docs/reference/warnings.md'), warningsPage())
+const security = join(root, 'docs/reference/security.md')
 writeFileSync(security, withWhatTravels(readFileSync(security, 'utf8')))

@@ -7,7 +7,7 @@ import test from 'ava'
 import { Frames } from '../../../src/cli/bridge/frames.ts'
 import { clientMessageSchema } from '../../../src/cli/bridge/protocol.ts'
 
-/** As docs/external-trainers.md describes it. */
+/** As docs/reference/external-trainers.md describes it. */
 const frame = (json: string, values: number[] = []) =>
   Buffer.concat([
     Buffer.from(Uint32Array.of(json.length, 4 * values.length).buffer),

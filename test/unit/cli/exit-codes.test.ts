@@ -14,8 +14,8 @@ test('every failure has its own exit code', t => {
   t.is(exitCodeOf('USAGE'), 2)
 })
 
-test('docs/exit-codes.md lists exactly these codes', t => {
-  const page = readFileSync(new URL('../../../docs/exit-codes.md', import.meta.url), 'utf8')
+test('docs/reference/exit-codes.md lists exactly these codes', t => {
+  const page = readFileSync(new URL('../../../docs/reference/exit-codes.md', import.meta.url), 'utf8')
   const written = page.split('\n').filter(line => /^\| \d/.test(line))
   const expected = exitCodeTable().map(
     ({ exit, name, meaning }) => `| ${exit} | ${name && `\`${name}\``} | ${meaning} |`,

@@ -14,10 +14,10 @@ import { obstacleOf } from '../../../src/web/peer/describe-run.ts'
 import { processFolder } from '../../support/tiny-text.ts'
 import { tinyTrainerConfig } from '../../support/tiny-trainer.ts'
 
-const page = readFileSync(new URL('../../../docs/combinations.md', import.meta.url), 'utf8')
+const page = readFileSync(new URL('../../../docs/reference/combinations.md', import.meta.url), 'utf8')
 
-test('docs/combinations.md is up to date', t => {
-  const command = `node -e 'import("./src/core/combinations/reference.ts").then(d => require("fs").writeFileSync("docs/combinations.md", d.combinationsReference()))'`
+test('docs/reference/combinations.md is up to date', t => {
+  const command = `node -e 'import("./src/core/combinations/reference.ts").then(d => require("fs").writeFileSync("docs/reference/combinations.md", d.combinationsReference()))'`
   t.is(page, combinationsReference(), `Write it again: ${command}`)
 })
 

@@ -9,8 +9,8 @@ const sources = globSync('src/**/*.ts', { cwd: root })
   .map(path => ({ name: basename(path), text: read(path) }))
   .filter(({ name }) => name !== 'warnings.ts')
 
-test('docs/warnings.md is up to date', t => {
-  t.is(read('docs/warnings.md'), warningsPage(), 'Regenerate it with: npm run docs:api')
+test('docs/reference/warnings.md is up to date', t => {
+  t.is(read('docs/reference/warnings.md'), warningsPage(), 'Regenerate it with: npm run docs:api')
 })
 
 test('each listed reason is in use', t => {

@@ -16,7 +16,7 @@ const folder = processFolder()
 const text = tinyTextFile(folder)
 
 function example(page: string, name: string): string {
-  const markdown = readFileSync(new URL(`../../../docs/${page}`, import.meta.url), 'utf8')
+  const markdown = readFileSync(new URL(`../../../docs/guides/${page}`, import.meta.url), 'utf8')
   return markdown.split(`: ${name} -->`)[1]!.split(/```\w*\n/)[1]!
 }
 

@@ -14,6 +14,7 @@ export const readSettings = {
     description: 'Whether a `label` beside `text` is trained as its answer. Without this key: if the run has a base.',
   }),
   reader: z.int().min(1).max(4).optional().register(keyDocumentation, {
-    description: 'Reads files as an earlier release did (docs/data.md#stored-runs). Its runs do so without this key.',
+    description:
+      'Reads files as an earlier release did (docs/guides/data.md#stored-runs). Its runs do so without this key.',
   }),
 }

@@ -4,6 +4,6 @@ export interface Redaction {
   replace: boolean
   /** Path of a list of names, one a line. */
   names?: string | undefined
-  /** Path of a YAML file with patterns and exemptions: docs/personal-data.md#your-own-rules. */
+  /** Path of a YAML file with patterns and exemptions: docs/guides/personal-data.md#your-own-rules. */
   rules?: string | undefined
 }

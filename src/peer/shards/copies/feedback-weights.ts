@@ -10,7 +10,7 @@ const EARLIEST = 0.5
 /** Periods for which a sender counts after its last message. */
 const RECENT = 2
 
-/** The best of those tried, with four peers (docs/decisions/measured-defaults.md). */
+/** The best of those tried, with four peers (docs/internals/decisions/measured-defaults.md). */
 const GAIN = 0.9
 
 const MOST_SENDERS = 4096

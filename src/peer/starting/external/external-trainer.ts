@@ -47,7 +47,7 @@ interface ExternalPlan {
 
 export type ExternalStep = Pick<StepReport, 'step' | 'loss'> &
   Partial<StepReport> & {
-    /** What the loop measured in this step, for the sites to compare (docs/mistakes.md). @default none */
+    /** What the loop measured in this step, for the sites to compare (docs/reference/mistakes.md). @default none */
     readings?: readonly Reading[] | undefined
     /** @deprecated Ignored. */
     conflict?: number | undefined
@@ -85,7 +85,7 @@ export interface ExternalTrainer extends ExternalModel {
   readonly totalParameters?: number | undefined
   /** Given if the loop has trained already: its parameters are then newer than the peer's checkpoint. */
   readonly progress?: { step: number; tokens: number } | undefined
-  /** Given with `steps`, the loop keeps pace with the other sites (docs/sites.md). */
+  /** Given with `steps`, the loop keeps pace with the other sites (docs/guides/sites.md). */
   readonly plan?: ExternalPlan | undefined
   /** The types of trained tensors that drop what 16 bits cannot hold, by name. @default `read` returns exactly what was written */
   readonly rounded?: Readonly<Record<string, 'bfloat16' | 'float16'>> | undefined

@@ -8,7 +8,7 @@ import type { SitePlan } from './site-plan.ts'
 /** Exchanges of each shard that a site begins over a run, at least, if its link allows; but only one in so many steps. */
 const EXCHANGES = { least: 50, steps: 2 }
 
-/** Under a deadline a fast site has to follow a slow one almost all the way: docs/decisions/unequal-sites.md. */
+/** Under a deadline a fast site has to follow a slow one almost all the way: docs/internals/decisions/unequal-sites.md. */
 const FURTHEST = { paced: 0.5, deadline: 0.9 }
 
 /** @param plan is asked only after the averager was created */

@@ -19,7 +19,7 @@ function temporaryFolder(t: ExecutionContext): string {
 }
 
 test('the manual and doctor give the same install commands', t => {
-  const lines = readFileSync('docs/backends.md', 'utf8').split(/\r?\n/)
+  const lines = readFileSync('docs/guides/backends.md', 'utf8').split(/\r?\n/)
   for (const command of Object.values(INSTALL_COMMANDS)) t.true(lines.includes(command), command)
 })
 

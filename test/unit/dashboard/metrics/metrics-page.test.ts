@@ -74,10 +74,10 @@ test('names, units and labels are as promtool wants them, those of libp2p too', 
   t.is(samples.get('libp2p_data_transfer_bytes_total{}'), 7)
 })
 
-test('docs/metrics.md lists these metrics, and the rules and the Grafana dashboard use no other', async t => {
+test('docs/reference/metrics.md lists these metrics, and the rules and the Grafana dashboard use no other', async t => {
   const { kinds } = await metrics()
   const names = new Set([...kinds.keys()].filter(name => /^murmur_(swarm|peer|alerts)/.test(name)))
-  const docs = (file: string) => readFile(new URL(`../../../../docs/${file}`, import.meta.url), 'utf8')
+  const docs = (file: string) => readFile(new URL(`../../../../docs/reference/${file}`, import.meta.url), 'utf8')
   const listed = Array.from(
     (await docs('metrics.md')).matchAll(/^\| `(murmur_(?:swarm|peer|alerts)\w*)`/gm),
     match => match[1]!,

@@ -67,9 +67,9 @@ test('every key is documented', t => {
   for (const key of keys(keyTree(specificationSchema))) t.true(key.description.length > 5, key.name)
 })
 
-test('docs/run-specification.md is up to date', t => {
-  const page = readFileSync(new URL('../../../../docs/run-specification.md', import.meta.url), 'utf8')
-  const command = `node -e 'import("./src/run/specification/documents.ts").then(d => require("fs").writeFileSync("docs/run-specification.md", d.specificationReference()))'`
+test('docs/reference/run-specification.md is up to date', t => {
+  const page = readFileSync(new URL('../../../../docs/reference/run-specification.md', import.meta.url), 'utf8')
+  const command = `node -e 'import("./src/run/specification/documents.ts").then(d => require("fs").writeFileSync("docs/reference/run-specification.md", d.specificationReference()))'`
   t.is(page, specificationReference(), `Write it again: ${command}`)
 })
 
