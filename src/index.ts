@@ -23,7 +23,7 @@ export { type Random, random } from './core/random.ts'
 export { Reputation } from './core/reputation.ts'
 export type { Recorded, Telemetry, TelemetryEvent } from './core/telemetry.ts'
 export { buildTrainer, workerTrainer, writeCheckpoint } from './deprecated-api.ts'
-// For averaging of your own: docs/guides/averaging.md.
+// For averaging of your own: docs/reference/averaging.md.
 export type { Averager, AveragerComponents, AveragerFactory } from './exchange/averager.ts'
 export { createAverager } from './exchange/averaging/registry.ts'
 export { synchronousAverager } from './exchange/averaging/synchronous-rule.ts'

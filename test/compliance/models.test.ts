@@ -305,7 +305,7 @@ for (const [name, make] of Object.entries(dropouts)) {
   })
 }
 
-/** Listed in docs/guides/custom-models.md. */
+/** Listed in docs/reference/custom-models.md. */
 const untraced: Readonly<Record<string, { make: () => Layer[]; kernels: readonly string[] }>> = {
   GaussianNoise: { make: () => [layers.gaussianNoise({ stddev: 1 })], kernels: ['randomNormal'] },
   GaussianDropout: { make: () => [layers.gaussianDropout({ rate: 0.5 })], kernels: ['randomNormal'] },

@@ -28,8 +28,9 @@ for (const page of pages) {
       await trained
       await cp(join(home, RUN), join(cwd, RUN), { recursive: true })
     }
+    // A guide begins with its command, and shows the files that it needs afterwards.
+    for (const { marks, text } of blocks) if (marks.file) await writeFile(join(cwd, marks.file), text)
     for (const block of blocks) {
-      if (block.marks.file) await writeFile(join(cwd, block.marks.file), block.text)
       if (block.marks.run === 'node') await runProgram(t, block.text, { cwd, env })
       if (isRunnable(block)) await runScript(t, block.text, { cwd, env })
     }

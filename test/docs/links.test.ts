@@ -3,6 +3,8 @@ import { dirname, join } from 'node:path'
 import test from 'ava'
 import { pages, proseOf, read, root } from './pages.ts'
 
+const INDEX = 'docs/README.md'
+
 /** As GitHub derives them from headings. */
 function anchorsOf(page: string): string[] {
   return Array.from(proseOf(page).matchAll(/^#+ (.*)/gm), ([, heading = '']) =>
@@ -54,10 +56,10 @@ test(
   file => read(file).match(/(?<!github\.com.*)\b(?:docs|experiments|bootstrap)\/[\w/-]+\.md(?:#[\w-]+)?/g) ?? [],
 )
 
-test('the README links to every page of the manual', t => {
-  const linked = linksOf('README.md')
+test('the index lists every page of the manual', t => {
+  const listed = [INDEX, ...linksOf(INDEX)]
   t.deepEqual(
-    pages.filter(page => /^docs\/\w+$/.test(dirname(page)) && !linked.includes(page)),
+    pages.filter(page => page.startsWith('docs/') && !listed.includes(page)),
     [],
   )
 })

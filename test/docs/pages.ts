@@ -6,6 +6,8 @@ export const root = join(import.meta.dirname, '../..')
 /** Every Markdown page, relative to the repository. */
 export const pages: string[] = globSync(['*.md', '{docs,bootstrap,texts}/**/*.md'], { cwd: root }).sort()
 
+export const guides: string[] = pages.filter(page => page.startsWith('docs/guides/'))
+
 export interface Block {
   language: string
   text: string

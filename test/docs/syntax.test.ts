@@ -2,7 +2,7 @@ import test from 'ava'
 import type { Command } from 'commander'
 import { Output } from '../../src/cli/output.ts'
 import { createProgram } from '../../src/cli/program.ts'
-import { blocksOf, commandsOf, isRunnable, pages, proseOf } from './pages.ts'
+import { blocksOf, commandsOf, guides, isRunnable, pages, proseOf } from './pages.ts'
 
 const output = new Output(process, { json: false, quiet: true })
 
@@ -42,8 +42,8 @@ test('commands and flags in running text exist', t => {
   t.deepEqual(unknown, [])
 })
 
-test('the first command of every task page is one that is run', t => {
-  for (const page of pages.filter(page => page.startsWith('docs/guides/'))) {
+test('the first command of every guide is one that is run', t => {
+  for (const page of guides) {
     const first = blocksOf(page).find(({ language }) => language === 'bash')
     t.true(first !== undefined && (isRunnable(first) || first.marks.ci === 'tutorial'), page)
   }

@@ -7,7 +7,7 @@ import { runFolder } from '../support/run-folder.ts'
 import { tinyImagesConfig } from '../support/tiny-trainer.ts'
 
 const NETWORK = ['--listen', '/ip4/127.0.0.1/tcp/0', '--no-mdns', '--no-relay']
-const DOCS = new URL('../../docs/guides/custom-models.md', import.meta.url)
+const DOCS = new URL('../../docs/reference/custom-models.md', import.meta.url)
 
 test.serial('a custom model: every peer needs the same file', async t => {
   const { folder } = await runFolder(t)

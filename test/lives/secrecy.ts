@@ -5,7 +5,7 @@ import { MARKS } from './model.ts'
 /** Of `isFresh` in an opening. */
 const FRESH_AT = 32
 
-/** Watches a secure run from outside, through all restarts, for breaches of docs/guides/secure-aggregation.md. */
+/** Watches a secure run from outside, through all restarts, for breaches of docs/reference/secure-aggregation.md. */
 export class Secrecy {
   readonly breaches: string[] = []
   readonly #pieces = new Set<string>()

@@ -49,7 +49,7 @@ export async function openModule(file: ModuleFile, init: Omit<ModuleModelInit, '
 }
 
 /**
- * Creates the model of a module that exports either `init` and `loss`, or `createModel`. docs/guides/custom-models.md documents both.
+ * Creates the model of a module that exports either `init` and `loss`, or `createModel`. docs/reference/custom-models.md documents both.
  * @throws MurmurError `MODEL_INVALID`
  */
 export async function moduleModel(exports: ModuleExports, init: ModuleModelInit): Promise<Model> {

@@ -4,7 +4,7 @@ import { keyDocumentation } from '../../core/settings/setting.ts'
 import type { TrainingGraph } from '../engine/engine.ts'
 
 /** Where the default rate of a transformer comes from. */
-export const BY_RULE = 'docs/guides/training.md; for a gpt or llama by the size of model and run'
+export const BY_RULE = 'docs/reference/training.md; for a gpt or llama by the size of model and run'
 
 /** The peak learning rate, a setting of every optimizer. */
 export const learningRate = (standard: number, source: string) =>

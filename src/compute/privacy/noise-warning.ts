@@ -1,6 +1,6 @@
 import { isUsedUp, noiseFor, type PrivacyPlan } from './privacy-plan.ts'
 
-/** Of `batch * sqrt(steps) / noise`: the run's clipped gradients, if they all agreed, over its noise. docs/guides/privacy.md has the measurements. */
+/** Of `batch * sqrt(steps) / noise`: the run's clipped gradients, if they all agreed, over its noise. docs/reference/results.md has the measurements. */
 const LEAST_SIGNAL = 300
 
 /** Says that noise will drown a fine-tuning run, and what would help; undefined if it has a chance. */

@@ -38,7 +38,7 @@ export interface AlertHistory {
   alerts: readonly PastAlert[]
 }
 
-/** When alerts are raised. docs/guides/dashboard.md has the reasons for the defaults. */
+/** When alerts are raised. docs/reference/dashboard.md has the reasons for the defaults. */
 export interface AlertThresholds {
   /** Local steps; the run's own bound where its specification has one. */
   staleness: number

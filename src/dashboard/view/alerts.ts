@@ -8,7 +8,7 @@ import { lookBefore, raisedAt } from '../timeline/raised-alerts.ts'
 import type { Swarm } from '../timeline/swarm-record.ts'
 import { medianStaleness } from './peer-state.ts'
 
-/** For runs whose specification sets no bound. docs/guides/dashboard.md gives the reasons. */
+/** For runs whose specification sets no bound. docs/reference/dashboard.md gives the reasons. */
 const defaults: AlertThresholds = {
   staleness: 100,
   exchangeSuccess: 0.9,

@@ -3,7 +3,7 @@ import type { PeerGroup } from '../rounds/peer-group.ts'
 import { RuleState } from './rule-state.ts'
 import { type Allocate, synchronousAverager as averagerOf, type Mixing } from './synchronous.ts'
 
-/** A user's synchronous algorithm: see docs/guides/own-rule.md. */
+/** A user's synchronous algorithm: see docs/reference/own-rule.md. */
 interface Rule extends Omit<Mixing, 'mix' | 'reduce'> {
   /** Vectors that are the same at all sites. Checkpoints hold them, and a site that lacks them gets them before its next round. */
   sharedState?: Readonly<Record<string, Float32Array>>

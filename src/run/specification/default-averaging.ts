@@ -47,7 +47,7 @@ export async function withDefaultAveraging(
 
 /**
  * Adam divides a step by the size of its gradient, which is mostly noise. The mean gradient of n sites has 1/√n of that, so one learning
- * rate suits any number of sites. Averaged parameters would need √n times the rate. docs/guides/privacy.md has the measurements.
+ * rate suits any number of sites. Averaged parameters would need √n times the rate. docs/reference/results.md has the measurements.
  */
 function withSummedNoise(run: RunSpecification): RunSpecification {
   const { time, tokens, sites, model } = run

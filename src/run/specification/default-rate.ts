@@ -15,7 +15,7 @@ const RATE_BY_WIDTH = { muon: 2, adamw: 1 }
 /** Limits of the factor for batch and length: beyond them nothing was measured. */
 const FACTOR = { least: 1 / 3, most: 1.5 }
 
-/** The peak learning rate of a transformer; undefined where the optimizer's own default holds. docs/guides/training.md#learning-rate has the measurements. */
+/** The peak learning rate of a transformer; undefined where the optimizer's own default holds. docs/reference/training.md#learning-rate has the measurements. */
 export function defaultRate(
   { width, context }: { width: number; context: number },
   run: RateSettings,

@@ -14,7 +14,7 @@ interface Given extends RateSettings {
   teacher?: ModelFile | undefined
 }
 
-/** Of an adapter, whatever the size of its base. docs/guides/fine-tuning.md has the measurements. */
+/** Of an adapter, whatever the size of its base: docs/reference/fine-tuning.md#settings. */
 const ADAPTER_RATE = 0.001
 /** A soft prompt has to move as far as embeddings lie apart. */
 const PROMPT_RATE = 0.01

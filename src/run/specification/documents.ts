@@ -135,7 +135,7 @@ export function specificationReference(): string {
     'its newest checkpoint as a run of its own, whose `parent` is the earlier one: `murmur start run.yaml --steps 4000` extends a run',
     'that has finished 2000 steps. It gets the next directory (`runs/murmuration-2`), and nothing of the earlier run changes. The',
     'schedule spans the new number of steps, so a learning rate that had decayed rises again; its default peak',
-    '[follows the new length](../guides/training.md#learning-rate). Another `name`, `seed`, `model` or',
+    '[follows the new length](training.md#learning-rate). Another `name`, `seed`, `model` or',
     '`data.tokenizer` needs another `--directory`, and starts a new run there.',
     '',
     'New data, or `--round`, begins the next round instead: a run from step 0 in the same directory, which starts with the last',

@@ -1,6 +1,6 @@
 import type { ModelConfig } from '../../compute/models/registry.ts'
 
-// Defaults of LoRA under differential privacy. A frozen A marks the runs that have them. docs/guides/privacy.md has the measurements.
+// Defaults of LoRA under differential privacy. A frozen A marks the runs that have them. docs/reference/results.md has the measurements.
 
 /** A step has 16 times the usual examples, so what is counted in steps or batches shrinks. */
 export const PRIVATE_RUN = { batch: 64, evaluation: { batches: 1 }, checkpoint: { every: 5 } }

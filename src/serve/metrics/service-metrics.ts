@@ -13,7 +13,7 @@ const RECENT = { percentiles: [0.5, 0.95], maxAgeSeconds: 600, ageBuckets: 5 }
 
 const CONFIDENCE = Array.from({ length: 10 }, (_, i) => (i + 1) / 10)
 
-/** What a service does, as Prometheus metrics (docs/guides/serving.md). */
+/** What a service does, as Prometheus metrics (docs/reference/serving-api.md). */
 export class ServiceMetrics {
   readonly #clock: Pick<Clock, 'now'>
   readonly #registry = new Registry()

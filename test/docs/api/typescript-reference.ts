@@ -8,7 +8,7 @@ const INTRODUCTION = `# TypeScript API
 
 These are the exports of \`murmur-mesh\`. For examples, see [generating text](../models.md#library-api),
 [your own training loop](../external-trainers.md#javascript), [custom models](../../guides/custom-models.md) and
-[custom averaging](../../guides/averaging.md#custom-codecs-topologies-and-algorithms). Each heading links to the source.`
+[custom averaging](../averaging.md#custom-codecs-topologies-and-algorithms). Each heading links to the source.`
 
 /** An export belongs to the first section that matches its file below src/. */
 const SECTIONS: Readonly<Record<string, RegExp>> = {

@@ -16,7 +16,7 @@ const folder = processFolder()
 const text = tinyTextFile(folder)
 
 function example(page: string, name: string): string {
-  const markdown = readFileSync(new URL(`../../../docs/guides/${page}`, import.meta.url), 'utf8')
+  const markdown = readFileSync(new URL(`../../../docs/${page}`, import.meta.url), 'utf8')
   return markdown.split(`: ${name} -->`)[1]!.split(/```\w*\n/)[1]!
 }
 
@@ -25,14 +25,14 @@ function saved(name: string, content: string): string {
   return join(folder, name)
 }
 
-const RULE = example('own-rule.md', 'rule.mjs')
+const RULE = example('guides/own-rule.md', 'rule.mjs')
 
 for (const [name, code] of Object.entries({
-  'parts.ts': example('averaging.md', 'own-parts.ts'),
+  'parts.ts': example('reference/averaging.md', 'own-parts.ts'),
   'rule.mjs': RULE,
-  'median.mjs': example('own-rule.md', 'median.mjs'),
-  'slowmo.mjs': example('own-rule.md', 'slowmo.mjs'),
-  'decaying.mjs': example('own-rule.md', 'decaying.mjs'),
+  'median.mjs': example('reference/own-rule.md', 'median.mjs'),
+  'slowmo.mjs': example('reference/own-rule.md', 'slowmo.mjs'),
+  'decaying.mjs': example('reference/own-rule.md', 'decaying.mjs'),
 })) {
   test(`peers average by the example ${name}, as documented`, async t => {
     const specification = tinySpecification(text, { averaging: { module: name, every: 5 }, steps: 30 })
@@ -114,7 +114,7 @@ test('a simulated rule gets its options: with a gain of 1 the example is local S
 })
 
 test('the documented median of two sites is their mean', async t => {
-  saved('middle.mjs', example('own-rule.md', 'median.mjs'))
+  saved('middle.mjs', example('reference/own-rule.md', 'median.mjs'))
   const loss = async (rule: object) => (await simulated(rule)).samples.at(-1)!.lossMean
   // Trims nothing from two, and sends the same messages.
   const mean = await loss({ algorithm: 'local-sgd', aggregation: 'trimmed-mean' })

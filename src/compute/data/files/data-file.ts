@@ -23,7 +23,7 @@ export interface ReadSettings {
   format?: 'text' | undefined
   /** A record with `text` is an example if it also has an answer, such as `label`. */
   trainLabels?: boolean | undefined
-  /** For stored runs: the rules of an earlier release (docs/guides/data.md#stored-runs). */
+  /** For stored runs: the rules of an earlier release (docs/reference/data.md#stored-runs). */
   reader?: number | undefined
   /** Applied by `readExamples` and `readDocuments`. @default nothing is scanned */
   redaction?: Redaction | undefined

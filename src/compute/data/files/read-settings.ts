@@ -15,6 +15,6 @@ export const readSettings = {
   }),
   reader: z.int().min(1).max(4).optional().register(keyDocumentation, {
     description:
-      'Reads files as an earlier release did (docs/guides/data.md#stored-runs). Its runs do so without this key.',
+      'Reads files as an earlier release did (docs/reference/data.md#stored-runs). Its runs do so without this key.',
   }),
 }

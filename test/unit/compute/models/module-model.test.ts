@@ -15,13 +15,15 @@ import { processFolder } from '../../../support/tiny-text.ts'
 const folder = processFolder()
 const init = { file: 'm.ts', data: images, context: 5, seed: 1 }
 
-const docs = readFileSync(new URL('../../../../docs/guides/custom-models.md', import.meta.url), 'utf8')
+const docs = ['guides', 'reference']
+  .map(folder => readFileSync(new URL(`../../../../docs/${folder}/custom-models.md`, import.meta.url), 'utf8'))
+  .join('\n')
 const examples = [...docs.matchAll(/<!-- test: (\S+) -->\n```ts\n(.*?)```/gs)].map(([, name, code]) => ({
   name: name!,
   code: code!,
 }))
 
-test('docs/guides/custom-models.md contains both kinds of example', t => {
+test('the manual contains both kinds of example', t => {
   t.deepEqual(
     examples.map(({ name }) => name),
     ['my-model.ts', 'plain.ts', 'layers.ts'],
