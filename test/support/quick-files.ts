@@ -26,6 +26,6 @@ const long = new Set(find(LONG))
 /** `npm test` needs no network, Python or browser. That rules out WebGPU, whose software driver comes with Chromium. */
 export const quickFiles: readonly string[] = find([
   'test/{unit,compliance}/**/*',
-  'test/docs/{links,syntax}',
+  'test/docs/{guides,links,syntax}',
   'test/e2e/swarm',
 ]).filter(file => !long.has(file) && !file.includes('webgpu'))
