@@ -77,7 +77,7 @@ test.serial('a run with the data record of release 0.3.0 keeps pooling the split
   ]
   t.regex(await printed(...train), /27 for training/)
   const record = join(run, 'own-data.json')
-  writeFileSync(record, readFileSync(record, 'utf8').replace('"version": 3', '"version": 1'))
+  writeFileSync(record, readFileSync(record, 'utf8').replace('"version": 4', '"version": 1'))
   for (const start of ['first', 'second']) t.regex(await printed(...train), /36 for training/, start)
 })
 

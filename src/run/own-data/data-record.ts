@@ -13,10 +13,10 @@ import type { SiteData } from './site-data.ts'
 
 const FILE = 'own-data.json'
 
-const READER_OF_VERSION: Readonly<Record<number, number>> = { 1: 3, 2: 4 }
+const READER_OF_VERSION: Readonly<Record<number, number>> = { 1: 3, 2: 4, 3: 5 }
 
-/** An earlier release must refuse a record with a redaction, which it would ignore. It can go on reading the others. */
-const VERSION_WITHOUT_REDACTION = 3
+/** Release 0.5.0 must refuse a record with a redaction or newer reading rules, which it would ignore. It can go on reading the others. */
+const EARLIER_VERSION = 3
 
 const redactionSchema = z.object({ replace: z.boolean(), names: z.string().optional(), rules: z.string().optional() })
 const paths = z.array(z.string()).optional()
@@ -46,8 +46,11 @@ export interface DataRecord extends SiteData {
 /** @throws MurmurError `STORAGE_FAILED` */
 export async function writeDataRecord(directory: string, record: DataRecord): Promise<void> {
   const path = join(directory, FILE)
-  const version = record.reading?.redaction ? FORMAT_VERSIONS['own-data'] : VERSION_WITHOUT_REDACTION
+  const { reader, redaction } = record.reading ?? {}
+  const version = reader && !redaction ? EARLIER_VERSION : FORMAT_VERSIONS['own-data']
   const stored = { version, directory, ...mapPaths(record, absolutePath) }
+  // A release does not know the number of its own rules.
+  if (reader && reader === READER_OF_VERSION[version]) stored.reading = { ...stored.reading, reader: undefined }
   await replaceFile(path, temporary => writeFile(temporary, `${JSON.stringify(stored, null, 2)}\n`)).catch(error => {
     throw storageError('write', path, error)
   })

@@ -58,7 +58,7 @@ function exampleOf(record: DataRecord, settings: ReadSettings): Omit<Conversatio
     place,
     doubt,
   } = record
-  const [isEarlier, isCurrent] = [readsBefore(3, settings), !settings.reader]
+  const [isEarlier, isCurrent] = [readsBefore(3, settings), !readsBefore(5, settings)]
   const found = { unread: [...record.unread], hasStructure: false }
   const tools = offeredTools(record.values, columns, place, isEarlier)
   let { values } = record

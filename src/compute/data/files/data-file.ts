@@ -50,7 +50,7 @@ export interface DataRecord extends Pick<RawRecord, 'doubt'> {
 }
 
 /** Stored runs go on taking any column of good and bad for ratings. */
-export const guessesRatings = ({ reader, fields }: ReadSettings): boolean => Boolean(reader) && !fields?.rating
+export const guessesRatings = (settings: ReadSettings): boolean => readsBefore(5, settings) && !settings.fields?.rating
 
 type OnRead = (bytes: number) => void
 
@@ -137,7 +137,7 @@ export async function* readRawRecords(
       recognises,
       parse: isEarlier ? JSON.parse : parseAsWritten,
       divides: readsBefore(4, settings) ? undefined : divides,
-      hasColumns: !settings.reader,
+      hasColumns: !readsBefore(5, settings),
     })
   const { csvRecords, parquetRecords, xlsxRecords } = await import('./node-readers.ts')
   if (format === 'csv') {

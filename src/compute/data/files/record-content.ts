@@ -30,7 +30,7 @@ interface Reading {
   isEarlier: boolean
   /** Every list is one of messages or content parts, even an empty one, as `data.reader: 3` asks. */
   hasOnlyMessages?: boolean
-  /** Content parts and preferences are read by their meaning, as no earlier `data.reader` does. */
+  /** Content parts and preferences are read by their meaning, as they are from `data.reader: 5` on. */
   isCurrent?: boolean
   onUnread?(name: string): void
   /** A list or object becomes JSON text. */

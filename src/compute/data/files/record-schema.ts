@@ -150,7 +150,8 @@ function knownSchemas(names: readonly string[], { reader, trainLabels }: SchemaS
   ]
   // Any further column may hold the prompt.
   const isImplicit = names.every(name => /^id$|chosen|rejected/.test(normalised(name)))
-  return reader ? known : [CHAT_PREFERENCES, ...known, ...OTHER_PREFERENCES, ...(isImplicit ? [IMPLICIT_PROMPT] : [])]
+  if (readsBefore(5, { reader })) return known
+  return [CHAT_PREFERENCES, ...known, ...OTHER_PREFERENCES, ...(isImplicit ? [IMPLICIT_PROMPT] : [])]
 }
 
 /**
@@ -192,7 +193,7 @@ function contentSchema(names: readonly string[], settings: SchemaSettings): Reco
     ? { name: 'data.fields', columns: { ...fields, prompt } }
     : knownSchemas(names, settings).find(({ columns }) => (!fields || !columns.text === !fields.text) && fits(columns))
   if (!found || found.columns.text) return found && { name: found.name, columns: present(found.columns) }
-  const isChat = !settings.reader && /^(messages|conversations?|prompt)$/i.test(prompt ?? '')
+  const isChat = !readsBefore(5, settings) && /^(messages|conversations?|prompt)$/i.test(prompt ?? '')
   const columns = present({
     ...found.columns,
     ...(!isNamed && { system: 'system', ...found.optional }),
@@ -209,7 +210,7 @@ function contentSchema(names: readonly string[], settings: SchemaSettings): Reco
 /** Beside an explanation or a category, `label` may state a fact about the prompt instead. */
 const ratingColumns = ({ completion = 'completion' }: Roles, { reader }: SchemaSettings): string[] =>
   /^(completion|response|output|answer)$/.test(normalised(completion))
-    ? [...(reader ? ['label', 'kto_tag'] : ['kto_tag', 'label']), ...(readsBefore(4, { reader }) ? [] : ['rating'])]
+    ? [...(readsBefore(5, { reader }) ? ['label', 'kto_tag'] : ['kto_tag', 'label']), ...(readsBefore(4, { reader }) ? [] : ['rating'])]
     : []
 
 export const normalised = (name: string): string => name.trim().toLowerCase().normalize()

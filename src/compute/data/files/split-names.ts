@@ -1,4 +1,5 @@
 import { ambiguousData, fieldFlag, listSome } from './invalid-data.ts'
+import { readsBefore } from './reader-version.ts'
 
 export type Split = 'train' | 'validation' | 'test'
 
@@ -64,7 +65,7 @@ export interface SplitSettings {
  */
 export function areSplits(names: readonly string[], path: string, { fields, reader }: SplitSettings): boolean {
   if (fields?.split === 'none') return false
-  if (fields?.split === 'names' || reader) return true
+  if (fields?.split === 'names' || readsBefore(5, { reader })) return true
   const parsed = names.map(name => {
     const plain = name.replace(/-\d+-of-\d+[^/]*$|\.(jsonl?|[ct]sv|parquet|xlsx|txt)(\.\w+)?$/i, '')
     const stem = withoutSplit(plain).replaceAll(/\d/g, '')

@@ -133,7 +133,7 @@ async function rowMarks(
   const changed = file.file?.lastModified ?? process.getBuiltinModule('node:fs').statSync(file.path).ctimeMs
   const key = JSON.stringify([file.path, file.bytes, changed, schema, settings.reader, settings.fields])
   const records = readRawRecords(file, settings)
-  const isGuessed = settings.reader && !schema.split
+  const isGuessed = readsBefore(5, settings) && !schema.split
   const marks =
     knownMarks.get(key) ??
     (await (isGuessed ? findRowMarks(records, first, schema) : surveyRows(records, schema, file.path)))
