@@ -1,9 +1,12 @@
 import type { CorpusDocument, SkippedFile } from '../corpus-document.ts'
-import { listSome } from './invalid-data.ts'
+import { ambiguousData, fieldFlag, listSome } from './invalid-data.ts'
 import { readsBefore } from './reader-version.ts'
 import {
+  areHeldOut,
   areSplits,
+  hintsAtHeldOut,
   isHeldOut,
+  isTrainingName,
   isTrainingSplit,
   type Part,
   type Split,
@@ -24,7 +27,7 @@ export interface SplitFiles<File> {
 /**
  * The files of a data set that serve a purpose. A file that the user named is always among them.
  * @param needsValidation whether a validation split is wanted beside them
- * @throws MurmurError see `areSplits`
+ * @throws MurmurError `DATA_INVALID` if a folder has only held-out data to train on; see `areSplits`
  */
 export function splitFiles<File extends Candidate>(
   all: readonly File[],
@@ -32,18 +35,12 @@ export function splitFiles<File extends Candidate>(
   needsValidation: boolean,
   settings: SplitSettings,
 ): SplitFiles<File> {
-  const isEarlier = readsBefore(4, settings)
-  const splits = splitsOf(all, isEarlier)
-  if (!isEarlier) for (const file of besideTraining(all)) splits.set(file, 'other')
-  for (const [folder, group] of byFolder(all)) {
-    const names = group.map(({ name }) => name)
-    if (group.some(file => splits.get(file) !== 'train') && !areSplits(names, folder, settings))
-      for (const file of group) splits.set(file, 'train')
-  }
+  const splits = settledSplits(all, settings)
   const found = (split: Split): File[] => all.filter(file => !file.isNamed && splits.get(file) === split)
   const order: Split[] = purpose === 'test' ? ['test', 'validation'] : [purpose]
   const wanted = order.find(split => all.some(file => splits.get(file) === split))
   const files = all.filter(file => file.isNamed || wanted === undefined || splits.get(file) === wanted)
+  if (purpose === 'train' && !wanted && !readsBefore(6, settings)) requireNamed(files)
   const validation = needsValidation && wanted ? found('validation') : []
   const used = new Set([...files, ...validation])
   const mayBeHeldOut = (file: File): boolean =>
@@ -65,6 +62,43 @@ export function splitFiles<File extends Candidate>(
       ...(misused.length > 0 ? [`Used for training, though named as test or validation data: ${listed(misused)}`] : []),
     ],
   }
+}
+
+function settledSplits(all: readonly Candidate[], settings: SplitSettings): Map<Candidate, Part> {
+  const [isEarlier, isCurrent] = [readsBefore(4, settings), !readsBefore(6, settings)]
+  const splits = splitsOf(all, isEarlier)
+  if (!isEarlier) for (const file of besideTraining(all)) splits.set(file, 'other')
+  const hasCode = all.some(file => !isData(file) && !/\.md$/i.test(file.name))
+  for (const [folder, group] of byFolder(all)) {
+    const names = group.map(({ name }) => name)
+    if (isCurrent) for (const [file, part] of suspects(group, hasCode)) splits.set(file, part)
+    if (isCurrent && areHeldOut(names) && settings.fields?.split !== 'none') continue
+    if (group.some(file => splits.get(file) !== 'train') && !areSplits(names, folder, settings))
+      for (const file of group) splits.set(file, 'train')
+  }
+  return splits
+}
+
+/** The files that are held out if the names in their folder are those of splits. Books have any word in their titles. */
+function suspects(group: readonly Candidate[], hasCode: boolean): [Candidate, Part][] {
+  const hasTraining = group.some(({ name }) => isTrainingName(name))
+  return group.flatMap((file): [Candidate, Part][] => {
+    const isText = file.format === 'text'
+    if (isText && hasCode) return []
+    const split = splitOfName(file.name, { isWhole: isText })
+    if (isHeldOut(split)) return [[file, split!]]
+    return !isText && hasTraining && hintsAtHeldOut(file.name) ? [[file, 'other']] : []
+  })
+}
+
+/** @param files none of which is training data by its name */
+function requireNamed(files: readonly Candidate[]): void {
+  const found = files.find(({ isNamed }) => !isNamed)
+  if (!found) return
+  throw ambiguousData(
+    { path: found.path },
+    `is named as test or validation data, and there is no training split. To train on it, pass ${fieldFlag('split', 'none')}`,
+  )
 }
 
 const isData = ({ format, name }: Candidate): boolean => format !== 'text' || /\.(txt|raw|tokens)(\.\w+)?$/i.test(name)
@@ -89,7 +123,7 @@ function besideTraining(files: readonly Candidate[]): Candidate[] {
   })
 }
 
-/** blood_test.csv is a split only beside a training split or blood.csv, and the tests in a corpus of source code never are. */
+/** By itself, blood_test.csv is a split only beside a training split or blood.csv, and the tests in a corpus of source code never are. */
 function splitsOf(files: readonly Candidate[], isEarlier: boolean): Map<Candidate, Part> {
   const hasTrain = files.some(file => isData(file) && splitOfName(file.name, { isEarlier }) === 'train')
   const plain = files.filter(({ name, format }) => !isEarlier && format !== 'text' && !splitOfName(name))

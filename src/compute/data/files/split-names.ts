@@ -53,6 +53,19 @@ export const withoutSplit = (name: string): string =>
     .replaceAll(/[-._ ]/g, '')
     .toLowerCase()
 
+/** Terms in which the word names no split. Any other name may be one: nothing tells `support_test` from a topic. */
+const TOPIC =
+  /(^|[-._ /])((blood|urine|allergy|pregnancy|hearing|driving|unit|stress)[-_ ]?test(ing)?|(strength|weight|circuit)[-_ ]?training)\.[^/]*$/i
+
+const isTopic = (name: string): boolean => TOPIC.test(`${name}.`)
+
+/** Such as `train_cleaned`. */
+export const isTrainingName = (name: string): boolean => splitOfName(name) === 'train' && !isTopic(name)
+
+/** Such as `mytest` or `qaEval`, but not `latest` or `retrieval`. */
+export const hintsAtHeldOut = (name: string): boolean =>
+  !splitOfName(name) && /(?<!la|con|pro|grea)test|(?<!in)valid|(?<!ri|di)eval/i.test(name)
+
 export interface SplitSettings {
   fields?: { split?: string | undefined } | undefined
   reader?: number | undefined
@@ -61,7 +74,7 @@ export interface SplitSettings {
 /**
  * Whether the files of a folder, or the sheets or lists of a file, are splits rather than topics. They are if each is named just as one,
  * or differs only in that word from another, as `qa_train` does from `qa_test`.
- * @throws MurmurError `DATA_INVALID` if only some are
+ * @throws MurmurError `DATA_INVALID` if only some are, or if test data might be trained on
  */
 export function areSplits(names: readonly string[], path: string, { fields, reader }: SplitSettings): boolean {
   if (fields?.split === 'none') return false
@@ -78,13 +91,27 @@ export function areSplits(names: readonly string[], path: string, { fields, read
   const held = parsed.filter(({ split }) => isHeldOut(split))
   if (unclear.length === 0) return true
   const hasHint = unclear.length < parsed.length || held.some(({ stem }) => ofStem.get(stem)!.size > 1)
-  if (held.length === 0 || !hasHint) return false
-  const shown = listSome([...new Set([held[0]!, unclear[0]!, ...parsed].map(({ name }) => name))])
+  const doubtful =
+    (hasHint ? held[0]?.name : undefined) ?? (readsBefore(6, { reader }) ? undefined : mayBeHeldOut(names))
+  if (doubtful === undefined) return false
+  const shown = listSome([...new Set([doubtful, unclear[0]!.name, ...names])])
   throw ambiguousData(
     { path },
     `${shown} may be splits or topics. To train only on the training split, pass ${fieldFlag('split', 'names')}; to use them all, ${fieldFlag('split', 'none')}`,
   )
 }
+
+/** A name that may be that of test or validation data for the others. */
+function mayBeHeldOut(names: readonly string[]): string | undefined {
+  const held = names.filter(name => isHeldOut(splitOfName(name)))
+  if (held.length === names.length) return undefined
+  const hasTraining = names.some(isTrainingName)
+  return held.find(name => hasTraining || !isTopic(name)) ?? (hasTraining ? names.find(hintsAtHeldOut) : undefined)
+}
+
+/** Whether all are named as test or validation data, so that there is no training split to tell them from. */
+export const areHeldOut = (names: readonly string[]): boolean =>
+  names.every(name => isHeldOut(splitOfName(name)) && !isTopic(name))
 
 export const isSplitColumn = (name: string): boolean => /^(data(set)?[-_ ]?)?split([-_ ]?name)?$/i.test(name.trim())
 
