@@ -76,11 +76,9 @@ export async function openExamples(
     : formatOfModel(model)
   return await showTokenising(output, onProgress => {
     const cache = { directory: trainerFolders().cache, signal, onProgress }
-    return ExampleSet.open(
-      found.files,
-      { tokenizer: model.tokenizer, format, settings, cache },
-      model.model.context - 1,
-    )
+    const context = model.model.context - 1
+    const input = { tokenizer: model.tokenizer, format, settings, cache, longestContext: context }
+    return ExampleSet.open(found.files, input, context)
   })
 }
 

@@ -9,7 +9,7 @@ import { type DetailCount, sumDetails } from '../../compute/data/personal/detail
 import { openText } from '../../compute/data/text-data.ts'
 import type { TextFiles, TextInput } from '../../compute/data/text-input.ts'
 import type { Tokenizer } from '../../compute/data/tokenizer.ts'
-import { dataInit } from '../../compute/trainer/open-run.ts'
+import { dataInit, longestContextOf } from '../../compute/trainer/open-run.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { isPersonal } from '../../core/personal-details.ts'
 import { dataConfig, type OwnData } from '../../peer/training/progress/settle-run.ts'
@@ -75,7 +75,9 @@ export async function reportData(specification: RunSpecification, init: ReportIn
     })
   const { reading } = withLabelDefault(specification, init)
   const place = dataInit(await dataConfig(specification, { ...init, reading }), 0, init)
-  if (base && !teacher?.template) place.format = await tuningFormat(await describeBase(base))
+  const described = base && !teacher?.template ? await describeBase(base) : undefined
+  if (described) place.format = await tuningFormat(described)
+  place.longestContext = longestContextOf(specification.model, described)
   const { found, input } = await openText(withReading(data, reading), place)
   requireFields(found, init.ownFields)
   const contentsOf = (files: TextFiles['files']): Promise<Contents> =>

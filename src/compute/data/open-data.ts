@@ -75,6 +75,8 @@ export interface OpenDataInit extends TokenizerPlace {
   batchSize: number
   /** Tokens in a window of text; ignored for images. */
   context: number
+  /** The most tokens that the base allows as `context`. @default there is no base */
+  longestContext?: number | undefined
   /** This peer's partition. The count is the same for every peer of a run. */
   partition: { index: number; count: number }
   /** The run's seed: determines the split and, with `stream`, the order of the batches. */

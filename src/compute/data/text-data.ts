@@ -52,6 +52,12 @@ export async function openText(
   const settings = { ...config, redaction: init.redaction }
   return {
     found,
-    input: { tokenizer, format: init.format ?? formatOfTokenizer(tokenizer), settings, cache: init.cache },
+    input: {
+      tokenizer,
+      format: init.format ?? formatOfTokenizer(tokenizer),
+      settings,
+      cache: init.cache,
+      longestContext: init.longestContext,
+    },
   }
 }

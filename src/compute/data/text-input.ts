@@ -19,6 +19,8 @@ export interface TextInput {
   format: TextFormat
   settings: ReadSettings & { system?: string | undefined }
   cache: TokenCacheInit
+  /** Only for advice. */
+  longestContext?: OpenDataInit['longestContext']
 }
 
 export interface TextFiles extends Survey {

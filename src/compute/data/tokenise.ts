@@ -8,6 +8,8 @@ import type { Omission, TokenNotes } from './token-sequence.ts'
 const REPORT_BYTES = 16 * 1024
 /** Records may have any number of keys. */
 const MOST_UNREAD = 200
+/** Tokens. Without a base, no more context is advised: attention over it would not fit in memory. */
+const LONGEST_ADVISED = 100_000
 
 /** Progress of tokenisation. */
 export interface Tokenising {
@@ -122,19 +124,29 @@ function utf8Length(text: string): number {
   return bytes
 }
 
-/** A line for each kind of record that is not trained on in full. @param context that examples had to fit */
+/**
+ * A line for each kind of record that is not trained on in full.
+ * @param context that examples had to fit
+ * @param longestContext to which it can be raised
+ */
 export function noteWarnings(
   { empty, tooLong, shortened, rejected, reasoning, structure, hidden, joined, markers, otherEnd, unread }: TokenNotes,
   context?: number,
+  longestContext?: number,
 ): string[] {
+  const remedy = (needed: number): string => {
+    if (needed <= (longestContext ?? LONGEST_ADVISED)) return `model.context=${needed} would fit all`
+    const limit = longestContext === undefined ? '' : `, and the base allows ${longestContext}`
+    return `the longest needs ${needed}${limit}: shorten or split it`
+  }
   const long = (verb: string, { count, first, longest }: NonNullable<typeof tooLong>): string =>
-    `${verb} ${plural(count, 'example')} longer than the context of ${context} tokens (first: ${first}); model.context=${longest} would fit all`
+    `${verb} ${plural(count, 'example')} longer than the context of ${context} tokens (first: ${first}); ${remedy(longest)}`
   const names = unread && listSome(unread, MOST_UNREAD)
   return [
     unread &&
       (context
         ? `Not read: ${names}. To use other columns, pass --set 'data.fields={system: A, prompt: [B, C], completion: D, reasoning: E}'`
-        : `Only the text is read, not ${names}: to train on answers, pass --set 'data.fields={prompt: text, completion: COLUMN}'`),
+        : `Only the text is read, not ${names}: to train on answers, pass --set 'data.fields={prompt: A, completion: B}'`),
     rejected &&
       `Skipped ${plural(rejected.count, 'record')} rated as bad (first: ${rejected.first}); --set data.fields.rating=none keeps them`,
     structure &&

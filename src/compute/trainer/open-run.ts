@@ -165,6 +165,7 @@ export function dataInit(
     tokenizerContent: own.tokenizerContent,
     batchSize: batch,
     context: 'context' in model ? model.context : 0,
+    longestContext: longestContextOf(model, own.models?.base),
     partition: { index, count: own.partition.count },
     stream: own.stream,
     seed,
@@ -172,6 +173,15 @@ export function dataInit(
     experts: own.experts,
     cache: { ...cache, directory: own.cache },
   }
+}
+
+/** What a base leaves for text beside a soft prompt; undefined without one. */
+export function longestContextOf(
+  model: TrainerConfig['model'],
+  base: { settings: object } | undefined,
+): number | undefined {
+  if (model.kind !== 'adapter' || !base || !('context' in base.settings)) return undefined
+  return Number(base.settings.context) - (model.virtualTokens ?? 0)
 }
 
 /** Path of the model's file on this machine, if the model is a module; else empty. */

@@ -19,17 +19,21 @@ export class ExampleSet {
   readonly #file: TokenisedCorpus
   readonly #starts: Float64Array
 
-  private constructor(file: TokenisedCorpus, context: number) {
+  private constructor(file: TokenisedCorpus, context: number, { longestContext }: TextInput) {
     this.sizes = file.tokens
     this.notes = file.notes
-    this.warnings = noteWarnings(file.notes, context)
+    this.warnings = noteWarnings(file.notes, context, longestContext)
     this.#file = file
     this.#starts = startsOf(file.tokens)
   }
 
   /** @throws MurmurError `DATA_INVALID`; `CORPUS_TOO_SMALL` if no example is left; see `tokenisedCorpus` */
   static async open(files: readonly DataFile[], input: TextInput, context: number): Promise<ExampleSet> {
-    const set = new ExampleSet(await tokenisedCorpus(await exampleSource(files, input, context), input.cache), context)
+    const set = new ExampleSet(
+      await tokenisedCorpus(await exampleSource(files, input, context), input.cache),
+      context,
+      input,
+    )
     if (set.sizes.length > 0) return set
     set.close()
     throw new MurmurError({ code: 'CORPUS_TOO_SMALL', message: ['No example is left', ...set.warnings].join('. ') })
