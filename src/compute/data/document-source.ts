@@ -52,6 +52,8 @@ export function documentSource(
       settings.fields,
       settings.format,
       rulesOf(settings),
+      // Tokens that were made without a base must not answer the question that is asked with one.
+      ...(settings.trainLabels && !readsBefore(6, settings) ? ['labels'] : []),
     ]),
     vocabulary: tokenizer.vocabulary,
     async write(file, sink) {

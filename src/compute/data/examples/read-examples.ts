@@ -9,6 +9,7 @@ import { requireWithinLimits } from '../files/record-limits.ts'
 import { findColumn, normalised } from '../files/record-schema.ts'
 import { toolsOf, withoutForeignArguments } from '../files/record-tools.ts'
 import { isBadRating, verdictOf, wordOf } from '../files/row-marks.ts'
+import { isBookkeeping } from '../files/unread-columns.ts'
 import { openRedactor } from '../personal/open-redactor.ts'
 import type { Detail } from '../personal/redactor.ts'
 import { withNumbers } from '../written-numbers.ts'
@@ -68,7 +69,11 @@ function exampleOf(record: DataRecord, settings: ReadSettings): Omit<Conversatio
     const { messages, tools: offered, ...rest } = request
     values = { ...values, [columns.prompt!]: messages }
     tools.push(...toolsOf(offered, place, false))
-    found.unread.push(...Object.keys(rest).map(key => `${key} in ${columns.prompt}`))
+    found.unread.push(
+      ...Object.keys(rest)
+        .filter(key => !isBookkeeping(key))
+        .map(key => `${key} in ${columns.prompt}`),
+    )
   }
   const turns = conversationOf(values, columns, place, {
     isEarlier,

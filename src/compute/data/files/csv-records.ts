@@ -78,7 +78,11 @@ function recordOf(given: readonly string[], { names, delimiter }: Header, place:
       `found ${plural(cells.length, 'cell')} where the header has ${names.length}: put a cell that contains ${JSON.stringify(delimiter)} or a line break in double quotes`,
     )
   }
-  const unread = names.flatMap((name, i) => (name === '' && cells[i] ? `the unnamed column ${i + 1}` : []))
+  // pandas writes its row numbers first, without a name.
+  const isIndex = (i: number): boolean => i === 0 && /^\d+$/.test(cells[0]!)
+  const unread = names.flatMap((name, i) =>
+    name === '' && cells[i] && !isIndex(i) ? `the unnamed column ${i + 1}` : [],
+  )
   return {
     unread,
     ...(given.some(cell => holdsRows(cell, delimiter, names.length)) && { doubt: 'joined' }),

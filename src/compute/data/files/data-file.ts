@@ -4,16 +4,19 @@ import { Corpus } from '../corpus.ts'
 import type { CorpusDocument } from '../corpus-document.ts'
 import type { Redaction } from '../personal/redaction.ts'
 import { parseAsWritten } from '../written-numbers.ts'
+import { ColumnQuestions } from './column-questions.ts'
 import { decodeText, type Encoding, encodingOf, startsWith } from './decode-text.ts'
 import { filePieces, PIECE_BYTES } from './file-pieces.ts'
 import { invalidData, listSome, type Place } from './invalid-data.ts'
 import { jsonRecords } from './json-records.ts'
+import { headsOf, NestedFields, nestedNames, withNestedNames } from './nested-fields.ts'
 import type { RawRecord } from './raw-record.ts'
 import { readsBefore } from './reader-version.ts'
 import { requireWithinLimits } from './record-limits.ts'
 import { columnsRead, expectedFields, type Fields, type RecordSchema, schemaOf } from './record-schema.ts'
 import { type RowMarks, requireKnownMarks, splitColumn, splitColumns, splitOfRecord } from './row-marks.ts'
 import { areSplits, type Part } from './split-names.ts'
+import { isCompared, isHarmless } from './unread-columns.ts'
 
 // The one way into a data file: decompress, decode, parse records.
 
@@ -45,7 +48,7 @@ export interface DataRecord extends Pick<RawRecord, 'doubt'> {
   values: Readonly<Record<string, unknown>>
   schema: RecordSchema
   place: Place
-  /** Its fields that the schema does not use. */
+  /** Its fields that the schema does not use, and that its user may miss. */
   unread: readonly string[]
 }
 
@@ -75,6 +78,10 @@ export async function sniffFile(document: CorpusDocument, settings: ReadSettings
   return { ...document, format, compression, encoding, isVerbatim }
 }
 
+/** For the names of a header, which has none of the nested ones yet. */
+const schemaFor = (names: readonly string[], settings: ReadSettings): RecordSchema | undefined =>
+  schemaOf(withNestedNames(names, settings), settings)
+
 function formatOf(name: string, head: string, settings: ReadSettings): DataFile['format'] {
   const plain = name.replace(/\.(gz|zstd?)$/i, '')
   if (/\.(jsonl?|ndjson|jsonlines)$/i.test(plain)) return 'json'
@@ -82,14 +89,18 @@ function formatOf(name: string, head: string, settings: ReadSettings): DataFile[
   // Notepad appends .txt to any name, and Excel's "Unicode Text" is a table in a .txt file.
   if (/^\s*\[?\s*\{\s*"/.test(head)) {
     const keys = Array.from(head.matchAll(/"([^"\n]{1,200})"\s*:/g), match => match[1]!)
-    return schemaOf(keys, settings) ? 'json' : 'text'
+    const isChat =
+      !readsBefore(6, settings) &&
+      /^\s*\[\s*\{\s*"(role|from|content)"/.test(head) &&
+      /"(role|from)"\s*:\s*"(user|human)"/.test(head)
+    return isChat || schemaFor(keys, settings) ? 'json' : 'text'
   }
   const cells = head
     .split(/[\r\n]/, 1)[0]!
     .replaceAll('"', '')
     .split(/[\t,;]/)
   const isHeader = cells.length > 1 && cells.every(cell => cell.length < 40 && !cell.startsWith(' '))
-  return isHeader && schemaOf(cells, settings) ? 'csv' : 'text'
+  return isHeader && schemaFor(cells, settings) ? 'csv' : 'text'
 }
 
 async function headOf(file: Omit<DataFile, 'format'>): Promise<Uint8Array> {
@@ -121,14 +132,19 @@ export async function* readText(file: DataFile, onRead?: OnRead): AsyncGenerator
   for await (const piece of readBytes(file, onRead)) yield decoder.decode(piece, { stream: true })
 }
 
-/** Records as they stand in the file, whatever their fields. @throws MurmurError `DATA_INVALID` */
+/** Records whatever their fields, with the nested ones that `data.fields` names beside the others. @throws MurmurError `DATA_INVALID` */
 export async function* readRawRecords(
   file: DataFile,
   settings: ReadSettings,
   onRead?: OnRead,
 ): AsyncGenerator<RawRecord> {
+  const nested = new NestedFields(settings)
+  for await (const record of parsedRecords(file, settings, onRead)) yield nested.addTo(record)
+}
+
+async function* parsedRecords(file: DataFile, settings: ReadSettings, onRead?: OnRead): AsyncGenerator<RawRecord> {
   const { path, format, encoding } = file
-  const recognises = (names: readonly string[]): boolean => schemaOf(names, settings) !== undefined
+  const recognises = (names: readonly string[]): boolean => schemaFor(names, settings) !== undefined
   const isEarlier = readsBefore(3, settings)
   const divides = (names: readonly string[]): boolean => areSplits(names, path, settings)
   if (format === 'json')
@@ -138,6 +154,7 @@ export async function* readRawRecords(
       parse: isEarlier ? JSON.parse : parseAsWritten,
       divides: readsBefore(4, settings) ? undefined : divides,
       hasColumns: !readsBefore(5, settings),
+      isCurrent: !readsBefore(6, settings),
     })
   const { csvRecords, parquetRecords, xlsxRecords } = await import('./node-readers.ts')
   if (format === 'csv') {
@@ -146,8 +163,11 @@ export async function* readRawRecords(
   }
   const source = new Corpus([file])
   const select = (names: readonly string[]): string[] => {
-    const schema = schemaOf(names, settings)
-    return schema ? columnsRead(schema).concat(schema.rating ?? [], splitColumns(names, schema)) : []
+    const schema = schemaFor(names, settings)
+    if (!schema) return []
+    const compared = readsBefore(6, settings) || schema.name === 'data.fields' ? [] : names.filter(isCompared)
+    const wanted = columnsRead(schema).concat(schema.rating ?? [], splitColumns(names, schema), compared)
+    return [...wanted, ...headsOf(names, settings)].filter(name => names.includes(name))
   }
   try {
     const records =
@@ -163,39 +183,45 @@ export async function* readRawRecords(
   }
 }
 
-/** @throws MurmurError `DATA_INVALID` for a record with unknown fields, and for documents and examples in one file */
+/** @throws MurmurError `DATA_INVALID` for unknown fields, and for documents and examples in one file; see `ColumnQuestions` */
 export async function* readRecords(
   file: DataFile,
   settings: ReadSettings,
   onRead?: OnRead,
 ): AsyncGenerator<DataRecord> {
-  let last: { names: string; schema: RecordSchema } | undefined
+  const questions = readsBefore(6, settings) ? undefined : new ColumnQuestions(settings, file.format)
+  let last: { key: string; schema: RecordSchema } | undefined
   for await (const record of readRawRecords(file, settings, onRead)) {
-    const names = fieldNames(record).join('\0')
-    const schema = names === last?.names ? last.schema : schemaOf(fieldNames(record), settings)
+    const key = fieldNames(record).join('\0')
+    const schema = key === last?.key ? last.schema : schemaOf(fieldNames(record), settings)
     if (!schema) throw unknownFields(record, settings)
     if (last && !last.schema.columns.text !== !schema.columns.text) {
       throw invalidData(record.place, `expected ${last.schema.name} as in the records before, found ${schema.name}`)
     }
-    last = { names, schema }
+    last = { key, schema }
     if (file.split && splitOfRecord(record, schema, file) !== file.split) continue
     if (!readsBefore(4, settings))
       requireKnownMarks(record, guessesRatings(settings) ? schema : { ...schema, rating: undefined }, file)
-    const read = [...columnsRead(schema), file.splits && splitColumn(record, schema, file)]
-    const unread = fieldNames(record)
-      .filter(name => !read.includes(name))
-      .concat(record.unread ?? [])
-    yield { values: record.value as DataRecord['values'], schema, place: record.place, unread, doubt: record.doubt }
+    const [values, names] = [record.value as DataRecord['values'], fieldNames(record)]
+    const read = [...columnsRead(schema), ...headsOf(names, settings), file.splits && splitColumn(record, schema, file)]
+    const unread = names.filter(name => !read.includes(name) && !isHarmless(name, values, schema))
+    const found = { values, schema, place: record.place, unread, doubt: record.doubt }
+    questions?.check(found)
+    yield { ...found, unread: unread.concat(record.unread ?? []) }
   }
+  questions?.end()
 }
 
 export const fieldNames = ({ value }: RawRecord): string[] => (isMapping(value) ? Object.keys(value) : [])
 
-export function unknownFields(record: RawRecord, { fields }: ReadSettings): MurmurError {
+export function unknownFields(record: RawRecord, settings: ReadSettings): MurmurError {
+  const { fields } = settings
+  const nested = readsBefore(6, settings) ? [] : nestedNames(record.value)
   const names = fieldNames(record)
   const found = names.length > 0 ? `the fields ${listSome(names, 8)}` : 'no fields'
+  const more = nested.length > 0 ? `. Its nested fields are ${listSome(nested, 8)}` : ''
   return invalidData(
     record.place,
-    `found ${found}; expected ${expectedFields(fields)}${fields ? '' : ', or read plain text with --set data.format=text'}`,
+    `found ${found}; expected ${expectedFields(fields)}${fields ? '' : ', or read plain text with --set data.format=text'}${more}`,
   )
 }

@@ -31,6 +31,18 @@ export function fieldFlag(key: string, column: string): string {
   return setting.includes(' ') ? `--set "${setting}"` : `--set ${setting}`
 }
 
+/** The same for several keys, each with one column or more. */
+export function fieldsFlag(fields: Readonly<Record<string, readonly string[]>>): string {
+  const written = (name: string): string => {
+    if (/^(?!(true|false|null)$)[a-z]\w*$/i.test(name)) return name
+    return /^[\p{L}\p{M}\p{N} _.:()#/?-]{1,200}$/u.test(name) ? `"${name}"` : 'COLUMN'
+  }
+  const keys = Object.entries(fields)
+    .filter(([, names]) => names.length > 0)
+    .map(([key, names]) => `${key}: ${names.length > 1 ? `[${names.map(written).join(', ')}]` : written(names[0]!)}`)
+  return `--set 'data.fields={${keys.join(', ')}}'`
+}
+
 /** File names and quoted data end up in terminals. */
 export const withoutEscapes = (text: string): string => text.replaceAll(/\p{Cc}/gu, ' ')
 

@@ -1,5 +1,7 @@
+import type { MurmurError } from '../../../core/errors.ts'
 import { isMapping } from '../../../core/settings/merge.ts'
 import { invalidData, type Place } from './invalid-data.ts'
+import { withoutNaN } from './python-json.ts'
 import {
   MAX_DEPTH,
   MAX_RECORD_CHARACTERS,
@@ -8,7 +10,9 @@ import {
   RECORD_TOO_LONG,
   type Recognises,
 } from './raw-record.ts'
-import { splitOfName } from './split-names.ts'
+import { isMessage } from './record-content.ts'
+import { isHeldOut, splitOfName } from './split-names.ts'
+import { tooLongJson } from './too-long-json.ts'
 
 interface JsonInit {
   path: string
@@ -18,15 +22,17 @@ interface JsonInit {
   divides?: ((names: readonly string[]) => boolean) | undefined
   /** Whether a file's only object may be a table by columns, as pandas writes it. */
   hasColumns: boolean
+  /** Also reads NaN, records by id and bare lists of messages, as `data.reader: 5` does not. @default false */
+  isCurrent?: boolean
 }
 
 /**
- * The objects of JSON Lines, of a JSON array, or of a wrapper such as `{"data": [...]}`. Files are often named for the wrong one of these,
- * so the content decides.
+ * The objects of JSON Lines, of a JSON array, of an object by id, or of a wrapper such as `{"data": [...]}`. Files are often named for the
+ * wrong one of these, so the content decides.
  * @throws MurmurError `DATA_INVALID` with the line at which the broken record starts
  */
 export async function* jsonRecords(text: AsyncIterable<string>, init: JsonInit): AsyncGenerator<RawRecord> {
-  const splitter = new ObjectSplitter(init.path, init.parse)
+  const splitter = new ObjectSplitter(init)
   const mayWrap = !/\.jsonl\b/i.test(init.path)
   const tables: RawRecord[] = []
   let isFirst = true
@@ -34,14 +40,37 @@ export async function* jsonRecords(text: AsyncIterable<string>, init: JsonInit):
     for (const record of splitter.push(piece)) {
       if (tables.length > 0) yield tables.pop()! // it was a record after all
       const wraps = isFirst && mayWrap && init.hasColumns && unwrapped(record, init)[0] !== record
-      if (wraps || (isFirst && isByColumn(record, init))) tables.push(record)
+      if (wraps || (isFirst && (isByColumn(record, init) || isById(record, init)))) tables.push(record)
       else if (isFirst && mayWrap) yield* unwrapped(record, init)
       else yield record
       isFirst = false
     }
   }
   splitter.end()
-  for (const table of tables) yield* isByColumn(table, init) ? rowsOf(table) : unwrapped(table, init)
+  for (const table of tables) {
+    if (isByColumn(table, init)) yield* rowsOf(table)
+    else yield* isById(table, init) ? recordsById(table, init) : unwrapped(table, init)
+  }
+}
+
+/** Also with unknown fields, so that the error names those and not the ids. */
+function isById(record: RawRecord, { recognises, isCurrent }: JsonInit): boolean {
+  const [ids, records] = [Object.keys(record.value as object), Object.values(record.value as object)]
+  if (!isCurrent || records.length === 0 || !records.every(isMapping) || recognises(ids)) return false
+  // These hold a table for each split, or a column each.
+  const isSplit = (id: string): boolean => !/\d/.test(id) && splitOfName(id, { isWhole: true }) !== undefined
+  if (ids.some(isSplit) || columnsOf(record).length > 0) return false
+  const names = Object.keys(records[0]!)
+  return recognises(names) || (records.length > 1 && names.some(name => records.every(each => name in each)))
+}
+
+function* recordsById({ value, place: { path } }: RawRecord, { divides }: JsonInit): Generator<RawRecord> {
+  const ids = Object.keys(value as object)
+  // Ids such as `train_17` and `test_3`.
+  const hasBoth = ids.some(id => splitOfName(id) === 'train') && ids.some(id => isHeldOut(splitOfName(id)))
+  const isDivided = hasBoth && divides?.(ids)
+  for (const [i, inner] of Object.values(value as object).entries())
+    yield { value: inner, place: { path, row: i + 1 }, ...(isDivided && { split: splitOfName(ids[i]!) ?? 'other' }) }
 }
 
 /** The fields that hold values by row number. */
@@ -87,10 +116,11 @@ function unwrapped(record: RawRecord, { recognises, divides }: JsonInit): RawRec
     .map((inner, i) => ({ ...inner, place: { path: place.path, row: i + 1 }, unread }))
 }
 
+const NEVER_CLOSED = 'invalid JSON: the record that starts here is never closed'
+
 /** Finds where top-level objects end, so that `JSON.parse` sees one at a time and errors have a line. */
 class ObjectSplitter {
-  readonly #path: string
-  readonly #parseJson: (json: string) => unknown
+  readonly #init: JsonInit
   #line = 1
   #startLine = 1
   #depth = 0
@@ -99,45 +129,90 @@ class ObjectSplitter {
   #isEscaped = false
   /** The current object's text from earlier pieces. */
   #held = ''
+  /** Whether the current top-level array has had an item. */
+  #hasItem = false
+  /** That array, if it is a conversation and not a list of records. */
+  #chat: { messages: unknown[]; characters: number; place: Place } | undefined
 
-  constructor(path: string, parse: (json: string) => unknown) {
-    this.#parseJson = parse
-    this.#path = path
+  constructor(init: JsonInit) {
+    this.#init = init
   }
 
   *push(text: string): Generator<RawRecord> {
     for (let at = 0; at < text.length; ) {
-      if (this.#depth === 0 && text[at] !== '{') {
-        this.#skip(text[at++]!)
+      if (this.#depth === 0 && !this.#opensItem(text[at]!)) {
+        const chat = this.#skip(text[at++]!)
+        if (chat) yield chat
         continue
       }
       if (this.#depth === 0) this.#startLine = this.#line
       const end = this.#scan(text, at)
       this.#held += text.slice(at, end)
       at = end
-      if (this.#held.length > MAX_RECORD_CHARACTERS) throw invalidData(this.#place, RECORD_TOO_LONG)
-      if (this.#depth === 0) yield this.#parse()
+      if (this.#held.length > MAX_RECORD_CHARACTERS) throw this.#tooLong()
+      const record = this.#depth === 0 && this.#take()
+      if (record) yield record
     }
   }
 
   end(): void {
-    if (this.#depth > 0) throw invalidData(this.#place, 'invalid JSON: the record that starts here is never closed')
+    if (this.#depth > 0 || this.#chat) throw invalidData(this.#chat?.place ?? this.#place, NEVER_CLOSED)
     if (this.#isInArray) throw invalidData(this.#place, 'invalid JSON: the file ends before its array is closed')
   }
 
   get #place(): Place {
-    return { path: this.#path, line: this.#startLine }
+    return { path: this.#init.path, line: this.#startLine }
   }
 
-  #skip(character: string): void {
+  #tooLong(): MurmurError {
+    return this.#isInArray
+      ? invalidData(this.#place, RECORD_TOO_LONG)
+      : tooLongJson(this.#held, this.#place, this.#init.recognises)
+  }
+
+  /** An array may hold conversations as lists. */
+  #opensItem(character: string): boolean {
+    return character === '{' || (character === '[' && this.#isInArray && Boolean(this.#init.isCurrent))
+  }
+
+  /** @returns the conversation that this character ends */
+  #skip(character: string): RawRecord | undefined {
+    if (character === (this.#isInArray ? ']' : '[')) {
+      const chat = this.#chat
+      this.#isInArray = !this.#isInArray
+      this.#hasItem = false
+      this.#chat = undefined
+      return chat && { value: { messages: chat.messages }, place: chat.place }
+    }
     if (character === '\n') this.#line++
-    else if (character === (this.#isInArray ? ']' : '[')) this.#isInArray = !this.#isInArray
     else if (!/[\s,]/.test(character)) {
       throw invalidData(
-        { path: this.#path, line: this.#line },
+        { path: this.#init.path, line: this.#line },
         `expected a JSON object, found ${JSON.stringify(character)}`,
       )
     }
+    return undefined
+  }
+
+  /** @returns the record that was scanned; undefined for a message, whose conversation goes on */
+  #take(): RawRecord | undefined {
+    const { isCurrent, recognises } = this.#init
+    const characters = this.#held.length
+    const { value, place } = this.#parse()
+    const isFirstItem = this.#isInArray && !this.#hasItem
+    this.#hasItem = true
+    if (Array.isArray(value)) {
+      if (this.#chat) throw invalidData(this.#chat.place, NEVER_CLOSED)
+      if (value.length === 0 || value.some(isMessage)) return { value: { messages: value }, place }
+      throw invalidData(place, 'expected a JSON object or a list of messages, found another list')
+    }
+    if (isCurrent && isFirstItem && isMessage(value) && !recognises(Object.keys(value as object)))
+      this.#chat = { messages: [], characters: 0, place }
+    if (!this.#chat) return { value, place }
+    this.#chat.messages.push(value)
+    this.#chat.characters += characters
+    if (this.#chat.characters > MAX_RECORD_CHARACTERS) throw invalidData(this.#chat.place, RECORD_TOO_LONG)
+    return undefined
   }
 
   /** @returns the position after the current object, or the end of the text */
@@ -169,7 +244,7 @@ class ObjectSplitter {
     const text = this.#held
     this.#held = ''
     try {
-      return { value: this.#parseJson(text), place: this.#place }
+      return { value: this.#init.parse(this.#init.isCurrent ? withoutNaN(text) : text), place: this.#place }
     } catch (cause) {
       // V8 counts lines within the record, which would contradict the file's.
       throw invalidData(this.#place, `invalid JSON: ${(cause as Error).message.replace(/ \(line \d+.*$/, '')}`, cause)

@@ -5,7 +5,8 @@ import { fieldSettings } from './record-schema.ts'
 /** The keys of `data` that say how files are read. Each site may have its own. */
 export const readSettings = {
   fields: fieldSettings.optional().register(keyDocumentation, {
-    description: 'Columns of records whose names are not recognised, such as `{prompt: text, completion: category}`.',
+    description:
+      'Columns of records whose names are not recognised, such as `{prompt: text, completion: category}`. `info.answer` names a nested field.',
   }),
   format: z.enum(['text']).optional().register(keyDocumentation, {
     description: '`text` reads JSON and CSV files as plain text, not as records.',

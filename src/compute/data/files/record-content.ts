@@ -1,11 +1,13 @@
+import type { MurmurError } from '../../../core/errors.ts'
 import { isMapping } from '../../../core/settings/merge.ts'
 import type { ChatMessage, TemplateMessage, Tool } from '../chat-template.ts'
 import { spacedJson } from '../tool-syntax.ts'
 import { parseAsWritten, withNumbers } from '../written-numbers.ts'
 import { TRAINING_KEYS, withPlainParts } from './content-parts.ts'
-import { invalidData, type Place } from './invalid-data.ts'
+import { fieldFlag, invalidData, type Place } from './invalid-data.ts'
 import type { Columns } from './record-schema.ts'
 import { callsOf, toolsOf } from './record-tools.ts'
+import { isId } from './unread-columns.ts'
 
 /** A message of an example. */
 export interface Turn extends TemplateMessage {
@@ -147,9 +149,8 @@ const turn = (role: ChatMessage['role'], content: string): Turn => ({ role, cont
 
 function turnsOf(given: unknown, field: string, place: Place, reading: Reading): Turn[] {
   const list = isMessage(given) ? [given] : parsedCell(given, reading.isEarlier)
-  if (!Array.isArray(list) || !list.every(isMapping))
-    throw invalidData(place, `expected a JSON list of messages in "${field}"`)
-  return list.map((message, i) => {
+  if (!Array.isArray(list) || !list.every(isMapping)) throw noMessages(given, field, place)
+  const turns = list.map(withUsualRole).map((message, i): Turn => {
     const name = textOf(message.role ?? message.from, 'role', place)
     const role = ROLES.get(name.trim().toLowerCase())
     if (!role)
@@ -169,6 +170,46 @@ function turnsOf(given: unknown, field: string, place: Place, reading: Reading):
       ...extrasOf(plain, isAnswer, { ...reading, place }),
     }
   })
+  return withJoinedCalls(turns, list)
+}
+
+function noMessages(given: unknown, field: string, place: Place): MurmurError {
+  const isTranscript = typeof given === 'string' && /^\s*Human:/.test(given) && given.includes('Assistant:')
+  return invalidData(
+    place,
+    isTranscript
+      ? `"${field}" is a transcript, as in HH-RLHF: split it at each "\\n\\nHuman: " and "\\n\\nAssistant: " into "messages" with the roles user and assistant, or train on it as a document with ${fieldFlag('text', field)}`
+      : `expected a JSON list of messages in "${field}"`,
+  )
+}
+
+/** ms-swift's names for the roles of ShareGPT's calls and results. */
+const SWIFT_ROLES = new Map([
+  ['tool_call', 'function_call'],
+  ['tool_response', 'tool'],
+])
+
+const roleName = (message: Values): string =>
+  valueText(message.role ?? message.from)
+    .trim()
+    .toLowerCase()
+
+function withUsualRole(message: Values): Values {
+  const role = SWIFT_ROLES.get(roleName(message))
+  return role ? { ...message, role } : message
+}
+
+/** ms-swift gives each call a message, but parallel calls and the text before them are one answer. */
+function withJoinedCalls(turns: readonly Turn[], messages: readonly Values[]): Turn[] {
+  const joined: Turn[] = []
+  for (const [i, next] of turns.entries()) {
+    const last = joined.at(-1)
+    if (last?.role === 'assistant' && roleName(messages[i]!) === 'tool_call') {
+      last.tool_calls = [...(last.tool_calls ?? []), ...(next.tool_calls ?? [])]
+      last.isTrained &&= next.isTrained
+    } else joined.push(next)
+  }
+  return joined
 }
 
 /** What a message's further keys say. */
@@ -181,8 +222,10 @@ function extrasOf(
   const flags = isEarlier ? [] : TRAINING_KEYS.filter(key => booleanOf(message[key]) !== undefined)
   const thought = isAnswer && !isEarlier && REASONING_KEYS.find(key => message[key] && typeof message[key] === 'string')
   const read = [...MESSAGE_KEYS, ...flags, thought, (weight === 0 || weight === 1) && 'weight']
+  // A result repeats the name of its call.
+  if (ROLES.get(roleName(message)) === 'tool') read.push('name')
   for (const [key, value] of Object.entries(message))
-    if ((value ?? '') !== '' && !read.includes(key)) onUnread?.(`${key} in messages`)
+    if ((value ?? '') !== '' && !read.includes(key) && !isId(key)) onUnread?.(`${key} in messages`)
   return {
     ...(thought && { reasoning_content: textOf(message[thought], thought, place) }),
     isTrained: isAnswer && weight !== 0 && flags.every(key => booleanOf(message[key])),

@@ -210,7 +210,10 @@ function contentSchema(names: readonly string[], settings: SchemaSettings): Reco
 /** Beside an explanation or a category, `label` may state a fact about the prompt instead. */
 const ratingColumns = ({ completion = 'completion' }: Roles, { reader }: SchemaSettings): string[] =>
   /^(completion|response|output|answer)$/.test(normalised(completion))
-    ? [...(readsBefore(5, { reader }) ? ['label', 'kto_tag'] : ['kto_tag', 'label']), ...(readsBefore(4, { reader }) ? [] : ['rating'])]
+    ? [
+        ...(readsBefore(5, { reader }) ? ['label', 'kto_tag'] : ['kto_tag', 'label']),
+        ...(readsBefore(4, { reader }) ? [] : ['rating']),
+      ]
     : []
 
 export const normalised = (name: string): string => name.trim().toLowerCase().normalize()

@@ -15,6 +15,7 @@ import {
 } from './record-schema.ts'
 import { findRowMarks, namesSplit, type RowMarks } from './row-marks.ts'
 import { surveyRows } from './survey-rows.ts'
+import { isLargeObject } from './too-long-json.ts'
 
 export interface SurveyedFile extends DataFile {
   /** Of its first record; absent for plain text. */
@@ -55,7 +56,7 @@ export async function surveyFiles(documents: readonly CorpusDocument[], settings
     if ('error' in found) skip(document, found)
     else usable.push(found)
   }
-  const [lost] = ['Arrow', 'spreadsheet', 'unknown fields'].flatMap(wanted =>
+  const [lost] = ['Arrow', 'spreadsheet', 'one large object', 'unknown fields'].flatMap(wanted =>
     skipped.filter(({ reason }) => reason === wanted),
   )
   if (!readsBefore(3, settings) && isDataSet(usable, skipped)) {
@@ -111,7 +112,7 @@ async function surveyFile(document: CorpusDocument, settings: ReadSettings): Pro
   } catch (error) {
     // Folders hold all kinds of .json files that are not data; in other formats a broken record is a fault.
     if (error instanceof MurmurError && !error.details.ambiguous && /\.json$/i.test(path))
-      return { reason: 'not JSON records', error }
+      return { reason: isLargeObject(error) ? 'one large object' : 'not JSON records', error }
     throw error
   }
   return { reason: 'no records', error: invalidData({ path }, 'has no records') }

@@ -52,7 +52,7 @@ for (const [path, settings, first, warnings] of [
     /^$/,
   ],
   ['train-false.jsonl', {}, 'Which shelf holds box 1?Wrong.\nAgain?«Shelf 2.»', /^$/],
-  ['preferences.jsonl', named('prompt', 'chosen'), 'Which shelf holds box 1?«Shelf 2.»', /^Not read: rejected\./],
+  ['preferences.jsonl', named('prompt', 'chosen'), 'Which shelf holds box 1?«Shelf 2.»', /^$/],
   ['reasoning.jsonl', {}, 'Which shelf holds box 1?«Shelf 2.»', /no place for the reasoning_content of 12 examples/],
   ['numbers.jsonl', { reader: 2 }, 'Tracking number of parcel 1?«9400111899223458000»', /^$/],
 ] as const) {

@@ -1,0 +1,45 @@
+import type { MurmurError } from '../../../core/errors.ts'
+import { invalidData, type Place } from './invalid-data.ts'
+import { MAX_RECORD_CHARACTERS, RECORD_TOO_LONG, type Recognises } from './raw-record.ts'
+
+const IN_ONE_OBJECT = `in one object, which is longer than the limit of ${MAX_RECORD_CHARACTERS / 1e6} MB`
+
+/** Characters in which the layout is looked for. */
+const HEAD = 1_000_000
+
+/** An object with more objects than this holds records by id. */
+const MOST_FIELDS = 20
+
+/** @param text the start of a top-level object that exceeds the limit */
+export function tooLongJson(text: string, place: Place, recognises: Recognises): MurmurError {
+  const members = membersOf(text.slice(0, HEAD))
+  const last = members.at(-1)
+  const advice = (layout: string, filter: string, name: string): MurmurError =>
+    invalidData(
+      place,
+      `holds ${layout} ${IN_ONE_OBJECT}: write one record a line, with jq -c '${filter}[]' FILE > ${name}.jsonl`,
+    )
+  if (!last || recognises(members.map(({ key }) => key))) return invalidData(place, RECORD_TOO_LONG)
+  if (last.isList) return advice(`its records as a list, {"${last.key}": [...]},`, `."${last.key}"`, last.key)
+  return members.length > MOST_FIELDS
+    ? advice('its records by id', '.', 'records')
+    : invalidData(place, RECORD_TOO_LONG)
+}
+
+export const isLargeObject = ({ message }: MurmurError): boolean => message.includes(IN_ONE_OBJECT)
+
+/** The keys of the outermost object that hold an object, or a list of objects. */
+function membersOf(head: string): { key: string; isList: boolean }[] {
+  const members: ReturnType<typeof membersOf> = []
+  let [depth, isInString] = [0, false]
+  for (const { 0: token, index } of head.matchAll(/\\.|["{}[\]]/g)) {
+    if (token === '"') isInString = !isInString
+    if (isInString) continue
+    if (token === '}' || token === ']') depth--
+    if ((token !== '{' && token !== '[') || ++depth !== 2) continue
+    const key = /"([\w.-]+)"\s*:\s*$/.exec(head.slice(Math.max(0, index - 100), index))?.[1]
+    const isList = /^\[\s*\{/.test(head.slice(index, index + 100))
+    if (key && (isList || token === '{')) members.push({ key, isList })
+  }
+  return members
+}

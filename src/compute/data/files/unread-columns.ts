@@ -1,0 +1,71 @@
+import { withNumbers } from '../written-numbers.ts'
+import { columnsRead, normalised, type RecordSchema } from './record-schema.ts'
+
+// What the name of a column says about it, where a format does not read it.
+
+type Values = Readonly<Record<string, unknown>>
+
+const ID = /^(_?id|idx|index|[gu]?uid|qid|row|unnamed: 0|__index_level_0__|.+[-_ ](id|[gu]?uid))$/
+/** The number of a class or an answer may be what the user wants to train. */
+const ANSWER_ID = /^(label|class|category|intent|target|answer)/
+
+export const isId = (name: string): boolean =>
+  (ID.test(normalised(name)) || /[a-z]I[dD]$/.test(name)) && !ANSWER_ID.test(normalised(name))
+
+/** Ids, and the options of an OpenAI request, which no chat template shows. */
+export const isBookkeeping = (name: string): boolean =>
+  isId(name) || /^(parallel_tool_calls|tool_choice)$/.test(normalised(name))
+
+const TASK = /^(instruction|question|query|prompt|problem|input|contexts?|passage|paragraph)s?$/
+const CHOICES = /^(choices|options|endings|answer[-_ ]?(choices|options)|(choice|option)[-_ ]?[a-j\d]|op[a-e])$/
+
+/** @param names of all columns: A is a choice only beside B and C */
+export function mayHoldPrompt(name: string, names: readonly string[]): boolean {
+  const word = normalised(name)
+  if (TASK.test(word) || CHOICES.test(word)) return true
+  return /^[a-j]$/.test(word) && [...'abc'].every(letter => names.some(each => normalised(each) === letter))
+}
+
+export const mayHoldAnswer = (name: string): boolean =>
+  /^(answers?|output|response|completion|solution|reply|target|label)$/.test(normalised(name))
+
+/** Whether its cells decide about a question or a warning, so that Parquet must decode them. */
+export const isCompared = (name: string, _: number, names: readonly string[]): boolean =>
+  mayHoldPrompt(name, names) || mayHoldAnswer(name) || normalised(name) === 'text'
+
+/** The texts in a cell, however deep, with single spaces. */
+export function textsOf(cell: unknown): string[] {
+  if (cell && typeof cell === 'object') return ArrayBuffer.isView(cell) ? [] : Object.values(cell).flatMap(textsOf)
+  const text = withNumbers(String(cell ?? ''))
+    .replaceAll(/\s+/g, ' ')
+    .trim()
+  return text === '' ? [] : [text]
+}
+
+/** Each part is searched for in the whole, so their number is limited. */
+const MOST_PARTS = 100
+
+/** Whether all that a cell says is in the other cells too. */
+export function isWithin(cell: unknown, others: unknown): boolean {
+  const parts = textsOf(cell).slice(0, MOST_PARTS)
+  const whole = parts.length > 0 ? textsOf(others).join(' ') : ''
+  return parts.every(part => whole.includes(part))
+}
+
+/** The cells of a record that the model sees before it answers. */
+export const askedCells = (values: Values, schema: RecordSchema): unknown[] =>
+  columnsRead(schema)
+    .filter(name => name !== schema.columns.reasoning && name !== schema.columns.completion)
+    .map(name => values[name])
+
+/** Whether nothing is lost without this column: it is an id, a part of the format that is never trained on, or a copy of what is read. */
+export function isHarmless(name: string, values: Values, schema: RecordSchema): boolean {
+  const { completion, messages, text } = schema.columns
+  const [word, answer] = [normalised(name), normalised(completion ?? messages ?? text ?? '')]
+  if (isBookkeeping(name) || word === 'rejected_response' || (word === 'label' && answer === 'label_text')) return true
+  if (/^(chosen|preferred_output)$/.test(answer) && /rejected|non_preferred|chosen/.test(word)) return true
+  if (text || schema.name === 'data.fields') return false
+  const asked = askedCells(values, schema)
+  if (word === 'text') return isWithin(asked, values[name]) && isWithin(completion && values[completion], values[name])
+  return mayHoldPrompt(name, Object.keys(values)) && isWithin(values[name], asked)
+}
