@@ -36,12 +36,13 @@ export async function decodedCorpus(
   }
 }
 
+/** Any of a record's text will do as a sample, and not every command that draws some takes `data.fields`. */
 async function* recordTexts(file: DataFile, settings: ReadSettings): AsyncGenerator<string> {
   for await (const {
     values,
     schema: { columns },
     place,
-  } of readRecords(file, settings)) {
+  } of readRecords(file, settings, undefined, { asks: false })) {
     if (columns.text) yield textOf(values[columns.text], columns.text, place)
     else for (const { content } of conversationOf(values, columns, place)) yield `${content}\n`
   }

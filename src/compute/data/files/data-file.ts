@@ -188,8 +188,9 @@ export async function* readRecords(
   file: DataFile,
   settings: ReadSettings,
   onRead?: OnRead,
+  { asks = !readsBefore(6, settings) }: { asks?: boolean } = {},
 ): AsyncGenerator<DataRecord> {
-  const questions = readsBefore(6, settings) ? undefined : new ColumnQuestions(settings, file.format)
+  const questions = asks ? new ColumnQuestions(settings, file.format) : undefined
   let last: { key: string; schema: RecordSchema } | undefined
   for await (const record of readRawRecords(file, settings, onRead)) {
     const key = fieldNames(record).join('\0')

@@ -1,6 +1,7 @@
 import type { CorpusDocument, SkippedFile } from '../corpus-document.ts'
 import { ambiguousData, fieldFlag, listSome } from './invalid-data.ts'
 import { readsBefore } from './reader-version.ts'
+import type { RecordSchema } from './record-schema.ts'
 import {
   areHeldOut,
   areSplits,
@@ -15,7 +16,7 @@ import {
   withoutSplit,
 } from './split-names.ts'
 
-type Candidate = CorpusDocument & { format: string }
+type Candidate = CorpusDocument & { format: string; schema?: RecordSchema }
 
 export interface SplitFiles<File> {
   files: File[]
@@ -27,7 +28,7 @@ export interface SplitFiles<File> {
 /**
  * The files of a data set that serve a purpose. A file that the user named is always among them.
  * @param needsValidation whether a validation split is wanted beside them
- * @throws MurmurError `DATA_INVALID` if a folder has only held-out data to train on; see `areSplits`
+ * @throws MurmurError `DATA_INVALID` if a folder has only held-out examples to train on; see `areSplits`
  */
 export function splitFiles<File extends Candidate>(
   all: readonly File[],
@@ -91,13 +92,16 @@ function suspects(group: readonly Candidate[], hasCode: boolean): [Candidate, Pa
   })
 }
 
-/** @param files none of which is training data by its name */
+/**
+ * Documents only get the warning, because `evaluate` opens a folder of them as training does.
+ * @param files none of which is training data by its name
+ */
 function requireNamed(files: readonly Candidate[]): void {
-  const found = files.find(({ isNamed }) => !isNamed)
+  const found = files.find(({ isNamed, schema }) => !isNamed && schema && !schema.columns.text)
   if (!found) return
   throw ambiguousData(
     { path: found.path },
-    `is named as test or validation data, and there is no training split. To train on it, pass ${fieldFlag('split', 'none')}`,
+    `is named as test or validation data, and there is no training split. To train on it, name the file itself, or pass ${fieldFlag('split', 'none')}`,
   )
 }
 

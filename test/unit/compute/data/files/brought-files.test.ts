@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import test from 'ava'
 import { parse } from 'yaml'
+import { decodedCorpus } from '../../../../../src/compute/data/decoded-corpus.ts'
 import { readExamples } from '../../../../../src/compute/data/examples/read-examples.ts'
 import type { ReadSettings } from '../../../../../src/compute/data/files/data-file.ts'
 import { fieldSettings } from '../../../../../src/compute/data/files/record-schema.ts'
@@ -90,10 +91,12 @@ for (const [train, held] of [
   })
 }
 
-test('a folder of only test data gets a question, and topics and source code get none', async t => {
+test('a folder of only test examples gets a question, and topics and source code get none', async t => {
   for (const names of ['test.jsonl', 'test_a.jsonl val_b.jsonl']) {
-    await t.throwsAsync(trained(folder(names)), { message: /no training split.*split=none$/ })
-    t.is(await trained(folder(names), { fields: { split: 'none' } }), names)
+    const path = folderWith(Object.fromEntries(names.split(' ').map(name => [name, '{"input": "q", "output": "a"}'])))
+    await t.throwsAsync(trained(path), { message: /no training split.*split=none$/ })
+    t.is(await trained(path, { fields: { split: 'none' } }), names)
+    t.regex((await findTextFiles({ paths: [folder(names)], directory: '.' }, {})).warnings.join(), /^Used for training/)
   }
   const held = await findTextFiles(
     { paths: [folder('val_a.jsonl val_b.jsonl')], directory: '.', purpose: 'validation' },
@@ -135,6 +138,7 @@ test('a column that may belong to the prompt gets a question, and both answers w
     lines({ prompt: 'Q? x or y', question: 'Q?', choices: ['x', 'y'], completion: 'x' }),
   ])
     await t.notThrowsAsync(read(path))
+  t.is((await decodedCorpus([table('question,options,answer', 'Q,x,a')])).bytes, 'Q\na\n'.length)
 })
 
 test('an example beside its rendered text gets a question, with a prompt that lacks the answer', async t => {
