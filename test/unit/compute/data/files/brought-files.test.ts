@@ -10,8 +10,8 @@ import { readDocuments } from '../../../../../src/compute/data/read-documents.ts
 import { findTextFiles } from '../../../../../src/compute/data/text-input.ts'
 import { withNumbers } from '../../../../../src/compute/data/written-numbers.ts'
 import { longestContextOf } from '../../../../../src/compute/trainer/open-run.ts'
-import { readDataRecord, writeDataRecord } from '../../../../../src/peer/own-data/data-record.ts'
-import { parseSpecification } from '../../../../../src/peer/specification/parse.ts'
+import { readDataRecord, writeDataRecord } from '../../../../../src/run/own-data/data-record.ts'
+import { parseSpecification } from '../../../../../src/run/specification/parse.ts'
 import { fileWith, folderWith, inputs, jsonl, openFiles } from '../../../../support/data-files.ts'
 
 interface Read {
