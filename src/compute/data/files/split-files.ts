@@ -28,7 +28,7 @@ export interface SplitFiles<File> {
 /**
  * The files of a data set that serve a purpose. A file that the user named is always among them.
  * @param needsValidation whether a validation split is wanted beside them
- * @throws MurmurError `DATA_INVALID` if a folder has only held-out examples to train on; see `areSplits`
+ * @throws MurmurError `DATA_INVALID` if held-out examples might be trained on by mistake; see `areSplits`
  */
 export function splitFiles<File extends Candidate>(
   all: readonly File[],
@@ -42,6 +42,7 @@ export function splitFiles<File extends Candidate>(
   const wanted = order.find(split => all.some(file => splits.get(file) === split))
   const files = all.filter(file => file.isNamed || wanted === undefined || splits.get(file) === wanted)
   if (purpose === 'train' && !wanted && !readsBefore(6, settings)) requireNamed(files)
+  if (purpose === 'train' && settings.fields?.split !== 'none' && !readsBefore(6, settings)) refuseMixed(files)
   const validation = needsValidation && wanted ? found('validation') : []
   const used = new Set([...files, ...validation])
   const mayBeHeldOut = (file: File): boolean =>
@@ -97,13 +98,25 @@ function suspects(group: readonly Candidate[], hasCode: boolean): [Candidate, Pa
  * @param files none of which is training data by its name
  */
 function requireNamed(files: readonly Candidate[]): void {
-  const found = files.find(({ isNamed, schema }) => !isNamed && schema && !schema.columns.text)
+  const found = files.find(({ isNamed, schema }) => !isNamed && holdsExamples(schema))
   if (!found) return
   throw ambiguousData(
     { path: found.path },
     `is named as test or validation data, and there is no training split. To train on it, name the file itself, or pass ${fieldFlag('split', 'none')}`,
   )
 }
+
+/** A shell expands `data/*.jsonl` to every split, so beside other files a test file may not have been meant. */
+function refuseMixed(files: readonly Candidate[]): void {
+  const held = files.filter(({ name, isNamed, schema }) => isNamed && holdsExamples(schema) && areHeldOut([name]))
+  if (held.length === 0 || held.length === files.length) return
+  throw ambiguousData(
+    { path: held[0]!.path },
+    `is named as test or validation data. To keep it out of training, leave it out of the paths; to train on it, pass ${fieldFlag('split', 'none')}`,
+  )
+}
+
+const holdsExamples = (schema: RecordSchema | undefined): boolean => schema !== undefined && !schema.columns.text
 
 const isData = ({ format, name }: Candidate): boolean => format !== 'text' || /\.(txt|raw|tokens)(\.\w+)?$/i.test(name)
 

@@ -107,6 +107,18 @@ test('a folder of only test examples gets a question, and topics and source code
     t.is(await trained(folder(names)), names)
 })
 
+test('a test file that a shell listed beside others gets a question', async t => {
+  const example = '{"input": "q", "output": "a"}'
+  const directory = folderWith({ 'test.jsonl': example, 'train.jsonl': example, 'blood_test.jsonl': example })
+  const count = async (names: string, settings: ReadSettings = {}) =>
+    (await findTextFiles({ paths: names.split(' '), directory }, settings)).files.length
+  await t.throwsAsync(count('test.jsonl train.jsonl'), { message: /test\.jsonl.*leave it out.*split=none$/ })
+  t.is(await count('test.jsonl train.jsonl', { fields: { split: 'none' } }), 2)
+  t.is(await count('test.jsonl train.jsonl', { reader: 5 }), 2)
+  t.is(await count('blood_test.jsonl train.jsonl'), 2)
+  t.is(await count('test.jsonl'), 1)
+})
+
 test('messages in a column of documents get a question', async t => {
   const text = JSON.stringify(chat('q', 'a'))
   t.deepEqual(await answersTo(table('text', `"${text.replaceAll('"', '""')}"`)), ['q|*a', text])
