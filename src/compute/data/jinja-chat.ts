@@ -14,7 +14,9 @@ export function jinjaChat(source: string, tokens: TemplateTokens): ChatTemplate 
   // The engine's own function names months in the machine's language, and cannot be replaced by a variable.
   const template = new Template(`{% set strftime_now = english_strftime %}\n${source}`)
   const write: ChatTemplate = (messages, { addGenerationPrompt = true, tools, variables, now = new Date() } = {}) => {
-    const own = { ...tokens, ...variables, english_strftime: (format: string) => strftime(now, format) }
+    // transformers passes None for both, which templates tell from undefined.
+    const absent = { tools: null, documents: null }
+    const own = { ...absent, ...tokens, ...variables, english_strftime: (format: string) => strftime(now, format) }
     const render = () =>
       template.render({ ...own, messages, ...(tools && { tools }), add_generation_prompt: addGenerationPrompt })
     try {

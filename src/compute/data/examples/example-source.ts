@@ -16,6 +16,9 @@ import { type Conversation, contentHash, readExamples } from './read-examples.ts
 /** Setting a deadline takes longer than rendering an example, so a group of them shares one. */
 const GROUP = { examples: 256, characters: 100_000, ms: 5000 }
 
+/** Part of the key of cached tokens. Raise it when a template would render the same conversation differently. */
+const RENDERING = 2
+
 interface Encoded extends Example {
   notes: Omission[]
   needed?: number
@@ -47,6 +50,7 @@ export async function exampleSource(
       settings.system,
       context,
       rulesOf(settings),
+      RENDERING,
     ]),
     vocabulary: 2 * tokenizer.vocabulary,
     async write(file, sink) {
