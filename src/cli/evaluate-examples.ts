@@ -9,6 +9,7 @@ import { MurmurError } from '../core/errors.ts'
 import { random } from '../core/random.ts'
 import { type AnyModel, isStreamed } from '../pretrained/streamed-model.ts'
 import { tuningFormat } from '../pretrained/tuning-format.ts'
+import { scoredChat } from '../run/adapters/trained-chat.ts'
 import { trainerFolders } from '../run/model/trainer-folders.ts'
 import type { CommandContext } from './command.ts'
 import { formatDuration, formatLoss, formatPercent } from './format.ts'
@@ -71,9 +72,10 @@ export async function openExamples(
   model: AnyModel,
   { found, settings }: ExampleFiles,
 ): Promise<ExampleSet> {
+  const chat = scoredChat(model.chat)
   const format = isStreamed(model)
-    ? await tuningFormat({ ...model.base, chat: model.chat, ends: model.ends })
-    : formatOfModel(model)
+    ? await tuningFormat({ ...model.base, chat, ends: model.ends })
+    : formatOfModel({ ...model, chat })
   return await showTokenising(output, onProgress => {
     const cache = { directory: trainerFolders().cache, signal, onProgress }
     const context = model.model.context - 1

@@ -70,6 +70,10 @@ export const WARNINGS = {
       'The examples have different system messages, so the model has no default one.',
       'Send a system message with each request.',
     ],
+    'prompt-differs': [
+      'A served or exported chat template gives a test request another prompt than training did. The message shows where.',
+      "Send the examples' system message and `chat_template_kwargs` with each request. If only the Modelfile differs, use llama.cpp or `murmur serve`.",
+    ],
     'partition-shared': ['Two peers train on one partition while another is unused.', 'Restart one of them.'],
     'weights-ignored': [
       '`--weights` has no effect, because the run resumes from its checkpoint.',

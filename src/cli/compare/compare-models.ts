@@ -4,7 +4,7 @@ import { contentHash, readExamples } from '../../compute/data/examples/read-exam
 import { MurmurError } from '../../core/errors.ts'
 import type { AnyModel } from '../../pretrained/streamed-model.ts'
 import { streamBase } from '../../run/adapters/adapted-model.ts'
-import { storedSystemMessage } from '../../run/adapters/stored-system-message.ts'
+import { storedSitePrompt } from '../../run/adapters/stored-system-message.ts'
 import { streamLanguageModel } from '../../run/model/open-language-model.ts'
 import type { CommandContext } from '../command.ts'
 import { type EvaluationOptions, examplesToEvaluate, heldOutExamples } from '../data/evaluation-data.ts'
@@ -50,7 +50,7 @@ export async function compareModels(
     const data = options.set?.some(({ key }) => key === 'data.system') ? undefined : run?.specification.data
     const settings = {
       ...files.settings,
-      ...(data?.kind === 'text' && { system: (await storedSystemMessage(run!)) ?? data.system }),
+      ...(data?.kind === 'text' && { system: (await storedSitePrompt(run!)).systemMessage ?? data.system }),
     }
     sets.push(resources.adopt(await openExamples(context, model, { ...files, settings }), set => set.close()))
   }

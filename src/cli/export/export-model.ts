@@ -7,7 +7,7 @@ import { createDescribed } from '../../pretrained/load-model.ts'
 import { softPromptRefusal } from '../../pretrained/refuse-soft-prompt.ts'
 import { type AnyModel, isStreamed, streamModel } from '../../pretrained/streamed-model.ts'
 import { streamAdapted } from '../../run/adapters/adapted-model.ts'
-import { storedSystemMessage } from '../../run/adapters/stored-system-message.ts'
+import { storedSitePrompt } from '../../run/adapters/stored-system-message.ts'
 import { trainedChat } from '../../run/adapters/trained-chat.ts'
 import { onePath } from '../../run/checkpoint/checkpoint-experts.ts'
 import { textModel } from '../../run/checkpoint/checkpoint-model.ts'
@@ -17,6 +17,7 @@ import { runLanguageModel } from '../../run/model/run-language-model.ts'
 import { describeBase } from '../../run/model-files/kept-model.ts'
 import type { CommandContext } from '../command.ts'
 import { fetchShards } from '../fetch-shards.ts'
+import { checkFolder, sayDefaults } from './check-prompts.ts'
 import { type WrittenGguf, writeGgufModel } from './write-gguf-model.ts'
 import { writeModelCard } from './write-model-card.ts'
 import { writeAdapterFolder, writeModelFolder } from './write-model-folder.ts'
@@ -57,9 +58,7 @@ export async function exportModel(context: CommandContext, path: string, options
   const { model } = opened.specification
   const merged = (['onnx', 'huggingface', 'gguf'] as const).find(name => options[name] !== undefined)
   if (merged && model.kind === 'adapter' && model.virtualTokens) throw softPromptRefusal(`--${merged}`)
-  if ((options.huggingface ?? options.gguf ?? options.peft) && (await storedSystemMessage(opened)))
-    context.output.line("The chat template holds the system message of this site's examples, as its default")
-  const peft = options.peft === undefined ? undefined : await writeAdapter(opened, options.peft, context.signal)
+  const peft = options.peft === undefined ? undefined : await writeAdapter(context, opened, options.peft)
   const onnx = options.onnx === undefined ? undefined : await writeOnnx(opened, options.onnx, options)
   const exported = { checkpoint: opened.path, step: opened.state.step, onnx, peft }
   if (options.huggingface === undefined && options.gguf === undefined) return exported
@@ -79,7 +78,11 @@ async function wholeCheckpoint(
   return await onePath({ fetchShards }, whole, options, signal)
 }
 
-async function writeAdapter(opened: OpenedCheckpoint, folder: string, signal: AbortSignal): Promise<string[]> {
+async function writeAdapter(
+  { output, signal }: CommandContext,
+  opened: OpenedCheckpoint,
+  folder: string,
+): Promise<string[]> {
   const { specification } = opened
   if (!specification.base)
     throw usage(`--peft: expected a run that fine-tunes a base, got one of a ${specification.model.kind}`)
@@ -87,16 +90,19 @@ async function writeAdapter(opened: OpenedCheckpoint, folder: string, signal: Ab
   const model = {
     ...base,
     ...(await createDescribed(base)),
-    chat: trainedChat(base, specification, await storedSystemMessage(opened)),
+    chat: trainedChat(base, specification, await storedSitePrompt(opened)),
   }
-  return await writeAdapterFolder(folder, model, opened, signal)
+  const files = await writeAdapterFolder(folder, model, opened, signal)
+  sayDefaults(output, model.chat)
+  await checkFolder(output, folder, model.chat)
+  return files
 }
 
 async function languageModelOf(opened: OpenedCheckpoint): Promise<AnyModel> {
   const { kind } = opened.specification.model
   if (kind === 'adapter') return await streamAdapted(opened)
   const text = kind === 'module' ? undefined : await textModel(opened, {})
-  if (text) return runLanguageModel(opened.specification, text, await storedSystemMessage(opened))
+  if (text) return runLanguageModel(opened.specification, text, await storedSitePrompt(opened))
   const message = `Expected a checkpoint of a gpt or llama, got one of kind ${kind}: it can be exported as ONNX`
   throw new MurmurError({ code: 'USAGE', message, details: { kind } })
 }
@@ -111,6 +117,7 @@ async function writeLanguageModel(
     throw usage(
       "--gguf needs an architecture of the built-in engine: export with --huggingface, and run llama.cpp's convert_hf_to_gguf.py on the folder",
     )
+  sayDefaults(context.output, model.chat)
   const written: Partial<Exported> = {}
   const own = isStreamed(model) ? model.base.precision : 'float32'
   const ownDtype = own === 'int8' || own === 'int4' ? 'float16' : own
@@ -123,6 +130,7 @@ async function writeLanguageModel(
       dtype === 'base' ? ownDtype : dtype,
     )
   if (huggingface !== undefined && checkpoint) {
+    await checkFolder(context.output, huggingface, model.chat)
     const warn = (message: string): void => context.output.warn(message)
     written.huggingface?.push(await writeModelCard(huggingface, checkpoint, { siteNames, warn }))
   }

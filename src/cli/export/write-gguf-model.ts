@@ -7,6 +7,7 @@ import { writeGguf } from '../../pretrained/gguf/write-gguf.ts'
 import { writeFiles } from '../../pretrained/huggingface/write-files.ts'
 import { type AnyModel, isStreamed } from '../../pretrained/streamed-model.ts'
 import type { CommandContext } from '../command.ts'
+import { checkGguf, checkModelfile } from './check-prompts.ts'
 
 export interface WrittenGguf {
   path: string
@@ -30,7 +31,10 @@ export async function writeGgufModel(
   if (weights === 'int4' && isStreamed(model) && model.lora)
     output.warn('Rounding to int4 can erase much of what the adapter learned: evaluate the file, or use --weights int8')
   await writeGguf(path, planned, signal)
-  const content = ollamaModelfile(basename(path), model) ?? null
+  const ollama = ollamaModelfile(basename(path), model)
+  const content = ollama?.content ?? null
+  await checkGguf(output, path, model.chat)
+  if (ollama) checkModelfile(output, modelfileOf(path), model.chat, ollama.chat)
   if (content === null) output.warn('No Modelfile can be derived for this model: for Ollama, write one with a TEMPLATE')
   const [modelfile] = await writeFiles(dirname(path), { [basename(modelfileOf(path))]: content }, signal)
   return { path, bytes: (await stat(path)).size, weights, modelfile }

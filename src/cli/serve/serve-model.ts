@@ -3,7 +3,7 @@ import { collectGarbage } from '../../core/collect-garbage.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { CostMeter } from '../../peer/training/cost/cost-meter.ts'
 import { parseInvitation } from '../../run/access/invitation.ts'
-import { sharedChat } from '../../run/adapters/trained-chat.ts'
+import { ownDefaults, sharedChat } from '../../run/adapters/trained-chat.ts'
 import { byName, type ServedModel, servedModel } from '../../serve/served-model.ts'
 import type { AnsweringOptions } from '../answering-options.ts'
 import type { CommandContext } from '../command.ts'
@@ -80,12 +80,10 @@ async function openModel(
   requireNeededOptions(options)
   const { file, model, adapted } = await openServed(context, path, options, resources)
   collectGarbage()
-  const hasOwnText = sharedChat(model.chat) !== model.chat
-  if (hasOwnText)
+  const own = ownDefaults(model.chat)
+  if (own)
     context.output.line(
-      larger
-        ? "Requests must bring the system message of this site's examples: as a default, it would go to other peers"
-        : "Requests without a system message get that of this site's examples",
+      larger ? `Requests must bring ${own}: a default would go to other peers` : `By default, requests get ${own}`,
     )
   if (!share && !larger) return { model, adapted }
   const answering = await joinMeshes(context, options, { model: model.name, invitations }, resources)

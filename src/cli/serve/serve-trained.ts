@@ -1,5 +1,7 @@
+import { warn } from '../../core/telemetry.ts'
 import { shareTrained } from '../../peer/answering/share-model.ts'
 import type { TrainingStart } from '../../peer/run-peer.ts'
+import { promptWarning } from '../../run/adapters/trained-chat.ts'
 import { followTraining, type TrainedModelInit, trainedLanguageModel } from '../../run/model/trained-language-model.ts'
 import { runId } from '../../run/specification/run-id.ts'
 import { byName, servedModel } from '../../serve/served-model.ts'
@@ -22,7 +24,9 @@ export async function openTrained(
   resources: AsyncDisposableStack,
 ): Promise<string> {
   const { output, signal } = context
-  const model = await trainedLanguageModel(trained, trained.trainer.systemMessage)
+  const model = await trainedLanguageModel(trained, trained.trainer)
+  const differs = promptWarning('The served model', model.chat)
+  if (differs) warn(trained.telemetry, differs.reason, differs.message)
   const generator = await followTraining(model, { sequences: PLACES, signal })
   resources.defer(() => generator.close())
   const init = { host, port: port ?? SERVE_PORT, anyPort: true, cors, places: PLACES }

@@ -7,10 +7,10 @@ import { HERMES } from './tool-syntax.ts'
 // What training adds to a model's chat template, in Jinja, so that transformers and llama.cpp build the same prompts from an export.
 
 /** Jinja engines agree on few escapes. */
-const literal = (text: string): string =>
+export const literal = (text: string): string =>
   `'${text.replaceAll(/['\\]/g, '\\$&').replaceAll('\n', '\\n').replaceAll('\r', '\\r')}'`
 
-const statements = (lines: readonly string[]): string => lines.map(line => `{% ${line} %}\n`).join('')
+export const statements = (lines: readonly string[]): string => lines.map(line => `{% ${line} %}\n`).join('')
 
 /** For a model without a template: `plainChat`, with the end token after each answer. */
 export function plainTemplate(tokenizer: Tokenizer, { begins, ends }: TextFormat): string {
@@ -23,8 +23,29 @@ export function plainTemplate(tokenizer: Tokenizer, { begins, ends }: TextFormat
   return `{{ ${spelled(begins)} }}{% for message in messages %}${answer}${other}{% endfor %}`
 }
 
-export const systemPreamble = (system: string): string =>
-  `{% if messages[0]['role'] != 'system' %}{% set messages = [{'role': 'system', 'content': ${literal(system)}}] + messages %}{% endif %}\n`
+/** Content as text, with its parts joined as `murmur serve` does. A loop over them would make vLLM send parts to every template. */
+const textOf = (content: string): string =>
+  `(${content} if ${content} is string else ((${content} or []) | selectattr('type', 'equalto', 'text') | map(attribute='text') | join('\\n')))`
+
+const TEXT = textOf("message['content']")
+
+/** Chat pages send a blank system message where their user wrote none. */
+export const systemPreamble = (system: string | undefined): string =>
+  statements([
+    "if messages and messages[0]['role'] == 'system'",
+    `set murmur_system = ${textOf("messages[0]['content']")}`,
+    'if not (murmur_system | trim) and messages | length > 1',
+    'set messages = messages[1:]',
+    'endif',
+    'endif',
+    ...(system === undefined
+      ? []
+      : [
+          "if messages and messages[0]['role'] != 'system'",
+          `set messages = [{'role': 'system', 'content': ${literal(system)}}] + messages`,
+          'endif',
+        ]),
+  ])
 
 /** Does what `renderChat` does for the parts of tool use that a template drops. */
 export function toolPreamble(chat: ChatTemplate): string {
@@ -33,12 +54,16 @@ export function toolPreamble(chat: ChatTemplate): string {
 }
 
 /** Replaces each message that meets a condition with one whose content the body leaves in `murmur.text`. */
-const rewriting = (condition: string, body: readonly string[], role = "message['role']"): string[] => [
+const rewriting = (
+  condition: string,
+  body: readonly string[],
+  { role = "message['role']", content = 'murmur.text' }: { role?: string; content?: string } = {},
+): string[] => [
   "set murmur = namespace(messages=[], text='', role='')",
   'for message in messages',
   `if ${condition}`,
   ...body,
-  `set murmur.messages = murmur.messages + [{'role': ${role}, 'content': murmur.text}]`,
+  `set murmur.messages = murmur.messages + [{'role': ${role}, 'content': ${content}}]`,
   'else',
   'set murmur.messages = murmur.messages + [message]',
   'endif',
@@ -48,7 +73,7 @@ const rewriting = (condition: string, body: readonly string[], role = "message['
 ]
 
 const CALLS = rewriting("message['tool_calls']", [
-  "set murmur.text = message['content'] or ''",
+  `set murmur.text = ${TEXT}`,
   "for tool_call in message['tool_calls']",
   "set called = tool_call['function']",
   "set json = called['arguments'] if called['arguments'] is string else called['arguments'] | tojson",
@@ -59,21 +84,28 @@ const CALLS = rewriting("message['tool_calls']", [
 const RESULTS = rewriting(
   "message['role'] == 'tool'",
   [
-    `set murmur.text = (murmur.text + '\\n' if murmur.role == 'tool' else '') + ${literal(RESULT.open)} + message['content'] + ${literal(RESULT.close)}`,
+    `set murmur.text = (murmur.text + '\\n' if murmur.role == 'tool' else '') + ${literal(RESULT.open)} + ${TEXT} + ${literal(RESULT.close)}`,
     "set murmur.messages = murmur.messages[:-1] if murmur.role == 'tool' else murmur.messages",
   ],
-  "'user'",
+  { role: "'user'" },
 )
 
 const TOOLS = [
   'if tools',
-  ...rewriting("message['role'] == 'user' and not murmur.text", [
-    `set murmur.text = ${literal(DEFINITIONS.open)}`,
-    'for tool in tools',
-    "set murmur.text = murmur.text + (tool | tojson) + '\\n'",
-    'endfor',
-    `set murmur.text = murmur.text + ${literal(DEFINITIONS.close)} + message['content']`,
-  ]),
+  ...rewriting(
+    "message['role'] == 'user' and not murmur.text",
+    [
+      `set murmur.text = ${literal(DEFINITIONS.open)}`,
+      'for tool in tools',
+      "set murmur.text = murmur.text + (tool | tojson) + '\\n'",
+      'endfor',
+      `set murmur.text = murmur.text + ${literal(DEFINITIONS.close)}`,
+      "set murmur_is_text = message['content'] is string or not ((message['content'] or []) | rejectattr('type', 'equalto', 'text') | list)",
+    ],
+    {
+      content: `(murmur.text + ${TEXT} if murmur_is_text else [{'type': 'text', 'text': murmur.text}] + message['content'])`,
+    },
+  ),
   'set tools = none',
   'endif',
 ]

@@ -8,6 +8,8 @@ interface ToolSupport {
   /** Undefined if it drops calls, or spells them in a way that we cannot parse. */
   calls: CallSyntax | undefined
   results: boolean
+  /** It shows definitions or calls, even if in a way that we cannot use. */
+  hasSyntax: boolean
 }
 
 export const RESULT = { open: '<tool_response>\n', close: '\n</tool_response>' }
@@ -45,6 +47,8 @@ function renderWithTools(chat: ChatTemplate, messages: readonly TemplateMessage[
 
 export const callSyntaxOf = (chat: ChatTemplate): CallSyntax => supportOf(chat).calls ?? HERMES
 
+export const hasToolSyntax = (chat: ChatTemplate): boolean => supportOf(chat).hasSyntax
+
 /** A message with its calls, as the model would generate it. */
 export function messageText(chat: ChatTemplate, { content, tool_calls: calls }: TemplateMessage): string {
   if (!calls) return content
@@ -60,8 +64,14 @@ export function supportOf(chat: ChatTemplate): ToolSupport {
 /** Templates do not declare what they support, so this renders samples. */
 function probe(chat: ChatTemplate): ToolSupport {
   const parameters = { type: 'object', properties: { x: { type: 'integer', description: 'x' } }, required: ['x'] }
-  const tools: Tool[] = [{ type: 'function', function: { name: 'f', description: 'probed-tool', parameters } }]
-  const call: ToolCall = { id: 'call00001', type: 'function', function: { name: 'f', arguments: { x: 1 } } }
+  const tools: Tool[] = [
+    { type: 'function', function: { name: 'probed_function', description: 'probed-tool', parameters } },
+  ]
+  const call: ToolCall = {
+    id: 'call00001',
+    type: 'function',
+    function: { name: 'probed_function', arguments: { x: 1 } },
+  }
   const sample: TemplateMessage[] = [
     { role: 'user', content: 'Hello' },
     { role: 'assistant', content: '', tool_calls: [call] },
@@ -77,7 +87,8 @@ function probe(chat: ChatTemplate): ToolSupport {
   const calls = CALL_SYNTAXES.find(syntax => shows(3, callText(syntax, call.function)))
   // Its instructions must ask for the syntax that answers are held to.
   const definitions = shows(1, 'probed-tool') && (calls !== undefined || shows(1, '<tool_call>\n{'))
-  return { definitions, calls, results: definitions && shows(3, 'probed-result') }
+  const hasSyntax = shows(1, 'probed-tool') || shows(3, 'probed_function')
+  return { definitions, calls, results: definitions && shows(3, 'probed-result'), hasSyntax }
 }
 
 /** Consecutive results share a user message, because some templates insist on alternating roles. */

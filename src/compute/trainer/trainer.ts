@@ -4,6 +4,7 @@ import type { GradientReducer, ParameterHost } from '../../core/parameters.ts'
 import type { RandomState } from '../../core/random.ts'
 import type { SliceHost } from '../../core/slice-host.ts'
 import type { StageHost } from '../../core/stage-host.ts'
+import type { PromptTraits } from '../data/examples/site-prompt.ts'
 import type { DetailCount } from '../data/personal/detail-counts.ts'
 import type { Measurement } from '../engine/measurement.ts'
 import type { PrivacyPlan } from '../privacy/privacy-plan.ts'
@@ -19,6 +20,8 @@ export interface PeerTrainer extends ParameterHost, Partial<Scheduling & Evaluat
   readonly finished?: AbortSignal | undefined
   /** That of this site's examples. No other peer may get it. */
   readonly systemMessage?: string | undefined
+  /** What else those examples have in common. No other peer may get it. */
+  readonly promptTraits?: PromptTraits | undefined
   /** Called once it holds the parameters to train from, before any wait for a quorum. */
   onJoined?(): void
   /** Where the model is cut into stages: the one that this peer computes. */

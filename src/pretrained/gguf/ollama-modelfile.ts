@@ -2,34 +2,80 @@ import type { ChatMessage, ChatTemplate } from '../../compute/data/chat-template
 import type { ModelTokens } from '../language-model.ts'
 
 const MARK = 'MURMURMESSAGE'
+const SYSTEM = 'MURMURSYSTEM'
+
+/** The texts around messages. */
+interface Frame {
+  start: string
+  beforeAnswer: string
+  afterAnswer: string
+  /** In front of the last question. Mistral's templates put the system message there. */
+  beforeLast: string
+  end: string
+}
+
+export interface Modelfile {
+  content: string
+  /** The prompts that its template gives. */
+  chat: ChatTemplate
+}
 
 /**
- * A Modelfile for a GGUF file beside it. Ollama does not run the file's Jinja template: it takes a similar one of its own, or none. So the
+ * A Modelfile for a GGUF file beside it. Ollama may not run the file's Jinja template, but a similar one of its own, or none. So the
  * texts that the template puts around messages become a Go template.
  * @returns undefined if the template does more than that, or the name does not fit on a line
  */
-export function ollamaModelfile(name: string, { chat, begins, tokenizer }: ModelTokens): string | undefined {
-  const turns = textsAround(chat, ['user', 'assistant', 'user'])
-  if (!turns || /\p{Cc}/u.test(name)) return undefined
-  const [start = '', beforeAnswer = '', afterAnswer = '', end = ''] = turns
+export function ollamaModelfile(name: string, { chat, begins, tokenizer }: ModelTokens): Modelfile | undefined {
+  const plain = frameOf(chat, [])
+  if (!plain || /\p{Cc}/u.test(name)) return undefined
+  const found = frameOf(chat, [{ role: 'system', content: SYSTEM }])
   // Where a template has no system role, such a message goes in front of the first question.
-  const [beforeSystem = start, afterSystem = '\n\n'] = textsAround(chat, ['system', 'user']) ?? []
+  const { start, beforeLast } =
+    found && (found.start + found.beforeLast).includes(SYSTEM)
+      ? found
+      : { ...plain, start: `${plain.start}${SYSTEM}\n\n` }
   const bos = tokenizer.decode(begins) // Ollama adds it itself
-  const first = (text: string): string => literal(text.startsWith(bos) ? text.slice(bos.length) : text)
+  const withoutBos = (text: string): string => (text.startsWith(bos) ? text.slice(bos.length) : text)
+  const either = (withSystem: string, without: string, system: string): string =>
+    `{{ if ${system} }}${withSystem.split(SYSTEM).map(literal).join(`{{ ${system} }}`)}{{ else }}${literal(without)}{{ end }}`
+  const last =
+    (beforeLast || plain.beforeLast) &&
+    `{{ if eq (len (slice $.Messages $i)) 1 }}${either(beforeLast, plain.beforeLast, '$.System')}{{ end }}`
   const template = [
-    `{{ if .System }}${first(beforeSystem)}{{ .System }}${literal(afterSystem)}{{ else }}${first(start)}{{ end }}`,
-    '{{- range .Messages }}{{ if eq .Role "user" }}{{ .Content }}',
-    `{{- else if eq .Role "assistant" }}${literal(beforeAnswer)}{{ .Content }}${literal(afterAnswer)}{{ end }}`,
-    `{{- end }}${literal(end)}`,
+    either(withoutBos(start), withoutBos(plain.start), '.System'),
+    `{{- range ${last && '$i, $_ := '}.Messages }}{{ if eq .Role "user" }}${last}{{ .Content }}`,
+    `{{- else if eq .Role "assistant" }}${literal(plain.beforeAnswer)}{{ .Content }}${literal(plain.afterAnswer)}{{ end }}`,
+    `{{- end }}${literal(plain.end)}`,
   ]
-  return `FROM ./${name}\nTEMPLATE """${template.join('\n')}"""\n`
+  return {
+    content: `FROM ./${name}\nTEMPLATE """${template.join('\n')}"""\n`,
+    chat: framed(plain, { ...plain, start, beforeLast }),
+  }
 }
 
-/** What stands before, between and after such messages. Undefined if the template refuses, drops or repeats one. */
-function textsAround(chat: ChatTemplate, roles: readonly ChatMessage['role'][]): string[] | undefined {
+/** Does what the Go template does. */
+const framed =
+  (plain: Frame, withSystem: Frame): ChatTemplate =>
+  messages => {
+    const system = messages.find(({ role }) => role === 'system')?.content
+    const { start, beforeAnswer, afterAnswer, beforeLast, end } = system ? withSystem : plain
+    const filled = (text: string): string => text.split(SYSTEM).join(system)
+    const turns = messages.map(({ role, content }, i) => {
+      if (role === 'user') return (i === messages.length - 1 ? filled(beforeLast) : '') + content
+      return role === 'assistant' ? beforeAnswer + content + afterAnswer : ''
+    })
+    return filled(start) + turns.join('') + end
+  }
+
+/** Three questions tell the first from the last, and both from the others. Undefined if the template refuses, drops or repeats a message. */
+function frameOf(chat: ChatTemplate, first: readonly ChatMessage[]): Frame | undefined {
+  const roles = ['user', 'assistant', 'user', 'assistant', 'user'] as const
   try {
-    const texts = chat(roles.map(role => ({ role, content: MARK }))).split(MARK)
-    return texts.length === roles.length + 1 ? texts : undefined
+    const texts = chat([...first, ...roles.map(role => ({ role, content: MARK }))]).split(MARK)
+    if (texts.length !== roles.length + 1) return undefined
+    const [start = '', beforeAnswer = '', afterAnswer = '', , afterLastAnswer = '', end = ''] = texts
+    const beforeLast = afterLastAnswer.startsWith(afterAnswer) ? afterLastAnswer.slice(afterAnswer.length) : ''
+    return { start, beforeAnswer, afterAnswer, beforeLast, end }
   } catch {
     return undefined
   }

@@ -1,3 +1,4 @@
+import type { SitePrompt } from '../../compute/data/examples/site-prompt.ts'
 import { type Adapter, isSoftPrompt } from '../../compute/models/adapter-changes.ts'
 import type { SoftPrompt } from '../../compute/models/soft-prompt.ts'
 import { describeForeignModel } from '../../pretrained/foreign-model.ts'
@@ -12,7 +13,7 @@ import type { OpenedCheckpoint } from '../checkpoint/open-checkpoint.ts'
 import { keptModel } from '../model-files/kept-model.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { changesIn } from './open-adapter.ts'
-import { storedSystemMessage } from './stored-system-message.ts'
+import { storedSitePrompt } from './stored-system-message.ts'
 import { trainedChat } from './trained-chat.ts'
 
 /**
@@ -20,7 +21,7 @@ import { trainedChat } from './trained-chat.ts'
  * @throws MurmurError `MODEL_MISSING` without the base on this machine; see `describeGguf`
  */
 export async function streamAdapted(opened: OpenedCheckpoint): Promise<StreamedModel> {
-  const base = await streamBase(opened.specification, await storedSystemMessage(opened))
+  const base = await streamBase(opened.specification, await storedSitePrompt(opened))
   return withAdapter({ ...base, path: opened.path }, changesIn(opened, base.model))
 }
 
@@ -40,9 +41,9 @@ export async function streamPeft(peft: PeftFolder, init: FetchInit): Promise<Str
 }
 
 /** A run's base, with the name and the chat template of the run. */
-export async function streamBase(specification: RunSpecification, systemMessage?: string): Promise<StreamedModel> {
+export async function streamBase(specification: RunSpecification, site?: SitePrompt): Promise<StreamedModel> {
   const base = await streamModel(await describeGguf(await keptModel(specification.base!)))
-  return { ...base, chat: trainedChat(base, specification, systemMessage), name: specification.name }
+  return { ...base, chat: trainedChat(base, specification, site), name: specification.name }
 }
 
 const withAdapter = (base: StreamedModel, adapter: Adapter): StreamedModel =>

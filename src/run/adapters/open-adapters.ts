@@ -10,8 +10,8 @@ import type { ModelTokens } from '../../pretrained/language-model.ts'
 import type { OpenedLanguageModel } from '../model/open-language-model.ts'
 import { modelHash } from '../model-files/converted-folder.ts'
 import { type OpenedAdapter, openAdapter } from './open-adapter.ts'
-import { storedSystemMessage } from './stored-system-message.ts'
-import { trainedChat } from './trained-chat.ts'
+import { storedSitePrompt } from './stored-system-message.ts'
+import { promptWarning, trainedChat } from './trained-chat.ts'
 
 type Base = Omit<OpenedLanguageModel, 'memory'>
 type ServedAdapter = Pick<OpenedAdapter, 'name' | 'changes'> & Pick<ModelTokens, 'chat' | 'ends'> & { round?: number }
@@ -20,7 +20,7 @@ type OnProblem = (problem: { message: string }) => void
 /**
  * Opens several adapters for one model.
  * @param paths run directories, checkpoints or PEFT folders
- * @param onProblem called for each damaged checkpoint that was passed over, and for a doubtful base
+ * @param onProblem called for each damaged checkpoint that was passed over, for a doubtful base, and for prompts that were not trained
  * @returns them by the names of their runs or folders; a further round of a run is called `<name>@<round>`
  * @throws MurmurError `USAGE` for two models with the same name; see `openAdapter`
  */
@@ -37,7 +37,7 @@ export async function openAdapters(
       name,
       round: run.specification.round ?? 1,
       changes,
-      chat: trainedChat(base, run.specification, await storedSystemMessage(run)),
+      chat: trainedChat(base, run.specification, await storedSitePrompt(run)),
       ends: base.ends,
     }
   }
@@ -49,6 +49,8 @@ export async function openAdapters(
     const name = isOtherRound ? `${adapter.name}@${adapter.round}` : adapter.name
     if (name === base.name || adapters.has(name))
       throw usage(`Expected models of different names, got two that are called ${name}`)
+    const differs = promptWarning(`The chat template of ${name}`, adapter.chat)
+    if (differs) onProblem(differs)
     adapters.set(name, adapter)
   }
   return adapters

@@ -1,30 +1,92 @@
 import type { ChatTemplate } from '../../compute/data/chat-template.ts'
+import {
+  type PromptProbe,
+  probeFailure,
+  promptProbes,
+  trainedThought,
+} from '../../compute/data/examples/prompt-probes.ts'
+import type { SitePrompt } from '../../compute/data/examples/site-prompt.ts'
 import { jinjaChat } from '../../compute/data/jinja-chat.ts'
 import { placeholderContent } from '../../compute/data/own-placeholder.ts'
 import { plainTemplate, systemPreamble, toolPreamble } from '../../compute/data/own-templates.ts'
+import { usedVariables, withDefaults } from '../../compute/data/template-defaults.ts'
 import type { TextConfig } from '../../compute/data/text-data.ts'
+import { hasToolSyntax } from '../../compute/data/tool-chat.ts'
+import type { WarningReason } from '../../core/warnings.ts'
 import type { ModelTokens } from '../../pretrained/language-model.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 
-type SiteChat = ChatTemplate & { shared?: ChatTemplate }
-
-/**
- * The template that gives the prompts which a run has trained on: with `data.system` as the default system message, and with tools. All of
- * it is in the template's source, so that exported models have it too.
- * @param own the system message of this site's examples, which replaces `data.system`
- */
-export function trainedChat(model: ModelTokens, { data }: Pick<RunSpecification, 'data'>, own?: string): SiteChat {
-  const { chat, tokenizer } = model
-  if (data.kind !== 'text' || (own === undefined && !hasExamples(data))) return chat
-  const { jinja, ...tokens } = chat.source ?? { jinja: plainTemplate(tokenizer, model) }
-  const withDefault = (system: string | undefined): ChatTemplate =>
-    jinjaChat((system === undefined ? '' : systemPreamble(system)) + toolPreamble(chat) + jinja, tokens)
-  const shared = withDefault(data.system || undefined)
-  return own === undefined || own === data.system ? shared : Object.assign(withDefault(own), { shared })
+interface SiteChat extends ChatTemplate {
+  /** Present if the template has defaults that only this site knows. */
+  readonly own?: { shared: ChatTemplate; scored: ChatTemplate; defaults: readonly string[] }
+  readonly probes?: () => PromptProbe[]
 }
 
-/** The template for other peers: without a site's own text. */
-export const sharedChat = (chat: SiteChat): ChatTemplate => chat.shared ?? chat
+/**
+ * The template that gives the prompts which a run has trained on: with the examples' system message and variables as defaults, and with
+ * tools. All of it is in the template's source, so that exported models have it too.
+ * @param site of this site's examples; their system message replaces `data.system`
+ */
+export function trainedChat(
+  model: ModelTokens,
+  { data }: Pick<RunSpecification, 'data'>,
+  { systemMessage, promptTraits }: SitePrompt = {},
+): SiteChat {
+  const { chat, tokenizer } = model
+  if (data.kind !== 'text' || (systemMessage === undefined && !promptTraits && !hasExamples(data))) return chat
+  const { jinja, ...tokens } = chat.source ?? { jinja: plainTemplate(tokenizer, model) }
+  const base = chat.source ? chat : jinjaChat(jinja, tokens)
+  const site = { systemMessage: systemMessage ?? data.system, promptTraits }
+  const variables = usedVariables(jinja, promptTraits?.variables)
+  const thought = trainedThought(base, site)
+  // A base without a syntax loses nothing by getting ours, which another site may have trained.
+  const tools = promptTraits?.hasTools === false && hasToolSyntax(chat) ? '' : toolPreamble(chat)
+  const template = (system: string | undefined, defaults: Parameters<typeof withDefaults>[1]): ChatTemplate =>
+    jinjaChat(withDefaults(systemPreamble(system) + tools + jinja, defaults), tokens)
+  const defaults = [
+    site.systemMessage !== data.system && 'system message',
+    Object.keys(variables).length > 0 && 'template variables',
+    thought !== '' && 'empty think block',
+  ].filter(name => typeof name === 'string')
+  const own = defaults.length > 0 && {
+    shared: template(data.system, {}),
+    scored: template(site.systemMessage, { variables }),
+    defaults,
+  }
+  return Object.assign(template(site.systemMessage, { variables, thought }), {
+    probes: () => promptProbes(base, site),
+    ...(own && { own }),
+  })
+}
+
+/** The template for other peers: without anything that comes from a site's own examples. */
+export const sharedChat = (chat: SiteChat): ChatTemplate => chat.own?.shared ?? chat
+
+/** The template for scoring examples. Think tags belong to the answer there, as in training, so that losses count the same tokens. */
+export const scoredChat = (chat: SiteChat): ChatTemplate => chat.own?.scored ?? chat
+
+/** What `sharedChat` leaves out, as in "the system message of this site's examples". Undefined for nothing. */
+export const ownDefaults = ({ own }: SiteChat): string | undefined =>
+  own && `the ${new Intl.ListFormat('en').format(own.defaults)} of this site's examples`
+
+/** Whether `promptWarning` has anything to compare with. */
+export const isTrainedChat = (chat: SiteChat): boolean => chat.probes !== undefined
+
+/**
+ * Renders invented requests, and compares their prompts with those of training. Undefined if they agree, or no examples were trained.
+ * @param what names the server or file, at the start of a sentence
+ * @param render as that builds prompts
+ */
+export function promptWarning(
+  what: string,
+  chat: SiteChat,
+  render: ChatTemplate = chat,
+): { reason: WarningReason; message: string } | undefined {
+  const failure = probeFailure(chat.probes?.() ?? [], render)
+  if (failure === undefined) return undefined
+  const message = `${what} does not give the prompts that were trained: ${failure}. Answers may be worse than the report says`
+  return { reason: 'prompt-differs', message }
+}
 
 /** Runs of earlier releases do not say so, but their settings and file names do. */
 function hasExamples({ paths, system, fields }: TextConfig): boolean {

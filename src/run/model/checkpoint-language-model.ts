@@ -1,7 +1,7 @@
 import { MurmurError } from '../../core/errors.ts'
 import type { AnyModel } from '../../pretrained/streamed-model.ts'
 import { streamAdapted } from '../adapters/adapted-model.ts'
-import { storedSystemMessage } from '../adapters/stored-system-message.ts'
+import { storedSitePrompt } from '../adapters/stored-system-message.ts'
 import { type ExpertChoice, onePath } from '../checkpoint/checkpoint-experts.ts'
 import { type ModelPlaces, textModel } from '../checkpoint/checkpoint-model.ts'
 import { allParts } from '../checkpoint/checkpoint-parts.ts'
@@ -36,7 +36,7 @@ export async function openCheckpointModel(
   const text = await textModel(opened, places)
   if (!text) throw noText(from, specification.model.kind)
   return {
-    ...runLanguageModel(specification, text, await storedSystemMessage(opened)),
+    ...runLanguageModel(specification, text, await storedSitePrompt(opened)),
     path: from,
     step: state.step,
     run,

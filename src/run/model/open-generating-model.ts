@@ -1,5 +1,6 @@
 import { requireDivisible } from '../../pretrained/blocks/divisible-model.ts'
 import { type GeneratingModel, type GeneratorInit, generatorOf } from '../../pretrained/open-model.ts'
+import { promptWarning } from '../adapters/trained-chat.ts'
 import { type LanguageModelPlaces, streamLanguageModel } from './open-language-model.ts'
 
 /**
@@ -13,5 +14,7 @@ export async function openGeneratingModel(
 ): Promise<GeneratingModel> {
   if (init.offload) await requireDivisible(path)
   const opened = await streamLanguageModel(path, places, init.onNotice, init.signal, init)
+  const differs = promptWarning('The chat template', opened.chat)
+  if (differs) init.onNotice(differs)
   return { opened, generator: await generatorOf(opened, init) }
 }

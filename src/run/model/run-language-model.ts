@@ -1,4 +1,5 @@
 import { plainChat } from '../../compute/data/chat-template.ts'
+import type { SitePrompt } from '../../compute/data/examples/site-prompt.ts'
 import { formatOfTokenizer } from '../../compute/data/text-format.ts'
 import type { LanguageModel } from '../../pretrained/language-model.ts'
 import { trainedChat } from '../adapters/trained-chat.ts'
@@ -8,8 +9,8 @@ import type { RunSpecification } from '../specification/schema.ts'
 export function runLanguageModel(
   { name, model: settings, data }: RunSpecification,
   text: Pick<LanguageModel, 'model' | 'memory' | 'tokenizer'> & Partial<LanguageModel>,
-  systemMessage?: string,
+  site?: SitePrompt,
 ): LanguageModel {
   const model = { settings, chat: plainChat, ...formatOfTokenizer(text.tokenizer), ...text, name }
-  return { ...model, chat: text.chat ?? trainedChat(model, { data }, systemMessage) }
+  return { ...model, chat: text.chat ?? trainedChat(model, { data }, site) }
 }

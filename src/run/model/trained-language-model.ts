@@ -1,3 +1,4 @@
+import type { SitePrompt } from '../../compute/data/examples/site-prompt.ts'
 import { openTokenizer, type TokenizerConfig } from '../../compute/data/open-tokenizer.ts'
 import { networkOf } from '../../compute/decoder/network-of.ts'
 import type { TokenGenerator } from '../../compute/generate/token-generator.ts'
@@ -20,7 +21,7 @@ export interface TrainedModelInit {
   specification: RunSpecification
   /** With its file where this machine keeps it. @default as the specification names it */
   tokenizer?: TokenizerConfig
-  trainer: Pick<Trainer, 'layout' | 'snapshot' | 'slice' | 'stage' | 'systemMessage'>
+  trainer: Pick<Trainer, 'layout' | 'snapshot' | 'slice' | 'stage' | 'systemMessage' | 'promptTraits'>
 }
 
 export type TrainedLanguageModel = AnyModel & {
@@ -30,13 +31,10 @@ export type TrainedLanguageModel = AnyModel & {
 
 /**
  * The language model that a peer trains, with room for its parameters: see `NewestParameters`.
- * @param systemMessage only for a model that stays at this site
+ * @param site only for a model that stays at this site
  * @throws MurmurError `USAGE` if it is no language model, or the peer holds only a part of it
  */
-export async function trainedLanguageModel(
-  init: TrainedModelInit,
-  systemMessage?: string,
-): Promise<TrainedLanguageModel> {
+export async function trainedLanguageModel(init: TrainedModelInit, site?: SitePrompt): Promise<TrainedLanguageModel> {
   const { specification, trainer } = init
   const { data } = specification
   const config = init.tokenizer ?? (data.kind === 'text' ? data.tokenizer : undefined)
@@ -46,7 +44,7 @@ export async function trainedLanguageModel(
   }
   const { kind } = specification.model
   if (specification.model.kind === 'adapter') {
-    const base = await streamBase(specification, systemMessage)
+    const base = await streamBase(specification, site)
     if (specification.model.virtualTokens) {
       const prompt = emptySoftPrompt(base.model, specification.model.virtualTokens)
       return { ...promptedModel(base, prompt), read: () => trainer.snapshot(0, prompt.values) }
@@ -59,7 +57,7 @@ export async function trainedLanguageModel(
   const model = await textModelOf(specification, tokenizer)
   if (!isSequenceModel(model)) throw notText()
   const memory = { layout, parameters: sharedFloats(layout.length) }
-  const opened = runLanguageModel(specification, { model, memory, tokenizer }, systemMessage)
+  const opened = runLanguageModel(specification, { model, memory, tokenizer }, site)
   return { ...opened, read: () => trainer.snapshot(0, memory.parameters) }
 }
 

@@ -90,6 +90,9 @@ export const scoresSchema = z.object({
 export const baselineSchema = scoresSchema.omit({ after: true }).extend({
   start: modelHash.optional(),
   systemMessage: z.string().optional(),
+  promptTraits: z
+    .object({ variables: z.record(z.string(), z.unknown()), hasReasoning: z.boolean(), hasTools: z.boolean() })
+    .optional(),
   /** Its validation loss with the model in best/, if it withholds that. */
   bestLoss: measured.optional().catch(undefined),
 })

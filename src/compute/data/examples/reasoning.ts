@@ -1,3 +1,5 @@
+import type { TemplateMessage } from '../chat-template.ts'
+
 const [OPEN, CLOSE] = ['<think>', '</think>']
 
 export interface RenderedAnswer {
@@ -28,4 +30,14 @@ export function withReasoning(
   if (isRendered || (!isOpen && reasoning === '')) return text
   const at = text.lastIndexOf(answer)
   return `${before}${isOpen ? '' : `${OPEN}\n`}${reasoning}\n${CLOSE}\n\n${at < 0 ? answer : text.slice(at)}`
+}
+
+/** Tags around nothing count too: whoever wrote them into an answer wants them generated. */
+export const hasReasoning = ({ content, reasoning_content: reasoning }: TemplateMessage): boolean =>
+  Boolean(reasoning?.trim()) || content.includes(CLOSE) || content.includes(OPEN)
+
+/** The think tags that a template puts between the prompt and an answer without reasoning. */
+export function emptyThought({ before, text, content }: RenderedAnswer): string {
+  const lead = text.startsWith(before) ? text.slice(before.length, text.lastIndexOf(content)) : ''
+  return lead.includes(CLOSE) ? lead : ''
 }

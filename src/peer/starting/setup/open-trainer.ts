@@ -32,12 +32,12 @@ export async function openTrainer(config: TrainerConfig, telemetry: Telemetry, s
   for (const message of description.dataWarnings ?? []) warn(telemetry, 'data-skipped', message)
   if (privacyWarning) warn(telemetry, 'privacy-noise', privacyWarning)
   if (description.validationExamples && config.own.data) {
-    const { findSystemMessage } = await import('../../../run/adapters/system-message.ts')
-    const systemMessage = await findSystemMessage(config, telemetry, signal).catch(async (error: unknown) => {
+    const { findSitePrompt } = await import('../../../run/adapters/system-message.ts')
+    const prompt = await findSitePrompt(config, telemetry, signal).catch(async (error: unknown) => {
       await trainer.close()
       throw error
     })
-    Object.assign(trainer, { systemMessage })
+    Object.assign(trainer, prompt)
   }
   if (!description.hasLongAnswers || config.model.kind !== 'adapter' || config.division) return trainer
   const { answerJudge } = await import('../../training/report/judge-answers.ts')

@@ -154,6 +154,7 @@ export class Scorecard {
       start: this.#progress.start,
       bestLoss: this.bestLoss,
       systemMessage: this.#c.trainer.systemMessage,
+      promptTraits: this.#c.trainer.promptTraits,
     })
     if (this.report) await this.#c.reportStore?.writeReport(this.report)
   }
