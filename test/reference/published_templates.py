@@ -14,6 +14,7 @@ def published() -> dict[str, str]:
 
 
 def prompts(cases: list[dict[str, Any]]) -> list[str | None]:
+    from jinja2 import TemplateError
     from tokenizers import Tokenizer, models
     from transformers import PreTrainedTokenizerFast
 
@@ -22,7 +23,7 @@ def prompts(cases: list[dict[str, Any]]) -> list[str | None]:
     def render(case: dict[str, Any]) -> str | None:
         try:
             return str(tokenizer.apply_chat_template(**case, tokenize=False, add_generation_prompt=True))
-        except Exception:  # a template may raise anything
+        except (TemplateError, TypeError):
             return None
 
     return [render(case) for case in cases]
