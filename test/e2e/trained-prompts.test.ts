@@ -1,7 +1,7 @@
 import { globSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
-import { sharedChat } from '../../src/peer/adapters/trained-chat.ts'
+import { sharedChat } from '../../src/run/adapters/trained-chat.ts'
 import { openModel } from '../../src/serve/open-model.ts'
 import { murmurInProcess } from '../support/murmur-in-process.ts'
 import { trainOnTemplate } from '../support/train-on-template.ts'

@@ -1,8 +1,8 @@
 import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { ChatTemplate } from '../../src/compute/data/chat-template.ts'
-import { streamAdapted } from '../../src/peer/adapters/adapted-model.ts'
-import { openCheckpoint } from '../../src/peer/checkpoint/open-checkpoint.ts'
+import { streamAdapted } from '../../src/run/adapters/adapted-model.ts'
+import { openCheckpoint } from '../../src/run/checkpoint/open-checkpoint.ts'
 import { folderWith, inputs, jsonl } from './data-files.ts'
 import { murmurInProcess } from './murmur-in-process.ts'
 

@@ -5,10 +5,10 @@ import type { PromptTraits, SitePrompt } from '../../../../src/compute/data/exam
 import { jinjaChat } from '../../../../src/compute/data/jinja-chat.ts'
 import { asInLlamaCpp } from '../../../../src/compute/data/template-defaults.ts'
 import type { TrainerConfig } from '../../../../src/compute/trainer/trainer-config.ts'
-import { findSitePrompt } from '../../../../src/peer/adapters/system-message.ts'
-import { promptWarning, scoredChat, sharedChat, trainedChat } from '../../../../src/peer/adapters/trained-chat.ts'
-import { parseSpecification } from '../../../../src/peer/specification/parse.ts'
 import { ollamaModelfile } from '../../../../src/pretrained/gguf/ollama-modelfile.ts'
+import { findSitePrompt } from '../../../../src/run/adapters/system-message.ts'
+import { promptWarning, scoredChat, sharedChat, trainedChat } from '../../../../src/run/adapters/trained-chat.ts'
+import { parseSpecification } from '../../../../src/run/specification/parse.ts'
 import { fileWith, jsonl } from '../../../support/data-files.ts'
 
 const specification = parseSpecification('{}')
