@@ -62,6 +62,8 @@ def members(owner: ast.ClassDef) -> Iterator[tuple[str, str, str]]:
     for node in owner.body:
         if not isinstance(node, ast.FunctionDef):
             continue
+        if f"{node.name}.setter" in map(ast.unparse, node.decorator_list):
+            continue
         if node.name == "__init__":
             for name, kind, text in attributes(node.body):
                 if name.startswith("self."):

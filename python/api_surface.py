@@ -11,7 +11,7 @@ Facts = Iterator[tuple[str, list[str]]]
 
 def function_facts(path: str, function: ast.FunctionDef) -> Facts:
     """A caller may pass an argument by position or by name, or rely on its default."""
-    if "property" in map(ast.unparse, function.decorator_list):
+    if {"property", f"{function.name}.setter"} & set(map(ast.unparse, function.decorator_list)):
         yield path, ["attribute"]
         return
     given = function.args
