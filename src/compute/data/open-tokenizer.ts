@@ -3,7 +3,7 @@ import { MurmurError } from '../../core/errors.ts'
 import { fileHash, keyDocumentation, PATH_FORM, path } from '../../core/settings/setting.ts'
 import { sha256Of } from '../../core/sha256.ts'
 import { byteTokenizer } from './byte-tokenizer.ts'
-import { parseImportedTokenizer, parseTokenizer } from './parse-tokenizer.ts'
+import { invalidTokenizer, parseImportedTokenizer, parseTokenizer } from './parse-tokenizer.ts'
 import { readTokenizer, tokenizerPath } from './read-tokenizer.ts'
 import type { Tokenizer } from './tokenizer.ts'
 
@@ -116,4 +116,11 @@ export async function readTokenizerFile({ file, sha256 }: TokenizerFile, directo
     })
   }
   return content
+}
+
+/** @param origin how this machine got the content @throws MurmurError `TOKENIZER_INVALID` */
+export function requireTokenizerHash({ file, sha256 }: TokenizerFile, content: Uint8Array, origin: string): Uint8Array {
+  const found = sha256Of(content)
+  if (found === sha256) return content
+  throw invalidTokenizer(file, `${origin} with SHA-256 ${found}, expected ${sha256}`)
 }

@@ -1,9 +1,7 @@
 import { readdir } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
-import { expertsOf } from '../../compute/models/registry.ts'
 import { copyTensors } from '../../compute/replica/named-tensors.ts'
 import type { PeerTrainer } from '../../compute/trainer/trainer.ts'
-import { expertLayout, expertName } from '../../core/expert-layout.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
 import { isPart } from '../../core/part-layout.ts'
 import { random } from '../../core/random.ts'
@@ -12,6 +10,7 @@ import type { RunSpecification } from '../specification/schema.ts'
 import { latestCheckpoint, listCheckpoints, writeCheckpoint } from './checkpoint.ts'
 import type { CheckpointState } from './checkpoint-file.ts'
 import type { CopyStore } from './copy-store.ts'
+import { partLayouts } from './part-layouts.ts'
 import type { RunPaths } from './run-directory.ts'
 
 /** In a run directory: a folder for each stage, slice or expert that the peer collected, with one checkpoint in it. */
@@ -96,10 +95,4 @@ export async function collectedParts(checkpoint: string): Promise<Map<string, st
     if (isPart(name) && (await listCheckpoints(path)).length > 0) parts.set(name, path)
   }
   return parts
-}
-
-/** None for a model that every peer holds whole. */
-export function partLayouts(trainer: PeerTrainer, { model }: RunSpecification): readonly ParameterLayout[] {
-  const expert = (_: unknown, index: number) => expertLayout(trainer.layout, expertName(index))
-  return (trainer.stage ?? trainer.slice)?.layouts ?? Array.from({ length: expertsOf(model) ?? 0 }, expert)
 }

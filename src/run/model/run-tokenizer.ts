@@ -4,10 +4,11 @@ import {
   identifyTokenizerFile,
   openTokenizer,
   readTokenizerFile,
+  requireTokenizerHash,
   type TokenizerConfig,
   type TokenizerFile,
 } from '../../compute/data/open-tokenizer.ts'
-import { invalidTokenizer, parseTokenizer } from '../../compute/data/parse-tokenizer.ts'
+import { parseTokenizer } from '../../compute/data/parse-tokenizer.ts'
 import { readTokenizer } from '../../compute/data/read-tokenizer.ts'
 import type { Tokenizer } from '../../compute/data/tokenizer.ts'
 import { isErrorCode } from '../../core/errors.ts'
@@ -132,11 +133,4 @@ async function write(path: string, content: Uint8Array): Promise<void> {
 
 function ignoreInvalid(error: unknown): undefined {
   if (!isErrorCode(error, 'TOKENIZER_INVALID')) throw error
-}
-
-/** @param origin how this machine got the content @throws MurmurError `TOKENIZER_INVALID` */
-export function requireTokenizerHash({ file, sha256 }: TokenizerFile, content: Uint8Array, origin: string): Uint8Array {
-  const found = sha256Of(content)
-  if (found === sha256) return content
-  throw invalidTokenizer(file, `${origin} with SHA-256 ${found}, expected ${sha256}`)
 }

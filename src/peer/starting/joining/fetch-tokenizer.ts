@@ -1,7 +1,7 @@
+import { requireTokenizerHash } from '../../../compute/data/open-tokenizer.ts'
 import type { Clock } from '../../../core/clock.ts'
 import { MurmurError } from '../../../core/errors.ts'
 import type { PeerId, Transport } from '../../../network/transport.ts'
-import { requireTokenizerHash } from '../../../run/model/run-tokenizer.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
 import { fetchFile } from './file-protocol.ts'
 
