@@ -1,4 +1,4 @@
-import { asExample, sequenceLoss } from '../../compute/decoder/sequence-loss.ts'
+import { sequenceLoss } from '../../compute/decoder/sequence-loss.ts'
 import type { WeightFormat } from '../../compute/decoder/weight-format.ts'
 import { fakeQuantize } from '../../compute/weights/fake-quantize.ts'
 import { readGgufParameters } from '../../pretrained/gguf/open-gguf.ts'
@@ -84,8 +84,8 @@ async function prepare(
   signal: AbortSignal,
 ): Promise<{ aware?: AwareTraining; examples: AwareTraining['validation']; text: string }> {
   if (init.steps === 0) {
-    const { sequences, source } = await heldOutText(model, init.data)
-    return { examples: sequences.map(asExample), text: source }
+    const { scored, source } = await heldOutText(model, init.data)
+    return { examples: scored, text: source }
   }
   init.onProgress('preparing the teacher and the data', 0)
   const { openAwareTraining } = await import('./aware-training.ts')

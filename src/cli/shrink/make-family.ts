@@ -7,7 +7,7 @@ import type { NetworkInit } from '../../peer/starting/connection/open-transport.
 import type { LanguageModel } from '../../pretrained/language-model.ts'
 import { type Family, type Variant, writeFamily } from '../../pretrained/variants/family-file.ts'
 import { modelIdentity } from '../../pretrained/variants/model-identity.ts'
-import { type HeldOutText, heldOutText } from '../../run/model/held-out-text.ts'
+import { type HeldOutText, heldOutText, withAllTokens } from '../../run/model/held-out-text.ts'
 import type { OpenedLanguageModel } from '../../run/model/open-language-model.ts'
 import { Pruner } from './pruner.ts'
 import { dataOf, removeRetraining, retrainVariant } from './retrain-variant.ts'
@@ -46,7 +46,9 @@ export async function makeFamily(
   const { folder, remove, steps } = init
   const pruner = new Pruner(model, init)
   pruner.requirePossible(remove)
-  const text = await heldOutText(model, init.data)
+  const held = await heldOutText(model, init.data)
+  const unmasked = withAllTokens(held)
+  const text = init.earlier?.text.tokens === unmasked.tokens ? unmasked : held
   const family = await begun(model, text, init, signal)
   const { variants, source } = family
   const lacks = (wanted: Pick<Variant, 'removed' | 'steps'>) =>

@@ -1,7 +1,7 @@
 import { Decoder } from '../../compute/decoder/decoder.ts'
 import { keyValueBytes, type Network } from '../../compute/decoder/network.ts'
 import { networkOf } from '../../compute/decoder/network-of.ts'
-import { sequenceLoss } from '../../compute/decoder/sequence-loss.ts'
+import { asExample, type ScoredSequence, sequenceLoss } from '../../compute/decoder/sequence-loss.ts'
 import { tokenTime } from '../../compute/decoder/token-time.ts'
 import type { WeightFormat } from '../../compute/decoder/weight-format.ts'
 import { MurmurError } from '../../core/errors.ts'
@@ -12,7 +12,7 @@ import type { Variant } from '../../pretrained/variants/family-file.ts'
 interface MeasureInit {
   weights: WeightFormat
   threads: number
-  sequences: readonly Int32Array[]
+  sequences: readonly ScoredSequence[]
   /** @param done part of the measurement */
   onProgress(done: number): void
 }
@@ -26,7 +26,7 @@ export async function measureVariant(
   signal: AbortSignal,
 ): Promise<Measured> {
   const network = requireNetwork({ settings, model })
-  const context = Math.min(model.context, Math.max(...sequences.map(({ length }) => length)))
+  const context = Math.min(model.context, Math.max(...sequences.map(each => asExample(each).tokens.length)))
   const decoder = await Decoder.open({ network, memory, weights, threads, context })
   try {
     const loss = await sequenceLoss(decoder, sequences, signal, onProgress)

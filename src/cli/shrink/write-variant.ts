@@ -49,7 +49,7 @@ export async function writeVariant(
   const onMeasured = (done: number) => onProgress(`measuring ${name}`, done)
   const measure = { weights, threads, sequences: text.sequences, onProgress: onMeasured }
   const written = await openGguf(path)
-  const measured = await measureVariant(written, measure, signal)
+  const measured = await measureVariant(written, { ...measure, sequences: text.scored }, signal)
   if (whole) onProgress(`comparing ${name} with the whole model`, 0)
   const confidence = whole && (await measureConfidence(written, whole, measure, signal))
   return { ...variant, file, sha256: await hashFile(path, signal), ...measured, ...(confidence && { confidence }) }

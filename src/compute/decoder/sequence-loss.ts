@@ -6,7 +6,7 @@ import type { Decoder } from './decoder.ts'
 const PIECE = 64
 
 /** Tokens of a text, or an example, of which only the trained tokens are scored. */
-type ScoredSequence = Int32Array | Example
+export type ScoredSequence = Int32Array | Example
 
 /**
  * The mean loss of a model on texts, in nats per token: of each token after all before it.

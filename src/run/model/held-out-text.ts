@@ -28,7 +28,9 @@ export interface HeldOutText {
   source: string
   /** Tokens of each. */
   sequences: readonly Int32Array[]
-  /** That are predicted: all but the first of each. */
+  /** The same, with the tokens marked whose loss counts: of examples the answers, else all. */
+  scored: readonly Example[]
+  /** How many those are. */
   tokens: number
 }
 
@@ -44,10 +46,20 @@ export async function heldOutText(
   count?: number,
 ): Promise<HeldOutText> {
   const source = paths?.join(', ') ?? (model.run ? "the run's validation text" : 'Moby-Dick')
-  const sequences = model.run
-    ? (await validationSet(await configOf(model, paths))).map(({ tokens }) => Int32Array.from(tokens))
-    : await sequencesOf(model, { paths, length: LONGEST, count, purpose: 'test' })
-  return { source, sequences, tokens: sequences.reduce((sum, { length }) => sum + length - 1, 0) }
+  const scored = model.run
+    ? await validationSet(await configOf(model, paths))
+    : (await sequencesOf(model, { paths, length: LONGEST, count, purpose: 'test' })).map(asExample)
+  return textOf(source, scored)
+}
+
+/** With prompts scored too, as families of earlier releases were measured. */
+export const withAllTokens = ({ source, sequences }: HeldOutText): HeldOutText =>
+  textOf(source, sequences.map(asExample))
+
+function textOf(source: string, scored: readonly Example[]): HeldOutText {
+  const sequences = scored.map(({ tokens }) => Int32Array.from(tokens))
+  const tokens = scored.reduce((sum, { trained }) => sum + trained.slice(1).filter(Boolean).length, 0)
+  return { source, sequences, scored, tokens }
 }
 
 /**

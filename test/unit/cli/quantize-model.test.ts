@@ -9,9 +9,11 @@ import { dataConfig } from '../../../src/peer/training/progress/settle-run.ts'
 import { openForeignModel } from '../../../src/pretrained/foreign-model.ts'
 import { openCheckpoint } from '../../../src/run/checkpoint/open-checkpoint.ts'
 import { fileWith, folderWith } from '../../support/data-files.ts'
+import { murmurInProcess } from '../../support/murmur-in-process.ts'
 import { waitLonger } from '../../support/patient-clock.ts'
 import { tinyModelFolder } from '../../support/tiny-model-folder.ts'
 import { tinyText } from '../../support/tiny-text.ts'
+import { trainOnTemplate } from '../../support/train-on-template.ts'
 
 waitLonger() // for the last checkpoint
 process.env.XDG_CACHE_HOME = folderWith({})
@@ -65,4 +67,13 @@ test.serial('a pretrained model is measured on text outside its training windows
   const trained = examples!.batch([...Array(examples!.count).keys()]).inputs!.join()
   t.is(aware.validation.length, 16)
   t.false(aware.validation.some(({ tokens }) => trained.includes(tokens.slice(0, 20).join())))
+})
+
+test.serial("of a run's examples, only the answers are measured", async t => {
+  const { run, folder } = await trainOnTemplate('{% for each in messages %}{{ each.content }}\n{% endfor %}', {})
+  const measured = async (...args: string[]) =>
+    JSON.parse((await murmurInProcess(...args, '--threads', '1', '--json').ended).stdout.trim().split('\n').at(-1)!)
+  const { loss } = await measured('quantize', run, '-o', join(folder, 'out.gguf'))
+  const { validationLoss } = await measured('evaluate', run)
+  t.true(Math.abs(loss.before - validationLoss) < 1e-3, `${loss.before} for ${validationLoss}`)
 })
