@@ -238,7 +238,7 @@ function outcomeText(
       trains ? lengthText(summary, specification) : 'This member kept the model and did not train',
       shards.some(isExpert) && `hosted ${shards.filter(isExpert).join(', ')}`,
       validation &&
-        `validation loss ${formatLoss(validation.first.loss)} -> ${formatLoss(validation.last.loss)}${formatMetrics(validation.last.metrics, predictsTokens(specification))}`,
+        `validation loss ${validationText(validation)}${formatMetrics(validation.last.metrics, predictsTokens(specification))}`,
       summary.lastStep?.privacy && privacyText(summary.lastStep.privacy),
       finalMean && finalMeanText(finalMean),
       exchanges.tried > 0 &&
@@ -253,6 +253,13 @@ function outcomeText(
       .filter(Boolean)
       .join('\n')
   }
+}
+
+/** A run that was interrupted may have been measured only once. */
+function validationText({ first, last }: NonNullable<PeerSummary['validation']>): string {
+  return first === last
+    ? `${formatLoss(last.loss)} at step ${last.step}`
+    : `${formatLoss(first.loss)} -> ${formatLoss(last.loss)}`
 }
 
 /** "800 of 800 steps, 410k tokens", "1588 steps, 702k tokens; the swarm trained on 1.51M of 1.50M" */

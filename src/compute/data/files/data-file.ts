@@ -7,7 +7,7 @@ import { parseAsWritten } from '../written-numbers.ts'
 import { ColumnQuestions } from './column-questions.ts'
 import { decodeText, type Encoding, encodingOf, startsWith } from './decode-text.ts'
 import { filePieces, PIECE_BYTES } from './file-pieces.ts'
-import { invalidData, listSome, type Place } from './invalid-data.ts'
+import { AS_RECORDS, invalidData, listSome, type Place } from './invalid-data.ts'
 import { jsonRecords } from './json-records.ts'
 import { headsOf, NestedFields, nestedNames, withNestedNames } from './nested-fields.ts'
 import type { RawRecord } from './raw-record.ts'
@@ -219,6 +219,8 @@ export function unknownFields(record: RawRecord, settings: ReadSettings): Murmur
   const { fields } = settings
   const nested = readsBefore(6, settings) ? [] : nestedNames(record.value)
   const names = fieldNames(record)
+  if (names.includes('columns') && names.includes('data'))
+    return invalidData(record.place, `found column names and rows in separate lists. ${AS_RECORDS}`)
   const found = names.length > 0 ? `the fields ${listSome(names, 8)}` : 'no fields'
   const more = nested.length > 0 ? `. Its nested fields are ${listSome(nested, 8)}` : ''
   return invalidData(

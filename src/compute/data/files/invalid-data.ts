@@ -55,3 +55,6 @@ export function listSome(names: readonly string[], most = 5): string {
 }
 
 export const plural = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`
+
+/** For the layouts of pandas that keep rows as lists. */
+export const AS_RECORDS = 'From pandas, save with to_json(orient="records")'

@@ -1,6 +1,6 @@
 import type { MurmurError } from '../../../core/errors.ts'
 import { isMapping } from '../../../core/settings/merge.ts'
-import { invalidData, type Place } from './invalid-data.ts'
+import { AS_RECORDS, invalidData, type Place } from './invalid-data.ts'
 import { withoutNaN } from './python-json.ts'
 import {
   MAX_DEPTH,
@@ -204,7 +204,7 @@ class ObjectSplitter {
     if (Array.isArray(value)) {
       if (this.#chat) throw invalidData(this.#chat.place, NEVER_CLOSED)
       if (value.length === 0 || value.some(isMessage)) return { value: { messages: value }, place }
-      throw invalidData(place, 'expected a JSON object or a list of messages, found another list')
+      throw invalidData(place, `expected a JSON object or a list of messages, found another list. ${AS_RECORDS}`)
     }
     if (isCurrent && isFirstItem && isMessage(value) && !recognises(Object.keys(value as object)))
       this.#chat = { messages: [], characters: 0, place }

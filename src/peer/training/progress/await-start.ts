@@ -121,7 +121,8 @@ async function awaitOwnQuorum(
     const isComing = sent > before || member.membership.peers().some(({ state }) => state === 'joining')
     if (isComing && waitTimeout === undefined) end = Math.min(latest + sent / SLOWEST_LINK, clock.now() + usualMs)
   }
-  if (missing() > 0) warn(telemetry, 'quorum-missed', new Error(`${missing()} of ${quorum} peers have not joined`))
+  const missed = `${missing()} of ${quorum} peers have not joined in time, so this one begins. They can still join; --wait-timeout waits longer`
+  if (missing() > 0) warn(telemetry, 'quorum-missed', new Error(missed))
 }
 
 /** A run with experts begins when each has a host: else one that comes late would have seen less text than the others. */

@@ -223,7 +223,8 @@ test('a list of messages is a conversation', async t => {
   for (const [text, message] of [
     [`${line}]\n${line}\n${line}]`, /line 2: .*never closed/],
     [`${line}]\n${line}`, /line 2: .*never closed/],
-    ['[["q", "a"]]', /found another list/],
+    ['[["q", "a"]]', /found another list.*orient="records"/],
+    ['{"columns": ["prompt", "completion"], "index": [0], "data": [["q", "a"]]}', /orient="records"/],
   ] as const)
     await t.throwsAsync(read(fileWith('a.jsonl', text)), { message })
   await t.throwsAsync(read(lines(...chats), { reader: 5 }), { message: /found the fields role, content/ })
