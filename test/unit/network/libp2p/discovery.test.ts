@@ -65,7 +65,8 @@ test.serial('peers that know only a bootstrap node find each other and stay conn
   t.teardown(() => bootstrapNode.stop())
   await bootstrapNode.start()
   const bootstrap = bootstrapNode.addresses()
-  const peers = await Promise.all(Array.from({ length: 8 }, () => peer(t, { bootstrap })))
+  // Eight peers that each ask ten times a second leave a busy machine no time for a newcomer's handshake.
+  const peers = await Promise.all(Array.from({ length: 8 }, () => peer(t, { bootstrap, discoveryMs: 1000 })))
   await allConnected(peers)
   t.is(bootstrapNode.connected().length, 8)
 
