@@ -3,16 +3,20 @@ import { join } from 'node:path'
 
 /** These train or compute for five seconds of processor time or more, so `npm run test:slow` runs them. */
 const LONG = [
-  'test/compliance/{models,page-transport}',
+  'test/compliance/{backend,models,page-transport}',
   'test/unit/cli/{bench/benchmark-parts,hub-data,quantize-model,retrain-model,shrink/make-family}',
   'test/unit/compute/{blockwise/blockwise-graph,models/causal-attention,pipeline/staged-training}',
   'test/unit/compute/{decoder/large-memory,grammar/constrained-decoding,replica/example-graph}',
+  'test/unit/cli/{bench/benchmark-exchange,doctor/backends}',
+  'test/unit/compute/{data/personal/personal-data,data/token-set,engine/fusion/fused-session,pytorch/backend-choice}',
   'test/unit/compute/{slices/sliced-training,trainer/distillation}',
-  'test/unit/exchange/rounds/mean-of-changes',
+  'test/unit/exchange/{rounds/mean-of-changes,sparse/shares}',
   'test/unit/experiment/{plan/simulate-pipeline,run-experiment,simulation/{mixture,parts,simulate}}',
   'test/unit/peer/{algorithms,experts,training/limits/pauses,stages}',
+  'test/unit/network/libp2p/bootstrap-main',
+  'test/unit/peer/{hosts,own-averager,peer,shards/copies/{expert-copies,feedback,mixture-hosting}}',
   'test/unit/pretrained/converted-weights',
-  'test/unit/serve/applications',
+  'test/unit/serve/{applications,generate}',
 ]
 
 const find = (patterns: readonly string[]): string[] =>
