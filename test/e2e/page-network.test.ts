@@ -6,6 +6,7 @@ import { libp2pTransport } from '../../src/network/libp2p/transport.ts'
 import type { Transport } from '../../src/network/transport.ts'
 import { findChromium, launchChromium, watchedPage } from '../support/browser.ts'
 import { inBrowser } from '../support/in-browser.ts'
+import { hasOwnNetwork, inOwnNetwork } from '../support/own-network.ts'
 import { type PageScripts, packPage, pageServer } from '../support/page-server.ts'
 import type { PageScope } from '../support/page-worker.ts'
 import { reservedPort } from '../support/reserved-port.ts'
@@ -14,12 +15,14 @@ import { until } from '../support/until.ts'
 const chromium = findChromium()
 const signal = new AbortController().signal
 const BYTES = 1_000_000
+const isolated = inOwnNetwork(import.meta.filename, inBrowser)
 
 let browser: Browser
 let scripts: PageScripts
 
 test.before(async () => {
-  if (chromium) [browser, scripts] = await Promise.all([launchChromium(chromium), packPage()])
+  if (chromium && hasOwnNetwork)
+    [browser, scripts] = await Promise.all([launchChromium(chromium, { webrtc: true }), packPage()])
 })
 test.after.always(() => browser?.close())
 
@@ -90,7 +93,7 @@ async function answerBulk(transport: Transport): Promise<void> {
   })
 }
 
-inBrowser('two pages, the peer that serves them and one without WebSockets all reach each other', async t => {
+isolated('two pages, the peer that serves them and one without WebSockets all reach each other', async t => {
   const { transport: serving, url, address } = await servingPeer(t)
   const plain = await libp2pTransport({
     listen: ['/ip4/127.0.0.1/tcp/0'],
@@ -115,7 +118,7 @@ inBrowser('two pages, the peer that serves them and one without WebSockets all r
   }
 })
 
-inBrowser('a page comes back by itself when its peer starts again, and can be reached again', async t => {
+isolated('a page comes back by itself when its peer starts again, and can be reached again', async t => {
   const privateKey = await temporaryIdentity()
   const first = await servingPeer(t, { privateKey, port: await reservedPort() })
   const page = await openPage(t, first.url)
@@ -135,7 +138,7 @@ inBrowser('a page comes back by itself when its peer starts again, and can be re
   t.pass()
 })
 
-inBrowser('two pages go on directly, and then need no peer between them', async t => {
+isolated('two pages go on directly, and then need no peer between them', async t => {
   const { url, address, stop } = await servingPeer(t)
   const pages = await Promise.all([openPage(t, url), openPage(t, url)])
   const [one, other] = await Promise.all(pages.map(page => startIn(page, address)))
@@ -151,7 +154,7 @@ inBrowser('two pages go on directly, and then need no peer between them', async 
   t.is(back.received, BYTES)
 })
 
-inBrowser('a page and a peer without WebSockets go on directly', async t => {
+isolated('a page and a peer without WebSockets go on directly', async t => {
   const { transport: serving, url, address, stop } = await servingPeer(t)
   const { id } = await startIn(await openPage(t, url), address)
   const plain = await libp2pTransport({ listen: [], neighbours: 0 })
@@ -164,7 +167,7 @@ inBrowser('a page and a peer without WebSockets go on directly', async t => {
   t.is((await exchange({ from: 'plain', to: id })).received, BYTES)
 })
 
-inBrowser('offers that make no sense cost a page nothing', async t => {
+isolated('offers that make no sense cost a page nothing', async t => {
   const { transport: serving, url, address } = await servingPeer(t)
   const page = await openPage(t, url)
   const { id, addresses } = await startIn(page, address)

@@ -14,15 +14,20 @@ export function findChromium(): string | undefined {
 /** WebGPU on SwiftShader, which needs no GPU. */
 const WEBGPU = ['--enable-unsafe-webgpu', '--use-webgpu-adapter=swiftshader']
 
-/** @param webgpu lets pages compute on a GPU, in software. @default false */
-export function launchChromium(executablePath: string, { webgpu = false } = {}): Promise<Browser> {
+const NO_UDP = '--force-webrtc-ip-handling-policy=disable_non_proxied_udp'
+
+/**
+ * @param webgpu lets pages compute on a GPU, in software. @default false
+ * @param webrtc lets pages bind to all addresses, so it needs a network namespace. @default false
+ */
+export function launchChromium(executablePath: string, { webgpu = false, webrtc = false } = {}): Promise<Browser> {
   const quiet = ['--disable-background-networking', '--disable-component-update', '--disable-sync', '--no-first-run']
   return chromium.launch({
     executablePath,
     headless: true,
     // Ava ends a test that hangs by this signal. With Playwright's handler the process would live on, and ava would wait for ever.
     handleSIGTERM: false,
-    args: ['--no-sandbox', ...(webgpu ? WEBGPU : ['--disable-gpu']), ...quiet],
+    args: ['--no-sandbox', ...(webgpu ? WEBGPU : ['--disable-gpu']), ...(webrtc ? [] : [NO_UDP]), ...quiet],
   })
 }
 
