@@ -48,7 +48,7 @@ test('a killed peer has written down its steps before it made them', async t => 
 test('a model in stages cannot protect the text of its peers', async t => {
   const { folder, yaml } = await runFolder(t)
   const args = ['--set', 'stages=2', '--directory', join(folder, 'run'), '--privacy', 'epsilon=8']
-  const { code, err } = await spawnMurmur(t, ['start', yaml, ...args]).ended
+  const { code, err } = await spawnMurmur(t, ['start', yaml, ...args, '--listen', '127.0.0.1:0', '--no-mdns']).ended
   t.is(code, 2)
   t.regex(err, /--privacy: expected a model that this peer trains as a whole, got one in stages/)
 })
