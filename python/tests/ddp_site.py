@@ -1,6 +1,8 @@
-"""One rank of a site under torchrun. Fails as soon as the ranks' parameters differ."""
+"""One of two ranks of a site. Fails as soon as the ranks' parameters differ."""
 
+import os
 import sys
+from pathlib import Path
 
 import torch
 import torch.distributed as dist
@@ -8,8 +10,10 @@ from support import LOCAL, network, train_step, until, vector
 
 import murmur_mesh
 
-dist.init_process_group("gloo")
-rank = dist.get_rank()
+rank = int(sys.argv[2])
+# What torchrun sets. Its own store would listen on all addresses.
+os.environ.update(RANK=str(rank), LOCAL_RANK=str(rank), WORLD_SIZE="2", LOCAL_WORLD_SIZE="2")
+dist.init_process_group("gloo", Path("store").absolute().as_uri(), rank=rank, world_size=2)
 model = torch.nn.parallel.DistributedDataParallel(network(rank))
 optimizer = torch.optim.SGD(model.parameters(), lr=0.01)
 

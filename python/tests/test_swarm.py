@@ -326,10 +326,10 @@ def test_a_ddp_site_is_one_peer(spawn, monkeypatch):
     model = network(7)
     before = vector(model)
     with murmur_mesh.start(model, None, settings=PATIENT | EAGER, **LOCAL) as swarm:
-        torchrun = ["-m", "torch.distributed.run", "--standalone", "--local-addr=127.0.0.1", "--nproc-per-node=2"]
-        site = spawn(sys.executable, *torchrun, Path(__file__).with_name("ddp_site.py"), swarm.invitation)
-        until(lambda: swarm.exchanges > 0 or site.poll() is not None, swarm)
-    outputs(site)
+        script = Path(__file__).with_name("ddp_site.py")
+        ranks = [spawn(sys.executable, script, swarm.invitation, str(rank)) for rank in range(2)]
+        until(lambda: swarm.exchanges > 0 or any(rank.poll() is not None for rank in ranks), swarm)
+    outputs(*ranks)
     assert not torch.equal(vector(model), before)
     for rank in range(2):
         assert torch.equal(torch.load(f"rank-{rank}.pt"), vector(model))
