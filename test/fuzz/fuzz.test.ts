@@ -3,7 +3,7 @@ import test from 'ava'
 import { processFolder } from '../support/tiny-text.ts'
 import { fuzz } from './fuzz.ts'
 
-/** A fortieth of what `npm run fuzz -- --messages 1000000` sends, and always the same but for the random masks of secure sums. */
+/** A fortieth of what `npm run fuzz -- --messages 1000000` sends, and always the same but for the masks of secure sums and the timing of files. */
 const MESSAGES = 25_000
 
 /**

@@ -3,9 +3,10 @@ import { MurmurError, messageOf } from '../../src/core/errors.ts'
 import { random } from '../../src/core/random.ts'
 import { Corpus } from './corpus.ts'
 import { type Decoder, decoders } from './decoders.ts'
+import { runEnrolled } from './enrolled-run.ts'
 import { Mutator } from './mutator.ts'
-import { type Scene, scenes } from './scenes.ts'
-import { runSwarm } from './swarm-run.ts'
+import { scenes } from './scenes.ts'
+import { type RunInit, runSwarm } from './swarm-run.ts'
 
 export interface FuzzInit {
   /** Number of changed messages, in all. */
@@ -32,14 +33,14 @@ const RUN = 10_000
  */
 export async function fuzz(init: FuzzInit): Promise<Map<string, Corpus>> {
   const chosen = <T extends { name: string }>(all: T[]) => all.filter(({ name }) => (init.only ?? name) === name)
-  const swarms = chosen(scenes(init.folder))
+  const swarms = chosen(swarmsIn(init.folder))
   const readers = chosen(await decoders(init.folder))
   const share = readers.length === 0 ? 1 : swarms.length === 0 ? 0 : SWARMS
   const progress = new Progress(init)
   const corpora = new Map<string, Corpus>()
   for (const scene of swarms) {
     const corpus = new Corpus()
-    await runSwarm(scene, { seed: init.seed, record: corpus })
+    await scene.run({ seed: init.seed, record: corpus })
     corpora.set(scene.name, corpus)
     await attackSwarm(scene, corpus, Math.ceil((init.messages * share) / swarms.length), progress)
   }
@@ -50,6 +51,17 @@ export async function fuzz(init: FuzzInit): Promise<Map<string, Corpus>> {
   }
   return corpora
 }
+
+interface Swarm {
+  name: string
+  /** @returns number of messages that attackers have changed */
+  run(init: RunInit): Promise<number>
+}
+
+const swarmsIn = (folder: string): Swarm[] => [
+  ...scenes(folder).map(scene => ({ name: scene.name, run: (init: RunInit) => runSwarm(scene, init) })),
+  { name: 'enrolled', run: init => runEnrolled(folder, init) },
+]
 
 /** Counts, and names what happens. */
 class Progress {
@@ -78,13 +90,11 @@ class Progress {
 /** Bytes that may stay in use after the attacks on a swarm that has ended: code and caches of what ran for the first time. */
 const MOST_LEFT = 64 * 2 ** 20
 
-async function attackSwarm(scene: Scene, corpus: Corpus, messages: number, progress: Progress): Promise<void> {
+async function attackSwarm(scene: Swarm, corpus: Corpus, messages: number, progress: Progress): Promise<void> {
   const before = usedMemory()
   for (let [run, sent] = [0, 0]; sent < messages; run++) {
     const most = Math.min(RUN, messages - sent)
-    sent += await progress.attempt(scene.name, run, seed =>
-      runSwarm(scene, { seed, attack: { corpus, messages: most } }),
-    )
+    sent += await progress.attempt(scene.name, run, seed => scene.run({ seed, attack: { corpus, messages: most } }))
   }
   const left = usedMemory() - before
   if (left > MOST_LEFT) throw new Error(`${scene.name} left ${Math.round(left / 2 ** 20)} MB in use`)

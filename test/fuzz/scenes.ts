@@ -42,6 +42,8 @@ export function scenes(folder: string): Scene[] {
       data: { paths: [text], partitions: 4 },
       steps: STEPS,
       heartbeat: { interval: 0.2, timeout: 2 },
+      // Sites then score candidates for the best model while they are attacked.
+      evaluation: { every: 6, batches: 1 },
       ...changes,
     })
   const averaging = algorithms().map(algorithm => ({

@@ -51,7 +51,7 @@ export class Stranger {
     await transport.start()
     const talk = async () => {
       while (!isOver()) {
-        if (random.next() < PUBLISHING) await this.#publish()
+        if (corpus.published.size > 0 && random.next() < PUBLISHING) await this.#publish()
         else await this.#call(this.#pick(victims), this.#pick(protocols))
         await clock.sleep(random.next())
       }

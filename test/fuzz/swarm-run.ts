@@ -10,6 +10,7 @@ import { type SimulatedNetwork, simulatedNetwork } from '../../src/network/simul
 import type { PeerId, Transport } from '../../src/network/transport.ts'
 import { createPeer } from '../../src/peer/peer.ts'
 import { takePartition } from '../../src/peer/starting/joining/take-partition.ts'
+import { inMemory, type ModelState } from '../../src/run/checkpoint/model-state.ts'
 import { recordedSchema } from '../../src/run/records/event-schema.ts'
 import { runId } from '../../src/run/specification/run-id.ts'
 import type { Corpus } from './corpus.ts'
@@ -29,7 +30,7 @@ const MOST_SECONDS = 900
 /** Virtual seconds after the last peer's end in which every stream must end. */
 const LONGEST_STREAM = 60
 
-export interface SwarmRunInit {
+export interface RunInit {
   seed: string
   /** Keeps what the peers say to each other. */
   record?: Corpus
@@ -49,7 +50,7 @@ interface Attack {
  * @returns number of messages that attackers have changed
  * @throws Error that says what went wrong
  */
-export async function runSwarm(scene: Scene, init: SwarmRunInit): Promise<number> {
+export async function runSwarm(scene: Scene, init: RunInit): Promise<number> {
   const trainers = await openTrainers(scene)
   try {
     return await new SwarmRun(scene, trainers, init).run()
@@ -74,7 +75,7 @@ class SwarmRun {
   readonly #scene: Scene
   readonly #peers: readonly string[]
   readonly #trainers: SceneTrainers
-  readonly #init: SwarmRunInit
+  readonly #init: RunInit
   readonly #members: Member[] = []
   readonly #halfTime = new AbortController()
   readonly #over = new AbortController()
@@ -84,8 +85,10 @@ class SwarmRun {
   #changed = 0
   /** Streams that honest peers answer at the moment. */
   readonly #answering: string[] = []
+  /** Peers that took parameters which are not finite for the best model. */
+  readonly #keptDamaged = new Set<PeerId>()
 
-  constructor(scene: Scene, trainers: SceneTrainers, init: SwarmRunInit) {
+  constructor(scene: Scene, trainers: SceneTrainers, init: RunInit) {
     this.#scene = scene
     this.#peers = [...PEERS, ...(scene.more ?? [])]
     this.#trainers = trainers
@@ -151,7 +154,10 @@ class SwarmRun {
         ...components,
         trainer,
         storePart: async () => {},
-        checkpoints: { write: async ({ step }) => ({ path: `${id}-${step}`, bytes: 1 }) },
+        checkpoints: {
+          write: async ({ step }) => ({ path: `${id}-${step}`, bytes: 1 }),
+          kept: { writeBest: state => this.#keepBest(id, state), read: async () => undefined },
+        },
         random: this.#random.fork(id),
         telemetry,
       },
@@ -167,6 +173,10 @@ class SwarmRun {
     this.#members.push({ id, trainer, events, ended: peer.run(signal) })
   }
 
+  async #keepBest(id: PeerId, { parameters }: ModelState): Promise<void> {
+    if (!allFinite(await inMemory(parameters))) this.#keptDamaged.add(id)
+  }
+
   #record(id: PeerId, events: TelemetryEvent[], event: TelemetryEvent): void {
     events.push(event)
     const isHonest = id !== PEERS[LEAVER]
@@ -179,14 +189,7 @@ class SwarmRun {
     const transport = this.#network.transport(this.#peers[index]!)
     if (record) return record.record(transport)
     if (attack && index === LEAVER) return lying(transport, this.#attacker('liar', attack))
-    return deriveTransport(transport, {
-      handle: (protocol, handler) =>
-        transport.handle(protocol, async (channel, signal) => {
-          const stream = `${protocol} of ${channel.peer} at ${transport.id}`
-          this.#answering.push(stream)
-          await handler(channel, signal).finally(() => this.#answering.splice(this.#answering.indexOf(stream), 1))
-        }),
-    })
+    return watchStreams(transport, this.#answering)
   }
 
   /** Strangers talk to the honest peers until half time, and answer one that wants to join. */
@@ -247,9 +250,25 @@ class SwarmRun {
     const wasPutOut = events.some(event => event.type === 'warning' && event.reason === 'secure-group-ended')
     if (last < steps && !(wasPutOut && this.#init.attack)) throw new Error(`${id} ended at step ${last} of ${steps}`)
     if (!allFinite(parameters!)) throw new Error(`The parameters of ${id} are not finite`)
-    for (const event of events) {
-      const { error } = recordedSchema.safeParse(JSON.parse(JSON.stringify({ ...event, time: 0, by: id })))
-      if (error) throw new Error(`${id} recorded ${JSON.stringify(event)}: ${error.message}`)
-    }
+    if (this.#keptDamaged.has(id)) throw new Error(`The best model of ${id} is not finite`)
+    for (const event of events) requireRecordable(id, event)
   }
+}
+
+/** @throws Error unless a reader of the log would take the event */
+export function requireRecordable(id: PeerId, event: TelemetryEvent): void {
+  const { error } = recordedSchema.safeParse(JSON.parse(JSON.stringify({ ...event, time: 0, by: id })))
+  if (error) throw new Error(`${id} recorded ${JSON.stringify(event)}: ${error.message}`)
+}
+
+/** Lists in `answering` the streams that a transport answers at the moment. */
+export function watchStreams(transport: Transport, answering: string[]): Transport {
+  return deriveTransport(transport, {
+    handle: (protocol, handler) =>
+      transport.handle(protocol, async (channel, signal) => {
+        const stream = `${protocol} of ${channel.peer} at ${transport.id}`
+        answering.push(stream)
+        await handler(channel, signal).finally(() => answering.splice(answering.indexOf(stream), 1))
+      }),
+  })
 }
