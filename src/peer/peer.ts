@@ -237,6 +237,7 @@ class TrainingPeer implements Peer {
     const watching = [
       warnIfRelayed(this.#c, signal),
       this.#split?.watch(signal),
+      part?.hearMembers(interval, signal).then(() => this.#followSwarm()),
       part?.watchText(timeout, signal),
       moves && part?.watchOthers(moves, this.#c.random.fork('move'), interval, signal),
       joins && mayTrainAlone && warnIfAlone({ ...this.#c, membership: this.#member.membership }, timeout, signal),
@@ -365,6 +366,10 @@ class TrainingPeer implements Peer {
     this.#split?.onStatus(peer, status)
     this.#incidents.onStatus(peer, status)
     if (status.state === 'serving' && this.#init.finalMean !== false) this.#keepers.onKeeper(peer)
+    this.#followSwarm()
+  }
+
+  #followSwarm(): void {
     if (this.#interrupted || this.#pause) this.#budget.followSwarm()
   }
 

@@ -35,6 +35,7 @@ export class PartHosting {
   readonly #names: readonly string[]
   /** Whether a peer with text has finished the run. */
   #sawEnd = false
+  #hasHeardAll = false
   readonly #stopping: AbortController
   readonly #moving = new AbortController()
   #movesTo: number | undefined
@@ -156,11 +157,17 @@ export class PartHosting {
     return median(trained.map(({ step }) => step))
   }
 
+  /** Until every member has had time to be heard, one that has finished would pass for all. @param heartbeat in seconds */
+  async hearMembers(heartbeat: number, signal: AbortSignal): Promise<void> {
+    await this.#c.clock.sleep(HEARD_HEARTBEATS * heartbeat * 1000, signal)
+    this.#hasHeardAll = true
+  }
+
   /** Whether all peers with text have finished the run. */
   isOver(): boolean {
     const peers = this.#textPeers()
     this.#sawEnd ||= peers.some(({ state }) => state === 'lingering')
-    return this.#sawEnd && peers.every(({ state }) => state === 'lingering')
+    return this.#hasHeardAll && this.#sawEnd && peers.every(({ state }) => state === 'lingering')
   }
 
   /** Goes on serving until no peer with text is left, whose last evaluation needs all parts. */
@@ -177,6 +184,8 @@ export class PartHosting {
 
 /** Heartbeats between two looks at whether another part needs this peer: enough for a peer that moves to arrive. */
 const MOVE_HEARTBEATS = 30
+
+const HEARD_HEARTBEATS = 2
 
 /** Milliseconds between two looks at who is left. */
 const LOOK_MS = 250

@@ -35,6 +35,20 @@ test('the learning rate of a later stage follows the peers with text, and no sin
   t.is(secondStage({ peers: () => peers }).part.step, 102)
 })
 
+test('a later stage does not take the first finished peer that it hears for all peers with text', async t => {
+  const clock = virtualClock()
+  const peers = [{ state: 'lingering', shards: ['stage-0'] }]
+  const { part } = secondStage({ peers: () => peers }, [], clock)
+  void part.hearMembers(1, new AbortController().signal)
+  await clock.advance(1000)
+  t.false(part.isOver())
+  peers.push({ state: 'training', shards: ['stage-0'] })
+  await clock.advance(1000)
+  t.false(part.isOver())
+  peers[1]!.state = 'lingering'
+  t.true(part.isOver())
+})
+
 test('a peer tells observers of the calls that it makes, and not of those that it answers; it records the last ones when it stops', async t => {
   const events: TelemetryEvent[] = []
   const { network, transport, part } = secondStage({ reportCalls: () => t.fail() }, events)
