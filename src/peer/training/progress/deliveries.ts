@@ -110,19 +110,23 @@ export class Deliveries {
   #warning(): string | undefined {
     const { roster, self } = this.#c
     const nameOf = (peer: PeerId): string => roster.named(peer).name
-    const others = roster.sites.map(({ peer, report }) => ({ name: nameOf(peer), delivery: report?.delivery }))
-    const sites = [{ name: nameOf(self), delivery: this.own }, ...others]
-    const weak = this.#steps >= LOW.afterSteps ? weakLink(sites.flatMap(({ delivery }) => delivery ?? [])) : undefined
+    const others = roster.sites.map(({ peer, report }) => ({ peer, name: nameOf(peer), delivery: report?.delivery }))
+    const sites = [{ peer: self, name: nameOf(self), delivery: this.own }, ...others]
+    const known = sites.flatMap(({ peer, delivery }) => (delivery ? { ...delivery, peer } : []))
+    const weak = this.#steps >= LOW.afterSteps ? weakLink(known) : undefined
     return undeliveredText(sites, nameOf) ?? (weak && weakLinkText(nameOf(weak)))
   }
 }
 
-/** The site whose link limits most sites, or makes its own updates far sparser than theirs. That costs accuracy long before delivery is low. */
-function weakLink(all: readonly Delivery[]): PeerId | undefined {
+/** The site whose link limits most others, or makes its own updates far sparser than theirs. That costs accuracy long before delivery is low. */
+function weakLink(all: readonly (Delivery & { peer: PeerId })[]): PeerId | undefined {
   if (all.length < 3) return undefined // either end may be the slow one
   const usual = median(all.map(({ density }) => density))
-  const limitsMost = (peer: PeerId): boolean =>
-    2 * all.filter(({ limitedBy }) => limitedBy === peer).length > all.length
+  // A site names its own link whenever its paths are alike, so that is no evidence.
+  const limitsMost = (named: PeerId): boolean => {
+    const others = all.filter(({ peer }) => peer !== named)
+    return 2 * others.filter(({ limitedBy }) => limitedBy === named).length > others.length
+  }
   return all.find(
     ({ limitedBy, delivered, density }) =>
       limitedBy && delivered < WEAK.delivered && (limitsMost(limitedBy) || density < WEAK.density * usual),

@@ -79,6 +79,7 @@ test('one weak link is named although most of each change arrives', t => {
   t.regex(warnings({}, {}), /^lab-b's link is much slower/)
   t.regex(warnings({ limitedBy: 'a' }, { limitedBy: 'c', density: 0.00005 }), /^lab-c's link is much slower/)
   t.is(warnings({ limitedBy: 'a' }, { limitedBy: 'c' }), '')
+  t.is(warnings({ limitedBy: 'b' }, { limitedBy: 'c' }), '', 'only one of the others names b')
   t.is(warnings({ delivered: 0.95 }, { delivered: 0.95 }), '')
 })
 
