@@ -125,6 +125,7 @@ export async function showPeer(
   }
   if (summary && where)
     output.result({ type: 'summary', ...outcome(summary) }, outcomeText(summary, where, time, options?.train))
+  if (signal.aborted && summary?.checkpoint && !summary.result) output.line('To resume, run the same command again')
   if (options?.failOnInterrupt) signal.throwIfAborted()
   await resources.disposeAsync()
   if (summary?.checkpoint && where) await checkAfterTraining(context, where, compute)

@@ -16,6 +16,7 @@ async function stopPolitely(t: ExecutionContext, peer: MurmurProcess): Promise<n
   t.is(peer.latest('checkpoint')!.step, step)
   t.like(last, { type: 'summary', step })
   t.is(peer.latest('state')!.state, 'stopped')
+  t.regex(err, /^To resume, run the same command again$/m)
   return step
 }
 
