@@ -76,4 +76,7 @@ test.serial("of a run's examples, only the answers are measured", async t => {
   const { loss } = await measured('quantize', run, '-o', join(folder, 'out.gguf'))
   const { validationLoss } = await measured('evaluate', run)
   t.true(Math.abs(loss.before - validationLoss) < 1e-3, `${loss.before} for ${validationLoss}`)
+  const sizes = ['--remove', '0.5', '--steps', '0', '--weights', 'float32']
+  const [whole] = (await measured('shrink', run, '-o', join(folder, 'family'), ...sizes)).variants
+  t.true(Math.abs(whole.loss - validationLoss) < 1e-3, `${whole.loss} for ${validationLoss}`)
 })
