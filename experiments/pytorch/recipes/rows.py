@@ -95,4 +95,11 @@ HELD_OUT = {
         rates=[0.06, 0.2, 0.6],
     ),
 }
-ROWS = TUNING | HELD_OUT
+MORE_SITES = {
+    "encoder-ten": Row(
+        Recipe(partial(encoder), sites=10, data="disjoint", steps=100, batch=8),
+        Swarm(ratio=20, step_seconds=1.5),
+        rates=[5e-4],
+    ),
+}
+ROWS = TUNING | HELD_OUT | MORE_SITES

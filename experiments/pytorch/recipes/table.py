@@ -35,7 +35,7 @@ def source_digest() -> str:
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("data", type=Path)
-    parser.add_argument("--rows", nargs="+", choices=[*SETS, *ROWS], default=ROWS, metavar="ROW", help="%(choices)s")
+    parser.add_argument("--rows", nargs="+", choices=[*SETS, *ROWS], default=SETS, metavar="ROW", help="%(choices)s")
     parser.add_argument("--seeds", nargs="+", type=int, default=[0])
     parser.add_argument("--arms", nargs="+", choices=ARMS, default=ARMS)
     parser.add_argument("--results", type=Path, default=Path("runs/recipes.jsonl"), help="default: %(default)s")
