@@ -4,6 +4,7 @@ import type { Browser } from 'playwright-core'
 import { findChromium, launchChromium, signalPages } from '../support/browser.ts'
 import { inBrowser } from '../support/in-browser.ts'
 import { type MurmurProcess, spawnMurmur } from '../support/murmur-process.ts'
+import { inOwnNetwork } from '../support/own-network.ts'
 import { runFolder } from '../support/run-folder.ts'
 
 /**
@@ -12,6 +13,7 @@ import { runFolder } from '../support/run-folder.ts'
  */
 
 const executable = findChromium()
+const isolated = inOwnNetwork(import.meta.filename, inBrowser)
 
 const NETWORK = ['--listen', '/ip4/127.0.0.1/tcp/0', '--no-mdns']
 
@@ -72,7 +74,7 @@ async function startRun(t: ExecutionContext, changes: object) {
   return { node, peer, invitation: invitations[0]!, url, folder, text }
 }
 
-inBrowser('a page that trains with WebGPU averages with a Node peer', async t => {
+isolated('a page that trains with WebGPU averages with a Node peer', async t => {
   // An exchange waits for two steps. On an imitated GPU and a slow machine each takes 20 s, in which the page may send nothing.
   const patient = { averaging: { every: 5, timeout: 300 }, heartbeat: { interval: 1, timeout: 300 } }
   const { node, peer, url } = await startRun(t, patient)
@@ -82,7 +84,7 @@ inBrowser('a page that trains with WebGPU averages with a Node peer', async t =>
   t.like(await node.event('status', ({ peer }) => peer === page), { backend: 'webgpu' })
 })
 
-inBrowser('a page takes and publishes sparse updates', async t => {
+isolated('a page takes and publishes sparse updates', async t => {
   const { node, peer, url } = await startRun(t, {
     averaging: { algorithm: 'sparse' },
     heartbeat: { interval: 1, timeout: 60 },
@@ -95,7 +97,7 @@ inBrowser('a page takes and publishes sparse updates', async t => {
   }
 })
 
-inBrowser('two Node peers and two pages train together; one page sleeps and returns, one is killed', async t => {
+isolated('two Node peers and two pages train together; one page sleeps and returns, one is killed', async t => {
   const first = await startRun(t, { heartbeat: { interval: 1, timeout: 10 } })
   const { node: a, peer: idA, invitation, url, folder, text } = first
   const b = spawnMurmur(t, ['join', invitation, '--data', text, ...NETWORK, '--directory', join(folder, 'b')])
