@@ -1,4 +1,5 @@
 import json
+from contextlib import suppress
 
 import pytest
 import torch
@@ -150,3 +151,14 @@ def test_a_run_loads_with_its_integer_buffers_and_local_tensors():
         murmur_mesh.load(loaded.append(torch.nn.Linear(1, 1)), "run")
     with pytest.raises(MurmurError, match="cannot be read"):
         murmur_mesh.load(loaded, "run/run.yaml")
+
+
+def test_an_interrupted_script_is_not_told_to_repeat_its_command(capsys):
+    """Without `directory=`, that would begin a new run."""
+    model, optimizer = with_adam()
+    with suppress(KeyboardInterrupt), murmur_mesh.start(model, optimizer, total_steps=100, **LOCAL) as swarm:
+        swarm.step(loss=train_step(model, optimizer), tokens=4)
+        raise KeyboardInterrupt
+    printed = capsys.readouterr().err
+    assert "checkpoint" in printed
+    assert "same command" not in printed

@@ -125,7 +125,9 @@ export async function showPeer(
   }
   if (summary && where)
     output.result({ type: 'summary', ...outcome(summary) }, outcomeText(summary, where, time, options?.train))
-  if (signal.aborted && summary?.checkpoint && !summary.result) output.line('To resume, run the same command again')
+  // A PyTorch script gets a new directory each time, unless it names one.
+  const resumes = where?.specification.model.kind !== 'external' && summary?.checkpoint && !summary.result
+  if (signal.aborted && resumes) output.line('To resume, run the same command again')
   if (options?.failOnInterrupt) signal.throwIfAborted()
   await resources.disposeAsync()
   if (summary?.checkpoint && where) await checkAfterTraining(context, where, compute)
