@@ -3,7 +3,7 @@
 import numpy as np
 from comparison import ARMS
 from results import Result
-from rows import ROWS, TUNING
+from rows import HELD_OUT, ROWS, TUNING
 
 OVERLOADED = 1.1  # steps that overrun their device time make the link seem faster than R says
 COLUMNS = [
@@ -18,7 +18,7 @@ def line(name: str, seeds: list[dict[str, Result]], failures: list[str]) -> str:
     row = ROWS[name]
     cells = {
         "Row": name,
-        "Set": "tuning" if name in TUNING else "held out",
+        "Set": "tuning" if name in TUNING else "held out" if name in HELD_OUT else "",
         "Sites": f"{row.recipe.sites} {row.recipe.data}",
         "Steps": str(row.recipe.steps),
         "R": str(row.swarm.ratio),
