@@ -5,6 +5,8 @@ from support import LOCAL, PATIENT, events, murmur, together, until
 from test_sharding import build, run_ranks, train_step, weights
 
 import murmur_mesh
+from murmur_mesh._session import Session
+from murmur_mesh._turns import Turns
 
 X = torch.randn(256, 8, generator=torch.Generator().manual_seed(0))
 Y = X.sum(1, keepdim=True)
@@ -106,8 +108,41 @@ def test_one_order_returns_all_sites_to_the_best_model_with_their_own_state_and_
         assert (loss_of(a.model) < 1) == is_good
 
 
+def order_rollback(swarm):
+    """Returns when the peer has written to this rank."""
+    assert murmur("rollback", "site").returncode == 0
+    until(lambda: swarm._training.parameters._pending)
+
+
+def order_after_leader_decides(swarm, patch):
+    once = [order_rollback]
+
+    def may_continue(session, decide=Session.may_continue):
+        if (goes_on := decide(session)) and once:
+            once.pop()(swarm)
+        return goes_on
+
+    patch.setattr(Session, "may_continue", may_continue)
+
+
+def order_before_other_rank_commits(swarm, patch):
+    def spread(turns, turn, commit=Turns._spread):
+        if turn.is_last and dist.get_rank() == 1:
+            patch.undo()
+            order_rollback(swarm)
+        commit(turns, turn)
+
+    patch.setattr(Turns, "_spread", spread)
+
+
+def order_between_steps(*_):
+    if dist.get_rank() == 0:
+        assert murmur("rollback", "site").returncode == 0
+
+
 @pytest.mark.filterwarnings("ignore")
-def test_sharded_ranks_of_an_unpaced_loop_return_to_exactly_what_they_scored():
+@pytest.mark.parametrize("order", [order_between_steps, order_after_leader_decides, order_before_other_rank_commits])
+def test_sharded_ranks_of_an_unpaced_loop_return_to_exactly_what_they_scored(order):
     def rank():
         model, optimizer = build("fsdp")
         scored = []
@@ -121,10 +156,11 @@ def test_sharded_ranks_of_an_unpaced_loop_return_to_exactly_what_they_scored():
         with murmur_mesh.start(model, optimizer, settings={"evaluation.every": 10}, **options) as swarm:
             while len(scored) < 6:
                 swarm.step(train_step(model, optimizer))
-            if dist.get_rank() == 0:
-                assert murmur("rollback", "site").returncode == 0
-            while not any(weights(model).equal(each) for each in scored[:4]):
-                assert swarm.steps < 2000
+            order(swarm, pytest.MonkeyPatch())
+            before = 0
+            while before < swarm.steps < 2000:
+                before = swarm.steps
                 swarm.step(train_step(model, optimizer))
+            assert any(weights(model).equal(each) for each in scored[:4])
 
     run_ranks(rank)

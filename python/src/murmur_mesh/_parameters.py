@@ -82,6 +82,8 @@ class Parameters:
         self.length = sum(piece.length for piece in self.pieces)
         self.copies_of: Callable[[Tensor], list[Tensor]] = lambda _: []
         """An optimizer's copies of a parameter."""
+        self.replacements = 0
+        """Counts the pieces that `commit` has replaced, as opposed to added to."""
         self._rank = own_rank()
         self._own = [piece for piece in self.pieces if piece.rank == self._rank]
         self._pending: dict[int, bool] = {}  # whether the stash has a piece's whole value, or a delta
@@ -137,6 +139,7 @@ class Parameters:
             return []
         with self._lock:
             changed = sorted(self._pending)
+            self.replacements += sum(self._pending.values())
             for batch in batches(changed, lambda index: self.pieces[index].length):
                 self._commit(batch)
             self._stash.clear()

@@ -60,6 +60,10 @@ class Session:
         self._model, self._awaited, self.step = model["id"], None, model.get("step", self.step)
         return model
 
+    def awaits_model(self) -> bool:
+        """Whether the peer has begun to write a model that `take_model` has not returned."""
+        return self.peer is not None and bool(self.peer.latest.get("hold", {}).get("id", 0) > self._model)
+
     def has_proposed(self) -> bool:
         is_answered = self.peer is None or "proposed" in self.peer.latest
         self._supervise()

@@ -59,10 +59,11 @@ class Turns:
             self._keep(self._training.site.share(self._state_requests()))
 
     def wait(self, condition: Condition) -> None:
-        """Takes turns, at least one, until the leader's condition holds."""
+        """Takes turns, at least one, until the leader's condition holds and the model is whole."""
         training, session = self._training, self.session
         with training.changing():
             while True:
+                replacements = training.parameters.replacements
                 turn = training.site.share(self._lead(session, condition) if session else None)
                 if isinstance(turn, MurmurError):
                     raise turn
@@ -74,10 +75,11 @@ class Turns:
                     self._evaluate(turn.evaluation)
                 if turn.model:
                     self._follow(turn.model)
-                elif turn.is_last:
-                    break
-                else:
+                elif not turn.is_last:
                     self._pause()
+                # The peer may have begun to write another model after the leader decided. A step would spoil that.
+                elif not training.site.sum(training.parameters.replacements - replacements)[0]:
+                    break
 
     def poll(self, condition: Condition) -> None:
         """Waits without touching the model, which a backward pass may still need."""
@@ -97,11 +99,12 @@ class Turns:
             is_last = condition(session)
         except MurmurError as error:
             return error
-        evaluation = None
+        model, evaluation = session.take_model(), None
+        is_last = is_last and not session.awaits_model()
         # A request that came together with "ready" waits until start() has returned.
         if session.peer and session.peer.evaluations and not (is_last and condition is Session.has_joined):
             evaluation = session.peer.evaluations.popleft()
-        model, states = session.take_model(), self._state_requests()
+        states = self._state_requests()
         changed, mixed = self._training.parameters.commit(), self._training.moments.commit()
         return _Turn(is_last, evaluation, states, changed, mixed, model, session.step, session.known, session.order)
 
