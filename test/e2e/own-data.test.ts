@@ -26,7 +26,7 @@ function enter(): string {
 async function found(t: ExecutionContext, ...args: string[]): Promise<string> {
   const founder = murmurInProcess('start', ...args, '--steps', '1000000', '--wait-for', '2', '-d', 'x', ...PEER)
   t.teardown(async () => void (await founder.stop()))
-  await founder.printed(/parameters on cpu/)
+  await founder.printed(/parameters .*on cpu/)
   return await founder.printed(/\/ip4\/[^'"]+#[^'"]+/)
 }
 
@@ -46,6 +46,31 @@ test.serial('a joiner must name its text, and every command then reads that', as
   await joinBriefly(invitation, '-d', 'y', '--data', 'mine.txt')
   t.is(await loss('y'), await loss('y', '--data', 'mine.txt'))
   t.not(await loss('y'), await loss('y', '--data', 'ward-7/notes.txt'))
+})
+
+for (const [kind, ...run] of [
+  ['a whole model', ...TINY],
+  ['stages', '--set', 'model={layers: 2, width: 16, heads: 2, context: 8}', '--set', 'stages=2'],
+] as const) {
+  test.serial(`founder and joiner of ${kind} ask before they train on a test file`, async t => {
+    enter()
+    cpSync('mine.txt', 'test.txt')
+    const question = { code: 'DATA_INVALID', message: /test\.txt.*is named as test.*split=none$/ }
+    await t.throwsAsync(murmur('start', ...run, '--data', 'test.txt', '--steps', '1', '-d', 'x', ...PEER), question)
+    const invitation = await found(t, ...run, '--data', 'ward-7/notes.txt')
+    await t.throwsAsync(murmur('join', invitation, '-d', 'y', '--data', 'test.txt', ...PEER), question)
+    await joinBriefly(invitation, '-d', 'y', '--data', 'test.txt', '--set', 'data.fields.split=none')
+  })
+}
+
+test.serial('a run is trained on a test file on request, and measured on one without a question', async t => {
+  enter()
+  cpSync('mine.txt', 'test.txt')
+  const train = (...args: string[]) => murmur('train', ...TINY, '--steps', '1', ...CPU, ...args)
+  await t.throwsAsync(train('--data', 'test.txt'), { code: 'DATA_INVALID' })
+  await train('--data', 'test.txt', '--set', 'data.fields.split=none', '-d', 'y')
+  await train('--data', 'mine.txt', '-d', 'x')
+  t.is(await loss('x', '--data', 'test.txt'), await loss('x'))
 })
 
 test.serial('sites name their own columns, and learn none of the paths of the founder', async t => {

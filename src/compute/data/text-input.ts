@@ -2,7 +2,7 @@ import type { CorpusDocument, SkippedFile } from './corpus-document.ts'
 import type { ReadSettings } from './files/data-file.ts'
 import { invalidData } from './files/invalid-data.ts'
 import { readsBefore } from './files/reader-version.ts'
-import { splitFiles } from './files/split-files.ts'
+import { refuseHeldOut, splitFiles } from './files/split-files.ts'
 import type { Split } from './files/split-names.ts'
 import { splitRows } from './files/split-rows.ts'
 import { type Survey, surveyFiles, surveyWarnings } from './files/survey-files.ts'
@@ -74,6 +74,16 @@ export async function findTextFiles(
     validation: split?.validation.length ? split.validation : held?.files,
     warnings: warnings.flatMap(lines => lines ?? []),
   }
+}
+
+/** The files of a run that is about to train. @throws MurmurError `CORPUS_MISSING`, `DATA_INVALID` */
+export async function findTrainingFiles(
+  places: Omit<TextPlaces, 'purpose'>,
+  settings: Parameters<typeof findTextFiles>[1],
+): Promise<TextFiles> {
+  const found = await findTextFiles(places, settings)
+  refuseHeldOut(found.files, settings)
+  return found
 }
 
 function contentWarnings({ content }: Survey, paths: readonly string[] = []): string[] {

@@ -6,7 +6,7 @@ import type { CorpusDocument } from '../../compute/data/corpus-document.ts'
 import { findDocuments } from '../../compute/data/find-documents.ts'
 import { readIdx } from '../../compute/data/idx.ts'
 import { findImages, isFolder } from '../../compute/data/images/find-images.ts'
-import { findTextFiles } from '../../compute/data/text-input.ts'
+import { findTrainingFiles } from '../../compute/data/text-input.ts'
 import { hashFile } from '../../core/hash-file.ts'
 import { sha256Of } from '../../core/sha256.ts'
 import { type RunPaths, readRunSpecification } from '../checkpoint/run-directory.ts'
@@ -63,7 +63,7 @@ async function trainingFiles(
 ): Promise<readonly CorpusDocument[]> {
   const directory = process.cwd()
   if (settings.kind === 'text')
-    return (await findTextFiles({ paths, validationPaths: validation, directory }, withReading(settings, reading)))
+    return (await findTrainingFiles({ paths, validationPaths: validation, directory }, withReading(settings, reading)))
       .files
   const isPair = paths.length === 2 && !isFolder(paths[0]!, directory)
   // The trainer explains that a run on IDX files takes no folders.

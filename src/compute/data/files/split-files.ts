@@ -1,4 +1,5 @@
 import type { CorpusDocument, SkippedFile } from '../corpus-document.ts'
+import type { DataFile } from './data-file.ts'
 import { ambiguousData, fieldFlag, listSome } from './invalid-data.ts'
 import { readsBefore } from './reader-version.ts'
 import type { RecordSchema } from './record-schema.ts'
@@ -70,7 +71,7 @@ function settledSplits(all: readonly Candidate[], settings: SplitSettings): Map<
   const [isEarlier, isCurrent] = [readsBefore(4, settings), !readsBefore(6, settings)]
   const splits = splitsOf(all, isEarlier)
   if (!isEarlier) for (const file of besideTraining(all)) splits.set(file, 'other')
-  const hasCode = all.some(file => !isData(file) && !/\.md$/i.test(file.name))
+  const hasCode = all.some(isCode)
   for (const [folder, group] of byFolder(all)) {
     const names = group.map(({ name }) => name)
     if (isCurrent) for (const [file, part] of suspects(group, hasCode)) splits.set(file, part)
@@ -94,7 +95,7 @@ function suspects(group: readonly Candidate[], hasCode: boolean): [Candidate, Pa
 }
 
 /**
- * Documents only get the warning, because `evaluate` opens a folder of them as training does.
+ * Documents wait for `refuseHeldOut`, because `evaluate` opens a folder of them as training does.
  * @param files none of which is training data by its name
  */
 function requireNamed(files: readonly Candidate[]): void {
@@ -102,7 +103,7 @@ function requireNamed(files: readonly Candidate[]): void {
   if (!found) return
   throw ambiguousData(
     { path: found.path },
-    `is named as test or validation data, and there is no training split. To train on it, name the file itself, or pass ${fieldFlag('split', 'none')}`,
+    `is named as test or validation data, and there is no training split. To train on it, pass ${fieldFlag('split', 'none')}`,
   )
 }
 
@@ -116,9 +117,33 @@ function refuseMixed(files: readonly Candidate[]): void {
   )
 }
 
+/**
+ * For the start of training only: `evaluate` and `murmur data` read the same files, and may be given a test file.
+ * @param files that would be trained on
+ * @throws MurmurError `DATA_INVALID` if one is test or validation data, by its name or by all its rows
+ */
+export function refuseHeldOut(files: readonly DataFile[], settings: SplitSettings): void {
+  if (settings.fields?.split === 'none' || readsBefore(6, settings)) return
+  const hasCode = files.some(isCode)
+  const held = files.filter(isData).find(({ name, format, splits }) => {
+    if (splits) return !(splits.train || splits.other)
+    return format === 'text' ? !hasCode && isHeldOutText(name) : areHeldOut([name])
+  })
+  if (!held) return
+  throw ambiguousData(
+    { path: held.path },
+    `is ${held.splits ? 'marked' : 'named'} as test or validation data. To train on it, pass ${fieldFlag('split', 'none')}`,
+  )
+}
+
+/** Such as `test.txt` or `wiki.valid.txt`, but not a book whose title has the word. */
+const isHeldOutText = (name: string): boolean => isHeldOut(splitOfName(name.replaceAll('.', '/'), { isWhole: true }))
+
 const holdsExamples = (schema: RecordSchema | undefined): boolean => schema !== undefined && !schema.columns.text
 
 const isData = ({ format, name }: Candidate): boolean => format !== 'text' || /\.(txt|raw|tokens)(\.\w+)?$/i.test(name)
+
+const isCode = (file: Candidate): boolean => !isData(file) && !/\.md$/i.test(file.name)
 
 /** The data in each folder or glob that the user named. */
 const byFolder = (files: readonly Candidate[]): Map<string, Candidate[]> =>

@@ -2,12 +2,13 @@ import { resolve } from 'node:path'
 import { expectedFields, type Fields } from '../../../compute/data/files/record-schema.ts'
 import { requireFields } from '../../../compute/data/files/survey-files.ts'
 import { placeholderContent } from '../../../compute/data/own-placeholder.ts'
-import { findTextFiles } from '../../../compute/data/text-input.ts'
+import { findTrainingFiles } from '../../../compute/data/text-input.ts'
 import { externalModelError } from '../../../compute/models/external.ts'
 import { verifyModule } from '../../../compute/models/load-module.ts'
 import { MurmurError } from '../../../core/errors.ts'
 import { type SiteData, withReading } from '../../../run/own-data/site-data.ts'
 import { dataFiles } from '../../../run/specification/data-files.ts'
+import { divisionOf } from '../../../run/specification/division.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
 
 /**
@@ -59,13 +60,15 @@ function missingData(specification: RunSpecification): string {
  * @throws MurmurError `CORPUS_MISSING`, `DATA_INVALID`
  */
 export async function checkOwnData(
-  { base, data }: RunSpecification,
+  run: RunSpecification,
   { data: paths, validation, reading }: SiteData,
   fields: Fields | undefined,
 ): Promise<void> {
-  if (!(base || fields) || !paths || data.kind !== 'text') return
+  const { base, data } = run
+  // The files of other runs are checked for their fingerprint, which a joiner of a split model lacks.
+  if (!(base || fields || divisionOf(run)) || !paths || data.kind !== 'text') return
   const places = { paths, validationPaths: validation, directory: process.cwd() }
-  requireFields(await findTextFiles(places, withReading(data, reading)), fields)
+  requireFields(await findTrainingFiles(places, withReading(data, reading)), fields)
 }
 
 const MAX_LISTED = 3

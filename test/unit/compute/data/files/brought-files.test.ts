@@ -7,7 +7,7 @@ import { readExamples } from '../../../../../src/compute/data/examples/read-exam
 import type { ReadSettings } from '../../../../../src/compute/data/files/data-file.ts'
 import { fieldSettings } from '../../../../../src/compute/data/files/record-schema.ts'
 import { readDocuments } from '../../../../../src/compute/data/read-documents.ts'
-import { findTextFiles } from '../../../../../src/compute/data/text-input.ts'
+import { findTextFiles, findTrainingFiles } from '../../../../../src/compute/data/text-input.ts'
 import { withNumbers } from '../../../../../src/compute/data/written-numbers.ts'
 import { longestContextOf } from '../../../../../src/compute/trainer/open-run.ts'
 import { readDataRecord, writeDataRecord } from '../../../../../src/run/own-data/data-record.ts'
@@ -117,6 +117,30 @@ test('a test file that a shell listed beside others gets a question', async t =>
   t.is(await count('test.jsonl train.jsonl', { reader: 5 }), 2)
   t.is(await count('blood_test.jsonl train.jsonl'), 2)
   t.is(await count('test.jsonl'), 1)
+})
+
+const toTrain = async (paths: string[], settings: ReadSettings = {}) =>
+  (await findTrainingFiles({ paths, directory: inputs }, settings)).files.length
+
+for (const name of ['test.jsonl', 'support_test.jsonl', 'validation.jsonl', 'test.txt', 'wiki.valid.txt']) {
+  test(`training does not start on ${name} without a question, named or in a folder by itself`, async t => {
+    const path = folder(name)
+    for (const paths of [[path], [join(path, name)]]) {
+      await t.throwsAsync(toTrain(paths), { code: 'DATA_INVALID', message: /is named as test.*split=none$/ })
+      for (const settings of [{ fields: { split: 'none' } }, { reader: 5 }]) t.is(await toTrain(paths, settings), 1)
+    }
+  })
+}
+
+test('the rows of a file decide before its name whether training asks', async t => {
+  await t.throwsAsync(toTrain([table('text,split', 'a,test', 'b,test')]), { message: /is marked as test.*split=none$/ })
+  t.is(await toTrain([fileWith('qa_eval.csv', 'text,split\na,train\nb,test')]), 1)
+})
+
+test('training asks nothing about topics, source code, or test files that it skips', async t => {
+  for (const names of ['blood_test.jsonl', 'latest.jsonl', 'the_test_of_time.txt', 'test.jsonl train.jsonl'])
+    t.is(await toTrain([folder(names)]), 1)
+  for (const names of ['a.py test.txt', 'a.md testing.md']) t.is(await toTrain([folder(names)]), 2)
 })
 
 test('messages in a column of documents get a question', async t => {
