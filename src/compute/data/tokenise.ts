@@ -136,7 +136,7 @@ export function noteWarnings(
 ): string[] {
   const remedy = (needed: number): string => {
     if (needed <= (longestContext ?? LONGEST_ADVISED)) return `model.context=${needed} would fit all`
-    const limit = longestContext === undefined ? '' : `, and the base allows ${longestContext}`
+    const limit = longestContext === undefined ? '' : `, and the model allows ${longestContext}`
     return `the longest needs ${needed}${limit}: shorten or split it`
   }
   const long = (verb: string, { count, first, longest }: NonNullable<typeof tooLong>): string =>

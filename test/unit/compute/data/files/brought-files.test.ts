@@ -310,7 +310,7 @@ test('no context is advised that the base does not allow', async t => {
   const advice = async (length: number, longestContext?: number): Promise<string> =>
     (await openFiles(rows(length), {}, { context: 100, longestContext })).warnings!.join()
   t.regex(await advice(200, 1024), /model\.context=2\d\d would fit all$/)
-  t.regex(await advice(2000, 1024), /the longest needs 20\d\d, and the base allows 1024: shorten or split it$/)
+  t.regex(await advice(2000, 1024), /the longest needs 20\d\d, and the model allows 1024: shorten or split it$/)
   t.regex(await advice(200_000), /the longest needs 2000\d\d: shorten or split it$/)
   const { model } = parseSpecification('')
   t.is(
