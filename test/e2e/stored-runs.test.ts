@@ -1,6 +1,7 @@
-import { cp, mkdtemp, readFile, rm } from 'node:fs/promises'
+import { cp, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { generateKeyPairFromSeed, privateKeyToProtobuf } from '@libp2p/crypto/keys'
 import test, { type ExecutionContext } from 'ava'
 import { parseInvitation } from '../../src/run/access/invitation.ts'
 import { murmurInProcess, type RunningCommand } from '../support/murmur-in-process.ts'
@@ -219,4 +220,47 @@ test.serial('a personal model of 205f1de3 is exported with its system message', 
   await enter(t, '205f1de3')
   await murmur('export', 'chat/compare/personal', '--huggingface', 'out')
   t.regex(await text('out/tokenizer_config.json'), /Sort\./)
+})
+
+/** A site of 274e7199, with the keys that signed its stored tickets. */
+async function storedSite(t: ExecutionContext, site: string, ...args: string[]): Promise<RunningCommand> {
+  const key = await generateKeyPairFromSeed('Ed25519', Buffer.from(site.padEnd(32)))
+  await writeFile(`${site}/identity.key`, privateKeyToProtobuf(key))
+  if (site.endsWith('-a')) await writeFile(`${site}/run.key`, btoa('0'.repeat(32)))
+  return background(t, ...args, '-d', site, ...CPU, '--listen', '/ip4/127.0.0.1/tcp/0', '--no-mdns')
+}
+
+for (const [run, steps] of Object.entries({ pair: [41, 41], secure: [12, 12, 12, 13], stages: [25, 25] })) {
+  test.serial(`the sites of ${run} of 274e7199 resume the same run, and end with one model`, async t => {
+    await enter(t, '274e7199')
+    const id = await storedId(`${run}-a`)
+    const sites = [
+      await storedSite(
+        t,
+        `${run}-a`,
+        'start',
+        `${run}.yaml`,
+        '--data',
+        'data/a.jsonl',
+        '--wait-for',
+        `${steps.length}`,
+      ),
+    ]
+    const invitation = await sites[0]!.printed(INVITATION)
+    t.is(parseInvitation(invitation).run, id)
+    for (const site of 'bcd'.slice(0, steps.length - 1))
+      sites.push(await storedSite(t, `${run}-${site}`, 'join', invitation))
+    const printed = await Promise.all(sites.map(async site => Object.values(await site.ended).join('\n')))
+    for (const [i, lines] of printed.entries()) t.regex(lines, new RegExp(`from step ${steps[i]} `))
+    t.is(new Set(printed.map(lines => /^model [0-9a-f]+/m.exec(lines)![0])).size, 1)
+  })
+}
+
+test.serial('an enrolled site of 274e7199 keeps its rounds and their models', async t => {
+  await enter(t, '274e7199')
+  const evaluate = ['evaluate', 'weekly-b/rounds/1', '--validation', 'data/fixed.jsonl', '--weights', 'float32', ...CPU]
+  for (const command of [['status', 'weekly-b'], evaluate]) {
+    const found = (await objects(...command)).at(-1)
+    t.true(covers(found, JSON.parse(await text(`weekly.${command[0]}.json`))), JSON.stringify(found))
+  }
 })
