@@ -30,6 +30,10 @@ export class Arrivals<T> {
     this.#init = init
   }
 
+  get length(): number {
+    return this.#waiting.length
+  }
+
   /** @returns false if it was dropped */
   add(from: PeerId, arrival: T): boolean {
     if (this.#waiting.length >= this.#init.capacity || !this.#allow(from)) return false

@@ -21,6 +21,8 @@ const fragmentHead = z.object({
   start: z.int().min(0),
   /** Number of values. */
   length: z.int().min(1),
+  /** The peer that is to publish a receipt for it. */
+  confirmer: z.string().max(128).optional(),
 })
 
 export type FragmentHead = z.infer<typeof fragmentHead>
@@ -34,6 +36,19 @@ export interface Fragment extends FragmentHead {
 export function fragmentTopic(run: string, shard: string): string {
   return `murmuration/${run}/fragment/${shard}`
 }
+
+const receipt = z.object({ publisher: z.string().max(128), shard: z.string().max(128), start: z.int().min(0) })
+
+/** Says that a fragment has arrived, and that there is room for more. */
+export type Receipt = z.infer<typeof receipt>
+
+export const receiptTopic = (run: string): string => `murmuration/${run}/fragment-receipt`
+
+export const encodeReceipt = (content: Receipt): Uint8Array => new TextEncoder().encode(JSON.stringify(content))
+
+/** Reads untrusted input. */
+export const decodeReceipt = (data: Uint8Array): Receipt | undefined =>
+  data.length > 2 * MAX_HEAD_BYTES ? undefined : receipt.safeParse(parseJson(data)).data
 
 /** Most values of a fragment, such that it may be published. */
 export const MAX_FRAGMENT_VALUES = mostValues(MAX_PUBLISH_BYTES - MAX_HEAD_BYTES - LENGTH_BYTES)

@@ -14,6 +14,8 @@ export interface MixingSettings {
   weight: number
   aggregation: 'clipping' | 'mean'
   policy: StalenessPolicy
+  /** Whether all peers cut a shard at the same places. Each fragment then has its own radius, as tensors differ in scale. */
+  isAligned?: boolean
 }
 
 export interface Arrived {
@@ -29,7 +31,7 @@ export interface Mixed {
   report: { weight: number; staleness: number; distance: number }
 }
 
-type MixerComponents = Pick<AveragerComponents, 'parameters' | 'clock' | 'shards'>
+type MixerComponents = Pick<AveragerComponents, 'parameters' | 'clock'>
 
 interface Vectors {
   own: Float32Array<SharedArrayBuffer>
@@ -49,18 +51,17 @@ interface Mix extends Mixed, Vectors {
 export class FragmentMixer {
   readonly #components: MixerComponents
   readonly #settings: MixingSettings
-  readonly #radii: ReadonlyMap<string, ClippingRadius>
+  readonly #radii = new Map<number, ClippingRadius>()
   /** Values of the longest fragment: others may publish longer ones than this peer does. */
   readonly #most: number
   readonly #bounds: Float32Array
   /** For each fragment of the largest batch so far. */
   readonly #vectors: Vectors[] = []
 
-  /** @param longest values of the longest shard */
+  /** @param longest values of the longest fragment that may arrive */
   constructor(components: MixerComponents, settings: MixingSettings, longest: number) {
     this.#components = components
     this.#settings = settings
-    this.#radii = new Map(components.shards.map(({ name }) => [name, new ClippingRadius()]))
     this.#most = Math.min(MAX_FRAGMENT_VALUES, longest)
     this.#bounds = components.parameters.allocate(boundsLength(this.#most))
   }
@@ -95,6 +96,13 @@ export class FragmentMixer {
     }
   }
 
+  #radiusOf({ arrived, offset }: Mix): ClippingRadius {
+    const place = this.#settings.isAligned ? offset : arrived.shard.offset
+    const radius = this.#radii.get(place) ?? new ClippingRadius()
+    this.#radii.set(place, radius)
+    return radius
+  }
+
   async #read({ arrived, offset, own, report }: Mix): Promise<void> {
     const { step } = await this.#components.parameters.snapshot(offset, own)
     report.staleness = Math.max(0, step - arrived.fragment.step)
@@ -110,7 +118,7 @@ export class FragmentMixer {
     if (share === undefined) throw new ExchangeRefused('too-stale')
     for (const other of earlier) if (other.outcome === 'ok') anticipate(mix, other)
     const { distance, size } = await correctReceived(arrived.from, half, own, this.#bounds, this.#components.clock)
-    const radius = aggregation === 'clipping' ? this.#radii.get(arrived.shard.name) : undefined
+    const radius = aggregation === 'clipping' ? this.#radiusOf(mix) : undefined
     report.distance = distance
     report.weight = weight * share * (radius?.weigh(arrived.from, distance, { values: own, size }) ?? 1)
   }

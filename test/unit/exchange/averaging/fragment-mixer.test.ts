@@ -16,7 +16,7 @@ function arrived(start: number, value: number, from = `sender of ${value}`): Arr
 async function mixed(batches: readonly (readonly Arrived[])[]) {
   const parameters = new LocalHost(new Float32Array(1024).fill(1), random(1))
   const settings = { weight: 0.5, aggregation: 'mean', policy: () => 1 } as const
-  const mixer = new FragmentMixer({ parameters, clock: systemClock, shards: [shard] }, settings, shard.length)
+  const mixer = new FragmentMixer({ parameters, clock: systemClock }, settings, shard.length)
   const outcomes: string[] = []
   for (const batch of batches) outcomes.push(...(await mixer.mix(batch)).map(({ outcome }) => outcome))
   return { values: [...parameters.values], outcomes }

@@ -2,6 +2,7 @@ import { setImmediate } from 'node:timers/promises'
 import test from 'ava'
 import { consensusDistance } from '../../../../src/core/vector.ts'
 import {
+  decodeFragment,
   encodeFragment,
   fragmentTopic,
   MAX_FRAGMENT_VALUES,
@@ -130,4 +131,46 @@ test('nothing is mixed after stop', async t => {
 test('options are checked', t => {
   t.throws(() => fragments({ length: MAX_FRAGMENT_VALUES + 1 }), { code: 'SPECIFICATION_INVALID' })
   t.throws(() => fragments({ weight: 0 }), { message: 'Expected `weight` to be a number > 0 and <= 1, got 0' })
+})
+
+const paced = (length: number) => fragments({ every: 'auto', length, weight: 0.5, aggregation: 'mean' })
+
+test('under every: auto, one exchange mixes a whole shard of four million values', async t => {
+  const initial = (peer: number, length: number) => new Float32Array(length).fill(1 + peer)
+  const swarm = await averagingSwarm({ peers: 2, groups: [4e6], initial, factory: paced(32_768) })
+  const { host, averager, events } = swarm.peers[1]!
+  t.is(await swarm.peers[0]!.averager.exchange('shard-0'), 'ok')
+  for (let i = 0; i < 100 && averager.counters.served === 0; i++) await settle()
+  t.true(host.values.every(value => Math.abs(value - 1.5) < 0.01))
+  t.like(events, [{ bytesReceived: swarm.peers[0]!.averager.counters.bytesSent }, undefined])
+  await swarm.stop()
+})
+
+test('a publisher without receipts stops after one fragment, and goes on from there', async t => {
+  const clock = virtualClock()
+  const swarm = await averagingSwarm({ peers: 2, clock, factory: paced(100) })
+  const [a, b] = swarm.peers
+  const starts: number[] = []
+  await b!.transport.subscribe(TOPIC, (_, data) =>
+    starts.push(decodeFragment(data, 1000)!.start) ? 'accept' : 'ignore',
+  )
+  for (const expected of [[0], [0, 100]]) {
+    const outcome = a!.averager.exchange('shard-0')
+    await settle()
+    await clock.advance(60_000)
+    t.is(await outcome, 'timed-out')
+    t.deepEqual(starts, expected)
+  }
+  await swarm.stop()
+})
+
+test('publishing more often buys no influence', async t => {
+  const swarm = await averagingSwarm({ peers: 2, factory: paced(300) })
+  const [fast, slow] = swarm.peers.map(peer => peer.averager)
+  for (const publisher of [fast, fast, fast, fast, slow, fast, fast]) {
+    t.is(await publisher!.exchange('shard-0'), 'ok')
+    await settle()
+  }
+  t.is(slow!.counters.served, 3)
+  await swarm.stop()
 })
