@@ -47,6 +47,7 @@ export function adamw(
   gain1: f32,
   beta2: f32,
   gain2: f32,
+  meanGain: f32,
   epsilon: f32,
   rate: f32,
   decay: f32,
@@ -56,13 +57,15 @@ export function adamw(
   const gains1 = f32x4.splat(gain1)
   const betas2 = f32x4.splat(beta2)
   const gains2 = f32x4.splat(gain2)
+  const meanGains = f32x4.splat(meanGain)
   const epsilons = f32x4.splat(epsilon)
   const rates = f32x4.splat(rate)
   const decays = f32x4.splat(decay)
   for (; count >= 4; count -= 4) {
     const g = f32x4.mul(v128.load(gradients), scales)
     const m = f32x4.add(f32x4.mul(betas1, v128.load(moment1)), f32x4.mul(gains1, g))
-    const v = f32x4.add(f32x4.mul(betas2, v128.load(moment2)), f32x4.mul(f32x4.mul(gains2, g), g))
+    const own = f32x4.add(f32x4.mul(betas2, v128.load(moment2)), f32x4.mul(f32x4.mul(gains2, g), g))
+    const v = f32x4.add(own, f32x4.mul(f32x4.mul(meanGains, m), m))
     const w = v128.load(parameters)
     v128.store(moment1, m)
     v128.store(moment2, v)
@@ -76,7 +79,7 @@ export function adamw(
   for (; count > 0; count--) {
     const g: f32 = load<f32>(gradients) * scale
     const m: f32 = beta1 * load<f32>(moment1) + gain1 * g
-    const v: f32 = beta2 * load<f32>(moment2) + gain2 * g * g
+    const v: f32 = beta2 * load<f32>(moment2) + gain2 * g * g + meanGain * m * m
     const w = load<f32>(parameters)
     store<f32>(moment1, m)
     store<f32>(moment2, v)
@@ -1035,5 +1038,70 @@ export function addSquares(matrix: usize, rows: i32, columns: i32, sums: usize):
     store<f32>(row, front + f32x4.extract_lane(lanes, 2) + f32x4.extract_lane(lanes, 3))
     matrix += width
     row += 4
+  }
+}
+
+// The codes of moments: see src/exchange/compression/moment-codes.ts. These loops take a multiple of four values.
+export let lowestSquare: i32 = 62
+export let zeroRatio: i32 = 128
+export let perRatio: f32 = 32
+
+function loadBytes(codes: usize): v128 {
+  return i32x4.extend_low_i16x8_u(i16x8.extend_low_i8x16_u(v128.load32_zero(codes)))
+}
+
+function storeBytes(codes: usize, values: v128): void {
+  const shorts = i16x8.narrow_i32x4_s(values, values)
+  v128.store32_lane(codes, i8x16.narrow_i16x8_u(shorts, shorts), 0)
+}
+
+export function packMoments(first: usize, second: usize, count: i32, squares: usize, ratios: usize): void {
+  const lowest = i32x4.splat(lowestSquare)
+  const zero = i32x4.splat(zeroRatio)
+  const unit = f32x4.splat(perRatio)
+  const most = f32x4.convert_i32x4_s(zero)
+  for (let i: usize = 0; i < <usize>count; i += 4) {
+    const quarters = i32x4.shr_s(v128.load(second + 4 * i), 21)
+    storeBytes(squares + i, i32x4.sub(i32x4.sub(quarters, i32x4.shr_s(quarters, 1)), lowest))
+    const root = f32x4.sqrt(i32x4.shl(i32x4.add(loadBytes(squares + i), lowest), 22))
+    const ratio = f32x4.pmin(f32x4.div(f32x4.mul(unit, v128.load(first + 4 * i)), root), most)
+    storeBytes(ratios + i, i32x4.add(i32x4.trunc_sat_f32x4_s(f32x4.nearest(ratio)), zero))
+  }
+}
+
+export function unpackMoments(squares: usize, ratios: usize, count: i32, first: usize, second: usize): f64 {
+  const lowest = i32x4.splat(lowestSquare)
+  const zero = i32x4.splat(zeroRatio)
+  const unit = f32x4.splat(1 / perRatio)
+  let sums = i32x4.splat(0)
+  for (let i: usize = 0; i < <usize>count; i += 4) {
+    const square = i32x4.shl(i32x4.add(loadBytes(squares + i), lowest), 22)
+    const ratio = i32x4.sub(loadBytes(ratios + i), zero)
+    v128.store(second + 4 * i, square)
+    v128.store(first + 4 * i, f32x4.mul(f32x4.mul(f32x4.convert_i32x4_s(ratio), unit), f32x4.sqrt(square)))
+    sums = i32x4.add(sums, i32x4.mul(ratio, ratio))
+  }
+  const low = <f64>i32x4.extract_lane(sums, 0) + <f64>i32x4.extract_lane(sums, 1)
+  return low + <f64>i32x4.extract_lane(sums, 2) + <f64>i32x4.extract_lane(sums, 3)
+}
+
+/** See src/compute/replica/replica-moments.ts. Takes a multiple of four values. */
+export function addSecondMoment(
+  own: usize,
+  first: usize,
+  second: usize,
+  count: i32,
+  bias: f32,
+  kept: f32,
+  cover: f32,
+): void {
+  const biases = f32x4.splat(bias)
+  const keeps = f32x4.splat(kept)
+  const covers = f32x4.splat(cover)
+  for (let at: usize = 0; at < 4 * <usize>count; at += 16) {
+    const v = v128.load(own + at)
+    const m = v128.load(first + at)
+    const least = f32x4.pmax(f32x4.mul(keeps, v), f32x4.mul(f32x4.mul(covers, m), m))
+    v128.store(own + at, f32x4.pmax(least, f32x4.add(v, f32x4.mul(biases, v128.load(second + at)))))
   }
 }

@@ -1,9 +1,11 @@
-# A first experiment, small enough for two minutes. All arms have one learning rate; sync-vs-gossip tunes it for each.
+# A first experiment, small enough for two minutes. All arms have one learning rate;
+# sync-vs-gossip and training/different-data.yaml tune it for each.
 name: quick-comparison
-question: Does gossip learn more than all-reduce in equal time, with and without a straggler?
+question: Does gossip learn more than all-reduce in equal time, with a straggler, and with different data at each peer?
 description: >-
   Four peers train a tiny GPT on links of 100 Mb/s and 10 ms. All-reduce averages every gradient, pairwise gossip averages with one
-  random partner, and the gossipsub arm publishes fragments of the model to all peers.
+  random partner, and the gossipsub arm publishes fragments of the model to all peers. With different data, they instead classify
+  digits, of which each has its own. Only then does the pooled second moment apply; elsewhere that arm equals pairwise gossip.
 measure: loss at equal time
 baseline: all-reduce
 seeds: 3
@@ -28,9 +30,19 @@ arms:
     run: { averaging: { algorithm: all-reduce } }
   - name: pairwise gossip
     run: { averaging: { algorithm: pairwise, every: 5 } }
+  - name: gossip, pooled moment
+    run: { averaging: { algorithm: pairwise, every: 5, secondMoment: pooled } }
   - name: gossipsub
     run: { averaging: { algorithm: fragments, every: 5 } }
 conditions:
-  one peer:
-    as fast as the others: {}
-    5 times slower: { compute: { speeds: { peer-0003: 0.2 } } }
+  case:
+    equal peers: {}
+    straggler: { compute: { speeds: { peer-0003: 0.2 } } }
+    different data:
+      run:
+        model: { kind: mlp, hidden: [48] }
+        data: { kind: images, images: "builtin:digits", partition: dirichlet, alpha: 0.01, partitions: 4 }
+        sites: {}
+        batch: 16
+        optimizer: { kind: adamw, learningRate: 0.01 }
+        evaluation: { batches: 32 }

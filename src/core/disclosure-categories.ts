@@ -22,7 +22,7 @@ export const CATEGORIES = {
   decisions: { title: 'Decisions and failures', whenPrivate: 'uncovered' },
   validation: { title: 'Validation metrics', whenPrivate: 'uncovered', isMetric: true },
   candidates: { title: 'Scores of candidate models', whenPrivate: 'withheld', isMetric: true },
-  training: { title: 'Training loss', whenPrivate: 'withheld', isMetric: true },
+  training: { title: 'Training loss and gradient norm', whenPrivate: 'withheld', isMetric: true },
   statistics: { title: 'Statistics of the data', whenPrivate: 'withheld' },
   activations: { title: 'Activations and routing', whenPrivate: 'refused' },
   files: { title: 'Data files', whenPrivate: 'refused' },

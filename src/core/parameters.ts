@@ -40,6 +40,11 @@ export interface ParameterHost {
   readMoments?(offset: number, into: Moments): Promise<boolean>
   /** Moves the optimizer's moments towards a partner's at the next step boundary. */
   mixMoments?(offset: number, partner: Moments, shares: MomentShares): Promise<void>
+  /**
+   * Adds a delta to them at the next step boundary. A late delta may exceed what is left of the second moment, so that keeps at least
+   * a quarter of itself, and an eighth of the first delta's square. @default pairs use `mixMoments`, which drops recent gradients
+   */
+  addMoments?: ((offset: number, delta: Moments) => Promise<void>) | undefined
 }
 
 /**

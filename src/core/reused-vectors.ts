@@ -33,6 +33,7 @@ export function reusedVectors(host: ParameterHost): ReusedVectors {
       round: host.round,
       readMoments: host.readMoments?.bind(host),
       mixMoments: host.mixMoments?.bind(host),
+      addMoments: host.addMoments?.bind(host),
       ...(host.tryOut && { tryOut: (...change) => host.tryOut!(...change) }),
     },
     release: () => void free.push(...taken.splice(0)),

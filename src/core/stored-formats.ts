@@ -32,7 +32,7 @@ export const FORMAT_VERSIONS = {
   router: 1,
   service: 1,
   source: 1,
-  specification: 5,
+  specification: 6,
   tensors: 2,
   terms: 1,
   'text-kind': 1,

@@ -9,7 +9,7 @@ export type Classified = Partial<Record<CategoryName, string>>
 /** By the bytes that follow a protocol's messages, or else by its subject. Gossip topics and the files of a run are among them. */
 export const PROTOCOLS: Classified = {
   protocol:
-    'access announcement collect detour experts instance keep lane partitions peers relay result site status tunnel webrtc',
+    'access announcement collect detour experts fragment-receipt instance keep lane partitions peers relay result site status tunnel webrtc',
   setup: 'language layout model offer refusal run tokenizer',
   model:
     'adopted average candidate centre copy final-mean fragment optimizer push-sum round secure sparse state witness',
@@ -31,7 +31,7 @@ export const FIELDS: Record<string, Classified> = {
     protocol: 'rollbacks position sites sites.steps sites.gap from to steps done',
     decisions: 'reason sites.isLeftBehind',
   },
-  'exchange/averaging/fragment-message': { protocol: 'version step start length' },
+  'exchange/averaging/fragment-message': { protocol: 'version step start length confirmer publisher shard' },
   'exchange/calls/protocol': { protocol: 'type reason' },
   'exchange/exactly-once/offer': { protocol: 'type version run id shard length codec', decisions: 'reason' },
   'exchange/lending/protocol': {
@@ -39,7 +39,11 @@ export const FIELDS: Record<string, Classified> = {
     inference: 'sequences context lengths added',
   },
   'exchange/pairing/protocol': { protocol: 'draw type id', decisions: 'weight', timing: 'rest', model: 'precision' },
-  'exchange/pairing/site-swap': { protocol: 'moments', amount: 'weight' },
+  'exchange/pairing/site-swap': {
+    protocol: 'moments',
+    amount: 'weight',
+    model: 'bounds bounds.second bounds.first bounds.step',
+  },
   'exchange/pipeline/protocol': { protocol: 'type run id owner stage trains', activations: 'values loss' },
   'exchange/power-sgd/summing-averager': {
     protocol: 'bringsGradient isFresh wantsMean',
@@ -150,6 +154,7 @@ export const FIELDS: Record<string, Classified> = {
     timing: 'progress.stepMs progress.waitsForNetwork',
     model: 'progress.steppingFrom start result.model',
     decisions: 'reloadedAt diverged diverged.step diverged.recovers stoppedAt result.missing.reason',
+    training: 'gradientNorm',
     validation: 'validation validation.step validation.loss',
   },
   'peer/training/progress/site-reports': { protocol: 'same deltas' },

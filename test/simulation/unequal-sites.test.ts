@@ -28,6 +28,28 @@ test('equal sites learn each other’s classes without a warning', t => {
   t.is(equal.result('a').remedy, null)
 })
 
+test('with the pooled second moment, gossip learns nearly as all-reduce does at the same rate', async t => {
+  const accuracy = async (averaging: object) =>
+    (await trainSites({ a: {}, b: {}, c: {} }, { averaging, optimizer: { kind: 'adamw', learningRate: 0.003 } }))
+      .accuracy.a!
+  const [local, pooled, summed] = [
+    await accuracy({}),
+    await accuracy({ secondMoment: 'pooled' }),
+    await accuracy({ algorithm: 'all-reduce' }),
+  ]
+  t.log({ local, pooled, summed })
+  t.true(pooled > local + 0.02 && pooled > summed - 0.08)
+})
+
+test('clipping does not outvote the site whose digits no other has', async t => {
+  const sites = { a: { partition: 0 }, b: { partition: 0 }, c: { partition: 0 }, odd: { partition: 1 } }
+  const accuracy = async (gradientClip: number) =>
+    (await trainSites(sites, { gradientClip, optimizer: { kind: 'adamw', learningRate: 0.01 } })).accuracy.a!
+  const [clipped, unclipped] = [await accuracy(0.1), await accuracy(0)]
+  t.log({ clipped, unclipped })
+  t.true(clipped > unclipped - 0.04)
+})
+
 test('speeds of 20 to 1 give as good a model, and the fast site names the slow one', async t => {
   const run = await trainSites(UNEQUAL)
   endAlike(t, run)

@@ -16,6 +16,8 @@ import { processFolder } from './tiny-text.ts'
 export interface VirtualSite {
   /** Of a step. @default 0.2 */
   step?: number
+  /** @default the three in turn */
+  partition?: number
   joins?: number
   /** @default all that begin with it */
   waitsFor?: number
@@ -77,7 +79,7 @@ export async function trainSites(
       {
         id,
         specification,
-        partition: i % 3,
+        partition: sites[id]!.partition ?? i % 3,
         expert: 0,
         part: 0,
         region: 'here',

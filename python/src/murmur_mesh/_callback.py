@@ -62,6 +62,7 @@ class MurmurCallback(TrainerCallback):
             state.global_step += skipped
         if trainer := _calling_trainer():
             self._record_losses(trainer)
+            self._clip_through(self.swarm, trainer)
             handler = trainer.callback_handler
             handler.callbacks = [*(each for each in handler.callbacks if type(each) is not _Vote), _Vote(self.swarm)]
         # Only the model sees the tokens that a trainer has generated. The hook is weak, as the swarm holds the model.
@@ -116,6 +117,16 @@ class MurmurCallback(TrainerCallback):
 
         vars(trainer)["training_step"] = recorded
         self._recording.callback(setattr, trainer, "training_step", training_step)
+
+    def _clip_through(self, swarm: Swarm, trainer: Trainer) -> None:
+        accelerator = trainer.accelerator
+
+        def clip(*args: Any, **kwargs: Any) -> torch.Tensor:
+            accelerator.unscale_gradients()
+            return swarm.clip_grad_norm_(*args, **kwargs)
+
+        self._recording.callback(setattr, accelerator, "clip_grad_norm_", accelerator.clip_grad_norm_)
+        accelerator.clip_grad_norm_ = clip
 
     def _on_forward(self, model: nn.Module, _: object, inputs: dict[str, Any], output: object) -> None:
         if not (model.training and torch.is_grad_enabled()):

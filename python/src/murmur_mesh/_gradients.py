@@ -19,7 +19,7 @@ class Gradients:
         self._pieces: list[Piece] = []
         self._sparse: dict[Tensor, int] = {}  # with the number of sparse dimensions
 
-    def stage(self, updated: set[torch.nn.Parameter], scale: float) -> None:
+    def stage(self, updated: set[Tensor], scale: float) -> None:
         """A parameter without a gradient counts as zero. `scale` is the loss scale that the gradients still have."""
         # New, so that a rank takes memory only for the pages that it writes.
         self._values = np.zeros(self._parameters.length, np.float32)

@@ -1,7 +1,8 @@
 """The optimizer's moments, which partners share so that all sites scale their gradients alike."""
 
 import threading
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -19,6 +20,9 @@ Key = tuple[int, str]
 """The index of a piece, and "first" or "second"."""
 
 PENDING_VALUES = 2**24
+# A late delta may exceed what is left of the second moment. That keeps this share of itself, and of the square of the
+# first moment's delta, which bounds the step.
+LEAST_KEPT, LEAST_COVER = 1 / 4, 1 / 8
 # In torch, and in bitsandbytes.
 ADAM_NAMES = ("exp_avg", "exp_avg_sq"), ("state1", "state2")
 
@@ -48,6 +52,7 @@ class Moments:
         self.is_held = False
         """Whether another site's moments are replacing these. They wait until the optimizer has state to hold them."""
         self._rank = own_rank()
+        # What waits for the next commit: a moment loses this share of itself, and gains the stashed values.
         self._shares: dict[_Place, float] = {}
         self._stash = Stash[_Place](min(2 * parameters.length, PENDING_VALUES), folder)
         # Of devices that only the loop's thread may read: what was asked for, and what the loop then copied.
@@ -70,19 +75,24 @@ class Moments:
                     torch.from_numpy(part).copy_(self._copies[place.key][place.start : place.stop])
             for place, found in self._corrected(direct).items():
                 torch.from_numpy(parts[place]).copy_(found)
-        return values
+            # Else a second exchange before the next step would correct the same difference again.
+            for place in parts.keys() & self._shares.keys():
+                if not self._shares[place]:
+                    parts[place] += self._stash.get(place)
+        return values.clip(min=0, out=values) if moment == "second" else values
 
     def mix(self, moment: str, offset: int, values: Floats, share: float) -> None:
+        self.add(moment, offset, values * np.float32(share), replacing=share)
+
+    def add(self, moment: str, offset: int, values: Floats, *, replacing: float = 0) -> None:
+        """`replacing` is the share of the moment that gives way to the values."""
         with self._lock:
-            self.is_held |= share == 1
+            self.is_held |= replacing == 1
             for place, part in self._own_parts(moment, offset, values).items():
-                # Dropping an earlier partner's second moment would leave its first one without a bound.
-                both = share + (1 - share) * self._shares.get(place, 0)
                 if place in self._shares:
-                    earlier = self._stash.get(place)
-                    part = earlier + (part - earlier) * np.float32(share / both)
+                    part = part + self._stash.get(place) * np.float32(1 - replacing)
                 self._stash.put(place, part)
-                self._shares[place] = both
+                self._shares[place] = replacing + (1 - replacing) * self._shares.get(place, 0)
 
     def commit(self) -> list[Key]:
         """Moves what has arrived into the optimizer. Returns what changed."""
@@ -92,17 +102,14 @@ class Moments:
             if self.is_held:
                 return []
             shares, wanted, self._shares, self._wanted = self._shares, self._wanted, {}, set()
-            found = self._with_biases(place.key for place in shares)
+            seconds = [(place.key[0], "second") for place, share in shares.items() if not share]
+            found = self._with_biases({*(place.key for place in shares), *seconds})
             for batch in batches((place for place in shares if place.key in found), _length):
                 arrived = {place: torch.from_numpy(self._stash.get(place)) for place in batch}
                 for place, values in move(arrived, lambda place: found[place.key][0].device).items():
-                    tensor, bias = found[place.key]
-                    flat = tensor.flatten().to(torch.promote_types(tensor.dtype, torch.float32))
-                    flat[place.start : place.stop].lerp_(values.to(flat).mul_(bias), shares[place])
-                    # A view is up to date, and copying it fails if a dimension of size 1 has another stride.
-                    if flat.data_ptr() != tensor.data_ptr():
-                        tensor.copy_(flat.view(tensor.shape))
+                    _change(place, values, shares[place], found)
             self._stash.clear()
+            wanted |= found.keys() & self._copies.keys()
             for batch in batches((_Place(key, 0, self._parameters.pieces[key[0]].length) for key in wanted), _length):
                 # Moments travel in a byte each, so 16 bits lose nothing.
                 self._copies |= {place.key: copy.bfloat16() for place, copy in self._corrected(batch).items()}
@@ -163,6 +170,30 @@ class Moments:
             for index, group in enumerate(optimizer.param_groups):
                 self._groups |= {(id(optimizer), id(each)): index for each in group["params"]}
         return self._groups.get(key, 0)
+
+
+def _change(place: _Place, values: Tensor, share: float, found: Mapping[Key, tuple[Tensor, float]]) -> None:
+    (tensor, bias), (index, moment) = found[place.key], place.key
+    with _editing(tensor, place) as own:
+        if share == 1:
+            own.copy_(values).mul_(bias)
+        elif share or moment == "first":
+            own.mul_(1 - share).add_(values, alpha=bias)
+        else:
+            torch.maximum(own.add(values, alpha=bias), own * LEAST_KEPT, out=own)
+    if not share and moment == "first" and (second := found.get((index, "second"))):
+        with _editing(second[0], place) as own:
+            own.clamp_(min=values.square().mul_(LEAST_COVER * second[1]))
+
+
+@contextmanager
+def _editing(tensor: Tensor, place: _Place) -> Iterator[Tensor]:
+    """Part of a tensor, flat and in at least float32."""
+    flat = tensor.flatten().to(torch.promote_types(tensor.dtype, torch.float32))
+    yield flat[place.start : place.stop]
+    # A view is up to date, and copying it fails if a dimension of size 1 has another stride.
+    if flat.data_ptr() != tensor.data_ptr():
+        tensor.copy_(flat.view(tensor.shape))
 
 
 def _recognize(

@@ -43,6 +43,8 @@ class WatchedOptimizer:
         """Parameters whose state is not the same at all ranks."""
         self.before_step: Callable[[], None] | None = None
         self.after_step: Callable[[], None] | None = None
+        self.after_update: Callable[[Optimizer], None] | None = None
+        """Called with an optimizer, without its wrappers, that has updated its state."""
         self.average: Callable[[set[nn.Parameter], float], None] | None = None
         """Called when these parameters' gradients are complete, with the loss scale that they still have."""
         self._is_in_zero = False
@@ -94,15 +96,15 @@ class WatchedOptimizer:
         self._probe = None if self._was_seen else self._take_probe()
 
     def close(self) -> None:
-        self.before_step = self.after_step = self.average = None
+        self.before_step = self.after_step = self.after_update = self.average = None
         for hook in self._hooks:
             hook.remove()
 
     def reset(self, steps: int | None) -> None:
         """Resets all state. With `steps`, makes empty state of that age, for another site's moments."""
         self._saved = []
-        hooks = self.before_step, self.after_step, self.average, self._has_stepped
-        self.before_step = self.after_step = self.average = None
+        hooks = self.before_step, self.after_step, self.after_update, self.average, self._has_stepped
+        self.before_step = self.after_step = self.after_update = self.average = None
         for value in self._own:
             for copy in self.copies.of(value):
                 local(copy).copy_(local(value))
@@ -110,7 +112,7 @@ class WatchedOptimizer:
             clear(optimizer, self.copies.names)
             if steps:
                 make_state(optimizer, steps)
-        self.before_step, self.after_step, self.average, self._has_stepped = hooks
+        self.before_step, self.after_step, self.after_update, self.average, self._has_stepped = hooks
 
     def save(self, directory: Path, step: int) -> None:
         """As with the peer's checkpoints, a diverged state does not replace the last good one."""
@@ -192,6 +194,8 @@ class WatchedOptimizer:
         self._is_in_zero &= not is_a(stepping, ZERO)
         if self.after_step and not self._is_in_zero and _layers(stepping)[-1] in self.optimizers:
             self.after_step()
+        if self.after_update and stepping in self.optimizers and not _overflows(stepping):
+            self.after_update(stepping)
         self._has_stepped |= stepping in self.optimizers and not (self.average and _overflows(stepping))
 
 

@@ -21,7 +21,7 @@ from ._reloads import Reloads
 from ._sharding import own_rank
 from ._transfer import Floats
 
-KINDS = ("read", "add", "write", "read-moment", "mix-moment", "read-gradient", "write-gradient")
+KINDS = ("read", "add", "write", "read-moment", "mix-moment", "add-moment", "read-gradient", "write-gradient")
 CODES = (*KINDS, "leaving", "closed")
 # A site without partners asks for nothing between two checkpoints.
 IDLE = timedelta(days=365)
@@ -129,6 +129,8 @@ class Requests:
                 self.parameters.write(request.offset, values)
             case "mix-moment":
                 self._moments.mix(request.moment, request.offset, values, request.share)
+            case "add-moment":
+                self._moments.add(request.moment, request.offset, values)
         return None
 
     def _serve(self) -> None:

@@ -3,15 +3,21 @@
 import math
 import time
 from collections import Counter
+from collections.abc import Iterable
 from dataclasses import dataclass
 from functools import partial
 
-from torch import nn
+from torch import Tensor
+from torch.optim import Optimizer
 
+from ._clipping import Clipping, OwnClipping
 from ._connection import Connection
 from ._errors import MurmurError, warn
+from ._optimizer_state import updated_by
+from ._pooling import Pooling
 from ._session import Session
 from ._training import Training
+from ._transfer import is_capturing
 from ._turns import Turns
 
 # Share of its steps that a loop may have skipped, and still count as complete.
@@ -39,17 +45,32 @@ class Steps:
         """Batches, of which several may make a step."""
         self.steps_by_batches: Counter[int] = Counter()
         self._accumulated = _Accumulated()
+        self._clipping, self._own_clipping = Clipping(), OwnClipping(training.site)
+        self._pooling = Pooling(training.trained)
+        self._gradient_norm = math.nan
+        self._summed: dict[Tensor, tuple[int, int]] = {}
+        """Gradients that were summed ahead of their optimizer's step, as they then were."""
         self._has_averaged = False
         self._was_finite = True
         self._reported_at = self._returned_at = time.perf_counter()
         if watched := self._optimizer:
             watched.before_step = self._before_update
             watched.after_step = partial(training.reloads.note, "optimizer")
+            watched.after_update = self._after_update
             watched.average = self._average if turns.known["ready"].get("gradients") else None
 
     def add_batch(self, loss: float, tokens: int) -> None:
         self._accumulated.add(loss, tokens)
+        self._gradient_norm = self._clipping.take_norm()
+        self._summed = {}
         self.calls += 1
+
+    def clip(self, parameters: list[Tensor], max_norm: float, norm_type: float) -> Tensor:
+        if self._optimizer and self._optimizer.average:
+            return self._clipping.defer(parameters, max_norm, norm_type)
+        norms = self._turns.known.get("scaling", {}).get("norms", {})
+        optimizers = self._optimizer.optimizers if self._optimizer else []
+        return self._clipping.clip(parameters, max_norm, norm_type, norms, optimizers)
 
     def start_timing(self) -> None:
         """The loop has control again, so what follows counts as its next step."""
@@ -76,12 +97,34 @@ class Steps:
             # Joiners with the same weights then need not fetch them. Nobody can come while the invitation is unknown.
             self._awaits_quorum = False
             self._turns.poll(lambda session: not self.has_invited or session.may_update())
+        if "pairwise" in self._turns.known["ready"] and not is_capturing():
+            self._turns.commit_moments()
         self._returned_at += time.perf_counter() - began
         self._training.reloads.is_found()  # a swap that was undone in place is no longer seen after the update
 
-    def _average(self, updated: set[nn.Parameter], scale: float) -> None:
-        """Under `all-reduce`, inside the optimizer's step. A failed round leaves the own gradient, unless secure."""
-        self._has_averaged = True
+    def _after_update(self, optimizer: Optimizer) -> None:
+        sites = self._turns.known.get("scaling", {}).get("pooledSites", 1)
+        self._pooling.after_update(optimizer, self._connection.steps + 1, sites)
+        if self._optimizer and not self._optimizer.average:
+            self._watch_clipping(updated_by(optimizer))
+
+    def _watch_clipping(self, updated: Iterable[Tensor]) -> None:
+        has_company = self._turns.known.get("status", {}).get("peers", 1) > 1
+        if has_company and not (self._clipping.is_used or self._training.privacy.is_private):
+            self._own_clipping.watch(updated, self._connection.steps)
+
+    def _average(self, parameters: Iterable[Tensor], scale: float) -> None:
+        """Under `all-reduce`, inside the optimizer's step: sums the gradients, and then clips the sum."""
+        self._has_averaged, updated = True, set(parameters)
+        self._watch_clipping(updated)
+        needed = self._clipping.clipped_with(updated)
+        if any(self._summed.get(each) != _edition(each) for each in needed):
+            self._sum(needed, scale)
+        self._clipping.clip_sum(updated)
+        self._summed = {each: _edition(each) for each in (needed | self._summed.keys()) - updated}
+
+    def _sum(self, updated: set[Tensor], scale: float) -> None:
+        """A failed round leaves the own gradient, unless secure."""
         training, began = self._training, time.perf_counter()
         if self._connection.is_secure and not self._site.share(
             self._connection.session is not None and self._connection.session.can_average()
@@ -123,6 +166,7 @@ class Steps:
         measurements = {
             "loss": losses / batches if training.privacy.records_loss and batches else math.nan,
             "learningRate": self._optimizer.learning_rate if self._optimizer else math.nan,
+            "gradientNorm": self._gradient_norm,
             "readings": training.vitals.take(self._connection.steps + 1),
             "stepMs": 1000 * step_seconds,
             "wallMs": 1000 * (now - self._reported_at),
@@ -161,6 +205,11 @@ class Steps:
         if self._site.share(cause):
             self._connection.wait(Session.may_continue)
             self._was_finite = True
+
+
+def _edition(parameter: Tensor) -> tuple[int, int]:
+    """Changes whenever its gradient does."""
+    return id(parameter.grad), 0 if parameter.grad is None else parameter.grad._version
 
 
 @dataclass

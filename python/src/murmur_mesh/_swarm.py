@@ -136,6 +136,19 @@ class Swarm:
         self._ends_itself = True
         return self._follow(batches, repeats=repeats)
 
+    def clip_grad_norm_(
+        self, parameters: torch.Tensor | Iterable[torch.Tensor], max_norm: float, norm_type: float = 2.0
+    ) -> torch.Tensor:
+        """Replaces `torch.nn.utils.clip_grad_norm_`, with which the other sites outvote one whose data differs.
+
+        Under `all-reduce`, the optimizer's step clips the sum. Elsewhere, all sites scale their gradients alike.
+        Returns the norm of this site's own gradient.
+        """
+        tensors = [parameters] if isinstance(parameters, torch.Tensor) else list(parameters)
+        if self._connection.is_closed or max_norm == math.inf:
+            return nn.utils.clip_grad_norm_(tensors, max_norm, norm_type)
+        return self._steps.clip(tensors, float(max_norm), float(norm_type))
+
     def step(self, loss: SupportsFloat, tokens: SupportsInt = 0) -> None:
         """Reports a batch of `tokens` tokens or images, and adds what partners have sent to the model.
 

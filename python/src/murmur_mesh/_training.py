@@ -76,7 +76,13 @@ class Training:
         trainer |= {"evaluates": self._evaluate is not None, "gradients": self.optimizer is not None}
         trainer |= {"rounded": self.parameters.rounded(), "fixed": self.state.describe() if self.site.is_leader else {}}
         trainer["keepsState"] = self.state.keeps_any or bool(self.declared.objects)
-        return trainer | {"moments": True, "evaluatesFirst": True, "recovers": True}
+        return trainer | {
+            "moments": True,
+            "addsMoments": True,
+            "scalesSteps": True,
+            "evaluatesFirst": True,
+            "recovers": True,
+        }
 
     def batches_of(self, loader: Iterable[Any], resumed: Path | None) -> Batches[Any]:
         if self.batches is None or self.batches.loader is not loader:

@@ -40,6 +40,11 @@ def writing(tensor: Tensor) -> AbstractContextManager[object]:
     return torch.inference_mode() if tensor.is_inference() else nullcontext()
 
 
+def is_capturing() -> bool:
+    """Whether a CUDA graph is being recorded, whose replays would repeat whatever is done now."""
+    return bool(torch.cuda.is_initialized() and torch.cuda.is_current_stream_capturing())
+
+
 def download(tensors: Mapping[K, Tensor]) -> dict[K, Tensor]:
     return move(tensors, lambda _: HOST)
 

@@ -86,6 +86,12 @@ class Turns:
         while not self._training.site.share(self.session is not None and condition(self.session)):
             self._pause()
 
+    def commit_moments(self) -> None:
+        """Just before an update, which would otherwise follow this site's own momentum for one more step."""
+        mixed, site = self._training.moments.commit(), self._training.site
+        if site.size > 1:
+            self._spread_moments(site.share(mixed))
+
     def _pause(self) -> None:
         self.while_waiting()
         if self.preemption:
@@ -122,9 +128,13 @@ class Turns:
         for index in turn.changed:
             with parameters.moving(piece := parameters.pieces[index]):
                 site.share_tensor(piece.tensor())
-        for key in turn.mixed:
-            if training.optimizer and parameters.pieces[key[0]].entry.get() not in training.optimizer.partitioned:
-                site.share_tensor(moments.tensor(key))
+        self._spread_moments(turn.mixed)
+
+    def _spread_moments(self, mixed: list[Key]) -> None:
+        training, pieces = self._training, self._training.parameters.pieces
+        for key in mixed:
+            if training.optimizer and pieces[key[0]].entry.get() not in training.optimizer.partitioned:
+                training.site.share_tensor(training.moments.tensor(key))
 
     def _state_requests(self) -> list[StateRequest]:
         return [request for request, _ in self._training.requests.states.copy()] if self.has_started else []

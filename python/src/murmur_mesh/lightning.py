@@ -22,6 +22,7 @@ else:
     import lightning.pytorch as pl
 
 CHECK = "_run_early_stopping_check"
+CLIP = "clip_grad_by_norm"
 
 
 class MurmurCallback(pl.Callback):
@@ -62,6 +63,9 @@ class MurmurCallback(pl.Callback):
         for config in trainer.lr_scheduler_configs:
             advance(config.scheduler, int(skipped // (config.frequency * (1 if config.interval == "step" else epoch))))
         self._stops_early = skipped > 0
+        plugin, clip = trainer.precision_plugin, self.swarm.clip_grad_norm_
+        vars(plugin)[CLIP] = lambda optimizer, clip_val: clip(plugin.main_params(optimizer), clip_val)
+        self._resources.callback(delattr, plugin, CLIP)
         for stopper in trainer.early_stopping_callbacks:
             # It runs after all ordinary callbacks, so no hook could take its decision back.
             vars(stopper)[CHECK] = partial(self._vote, getattr(stopper, CHECK))

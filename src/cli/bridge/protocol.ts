@@ -1,5 +1,6 @@
 import * as z from 'zod'
 import type { Moments } from '../../core/parameters.ts'
+import type { StepScaling } from '../../core/step-scaling.ts'
 import type { ReportEvent, RunResult } from '../../core/telemetry.ts'
 import { tensorListSchema } from '../../peer/starting/external/tensor-list.ts'
 import { fingerprintSchema, readingsSchema } from '../../peer/training/comparison/vitals.ts'
@@ -33,6 +34,8 @@ const trainerSchema = tensorListSchema.extend({
     .optional(),
   rounded: z.record(z.string(), z.enum(['bfloat16', 'float16'])).optional(),
   moments: z.boolean().optional(),
+  addsMoments: z.boolean().optional(),
+  scalesSteps: z.boolean().optional(),
   gradients: z.boolean().optional(),
   recovers: z.boolean().optional(),
   keepsState: z.boolean().optional(),
@@ -90,6 +93,7 @@ export type PeerRequest =
   | { type: 'write'; offset: number }
   | { type: 'read-moment'; moment: keyof Moments; offset: number; length: number }
   | { type: 'mix-moment'; moment: keyof Moments; offset: number; share: number }
+  | { type: 'add-moment'; moment: keyof Moments; offset: number }
   | { type: 'read-gradient'; offset: number; length: number }
   | { type: 'write-gradient'; offset: number }
   | { type: 'evaluate' }
@@ -109,6 +113,7 @@ export type PeerMessage =
   | { type: 'ready'; step: number; gradients?: true; sparse?: true; pairwise?: true; secure?: true }
   | ({ type: 'model'; id: number; step?: number } & OptimizerNews)
   | { type: 'hold'; id: number }
+  | ({ type: 'scaling' } & StepScaling)
   | { type: 'proposed' }
   | { type: 'averaged'; id: number }
   | { type: 'run'; until: number | null; model?: number }

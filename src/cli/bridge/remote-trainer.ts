@@ -41,6 +41,8 @@ export class RemoteTrainer implements ExternalTrainer {
   readonly rounded: AnnouncedTrainer['rounded']
   readonly gradients: ExternalTrainer['gradients']
   readonly readMoment: ExternalTrainer['readMoment']
+  readonly addMoment: ExternalTrainer['addMoment']
+  readonly scaleSteps: ExternalTrainer['scaleSteps']
   readonly recover: ExternalTrainer['recover']
   readonly onMoments: ExternalTrainer['onMoments']
   readonly siteState: ExternalTrainer['siteState']
@@ -93,6 +95,8 @@ export class RemoteTrainer implements ExternalTrainer {
       }
     }
     if (announced.moments) this.readMoment = (...read) => this.#readMoment(...read)
+    if (announced.addsMoments) this.addMoment = (...change) => this.#addMoment(...change)
+    if (announced.scalesSteps) this.scaleSteps = scaling => frames.send({ type: 'scaling', ...scaling })
     if (announced.evaluates) this.evaluate = (signal = this.lost) => abortable(this.#ask({ type: 'evaluate' }), signal)
     this.#listen(onStop).catch((error: unknown) => this.#lost.abort(error))
   }
@@ -129,6 +133,10 @@ export class RemoteTrainer implements ExternalTrainer {
   async mixMoment(moment: keyof Moments, start: number, values: Float32Array, share: number): Promise<void> {
     for (const [offset, sent] of chunks(start, values))
       await this.#ask({ type: 'mix-moment', moment, offset, share }, { sent })
+  }
+
+  async #addMoment(moment: keyof Moments, start: number, delta: Float32Array): Promise<void> {
+    for (const [offset, sent] of chunks(start, delta)) await this.#ask({ type: 'add-moment', moment, offset }, { sent })
   }
 
   onFixed(data: Record<string, string>): void {

@@ -10,7 +10,7 @@ import type { StepTimes } from './time-steps.ts'
 const VALUE_BYTES: Readonly<Record<string, number>> = { float32: 4, float16: 2, int8: 1, int4: 0.56 }
 
 /** Exchanges that a site begins in a run: usually, and at least, for which it waits. Moments add half to their size. */
-const PAIRWISE = { usual: 50, least: 10, withMoments: 1.5, linkShare: 0.5 }
+const PAIRWISE = { usual: 100, least: 10, withMoments: 3, linkShare: 0.5 }
 
 /** Beside its bytes, an exchange takes the rest of a step, one-way trips, and some milliseconds of work. */
 const EXCHANGE = { trips: 6, ms: 25 }
@@ -129,7 +129,7 @@ function traffic(
   const both = 2 * PAIRWISE.withMoments * size
   const isAuto = averaging.every === 'auto'
   const wanted =
-    averaging.every === 'auto' ? Math.min(steps / 2, Math.max(PAIRWISE.usual, steps / 100)) : steps / averaging.every
+    averaging.every === 'auto' ? Math.min(steps, Math.max(PAIRWISE.usual, steps / 100)) : steps / averaging.every
   // It takes part in one at a time, so fast steps leave room for fewer.
   const bothMs = 2 * (computeMs / steps + EXCHANGE.trips * sites.latency + EXCHANGE.ms)
   const fitting = computeMs / Math.max(bothMs, both / (PAIRWISE.linkShare * rate))

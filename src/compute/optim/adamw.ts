@@ -5,6 +5,7 @@ import { configurable } from '../../core/settings/configurable.ts'
 import { keyDocumentation, settings } from '../../core/settings/setting.ts'
 import { type DecayRange, decayRanges } from './decay.ts'
 import { BY_RULE, learningRate, type Optimizer } from './optimizer.ts'
+import { type Pooling, secondMomentGains, UNPOOLED } from './pooling.ts'
 
 const LOSHCHILOV = 'Loshchilov & Hutter 2019, arXiv:1711.05101'
 const KINGMA = 'Kingma & Ba 2015, arXiv:1412.6980'
@@ -48,9 +49,14 @@ export const adamw = configurable(options, init => (layout: ParameterLayout): Op
   const ranges = decayRanges(layout)
   return {
     state: { moment1: layout, moment2: layout },
-    update(parameters, gradients, state, learningRate, age, gradientScale = 1) {
+    update(parameters, gradients, state, learningRate, age, gradientScale = 1, pooling = UNPOOLED) {
       const [moment1, moment2] = state as [Float32Array, Float32Array]
-      updateRanges(init, ranges, { parameters, gradients, moment1, moment2 }, { learningRate, age, gradientScale })
+      updateRanges(
+        init,
+        ranges,
+        { parameters, gradients, moment1, moment2 },
+        { learningRate, age, gradientScale, pooling },
+      )
     },
   }
 })
@@ -59,6 +65,7 @@ interface UpdateInit {
   learningRate: number
   age: number
   gradientScale: number
+  pooling: Pooling
 }
 
 /** Updates some ranges of vectors of equal length. */
@@ -66,11 +73,17 @@ export function updateRanges(
   init: Moments,
   ranges: readonly DecayRange[],
   vectors: AdamVectors,
-  { learningRate, age, gradientScale }: UpdateInit,
+  { learningRate, age, gradientScale, pooling }: UpdateInit,
 ): void {
   const { parameters, gradients, moment1, moment2 } = vectors
-  const { beta1, beta2, weightDecay } = init
-  const step = { scale: gradientScale, beta1, beta2, decay: 0, ...adamwCorrections(init, learningRate, age) }
+  const { beta1, weightDecay } = init
+  const step = {
+    scale: gradientScale,
+    beta1,
+    decay: 0,
+    ...adamwCorrections(init, learningRate, age),
+    ...secondMomentGains(init, age, pooling),
+  }
   const simd = simdFor(parameters.length, parameters, gradients, moment1, moment2)
   const updateRange = simd ? fastUpdate(simd) : plainUpdate
   for (const { start, end, decays } of ranges) {
@@ -106,7 +119,9 @@ interface AdamStep {
   /** Factor of the gradient. */
   scale: number
   beta1: number
-  beta2: number
+  keep2: number
+  gain2: number
+  meanGain: number
   epsilon: number
   rate: number
   /** Share of a parameter that weight decay subtracts. */
@@ -116,7 +131,12 @@ interface AdamStep {
 type RangeUpdate = (vectors: AdamVectors, step: AdamStep, start: number, end: number) => void
 
 function fastUpdate({ loops }: Simd): RangeUpdate {
-  return ({ parameters, gradients, moment1, moment2 }, { scale, beta1, beta2, epsilon, rate, decay }, start, end) =>
+  return (
+    { parameters, gradients, moment1, moment2 },
+    { scale, beta1, keep2, gain2, meanGain, epsilon, rate, decay },
+    start,
+    end,
+  ) =>
     loops.adamw(
       parameters.byteOffset + 4 * start,
       gradients.byteOffset + 4 * start,
@@ -126,8 +146,9 @@ function fastUpdate({ loops }: Simd): RangeUpdate {
       scale,
       beta1,
       1 - beta1,
-      beta2,
-      1 - beta2,
+      keep2,
+      gain2,
+      meanGain,
       epsilon,
       rate,
       decay,
@@ -145,15 +166,17 @@ function plainUpdate(
   const scale = fround(step.scale)
   const beta1 = fround(step.beta1)
   const gain1 = fround(1 - step.beta1)
-  const beta2 = fround(step.beta2)
-  const gain2 = fround(1 - step.beta2)
+  const keep2 = fround(step.keep2)
+  const gain2 = fround(step.gain2)
+  const meanGain = fround(step.meanGain)
   const epsilon = fround(step.epsilon)
   const rate = fround(step.rate)
   const decay = fround(step.decay)
   for (let i = start; i < end; i++) {
     const g = fround(scale * gradients[i]!)
     const m = fround(fround(beta1 * moment1[i]!) + fround(gain1 * g))
-    const v = fround(fround(beta2 * moment2[i]!) + fround(fround(gain2 * g) * g))
+    const own = fround(fround(keep2 * moment2[i]!) + fround(fround(gain2 * g) * g))
+    const v = fround(own + fround(fround(meanGain * m) * m))
     const w = parameters[i]!
     moment1[i] = m
     moment2[i] = v

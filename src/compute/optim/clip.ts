@@ -1,3 +1,4 @@
+import type { GradientNorms } from '../../core/step-scaling.ts'
 import { sumOfSquares } from '../../core/vector.ts'
 
 export interface Clipping {
@@ -10,8 +11,20 @@ export interface Clipping {
 /**
  * The factor that limits the gradient's Euclidean norm to `limit` (Pascanu et al. 2013, arXiv:1211.5063).
  * @param limit 0 disables clipping
+ * @param norms given at one of several sites
  */
-export function clipping(gradients: Float32Array, limit: number): Clipping {
+export function clipping(gradients: Float32Array, limit: number, norms?: GradientNorms): Clipping {
   const norm = Math.sqrt(sumOfSquares(gradients))
-  return { norm, scale: limit > 0 && norm > limit ? limit / norm : 1 }
+  const { threshold, ceiling } = clipBounds(limit, norms)
+  return { norm, scale: limit > 0 ? ceiling / Math.max(norm, threshold) : 1 }
+}
+
+/**
+ * A gradient is scaled by `ceiling / max(norm, threshold)`. Below their thresholds, all sites have the same factor. If each clipped
+ * by itself, the majority would outvote the site with the largest error (Crawshaw et al. 2023, EPISODE).
+ */
+export function clipBounds(limit: number, norms?: GradientNorms): { threshold: number; ceiling: number } {
+  const common = Math.max(limit, norms?.common ?? 0)
+  const threshold = Math.max(common, norms?.spike ?? 0)
+  return { threshold, ceiling: limit * (threshold / common) }
 }

@@ -5,6 +5,7 @@ import { blend } from '../../core/vector.ts'
 import { moments, updateRanges } from './adamw.ts'
 import { decays } from './decay.ts'
 import { BY_RULE, learningRate, type Optimizer, type OptimizerFactory } from './optimizer.ts'
+import { UNPOOLED } from './pooling.ts'
 
 const options = settings(
   {
@@ -27,7 +28,7 @@ export const muon = configurable(
       const others = layout.tensors.filter(tensor => !tensor.matrices)
       return {
         state: muonState(layout),
-        async update(parameters, gradients, state, learningRate, age, gradientScale = 1) {
+        async update(parameters, gradients, state, learningRate, age, gradientScale = 1, pooling = UNPOOLED) {
           const [moment1, moment2] = state as [Float32Array, Float32Array]
           const vectors = { parameters, gradients, moment1 }
           let second = 0
@@ -37,6 +38,7 @@ export const muon = configurable(
               learningRate,
               age,
               gradientScale,
+              pooling,
             })
             second += slot.length
           }

@@ -2,6 +2,7 @@ import * as z from 'zod'
 import type { ParameterLayout } from '../../core/layout.ts'
 import { keyDocumentation } from '../../core/settings/setting.ts'
 import type { TrainingGraph } from '../engine/engine.ts'
+import type { Pooling } from './pooling.ts'
 
 /** Where the default rate of a transformer comes from. */
 export const BY_RULE = 'docs/reference/training.md; for a gpt or llama by the size of model and run'
@@ -30,6 +31,7 @@ export interface Optimizer {
    * @param state the state vectors, in the order of `state`
    * @param age number of updates since the state was zero, for bias correction
    * @param gradientScale factor of the gradients, which clips them without another pass. @default 1
+   * @param pooling @default Adam's own second moment
    */
   update(
     parameters: Float32Array,
@@ -38,5 +40,6 @@ export interface Optimizer {
     learningRate: number,
     age: number,
     gradientScale?: number,
+    pooling?: Pooling,
   ): void | Promise<void>
 }

@@ -12,6 +12,8 @@ import { type UpdateExpression, updateExpression } from '../engine/resident/upda
 import { feedsOf, parameterName } from '../engine/signature.ts'
 import { zeroBatch } from '../engine/zero-batch.ts'
 import type { Model } from '../models/model.ts'
+import { clipBounds } from '../optim/clip.ts'
+import { UNPOOLED } from '../optim/pooling.ts'
 import type { OptimizerConfig } from '../optim/registry.ts'
 import { DeviceVector } from './device-vector.ts'
 import { LossScale } from './loss-scale.ts'
@@ -72,6 +74,7 @@ class DeviceReplica implements Replica {
   readonly layout: ParameterLayout
   readonly optimizerState: Replica['optimizerState']
   readonly #microBatches: number
+  readonly #gradientClip: number
   readonly #update: UpdateExpression
   readonly #lossScale: LossScale | undefined
   readonly #sessions: StepSessions
@@ -85,6 +88,7 @@ class DeviceReplica implements Replica {
     this.layout = init.layout
     this.optimizerState = update.state
     this.#microBatches = init.microBatches
+    this.#gradientClip = init.gradientClip
     this.#update = update
     this.#lossScale = init.precision === 'mixed' ? new LossScale() : undefined
     this.#sessions = sessions
@@ -114,7 +118,11 @@ class DeviceReplica implements Replica {
     return await this.#lossScale.step(scale => this.#attempt(batch, init, scale))
   }
 
-  async #attempt(batch: Batch, { learningRate, age, seed }: UpdateInit, lossScale = 1): Promise<UpdateReport> {
+  async #attempt(
+    batch: Batch,
+    { learningRate, age, seed, norms, pooling = UNPOOLED }: UpdateInit,
+    lossScale = 1,
+  ): Promise<UpdateReport> {
     const constant = { ...this.#parameterFeeds(), [lossScaleName]: Float32Array.of(lossScale) }
     const parts = microBatches(batch, this.#microBatches)
     let loss = 0
@@ -132,7 +140,10 @@ class DeviceReplica implements Replica {
         release(sums)
         sums = device
       }
-      const scalars = Object.entries(this.#update.at(learningRate, age))
+      const scalars = Object.entries({
+        ...this.#update.at(learningRate, age, pooling),
+        ...clipBounds(this.#gradientClip, norms),
+      })
       const session = await this.#sessions.update()
       const { host, device } = await session.run({
         ...constant,

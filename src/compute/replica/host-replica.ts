@@ -115,7 +115,7 @@ export class HostReplica implements Replica {
 
   async #attempt(
     batch: Batch,
-    { learningRate, age, seed, reduce, beforeChange, signal }: UpdateInit,
+    { learningRate, age, seed, reduce, beforeChange, signal, norms, pooling }: UpdateInit,
     lossScale?: number,
   ): Promise<UpdateReport> {
     const memory = this.#memory
@@ -123,12 +123,12 @@ export class HostReplica implements Replica {
     const gradients = this.#sum ?? memory.gradients
     if (reduce && Number.isFinite(loss) && allFinite(gradients)) await reduce(gradients)
     this.#statistics.take(gradients)
-    const { norm, scale } = clipping(gradients, this.#init.gradientClip)
+    const { norm, scale } = clipping(gradients, this.#init.gradientClip, norms)
     if (Number.isFinite(loss) && Number.isFinite(norm)) {
       if (this.#lastGradient) copyVector(this.#lastGradient, gradients)
       this.feedback?.collect(gradients, scale)
       beforeChange?.()
-      await this.#trained.update({ parameters: memory.parameters, gradients }, { learningRate, age, scale })
+      await this.#trained.update({ parameters: memory.parameters, gradients }, { learningRate, age, scale, pooling })
       this.#statistics.apply(memory.parameters)
     }
     this.#graph.updated?.()

@@ -1,3 +1,4 @@
+import { simdFor } from '../../core/arena.ts'
 import type { MomentShares, Moments } from '../../core/parameters.ts'
 import { blend, sumOfSquares } from '../../core/vector.ts'
 import type { OptimizerConfig } from '../optim/registry.ts'
@@ -5,6 +6,9 @@ import type { Replica } from './replica.ts'
 
 /** @param own part of a state vector @param shared the same part of `Moments` @param bias own values over bias-corrected ones */
 type Visit = (own: Float32Array, shared: Float32Array, bias: number, kind: keyof Moments) => void
+
+/** The floor of `ParameterHost.addMoments`. */
+const LEAST = { kept: 1 / 4, cover: 1 / 8 }
 
 /** Translates between a replica's optimizer state and the moments that partners share. */
 export class ReplicaMoments {
@@ -37,6 +41,14 @@ export class ReplicaMoments {
     )
   }
 
+  async add(offset: number, delta: Moments, age: number): Promise<void> {
+    await this.#each({ offset, moments: delta, age, writes: true }, (own, shared, bias, kind) => {
+      if (kind === 'first') return blend(own, 1, shared, bias)
+      const start = (shared.byteOffset - delta.second.byteOffset) / 4
+      addSecondMoment(own, delta.first.subarray(start), shared, Math.fround(bias))
+    })
+  }
+
   async #each(
     { offset, moments, age, writes }: { offset: number; moments: Moments; age: number; writes: boolean },
     visit: Visit,
@@ -66,4 +78,13 @@ export class ReplicaMoments {
     if (optimizer.kind === 'sgd') return (1 - optimizer.momentum ** age) / (1 - optimizer.momentum)
     return 1 - (kind === 'first' ? optimizer.beta1 : optimizer.beta2) ** age
   }
+}
+
+function addSecondMoment(own: Float32Array, first: Float32Array, second: Float32Array, bias: number): void {
+  const [{ fround }, cover] = [Math, LEAST.cover * bias]
+  const simd = simdFor(own.length, own, first, second)
+  const done = simd ? own.length & ~3 : 0
+  simd?.loops.addSecondMoment(own.byteOffset, first.byteOffset, second.byteOffset, done, bias, LEAST.kept, cover)
+  for (let i = done; i < own.length; i++)
+    own[i] = Math.max(LEAST.kept * own[i]!, fround(cover * first[i]!) * first[i]!, own[i]! + fround(bias * second[i]!))
 }

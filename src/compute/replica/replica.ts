@@ -1,6 +1,8 @@
 import type { ParameterLayout, TensorSpec } from '../../core/layout.ts'
+import type { GradientNorms } from '../../core/step-scaling.ts'
 import type { BackendName, Batch } from '../engine/engine.ts'
 import type { Measurement } from '../engine/measurement.ts'
+import type { Pooling } from '../optim/pooling.ts'
 import type { ExpertFeedback } from './expert-feedback.ts'
 
 /** A vector of an optimizer's state: the values for some of the model's tensors, or for all, in the layout's order. */
@@ -25,6 +27,9 @@ export interface StateRange {
 }
 
 export interface UpdateInit {
+  /** Both are given at one of several sites. */
+  norms?: GradientNorms | undefined
+  pooling?: Pooling | undefined
   learningRate: number
   /** Its factor for the trunk of sequence-routed experts, in [0, 1]. @default 1 */
   trunkRate?: number

@@ -3,7 +3,7 @@ import { isExpert, joinLayouts, layoutShards } from '../../core/expert-layout.ts
 import type { ParameterLayout } from '../../core/layout.ts'
 import type { TrainingGraph, TrainingMemory } from '../engine/engine.ts'
 import type { Optimizer, OptimizerFactory } from '../optim/optimizer.ts'
-import type { Replica, ReplicaVectors } from './replica.ts'
+import type { Replica, ReplicaVectors, UpdateInit } from './replica.ts'
 
 interface TrainedRangesComponents {
   layout: ParameterLayout
@@ -74,14 +74,14 @@ export class TrainedRanges {
   /** See `Optimizer.update`. */
   async update(
     { parameters, gradients }: Pick<TrainingMemory, 'parameters' | 'gradients'>,
-    { learningRate, age, scale }: { learningRate: number; age: number; scale: number },
+    { learningRate, age, scale, pooling }: Pick<UpdateInit, 'learningRate' | 'age' | 'pooling'> & { scale: number },
   ): Promise<void> {
     for (const range of this.#ranges) {
       const { offset, length, optimizer, state } = range
       const part = (vector: Float32Array) => vector.subarray(offset, offset + length)
       range.born ??= age
       const rate = learningRate * (this.#c.rateOf?.(range.shard) ?? 1)
-      await optimizer.update(part(parameters), part(gradients), state, rate, age - range.born, scale)
+      await optimizer.update(part(parameters), part(gradients), state, rate, age - range.born, scale, pooling)
     }
   }
 

@@ -12,9 +12,11 @@ import {
 } from '../../core/parameters.ts'
 import type { SliceHost } from '../../core/slice-host.ts'
 import type { StageHost } from '../../core/stage-host.ts'
+import { ALONE, type StepScaling } from '../../core/step-scaling.ts'
 import { allFinite, copyVector } from '../../core/vector.ts'
 import type { BatchSource } from '../data/batches.ts'
 import type { Batch } from '../engine/engine.ts'
+import { poolingAt } from '../optim/pooling.ts'
 import type { Replica, ReplicaVectors, UpdateInit } from '../replica/replica.ts'
 import type { ReplicaMoments } from '../replica/replica-moments.ts'
 import { BoundaryTasks } from './boundary-tasks.ts'
@@ -74,6 +76,7 @@ export class LocalTrainer implements Trainer {
   #lead = 0
   #trunkLead = 0
   #scale = 1
+  #scaling = ALONE
   #steps: number | undefined
   #optimizerAge = 0
   #previousEnd: number | undefined
@@ -167,6 +170,8 @@ export class LocalTrainer implements Trainer {
     this.steady?.hold(this.#step)
     const beforeChange = () => this.steady?.release()
     const init = {
+      norms: this.#scaling.norms,
+      pooling: poolingAt(this.#step + 1, this.#scaling.pooledSites),
       learningRate,
       trunkRate: this.#trunkRate(),
       age: this.#optimizerAge,
@@ -212,6 +217,10 @@ export class LocalTrainer implements Trainer {
     this.#steps = steps
     this.#lead = lead
     this.#trunkLead = trunkLead
+  }
+
+  scaleSteps(scaling: StepScaling): void {
+    this.#scaling = scaling
   }
 
   allocate(length: number): Float32Array<SharedArrayBuffer> {
@@ -267,6 +276,10 @@ export class LocalTrainer implements Trainer {
 
   mixMoments(offset: number, partner: Moments, shares: MomentShares): Promise<void> {
     return this.#atBoundary(() => this.#c.moments?.mix(offset, partner, shares, this.#optimizerAge))
+  }
+
+  addMoments(offset: number, delta: Moments): Promise<void> {
+    return this.#atBoundary(() => this.#c.moments?.add(offset, delta, this.#optimizerAge))
   }
 
   #tolerance(scale: number): { tolerance?: number } {

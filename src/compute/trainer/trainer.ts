@@ -4,6 +4,7 @@ import type { GradientReducer, ParameterHost } from '../../core/parameters.ts'
 import type { RandomState } from '../../core/random.ts'
 import type { SliceHost } from '../../core/slice-host.ts'
 import type { StageHost } from '../../core/stage-host.ts'
+import type { StepScaling } from '../../core/step-scaling.ts'
 import type { PromptTraits } from '../data/examples/site-prompt.ts'
 import type { DetailCount } from '../data/personal/detail-counts.ts'
 import type { Measurement } from '../engine/measurement.ts'
@@ -24,6 +25,8 @@ export interface PeerTrainer extends ParameterHost, Partial<Scheduling & Evaluat
   readonly promptTraits?: PromptTraits | undefined
   /** Called once it holds the parameters to train from, before any wait for a quorum. */
   onJoined?(): void
+  /** Holds from the next step on. @default it steps as if it were alone */
+  scaleSteps?(scaling: StepScaling): void
   /** Where the model is cut into stages: the one that this peer computes. */
   readonly stage?: StageHost | undefined
   /** Where its layers are cut into slices: the one that this peer computes. */

@@ -4,6 +4,7 @@ import type { ParameterLayout } from '../../core/layout.ts'
 import type { Applied, MomentShares, Stamp, Trial } from '../../core/parameters.ts'
 import type { SliceHost } from '../../core/slice-host.ts'
 import type { StageHost } from '../../core/stage-host.ts'
+import type { StepScaling } from '../../core/step-scaling.ts'
 import type { Tokenising } from '../data/tokenise.ts'
 import type { BackendNotice } from '../engine/fallback.ts'
 import type { FrozenViews } from './frozen-views.ts'
@@ -33,6 +34,8 @@ export interface TrainerCalls {
   }
   readMoments: { request: MomentsLocation; reply: boolean }
   mixMoments: { request: MomentsLocation & { shares: MomentShares }; reply: null }
+  addMoments: { request: MomentsLocation; reply: null }
+  scaleSteps: { request: StepScaling; reply: null }
   leadSchedule: { request: { lead: number; steps: number | undefined; scale: number; trunkLead: number }; reply: null }
   score: { request: { parameters: Float32Array; captures: boolean }; reply: Evaluation | undefined }
   evaluate: { request: EvaluateInit; reply: Evaluation }

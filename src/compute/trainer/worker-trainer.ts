@@ -5,6 +5,7 @@ import type { Applied, GradientReducer, MomentShares, Moments, Stamp, Trial } fr
 import type { PartHost } from '../../core/part-host.ts'
 import type { SliceHost } from '../../core/slice-host.ts'
 import type { StageHost } from '../../core/stage-host.ts'
+import type { StepScaling } from '../../core/step-scaling.ts'
 import { startThread, type Thread, threadsShareMemory } from '../../core/thread.ts'
 import { copyVector } from '../../core/vector.ts'
 import type { BuildTrainerInit } from './build-trainer.ts'
@@ -218,6 +219,10 @@ class WorkerTrainer implements Trainer {
     this.#calls.call('leadSchedule', { lead, steps, scale, trunkLead }).catch(() => {}) // `run` reports a thread that died
   }
 
+  scaleSteps(scaling: StepScaling): void {
+    this.#calls.call('scaleSteps', scaling).catch(() => {}) // `run` reports a thread that died
+  }
+
   allocate(length: number): Float32Array<SharedArrayBuffer> {
     return this.#arena.floats(length)
   }
@@ -261,6 +266,11 @@ class WorkerTrainer implements Trainer {
   async mixMoments(offset: number, { first, second }: Moments, shares: MomentShares): Promise<void> {
     const arena = this.#arena
     await this.#calls.call('mixMoments', { offset, first: arena.locate(first), second: arena.locate(second), shares })
+  }
+
+  async addMoments(offset: number, { first, second }: Moments): Promise<void> {
+    const arena = this.#arena
+    await this.#calls.call('addMoments', { offset, first: arena.locate(first), second: arena.locate(second) })
   }
 
   async evaluate(signal?: AbortSignal, init: EvaluateInit = {}): Promise<Evaluation> {

@@ -121,6 +121,12 @@ function responder(trainer: Trainer, arena: Arena, { onStep, reduceGradient }: S
         await trainer.mixMoments?.(request.offset, moments, request.shares)
         return null
       }
+      case 'addMoments':
+        await trainer.addMoments?.(request.offset, { first: arena.at(request.first), second: arena.at(request.second) })
+        return null
+      case 'scaleSteps':
+        trainer.scaleSteps?.(request)
+        return null
       case 'pass': {
         const { call, ...places } = request
         const [values, answer] = [arena.at(places.values), arena.at(places.answer)]

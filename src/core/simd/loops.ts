@@ -40,6 +40,7 @@ export interface Loops {
     gain1: number,
     beta2: number,
     gain2: number,
+    meanGain: number,
     epsilon: number,
     rate: number,
     decay: number,
@@ -67,6 +68,17 @@ export interface Loops {
   correctInt8(received: number, sent: number, half: number, own: number, count: number): 0 | 1
   encodeFloat16(values: number, count: number, out: number): number
   decodeFloat16(bytes: number, into: number, count: number): number
+  packMoments(first: number, second: number, count: number, squares: number, ratios: number): void
+  unpackMoments(squares: number, ratios: number, count: number, first: number, second: number): number
+  addSecondMoment(
+    own: number,
+    first: number,
+    second: number,
+    count: number,
+    bias: number,
+    kept: number,
+    cover: number,
+  ): void
   topK(values: number, count: number, k: number, into: number, counts: number): void
   selectAbove(values: number, count: number, threshold: number, places: number, picked: number): number
   splitMagnitudes(values: number, count: number, middle: number, codes: number): number

@@ -1,4 +1,5 @@
-import { settings } from '../../core/settings/setting.ts'
+import * as z from 'zod'
+import { keyDocumentation, settings } from '../../core/settings/setting.ts'
 import { PartnerTrust, pairAggregation } from '../aggregation/partner-trust.ts'
 import { staleness, stalenessPolicy } from '../aggregation/staleness.ts'
 import { codec } from '../compression/codecs.ts'
@@ -20,6 +21,10 @@ const options = settings(
     topology: topology(),
     aggregation: pairAggregation(),
     staleness: staleness(),
+    secondMoment: z.enum(['pooled', 'local']).optional().register(keyDocumentation, {
+      description:
+        "Whether Adam scales its steps as for the pooled batch of all sites, or as for one site's. A new run of sites gets `pooled`.",
+    }),
     timeout: exchangeTimeout(),
   },
 ).superRefine(requireAuto)

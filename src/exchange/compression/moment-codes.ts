@@ -1,4 +1,6 @@
-import type { Moments } from '../../core/parameters.ts'
+import { simdFor } from '../../core/arena.ts'
+import type { Moments, ParameterHost } from '../../core/parameters.ts'
+import { blend, dotProduct, sumOfSquares } from '../../core/vector.ts'
 
 // Moments take a byte each: the logarithm of the second, then the first as a multiple of the second's root. So whatever bytes arrive,
 // the second moment is positive and finite, and Adam's step is bounded.
@@ -11,38 +13,95 @@ const ROOTS = SQUARES.map(Math.sqrt)
 
 /** Codes for a ratio of one; the largest ratio is about four. */
 const PER_RATIO = 32
+const ZERO_RATIO = 128
 
-/** How large coded moments are, for comparing one partner's with another's. */
+/** Values that are decoded at a time. They stay in the processor's cache, and their squared codes fit 32 bits. */
+const BLOCK = 4096
+
+/** How large moments are, for comparing one site's with another's. */
 export interface MomentSize {
-  /** Mean root of the second moment. */
-  gradient: number
+  /** Mean of the second moment. */
+  second: number
+  /** Root mean square of the first moment. */
+  first: number
   /** Root mean square of the first moment over the second's root: Adam's step, in learning rates. */
   step: number
 }
 
-/** @param into twice as long as a moment */
-export function encodeMoments({ first, second }: Moments, into: Uint8Array<ArrayBuffer>): void {
+/** @param codes twice as long as a moment */
+export function encodeMoments({ first, second }: Moments, codes: Uint8Array): void {
   const { length } = second
+  const simd = simdFor(0, first, second, codes)
+  const done = simd ? length & ~3 : 0
+  simd?.loops.packMoments(first.byteOffset, second.byteOffset, done, codes.byteOffset, codes.byteOffset + length)
   const bits = new Int32Array(second.buffer, second.byteOffset, length)
-  const clamped = new Uint8ClampedArray(into.buffer, into.byteOffset, 2 * length)
-  for (let i = 0; i < length; i++) {
+  const clamped = new Uint8ClampedArray(codes.buffer, codes.byteOffset, 2 * length)
+  for (let i = done; i < length; i++) {
     clamped[i] = (((bits[i]! >> (SHIFT - 1)) + 1) >> 1) - LOWEST
-    clamped[length + i] = 128 + ((PER_RATIO * first[i]!) / ROOTS[clamped[i]!]! || 0)
+    clamped[length + i] = ZERO_RATIO + (Math.fround((PER_RATIO * first[i]!) / ROOTS[clamped[i]!]!) || 0)
   }
 }
 
-/** @param codes without their second half if the first moment is withheld @param factors scale the two sizes */
-export function decodeMoments(codes: Uint8Array, { first, second }: Moments, factors: MomentSize): void {
-  const { length } = second
-  const [square, ratio] = [factors.gradient ** 2, (factors.gradient * factors.step) / PER_RATIO]
-  for (let i = 0; i < length; i++) second[i] = square * SQUARES[codes[i]!]!
-  if (codes.length === length) first.fill(0)
-  else for (let i = 0; i < length; i++) first[i] = ratio * (codes[length + i]! - 128) * ROOTS[codes[i]!]!
+/** Makes codes stand for a first moment of zero, as where a site withholds it. */
+export function clearFirstMoment(codes: Uint8Array): void {
+  codes.fill(ZERO_RATIO, codes.length / 2)
 }
 
-export function sizeOfMoments(codes: Uint8Array, length: number): MomentSize {
-  let [roots, squares] = [0, 0]
-  for (let i = 0; i < length; i++) roots += ROOTS[codes[i]!]!
-  for (let i = length; i < codes.length; i++) squares += (codes[i]! - 128) * (codes[i]! - 128)
-  return { gradient: roots / length, step: Math.sqrt(squares / length) / PER_RATIO }
+/** Computes with coded moments block by block, so that no decoded copy of a shard is needed. */
+export class MomentDecoder {
+  readonly #block: Moments
+  readonly #ones: Float32Array
+
+  constructor(host: Pick<ParameterHost, 'allocate'>) {
+    const memory = host.allocate(3 * BLOCK)
+    this.#block = { first: memory.subarray(0, BLOCK), second: memory.subarray(BLOCK, 2 * BLOCK) }
+    this.#ones = memory.subarray(2 * BLOCK).fill(1)
+  }
+
+  sizeOf(codes: Uint8Array): MomentSize {
+    const length = codes.length / 2
+    let [first, second, step] = [0, 0, 0]
+    for (let at = 0; at < length; at += BLOCK) {
+      const block = this.#decode(codes, at)
+      first += sumOfSquares(block.first)
+      second += this.sum(block.second)
+      step += block.squaredCodes
+    }
+    return { second: second / length, first: Math.sqrt(first / length), step: Math.sqrt(step / length) / PER_RATIO }
+  }
+
+  /** into += factors * the decoded moments */
+  add(codes: Uint8Array, factors: Record<keyof Moments, number>, into: Moments): void {
+    for (let at = 0; at < codes.length / 2; at += BLOCK) {
+      const block = this.#decode(codes, at)
+      blend(into.first.subarray(at, at + BLOCK), 1, block.first, factors.first)
+      blend(into.second.subarray(at, at + BLOCK), 1, block.second, factors.second)
+    }
+  }
+
+  sum(values: Float32Array): number {
+    let sum = 0
+    for (let at = 0; at < values.length; at += BLOCK) {
+      const block = values.subarray(at, at + BLOCK)
+      sum += dotProduct(block, this.#ones.subarray(0, block.length))
+    }
+    return sum
+  }
+
+  #decode(codes: Uint8Array, at: number): Moments & { squaredCodes: number } {
+    const count = Math.min(BLOCK, codes.length / 2 - at)
+    const [squares, ratios] = [codes.subarray(at), codes.subarray(codes.length / 2 + at)]
+    const [first, second] = [this.#block.first.subarray(0, count), this.#block.second.subarray(0, count)]
+    const simd = simdFor(0, first, codes)
+    const done = simd ? count & ~3 : 0
+    let squaredCodes =
+      simd?.loops.unpackMoments(squares.byteOffset, ratios.byteOffset, done, first.byteOffset, second.byteOffset) ?? 0
+    for (let i = done; i < count; i++) {
+      const ratio = ratios[i]! - ZERO_RATIO
+      second[i] = SQUARES[squares[i]!]!
+      first[i] = (ratio / PER_RATIO) * ROOTS[squares[i]!]!
+      squaredCodes += ratio * ratio
+    }
+    return { first, second, squaredCodes }
+  }
 }

@@ -1,17 +1,21 @@
 import * as z from 'zod'
 import type { Shard } from '../../core/layout.ts'
 import type { Moments } from '../../core/parameters.ts'
-import { remember } from '../../core/remember.ts'
 import { receiveMessage, sendMessage } from '../../network/messages.ts'
 import { type Channel, type PeerId, receiveChunks } from '../../network/transport.ts'
+import { factorsWithin, MomentBounds } from '../aggregation/moment-bounds.ts'
 import type { AveragerComponents, Contribution } from '../averager.ts'
-import { decodeMoments, encodeMoments, type MomentSize, sizeOfMoments } from '../compression/moment-codes.ts'
+import { clearFirstMoment, encodeMoments, MomentDecoder, type MomentSize } from '../compression/moment-codes.ts'
 import { sendChunks } from '../compression/streaming.ts'
 import type { View } from './view.ts'
+
+const size = z.number().min(0)
 
 const header = z.object({
   weight: z.number().min(1e-30).max(1e30).optional(),
   moments: z.enum(['both', 'second', 'none']),
+  /** The largest moments that the sender takes. Its partner gives up no more than that, which keeps their sum. */
+  bounds: z.object({ second: size, first: size, step: size }).optional(),
 })
 
 type Header = z.infer<typeof header>
@@ -19,19 +23,19 @@ type Header = z.infer<typeof header>
 const BYTES_PER_VALUE = { both: 2, second: 1, none: 0 }
 const CHUNK_BYTES = 64 * 1024
 
-/** Moments go with one in so many exchanges of a shard: more often gained nothing (docs/internals/decisions/unequal-sites.md). */
-const MOMENTS_EVERY = 4
-
-/** Reads in a row after which the optimizer probably has no moments, as plain SGD. Each costs twice the read of a shard. */
+/** After so many empty reads in a row, the optimizer probably has no moments, as plain SGD. Only every so many exchanges then asks. */
 const EMPTY_READS = 8
 
-/** Partners whose moments set the bound for another's. */
-const REMEMBERED = 8
-
 interface ShardMoments extends Shard {
-  exchanges: number
-  own?: MomentSize
-  partners: Map<PeerId, MomentSize>
+  bounds: MomentBounds
+  emptyReads: number
+}
+
+interface Buffers {
+  moments: Moments
+  sent: Uint8Array
+  received: Uint8Array
+  decoder: MomentDecoder
 }
 
 /** What sites with their own data send each other after their values: their weights in the mean, and their optimizers' moments. */
@@ -39,8 +43,9 @@ export class SiteSwap {
   readonly #c: Pick<AveragerComponents, 'parameters' | 'clock'>
   readonly #site: Contribution
   readonly #shards: ReadonlyMap<string, ShardMoments>
-  #buffers: (Moments & Record<'sent' | 'received', Uint8Array<ArrayBuffer>>) | undefined
-  #emptyReads = 0
+  #buffers: Buffers | undefined
+  /** Of the moments that this site sends in the present exchange. */
+  #ownSize: MomentSize | undefined
   #own: Header = { moments: 'none' }
   #partner: Header = { moments: 'none' }
 
@@ -48,22 +53,26 @@ export class SiteSwap {
     this.#c = components
     this.#site = site
     this.#shards = new Map(
-      components.shards.map(shard => [shard.name, { ...shard, exchanges: 0, partners: new Map() }]),
+      components.shards.map(shard => [shard.name, { ...shard, bounds: new MomentBounds(), emptyReads: 0 }]),
     )
   }
 
   /** Takes what `send` sends. May wait for the end of a step. */
-  async prepare({ shard: name, draw }: View): Promise<void> {
+  async prepare(partner: PeerId, { shard: name, draw }: View): Promise<void> {
     const { parameters } = this.#c
     const shard = this.#shards.get(name)!
     this.#own = { weight: this.#site.weight(), moments: 'none' }
+    this.#ownSize = undefined
     if (this.#site.moments === 'none' || draw !== undefined || !parameters.readMoments) return
-    if ((shard.own || this.#emptyReads > EMPTY_READS) && ++shard.exchanges % MOMENTS_EVERY !== 0) return
-    const { moments, sent } = this.#room(shard.length)
-    this.#emptyReads = (await parameters.readMoments(shard.offset, moments)) ? 0 : this.#emptyReads + 1
-    if (this.#emptyReads > 0) return
+    if (++shard.emptyReads > EMPTY_READS && shard.emptyReads % EMPTY_READS !== 0) return
+    const { moments, sent, decoder } = this.#room(shard.length)
+    if (!(await parameters.readMoments(shard.offset, moments))) return
+    shard.emptyReads = 0
     encodeMoments(moments, sent)
-    shard.own = sizeOfMoments(sent, shard.length)
+    if (this.#site.moments === 'second') clearFirstMoment(sent)
+    this.#ownSize = decoder.sizeOf(sent)
+    shard.bounds.onRead(decoder.sum(moments.second) / shard.length)
+    this.#own.bounds = shard.bounds.for(partner, this.#ownSize)
     this.#own.moments = this.#site.moments
   }
 
@@ -85,6 +94,7 @@ export class SiteSwap {
       at += chunk.length
     }
     await receiveChunks(channel, bytes, keep, signal)
+    if (this.#partner.moments === 'second') clearFirstMoment(received)
   }
 
   /**
@@ -103,36 +113,55 @@ export class SiteSwap {
     return own && partner ? Math.max(own / partner, partner / own) : 1
   }
 
-  /** Mixes in the moments that came with the last swap, scaled down to the largest of any other site. */
-  async mixMoments(partner: PeerId, view: View, share: number): Promise<void> {
-    const { own, partners, offset, length } = this.#shards.get(view.shard)!
-    const kinds = this.#partner.moments
-    if (!own || kinds === 'none') return
-    const { moments, received } = this.#room(length)
-    const codes = received.subarray(0, BYTES_PER_VALUE[kinds] * length)
-    const size = sizeOfMoments(codes, length)
-    partners.delete(partner)
-    // Any slack would compound: each exchange would raise the bound for the next.
-    const factor = (key: keyof MomentSize): number =>
-      Math.min(1, Math.max(own[key], ...partners.values().map(other => other[key])) / (size[key] || 1))
-    const factors = { gradient: factor('gradient'), step: factor('step') }
-    const taken = { gradient: size.gradient * factors.gradient, step: size.step * factors.step }
-    remember(partners, partner, taken, REMEMBERED)
-    decodeMoments(codes, moments, factors)
-    await this.#c.parameters.mixMoments?.(offset, moments, { first: kinds === 'both' ? share : 0, second: share })
+  /**
+   * Mixes the moments of the last swap. Both sites compute the same difference from the codes that they sent, and add it with
+   * opposite signs, so no gradient that came since is lost.
+   */
+  async mixMoments(partner: PeerId, view: View, agreed: number): Promise<void> {
+    const [{ parameters }, { bounds, offset, length }] = [this.#c, this.#shards.get(view.shard)!]
+    if (!this.#ownSize || this.#partner.moments === 'none') return
+    const { moments, sent, received, decoder } = this.#room(length)
+    const size = decoder.sizeOf(received)
+    const [taken, given] = [factorsWithin(size, this.#own.bounds), factorsWithin(this.#ownSize, this.#partner.bounds)]
+    // The further a site's moments are beyond the bound, the less they count.
+    const second = agreed * Math.min(taken.second, given.second)
+    const first = this.#own.moments === 'both' && this.#partner.moments === 'both' ? second : 0
+    if (second === 0) return
+    const step = (taken.first * size.step) / Math.sqrt(taken.second)
+    const within = { second: taken.second * size.second, first: taken.first * size.first, step }
+    bounds.onMixed(partner, within, second * (within.second - given.second * this.#ownSize.second))
+    moments.first.fill(0)
+    moments.second.fill(0)
+    if (!parameters.addMoments) {
+      decoder.add(received, taken, moments)
+      return await parameters.mixMoments?.(offset, moments, { first, second })
+    }
+    decoder.add(received, { first: first * taken.first, second: second * taken.second }, moments)
+    decoder.add(sent, { first: -first * given.first, second: -second * given.second }, moments)
+    await parameters.addMoments(offset, moments)
   }
 
-  #room(length: number): { moments: Moments } & Record<'sent' | 'received', Uint8Array<ArrayBuffer>> {
-    const longest = Math.max(...this.#shards.values().map(shard => shard.length))
-    this.#buffers ??= {
-      first: this.#c.parameters.allocate(longest),
-      second: this.#c.parameters.allocate(longest),
-      sent: new Uint8Array(2 * longest),
-      received: new Uint8Array(2 * longest),
+  #room(length: number): Buffers {
+    this.#buffers ??= this.#allocate()
+    const { moments, sent, received, decoder } = this.#buffers
+    return {
+      moments: { first: moments.first.subarray(0, length), second: moments.second.subarray(0, length) },
+      sent: sent.subarray(0, 2 * length),
+      received: received.subarray(0, 2 * length),
+      decoder,
     }
-    const { first, second, sent, received } = this.#buffers
-    const moments = { first: first.subarray(0, length), second: second.subarray(0, length) }
-    return { moments, sent: sent.subarray(0, 2 * length), received }
+  }
+
+  #allocate(): Buffers {
+    const { parameters } = this.#c
+    const longest = Math.max(...this.#shards.values().map(shard => shard.length))
+    const { buffer, byteOffset } = parameters.allocate(longest)
+    return {
+      moments: { first: parameters.allocate(longest), second: parameters.allocate(longest) },
+      sent: new Uint8Array(buffer, byteOffset, 2 * longest),
+      received: new Uint8Array(buffer, byteOffset + 2 * longest, 2 * longest),
+      decoder: new MomentDecoder(parameters),
+    }
   }
 }
 

@@ -109,7 +109,7 @@ export class Swap {
   /** Returns the local steps finished before the snapshot. */
   async #send(channel: MeteredChannel, view: View, signal: AbortSignal, onRead?: () => void): Promise<number> {
     try {
-      if (this.#site) await this.#site.prepare(view)
+      if (this.#site) await this.#site.prepare(channel.peer, view)
       const { step, chunks } = await this.#values.encode(view, channel).finally(onRead)
       await sendChunks(channel, chunks, this.#clock, signal)
       if (this.#site) await this.#site.send(channel, view, signal)

@@ -4,6 +4,7 @@ import { leaveAveragingOpen, withSecureAlgorithm } from './default-averaging.ts'
 import { withFineTuningDefaults } from './fine-tuning-defaults.ts'
 import { withImageDefaults } from './image-defaults.ts'
 import { declineMasks } from './inherited-masks.ts'
+import { leavePaceOpen, markStored } from './new-run-defaults.ts'
 import { type Override, overridden, overrideError } from './overrides.ts'
 import { checkSpecification, MAXIMUM_BYTES, type RunSpecification } from './schema.ts'
 import { checkStored } from './stored.ts'
@@ -37,6 +38,7 @@ export function parseSpecification(
   if (isStored) {
     const stored = checkStored(value)
     if ('problems' in stored) throw source.problem(stored.problems)
+    markStored(stored.specification)
     if (overrides.length === 0) return stored.specification
     value = stored.specification
   } else value = withFineTuningDefaults({ file: withImageDefaults(value, overrides, data), overrides, data, isPrivate })
@@ -46,7 +48,9 @@ export function parseSpecification(
   const sections = [...Object.keys(isMapping(value) ? value : {}), ...overrides.map(({ key }) => key.split('.')[0])]
   if (!sections.includes('averaging')) leaveAveragingOpen(result.specification)
   const chosen = overridden(isStored ? {} : value, overrides)
-  if (isMapping(chosen) && isMapping(chosen.averaging) && chosen.averaging.secure === false)
-    declineMasks(result.specification)
+  const averaging = isMapping(chosen) && isMapping(chosen.averaging) ? chosen.averaging : {}
+  if (isStored && averaging.algorithm === undefined) markStored(result.specification)
+  if (averaging.every === undefined) leavePaceOpen(result.specification)
+  if (averaging.secure === false) declineMasks(result.specification)
   return result.specification
 }

@@ -22,10 +22,12 @@ export function canonicalSpecification(specification: StoredSpecification): stri
 /** Earlier releases lack these keys. The version makes them ask for an upgrade instead of reporting a damaged run. */
 export function withVersion(value: unknown): unknown {
   if (!isMapping(value)) return value
+  const { algorithm, every, secondMoment } = isMapping(value.averaging) ? value.averaging : {}
+  if (secondMoment !== undefined || (algorithm === 'fragments' && every === 'auto')) return { ...value, version: 6 }
   if (value.origin !== undefined) return { ...value, version: 5 }
   const patience = isMapping(value.evaluation) ? value.evaluation.patience : undefined
-  if (isMapping(value.averaging) && value.averaging.algorithm === 'module') return { ...value, version: 4 }
-  if (isMapping(value.averaging) && value.averaging.algorithm === 'sparse') return { ...value, version: 3 }
+  if (algorithm === 'module') return { ...value, version: 4 }
+  if (algorithm === 'sparse') return { ...value, version: 3 }
   return (value.sites ?? value.time ?? value.round ?? patience) !== undefined ? { ...value, version: 2 } : value
 }
 

@@ -81,13 +81,13 @@ export async function updateGraph(init: StepGraphInit, update: UpdateExpression,
   const inputs = [
     ...inputsOf(init),
     ...Object.entries(update.state).flatMap(([vector, own]) => parameterInputs(own, stateName(vector))),
-    ...update.scalars.map(scalarInput),
+    ...[...update.scalars, ...(gradientClip > 0 ? ['threshold', 'ceiling'] : [])].map(scalarInput),
   ]
   return await traceOrSurvey(inputs, tensors => {
     const { loss, gradients } = meanGradients(init, tensors)
     const squares = layout.tensors.flatMap(({ statistic }, i) => (statistic ? [] : [sum(square(gradients[i]!))]))
     const gradientNorm = sqrt(squares.reduce((all, one) => add(all, one)))
-    const scale = gradientClip > 0 ? clipScale(gradientNorm, gradientClip) : undefined
+    const scale = gradientClip > 0 ? clipScale(gradientNorm, tensors) : undefined
     const vectors = Object.keys(update.state)
     const updated = update.update(
       layout.tensors.map(({ name, ...slot }, i) => ({
@@ -109,8 +109,9 @@ export async function updateGraph(init: StepGraphInit, update: UpdateExpression,
   })
 }
 
-/** min(1, limit / norm) */
-const clipScale = (norm: Tensor, limit: number): Tensor => mul(limit, reciprocal(maximum(norm, limit)))
+/** See `clipBounds`. */
+const clipScale = (norm: Tensor, { threshold, ceiling }: NamedTensors): Tensor =>
+  mul(ceiling!, reciprocal(maximum(norm, threshold!)))
 
 function meanGradients(
   { model, layout, batchSize, microBatches, continues }: StepGraphInit,

@@ -3,6 +3,7 @@ import type { ParameterLayout } from '../../../core/layout.ts'
 import type { NamedTensors } from '../../models/model.ts'
 import { adamwCorrections, type Moments } from '../../optim/adamw.ts'
 import type { Optimizer } from '../../optim/optimizer.ts'
+import { type Pooling, secondMomentGains } from '../../optim/pooling.ts'
 import { type OptimizerConfig, optimizerState } from '../../optim/registry.ts'
 import { orthogonalize } from '../orthogonalize.ts'
 
@@ -31,7 +32,7 @@ interface Expression {
   /** Names of the scalars that change from step to step. */
   readonly scalars: readonly string[]
   /** Their values. */
-  at(learningRate: number, age: number): Readonly<Record<string, number>>
+  at(learningRate: number, age: number, pooling: Pooling): Readonly<Record<string, number>>
   /** All tensors and their state after the update. */
   update(tensors: readonly UpdatedTensor[], scalars: NamedTensors): Updated[]
 }
@@ -52,17 +53,19 @@ function expressionOf(config: OptimizerConfig): Expression {
 }
 
 function adamw(options: Moments): Expression {
-  const { beta1, beta2, weightDecay } = options
+  const { beta1, weightDecay } = options
   return {
-    scalars: ['rate', 'epsilon', 'keep'],
-    at: (learningRate, age) => ({
+    scalars: ['rate', 'epsilon', 'keep', 'keep2', 'gain2', 'meanGain'],
+    at: (learningRate, age, pooling) => ({
+      ...secondMomentGains(options, age, pooling),
       ...adamwCorrections(options, learningRate, age),
       keep: 1 - learningRate * weightDecay,
     }),
-    update: (tensors, { rate, epsilon, keep }) =>
+    update: (tensors, { rate, epsilon, keep, keep2, gain2, meanGain }) =>
       tensors.map(({ parameter, gradient, state, decays }) => {
         const moment1 = tf.add(tf.mul(state.moment1!, beta1), tf.mul(gradient, 1 - beta1))
-        const moment2 = tf.add(tf.mul(state.moment2!, beta2), tf.mul(tf.square(gradient), 1 - beta2))
+        const own = tf.add(tf.mul(state.moment2!, keep2!), tf.mul(tf.square(gradient), gain2!))
+        const moment2 = tf.add(own, tf.mul(tf.square(moment1), meanGain!))
         const step = tf.div(tf.mul(moment1, rate!), tf.add(tf.sqrt(moment2), epsilon!))
         return {
           parameter: tf.sub(decays ? tf.mul(parameter, keep!) : parameter, step),
@@ -77,7 +80,7 @@ function muon(options: Moments): Expression {
   const others = adamw(options)
   return {
     scalars: [...others.scalars, 'learningRate'],
-    at: (learningRate, age) => ({ ...others.at(learningRate, age), learningRate }),
+    at: (learningRate, ...step) => ({ ...others.at(learningRate, ...step), learningRate }),
     update(tensors, scalars) {
       const momentum = (m: tf.Tensor, gradient: tf.Tensor) => tf.add(tf.mul(m, beta1), tf.mul(gradient, 1 - beta1))
       const matrices = tensors.filter(tensor => tensor.matrices)

@@ -22,6 +22,7 @@ import {
   sharedFloats,
 } from '../../../core/parameters.ts'
 import { Semaphore } from '../../../core/semaphore.ts'
+import type { StepScaling } from '../../../core/step-scaling.ts'
 import { addScaled, allFinite, sumOfSquares } from '../../../core/vector.ts'
 import { bareState } from '../../../run/checkpoint/model-state.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
@@ -63,6 +64,7 @@ export class ExternalHost implements PeerTrainer {
   readonly description: TrainerDescription
   readonly evaluate?: (signal?: AbortSignal) => Promise<Evaluation>
   readonly round: PeerTrainer['round']
+  readonly addMoments: PeerTrainer['addMoments']
   readonly siteState: PeerTrainer['siteState']
   /** Of the latest step. */
   readings: readonly Reading[] = []
@@ -110,6 +112,7 @@ export class ExternalHost implements PeerTrainer {
         read: (offset, into) => this.#spans.read(offset, into, (own, part) => trainer.read(own, part)),
         add: (offset, delta) => this.#spans.write(offset, delta, (own, part) => trainer.add(own, part, 1)),
       })
+    if (trainer.addMoment) this.addMoments = (...change) => this.#addMoments(...change)
     if (trainer.recover)
       this.recover = async () => {
         this.#diverged = new AbortController()
@@ -293,6 +296,17 @@ export class ExternalHost implements PeerTrainer {
           this.#trainer.mixMoment?.(moment, own, part, shares[moment]),
         ),
       )
+  }
+
+  async #addMoments(offset: number, delta: Moments): Promise<void> {
+    for (const moment of MOMENTS)
+      await this.#turns.run(() =>
+        this.#spans.write(offset, delta[moment], (own, part) => this.#trainer.addMoment!(moment, own, part)),
+      )
+  }
+
+  scaleSteps(scaling: StepScaling): void {
+    this.#trainer.scaleSteps?.(scaling)
   }
 
   /** Both moments in the run's order, and then the step, as float32: sites may differ in sharding and precision. */

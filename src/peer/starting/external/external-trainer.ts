@@ -1,5 +1,6 @@
 import type { SiteState, StepReport } from '../../../compute/trainer/trainer.ts'
 import type { Moments } from '../../../core/parameters.ts'
+import type { StepScaling } from '../../../core/step-scaling.ts'
 import type { LoopNotes, Reading } from '../../training/comparison/vitals.ts'
 
 export interface ExternalTensor {
@@ -97,6 +98,10 @@ export interface ExternalTrainer extends ExternalModel {
   mixMoment?:
     | ((moment: keyof Moments, offset: number, values: Float32Array, share: number) => void | Promise<void>)
     | undefined
+  /** See `ParameterHost.addMoments`. `readMoment` must include a delta that still waits. @default pairs use `mixMoment` */
+  addMoment?: ((moment: keyof Moments, offset: number, delta: Float32Array) => void | Promise<void>) | undefined
+  /** How to clip, and what Adam's second moment takes, from the next step on. `norms` needs steps that report `gradientNorm`. */
+  scaleSteps?: ((scaling: StepScaling) => void) | undefined
   read(offset: number, into: Float32Array): void | Promise<void>
   add(offset: number, delta: Float32Array, scale: number): void | Promise<void>
   write(offset: number, values: Float32Array): void | Promise<void>

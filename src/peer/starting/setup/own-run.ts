@@ -14,6 +14,7 @@ import { withDefaultAveraging } from '../../../run/specification/default-averagi
 import { frozenModels } from '../../../run/specification/frozen-models.ts'
 import { withInheritedMasks } from '../../../run/specification/inherited-masks.ts'
 import { withModelFile } from '../../../run/specification/model-file.ts'
+import { withNewRunDefaults } from '../../../run/specification/new-run-defaults.ts'
 import { runId } from '../../../run/specification/run-id.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
 import type { Announcement } from '../../rounds/announcement.ts'
@@ -82,7 +83,7 @@ export async function openOwnRun(
   // A run that came to nothing, often by a mistake, binds its successor to nothing.
   const earlier = isBehind ? parseCanonical(text) : history.runs.findLast(run => last && runId(run) === runId(last))
   const averaged = await withDefaultAveraging(withInheritedMasks(local, earlier), history.runs, size, { isPrivate })
-  const asked = await sharedSpecification(averaged, files, history)
+  const asked = await sharedSpecification(withNewRunDefaults(averaged, history.runs), files, history)
   const round = { data: files.data, fingerprint, hasOtherPaths: !history.sameData, privacy: init.privacy }
   const announced = announcement && { round: number, run: announcedRun, removed: announcement.removed }
   const begun = await beginRound(init.directory, asked, { ...round, nextRound, trial, isUnique, from, announced })

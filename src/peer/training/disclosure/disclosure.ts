@@ -26,8 +26,11 @@ export interface DisclosureInit {
 export class Disclosure {
   readonly #c: DisclosureComponents
   readonly #init: DisclosureInit
+  readonly #isMasked: boolean
 
-  constructor(components: DisclosureComponents, init: DisclosureInit) {
+  /** @param isMasked whether the run has secure aggregation, which hides even the size of a site's gradient */
+  constructor(components: DisclosureComponents, init: DisclosureInit, isMasked = false) {
+    this.#isMasked = isMasked
     this.#c = components
     this.#init = init
   }
@@ -50,7 +53,9 @@ export class Disclosure {
     const concerns = own.concerns?.filter(concern => this.allows(CONCERNS[concern]))
     return {
       ...own,
-      readings: own.readings.filter(({ measure }) => this.allows(READINGS[measure])),
+      readings: own.readings.filter(
+        ({ measure }) => this.allows(READINGS[measure]) && !(this.#isMasked && measure === 'gradient'),
+      ),
       concerns: concerns?.length ? concerns : undefined,
     }
   }

@@ -5,8 +5,8 @@ import { trainsTogether } from '../../../run/specification/sites.ts'
 import type { Roster } from './roster.ts'
 import type { SitePlan } from './site-plan.ts'
 
-/** Exchanges of each shard that a site begins over a run, at least, if its link allows; but only one in so many steps. */
-const EXCHANGES = { least: 50, steps: 2 }
+/** Exchanges of each shard that a site begins over a run, at least, if its link allows and it has as many steps. */
+const LEAST_EXCHANGES = 100
 
 /** Under a deadline a fast site has to follow a slow one almost all the way: docs/internals/decisions/unequal-sites.md. */
 const FURTHEST = { paced: 0.5, deadline: 0.9 }
@@ -22,7 +22,7 @@ export function contributionOf(
     weight: () => plan().weight,
     share: () => plan().share,
     furthest: (run.time ?? run.tokens) === undefined ? FURTHEST.paced : FURTHEST.deadline,
-    period: () => Math.max(EXCHANGES.steps, Math.floor(plan().stepsPerRun / EXCHANGES.least)),
+    period: () => Math.max(1, Math.floor(plan().stepsPerRun / LEAST_EXCHANGES)),
     hasEqualSteps: run.steps !== undefined && run.sites?.weights === 'equal',
     get isCoordinated() {
       return plan().pace.mode !== 'free'
@@ -33,12 +33,18 @@ export function contributionOf(
   }
 }
 
-/** In the final mean, a site's weight is within this factor of the median. */
+/** Whatever a site claims, its weight counts only within this factor of the median. */
 const WEIGHT_RANGE = 16
 
+/** Weights over their median. An unknown one counts as that. */
+export function relativeWeights(weights: readonly (number | undefined)[]): number[] {
+  const usual = median(weights.flatMap(weight => weight ?? []))
+  return weights.map(weight =>
+    weight === undefined ? 1 : Math.min(WEIGHT_RANGE, Math.max(1 / WEIGHT_RANGE, weight / usual)),
+  )
+}
+
 /** A site's weight in the final mean of a run with weights. */
-export function finalWeight({ weight: own }: SitePlan, roster: Roster): number {
-  if (own === undefined) return 1
-  const usual = median([own, ...roster.followed().flatMap(({ report }) => report?.plan.weight ?? [])])
-  return Math.min(WEIGHT_RANGE, Math.max(1 / WEIGHT_RANGE, own / usual))
+export function finalWeight({ weight }: SitePlan, roster: Roster): number {
+  return relativeWeights([weight, ...roster.followed().map(({ report }) => report?.plan.weight)])[0]!
 }

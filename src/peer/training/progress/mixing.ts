@@ -11,7 +11,7 @@ const UNMIXED = 0.05
 /** Exchanging so many values takes a minute, so even a short run makes some steps between two waits. */
 const LARGE = { values: 2 ** 25, steps: 10 }
 
-/** Further exchanges still help a little, as some carry moments. They are worth waiting for if each takes less than this. */
+/** Further exchanges still help a little. They are worth waiting for if each takes less than this. */
 const COSTLY_MS = 100
 
 interface MixingComponents {

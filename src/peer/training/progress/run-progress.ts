@@ -4,6 +4,7 @@ import type { Status } from '../../../network/membership/status.ts'
 import { Quota } from '../../../network/quota.ts'
 import type { PeerId } from '../../../network/transport.ts'
 import type { SavedProgress } from '../../../run/checkpoint/saved-progress.ts'
+import { runFeatures } from '../../../run/specification/run-features.ts'
 import { runId } from '../../../run/specification/run-id.ts'
 import { type Pace, trainsTogether } from '../../../run/specification/sites.ts'
 import { History, isForgotten } from '../../recovery/history.ts'
@@ -27,6 +28,7 @@ import { Roster, type Site } from './roster.ts'
 import { SitePlan } from './site-plan.ts'
 import type { Departure, SiteReport } from './site-report.ts'
 import { SiteReports } from './site-reports.ts'
+import { StepScaler } from './step-scaler.ts'
 import { WaitTimes } from './wait-times.ts'
 import { WeightWarnings } from './weight-warnings.ts'
 
@@ -71,6 +73,7 @@ export class RunProgress {
   readonly #init: SwarmMemberInit
   readonly #policy: PacePolicy
   readonly #mixing: Mixing
+  readonly #scaler: StepScaler
   readonly #lag: Lag
   /** Where sites divide one corpus, it does not matter whose steps a model holds. */
   readonly #majority: Majority | undefined
@@ -97,7 +100,7 @@ export class RunProgress {
     const saved = init.resumed?.progress
     const { membership, reputation, others, averaging } = member
     const counters = { step: () => member.progress.step, swarmTokens: () => member.progress.tokens + others.total }
-    const disclosure = new Disclosure(components, init)
+    const disclosure = new Disclosure(components, init, runFeatures(run).secure)
     this.disclosure = disclosure
     const plan = new SitePlan({ ...components, ...counters, disclosure }, run, saved)
     const roster = new Roster(
@@ -155,6 +158,7 @@ export class RunProgress {
       if (this.#phase === 'training') this.earlyEnd.stop('vote')
     }
     averaging.nameOf = peer => roster.named(peer).name
+    this.#scaler = new StepScaler({ ...components, plan, roster, disclosure, reputation }, run)
     this.log = new ProgressLog({ ...components, plan, roster })
     this.#weights = new WeightWarnings({ ...components, plan, roster }, run)
     this.deliveries = new Deliveries({
@@ -282,6 +286,7 @@ export class RunProgress {
   onStep(report: StepReport): void {
     const { plan, history } = this
     plan.onStep(report)
+    this.#scaler.onStep(report.gradientNorm)
     this.deliveries.onStep()
     const { done } = plan
     // A step in which the machine slept leaves the parameters stale, though the clock has kept up.
@@ -355,6 +360,7 @@ export class RunProgress {
       plan: { steps, examples, weight },
       progress,
       start,
+      gradientNorm: this.#scaler.claim,
       vitals: this.comparison.vitals,
       diverged: this.#diverged,
       reloadedAt: this.reloadedAt,

@@ -55,6 +55,8 @@ export const siteReport = z.object({
     .object({ step: z.int().min(0), recovers: z.boolean() })
     .optional()
     .catch(undefined),
+  /** The usual norm of its gradient before clipping; null if it withholds that. */
+  gradientNorm: z.number().gt(0).nullish().catch(undefined),
   vitals: vitalsSchema.optional().catch(undefined),
   /** Hash of the run's starting model, if the site has had it. */
   start: modelHash.optional(),

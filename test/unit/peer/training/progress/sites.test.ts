@@ -84,5 +84,13 @@ for (const kind of ['adamw', 'muon', 'sgd']) {
     await trainer.readMoments!(0, after)
     t.true(after.first.every((value, i) => value === before.first[i]! * (i < offset ? 1 : 0.5)))
     t.true(after.second.every((value, i) => value === before.second[i]! * (i < offset ? 1 : 0.25)))
+    const delta = zeros(length)
+    await trainer.addMoments!(offset, { first: delta.first.fill(4), second: delta.second.fill(-100) })
+    await trainer.readMoments!(0, before)
+    t.true(before.first.every((value, i) => Math.abs(value - after.first[i]! - (i < offset ? 0 : 4)) < 1e-5))
+    t.true(
+      before.second.subarray(offset).every(value => value > 1.99),
+      'the second moment bounds the step',
+    )
   })
 }
