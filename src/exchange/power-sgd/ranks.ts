@@ -5,8 +5,11 @@ import { largestInteger } from '../sums/scaled-mean.ts'
 /** A step's sums may take this many times as long as its computing. */
 export const LINK_TIME = 0.8
 
-/** However slow the link, this share of the values travels, or this rank if that is less. With fewer, runs fell behind a lone site. */
-const FLOOR = { share: 1 / 8, rank: 32 }
+/**
+ * However slow the link, each matrix keeps this share of its full rank, or this rank if that is less. A floor for the whole model
+ * would starve a new head, whose gradient has a direction for each class, beside many thin LoRA matrices.
+ */
+const FLOOR = { share: 1 / 2, rank: 32 }
 
 /** A higher rank costs more time in products than it saves on the link. */
 export const MOST_RANK = 64
@@ -45,7 +48,7 @@ export const usefulRank = ({ rows, columns }: MatrixShape): number =>
   Math.floor((rows * columns - 1) / (rows + columns))
 
 /**
- * What a step sends. Values are shared out by the root of a matrix's size, so small ones go whole first.
+ * What a step sends. Above the floor, values are shared out by the root of a matrix's size, so small ones go whole first.
  * @param bytes that the link can sum in a step's time
  * @param lightest the least weight of a site
  */
@@ -66,13 +69,13 @@ export function planSums(
   const dense = WIDTHS.filter(bits => bits >= narrowest).map(bits => plan(() => 0, bits))
   const fitting = dense.findLast(each => each.bytes <= bytes)
   if (fitting || rank === 'dense') return fitting ?? dense[0]!
-  const allowed = Math.max(bytes, Math.min(FLOOR.share * dense[0]!.bytes, plan(() => FLOOR.rank).bytes))
   const planAt = (level: number): SumPlan =>
     plan(({ rows, columns }) => {
       const root = Math.sqrt(rows * columns)
-      return level >= root ? 0 : Math.max(1, Math.min(MOST_RANK, Math.round((level * root) / (rows + columns))))
+      const least = Math.min(FLOOR.rank, Math.ceil(FLOOR.share * Math.min(rows, columns)))
+      return level >= root ? 0 : Math.max(least, Math.min(MOST_RANK, Math.round((level * root) / (rows + columns))))
     })
   let level = 0
-  for (let step = 2 ** 16; step >= 1; step /= 2) if (planAt(level + step).bytes <= allowed) level += step
+  for (let step = 2 ** 16; step >= 1; step /= 2) if (planAt(level + step).bytes <= bytes) level += step
   return planAt(level)
 }
