@@ -103,7 +103,7 @@ export function addSwarmOptions(command: Command): Command {
     )
     .option(
       '--linger <seconds>',
-      'How long to wait for a site that is away, stalled or unfinished (default: 600; on a shared corpus 30)',
+      'How long to wait for a site that is away, slow, stalled or unfinished (default: 600; on a shared corpus 30)',
       number(0, 86_400),
     )
     .addOption(

@@ -77,7 +77,32 @@ export type GradientReducer = (
   gradient: Float32Array<SharedArrayBuffer>,
   step: number,
   signal: AbortSignal,
+  sum?: SumInit,
 ) => Promise<void>
+
+export interface SumInit {
+  /** @default the step's only sum, of all tensors */
+  name?: SumName | undefined
+  /** Called before the reducer resolves, if there was a round. */
+  onOutcome?: ((outcome: SumOutcome) => void) | undefined
+}
+
+/** Which sum of its step a gradient is for. Only gradients with equal names are summed. */
+export interface SumName {
+  /** Sums that this step has had before, as with several optimizers. */
+  place: number
+  /** A 32-bit hash of the tensors that have a gradient; 0 for all. */
+  tensors: number
+  /** Whether the gradient has overflowed under loss scaling, and is void. */
+  overflows?: boolean | undefined
+}
+
+export interface SumOutcome {
+  /** The sites whose gradients are in the result. */
+  contributors: readonly string[]
+  /** Whether all sites leave out the rest of this step. The gradient is then zero. */
+  isSkipped?: boolean
+}
 
 /** The time of a read or write, in the writer's steps. */
 export interface Stamp {

@@ -42,8 +42,10 @@ export interface PrivacyGuarantee {
 
 /** What a site tells the others at the end. */
 export interface SiteScores {
-  /** Steps that it computed itself; null if unknown. */
+  /** Steps that it computed itself, without those whose sum lacked its gradient; null if unknown. */
   steps: number | null
+  /** Its mean part of the sums that it was in. Only with secure aggregation or PowerSGD, which bound the weights. */
+  weight?: number | undefined
   /** Records that were not used. Absent if there were none, or under privacy. */
   skipped?: number | undefined
   before: Score | null

@@ -181,8 +181,8 @@ export const WARNINGS = {
     'update-failed': ['A sparse update could not be made.', 'Mend what the message names, if it recurs.'],
     'slowest-peer': ['A peer held up the others, who go on without it for a while.', 'Check its load and its link.'],
     'rounds-discarded': [
-      'Several synchronous rounds gave values that could not be used.',
-      'Check the averaging rule and its settings.',
+      'Several synchronous rounds gave values that could not be used, or were skipped.',
+      'Check the averaging rule and its settings, and that all sites have the same optimizers and precision.',
     ],
     'no-topology': [
       'The topology gives no partner with the present peers.',

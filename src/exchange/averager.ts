@@ -40,6 +40,8 @@ export interface Averager {
   readonly reduceGradient?: GradientReducer
   readonly shared?: SharedModel
   readonly outer?: OuterOptimizer
+  /** This site's part of the latest weighted sum, after all bounds. */
+  readonly weight?: number | undefined
 }
 
 export interface SavedOuterState {
@@ -185,6 +187,8 @@ export interface AveragerComponents {
   commonMean?: CommonMean | undefined
   /** Told why a round held training up. */
   onWait?: ((cause: keyof Waited, ms: number) => void) | undefined
+  /** How rounds wait for members that still compute. @default that time counts against the round's timeout */
+  stragglers?: StragglerPolicy | undefined
   /** Told why a round broke. What it throws ends the training. */
   onBrokenRound?: ((error: unknown) => void) | undefined
   clock: Clock
@@ -192,6 +196,13 @@ export interface AveragerComponents {
   processorTime?: (() => ProcessorTime) | undefined
   random: Random
   telemetry: Telemetry
+}
+
+export interface StragglerPolicy {
+  /** Longest wait in one round. */
+  readonly patienceMs: number
+  /** Called again and again during a wait, and without peers when it is over. */
+  onWait(peers: readonly PeerId[], waitedMs: number): void
 }
 
 /** Which of its optimizer's moments a site sends to partners. With `none` it takes none either. */

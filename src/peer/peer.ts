@@ -34,6 +34,7 @@ import type { PrivacyBudget } from './training/progress/privacy-budget.ts'
 import { ProgressMeter } from './training/progress/progress-meter.ts'
 import { RunProgress } from './training/progress/run-progress.ts'
 import { quorumWaiver } from './training/progress/start-rule.ts'
+import { stragglerPolicy } from './training/progress/straggler-policy.ts'
 import { CheckpointWriter } from './training/recording/checkpoint-writer.ts'
 import { withLastCheckpointDeadline } from './training/recording/last-checkpoint.ts'
 import { Scorecard, type ScorecardComponents, type ScorecardInit } from './training/report/scorecard.ts'
@@ -123,6 +124,7 @@ class TrainingPeer implements Peer {
         ...components,
         transport,
         contribution,
+        stragglers: stragglerPolicy(init.specification, lingerMs(init), () => this.#progress),
         onWait: (...wait) => this.#progress.waits.add(...wait),
         onStatus: (...status) => this.#onStatus(...status),
       },
@@ -399,10 +401,10 @@ class TrainingPeer implements Peer {
       tokensPerSecond: (own * 1000) / this.#meter.wallMs,
     })
     this.#progress.comparison.onStep(report.loss)
-    this.#progress.onStep(report)
+    const counts = this.#progress.onStep(report)
     this.#member.onStep(step, report.learningRate)
     this.#split?.onStep()
-    this.#scorecard.onStep()
+    this.#scorecard.onStep(counts)
     this.#validation.onStep(step)
     if (step % checkpoint.every === 0 || this.#writer.isOverdue) this.#checkpoint.start()
     if (this.#member.hasText) this.#incidents.onStep(report.loss)

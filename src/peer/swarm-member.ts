@@ -149,7 +149,7 @@ export class SwarmMember {
 
   /** @throws MurmurError `USAGE` if `hosts` is empty or names a shard that the layout lacks */
   constructor(
-    components: SwarmMemberComponents & Pick<AveragerComponents, 'contribution' | 'onWait'>,
+    components: SwarmMemberComponents & Pick<AveragerComponents, 'contribution' | 'onWait' | 'stragglers'>,
     init: SwarmMemberInit,
   ) {
     // After a pause, a new `MixtureHosting` answers in place of the former.

@@ -46,7 +46,8 @@ export const FIELDS: Record<string, Classified> = {
   },
   'exchange/pipeline/protocol': { protocol: 'type run id owner stage trains', activations: 'values loss' },
   'exchange/power-sgd/summing-averager': {
-    protocol: 'bringsGradient isFresh wantsMean',
+    protocol: 'wantsMean',
+    decisions: 'brings isFresh',
     amount: 'share',
     timing: 'linkMs',
     model: 'checksum state',
@@ -161,7 +162,7 @@ export const FIELDS: Record<string, Classified> = {
   'run/records/report-schema': {
     protocol: 'reason sites peer name more steps measuredLate id share delivery stoppedBy shards version host',
     setup: 'withheld privacy epsilon',
-    amount: 'examples delta',
+    amount: 'examples delta weight',
     timing: 'waitedMs limitMs density period limit limitedBy',
     model: 'delivered isLow model hash',
     decisions: 'stoppedAt otherModel missing',

@@ -55,3 +55,40 @@ test.serial('steps that are repeated without one site take other batches', async
     t.not(repeated[0]!.loss, repeated[1]!.loss)
   }
 })
+
+for (const secure of [true, false])
+  test.serial(
+    `a site whose step outlasts the timeout is awaited by name, ${secure ? 'with' : 'without'} masks`,
+    async t => {
+      const sites = { a: { step: 5 }, b: { step: 5 }, c: { step: 5 }, d: { step: 150 } }
+      const settings = { steps: 3, averaging: { ...averaging, secure }, heartbeat: { interval: 10, timeout: 40 } }
+      const run = await trainSites(sites, settings)
+      for (const id of 'abc') {
+        const awaited = run.all(id, 'waiting').flatMap(({ wait }) => wait?.sites.map(({ peer }) => peer) ?? [])
+        t.deepEqual([...new Set(awaited)], ['d'])
+        t.deepEqual([run.warnings(id), run.result(id).missing], [[], []])
+        t.deepEqual(
+          run
+            .all(id, 'report')
+            .at(-1)!
+            .sites.map(({ steps }) => steps),
+          [3, 3, 3, 3],
+        )
+      }
+    },
+  )
+
+test.serial('that wait is bounded, and steps without a sum count for nobody', async t => {
+  const run = await trainSites(
+    { ...FOUR, d: { step: 2500 } },
+    { ...SECURE, steps: 3, heartbeat: { interval: 30, timeout: 120 } },
+  )
+  t.true(run.all('a', 'step')[0]!.at < 900)
+  t.like(
+    run
+      .all('a', 'report')
+      .at(-1)!
+      .sites.find(({ id }) => id === 'a'),
+    { steps: 0, missing: 'not-averaged' },
+  )
+})

@@ -52,6 +52,8 @@ export const helloSchema = z.object({
   trainer: trainerSchema.optional(),
 })
 
+const sumName = z.object({ place: count.max(2 ** 16), tensors: z.uint32(), overflows: z.boolean().optional() })
+
 export const clientMessageSchema = z.discriminatedUnion('type', [
   z.object({
     type: z.literal('step'),
@@ -72,7 +74,7 @@ export const clientMessageSchema = z.discriminatedUnion('type', [
     count: count.optional(),
     metrics: z.record(z.string(), z.number()).optional(),
   }),
-  z.object({ type: z.literal('gradient'), id: count }),
+  z.object({ type: z.literal('gradient'), id: count, name: sumName.optional() }),
   z.object({ type: z.literal('discard'), cause: z.enum(['nan', 'reload']), model: count }),
   z.object({ type: z.literal('fingerprint'), fingerprint: fingerprintSchema }),
   z.object({ type: z.literal('propose-stop') }),
@@ -115,7 +117,7 @@ export type PeerMessage =
   | { type: 'hold'; id: number }
   | ({ type: 'scaling' } & StepScaling)
   | { type: 'proposed' }
-  | { type: 'averaged'; id: number }
+  | { type: 'averaged'; id: number; skipped?: true }
   | { type: 'run'; until: number | null; model?: number }
   | { type: 'status'; peers: number; exchanges: number; checkpoints: number; done?: number; order?: 'end' | 'leave' }
   | ({ type: 'result' } & RunResult)

@@ -1,5 +1,5 @@
 import { abortable } from '../../core/abortable.ts'
-import type { Moments } from '../../core/parameters.ts'
+import type { Moments, SumName, SumOutcome } from '../../core/parameters.ts'
 import type {
   ExternalEvaluation,
   ExternalStep,
@@ -218,18 +218,19 @@ export class RemoteTrainer implements ExternalTrainer {
   }
 
   /** The loop waits for the answer, so it also gets one when training is over. */
-  async #average(id: number): Promise<void> {
+  async #average(id: number, name: SumName | undefined): Promise<void> {
+    const outcomes: SumOutcome[] = []
     const average =
       this.#running?.averageGradient ?? (this.#isSecure && (async (own: Float32Array) => void own.fill(0)))
     if (average) {
       this.#gradient ??= new Float32Array(this.tensors.reduce((sum, { shape }) => sum + elements(shape), 0))
       for (const [offset, into] of chunks(0, this.#gradient))
         await this.#ask({ type: 'read-gradient', offset, length: into.length }, { into })
-      await average(this.#gradient)
+      await average(this.#gradient, { name, onOutcome: outcome => outcomes.push(outcome) })
       for (const [offset, sent] of chunks(0, this.#gradient))
         await this.#ask({ type: 'write-gradient', offset }, { sent })
     }
-    this.#frames.send({ type: 'averaged', id })
+    this.#frames.send({ type: 'averaged', id, ...(outcomes[0]?.isSkipped && { skipped: true }) })
   }
 
   #note(notes: LoopNotes): void {
@@ -280,7 +281,7 @@ export class RemoteTrainer implements ExternalTrainer {
           this.#note({ isPrivate: true })
           break
         case 'gradient':
-          this.#average(message.id).catch((error: unknown) => this.#lost.abort(error))
+          this.#average(message.id, message.name).catch((error: unknown) => this.#lost.abort(error))
           break
         case 'finish':
           this.#isFinished = true

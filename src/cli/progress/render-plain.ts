@@ -1,5 +1,5 @@
 import type { FinalMeanEvent, Recorded } from '../../core/telemetry.ts'
-import { awaitedText } from '../../core/wait.ts'
+import { awaitedText, type Wait } from '../../core/wait.ts'
 import { shareText } from '../../run/records/delivery-text.ts'
 import { lengthFor, millisecondsLeft, type RunLength } from '../../run/records/run-length.ts'
 import { stalenessQuantiles } from '../../run/records/staleness-counts.ts'
@@ -74,7 +74,7 @@ export function renderMoment(event: Recorded, nameOf: (peer: string) => string, 
     case 'order':
       return event.order === 'end' ? 'the organizer has ended the run' : 'leaving the run for good'
     case 'waiting':
-      return event.wait?.reason === 'secure-group' ? printable(`waiting for ${awaitedText(event.wait)}`) : undefined
+      return event.wait && isWorthALine(event.wait) ? printable(`waiting for ${awaitedText(event.wait)}`) : undefined
     case 'incident':
       return event.kind === 'rollback' ? "went back to an earlier model, by the organizer's order" : undefined
     case 'concerns':
@@ -97,3 +97,7 @@ export function renderMoment(event: Recorded, nameOf: (peer: string) => string, 
       return undefined
   }
 }
+
+/** A wait is recorded every ten seconds. Of a round's wait for a slow site, the second record of each minute is printed. */
+const isWorthALine = ({ reason, limitMs, waitedMs }: Wait): boolean =>
+  reason === 'secure-group' || (reason === 'behind' && limitMs !== undefined && Math.floor(waitedMs / 10_000) % 6 === 1)

@@ -9,6 +9,7 @@ import { SummingAverager } from '../power-sgd/summing-averager.ts'
 import { allGather } from '../rounds/all-gather.ts'
 import { groupMean } from '../rounds/group-mean.ts'
 import type { GroupMean, PeerGroup } from '../rounds/peer-group.ts'
+import { actionFor, codeOf, PARAMETERS } from '../rounds/sum-names.ts'
 import { BONAWITZ } from '../secure/round-plan.ts'
 import { algorithm } from './algorithm.ts'
 import { every } from './due-shards.ts'
@@ -66,41 +67,37 @@ export const allReduce = algorithm(options, init => {
       // Under a rule, each member keeps what a lossy codec left out of its own gradient, so models differ anyway.
       const areEqual = !rule || codec === 'float32'
       return {
-        mix: marked(parameters, PARAMETERS, GRADIENT),
-        reduce: marked(gradients, GRADIENT, PARAMETERS, areEqual ? components : {}),
+        mix: async (group, values) => {
+          const codes = await marked(parameters, PARAMETERS)(group, values)
+          return codes.some(code => code !== PARAMETERS && code !== 0) ? OUT_OF_STEP : undefined
+        },
+        reduce: async (group, values, name) =>
+          actionFor(codeOf(name), await marked(gradients, codeOf(name), areEqual ? components : {})(group, values)),
         commitGradient: gradients.commit,
       }
     })
 })
 
-/** Notes that say what a member brings to a round. Earlier releases send 0 with both. */
-const GRADIENT = 1
-const PARAMETERS = 2
-
 /**
  * Both kinds of round have the same messages, so only the first note keeps one member's gradient out of another's parameters.
  * The second is the model's checksum: a round that breaks at its very end counts for some members, and the others are then a step behind.
+ * @returns a mean that resolves with the other members' first notes
  */
-function marked(
-  { mean }: GroupMean,
-  own: number,
-  other: number,
-  model: Pick<AveragerComponents, 'checksum' | 'onOtherModel'> = {},
-) {
-  return async (group: PeerGroup, values: Float32Array): Promise<typeof OUT_OF_STEP | undefined> => {
+function marked({ mean }: GroupMean, own: number, model: Pick<AveragerComponents, 'checksum' | 'onOtherModel'> = {}) {
+  return async (group: PeerGroup, values: Float32Array): Promise<number[]> => {
     const checksum = model.checksum?.()
     const differing = new Set<string>()
     const send: PeerGroup['send'] = (to, part, sent, format, notes, until) =>
       group.send(to, part, sent, format, checksum === undefined ? notes : [notes?.[0] ?? 0, checksum], until)
-    let isMixed = false
+    const codes: number[] = []
     const receive: PeerGroup['receive'] = async (...message) => {
       const notes = await group.receive(...message)
-      isMixed ||= notes[0] === other
+      codes.push(notes[0] ?? 0)
       if (checksum !== undefined && (notes[1] ?? checksum) !== checksum) differing.add(message[0])
       return notes
     }
     await mean({ ...group, send, receive }, values, own)
     for (const peer of differing) model.onOtherModel?.(peer)
-    return isMixed ? OUT_OF_STEP : undefined
+    return codes
   }
 }

@@ -1,5 +1,7 @@
+import type { SumName } from '../../core/parameters.ts'
 import type { Averager, AveragerComponents, LastStep } from '../averager.ts'
 import type { PeerGroup } from '../rounds/peer-group.ts'
+import { agreeOnSum } from '../rounds/sum-names.ts'
 import { RuleState } from './rule-state.ts'
 import { type Allocate, synchronousAverager as averagerOf, type Mixing } from './synchronous.ts'
 
@@ -24,7 +26,9 @@ function mixingOf(rule: Rule, { shards, lastStep }: AveragerComponents): Mixing 
   const longest = shards.reduce((sum, { length }) => sum + length, 0)
   const state = rule.sharedState && new RuleState(rule.sharedState, longest)
   let starting: Float32Array
-  const inRound = (hook: 'mix' | 'reduce') => async (group: PeerGroup, values: Float32Array) => {
+  const inRound = (hook: 'mix' | 'reduce') => async (group: PeerGroup, values: Float32Array, name?: SumName) => {
+    const action = name ? await agreeOnSum(group, name) : 'sum'
+    if (action !== 'sum') return action
     const own = lastStep?.() ?? { step: 0, learningRate: Number.NaN }
     // Not as a third argument: a hook may be a `GroupMean.mean`, which has one of its own.
     return await rule[hook]!({ ...group, ...(state ? await state.align(group, own) : own) }, values)

@@ -1,5 +1,5 @@
 import { inSlices } from '../../core/in-slices.ts'
-import type { GradientReducer } from '../../core/parameters.ts'
+import type { GradientReducer, SumName, SumOutcome } from '../../core/parameters.ts'
 import { Semaphore } from '../../core/semaphore.ts'
 import { keyDocumentation, seconds } from '../../core/settings/setting.ts'
 import { type Telemetry, warn } from '../../core/telemetry.ts'
@@ -16,14 +16,16 @@ import {
 } from '../averager.ts'
 import type { PeerGroup } from '../rounds/peer-group.ts'
 import { Rounds } from '../rounds/rounds.ts'
+import { SUM_ATTEMPTS } from '../rounds/sum-names.ts'
 import { HostedValues } from './hosted-values.ts'
 import { sameShards } from './same-shards.ts'
 
 /** The setting `timeout` of every synchronous algorithm. */
 export const barrierTimeout = () =>
-  seconds()
-    .default(120)
-    .register(keyDocumentation, { description: 'Longest wait in a round while no values travel.', unit: 'seconds' })
+  seconds().default(120).register(keyDocumentation, {
+    description: 'Longest wait in a round while no values travel. A site that still computes gets `--linger` first.',
+    unit: 'seconds',
+  })
 
 interface SynchronousInit {
   /** Local steps between two barriers. */
@@ -34,9 +36,6 @@ interface SynchronousInit {
 
 /** Returned by `mix` and `reduce` when some members brought parameters to the round and others a gradient. The result is dropped. */
 export const OUT_OF_STEP = Symbol('out of step')
-
-/** Members at a barrier give way after one round, so more would only serve one that lies. */
-const GRADIENT_ATTEMPTS = 3
 
 /** Rounds with unusable values after which a peer warns. One may be a member's passing fault. */
 const DISCARDED_ROUNDS = 3
@@ -52,8 +51,8 @@ export interface Mixing {
   mix(group: PeerGroup, values: Float32Array): Promise<unknown>
   /** The result of the last `mix` was applied. */
   commit?(): void
-  /** Changes the gradient of a step into the swarm's, at every step. */
-  reduce?(group: PeerGroup, gradient: Float32Array): Promise<unknown>
+  /** Changes the gradient of a step into the swarm's, at every step. May resolve with the result of `actionFor`. */
+  reduce?(group: PeerGroup, gradient: Float32Array, name?: SumName): Promise<unknown>
   /** The step uses the result of the last `reduce`. */
   commitGradient?(): void
   /** Goes into checkpoints. */
@@ -78,6 +77,7 @@ class SynchronousAverager implements Averager {
   readonly barriers: Barriers
   readonly reduceGradient?: GradientReducer
   readonly outer?: OuterOptimizer
+  readonly #self: string
   readonly #telemetry: Telemetry
   readonly #hosted: HostedValues
   readonly #rounds: Rounds
@@ -98,6 +98,7 @@ class SynchronousAverager implements Averager {
     createMixing: (allocate: Allocate) => Mixing,
   ) {
     this.hosts = components.shards.map(shard => shard.name)
+    this.#self = components.transport.id
     this.#telemetry = components.telemetry
     this.#hosted = new HostedValues(components.parameters, components.shards)
     const allocate = () => this.#hosted.allocate()
@@ -119,8 +120,9 @@ class SynchronousAverager implements Averager {
     const { reduce, outer } = this.#mixing
     if (outer) this.outer = { resume: outer.resume, hold: task => this.#turns.run(() => task(outer.state)) }
     if (reduce) {
-      this.reduceGradient = async (gradient, _, signal) => {
-        await this.#turns.run(() => this.#reduce(reduce, gradient, signal))
+      this.reduceGradient = async (gradient, _, signal, { name, onOutcome } = {}) => {
+        const outcome = await this.#turns.run(() => this.#reduce(gradient, name, signal))
+        onOutcome?.(outcome)
       }
     }
   }
@@ -170,21 +172,26 @@ class SynchronousAverager implements Averager {
     return outcome
   }
 
-  async #reduce(reduce: NonNullable<Mixing['reduce']>, gradient: Float32Array, signal: AbortSignal): Promise<void> {
-    for (let attempt = 0; attempt < GRADIENT_ATTEMPTS; attempt++) {
-      let isOutOfStep = false
+  async #reduce(gradient: Float32Array, name: SumName | undefined, signal: AbortSignal): Promise<SumOutcome> {
+    let action: unknown
+    for (let attempt = 0; attempt < SUM_ATTEMPTS; attempt++) {
+      let contributors: readonly string[] = []
       const outcome = await this.#runRound(async group => {
         this.#hosted.read(gradient, this.#values)
-        isOutOfStep = (await reduce(group, this.#values)) === OUT_OF_STEP
+        action = await this.#mixing.reduce!(group, this.#values, name)
         requireFinite(this.#values)
+        contributors = group.members
         return 0
       }, signal)
-      if (outcome !== 'ok') return
-      if (isOutOfStep) continue
+      if (outcome !== 'ok' || action === 'skip') break
+      if (action === OUT_OF_STEP || action === 'retry') continue
       this.#hosted.write(this.#values, gradient)
       this.#mixing.commitGradient?.()
-      return
+      return { contributors }
     }
+    if (action !== 'skip' && !name?.overflows) return { contributors: [this.#self] }
+    gradient.fill(0)
+    return { contributors: [], isSkipped: true }
   }
 }
 

@@ -1,7 +1,7 @@
 import * as z from 'zod'
 import { MurmurError } from '../../core/errors.ts'
 import { lowerMedian } from '../../core/median.ts'
-import type { GradientReducer } from '../../core/parameters.ts'
+import type { GradientReducer, SumName, SumOutcome } from '../../core/parameters.ts'
 import { Semaphore } from '../../core/semaphore.ts'
 import { allFinite, blend } from '../../core/vector.ts'
 import { plausibleDistance } from '../aggregation/plausible.ts'
@@ -15,6 +15,7 @@ import {
 import { fingerprint } from '../rounds/fingerprint.ts'
 import type { PeerGroup } from '../rounds/peer-group.ts'
 import { Rounds } from '../rounds/rounds.ts'
+import { actionFor, codeOf, PARAMETERS, SUM_ATTEMPTS } from '../rounds/sum-names.ts'
 import { CommonMean } from '../secure/common-mean.ts'
 import { boundedWeights, LEAST_MEMBERS } from '../secure/round-plan.ts'
 import { type MeanInit, Scale, scaledMean } from '../sums/scaled-mean.ts'
@@ -22,9 +23,6 @@ import { OPENING_WORDS, type OpenSums, SECURE_PROTOCOL, SlicedSums } from '../su
 import { wordsOf } from '../sums/words.ts'
 import { PowerSgd, type Tensor, valuesOf } from './power-sgd.ts'
 import { LINK_TIME, type RankSetting } from './ranks.ts'
-
-/** Members that bring parameters give way after one round, so more would only serve one that lies. */
-const GRADIENT_ATTEMPTS = 3
 
 /** A step's time is the median of so many. The first has not been timed. */
 const STEP_TIMES = { count: 9, firstMs: 1000 }
@@ -34,10 +32,11 @@ const WARM_UP = { steps: 10, factor: 3 }
 
 const flag = z.coerce.boolean()
 
-/** What a member says in the clear before a step's sums. Nothing here depends on its gradient. */
+/** What a member says in the clear before a step's sums. Of its gradient, that shows only whether it is zero or has overflowed. */
 const opening = z.object({
-  bringsGradient: flag,
-  /** False once its values were in a masked sum that failed. It then adds zeros. */
+  /** See `sum-names.ts`. */
+  brings: z.int().min(1),
+  /** False once its values were in a masked sum that failed, or if they are all zero, and so hide nothing. It then adds zeros. */
   isFresh: flag,
   /** How much it should count; 0 if like the others. */
   share: z.number().min(0).max(Number.MAX_SAFE_INTEGER),
@@ -73,6 +72,7 @@ export class SummingAverager implements Averager {
   readonly lastMean = new CommonMean()
   /** Whether they differed before that, so that it took a sum. */
   hasDrifted = false
+  weight: number | undefined
   /** Steps in a row that got no sum. */
   failures = 0
   readonly barriers: Barriers = {
@@ -158,34 +158,51 @@ export class SummingAverager implements Averager {
     this.#stepsToMean = 0
   }
 
-  readonly reduceGradient: GradientReducer = (gradient, step, signal) =>
+  readonly reduceGradient: GradientReducer = (gradient, step, signal, { name, onOutcome } = {}) =>
     this.#turns.run(async () => {
       const { clock } = this.#c
       this.#step = step
       if (this.#steppingSince !== undefined)
         this.#stepTimes = [...this.#stepTimes, clock.now() - this.#steppingSince].slice(-STEP_TIMES.count)
-      const isSummed = await this.#reduce(gradient, signal)
-      this.failures = isSummed ? 0 : this.failures + 1
-      if (!isSummed && this.isSecure) gradient.fill(0)
+      const outcome = await this.#reduce(gradient, name, signal)
+      this.failures = outcome ? 0 : this.failures + 1
+      const keepsOwn = !this.isSecure && !name?.overflows
+      const result = outcome ?? (keepsOwn ? { contributors: [this.#c.transport.id] } : { contributors: [] })
+      if (result.contributors.length === 0) gradient.fill(0)
       this.#steppingSince = clock.now()
+      onOutcome?.(result)
     })
 
-  async #reduce(gradient: Float32Array, signal: AbortSignal): Promise<boolean> {
-    this.#isFresh = true
-    let [isSummed, isOutOfStep] = [false, true]
-    for (let attempt = 0; isOutOfStep && attempt < GRADIENT_ATTEMPTS; attempt++) {
-      isOutOfStep = false
+  /** @returns undefined if the round failed */
+  async #reduce(
+    gradient: Float32Array,
+    name: SumName | undefined,
+    signal: AbortSignal,
+  ): Promise<SumOutcome | undefined> {
+    const hasValues = (tensor: Tensor): boolean =>
+      !tensor.statistic && !tensor.frozen && valuesOf(gradient, tensor).some(Boolean)
+    this.#isFresh = !this.isSecure || this.#tensors.some(hasValues)
+    const brings = codeOf(name)
+    let outcome: SumOutcome | undefined
+    for (let attempt = 0, retries = true; retries && attempt < SUM_ATTEMPTS; attempt++) {
+      retries = false
       await this.#rounds.runRound(async group => {
-        const round = await this.#open(group, { bringsGradient: true, state: this.#state })
-        isOutOfStep = round.said.some(each => !each.bringsGradient)
-        if (isOutOfStep || !round.hasEnough) return 0
+        const round = await this.#open(group, { brings, state: this.#state })
+        const action = actionFor(
+          brings,
+          round.said.map(each => each.brings),
+        )
+        retries = action === 'retry'
+        if (action === 'skip') outcome = { contributors: [], isSkipped: true }
+        if (action !== 'sum' || !round.hasEnough) return 0
         await this.#sumGradient(gradient, round)
         this.#isMeanDue ||= round.said.some(each => each.wantsMean)
-        isSummed = true
+        this.weight = round.weight
+        outcome = { contributors: group.members.filter((_, rank) => round.said[rank]!.isFresh) }
         return 0
       }, signal)
     }
-    return isSummed
+    return outcome
   }
 
   async #sumGradient(gradient: Float32Array, round: OpenRound): Promise<void> {
@@ -217,8 +234,8 @@ export class SummingAverager implements Averager {
     const state = fingerprint(own)
     let taken: { mean: Float32Array; generation: number; distance: number } | undefined
     const outcome = await this.#rounds.runRound(async group => {
-      const round = await this.#open(group, { bringsGradient: false, state })
-      if (round.said.some(each => each.bringsGradient) || !round.hasEnough) return 0
+      const round = await this.#open(group, { brings: PARAMETERS, state })
+      if (round.said.some(each => each.brings !== PARAMETERS) || !round.hasEnough) return 0
       const mean = own.slice()
       const summands = this.#tensors
         .map(tensor => valuesOf(mean, tensor))
@@ -238,7 +255,7 @@ export class SummingAverager implements Averager {
     return outcome
   }
 
-  async #open(group: PeerGroup, subject: Pick<Opening, 'bringsGradient' | 'state'>): Promise<OpenRound> {
+  async #open(group: PeerGroup, subject: Pick<Opening, 'brings' | 'state'>): Promise<OpenRound> {
     const { contribution, onOtherModel } = this.#c
     const checksum = this.#c.checksum?.() ?? -1
     const stepMs = this.#stepTimes.length > 0 ? lowerMedian(this.#stepTimes) : STEP_TIMES.firstMs
@@ -253,7 +270,10 @@ export class SummingAverager implements Averager {
     for (const [rank, theirs] of sums.said.entries())
       if (theirs.checksum !== checksum && Math.min(checksum, theirs.checksum) >= 0) onOtherModel?.(group.members[rank]!)
     const fresh = sums.said.filter(each => each.isFresh)
-    const weights = boundedWeights(fresh.map(({ share }) => ({ share, fresh: 1 })))
+    const weights = boundedWeights(
+      fresh.map(({ share }) => ({ share, fresh: 1 })),
+      this.isSecure,
+    )
     const total = weights.reduce((sum, weight) => sum + weight, 0)
     return {
       ...sums,

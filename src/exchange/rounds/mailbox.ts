@@ -140,6 +140,11 @@ export class Mailbox {
     }
   }
 
+  /** Whether a message of this round or a later one has come from the peer. */
+  hasReached(peer: PeerId, round: number): boolean {
+    return (this.#latest.get(peer) ?? 0) >= round
+  }
+
   /** Announces this peer's round to peers that may wait for a message of an earlier one. */
   announceRound(peers: Iterable<PeerId>, round: number): void {
     for (const peer of peers) void this.#announce(peer, round, [])

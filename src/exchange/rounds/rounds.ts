@@ -12,12 +12,13 @@ import { type PeerGroup, peerGroup } from './peer-group.ts'
 import { RollCall } from './roll-call.ts'
 import { ROUND_PROTOCOL } from './round-message.ts'
 import { StallClock } from './stall-clock.ts'
+import { Stragglers } from './stragglers.ts'
 import { Waits } from './waits.ts'
 
 export interface RoundsInit {
   /** Names the streams. @default that of the averaging algorithms */
   protocol?: string
-  /** Milliseconds of a round without progress, waiting for the last peer included. */
+  /** Milliseconds of a round without progress. */
   timeout: number
   /** Largest number of values of a message. */
   longest: number
@@ -30,7 +31,16 @@ export interface RoundsInit {
 
 type RoundsComponents = Pick<
   AveragerComponents,
-  'transport' | 'clock' | 'run' | 'telemetry' | 'aggregate' | 'recheck' | 'reputation' | 'onWait' | 'onBrokenRound'
+  | 'transport'
+  | 'clock'
+  | 'run'
+  | 'telemetry'
+  | 'aggregate'
+  | 'recheck'
+  | 'reputation'
+  | 'onWait'
+  | 'onBrokenRound'
+  | 'stragglers'
 > & {
   /** The other peers that train. */
   others(): readonly string[]
@@ -80,6 +90,7 @@ export class Rounds {
   readonly #init: RoundsInit
   readonly #mailbox: Mailbox
   readonly #stall: StallClock
+  readonly #stragglers: Stragglers | undefined
   readonly #rollCall: RollCall
   readonly #disputes: Disputes
   readonly #stopping = new AbortController()
@@ -108,10 +119,11 @@ export class Rounds {
       onComplaint: () => this.#complain(PATIENCE.least / 2),
     })
     this.#stall = new StallClock(components.clock, init)
+    this.#stragglers = components.stragglers && new Stragglers(components.stragglers)
     this.#mailbox = new Mailbox(components, {
       protocol,
       longest: init.longest,
-      patience: init.timeout,
+      patience: init.timeout + (components.stragglers?.patienceMs ?? 0),
       stall: this.#stall,
       onProgress: peer => this.#current?.group.members.includes(peer) && this.#stall.onProgress(),
       onBytes: (peer, bytes) => this.#countBytes(peer, bytes),
@@ -162,6 +174,7 @@ export class Rounds {
     this.#rollCall.recall(this.#stopping.signal)
     this.#disputes.repeat()
     this.#stall.beginRound(this.#mailbox.bytesTaken)
+    this.#stragglers?.beginRound(begun - this.#ended, this.#components.others())
     const cancelled = AbortSignal.any([signal, this.#stopping.signal])
     let outcome: ExchangeOutcome
     try {
@@ -173,6 +186,7 @@ export class Rounds {
       if (outcome === 'broken') this.#components.onBrokenRound?.(error)
       if (isErrorCode(error, 'TOPOLOGY_IMPOSSIBLE')) this.#warn(error.message)
     }
+    this.#stragglers?.endRound()
     if (outcome === 'ok') this.#usual = Math.max(this.#usual / 2, clock.now() - this.#ended)
     this.#ended = clock.now()
     const networkMs = Math.min(this.#ended - begun, this.#mailbox.transferMs - transferMs)
@@ -279,6 +293,7 @@ export class Rounds {
     const begun = clock.now()
     let progress = { done: waits.done, at: begun }
     let patience = LATE_MS
+    let isAnnounced = false
     while (!over.signal.aborted) {
       const slept = clock.now()
       await clock.sleep(MEMBERSHIP_POLL_MS, over.signal).catch(() => {})
@@ -291,7 +306,19 @@ export class Rounds {
       }
       if (this.#stall.hasMoved(this.#mailbox.bytesTaken) && clock.now() - begun > this.#patience() / 4)
         this.#mailbox.announceProgress(this.#others())
-      waits.pass(Math.min(MEMBERSHIP_POLL_MS, this.#stall.pass(clock.now() - slept)))
+      const [ms, others] = [clock.now() - slept, group.members.filter(peer => peer !== transport.id)]
+      if (this.#stragglers && !over.signal.aborted && !isAnnounced && clock.now() - begun >= LATE_MS) {
+        isAnnounced = true
+        this.#mailbox.announceRound(others, group.round)
+      }
+      if (
+        this.#stragglers?.pass(
+          ms,
+          others.filter(peer => !this.#mailbox.hasReached(peer, group.round)),
+        )
+      )
+        this.#stall.hold(ms)
+      else waits.pass(Math.min(MEMBERSHIP_POLL_MS, this.#stall.pass(ms)))
       this.#complain(this.#patience())
       const members = [transport.id, ...this.#others()].sort()
       if (members.join() !== group.members.join()) over.abort(new Superseded())

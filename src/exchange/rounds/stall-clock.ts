@@ -56,6 +56,11 @@ export class StallClock {
     return ms - moving
   }
 
+  /** Time that counts against no deadline. */
+  hold(ms: number): void {
+    this.#stoodStill += ms
+  }
+
   async sleep(ms: number, signal?: AbortSignal): Promise<void> {
     for (let left = ms; left > 0; ) {
       const before = this.#stoodStill

@@ -85,16 +85,33 @@ export function contributors(all: readonly Position[]): Position[] {
 
 /** In (0, 1]: its share over its steps, so that more steps buy no influence (Wang et al. 2020, arXiv:2007.07481). */
 export function weightOf(peer: PeerId, group: readonly Position[]): number {
-  const weights = boundedWeights(group)
+  const weights = boundedWeights(group, true)
   return weights[group.findIndex(each => each.peer === peer)]! / Math.max(...weights)
 }
 
 /** Relative to the median. */
-export function boundedWeights(group: readonly Pick<Position, 'share' | 'fresh'>[]): number[] {
+export function boundedWeights(group: readonly Pick<Position, 'share' | 'fresh'>[], isMasked: boolean): number[] {
   const usualShare = median(group.flatMap(({ share }) => share || [])) || 1
-  const raw = group.map(({ share, fresh }) => (share || usualShare) / fresh)
+  const shares = group.map(({ share }) => share || usualShare)
+  const most = isMasked ? largestHidden(shares) : Infinity
+  const raw = group.map(({ fresh }, i) => Math.min(most, shares[i]!) / fresh)
   const usual = median(raw)
   return raw.map(each => Math.min(WEIGHT_RANGE, Math.max(1 / WEIGHT_RANGE, each / usual)))
+}
+
+/**
+ * Each of the two largest sites can subtract itself from a sum, so the remaining ones must hide the other. Independent gradients add
+ * up by their squares: at this share, the remaining sites make a third of what is left.
+ */
+function largestHidden(shares: readonly number[]): number {
+  const remaining = shares.toSorted((a, b) => b - a).slice(2)
+  return Math.sqrt(2 * remaining.reduce((sum, share) => sum + share * share, 0)) || Infinity
+}
+
+/** A site's part of what a round adds to the model. */
+export function influenceOf(peer: PeerId, group: readonly Position[]): number {
+  const parts = boundedWeights(group, true).map((weight, i) => weight * group[i]!.fresh)
+  return parts[group.findIndex(each => each.peer === peer)]! / parts.reduce((sum, part) => sum + part)
 }
 
 /** Steps until the next round. All take the same fraction of what they have left, so their last steps fall into one sum. */

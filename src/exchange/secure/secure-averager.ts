@@ -17,6 +17,7 @@ import type { Grouping } from '../topology/mixing.ts'
 import { CommonMean } from './common-mean.ts'
 import {
   contributors,
+  influenceOf,
   LEAST_MEMBERS,
   largeEnough,
   type Position,
@@ -65,6 +66,7 @@ const OPEN_ENDED: RemainingWork = { remaining: -1, share: 0, isFinished: false, 
 /** Rounds of secure sums of changes to the whole model. A site sends its position, masked values and the common mean, and nothing else. */
 export class SecureAverager implements Averager {
   readonly hosts: readonly string[]
+  weight: number | undefined
   readonly counters = zeroCounters()
   readonly barriers: Barriers = {
     after: step => (step < this.#turn.from ? this.#turn.from : this.#turn.to),
@@ -246,6 +248,7 @@ export class SecureAverager implements Averager {
       await parameters.mixMoments?.(0, { first: own.subarray(0, 0), second: own }, { first: 0, second: 1 })
     }
     await parameters.snapshot(0, own)
+    this.weight = influenceOf(group.self, mates)
     if (!this.#summands.encode(own, weightOf(group.self, mates), fixedPoint, values)) {
       this.#overflow = overflowError(mates.length)
       throw this.#overflow

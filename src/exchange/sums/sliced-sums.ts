@@ -11,7 +11,7 @@ import { cutIntoSlices, slicesFor } from './slices.ts'
 import { addedWords, floatsOf, rawWords } from './words.ts'
 
 /** Its own, so that a secure run can refuse the protocol of unmasked rounds. */
-export const SECURE_PROTOCOL = '/murmuration/secure/3.0.0'
+export const SECURE_PROTOCOL = '/murmuration/secure/4.0.0'
 
 /** No opening has more words. */
 export const OPENING_WORDS = 64

@@ -1,4 +1,6 @@
 import { type Gap, MOST_AUTHORS, type ModelVersion, stepsOf } from '../../core/model-version.ts'
+import type { SumOutcome } from '../../core/parameters.ts'
+import { remember } from '../../core/remember.ts'
 import type { MissingReason } from '../../core/run-report.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { SavedProgress } from '../../run/checkpoint/saved-progress.ts'
@@ -41,6 +43,8 @@ export class History {
   isOvercounted = false
   readonly #c: HistoryComponents
   #sites: ModelVersion['sites']
+  /** By site: the steps of this session at which it was present, and how many of their sums lacked its gradient. */
+  readonly #sums = new Map<PeerId, { steps: number; lacking: number }>()
   /** The position before which nothing is known. */
   readonly #knownFrom: number
 
@@ -78,17 +82,20 @@ export class History {
     return plan.pace.mode === 'free' ? step() : this.done * (plan.steps ?? 1)
   }
 
-  /** Counts a step of this site, which took the model to `done`, and notes who missed it. */
-  onStep(done: number): void {
+  /** Counts a step of this site, which took the model to `done`, and notes who missed it. @param sum of its gradients */
+  onStep(done: number, sum?: SumOutcome): void {
     const { self, plan, roster } = this.#c
     const from = Math.max(0, this.#position - Number(plan.pace.mode === 'free'))
-    this.#entry(self).steps++
-    this.newSteps++
+    const own = Number(sum?.contributors.includes(self) ?? true)
+    this.#entry(self).steps += own
+    this.newSteps += own
+    if (sum) this.#noteSum(self, sum)
     if (this.unshared !== undefined) this.unshared++
     this.done = done
     const to = this.#position
     for (const site of plan.pace.sites === 'replaceable' ? [] : roster.sites.filter(({ counts }) => counts)) {
       const [entry, reason] = [this.#entry(site.peer), this.#whyOut(site)]
+      if (!reason && sum) this.#noteSum(site.peer, sum)
       if (!reason) continue
       const { gap } = entry
       // A return for less time than it had been away does not make up for it.
@@ -117,6 +124,7 @@ export class History {
   adopt(version: ModelVersion, done: number, keepsOwn: boolean): void {
     const own = this.version
     this.newSteps = 0
+    if (!keepsOwn) this.#sums.clear()
     if (version.rollbacks > this.rollbacks) this.rolledBackTo = done
     this.rollbacks = version.rollbacks
     this.done = done
@@ -138,6 +146,22 @@ export class History {
 
   /** Why the model lacks a site's data, if it does. */
   lackOf(peer: PeerId): MissingReason | undefined {
+    const { steps = 0, lacking = 0 } = this.#sums.get(peer) ?? {}
+    const isUnsummed = lacking >= Math.max(MISSED.steps, steps / 2, MISSED.share * this.#position)
+    return this.#gapOf(peer) ?? (isUnsummed ? 'not-averaged' : undefined)
+  }
+
+  #noteSum(peer: PeerId, { contributors }: SumOutcome): void {
+    const { steps = 0, lacking = 0 } = this.#sums.get(peer) ?? {}
+    remember(
+      this.#sums,
+      peer,
+      { steps: steps + 1, lacking: lacking + Number(!contributors.includes(peer)) },
+      MOST_AUTHORS,
+    )
+  }
+
+  #gapOf(peer: PeerId): MissingReason | undefined {
     const [{ gap }, end] = [this.#entry(peer), this.#position]
     if (!gap || gap.steps < this.#c.roster.hops * MISSED.steps) return undefined
     const hasSkipped = gap.reason === 'stopped-early' && gap.steps <= Math.min(SKIPPED.steps, SKIPPED.share * end)

@@ -43,6 +43,8 @@ interface Met extends Holder {
   checks: number
   /** Exchanges still needed before its work counts as part of this site's model. One with itself is enough. */
   unmixed: number
+  /** Steps since the comparison whose sums lacked its gradient. */
+  unsummed?: number
   /** This site's steps in that model, if they were more than it knew of when the two met. It may outgrow them before they have mixed. */
   forgotten?: number
 }
@@ -170,6 +172,12 @@ export class Models {
 
   refuse({ lineage }: Claim): void {
     if (!this.#refuses.includes(lineage)) this.#refuses = [...this.#refuses, lineage].slice(-MOST_REFUSED)
+  }
+
+  /** Sites are credited by the steps that they report, of which this one does not count for those outside its sum. */
+  onSum(contributors: readonly PeerId[]): void {
+    for (const met of this.#met.values())
+      if (met && !contributors.includes(met.peer)) met.unsummed = (met.unsummed ?? 0) + 1
   }
 
   onStatus(peer: PeerId, status: Status, hasRestarted: boolean): void {
@@ -398,7 +406,7 @@ export class Models {
     if (!met || met.unmixed > 0 || !this.#isLevel(peer) || member.isLeftOut || member.averaging.refused.has(peer))
       return false
     if (member.membership.get(peer)?.state === 'serving') return false // a keeper does not average
-    history.credit(peer, stepsOf(met.version, peer) + step - met.step)
+    history.credit(peer, stepsOf(met.version, peer) + step - met.step - (met.unsummed ?? 0))
     history.setLeftBehind(peer, false)
     remember(this.#levelAt, peer, { time: clock.now(), steps: history.newSteps }, this.#init.specification.limits.peers)
     return true

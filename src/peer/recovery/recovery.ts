@@ -2,7 +2,7 @@ import { abortable } from '../../core/abortable.ts'
 import { isErrorCode, MurmurError } from '../../core/errors.ts'
 import { hashLong, type LongSource, release } from '../../core/long-vector.ts'
 import { type ModelVersion, workIn } from '../../core/model-version.ts'
-import { type GradientReducer, scratchOf } from '../../core/parameters.ts'
+import { type GradientReducer, type SumOutcome, scratchOf } from '../../core/parameters.ts'
 import { sha256Of } from '../../core/sha256.ts'
 import type { SingleFlight } from '../../core/single-flight.ts'
 import { fingerprint } from '../../exchange/rounds/fingerprint.ts'
@@ -176,16 +176,24 @@ export class Recovery {
 
   /** The averager's, with a note of what each round gave. A site compares anew when it drops out of the rounds, and when it is back. */
   get reduceGradient(): GradientReducer | undefined {
-    const { models, lockstep } = this.#c.progress
+    const { models, lockstep, sums } = this.#c.progress
     const { reduceGradient, counters } = this.#c.member.averaging.averager
-    if (!reduceGradient || models.checksum === undefined) return reduceGradient
-    return async (gradient, ...rest) => {
+    if (!reduceGradient) return undefined
+    return async (gradient, step, signal, sum) => {
       const { ok } = counters
-      await reduceGradient(gradient, ...rest)
+      let isSkipped: boolean | undefined
+      const onOutcome = (outcome: SumOutcome): void => {
+        isSkipped = outcome.isSkipped
+        sums.add(outcome)
+        sum?.onOutcome?.(outcome)
+      }
+      await reduceGradient(gradient, step, signal, { ...sum, onOutcome })
+      // A skipped update changes no model, and some sites may not even have asked for it.
+      if (isSkipped || models.checksum === undefined) return
       const sample = Float32Array.from({ length: 1024 }, (_, i) => gradient[Math.floor((i * gradient.length) / 1024)]!)
       const wasInRound = counters.ok > ok
       models.steppedFrom = wasInRound ? models.checksum : undefined
-      models.checksum = (31 * models.checksum! + (fingerprint(sample) % 2 ** 32)) % 2 ** 32
+      models.checksum = (31 * models.checksum + (fingerprint(sample) % 2 ** 32)) % 2 ** 32
       if (wasInRound !== lockstep.wasInRound) models.forget()
       lockstep.wasInRound = wasInRound
     }

@@ -76,6 +76,7 @@ export const guaranteeSchema = z.object({ epsilon: measured.min(0).nullable(), d
 
 export const scoresSchema = z.object({
   steps: count.nullable(),
+  weight: share.optional().catch(undefined),
   skipped: count.optional(),
   before: scoreSchema.nullable(),
   after: scoreSchema.nullable(),

@@ -76,6 +76,7 @@ export function reportTable(report: RunReport & { omitted?: number }): ReportTab
     ['examples', ({ examples }) => examples?.toString() ?? null],
     ['skipped', ({ skipped }) => skipped?.toString() ?? null],
     ['share', ({ share }) => (share === null ? null : percent(share))],
+    ['weight', ({ weight }) => (weight === undefined ? null : percent(weight))],
     ['epsilon', ({ privacy }) => (privacy ? `${privacy.epsilon ?? 'unknown'}` : null)],
     ['validated on', site => (site.after?.count && !showsExact(site) ? `${site.after.count}` : null)],
     change('loss', ({ loss }) => decimal(loss)),

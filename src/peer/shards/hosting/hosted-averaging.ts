@@ -18,7 +18,8 @@ import { withReplaceableHandlers } from '../../../network/replaceable-handlers.t
 import type { PeerId, Transport } from '../../../network/transport.ts'
 import { withPaths } from '../../training/recording/with-paths.ts'
 
-interface HostedAveragingComponents extends Pick<AveragerComponents, 'contribution' | 'onWait' | 'lastStep'> {
+interface HostedAveragingComponents
+  extends Pick<AveragerComponents, 'contribution' | 'onWait' | 'lastStep' | 'stragglers'> {
   transport: Transport
   trainer: PeerTrainer
   clock: Clock
@@ -145,6 +146,7 @@ export class HostedAveraging {
       reputation,
       contribution: this.#c.contribution,
       lastStep: this.#c.lastStep,
+      stragglers: this.#c.stragglers,
       onWait: this.#c.onWait,
       clock,
       processorTime,

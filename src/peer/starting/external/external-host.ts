@@ -19,6 +19,7 @@ import {
   type MomentShares,
   type Moments,
   type Stamp,
+  type SumInit,
   sharedFloats,
 } from '../../../core/parameters.ts'
 import { Semaphore } from '../../../core/semaphore.ts'
@@ -178,7 +179,9 @@ export class ExternalHost implements PeerTrainer {
   ): Promise<void> {
     const over = AbortSignal.any([signal, this.#diverged.signal])
     this.#previousEnd ??= this.#clock.now()
-    const averaging = reduce && { averageGradient: (own: Float32Array) => this.#average(own, reduce, over) }
+    const averaging = reduce && {
+      averageGradient: (own: Float32Array, sum?: SumInit) => this.#average(own, reduce, over, sum),
+    }
     let wasPaused: boolean
     do wasPaused = await this.#runToRest({ until, ...averaging }, onStep, over)
     while (wasPaused && this.paged.step < until && !over.aborted)
@@ -351,14 +354,15 @@ export class ExternalHost implements PeerTrainer {
     this.paged.step = step
   }
 
-  async #average(own: Float32Array, reduce: GradientReducer, signal: AbortSignal): Promise<void> {
+  async #average(own: Float32Array, reduce: GradientReducer, signal: AbortSignal, sum?: SumInit): Promise<void> {
     const gradient = this.#gradient!
+    if (sum?.name?.overflows) own.fill(0)
     await this.#spans.read(0, gradient, (at, part) => part.set(own.subarray(at, at + part.length)))
     await this.statistics?.addTo(gradient)
     this.#noteDivergence(0, gradient, 'The gradient of ')
     if (signal.aborted && this.#isSecure) own.fill(0)
     if (signal.aborted) return
-    await reduce(gradient, this.paged.step, signal)
+    await reduce(gradient, this.paged.step, signal, sum)
     await this.statistics?.takeFrom(gradient)
     await this.#spans.write(0, gradient, (at, part) => own.set(part, at))
   }

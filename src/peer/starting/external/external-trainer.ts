@@ -1,5 +1,5 @@
 import type { SiteState, StepReport } from '../../../compute/trainer/trainer.ts'
-import type { Moments } from '../../../core/parameters.ts'
+import type { Moments, SumInit } from '../../../core/parameters.ts'
 import type { StepScaling } from '../../../core/step-scaling.ts'
 import type { LoopNotes, Reading } from '../../training/comparison/vitals.ts'
 
@@ -60,9 +60,10 @@ interface ExternalSteps {
   until: number
   /**
    * Given under `all-reduce`. Await it before each update: it replaces the gradient, laid out like the tensors, by the mean of all sites'.
-   * If the round fails, the gradient is unchanged, or zero in a secure run.
+   * If the round fails, the gradient is unchanged, or zero in a secure run. A loop with several optimizers or loss scaling names each sum, and
+   * leaves out the rest of a step that `isSkipped`.
    */
-  averageGradient?: ((gradient: Float32Array) => Promise<void>) | undefined
+  averageGradient?: ((gradient: Float32Array, sum?: SumInit) => Promise<void>) | undefined
 }
 
 /** What a loop may tell its peer at any time. */

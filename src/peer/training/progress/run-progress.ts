@@ -1,4 +1,5 @@
 import type { StepReport } from '../../../compute/trainer/trainer.ts'
+import type { SumOutcome } from '../../../core/parameters.ts'
 import { type RunResult, warn } from '../../../core/telemetry.ts'
 import type { Status } from '../../../network/membership/status.ts'
 import { Quota } from '../../../network/quota.ts'
@@ -29,6 +30,7 @@ import { SitePlan } from './site-plan.ts'
 import type { Departure, SiteReport } from './site-report.ts'
 import { SiteReports } from './site-reports.ts'
 import { StepScaler } from './step-scaler.ts'
+import { SumTally } from './sum-tally.ts'
 import { WaitTimes } from './wait-times.ts'
 import { WeightWarnings } from './weight-warnings.ts'
 
@@ -50,6 +52,7 @@ export class RunProgress {
   readonly comparison: SiteComparison
   readonly disclosure: Disclosure
   readonly deliveries: Deliveries
+  readonly sums: SumTally
   readonly history: History
   readonly models: Models
   readonly earlyEnd: EarlyEnd
@@ -118,6 +121,7 @@ export class RunProgress {
     this.plan = plan
     this.pace = plan.pace
     this.waits = new WaitTimes(components, run)
+    this.sums = new SumTally(components.telemetry)
     this.roster = roster
     this.waiting = new CurrentWait({ ...components, membership, onChange: () => this.reports.publish() })
     this.#divergences = new Quota(components.clock, { most: 5, ms: 600_000 })
@@ -283,7 +287,15 @@ export class RunProgress {
     if (cause) this.onLagging?.(cause)
   }
 
-  onStep(report: StepReport): void {
+  /** @returns whether this site's gradient went into the model */
+  onStep(report: StepReport): boolean {
+    const sum = this.sums.take()
+    if (sum) this.models.onSum(sum.contributors)
+    this.#countStep(report, sum)
+    return sum?.contributors.includes(this.#c.transport.id) ?? true
+  }
+
+  #countStep(report: StepReport, sum: SumOutcome | undefined): void {
     const { plan, history } = this
     plan.onStep(report)
     this.#scaler.onStep(report.gradientNorm)
@@ -292,7 +304,7 @@ export class RunProgress {
     // A step in which the machine slept leaves the parameters stale, though the clock has kept up.
     const hasSlept =
       this.pace.mode === 'deadline' && done - history.done > this.#lag.tolerance && this.roster.sites.length > 0
-    history.onStep(hasSlept || plan.cut.aborted ? Math.min(1, history.done + 1 / plan.stepsPerRun) : done)
+    history.onStep(hasSlept || plan.cut.aborted ? Math.min(1, history.done + 1 / plan.stepsPerRun) : done, sum)
     this.earlyEnd.onStep(report.step)
     if (this.pace.mode === 'free') return
     if (plan.isOwnLoop && report.step === plan.steps! + 1)

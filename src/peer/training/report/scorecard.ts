@@ -67,6 +67,7 @@ export class Scorecard {
     this.scores = {
       ...(skipped && progress.disclosure.allows('statistics') ? { skipped } : {}),
       steps: Math.min(step, kept?.steps ?? step),
+      ...(kept?.weight !== undefined && { weight: kept.weight }),
       before: kept?.before ?? null,
       after: null,
       measuredLate: kept?.measuredLate ?? false,
@@ -124,8 +125,12 @@ export class Scorecard {
     scores.before = withGenerated(scores.before, before)
   }
 
-  onStep(): void {
-    this.scores.steps!++
+  /** @param counts whether its gradient went into the model */
+  onStep(counts = true): void {
+    const [{ scores }, { weight }] = [this, this.#member.averaging.averager]
+    if (counts) scores.steps!++
+    if (counts && weight !== undefined)
+      scores.weight = weight + ((scores.weight ?? weight) - weight) * (1 - 1 / scores.steps!)
     this.#notePrivacy()
   }
 

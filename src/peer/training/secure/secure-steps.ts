@@ -45,6 +45,7 @@ export class SecureSteps {
       if (!this.#isOver) return await reduce(gradient, ...rest)
       gradient.fill(0)
       const { trainer, member, progress } = this.#c
+      progress.sums.add({ contributors: [] })
       if (this.#last || member.isLeftOut || !trainer.paged) return
       this.#last = { ...(await saveModel(trainer)), lineage: progress.models.lineage }
       this.#end()

@@ -1,5 +1,6 @@
 import test from 'ava'
 import { meanVector, rootMeanSquare } from '../../../../src/core/vector.ts'
+import { planSums } from '../../../../src/exchange/power-sgd/ranks.ts'
 import { fillWithNoise, STEP_MS, summingSites } from '../../../support/summing-sites.ts'
 
 const errorOf = (values: Float32Array, expected: Float32Array): number =>
@@ -21,7 +22,7 @@ for (const size of [1e-9, 1, 1e6])
   })
 
 test.serial('sites count by their shares, and full ranges do not overflow', async t => {
-  const { step } = await summingSites({ rank: 'dense', share: site => [1, 1, 2, 4][site]! })
+  const { step } = await summingSites({ rank: 'dense', share: site => [1, 3, 2, 2][site]! })
   const [first] = await step((gradient, site) => gradient.fill(site === 2 ? -1 : 1))
   t.true(first!.mean.every(value => Math.abs(value - 0.5) < 0.02))
   const [clipped] = await step(gradient => gradient.fill(-1000))
@@ -58,7 +59,7 @@ test.serial('the rank follows the link, from a floor up to whole gradients', asy
   }
   const [slowest, slow, fast] = [await at(0.1), await at(0.6), await at(100)]
   t.log(slowest, slow, fast)
-  t.true(slowest.bytes > 0.17 && slowest.bytes < 0.23)
+  t.true(slowest.bytes > 0.27 && slowest.bytes < 0.33)
   t.true(slow.ms > 0.8 * STEP_MS && slow.ms < 1.2 * STEP_MS)
   t.true(fast.bytes > 3 && fast.bytes < 3.1)
 })
@@ -83,4 +84,39 @@ test.serial('parameters that have drifted are averaged, and equal ones are not s
   const { bytesSent } = counters
   await exchange()
   t.true(counters.bytesSent - bytesSent < length)
+})
+
+test('on the slowest link, a head keeps its rank beside many LoRA matrices', t => {
+  const matrices = [{ rows: 77, columns: 384 }, ...Array(12).fill({ rows: 8, columns: 384 })]
+  t.deepEqual(planSums(matrices, { rank: 'auto', bytes: 1, lightest: 1 / 6 }).ranks, [32, ...Array(12).fill(4)])
+})
+
+test.serial('zeros give no cover', async t => {
+  for (const [sites, expected] of [
+    [4, 0],
+    [5, 1],
+  ] as const) {
+    const { step } = await summingSites({ rank: 'dense', sites })
+    for (const { mean } of await step((gradient, site) => gradient.fill(site === 1 ? 0 : 1)))
+      t.true(mean.every(value => Math.abs(value - expected) < 0.05))
+  }
+})
+
+test.serial('only equal names are summed, and a site that left out an update is in step again at once', async t => {
+  const { sites, time } = await summingSites({ rank: 'dense' })
+  const [body, head] = [
+    { place: 0, tensors: 2 ** 32 - 1 },
+    { place: 1, tensors: 7 },
+  ]
+  const sums = async ({ averager, gradient, site }: (typeof sites)[number]) => {
+    const outcomes: unknown[] = []
+    // The first site leaves out its body in step 1, and its head in step 2.
+    for (const name of site === 0 ? [{ ...head, place: 0 }, body, body] : [body, body, head, body])
+      await averager.reduceGradient(gradient.fill(1), 100, new AbortController().signal, {
+        name,
+        onOutcome: ({ isSkipped, contributors }) => outcomes.push(isSkipped ? 'skip' : contributors.length),
+      })
+    return outcomes
+  }
+  t.deepEqual(await time.run(Promise.all(sites.map(sums))), [['skip', 4, 4], ...Array(3).fill(['skip', 4, 'skip', 4])])
 })

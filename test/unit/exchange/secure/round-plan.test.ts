@@ -55,7 +55,11 @@ test('sites without new steps do not fill a group', t => {
 test('a weight is the share over the steps, within bounds', t => {
   const weights = (all: Position[]): number[] => all.map(({ peer }) => weightOf(peer, all))
   t.deepEqual(weights(sites('fresh', [1, 2, 4, 8])), [1, 0.5, 0.25, 0.125])
-  t.deepEqual(weights(sites('share', [1, 1, 0, 1e9])), [0.1, 0.1, 0.1, 1])
+  t.deepEqual(weights(sites('share', [1, 1, 0, 1e9])), [0.5, 0.5, 0.5, 1])
+  t.deepEqual(
+    weights(sites('share', [5000, 2500, 700, 100])).map(each => Math.round(100 * each)),
+    [100, 100, 70, 10],
+  )
 })
 
 test('large weights, tiny changes and large statistics survive the fixed point; a large change does not fit', t => {

@@ -1,0 +1,25 @@
+import type { StragglerPolicy } from '../../../exchange/averager.ts'
+import { runFeatures } from '../../../run/specification/run-features.ts'
+import type { RunSpecification } from '../../../run/specification/schema.ts'
+import { paceOf } from '../../../run/specification/sites.ts'
+import type { RunProgress } from './run-progress.ts'
+
+/**
+ * Rounds wait for a slow site whose data or masks they need. Peers that divide one corpus go on without it instead.
+ * @param progress is asked only after the averager was created
+ */
+export function stragglerPolicy(
+  run: RunSpecification,
+  patienceMs: number,
+  progress: () => Pick<RunProgress, 'roster' | 'waiting'>,
+): StragglerPolicy | undefined {
+  if (paceOf(run, true).sites === 'replaceable' && !runFeatures(run).secure) return undefined
+  return {
+    patienceMs,
+    onWait(peers, waitedMs) {
+      const { roster, waiting } = progress()
+      const sites = peers.map(peer => roster.named(peer))
+      waiting.set(sites.length > 0 ? { reason: 'behind', sites, waitedMs, limitMs: patienceMs } : undefined)
+    },
+  }
+}
