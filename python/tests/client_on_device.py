@@ -12,9 +12,11 @@ from torch import nn
 
 import murmur_mesh
 from murmur_mesh import _parameters
+from murmur_mesh._declared import DeclaredState
 from murmur_mesh._model import model_entries
 from murmur_mesh._moments import Moments
 from murmur_mesh._roles import Roles
+from murmur_mesh._site import Site
 
 STEPS = 30
 
@@ -100,3 +102,14 @@ def test_two_sites_end_with_one_model(monkeypatch, device, algorithm):
     assert a.result.shared_with == ["b"]
     for one, other in zip(first[0].parameters(), second[0].parameters(), strict=True):
         assert torch.equal(one.cpu().bfloat16(), other.cpu())
+
+
+def test_declared_state_returns_to_its_device(tmp_path):
+    class Average(dict):
+        state_dict, load_state_dict = dict.copy, dict.update
+
+    saved, fresh = (Average(shadow=[torch.full((2,), each).to("emu")], count=torch.ones(())) for each in (1.0, 0.0))
+    DeclaredState({"ema": saved}, site := Site(torch.device("cpu"))).save(tmp_path)
+    DeclaredState({"ema": fresh}, site).resume(tmp_path)
+    assert (fresh["shadow"][0].device.type, fresh["count"].device.type) == ("emu", "cpu")
+    assert fresh["shadow"][0].cpu().tolist() == [1, 1]

@@ -62,13 +62,11 @@ def closure_step(model, optimizer, site, step):
 
 
 def scaled_step(model, optimizer, site, step):
-    """Each site has its own scale, and site 1 overflows once."""
-    for overflows in (True, False) if (site, step) == (1, 3) else (False,):
-        scaler = torch.amp.GradScaler("cpu", init_scale=2.0 ** (4 + 6 * site))
-        optimizer.zero_grad()
-        loss = model(site, step, extra=site == 0)
-        scaler.scale(loss * (torch.inf if overflows else 1)).backward()
-        scaler.step(optimizer)
+    """Each site has its own scale."""
+    scaler = torch.amp.GradScaler("cpu", init_scale=2.0 ** (4 + 6 * site))
+    loss = model(site, step, extra=site == 0)
+    scaler.scale(loss).backward()
+    scaler.step(optimizer)
     return loss
 
 
@@ -109,6 +107,46 @@ def test_every_step_equals_that_of_ddp(make, sparse, take_step):
 
     run_ranks(rank, partial(site, 0), partial(site, 1))
     assert_close("ddp-0", 0, 1)
+
+
+@pytest.mark.parametrize(("fused", "clips"), [(False, False), (True, False), (False, True)])
+def test_an_overflow_skips_the_rest_of_that_step_at_all_sites(fused, clips):
+    overflows = {3: (1, "table"), 6: (0, "head"), STEPS - 1: (1, "head")}
+
+    def build():
+        model = Network()
+        return model, [torch.optim.AdamW(each.parameters(), 0.03, fused=fused) for each in (model.table, model.head)]
+
+    def site(index):
+        (model, optimizers), scaler = build(), torch.amp.GradScaler("cpu")
+        with connect(index, 2, model, optimizers) as swarm:
+            for step in range(STEPS):
+                model.zero_grad()
+                scaler.scale(loss := model(index, step)).backward()
+                if step in overflows and overflows[step][0] == index:
+                    getattr(model, overflows[step][1]).weight.grad[0, 0] = torch.inf
+                if clips:
+                    for optimizer in optimizers:
+                        scaler.unscale_(optimizer)
+                    swarm.clip_grad_norm_(model.parameters(), 1000)
+                for optimizer in optimizers:
+                    scaler.step(optimizer)
+                scaler.update()
+                swarm.step(loss)
+                assert swarm.steps == step + 1
+            torch.save(weights(model), f"{index}.pt")
+        assert not swarm.result.missing
+        assert [each["steps"] for each in swarm.report["sites"]] == [STEPS - (3 if clips else 1)] * 2
+
+    run_ranks(lambda: None, partial(site, 0), partial(site, 1))
+    model, optimizers = build()
+    for step in range(STEPS):
+        model.zero_grad()
+        ((model(0, step) + model(1, step)) / 2).backward()
+        for optimizer in optimizers[: 2 if step not in overflows else int(overflows[step][1] == "head" and not clips)]:
+            optimizer.step()
+    torch.save(weights(model), "pooled.pt")
+    assert_close("pooled", 0, 1)
 
 
 def test_a_site_that_returns_without_its_optimizer_gets_the_other_s():

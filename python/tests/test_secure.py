@@ -18,7 +18,8 @@ from murmur_mesh._batches import Batches
 
 STEPS = 24
 EXAMPLES = [100, 100, 200, 400]
-WEIGHTED = sum(index * count for index, count in enumerate(EXAMPLES)) / sum(EXAMPLES)
+WEIGHTS = [1 / 6, 1 / 6, 1 / 3, 1 / 3]  # the two small sites must hide the largest
+WEIGHTED = sum(index * weight for index, weight in enumerate(WEIGHTS))
 
 
 def build():
@@ -53,6 +54,7 @@ def test_sites_take_only_common_steps_though_a_peer_is_killed():
                 optimizer.step()
                 assert float(model[1].bias.grad) in (0, pytest.approx(common, abs=1))
                 swarm.step(loss)
+        assert sorted(each["weight"] for each in swarm.report["sites"]) == pytest.approx(WEIGHTS)
         if index < 3 or dist.get_rank() == 1:
             torch.save((model.state_dict(), swarm.result.model), f"{index}.pt")
 

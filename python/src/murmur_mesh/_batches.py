@@ -1,7 +1,8 @@
 """The position in a site's data."""
 
+import math
 import secrets
-from collections.abc import Iterable, Iterator, Sized
+from collections.abc import Callable, Generator, Iterable, Iterator, Sized
 from contextlib import suppress
 from pathlib import Path
 from typing import Generic, TypeVar
@@ -10,27 +11,33 @@ import torch
 
 from ._errors import MurmurError, warn
 from ._files import save_file
+from ._loaders import can_skip, open_epoch, parts_of
 
 T = TypeVar("T")
 
-# Skipped batches are still loaded.
+# In steps. A stream loads the batches that it skips.
 MOST_SHIFTED = 64
 
 
 class Batches(Generic[T]):
     """Goes through a loader from any position, which counts the batches of all epochs."""
 
-    def __init__(self, loader: Iterable[T], *, keeps_position: bool, is_private: bool = False) -> None:
+    def __init__(
+        self, loader: Iterable[T] | Callable[[int], Iterable[T]], *, keeps_position: bool, is_private: bool = False
+    ) -> None:
         """`keeps_position` says that the loader is declared state, and so restores its own."""
         self.loader = loader
-        self.position = self.passes = self._shift = 0
+        self.position = self.passes = self._shift = self._sought = 0
+        self._unwanted = 0  # batches that such a loader has yet to be shifted by
         self._is_spent_once = isinstance(loader, Iterator)
         self._seeks = not (keeps_position or self._is_spent_once)
         self._length = 0  # unknown
+        with torch.random.fork_rng(devices=[]):
+            first = self._loader_of(0)
         with suppress(TypeError):  # a DataLoader of a stream
-            self._length = len(loader) if isinstance(loader, Sized) else 0
+            self._length = len(first) if isinstance(first, Sized) else 0
         self._marked = 1, 1  # a step, and the position after it
-        own = (getattr(each, "generator", None) for each in self._parts())
+        own = (getattr(each, "generator", None) for each in parts_of(first))
         self._generators = [torch.default_generator, *(each for each in own if isinstance(each, torch.Generator))]
         if is_private:  # a restored generator would repeat the noise, which then cancels between two updates
             self._generators = []
@@ -41,45 +48,43 @@ class Batches(Generic[T]):
 
     def seek(self, step: int, *, shift: int = 0) -> None:
         """By the batches that a step has taken so far, which need not be a whole number."""
-        self._shift = shift
+        self._shift, self._unwanted = shift, 0 if self._seeks or self._is_spent_once else shift
+        self._sought += 1
         self.position = step * self._marked[1] // self._marked[0] + shift
 
     def draw_shift(self) -> int:
         """Secure sums that were repeated with the same batches, but without one site, would expose that site's."""
-        return 1 + secrets.randbelow(max(1, min(MOST_SHIFTED, (self._length or MOST_SHIFTED) - 1)))
+        stride = max(1, math.ceil(self._marked[1] / self._marked[0]))
+        steps = self._length // stride if self._length else MOST_SHIFTED
+        return stride * (1 + secrets.randbelow(max(1, min(MOST_SHIFTED, steps - 1))))
 
     def save(self, path: Path) -> None:
-        save_file([self._marked, self._shuffled, self._states()], path, "The position in the data")
+        save_file([self._marked, self._shuffled, self._states(), self._length], path, "The position in the data")
 
     def resume(self, path: Path) -> None:
         """A seeded script would otherwise shuffle as in its first epoch."""
         try:
             if path.exists():
-                self._marked, self._shuffled, states = torch.load(path, weights_only=True)
+                self._marked, self._shuffled, states, *length = torch.load(path, weights_only=True)
+                self._length = self._length or sum(length)  # a stream's; earlier releases saved none
                 self._set_generators(states)
         except Exception as error:  # torch.load has no error type of its own
             warn(f"Some batches may be repeated, because {path} cannot be read: {type(error).__name__}")
 
     def read(self, *, repeats: bool) -> Iterator[T]:
-        """To the end of the present epoch, unless it repeats."""
+        """To the end of the present epoch, unless it repeats. Follows a `seek` between two batches."""
         may_be_empty = not self._seeks  # a declared loader may have resumed at the end of an epoch
         while True:
-            epoch, skipped = divmod(self.position, self._length) if self._length else (0, self.position)
-            present = self._states() if epoch in self._shuffled else []
-            self._set_epoch(epoch)
-            began, count = self.position, 0
+            epoch, began = self.position // self._length if self._length else 0, self.position
             self.passes += 1
-            for count, batch in enumerate(self.loader, 1):
-                if count > skipped or not self._seeks:
-                    self.position += 1
-                    yield batch
-                elif count == skipped:  # the loop's own random numbers must not repeat
-                    self._set_generators(present)
+            if (count := (yield from self._read_epoch(epoch))) is None:
+                may_be_empty = not self._seeks
+                continue
             if self._is_spent_once:
                 return
             if count == 0 and self.position == began == 0:
                 raise MurmurError("The loader has no batches: is there less data than one batch, with drop_last?")
-            if self.position == began and not self._length and count:
+            if not self._length and count and (self.position == began or (self._seeks and self.position > count)):
                 self._length = count  # the position was in a later epoch of a stream
                 continue
             self._length = self._length or count
@@ -88,13 +93,32 @@ class Batches(Generic[T]):
                 return
             may_be_empty = False
 
-    def _set_epoch(self, epoch: int) -> None:
-        """Gives each epoch an order of its own, and the same one when it is read again."""
-        for each in self._parts():
-            if callable(set_epoch := getattr(each, "set_epoch", None)):
-                set_epoch(epoch)
+    def _read_epoch(self, epoch: int) -> Generator[T, None, int | None]:
+        """Returns the epoch's number of batches, or None if a `seek` has left it."""
+        start = epoch * self._length
+        # An epoch that is read again gets the same order, but the loop's own random numbers must not repeat.
+        present = self._states() if epoch in self._shuffled and self.position > start else []
         self._set_generators(self._shuffled.get(epoch, []))
         self._shuffled = {epoch: self._states()} if self._seeks else {}
+        loader = self._loader_of(epoch)
+        count = self.position - start if self._seeks and can_skip(loader) else 0
+        for batch in open_epoch(loader, epoch, count):
+            count += 1
+            if self._unwanted or (self._seeks and start + count <= self.position):
+                self._unwanted = max(0, self._unwanted - 1)
+                continue
+            self._set_generators(present)
+            self.position += 1
+            present, reached, seeks = [], self.position, self._sought
+            yield batch
+            is_ahead = reached <= self.position < start + (self._length or math.inf)
+            if seeks != self._sought and not (self._seeks and is_ahead and not can_skip(loader)):
+                return None
+        return count
+
+    def _loader_of(self, epoch: int) -> Iterable[T]:
+        loader = self.loader
+        return loader if isinstance(loader, Iterable) or not callable(loader) else loader(epoch)
 
     def _states(self) -> list[torch.Tensor]:
         return [each.get_state() for each in self._generators]
@@ -102,6 +126,3 @@ class Batches(Generic[T]):
     def _set_generators(self, states: list[torch.Tensor]) -> None:
         for generator, state in zip(self._generators, states, strict=False):
             generator.set_state(state)
-
-    def _parts(self) -> list[object]:
-        return [self.loader, *(getattr(self.loader, name, None) for name in ("sampler", "batch_sampler", "dataset"))]

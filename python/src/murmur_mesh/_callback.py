@@ -15,8 +15,8 @@ from transformers import Trainer, TrainerCallback, TrainerControl, TrainerState,
 from typing_extensions import Unpack
 
 from ._declared import advance
-from ._errors import warn
-from ._joining import FinalWeights, Joining, examples_of, vote_to_stop
+from ._errors import MurmurError, warn
+from ._joining import FinalWeights, Joining, examples_of, other_batches, vote_to_stop
 from ._sharding import unsupported
 from ._swarm import Options, Swarm
 
@@ -65,6 +65,8 @@ class MurmurCallback(TrainerCallback):
             self._clip_through(self.swarm, trainer)
             handler = trainer.callback_handler
             handler.callbacks = [*(each for each in handler.callbacks if type(each) is not _Vote), _Vote(self.swarm)]
+        if self.swarm._connection.may_repeat_sums:
+            self._shift_batches(self.swarm, trainer, kwargs["train_dataloader"])
         # Only the model sees the tokens that a trainer has generated. The hook is weak, as the swarm holds the model.
         on_forward = weakref.WeakMethod(self._on_forward)
         hook = torch.compiler.disable(lambda *passed: (method := on_forward()) and method(*passed))
@@ -117,6 +119,14 @@ class MurmurCallback(TrainerCallback):
 
         vars(trainer)["training_step"] = recorded
         self._recording.callback(setattr, trainer, "training_step", training_step)
+
+    def _shift_batches(self, swarm: Swarm, trainer: Trainer | None, loader: Any) -> None:
+        if trainer is None or not hasattr(trainer, "get_batch_samples"):
+            raise MurmurError("This trainer would repeat its batches, which a secure run forbids: use swarm.batches")
+        batches = other_batches(swarm, loader, trainer.args.gradient_accumulation_steps).read(repeats=True)
+        take = trainer.get_batch_samples
+        vars(trainer)["get_batch_samples"] = lambda _, *args, **kwargs: take(batches, *args, **kwargs)
+        self._recording.callback(setattr, trainer, "get_batch_samples", take)
 
     def _clip_through(self, swarm: Swarm, trainer: Trainer) -> None:
         accelerator = trainer.accelerator

@@ -67,11 +67,20 @@ class Clipping:
                 clip_grad_norm_(*limit)
         self._deferred = [each for each in self._deferred if updated.isdisjoint(each.parameters)]
 
+    def forget(self) -> None:
+        """Drops the limits of updates that were skipped."""
+        self._deferred = []
+
+    def has_overflowed(self) -> bool:
+        return not math.isfinite(self._joint_norm())
+
     def take_norm(self) -> float:
         """Of all that was clipped for the latest batch; NaN if nothing was."""
-        norms, self._norms = self._norms, []
-        whole = (getattr(each, "full_tensor", each.detach)() for each in norms)
-        return math.hypot(*map(float, whole)) if norms else math.nan
+        norm, self._norms = self._joint_norm() if self._norms else math.nan, []
+        return norm
+
+    def _joint_norm(self) -> float:
+        return math.hypot(*(float(getattr(each, "full_tensor", each.detach)()) for each in self._norms))
 
     def _note(self, norm: Tensor) -> Tensor:
         self.is_used = True

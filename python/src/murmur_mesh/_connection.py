@@ -45,6 +45,11 @@ class Connection:
     def is_secure(self) -> bool:
         return "secure" in self._turns.known["ready"]
 
+    @property
+    def may_repeat_sums(self) -> bool:
+        """Whether this site's next batches may have been in masked sums before."""
+        return self.is_secure and self._site.share(self.has_trained or not self.is_new or self.steps > 0)
+
     def _replace_earlier(self) -> None:
         """A notebook's cell that is run again finds the swarm of its first run still open."""
         for earlier in [each for each in _open if each._origin == self._origin]:

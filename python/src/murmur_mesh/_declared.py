@@ -4,6 +4,8 @@ import copy
 import io
 import warnings
 from collections.abc import Callable, Mapping
+from contextlib import suppress
+from itertools import chain, repeat
 from pathlib import Path
 from typing import Any, Protocol, runtime_checkable
 
@@ -54,7 +56,7 @@ class DeclaredState:
         path, problem = directory / self._file, None
         try:
             if path.exists():
-                self._restore(torch.load(path, map_location="cpu", weights_only=True, mmap=MAY_MAP), schedules)
+                self._restore(*_read(path), schedules)
             elif any(directory.glob("state*.pt")):
                 warn("The declared state starts afresh, because it was saved by another number of ranks")
         except Exception as error:  # neither torch.load nor load_state_dict has an error type of its own
@@ -80,10 +82,10 @@ class DeclaredState:
         for schedule in self._schedules.values():
             schedule.move_to(step)
 
-    def _restore(self, saved: dict[str, Any], schedules: bool) -> None:
+    def _restore(self, saved: dict[str, Any], origins: dict[int, str], schedules: bool) -> None:
         for name in self.objects.keys() & saved["objects"].keys():
             if name not in self._schedules:
-                self.objects[name].load_state_dict(saved["objects"][name])
+                _load(self.objects[name], saved, origins, name)
             elif schedules:
                 self._schedules[name].restore(saved["objects"][name], *saved["places"][name])
 
@@ -95,9 +97,42 @@ def load_declared(objects: Mapping[str, Stateful], directory: Path) -> None:
         path = min(directory.glob("state-*.pt"), default=path)
     for name, each in objects.items():
         try:
-            each.load_state_dict(torch.load(path, map_location="cpu", weights_only=True, mmap=MAY_MAP)["objects"][name])
+            _load(each, *_read(path), name)
         except Exception as error:  # neither torch.load nor load_state_dict has an error type of its own
             raise MurmurError(f"{path} holds no state that fits state[{name!r}] ({error!r:.120})") from error
+
+
+def _read(path: Path) -> tuple[dict[str, Any], dict[int, str]]:
+    """The file's content on the host, and the device from which each storage was saved."""
+    origins: dict[int, str] = {}
+
+    def note(storage: Any, device: str) -> Any:
+        origins[storage.data_ptr()] = device
+        return storage
+
+    return torch.load(path, map_location=note, weights_only=True, mmap=MAY_MAP), origins
+
+
+def _load(target: Stateful, saved: dict[str, Any], origins: dict[int, str], name: str) -> None:
+    """Many objects keep the very tensors that they are given, so each goes where its present counterpart is."""
+
+    def placed(value: Any, present: Any) -> Any:
+        if isinstance(value, Tensor):
+            if isinstance(present, Tensor):
+                return value.to(present.device)
+            with suppress(RuntimeError, AssertionError):  # this machine lacks that device
+                return value.to(origins.get(value.untyped_storage().data_ptr(), "cpu"))
+        if isinstance(value, dict):
+            for key, each in value.items():
+                value[key] = placed(each, present.get(key) if isinstance(present, dict) else None)
+        if type(value) in (list, tuple):
+            counterparts = chain(present if isinstance(present, list | tuple) else [], repeat(None))
+            return type(value)(map(placed, value, counterparts))
+        return value
+
+    state = saved["objects"][name]
+    # A module copies the values, and must not have them twice on its device.
+    target.load_state_dict(state if isinstance(target, torch.nn.Module) else placed(state, target.state_dict()))
 
 
 class _Schedule:

@@ -1,10 +1,12 @@
 """What the callbacks of training frameworks have in common."""
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
+from typing import Any
 
 from torch import nn
 
+from ._batches import Batches
 from ._errors import MurmurError, warn
 from ._optimizer import Optimizers
 from ._swarm import Options, Swarm
@@ -53,6 +55,15 @@ def vote_to_stop(swarm: Swarm) -> bool:
     if swarm.progress < 1:
         warn("Early stopping waits until it has fired at every site, since the model would forget one that stops alone")
     return swarm.progress >= 1
+
+
+def other_batches(swarm: Swarm, loader: Iterable[Any], accumulated: int) -> Batches[Any]:
+    """For a resumed secure run, in which the framework would repeat its steps with exactly the same batches."""
+    batches = Batches(loader, keeps_position=hasattr(getattr(loader, "base_dataloader", loader), "state_dict"))
+    batches.position = accumulated
+    batches.mark(1)
+    batches.seek(swarm.steps, shift=swarm._site.share(batches.draw_shift()))
+    return batches
 
 
 def examples_of(loader: object) -> int | None:

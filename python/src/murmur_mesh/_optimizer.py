@@ -1,7 +1,8 @@
 """Watches the user's optimizer, and keeps its state between sessions."""
 
 import math
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -14,6 +15,7 @@ from torch.optim.optimizer import register_optimizer_step_post_hook, register_op
 from ._errors import MurmurError, warn
 from ._files import save_file
 from ._optimizer_state import clear, load, make_state, read, stored, updated_by
+from ._scaler import watch_scalers
 from ._sharding import is_a, is_sharded, local, unsupported
 from ._site import Site
 from ._transfer import download, strided
@@ -26,6 +28,8 @@ PROBED_VALUES = 256
 
 Optimizers = Optimizer | Sequence[Optimizer]
 Arguments = tuple[tuple[Any, ...], dict[str, Any]]
+Average = Callable[[set[nn.Parameter], float | None], bool]
+"""Called when these parameters' gradients are complete: see `Sums.average`."""
 
 
 class WatchedOptimizer:
@@ -45,8 +49,11 @@ class WatchedOptimizer:
         self.after_step: Callable[[], None] | None = None
         self.after_update: Callable[[Optimizer], None] | None = None
         """Called with an optimizer, without its wrappers, that has updated its state."""
-        self.average: Callable[[set[nn.Parameter], float], None] | None = None
-        """Called when these parameters' gradients are complete, with the loss scale that they still have."""
+        self.average: Average | None = None
+        self._unwatch_scalers: Callable[[], None] = lambda: None
+        self._scale: float | None = None
+        self._updates = 0
+        self._withheld: dict[nn.Parameter, torch.Tensor] = {}
         self._is_in_zero = False
         self.updated = updated = {value for each in layers for value in updated_by(each[-1]) | _partitioned(each)}
         strangers = updated - self._own
@@ -73,6 +80,9 @@ class WatchedOptimizer:
         rate = self.optimizers[0].param_groups[0].get("lr")
         return math.nan if rate is None else float(rate)
 
+    def average_with(self, average: Average) -> None:
+        self.average, self._unwatch_scalers = average, watch_scalers(self._scaling)
+
     def take_step(self) -> bool:
         """Whether the model has been updated since the last call."""
         self._was_seen, self._has_stepped = self._has_stepped, False
@@ -97,6 +107,7 @@ class WatchedOptimizer:
 
     def close(self) -> None:
         self.before_step = self.after_step = self.after_update = self.average = None
+        self._unwatch_scalers()
         for hook in self._hooks:
             hook.remove()
 
@@ -166,6 +177,30 @@ class WatchedOptimizer:
             load(optimizer, self._saved, self.copies)
         return True
 
+    @contextmanager
+    def _scaling(self, optimizer: Optimizer) -> Iterator[None]:
+        """After an overflow, steps the optimizer all the same, without gradients, as the other sites then do."""
+        if not self._adopt(layers := _layers(optimizer)):
+            yield
+            return
+        updates, self._scale = self._updates, 1.0
+        try:
+            yield
+            # Opacus also leaves out steps by itself, and must not add noise to an overflow.
+            if self._updates == updates and not any(hasattr(each, "noise_multiplier") for each in layers):
+                self._scale = math.inf
+                optimizer.step()
+        finally:
+            self._scale = None
+
+    def _complete(self, average: Average, updated: set[nn.Parameter], scale: float | None) -> None:
+        """A hook cannot stop the step, but optimizers pass over parameters without a gradient."""
+        self._updates += 1
+        if not average(updated, scale):
+            self._withheld = {each: each.grad for each in updated if each.grad is not None}
+            for each in updated:
+                each.grad = None
+
     @torch.compiler.disable  # type: ignore[untyped-decorator]
     def _before(self, stepping: Optimizer, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Arguments | None:
         layers = _layers(stepping)
@@ -178,10 +213,11 @@ class WatchedOptimizer:
         is_zero = is_a(stepping, ZERO)
         is_due = is_zero or (stepping is layers[-1] and not self._is_in_zero)
         self._is_in_zero |= is_zero
-        if not (is_due and (average := self.average)) or _overflows(stepping):
+        if not (is_due and (average := self.average)):
             return None
         scale = getattr(stepping, "grad_scale", None)
-        complete = partial(average, updated_by(stepping), 1.0 if scale is None else float(scale))
+        scale = math.inf if _overflows(stepping) else self._scale if scale is None else float(scale)
+        complete = partial(self._complete, average, updated_by(stepping), scale)
         if callable(closure := kwargs.get("closure")):
             return args, {**kwargs, "closure": _followed_by(closure, complete)}
         if len(args) > 1 and callable(args[1]):
@@ -196,7 +232,10 @@ class WatchedOptimizer:
             self.after_step()
         if self.after_update and stepping in self.optimizers and not _overflows(stepping):
             self.after_update(stepping)
-        self._has_stepped |= stepping in self.optimizers and not (self.average and _overflows(stepping))
+        self._has_stepped |= stepping in self.optimizers
+        while self._withheld and stepping in self.optimizers:
+            parameter, gradient = self._withheld.popitem()
+            parameter.grad = gradient.zero_()
 
 
 def _overflows(optimizer: Optimizer) -> bool:

@@ -98,12 +98,12 @@ class Session:
         self._supervise()
         return self.peer is not None and self.peer.until is not None
 
-    def offer_gradient(self) -> bool:
+    def offer_gradient(self, name: Mapping[str, object]) -> bool:
         """Whether a peer is there to average it."""
         if not (self.can_average() and self.peer):
             return False
         self._offered += 1
-        self.peer.send({"type": "gradient", "id": self._offered})
+        self.peer.send({"type": "gradient", "id": self._offered, "name": name})
         return True
 
     def has_averaged(self) -> bool:
@@ -113,6 +113,10 @@ class Session:
 
     def has_mean(self) -> bool:
         return self.peer is not None and self.peer.latest.get("averaged", {}).get("id") == self._offered
+
+    def is_skipped(self) -> bool:
+        """Whether all sites leave out the rest of the step, instead of a mean."""
+        return self.peer is not None and self.has_mean() and "skipped" in self.peer.latest["averaged"]
 
     def report(self, tokens: int, measurements: Mapping[str, object]) -> None:
         self._supervise()

@@ -16,6 +16,7 @@ from ._errors import MurmurError, warn
 from ._optimizer_state import updated_by
 from ._pooling import Pooling
 from ._session import Session
+from ._sums import Sums
 from ._training import Training
 from ._transfer import is_capturing
 from ._turns import Turns
@@ -48,21 +49,19 @@ class Steps:
         self._clipping, self._own_clipping = Clipping(), OwnClipping(training.site)
         self._pooling = Pooling(training.trained)
         self._gradient_norm = math.nan
-        self._summed: dict[Tensor, tuple[int, int]] = {}
-        """Gradients that were summed ahead of their optimizer's step, as they then were."""
-        self._has_averaged = False
+        self._sums = Sums(training, turns, connection, self._clipping)
         self._was_finite = True
         self._reported_at = self._returned_at = time.perf_counter()
         if watched := self._optimizer:
             watched.before_step = self._before_update
             watched.after_step = partial(training.reloads.note, "optimizer")
             watched.after_update = self._after_update
-            watched.average = self._average if turns.known["ready"].get("gradients") else None
+            if turns.known["ready"].get("gradients"):
+                watched.average_with(self._average)
 
     def add_batch(self, loss: float, tokens: int) -> None:
         self._accumulated.add(loss, tokens)
         self._gradient_norm = self._clipping.take_norm()
-        self._summed = {}
         self.calls += 1
 
     def clip(self, parameters: list[Tensor], max_norm: float, norm_type: float) -> Tensor:
@@ -77,12 +76,12 @@ class Steps:
         self._returned_at = time.perf_counter()
 
     def check_averaged(self) -> None:
-        if self._optimizer and self._optimizer.average and not self._has_averaged:
+        if self._optimizer and self._optimizer.average and not self._sums.count:
             if self._connection.is_secure:
                 self._connection.release()  # without a checkpoint, which joiners would get
                 raise MurmurError(f"{NOT_AVERAGED}. A secure run must not show it to others, so this site stops")
             warn(NOT_AVERAGED)
-        self._has_averaged = False
+        self._sums.begin_step()
 
     def vet_final_weights(self) -> None:
         self._vet(has_reloaded=self._take_reload(), may_be_nan=True)
@@ -113,34 +112,12 @@ class Steps:
         if has_company and not (self._clipping.is_used or self._training.privacy.is_private):
             self._own_clipping.watch(updated, self._connection.steps)
 
-    def _average(self, parameters: Iterable[Tensor], scale: float) -> None:
-        """Under `all-reduce`, inside the optimizer's step: sums the gradients, and then clips the sum."""
-        self._has_averaged, updated = True, set(parameters)
+    def _average(self, updated: Iterable[Tensor], scale: float | None) -> bool:
         self._watch_clipping(updated)
-        needed = self._clipping.clipped_with(updated)
-        if any(self._summed.get(each) != _edition(each) for each in needed):
-            self._sum(needed, scale)
-        self._clipping.clip_sum(updated)
-        self._summed = {each: _edition(each) for each in (needed | self._summed.keys()) - updated}
-
-    def _sum(self, updated: set[Tensor], scale: float) -> None:
-        """A failed round leaves the own gradient, unless secure."""
-        training, began = self._training, time.perf_counter()
-        if self._connection.is_secure and not self._site.share(
-            self._connection.session is not None and self._connection.session.can_average()
-        ):
-            self._connection.wait(Session.may_sum)
-        elif not self._connection.has_trained and self._site.share(self.has_invited):
-            self._connection.wait(Session.may_begin)
-        training.gradients.stage(updated, scale)
-        self._site.sum(0)  # the peer may read only when all ranks have staged theirs
-        is_offered = self._connection.session is not None and self._connection.session.offer_gradient()
-        self._turns.poll(lambda session: not is_offered or session.has_averaged())
+        began = time.perf_counter()
+        is_taken = self._sums.average(updated, scale, awaits_others=self.has_invited)
         self._returned_at += time.perf_counter() - began
-        if self._connection.is_secure:
-            has_mean = bool(is_offered and self._connection.session and self._connection.session.has_mean())
-            training.gradients.hide_own(has_mean=self._site.share(has_mean))
-        training.gradients.commit(scale)
+        return is_taken
 
     def count_step(self) -> None:
         training, step_seconds = self._training, time.perf_counter() - self._returned_at
@@ -205,11 +182,6 @@ class Steps:
         if self._site.share(cause):
             self._connection.wait(Session.may_continue)
             self._was_finite = True
-
-
-def _edition(parameter: Tensor) -> tuple[int, int]:
-    """Changes whenever its gradient does."""
-    return id(parameter.grad), 0 if parameter.grad is None else parameter.grad._version
 
 
 @dataclass

@@ -2,7 +2,7 @@
 
 import math
 import time
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import AbstractContextManager
 from pathlib import Path
 from typing import Any, SupportsFloat, SupportsInt, TypeVar
@@ -36,6 +36,10 @@ MOST_ACCUMULATED = 4096
 NEVER_STEPS = (
     "The loop does not train the model that it gave to the swarm: that has not changed in {} batches. "
     "Pass start or join the model and optimizer that the loop uses, and call optimizer.step() and then swarm.step()"
+)
+ENDS_EARLY = (
+    "The batches ended at step {} of total_steps={}. An iterator such as enumerate(loader) is read only once: pass "
+    "swarm.batches the loader itself, or `lambda epoch: enumerate(loader)`"
 )
 
 T = TypeVar("T")
@@ -119,10 +123,11 @@ class Swarm:
         keys = "model", "stoppedAt", "stoppedBy", "sites", "omitted"
         return report and {key: report[key] for key in keys if key in report}
 
-    def batches(self, loader: Iterable[T]) -> Iterator[T]:
+    def batches(self, loader: Iterable[T] | Callable[[int], Iterable[T]]) -> Iterator[T]:
         """Repeats the loader until the run ends, and then sets the model to the common one, as `close` does.
 
         It follows resuming and rollback. Without `total_steps` or a deadline, it makes one pass.
+        `lambda epoch: loader` makes each epoch's loader anew, as `enumerate`, `zip` and generators need.
         """
         self._connection.notice_opacus()
         batches = self._training.batches_of(
@@ -260,25 +265,23 @@ class Swarm:
         return kind is RunEnded and self._is_over()
 
     def _follow(self, batches: Batches[T], *, repeats: bool) -> Iterator[T]:
-        idle = 0
-        while not (self._connection.is_closed or self._is_complete()):
+        idle, connection, reader = 0, self._connection, batches.read(repeats=repeats)
+        while not (connection.is_closed or self._is_complete()):
             if self._moves != self._turns.moves:
                 self._moves = self._turns.moves
-                shifts = (
-                    self._connection.is_secure
-                    and repeats
-                    and (self._connection.has_trained or not self._connection.is_new)
-                )
+                shifts = repeats and connection.may_repeat_sums
                 batches.seek(self.steps, shift=self._site.share(batches.draw_shift() if shifts else 0))
-            for batch in batches.read(repeats=repeats):
-                before = self.steps
-                yield batch
-                if self._connection.is_closed or self._is_complete() or self._moves != self._turns.moves:
-                    break
-                if (idle := idle + 1 if self.steps == before else 0) > MOST_ACCUMULATED:  # the run would never end
-                    raise MurmurError(NEVER_STEPS.format(idle))
-            else:
+            before = self.steps
+            try:
+                batch = next(reader)
+            except StopIteration:
+                if "steps" in self._plan:
+                    warn(ENDS_EARLY.format(self.steps, self._plan["steps"]))
                 return
+            yield batch
+            if (idle := idle + 1 if self.steps == before else 0) > MOST_ACCUMULATED:  # the run would never end
+                raise MurmurError(NEVER_STEPS.format(idle))
+        del reader  # ends the loader's workers before the wait for other sites
         self.close()
 
     def _require_own_weights(self) -> None:

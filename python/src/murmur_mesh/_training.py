@@ -84,7 +84,7 @@ class Training:
             "recovers": True,
         }
 
-    def batches_of(self, loader: Iterable[Any], resumed: Path | None) -> Batches[Any]:
+    def batches_of(self, loader: Iterable[Any] | Callable[[int], Iterable[Any]], resumed: Path | None) -> Batches[Any]:
         if self.batches is None or self.batches.loader is not loader:
             is_declared = id(loader) in map(id, self.declared.objects.values())
             self.batches = Batches(loader, keeps_position=is_declared, is_private=self.privacy.is_private)

@@ -3,16 +3,18 @@
 import math
 import signal
 import sys
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack
 from functools import partial
+from itertools import islice
 from typing import TYPE_CHECKING, Any
 
 from typing_extensions import Unpack
 
+from ._batches import Batches
 from ._declared import advance
 from ._errors import warn
-from ._joining import FinalWeights, Joining, examples_of, vote_to_stop
+from ._joining import FinalWeights, Joining, examples_of, other_batches, vote_to_stop
 from ._swarm import Options, Swarm
 
 # The two distributions have classes of their own, and each refuses the other's.
@@ -35,7 +37,7 @@ class MurmurCallback(pl.Callback):
         """Set when training begins."""
         self._joining = Joining(invitation, settings, options)
         self._resources = ExitStack()
-        self._is_open = self._stops_early = False
+        self._is_open = self._stops_early = self._shifts = False
         self._final: FinalWeights | None = None
         self._restored = 0
         self._total = math.inf
@@ -56,7 +58,8 @@ class MurmurCallback(pl.Callback):
         if self._total < math.inf:
             defaults |= {"total_steps": int(self._total), "skip_steps": True}
         self.swarm = self._resources.enter_context(self._joining.open(module, trainer.optimizers, defaults))
-        self._is_open = True
+        self._is_open, self._shifts = True, self.swarm._connection.may_repeat_sums
+        self._shift_batches(trainer)
         self.swarm._turns.while_waiting = partial(_exit_on_sigterm, trainer)
         skipped = min(self.swarm.steps, self._total) - done
         epoch = -(-min(trainer.num_training_batches, sys.maxsize) // trainer.accumulate_grad_batches)
@@ -70,6 +73,9 @@ class MurmurCallback(pl.Callback):
             # It runs after all ordinary callbacks, so no hook could take its decision back.
             vars(stopper)[CHECK] = partial(self._vote, getattr(stopper, CHECK))
             self._resources.callback(delattr, stopper, CHECK)
+
+    def on_train_epoch_start(self, trainer: pl.Trainer, module: pl.LightningModule) -> None:
+        self._shift_batches(trainer)  # Lightning may have made new loaders
 
     def on_train_batch_end(
         self, trainer: pl.Trainer, module: pl.LightningModule, outputs: Any, batch: Any, batch_idx: int
@@ -107,6 +113,16 @@ class MurmurCallback(pl.Callback):
         self._is_open = False
         self._resources.__exit__(type(exception), exception, None)
 
+    def _shift_batches(self, trainer: pl.Trainer) -> None:
+        loaders, fetcher = trainer.fit_loop._combined_loader, trainer.fit_loop._data_fetcher
+        if not (self.swarm and self._is_open and self._shifts) or loaders is None or fetcher is None:
+            return
+        if not isinstance((own := loaders.flattened)[0], _Shifted):
+            accumulated = trainer.accumulate_grad_batches
+            loaders.flattened = [_Shifted(each, other_batches(self.swarm, each, accumulated)) for each in own]
+            self._resources.callback(setattr, loaders, "flattened", own)
+            iter(fetcher)  # it has begun to read the loaders themselves
+
     def _vote(self, check: Callable[[pl.Trainer], None], trainer: pl.Trainer) -> None:
         must_stop = trainer.should_stop
         check(trainer)
@@ -118,6 +134,27 @@ class MurmurCallback(pl.Callback):
             self._is_open = False
             self._resources.close()
             self._final = FinalWeights(self.swarm)
+
+
+class _Shifted:
+    """Stands in for a loader, with epochs of the same length."""
+
+    def __init__(self, loader: Any, batches: Batches[Any]) -> None:
+        self._loader, self._batches, self._stream = loader, batches, batches.read(repeats=True)
+        if hasattr(loader, "state_dict"):  # Lightning looks for these without __getattr__
+            self.state_dict, self.load_state_dict = loader.state_dict, loader.load_state_dict
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._loader, name)
+
+    def __len__(self) -> int:
+        return len(self._loader)
+
+    def __iter__(self) -> Iterator[Any]:
+        try:
+            return islice(self._stream, len(self))
+        except TypeError:  # a stream
+            return self._batches.read(repeats=False)
 
 
 def _exit_on_sigterm(trainer: pl.Trainer) -> None:
