@@ -4,10 +4,13 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { gunzipSync } from 'node:zlib'
+import { PNG } from 'pngjs'
 import { murmur, trainTogether } from '../fine-tuning/local-sites.ts'
 
-const [PIXELS, EXAMPLES, TRAINING, BATCH] = [28 * 28, 1500, 8000, 32]
+const [SIDE, EXAMPLES, TRAINING, BATCH] = [28, 1500, 8000, 32]
 const SETTINGS = [
+  'data.kind=images',
+  `data.classes=${JSON.stringify([...'0123456789'])}`,
   'model.kind=mlp',
   'model.hidden=[48]',
   'optimizer.kind=adamw',
@@ -17,22 +20,21 @@ const SETTINGS = [
 
 const [source, out, ...arms] = process.argv.slice(2)
 if (!source || !out) throw new Error('Expected the folder of MNIST and an output folder')
-mkdirSync(out, { recursive: true })
 const read = (name: string): Buffer => gunzipSync(readFileSync(join(source, `mnist-t10k-${name}-ubyte.gz`)))
 const [images, labels] = [read('images-idx3'), read('labels-idx1')]
 
-/** Writes these rows as IDX files. @returns the flags that name them */
+/** Writes these rows as images, in a folder for each digit. @returns the flag that names them */
 function written(name: string, rows: readonly number[], flag = '--data'): string[] {
-  const write = (kind: string, file: Buffer, head: number, size: number): string[] => {
-    const bytes = Buffer.concat([
-      file.subarray(0, head),
-      ...rows.map(row => file.subarray(head + row * size).subarray(0, size)),
-    ])
-    bytes.writeUInt32BE(rows.length, 4)
-    writeFileSync(resolve(out!, `${name}-${kind}`), bytes)
-    return [flag, resolve(out!, `${name}-${kind}`)]
+  for (const row of rows) {
+    const [folder, image] = [resolve(out!, name, `${labels[8 + row]}`), new PNG({ width: SIDE, height: SIDE })]
+    image.data = images.subarray(16 + row * SIDE ** 2).subarray(0, SIDE ** 2)
+    mkdirSync(folder, { recursive: true })
+    writeFileSync(
+      join(folder, `${row}.png`),
+      PNG.sync.write(image, { colorType: 0, inputColorType: 0, inputHasAlpha: false }),
+    )
   }
-  return [...write('images', images, 16, PIXELS), ...write('labels', labels, 8, 1)]
+  return [flag, resolve(out!, name)]
 }
 
 const { odd = [], usual = [] } = Object.groupBy(labels.subarray(8).keys(), row =>
@@ -49,18 +51,7 @@ const run = SETTINGS.flatMap(setting => ['--set', setting])
 for (const arm of arms.length > 0 ? arms : ['pooled', 'pairwise', 'sparse', 'secure']) {
   const directory = (site: number): string => resolve(out, `${arm}-${site}`)
   if (arm === 'pooled')
-    await murmur([
-      'train',
-      ...run,
-      '--set',
-      `batch=${4 * BATCH}`,
-      ...written(
-        'all',
-        owned.flat().sort((a, b) => a - b),
-      ),
-      '-d',
-      directory(0),
-    ])
+    await murmur(['train', ...run, '--set', `batch=${4 * BATCH}`, ...written('all', owned.flat()), '-d', directory(0)])
   else
     await trainTogether(
       [
