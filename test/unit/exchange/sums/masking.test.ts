@@ -45,7 +45,7 @@ test.serial('all that a site sends unmasked stays the same when it swaps gradien
       return [...new Float64Array(Uint8Array.from(bytes.subarray(16, -48)).buffer)].toSpliced(-2, 1).join()
     })
   }
-  t.deepEqual((await inClear([0, 5, 1, 2])).sort(), (await inClear([5, 0, 1, 2])).sort())
+  t.deepEqual((await inClear([3, 500, 1, 2])).sort(), (await inClear([500, 3, 1, 2])).sort())
 })
 
 test.serial('wherever a site dies, values that an owner may have summed enter no other sum', async t => {
