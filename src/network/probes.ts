@@ -38,10 +38,10 @@ export class Probes {
     )
   }
 
-  /** Whether the peer answers. @throws the signal's reason */
-  async ask(peer: PeerId, signal: AbortSignal): Promise<boolean> {
+  /** Whether the peer answers. @param leastMs of patience @throws the signal's reason */
+  async ask(peer: PeerId, signal: AbortSignal, leastMs = 0): Promise<boolean> {
     const { transport, clock, reputation } = this.#c
-    const [begun, patience] = [clock.now(), reputation.patience(peer)]
+    const [begun, patience] = [clock.now(), Math.max(leastMs, reputation.patience(peer))]
     try {
       await withDeadline(clock, patience, `${peer} to answer a probe`, signal, inner =>
         request(transport.open(peer, this.#protocol, inner), async channel => {

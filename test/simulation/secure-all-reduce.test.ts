@@ -78,7 +78,21 @@ for (const secure of [true, false])
     },
   )
 
-test.serial('that wait is bounded, and steps without a sum count for nobody', async t => {
+test.serial('a link that stalls for some seconds costs no step', async t => {
+  const run = await trainSites(
+    { ...FOUR, b: { apart: [12, 27] } },
+    { ...SECURE, heartbeat: { interval: 2, timeout: 40 } },
+  )
+  t.deepEqual(
+    run
+      .all('a', 'report')
+      .at(-1)!
+      .sites.map(({ steps }) => steps),
+    [35, 35, 35, 35],
+  )
+})
+
+test.serial('the wait for a slow site is bounded, and steps without a sum count for nobody', async t => {
   const run = await trainSites(
     { ...FOUR, d: { step: 2500 } },
     { ...SECURE, steps: 3, heartbeat: { interval: 30, timeout: 120 } },

@@ -5,6 +5,9 @@ import type { PeerId } from '../../network/transport.ts'
 /** Milliseconds until a peer that did not answer is asked again: doubled each time. */
 const ABSENT = { first: 10_000, longest: 3_600_000 }
 
+/** On a slow link that rounds keep full, a probe queues behind their values and lost packets. */
+const CONGESTED_MS = 30_000
+
 interface Absence {
   times: number
   until: number
@@ -17,11 +20,13 @@ interface Absence {
 export class RollCall {
   readonly #clock: Clock
   readonly #probes: Probes
+  readonly #isNeeded: (peer: PeerId) => boolean
   readonly #absent = new Map<PeerId, Absence>()
   readonly #asked = new Set<PeerId>()
 
-  /** @param protocol of the rounds */
-  constructor(components: ProbesComponents, protocol: string) {
+  /** @param protocol of the rounds @param isNeeded whether a peer is worth waiting for through congestion */
+  constructor(components: ProbesComponents, protocol: string, isNeeded: (peer: PeerId) => boolean) {
+    this.#isNeeded = isNeeded
     this.#clock = components.clock
     this.#probes = new Probes(components, `${protocol}/present`)
   }
@@ -53,7 +58,7 @@ export class RollCall {
       if (this.#asked.has(peer)) continue
       this.#asked.add(peer)
       this.#probes
-        .ask(peer, signal)
+        .ask(peer, signal, this.#isNeeded(peer) ? CONGESTED_MS : 0)
         .then(answers => this.#note(peer, answers))
         .catch(() => {}) // the round is over
         .finally(() => this.#asked.delete(peer))

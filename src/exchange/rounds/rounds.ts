@@ -113,7 +113,7 @@ export class Rounds {
     this.#init = init
     this.#usual = init.longest / FIRST_RATE
     const { protocol = ROUND_PROTOCOL } = init
-    this.#rollCall = new RollCall(components, protocol)
+    this.#rollCall = new RollCall(components, protocol, peer => this.#isNeeded(peer))
     this.#disputes = new Disputes(components, {
       topic: `murmuration/${components.run}${protocol}`,
       onComplaint: () => this.#complain(PATIENCE.least / 2),
@@ -299,7 +299,7 @@ export class Rounds {
       await clock.sleep(MEMBERSHIP_POLL_MS, over.signal).catch(() => {})
       if (waits.done > progress.done) progress = { done: waits.done, at: slept }
       if (clock.now() - begun >= patience && clock.now() - progress.at >= LATE_MS) {
-        recheck(group.members)
+        recheck(group.members.filter(peer => !this.#isNeeded(peer)))
         // Absent ones too: others may have heard from them again.
         this.#rollCall.ask(this.#components.others(), this.#stopping.signal)
         patience = 2 * (clock.now() - begun)
@@ -323,6 +323,11 @@ export class Rounds {
       const members = [transport.id, ...this.#others()].sort()
       if (members.join() !== group.members.join()) over.abort(new Superseded())
     }
+  }
+
+  /** A site that has taken part before. A late answer to one probe must not cost its place in the round. */
+  #isNeeded(peer: string): boolean {
+    return this.#stragglers !== undefined && this.#mailbox.hasReached(peer, 1)
   }
 
   /** Those that take part, as far as this peer knows. */

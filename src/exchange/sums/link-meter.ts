@@ -7,8 +7,8 @@ import { rawWords } from './words.ts'
 /** A measurement should take this long on the weakest link, within these bytes. */
 const MEASUREMENT = { ms: 500, leastBytes: 128 * 1024, mostBytes: 8 * 2 ** 20 }
 
-/** The median of so many measurements counts. Further ones follow at this interval. */
-const RECENT = { count: 3, everyMs: 60_000 }
+/** The median of so many measurements counts. Further ones follow at this interval, or take this share of the time if that is less. */
+const RECENT = { count: 3, everyMs: 60_000, share: 0.02 }
 
 const NOTHING = new Float32Array(0)
 
@@ -34,7 +34,8 @@ export class LinkMeter {
   }
 
   get isDue(): boolean {
-    return this.#recent.length < RECENT.count || this.#clock.now() - this.#measuredAt > RECENT.everyMs
+    const everyMs = Math.max(RECENT.everyMs, (this.#recent.at(-1)?.lastMs ?? 0) / RECENT.share)
+    return this.#recent.length < RECENT.count || this.#clock.now() - this.#measuredAt > everyMs
   }
 
   /** All members call this together. @param rate of the group so far */

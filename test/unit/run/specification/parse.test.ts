@@ -205,7 +205,7 @@ test('an error says the same to machines', t => {
     column: 3,
     key: 'averaging.evry',
     value: 0,
-    expected: 'one of algorithm, every, budget, codec, topology, aggregation, staleness, timeout',
+    expected: 'one of algorithm, every, budget, codec, topology, aggregation, staleness, secondMoment, timeout',
     suggestion: 'averaging.every',
   })
 })
