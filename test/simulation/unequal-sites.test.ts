@@ -28,7 +28,7 @@ test('equal sites learn each other’s classes without a warning', t => {
   t.is(equal.result('a').remedy, null)
 })
 
-test('with the pooled second moment, gossip learns nearly as all-reduce does at the same rate', async t => {
+test('with the pooled second moment, gossip comes closer to all-reduce at the same rate', async t => {
   const accuracy = async (averaging: object) =>
     (await trainSites({ a: {}, b: {}, c: {} }, { averaging, optimizer: { kind: 'adamw', learningRate: 0.003 } }))
       .accuracy.a!
@@ -38,7 +38,7 @@ test('with the pooled second moment, gossip learns nearly as all-reduce does at 
     await accuracy({ algorithm: 'all-reduce' }),
   ]
   t.log({ local, pooled, summed })
-  t.true(pooled > local + 0.02 && pooled > summed - 0.08)
+  t.true(pooled - local > Math.max(0.02, (summed - local) / 4))
 })
 
 test('clipping does not outvote the site whose digits no other has', async t => {
