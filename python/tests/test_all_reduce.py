@@ -1,5 +1,6 @@
 """`all-reduce` beside PyTorch's own DDP. Every site is a forked process."""
 
+import time
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -37,7 +38,7 @@ class Network(nn.Module):
 
 def connect(site, sites, model, optimizer):
     options = {**LOCAL, "wait_for": sites, "wait_timeout": "120s", "total_steps": STEPS, "directory": f"site-{site}"}
-    options |= {"evaluate": lambda: model(0, 0), "skip_steps": True}
+    options |= {"evaluate": lambda: model(0, 0)}
     if site > 0:
         return murmur_mesh.join(model, optimizer, invitation(), **options)
     swarm = murmur_mesh.start(model, optimizer, settings=SETTINGS, **options)
@@ -158,6 +159,7 @@ def test_a_site_that_returns_without_its_optimizer_gets_the_other_s():
                 swarm.step(plain_step(model, optimizer, index, swarm.steps))
                 optimizer.zero_grad()
             if last < STEPS:
+                time.sleep(1)  # the other site is then in its next step, which it ends alone
                 raise KeyboardInterrupt
             torch.save(weights(model), f"{index}.pt")
 

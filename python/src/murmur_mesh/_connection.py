@@ -66,6 +66,7 @@ class Connection:
         training.requests.connect()
         trainer = training.describe() | {"plan": self._plan | {"rewinds": run.get("rewinds", True)}}
         self.is_new = is_new = not any(directory.glob("checkpoints/*.safetensors"))
+        trainer["plan"]["resumes"] = not is_new and step is None
         # A joiner at step 0 takes the swarm's parameters in any case.
         has_own_state = bool(step) or (step == 0 and "invitation" not in run)
         if self._site.is_leader:

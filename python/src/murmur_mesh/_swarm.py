@@ -76,7 +76,7 @@ class Swarm:
 
     @property
     def steps(self) -> int:
-        """Optimizer steps so far. A resumed peer begins at its own count; for a late one, see `skip_steps`."""
+        """Optimizer steps so far. A resumed loop must go on from here; for a late one, see `skip_steps`."""
         return self._connection.steps
 
     @steps.setter

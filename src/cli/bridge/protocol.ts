@@ -29,6 +29,7 @@ const trainerSchema = tensorListSchema.extend({
       steps: count.min(1).optional(),
       examples: count.min(1).optional(),
       skips: z.boolean().optional(),
+      resumes: z.boolean().optional(),
       rewinds: z.boolean().optional(),
     })
     .optional(),

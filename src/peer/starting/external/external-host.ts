@@ -141,7 +141,7 @@ export class ExternalHost implements PeerTrainer {
       totalSteps: plan?.steps,
       examples: plan?.examples,
       evaluatesFirst: trainer.evaluatesFirst,
-      skipsSteps: plan?.skips,
+      skipsSteps: plan?.skips || (averagesGradients && plan?.resumes && !trainer.progress),
     }
     trainer.connect?.({ note: notes => this.#note(notes), discard: cause => this.discard(cause) })
     if (trainer.evaluate) this.evaluate = signal => this.#evaluations.run(() => this.#evaluate(signal), signal)
@@ -153,7 +153,8 @@ export class ExternalHost implements PeerTrainer {
 
   onJoined(): void {
     this.#need.announce()
-    if (this.#trainer.plan?.rewinds === false) this.description.skipsSteps = false
+    const { skips, rewinds } = this.#trainer.plan ?? {}
+    if (rewinds === false || !(skips || this.notes.followsSteps)) this.description.skipsSteps = false
     const averaging = this.#averaging
     this.#trainer.onReady?.(this.paged.step, {
       averagesGradients: this.#gradient !== undefined,

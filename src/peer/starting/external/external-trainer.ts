@@ -42,6 +42,8 @@ interface ExternalPlan {
   examples?: number | undefined
   /** Whether the loop starts at the step that `onReady` names, so that a late one can skip some. @default it makes all */
   skips?: boolean | undefined
+  /** Whether it resumes at the step that `onReady` names. Where gradients are summed, that is then the other sites' step. @default false */
+  resumes?: boolean | undefined
   /** Whether it also goes back to a lower `from` of `run`. @default as `skips` */
   rewinds?: boolean | undefined
 }
