@@ -27,4 +27,4 @@ arms:
   - name: sparse
     run: { averaging: { algorithm: sparse } }
   - name: pairwise
-    run: { averaging: { algorithm: pairwise, secondMoment: pooled } }
+    run: { averaging: { algorithm: pairwise } }

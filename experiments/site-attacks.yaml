@@ -18,7 +18,6 @@ run:
   heartbeat: { interval: 4, timeout: 20 }
   steps: 300
   sites: {}
-  averaging: { secondMoment: pooled }
 compute: { base: 200 }
 links: { kind: uniform, latency: 20 }
 arms:

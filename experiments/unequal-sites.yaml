@@ -24,8 +24,8 @@ arms:
   - name: local SGD
     run: { steps: 300, sites: {}, averaging: { algorithm: local-sgd, every: 5 } }
   - name: paced gossip
-    run: { steps: 300, sites: {}, averaging: { secondMoment: pooled } }
+    run: { steps: 300, sites: {} }
   - name: gossip with a deadline
-    run: { time: 120s, sites: {}, averaging: { secondMoment: pooled } }
+    run: { time: 120s, sites: {} }
   - name: free gossip
     run: { steps: 300, sites: { pace: free } }

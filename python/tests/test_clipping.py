@@ -56,7 +56,8 @@ def test_gossiping_sites_scale_alike_and_cut_off_a_spike():
         if index:
             swarm = murmur_mesh.join(model, optimizer, invitation(), **options)
         else:
-            invite(swarm := murmur_mesh.start(model, optimizer, settings=PATIENT, **options))
+            settings = PATIENT | {"averaging.secondMoment": "pooled"}
+            invite(swarm := murmur_mesh.start(model, optimizer, settings=settings, **options))
         clipped = []
         with swarm:
             for factor in [1.0] * 29 + [1000.0]:

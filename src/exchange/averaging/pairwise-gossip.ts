@@ -23,7 +23,7 @@ const options = settings(
     staleness: staleness(),
     secondMoment: z.enum(['pooled', 'local']).optional().register(keyDocumentation, {
       description:
-        "Whether Adam scales its steps as for the pooled batch of all sites, or as for one site's. A new run of sites gets `pooled`; otherwise unset means `local`.",
+        "Whether Adam scales its steps as for the pooled batch of all sites, or as for one site's. `local` if unset.",
     }),
     timeout: exchangeTimeout(),
   },

@@ -1,10 +1,10 @@
 import { isMapping } from '../../core/settings/merge.ts'
 import { withoutVersion } from '../../core/stored-formats.ts'
 import { leaveAveragingOpen, withSecureAlgorithm } from './default-averaging.ts'
+import { leavePaceOpen } from './default-pace.ts'
 import { withFineTuningDefaults } from './fine-tuning-defaults.ts'
 import { withImageDefaults } from './image-defaults.ts'
 import { declineMasks } from './inherited-masks.ts'
-import { leavePaceOpen, markStored } from './new-run-defaults.ts'
 import { type Override, overridden, overrideError } from './overrides.ts'
 import { checkSpecification, MAXIMUM_BYTES, type RunSpecification } from './schema.ts'
 import { checkStored } from './stored.ts'
@@ -38,7 +38,6 @@ export function parseSpecification(
   if (isStored) {
     const stored = checkStored(value)
     if ('problems' in stored) throw source.problem(stored.problems)
-    markStored(stored.specification)
     if (overrides.length === 0) return stored.specification
     value = stored.specification
   } else value = withFineTuningDefaults({ file: withImageDefaults(value, overrides, data), overrides, data, isPrivate })
@@ -49,8 +48,7 @@ export function parseSpecification(
   if (!sections.includes('averaging')) leaveAveragingOpen(result.specification)
   const chosen = overridden(isStored ? {} : value, overrides)
   const averaging = isMapping(chosen) && isMapping(chosen.averaging) ? chosen.averaging : {}
-  if (isStored && averaging.algorithm === undefined) markStored(result.specification)
-  if (averaging.every === undefined) leavePaceOpen(result.specification)
+  if (averaging.algorithm !== undefined && averaging.every === undefined) leavePaceOpen(result.specification)
   if (averaging.secure === false) declineMasks(result.specification)
   return result.specification
 }

@@ -11,10 +11,10 @@ import { sharedSpecification } from '../../../run/own-data/shared-specification.
 import type { SiteData } from '../../../run/own-data/site-data.ts'
 import { parseCanonical } from '../../../run/specification/canonical.ts'
 import { withDefaultAveraging } from '../../../run/specification/default-averaging.ts'
+import { withDefaultPace } from '../../../run/specification/default-pace.ts'
 import { frozenModels } from '../../../run/specification/frozen-models.ts'
 import { withInheritedMasks } from '../../../run/specification/inherited-masks.ts'
 import { withModelFile } from '../../../run/specification/model-file.ts'
-import { withNewRunDefaults } from '../../../run/specification/new-run-defaults.ts'
 import { runId } from '../../../run/specification/run-id.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
 import type { Announcement } from '../../rounds/announcement.ts'
@@ -83,7 +83,7 @@ export async function openOwnRun(
   // A run that came to nothing, often by a mistake, binds its successor to nothing.
   const earlier = isBehind ? parseCanonical(text) : history.runs.findLast(run => last && runId(run) === runId(last))
   const averaged = await withDefaultAveraging(withInheritedMasks(local, earlier), history.runs, size, { isPrivate })
-  const asked = await sharedSpecification(withNewRunDefaults(averaged, history.runs), files, history)
+  const asked = await sharedSpecification(withDefaultPace(averaged, history.runs), files, history)
   const round = { data: files.data, fingerprint, hasOtherPaths: !history.sameData, privacy: init.privacy }
   const announced = announcement && { round: number, run: announcedRun, removed: announcement.removed }
   const begun = await beginRound(init.directory, asked, { ...round, nextRound, trial, isUnique, from, announced })

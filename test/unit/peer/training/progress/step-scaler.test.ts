@@ -9,7 +9,7 @@ import { random } from '../../../../../src/core/random.ts'
 import { ALONE } from '../../../../../src/core/step-scaling.ts'
 import { Disclosure } from '../../../../../src/peer/training/disclosure/disclosure.ts'
 import { StepScaler } from '../../../../../src/peer/training/progress/step-scaler.ts'
-import { withNewRunDefaults } from '../../../../../src/run/specification/new-run-defaults.ts'
+import { withDefaultPace } from '../../../../../src/run/specification/default-pace.ts'
 import { parseSpecification } from '../../../../../src/run/specification/parse.ts'
 import { storedYaml } from '../../../../../src/run/specification/stored-yaml.ts'
 
@@ -19,7 +19,7 @@ const MASKED = 'averaging: {algorithm: local-sgd, secure: true}'
 function site(
   own: number,
   claims: (number | null)[],
-  { yaml = '', isPrivate = false, weight = 1, proven = Infinity } = {},
+  { yaml = 'averaging: {secondMoment: pooled}', isPrivate = false, weight = 1, proven = Infinity } = {},
 ) {
   const sites = claims.map((gradientNorm, peer) => ({ peer, report: { gradientNorm, plan: { weight: 1 } } }))
   let scaling = ALONE
@@ -37,7 +37,7 @@ function site(
       }),
       reputation: { isProven: peer => Number(peer) < proven },
     },
-    withNewRunDefaults(parseSpecification(`sites: {}\n${yaml}`)),
+    parseSpecification(`sites: {}\n${yaml}`),
   )
   for (const norm of [own, own, 1000 * own]) scaler.onStep(norm)
   const clipped = (norm = own) => Number((norm * clipping(Float32Array.of(norm), 1, scaling.norms).scale).toFixed(6))
@@ -84,7 +84,7 @@ test('without a common norm only spikes are cut off, unless SGD or noise needs t
 })
 
 test('sites are pooled by their weights, once they have averaged', t => {
-  const cases = [{}, { weight: 3 }, { proven: 1 }, { yaml: 'averaging: {secondMoment: local}' }]
+  const cases = [{}, { weight: 3 }, { proven: 1 }, { yaml: '' }]
   t.deepEqual(
     cases.map(init => site(1, [1, 1, 1], init).pooledSites),
     [4, 3, 2, 1],
@@ -112,19 +112,13 @@ test('from step 20, the second moment of noise is that of the pooled batch, with
   t.deepEqual(await secondMoments(count => arena.floats(count)), means)
 })
 
-test('only a new run gets the pooled second moment, and fragments that follow the link', t => {
-  for (const [yaml, expected] of [
-    ['sites: {}', { secondMoment: 'pooled' }],
-    ['averaging: {algorithm: fragments}', { every: 'auto' }],
-  ] as const) {
-    const run = parseSpecification(yaml)
-    const [begun, stored] = [withNewRunDefaults(run), parseSpecification(storedYaml(run))]
-    t.like(begun.averaging, expected)
-    t.regex(storedYaml(begun), /^version: 6/m)
-    t.deepEqual(withNewRunDefaults(run, [begun]), begun)
-    t.is(withNewRunDefaults(run, [stored]), run)
-    t.is(withNewRunDefaults(stored), stored)
-  }
-  for (const run of ['', 'averaging: {algorithm: fragments, every: 5}'].map(yaml => parseSpecification(yaml)))
-    t.is(withNewRunDefaults(run), run)
+test('only a new run gets fragments that follow the link', t => {
+  const run = parseSpecification('averaging: {algorithm: fragments}')
+  const [begun, stored] = [withDefaultPace(run), parseSpecification(storedYaml(run))]
+  t.like(begun.averaging, { every: 'auto' })
+  t.regex(storedYaml(begun), /^version: 6/m)
+  t.deepEqual(withDefaultPace(run, [begun]), begun)
+  t.is(withDefaultPace(run, [stored]), run)
+  for (const each of [stored, parseSpecification('averaging: {algorithm: fragments, every: 5}')])
+    t.is(withDefaultPace(each), each)
 })
