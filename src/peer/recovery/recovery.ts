@@ -118,6 +118,7 @@ export class Recovery {
         began ??= clock.now()
         if (isFirst) await this.#awaitSilent(signal)
         if (isFirst) await abortable(models.survey(), signal)
+        if (isFirst) await this.#awaitSilent(signal) // a site may fall silent while the survey waits for it
         const waitedMs = clock.now() - began
         if (!member.membership.peers().some(each => isComing(each) && waitedMs <= lockstep.patienceMs(each.state)))
           return
