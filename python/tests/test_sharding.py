@@ -244,3 +244,16 @@ def test_other_kinds_of_sharding_are_refused_by_name():
                 murmur_mesh.start(model, None, **LOCAL)
 
     run_ranks(rank)
+
+
+def test_news_during_an_update_reaches_all_ranks_together():
+    """A leader that alone knew of a second site would watch the clipping, in a collective that no other rank joins."""
+
+    def rank():
+        model, optimizer = build("ddp")
+        with murmur_mesh.start(model, optimizer, **LOCAL) as swarm:
+            swarm._turns.poll(lambda session: session.known.update(status={"peers": 2}) is None)
+            first, second = swarm._site.gather(swarm.peers)
+        assert first == second
+
+    run_ranks(rank)

@@ -210,7 +210,7 @@ class Swarm:
         self._connection.tell({"type": "propose-stop"})
         # The peer's answer would queue behind a read that is held.
         self._turns.poll(lambda session: self._training.reloads.holds_reads or session.has_proposed())
-        self._turns.known = self._site.share(self._connection.session.known if self._connection.session else {})
+        self._turns.known = dict(self._site.share(self._connection.session.known if self._connection.session else {}))
 
     def close(self) -> None:
         """Waits for the other peers, sets the model to the mean of all, writes a checkpoint and leaves."""

@@ -112,7 +112,9 @@ class Turns:
             evaluation = session.peer.evaluations.popleft()
         states = self._state_requests()
         changed, mixed = self._training.parameters.commit(), self._training.moments.commit()
-        return _Turn(is_last, evaluation, states, changed, mixed, model, session.step, session.known, session.order)
+        # A copy: news between two turns must not send the leader into a collective that the other ranks skip.
+        known = dict(session.known)
+        return _Turn(is_last, evaluation, states, changed, mixed, model, session.step, known, session.order)
 
     def _spread(self, turn: _Turn) -> None:
         """Each rank commits what it alone holds, and gets the rest from the leader."""
