@@ -17,7 +17,7 @@ import type { PeerGroup } from '../rounds/peer-group.ts'
 import { Rounds } from '../rounds/rounds.ts'
 import { actionFor, codeOf, PARAMETERS, SUM_ATTEMPTS } from '../rounds/sum-names.ts'
 import { CommonMean } from '../secure/common-mean.ts'
-import { boundedWeights, LEAST_MEMBERS } from '../secure/round-plan.ts'
+import { boundedWeights, LEAST_MEMBERS, plainWeights } from '../secure/round-plan.ts'
 import { type MeanInit, Scale, scaledMean } from '../sums/scaled-mean.ts'
 import { OPENING_WORDS, type OpenSums, SECURE_PROTOCOL, SlicedSums } from '../sums/sliced-sums.ts'
 import { wordsOf } from '../sums/words.ts'
@@ -270,10 +270,9 @@ export class SummingAverager implements Averager {
     for (const [rank, theirs] of sums.said.entries())
       if (theirs.checksum !== checksum && Math.min(checksum, theirs.checksum) >= 0) onOtherModel?.(group.members[rank]!)
     const fresh = sums.said.filter(each => each.isFresh)
-    const weights = boundedWeights(
-      fresh.map(({ share }) => ({ share, fresh: 1 })),
-      this.isSecure,
-    )
+    const weights = this.isSecure
+      ? boundedWeights(fresh.map(({ share }) => ({ share, fresh: 1 })))
+      : plainWeights(fresh.map(({ share }) => ({ share, fresh: 1 })))
     const total = weights.reduce((sum, weight) => sum + weight, 0)
     return {
       ...sums,

@@ -85,19 +85,24 @@ export function contributors(all: readonly Position[]): Position[] {
 
 /** In (0, 1]: its share over its steps, so that more steps buy no influence (Wang et al. 2020, arXiv:2007.07481). */
 export function weightOf(peer: PeerId, group: readonly Position[]): number {
-  const weights = boundedWeights(group, true)
+  const weights = boundedWeights(group)
   return weights[group.findIndex(each => each.peer === peer)]! / Math.max(...weights)
 }
 
-/** Relative to the median. */
-export function boundedWeights(group: readonly Pick<Position, 'share' | 'fresh'>[], isMasked: boolean): number[] {
+type Weighed = Pick<Position, 'share' | 'fresh'>
+
+/** The weights of an unmasked sum, relative to the median. @param largest bounds the shares */
+export function plainWeights(group: readonly Weighed[], largest = (_: number[]): number => Infinity): number[] {
   const usualShare = median(group.flatMap(({ share }) => share || [])) || 1
   const shares = group.map(({ share }) => share || usualShare)
-  const most = isMasked ? largestHidden(shares) : Infinity
+  const most = largest(shares)
   const raw = group.map(({ fresh }, i) => Math.min(most, shares[i]!) / fresh)
   const usual = median(raw)
   return raw.map(each => Math.min(WEIGHT_RANGE, Math.max(1 / WEIGHT_RANGE, each / usual)))
 }
+
+/** The weights of a masked sum, which must also hide its largest site. */
+export const boundedWeights = (group: readonly Weighed[]): number[] => plainWeights(group, largestHidden)
 
 /**
  * Each of the two largest sites can subtract itself from a sum, so the remaining ones must hide the other. Independent gradients add
@@ -110,7 +115,7 @@ function largestHidden(shares: readonly number[]): number {
 
 /** A site's part of what a round adds to the model. */
 export function influenceOf(peer: PeerId, group: readonly Position[]): number {
-  const parts = boundedWeights(group, true).map((weight, i) => weight * group[i]!.fresh)
+  const parts = boundedWeights(group).map((weight, i) => weight * group[i]!.fresh)
   return parts[group.findIndex(each => each.peer === peer)]! / parts.reduce((sum, part) => sum + part)
 }
 
