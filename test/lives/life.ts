@@ -13,6 +13,8 @@ interface Site {
   /** Steps that it announces (0 for none), and after which its loop ends. Never drawn. @default the run's */
   plans?: number
   makes?: number
+  /** Makes the run weigh sites by their examples. Never drawn. */
+  examples?: number
   /** Whether it has validation data. */
   validates?: boolean
   /** Its stage or expert, and whether it may leave that stage for one without a host. */
@@ -29,7 +31,8 @@ export interface Fault {
   /**
    * `kill` and `stop` end the sites until `to`, when they return in the order given. `late` ones first start at `at`. `firewall`: they
    * accept no connections. `partition` parts them from the rest, and `cut` from each other. `ruin`: their model diverges, but stays
-   * finite. `reload` is never drawn.
+   * finite. `sleep` holds their steps and messages, and `empty` gives them a batch without a gradient. Those two and `reload` are never
+   * drawn.
    */
   kind:
     | 'kill'
@@ -44,6 +47,8 @@ export interface Fault {
     | 'nan'
     | 'ruin'
     | 'reload'
+    | 'sleep'
+    | 'empty'
     | 'rollback'
   sites: string
   at: number

@@ -4,6 +4,7 @@ import { MurmurError } from '../../src/core/errors.ts'
 import { sharedFloats } from '../../src/core/parameters.ts'
 import type { PeerComponents } from '../../src/peer/peer.ts'
 import { ExternalHost } from '../../src/peer/starting/external/external-host.ts'
+import type { ExternalTrainer } from '../../src/peer/starting/external/external-trainer.ts'
 import { matchTensors } from '../../src/peer/starting/external/match-tensors.ts'
 import { MemoryNeed } from '../../src/peer/starting/external/memory-need.ts'
 import { layoutOfList, tensorListSchema } from '../../src/peer/starting/external/tensor-list.ts'
@@ -38,6 +39,17 @@ const digestOf = (values: Float32Array): number => values.reduce((sum, value, i)
 
 const matrixOf = (model: Float32Array): Float32Array => model.slice(MATRIX.offset, MATRIX.offset + MATRIX.length)
 
+export function hostOf(loop: ExternalTrainer, specification: RunSpecification, clock: Clock): PeerTrainer {
+  const { averaging } = specification
+  const layout = layoutOfList(tensorListSchema.parse({ tensors: loop.tensors }), specification)
+  const need = new MemoryNeed({ record() {} }, { specification, layout, free: { memory: 1e12, disk: 1e12 } })
+  const averagesGradients = averaging.algorithm === 'all-reduce'
+  return new ExternalHost(
+    { trainer: loop, clock, need, scratch: sharedFloats, averagesGradients, averaging },
+    { layout, spans: matchTensors(layout, loop) },
+  )
+}
+
 /** A site's trainer and its disk, which outlasts its processes. Both note what the checks need. */
 export class Machine {
   /** The stage or expert that it hosts. */
@@ -69,7 +81,7 @@ export class Machine {
     const [play, site] = [this.#play, this.#site]
     const { life, specification } = play
     const { split, ballast, hasDeadline } = life
-    const { step: seconds, plans = life.length, validates } = life.sites[site]!
+    const { step: seconds, plans = life.length, validates, examples } = life.sites[site]!
     const onTrained = (shard: string, age: number): void => void this.trained.push({ at: play.now, shard, age })
     if (split) return partTrainer({ clock, split, part: this.part, seconds, onTrained })
     const [values, optimizer] = [startingModel(ballast), structuredClone(this.#savedOptimizer)]
@@ -81,23 +93,13 @@ export class Machine {
       onGradient: () => play.secrecy.onGradient(site),
       onAveraged: gradient => this.#onAveraged(gradient, values),
       meetsNaN: () => this.due.delete('nan'),
+      isEmpty: () => this.due.delete('empty'),
+      examples,
       reloads: () => this.due.delete('reload'),
       stepsPerMark: Math.ceil(hasDeadline ? (4 * play.slowestStep) / seconds : 4),
       steps: hasDeadline ? undefined : plans || undefined,
     })
-    const layout = layoutOfList(tensorListSchema.parse({ tensors: loop.tensors }), specification)
-    const need = new MemoryNeed({ record() {} }, { specification, layout, free: { memory: 1e12, disk: 1e12 } })
-    return new ExternalHost(
-      {
-        trainer: loop,
-        clock,
-        need,
-        scratch: sharedFloats,
-        averagesGradients: life.algorithm === 'all-reduce',
-        averaging: specification.averaging,
-      },
-      { layout, spans: matchTensors(layout, loop) },
-    )
+    return hostOf(loop, specification, clock)
   }
 
   #onAveraged(gradient: Float32Array, values: Float32Array): void {
@@ -116,7 +118,12 @@ export class Machine {
     const stored = (state: Checkpoint): Checkpoint => {
       if (dead.aborted || play.life.faults.some(isFull))
         throw new MurmurError({ code: 'STORAGE_FAILED', message: 'The disk is full', details: { cause: 'ENOSPC' } })
-      return structuredClone({ ...state, parameters: state.parameters.slice() })
+      // A clone would still share the trainer's memory.
+      const vectors = Object.entries(state.optimizer).map(([name, each]) => [
+        name,
+        { ...each, values: each.values.slice() },
+      ])
+      return structuredClone({ ...state, parameters: state.parameters.slice(), optimizer: Object.fromEntries(vectors) })
     }
     return {
       checkpoints: {

@@ -2,24 +2,14 @@
 // node test/lives/main.ts <seed or JSON>        plays one, and prints what happened
 import { findingsOf } from './checks.ts'
 import { drawLife, type Life } from './life.ts'
-import { Play, type Recorded } from './play.ts'
+import { Play } from './play.ts'
+import { printEvents } from './print-events.ts'
 import { explain } from './shrink.ts'
-
-function describe(event: Recorded): string | undefined {
-  if (event.type === 'state' && event.fraction === undefined) return `${event.state} ${event.detail ?? ''}`
-  if (event.type === 'warning') return `${event.reason}: ${event.message}`
-  if (event.type === 'result') return `ends with ${event.model.slice(0, 8)}, missing ${JSON.stringify(event.missing)}`
-  return undefined
-}
 
 async function replay(life: Life): Promise<void> {
   const play = await new Play(life).run()
-  const steps: Record<string, number> = {}
   console.log(JSON.stringify(life))
-  for (const event of play.events) {
-    if (event.type === 'step') steps[event.by] = event.step
-    if (describe(event)) console.log(`${event.at.toFixed(1)} ${event.by}@${steps[event.by] ?? 0} ${describe(event)}`)
-  }
+  printEvents(play)
   console.log(findingsOf(play))
 }
 

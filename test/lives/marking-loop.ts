@@ -48,6 +48,8 @@ interface LoopInit {
   onAveraged(gradient: Float32Array): void
   isOver(): boolean
   meetsNaN(): boolean
+  isEmpty(): boolean
+  examples: number | undefined
   /** Whether it loads the starting model now. */
   reloads(): boolean
 }
@@ -83,7 +85,7 @@ export function markingLoop(init: LoopInit): ExternalTrainer {
   }
   return {
     tensors: tensorsOf(init.ballast),
-    plan: { steps, skips: true },
+    plan: { steps, skips: true, examples: init.examples },
     gradients: true,
     evaluate: init.evaluate,
     recover: () => void Object.assign(optimizer, freshOptimizer()),
@@ -119,7 +121,8 @@ export function markingLoop(init: LoopInit): ExternalTrainer {
           return peer.discard('reload')
         }
         await clock.sleep(1000 * init.seconds)
-        differentiate()
+        if (init.isEmpty()) gradient.fill(0)
+        else differentiate()
         init.onGradient()
         await averageGradient?.(gradient)
         if (averageGradient) init.onAveraged(gradient)

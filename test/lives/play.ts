@@ -1,3 +1,5 @@
+import type { PeerTrainer } from '../../src/compute/trainer/trainer.ts'
+import type { Clock } from '../../src/core/clock.ts'
 import { messageOf } from '../../src/core/errors.ts'
 import { random } from '../../src/core/random.ts'
 import type { TelemetryEvent } from '../../src/core/telemetry.ts'
@@ -6,6 +8,7 @@ import { UpdateStore } from '../../src/exchange/sparse/update-store.ts'
 import { abortableClock } from '../../src/experiment/simulation/abortable-clock.ts'
 import { deriveTransport } from '../../src/network/derived-transport.ts'
 import { withReplaceableHandlers } from '../../src/network/replaceable-handlers.ts'
+import { DisturbedLinks } from '../../src/network/simulation/disturbed-links.ts'
 import { createLinks } from '../../src/network/simulation/links.ts'
 import { type SimulatedNetwork, simulatedNetwork } from '../../src/network/simulation/simulated-network.ts'
 import type { Transport } from '../../src/network/transport.ts'
@@ -40,6 +43,20 @@ interface Process {
   rollBack: ReturnType<typeof createPeer>['rollBack']
 }
 
+/** A real model, in place of the one that marks whose steps it holds. Such a run makes all its steps. */
+export interface Workload {
+  specification: RunSpecification
+  open(process: {
+    site: string
+    clock: Clock
+    time: VirtualTime
+    dead: AbortSignal
+    resumed: Checkpoint | undefined
+    /** The time that this share of a step takes if it begins now. */
+    stepMs(share?: number): number
+  }): Promise<{ trainer: PeerTrainer; parameters: Float32Array; hosts?: readonly string[] | undefined }>
+}
+
 const isSecure = ({ algorithm, isMasked = false }: Life): boolean => algorithm === 'secure' || isMasked
 
 function specificationOf(life: Life): RunSpecification {
@@ -61,6 +78,7 @@ function specificationOf(life: Life): RunSpecification {
     ...(algorithm !== 'all-reduce' && { 'averaging.every': algorithm === 'secure' ? 10 : 4 }),
     ...(hasDeadline && { time: length }),
     'sites.pace': 'together',
+    ...(life.sites.a!.examples && { 'sites.weights': 'examples' }),
     'evaluation.every': 20,
     'checkpoint.every': checkpointEvery,
     'heartbeat.interval': HEARTBEAT,
@@ -95,12 +113,15 @@ export class Play {
   readonly orderAt: number
   readonly #time = new VirtualTime()
   readonly #network: SimulatedNetwork
+  readonly #links: DisturbedLinks
+  readonly #workload: Workload | undefined
   readonly #listeners = new Set<() => void>()
   /** Faults that keep each site down. */
   readonly #down: Record<string, number> = {}
   readonly #finished = new Set<string>()
 
-  constructor(life: Life) {
+  constructor(life: Life, workload?: Workload) {
+    this.#workload = workload
     const { sites, algorithm, seed } = life
     this.life = life
     this.slowestStep = Math.max(...Object.values(sites).map(({ step }) => step))
@@ -108,13 +129,14 @@ export class Play {
     const lingers = life.faults.some(({ kind }) => kind === 'leave')
     // A site that returns to a secure run waits for the next round.
     const recovery = Math.max(50, (algorithm === 'secure' ? 15 : 6) * this.slowestStep) + 10 * transferSeconds(life)
-    this.orderAt = calmAt(life) + recovery + (lingers ? LINGER : 0) + (life.split ? 2 * life.length : 0)
+    this.orderAt = calmAt(life) + recovery + (lingers ? LINGER : 0) + (workload ? 10 : life.split ? 2 : 0) * life.length
     const links = {
       ...createLinks({ kind: 'uniform', latency: 10 }, Object.keys(sites), random(seed)),
       bandwidth: (id: string) => ({ up: 125 * (sites[id]!.up ?? 100), down: 125 * (sites[id]!.down ?? 100) }),
     }
-    this.#network = simulatedNetwork({ time: this.#time, random: random(seed), links })
-    this.specification = specificationOf(life)
+    this.#links = new DisturbedLinks(this.#time, links)
+    this.#network = simulatedNetwork({ time: this.#time, random: random(seed), links: this.#links })
+    this.specification = workload?.specification ?? specificationOf(life)
     this.machines = Object.fromEntries(Object.keys(sites).map(id => [id, new Machine(this, id)]))
   }
 
@@ -127,7 +149,7 @@ export class Play {
       UpdateStore.prototype.add = function (update) {
         add.call(Object.assign(this, { mostBytes }), update)
       }
-    await this.#time.run(this.#supervise()).finally(() => {
+    await this.#time.run(this.#time.sleep(0).then(() => this.#supervise())).finally(() => {
       UpdateStore.prototype.add = add
     })
     return this
@@ -205,7 +227,8 @@ export class Play {
       this.#down[id] = (this.#down[id] ?? 0) + by
     }
     if (kind === 'firewall') this.#network.firewall(id)
-    if (kind === 'reload' || kind === 'nan') this.#at(at, () => this.machines[id]!.due.add(kind))
+    if (kind === 'sleep') this.#at(at, () => this.#links.pause(id, 1000 * (to - at)))
+    if (kind === 'empty' || kind === 'reload' || kind === 'nan') this.#at(at, () => this.machines[id]!.due.add(kind))
     if (kind === 'ruin') this.#at(at, () => ruin(this.models[id]!))
     if (kind === 'leave' || kind === 'remove') this.#at(at, () => void this.#depart(id, kind))
     if (kind === 'late') hold(1)
@@ -255,6 +278,15 @@ export class Play {
     )
   }
 
+  async #openTrainer(site: string, clock: Clock, dead: AbortSignal, isOver: () => boolean) {
+    if (!this.#workload) return { trainer: this.machines[site]!.openTrainer(clock, isOver), hosts: undefined }
+    const [time, resumed] = [this.#time, this.checkpoints[site]]
+    const stepMs = (share = 1): number => 1000 * share * this.life.sites[site]!.step + this.#links.pausedFor(site)
+    const opened = await time.busy(this.#workload.open({ site, clock, time, dead, resumed, stepMs }))
+    this.models[site] = opened.parameters
+    return opened
+  }
+
   async #start(site: string): Promise<void> {
     const { sites, faults, seed } = this.life
     const [specification, resumed, ids] = [this.specification, this.checkpoints[site], Object.keys(sites)]
@@ -271,7 +303,7 @@ export class Play {
       if (event.type !== 'exchange' || event.outcome !== 'ok') this.events.push({ ...event, by: site, at: this.now })
     }
     const machine = this.machines[site]!
-    const trainer = machine.openTrainer(clock, () => isOver)
+    const { trainer, hosts } = await this.#openTrainer(site, clock, death.signal, () => isOver)
     if (resumed) {
       const hasMoved = !resumed.hosts.includes(trainer.layout.shards[0]!.name)
       await trainer.restore(hasMoved ? { ...(await trainer.save()), step: resumed.step } : resumed)
@@ -294,6 +326,7 @@ export class Play {
         resumed,
         introducer,
         quorum,
+        hosts,
         name: site,
         linger: LINGER,
         moves: sites[site]!.moves ? () => true : undefined,

@@ -41,7 +41,7 @@ export async function writeDrawnDigits(folder: string): Promise<string[]> {
   return Object.keys(files).map(name => join(folder, name))
 }
 
-function idx(shape: readonly number[], values: Uint8Array): Buffer {
+export function idx(shape: readonly number[], values: Uint8Array): Buffer {
   const header = Buffer.alloc(4 + 4 * shape.length)
   header.set([0, 0, 8, shape.length])
   for (const [i, size] of shape.entries()) header.writeUInt32BE(size, 4 + 4 * i)

@@ -1,0 +1,139 @@
+// The promise to a site: the final model has learned what only that site knows, or the result names the site.
+import { PartTrainers } from '../../../src/compute/trainer/part-trainers.ts'
+import { expertName, trainedShards } from '../../../src/core/expert-layout.ts'
+import { outlived } from '../../../src/experiment/simulation/abortable-clock.ts'
+import { timedGraph } from '../../../src/experiment/simulation/timed-graph.ts'
+import { externalSpecification } from '../../../src/peer/starting/external/external-specification.ts'
+import { withDefaultPace } from '../../../src/run/specification/default-pace.ts'
+import { parseSpecification } from '../../../src/run/specification/parse.ts'
+import type { RunSpecification } from '../../../src/run/specification/schema.ts'
+import type { Fault, Life } from '../life.ts'
+import { hostOf } from '../machine.ts'
+import { Play, type Workload } from '../play.ts'
+import { adamLoop, tensorsOf } from './adam-loop.ts'
+import { averagingOf, type Combination } from './combinations.ts'
+import { STEPS, settingsOf, type Task, taskOf } from './tasks.ts'
+
+/** The algorithms that a run gets by default. The others are for research, and need only beat a lone site. */
+const DEFAULTS = ['pairwise', 'sparse', 'all-reduce']
+/** Of pooled training's score on what only one site knows. */
+const LEAST_SHARE = 0.75
+const STEP_SECONDS = 0.25
+const EXAMPLES: Record<string, number> = { a: 900, b: 600, c: 600, d: 600 }
+
+const isCut = ({ layout }: Combination): boolean => layout === 'stages' || layout === 'slices'
+
+/** Without a wait, the others would finish during the sleep or the outage. */
+function lifeOf(combination: Combination, ids: readonly string[]): Life {
+  const [{ trouble }, sites] = [combination, ids.at(-1)!]
+  const faults: Record<typeof trouble, Fault[]> = {
+    slow: [],
+    sleeping: [{ kind: 'sleep', sites, at: 12, to: 52 }],
+    late: [{ kind: 'late', sites, at: 8, to: 8 }],
+    restarted: [{ kind: 'kill', sites, at: 14, to: 44 }],
+  }
+  const stepOf = (id: string): number => STEP_SECONDS * (trouble === 'slow' && id === sites ? 5 : 1)
+  return {
+    seed: 0,
+    algorithm: 'pairwise', // the workload has its own specification
+    length: STEPS,
+    hasDeadline: false,
+    checkpointEvery: 10,
+    hasSmallStore: false,
+    sites: Object.fromEntries([...ids, ...(isCut(combination) ? 'xy' : '')].map(id => [id, { step: stepOf(id) }])),
+    faults: faults[trouble],
+  }
+}
+
+function specificationOf(combination: Combination, task: Task): RunSpecification {
+  const { layout, weights, trainer, algorithm } = combination
+  // The default periods of these are a whole run of this length.
+  const period = ['diloco', 'noloco'].includes(algorithm) && { every: 10 }
+  const sections = {
+    averaging: { ...averagingOf(combination), ...period },
+    sites: { weights },
+    checkpoint: { every: 10 },
+    heartbeat: { interval: 2, timeout: 10 },
+  }
+  const split = isCut(combination) && { [layout]: 2 }
+  return withDefaultPace(
+    trainer === 'loop'
+      ? externalSpecification({ tensors: tensorsOf(task.pools.a!) }, sections)
+      : parseSpecification(JSON.stringify({ ...settingsOf(layout), ...split, ...sections })),
+  )
+}
+
+const partsOf = ({ layout }: Combination, { pools }: Task, site: string): PartTrainers =>
+  new PartTrainers(pools[site] ?? pools.a!, { kind: layout === 'stages' ? 'stage' : 'slice', count: 2 })
+
+function workloadOf(combination: Combination, task: Task): Workload {
+  const specification = specificationOf(combination, task)
+  return {
+    specification,
+    async open({ site, clock, time, dead, stepMs, resumed }) {
+      const [pool, expert] = [task.pools[site], Object.keys(task.pools).indexOf(site)]
+      const role = { partition: 0, stream: `${site} ${time.now()}`, clock, expert, examples: EXAMPLES[site]! }
+      const timed: Parameters<typeof adamLoop>[1] = { ...role, adapt: graph => timedGraph(graph, time, stepMs, dead) }
+      if (combination.trainer === 'loop') {
+        const { loop, parameters } = await adamLoop(pool!, timed)
+        return { trainer: hostOf(loop, specification, clock), parameters }
+      }
+      const compute = async <T>(work: () => Promise<T>, share: number): Promise<T> => {
+        const result = await outlived(time.busy(work()), dead)
+        if (share > 0) await outlived(time.sleep(stepMs(share)), dead)
+        return result
+      }
+      const hosts =
+        combination.layout === 'copies'
+          ? (resumed?.hosts ?? trainedShards(pool!.layout, [expertName(expert)]))
+          : undefined
+      const opened = isCut(combination)
+        ? await partsOf(combination, task, site).trainer({ ...role, part: pool ? 0 : 1, compute })
+        : await pool!.trainer({ ...timed, trains: hosts?.filter(name => name.startsWith('expert')) })
+      Object.assign(opened.trainer.description, { examples: role.examples })
+      return { ...opened, hosts }
+    },
+  }
+}
+
+const meanOf = (scores: Record<string, number>): number =>
+  Object.values(scores).reduce((sum, score, _, { length }) => sum + score / length, 0)
+
+function* findingsOf(play: Play, combination: Combination, task: Task, scores: Record<string, number>) {
+  const { algorithm, trouble, trainer } = combination
+  for (const { site, message } of play.failures) yield `${site} failed: ${message}`
+  const result = play.all('result', 'a').at(-1)
+  for (const id of play.remaining) {
+    const own = play.all('result', id).at(-1)
+    if (!own || own.at > play.orderAt) yield `${id} does not end by itself`
+    else if (own.model !== result?.model) yield `${id} ends with another model than a`
+  }
+  const named = result?.missing.map(({ peer }) => peer) ?? []
+  // No site is away for longer than the others must wait, so only a late one may be missing.
+  for (const id of named) if (trouble !== 'late' || id !== play.life.faults[0]!.sites) yield `${id} is missing`
+  for (const [id, score] of Object.entries(scores)) {
+    if (
+      !play
+        .all('report', 'a')
+        .at(-1)
+        ?.sites.some(site => site.id === id && site.steps)
+    )
+      yield `${id} is not reported`
+    if (DEFAULTS.includes(algorithm) && !named.includes(id) && !(score >= LEAST_SHARE * task.pooled[id]!))
+      yield `${id} scores ${score.toFixed(2)} on its own data, and pooled training ${task.pooled[id]!.toFixed(2)}`
+  }
+  if (!(meanOf(scores) > meanOf(task.alone))) yield 'the model is no better than that of a lone site'
+  const ages = new Set(Object.values(play.checkpoints).map(({ optimizerAge }) => optimizerAge))
+  if (algorithm === 'all-reduce' && trainer === 'built-in' && ages.size > 1)
+    yield `equal gradients have met optimizers of the ages ${[...ages]}`
+}
+
+export async function learn(combination: Combination) {
+  const task = await taskOf(combination.layout)
+  const play = await new Play(lifeOf(combination, Object.keys(task.pools)), workloadOf(combination, task)).run()
+  const hosted = [play.models.a!, play.models.x!].map((parameters, part) => ({ parameters, part }))
+  const [whole] = isCut(combination) ? await partsOf(combination, task, 'a').complete(hosted) : [play.models.a!]
+  // A site's text goes through the trunk and its own expert.
+  const scores = await task.score(site => (combination.layout === 'experts' ? play.models[site]! : whole!))
+  return { play, task, scores, findings: [...findingsOf(play, combination, task, scores)] }
+}
