@@ -22,6 +22,7 @@ import { divisionOf } from '../run/specification/division.ts'
 import { withRuleFile } from '../run/specification/rule-file.ts'
 import { runId } from '../run/specification/run-id.ts'
 import type { RunSpecification } from '../run/specification/schema.ts'
+import { rulesOf } from './common-model/rules.ts'
 import { requireKeepable } from './ending/keeping/keep-run.ts'
 import { readAnnouncement } from './rounds/announcement.ts'
 import type { Announcer } from './rounds/announcer.ts'
@@ -341,7 +342,7 @@ export async function trainAlone(
   // Some models round differently with another number of threads: it stays the same, so that the run can be repeated.
   const compute = { ...init.compute, threads: init.compute.threads ?? (await threadShare()) }
   const partition = init.partition ?? 0
-  const averager = given.averaging.algorithm === 'module' ? noAveraging() : undefined
+  const averager = rulesOf(given).needsRule ? noAveraging() : undefined
   const role = { ...own, transport, partition, ...hosting, averager, alone: true }
   await runPeer(role, { ...init, ...files, compute }, signal)
 }

@@ -7,6 +7,7 @@ import type { PeerId, Transport } from '../network/transport.ts'
 import { type Invitation, introducersOf } from '../run/access/invitation.ts'
 import { runId } from '../run/specification/run-id.ts'
 import type { RunSpecification } from '../run/specification/schema.ts'
+import { rulesOf } from './common-model/rules.ts'
 import { type ObservedStatus, withReports } from './ending/steering/observed-reports.ts'
 import { type FindRunInit, findRun } from './starting/joining/find-run.ts'
 
@@ -48,7 +49,7 @@ export async function observeRun(invitation: Invitation, init: ObserveInit, sign
   const { specification } = await findRun(transport, invitation, signal, { waitTimeout: init.waitTimeout })
   const run = runId(specification)
   init.onRun({ run, specification })
-  const isSparse = specification.averaging.algorithm === 'sparse'
+  const isSparse = rulesOf(specification).isReplicated
   const onStatus = withReports({ transport, clock: systemClock, run, isSparse }, init.onStatus, signal)
   const observer = new StatusObserver({ transport, clock: systemClock }, { run, onStatus })
   resources.defer(() => observer.stop())

@@ -10,6 +10,8 @@ import type { PeerId } from '../network/transport.ts'
 import { type AsideFolder, type CheckpointStore, pagedStore } from '../run/checkpoint/checkpoint-store.ts'
 import type { ModelState } from '../run/checkpoint/model-state.ts'
 import { runId } from '../run/specification/run-id.ts'
+import type { CommonModel } from './common-model/common-model.ts'
+import { familyOf } from './common-model/family.ts'
 import { saveWhenThereIsSpace } from './ending/await-space.ts'
 import { endRun } from './ending/end-run.ts'
 import { DEFAULT_LINGER, type FinishInit, lingerMs } from './ending/finish.ts'
@@ -18,6 +20,7 @@ import { Steering } from './ending/steering/steering.ts'
 import { Recovery } from './recovery/recovery.ts'
 import { Incidents } from './recovery/rollback/incidents.ts'
 import { KeptModels } from './recovery/rollback/kept-models.ts'
+import type { AveragingSite } from './shards/hosting/hosted-averaging.ts'
 import { type CollectionComponents, PartCollection } from './shards/hosting/part-collection.ts'
 import { SplitModel } from './shards/hosting/split-model.ts'
 import { warnIfRelayed } from './starting/connection/relay-warning.ts'
@@ -40,8 +43,6 @@ import { withLastCheckpointDeadline } from './training/recording/last-checkpoint
 import { Scorecard, type ScorecardComponents, type ScorecardInit } from './training/report/scorecard.ts'
 import { Validation } from './training/report/validation.ts'
 import { confined } from './training/secure/boundary.ts'
-import { SecureRun } from './training/secure/secure-run.ts'
-import { SecureSteps } from './training/secure/secure-steps.ts'
 
 export interface PeerComponents extends CollectionComponents, ScorecardComponents {
   checkpoints: CheckpointStore
@@ -55,8 +56,8 @@ export interface PeerComponents extends CollectionComponents, ScorecardComponent
 
 export interface PeerInit extends ScorecardInit, FinishInit {
   /**
-   * Peers, this one included, that must hold the swarm's parameters before the first step; a minute later, with a base 30, it begins without
-   * them. Must be >= 1. @default 1
+   * Peers, this one included, that must hold the swarm's parameters before the first step. The wait ends after one minute, or after 30
+   * minutes in a run with a base or a user's loop. Must be >= 1. @default 1
    */
   quorum?: number
   /** Which optimizer moments it sends to partners, where sites train together. @default 'both' */
@@ -86,7 +87,13 @@ export function createPeer(components: PeerComponents, init: PeerInit): Peer & P
   return new TrainingPeer({ ...components, transport }, init)
 }
 
-/** A member of the swarm that trains: steps, barriers, evaluations and checkpoints. */
+/**
+ * The life of a peer that trains, under every algorithm and layout. Its constructor connects all parts of a site.
+ *
+ * The peer joins and gets the swarm's parameters, waits until the run begins, and then makes the steps that its `CommonModel`
+ * permits. `Recovery` interrupts those to replace the model, and a limit may pause them. After the last step, the peer arrives at the
+ * final model with the others. However it ends, it leaves with a checkpoint.
+ */
 class TrainingPeer implements Peer {
   readonly #c: PeerComponents
   readonly #init: PeerInit
@@ -104,8 +111,7 @@ class TrainingPeer implements Peer {
   readonly #steering: Steering
   readonly #recovery: Recovery
   readonly #split: SplitModel | undefined
-  readonly #secure: SecureRun | undefined
-  readonly #secureSteps: SecureSteps | undefined
+  readonly #common: CommonModel
   readonly #checkpoint: SingleFlight
   readonly #writer: CheckpointWriter
   /** The user's wish to stop, once training has begun. */
@@ -118,22 +124,29 @@ class TrainingPeer implements Peer {
     this.#init = init
     this.#versions = new VersionWatch({ ...components, members: () => this.#member.established() }, init)
     const { transport } = this.#versions
-    const contribution = contributionOf(init.specification, init.moments ?? 'both', () => this.#progress.plan)
-    this.#member = new SwarmMember(
+    const family = familyOf(init)
+    const onStatus = this.#onStatus.bind(this)
+    this.#member = new SwarmMember({ ...components, ...family, transport, onStatus, site: this.#averagingSite() }, init)
+    const common = family.openModel({
+      ...components,
+      transport,
+      member: this.#member,
+      site: () => ({ progress: this.#progress, recovery: this.#recovery }),
+    })
+    this.#common = common
+    this.#collection = new PartCollection(components, this.#member, init)
+    this.#progress = new RunProgress(
       {
         ...components,
-        transport,
-        contribution,
-        stragglers: stragglerPolicy(init.specification, lingerMs(init), () => this.#progress),
-        onWait: (...wait) => this.#progress.waits.add(...wait),
-        onStatus: (...status) => this.#onStatus(...status),
+        common,
+        onLagging: cause => this.#recovery.onLagging(cause),
+        onDepartures: (...told) => void this.#steering.onDepartures(...told),
+        endingMs: () => this.#scorecard.endingMs(),
       },
+      this.#member,
       init,
+      lingerMs(init),
     )
-    this.#collection = new PartCollection(components, this.#member, init)
-    this.#progress = new RunProgress(components, this.#member, init, lingerMs(init))
-
-    this.#member.pace = this.#progress.pace
     this.#budget = new Budget({ ...components, plan: this.#progress.plan }, this.#member, init.specification)
     this.#scorecard = new Scorecard(components, this.#member, this.#progress, init)
     this.#validation = new Validation(
@@ -141,33 +154,54 @@ class TrainingPeer implements Peer {
         ...components,
         member: this.#member,
         plan: this.#progress.plan,
+        common,
         onResult: each => this.#onValidation(each),
         onDue: signal => this.#keptModels.onValidationDue(signal),
       },
       init.specification,
     )
     this.#keepers = new Keepers(components, this.#member, this.#progress, init.specification)
-    const { commonMean: mean } = this.#member
     this.#checkpoint = new SingleFlight(() => this.#warnIfFailing('checkpoint-failed', () => this.#writer.save()))
     const parts = { ...components, transport, member: this.#member, progress: this.#progress }
-    const [{ specification }, keep] = [init, this.#keep.bind(this)]
+    const [{ specification }, setAside] = [init, this.#setAside.bind(this)]
     this.#split =
       this.#member.parts &&
-      new SplitModel({ ...parts, parts: this.#member.parts, keep, specification, run: runId(specification) }, init)
-    this.#recovery = new Recovery({ ...parts, checkpoint: this.#checkpoint, keep, split: this.#split }, init)
-    const site = { ...parts, recovery: this.#recovery }
-    this.#secure = mean && new SecureRun({ ...site, mean }, init.waitTimeout)
-    this.#secureSteps = this.#member.secureSums && new SecureSteps(site, init.waitTimeout)
-    const { concerns } = this.#progress.comparison
-    this.#incidents = new Incidents({ ...site, concerns, scores: this.#scorecard.scores })
-    this.#writer = new CheckpointWriter({ ...site, scorecard: this.#scorecard })
-    this.#keptModels = new KeptModels({ ...site, scorecard: this.#scorecard }, init.specification)
-    this.#recovery.onAdopted = cause => {
+      new SplitModel({ ...parts, parts: this.#member.parts, setAside, specification, run: runId(specification) }, init)
+    const onAdopted = (cause: string): void => {
       if (cause !== 'rollback') return
       this.#meter = new ProgressMeter()
       this.#onRollback()
     }
+    this.#recovery = new Recovery(
+      { ...parts, onAdopted, checkpoint: this.#checkpoint, setAside, split: this.#split },
+      init,
+    )
+    const site = { ...parts, recovery: this.#recovery }
+    const { concerns } = this.#progress.comparison
+    this.#incidents = new Incidents({ ...site, concerns, scores: this.#scorecard.scores })
+    this.#writer = new CheckpointWriter({ ...site, scorecard: this.#scorecard })
+    this.#keptModels = new KeptModels({ ...site, scorecard: this.#scorecard }, init.specification)
     this.#steering = new Steering({ ...site, writer: this.#writer }, init.specification)
+  }
+
+  #averagingSite(): AveragingSite {
+    const { specification, moments = 'both' } = this.#init
+    // Shards that a site does not host get its own gradients, so its model equals no other.
+    const isWhole = (): boolean => this.#member.shards.length === this.#c.trainer.layout.shards.length
+    return {
+      contribution: contributionOf(specification, moments, () => this.#progress.plan),
+      stragglers: stragglerPolicy(specification, lingerMs(this.#init), () => this.#progress),
+      nameOf: peer => this.#progress.roster.named(peer).name,
+      isApart: peer => this.#progress.models.isApart(peer) || this.#split?.isApart(peer) === true,
+      admits: async peer => (await this.#common.admits(peer)) && !this.#split?.isApart(peer),
+      isHeld: () => this.#progress.comparison.isHeld(),
+      isAlike: () => this.#progress.comparison.isAlike,
+      checksum: () => (isWhole() ? this.#common.claim().checksum : undefined),
+      onOtherModel: peer => this.#progress.models.forget(peer),
+      onReceived: (...received) => this.#progress.models.onReceived(...received),
+      onExchanged: exchange => this.#progress.mixing.onExchanged(exchange),
+      onWait: (...wait) => this.#progress.waits.add(...wait),
+    }
   }
 
   async run(stop: AbortSignal): Promise<number | undefined> {
@@ -181,7 +215,7 @@ class TrainingPeer implements Peer {
       await this.#keepers.start()
       if (!(await this.#c.pauseReason?.())) await this.#scorecard.measureInitial(signal)
       await this.#versions.follow(this.#recovery.join(signal))
-      await this.#resumeOuter()
+      await this.#common.onJoined()
       this.#progress.onJoined()
       this.#noteRestart()
       this.#steering.start()
@@ -223,19 +257,11 @@ class TrainingPeer implements Peer {
     this.#keptModels.onRollback()
   }
 
-  /** Not after catching up: the other sites then have a newer state, and hand it over. */
-  async #resumeOuter(): Promise<void> {
-    const { averaging, progress } = this.#member
-    const { outer } = averaging.averager
-    const saved = outer && progress.step === this.#init.resumed?.step && (await this.#c.checkpoints.outer?.read())
-    if (saved) outer.resume(saved, saved.step === progress.step)
-  }
-
   #watch(signal: AbortSignal): void {
     const { part } = this.#member
     const { moves, joins, quorum = 1, specification } = this.#init
     const { interval, timeout } = specification.heartbeat
-    const mayTrainAlone = quorum === 1 && !this.#secure && !this.#secureSteps
+    const mayTrainAlone = quorum === 1 && !this.#common.isMasked
     const watching = [
       warnIfRelayed(this.#c, signal),
       this.#split?.watch(signal),
@@ -324,27 +350,24 @@ class TrainingPeer implements Peer {
   /** @param interrupted ends waits at once, and training as soon as no step is cut short by that */
   async #stepUntil(interrupted: AbortSignal, over: AbortSignal): Promise<void> {
     await this.#keptModels.restoring
-    const reduce = this.#recovery.reduceGradient
-    const reduceGradient = reduce && (this.#secureSteps?.guard(reduce) ?? reduce)
-    const { models } = this.#progress
-    const barriers = this.#secure ?? this.#member.averaging.averager.barriers
+    const common = this.#common
     const finished = () => this.#member.progress.step
-    const { privacy, throttle, trainer } = this.#c
+    const { privacy, throttle } = this.#c
     const either = AbortSignal.any([interrupted, over])
     this.#budget.followSwarm()
     const advance = async (permitted: number): Promise<void> => {
-      const barrier = barriers?.after(finished()) ?? Infinity
+      const barrier = common.nextRound(finished())
       const affordable = finished() + ((await privacy?.reserve()) ?? Infinity)
       const until = Math.min(barrier, this.#budget.lastStep(), affordable, permitted)
       const signal = Math.min(barrier, permitted) === Infinity ? either : over
-      await models.whileStepping(() => trainer.run(until, report => this.#onStep(report), signal, reduceGradient))
+      await common.train(until, report => this.#onStep(report), signal)
       if (finished() !== barrier || either.aborted) return
-      await barriers?.synchronize(barrier, either)
+      await common.synchronize(barrier, either)
       this.#validation.onRound(barrier)
     }
-    if (finished() < this.#budget.lastStep()) await this.#secure?.synchronize(finished(), either)
+    if (finished() < this.#budget.lastStep()) await common.beginSteps(either)
     do {
-      const permitted = await (this.#secureSteps ?? this.#progress).permit(either)
+      const permitted = await common.permit(either)
       if (interrupted.aborted) return
       await (throttle ? throttle(() => advance(finished() + 1), over) : advance(permitted))
     } while (finished() < this.#budget.lastStep() && !either.aborted)
@@ -383,7 +406,7 @@ class TrainingPeer implements Peer {
     const { membership, averaging, progress } = this.#member
     const { tokensPerStep } = this.#c.trainer.description
     const { step } = report
-    // Those that this peer serves are counted by the peer whose text they are.
+    // The tokens that this peer serves are counted by the peer whose text they are.
     const own = this.#member.hasText ? (report.tokens ?? tokensPerStep) : 0
     const tokens = progress.tokens + own
     this.#member.progress = { step, tokens }
@@ -410,20 +433,18 @@ class TrainingPeer implements Peer {
     if (this.#member.hasText) this.#incidents.onStep(report.loss)
   }
 
-  /** Still a partner for the others. */
+  /** After the last step: the peer goes on averaging until the others have finished, and arrives at the final model with them. */
   async #finish(signal: AbortSignal): Promise<void> {
     if (signal.aborted) return
     const progress = this.#progress
-    await this.#secureSteps?.undoOverrun()
-    progress.onFinished()
-    await progress.lockstep.awaitLastRound(signal)
+    await this.#common.endSteps(signal)
     this.#keptModels.onFinished()
     await this.#checkpoint.idle() // it reads the state that the final mean changes
 
     // Peers without text train on until those with text have finished.
     if (this.#member.part && !this.#member.averages) this.#member.membership.update({ state: 'lingering' })
     const evaluate = () => this.#validation.measure(signal)
-    const keep = this.#keep.bind(this)
+    const setAside = this.#setAside.bind(this)
     const save = (state?: ModelState): Promise<void> =>
       this.#warnIfFailing('checkpoint-failed', () => this.#writer.save(state))
     const parts = {
@@ -432,19 +453,18 @@ class TrainingPeer implements Peer {
       keepers: this.#keepers,
       collection: this.#collection,
       keptModels: this.#keptModels,
-      secure: this.#secure,
     }
     await endRun(
       this.#c,
       this.#member,
-      { ...this.#init, ...parts, recovery: this.#recovery, evaluate, keep, save },
+      { ...this.#init, ...parts, recovery: this.#recovery, evaluate, setAside, save },
       signal,
     )
     await this.#collection.finish(signal)
     await this.#member.part?.serveOut(this.#init.linger ?? DEFAULT_LINGER, signal)
   }
 
-  async #keep(state: ModelState, folder: AsideFolder): Promise<string | undefined> {
+  async #setAside(state: ModelState, folder: AsideFolder): Promise<string | undefined> {
     const failed = (error: unknown): undefined => void warn(this.#c.telemetry, 'checkpoint-failed', error)
     await this.#keptModels.reserveState()
     const written =

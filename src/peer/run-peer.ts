@@ -36,6 +36,7 @@ import { namedExperts } from '../run/specification/named-experts.ts'
 import { runFeatures } from '../run/specification/run-features.ts'
 import { runId } from '../run/specification/run-id.ts'
 import type { RunSpecification } from '../run/specification/schema.ts'
+import { rulesOf } from './common-model/rules.ts'
 import { keepRun } from './ending/keeping/keep-run.ts'
 import { refuseIfLeft, whenLeft } from './ending/steering/left-file.ts'
 import { createPeer, type PeerInit } from './peer.ts'
@@ -198,7 +199,7 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
   await using resources = new AsyncDisposableStack()
   const speed = new ComputingSpeed()
   let started: GuaranteeSources | undefined
-  const masked = Boolean(runFeatures(specification).secure) && !peer.alone
+  const masked = rulesOf(specification).isMasked && !peer.alone
   const protection = () => ({ masked, privacy: (started && guaranteeOf(started)) ?? null })
   const author = { paths: directory.paths, run, peer: transport.id, sign: peer.sign, protection }
   const onError = (error: unknown): void => warn(telemetry, 'tensorboard-failed', error)

@@ -1,7 +1,6 @@
 import { expertsOf, mixtureOf } from '../compute/models/registry.ts'
 import { type PeerTrainer, trainsExperts } from '../compute/trainer/trainer.ts'
 import type { Clock } from '../core/clock.ts'
-import { traitsOf } from '../core/combinations/algorithms.ts'
 import { withDeadline } from '../core/deadline.ts'
 import { MurmurError } from '../core/errors.ts'
 import { isExpert, trainedShards } from '../core/expert-layout.ts'
@@ -10,11 +9,7 @@ import type { ProcessorTime } from '../core/processor-time.ts'
 import type { Random } from '../core/random.ts'
 import { Reputation } from '../core/reputation.ts'
 import type { Telemetry } from '../core/telemetry.ts'
-import type { AveragerComponents, AveragerFactory, SharedModel } from '../exchange/averager.ts'
-import { createAverager } from '../exchange/averaging/registry.ts'
-import { SummingAverager } from '../exchange/power-sgd/summing-averager.ts'
-import { CommonMean } from '../exchange/secure/common-mean.ts'
-import { SecureAverager } from '../exchange/secure/secure-averager.ts'
+import type { AveragerFactory } from '../exchange/averager.ts'
 import { Membership } from '../network/membership/membership.ts'
 import { isEstablished, type Status } from '../network/membership/status.ts'
 import { withReplaceableHandlers } from '../network/replaceable-handlers.ts'
@@ -24,12 +19,13 @@ import type { CopyStore } from '../run/checkpoint/copy-store.ts'
 import { partLayouts } from '../run/checkpoint/part-layouts.ts'
 import type { SavedProgress } from '../run/checkpoint/saved-progress.ts'
 import { membershipOf } from '../run/specification/heartbeat-scope.ts'
-import { runFeatures } from '../run/specification/run-features.ts'
 import { runId } from '../run/specification/run-id.ts'
 import type { RunSpecification } from '../run/specification/schema.ts'
-import type { Pace } from '../run/specification/sites.ts'
+import type { CommonModel } from './common-model/common-model.ts'
+import { rulesOf } from './common-model/rules.ts'
 import { inPieces, type ShardGroup, shardGroupsOf } from './ending/shard-groups.ts'
 import { MixtureHosting } from './shards/copies/mixture-hosting.ts'
+import type { AveragingSite } from './shards/hosting/hosted-averaging.ts'
 import { HostedAveraging } from './shards/hosting/hosted-averaging.ts'
 import { hostedLayout } from './shards/hosting/hosted-layout.ts'
 import { KeptParts } from './shards/hosting/kept-parts.ts'
@@ -41,7 +37,6 @@ import { serveState } from './starting/joining/serve-state.ts'
 import { MAX_COUNTS } from './starting/joining/state-protocol.ts'
 import { serveWitness } from './starting/joining/witnesses.ts'
 import { SwarmTokens } from './training/progress/swarm-tokens.ts'
-import { declareCommon, reshuffle, shownParameters } from './training/secure/boundary.ts'
 
 export interface SwarmMemberComponents {
   /** Started. The peer leaves it running: its owner stops it. */
@@ -101,15 +96,22 @@ const LEAVE_MS = { announcement: 300, exchange: 1200 }
 
 const isAwaited = ({ state }: Status): boolean => !['lingering', 'paused', 'serving'].includes(state)
 
+interface MemberComponents extends SwarmMemberComponents {
+  site: AveragingSite
+  createAverager: AveragerFactory
+}
+
 /**
- * What every peer does, whatever it does besides: it joins the swarm, announces itself, sends its shards to joiners, answers
- * averaging, and leaves.
+ * A peer's presence in the swarm: it announces itself, sends its shards to joiners, and answers averaging.
+ *
+ * The others see it as `joining` until it holds the swarm's parameters, and again while those are replaced. It is then `training`,
+ * `paused` while a limit holds it, `lingering` after its last step, and finally `leaving`. Only while it trains or lingers is it
+ * ready to average.
  */
 export class SwarmMember {
   readonly membership: Membership
   readonly averaging: HostedAveraging
-  /** Undefined without secure aggregation of parameters. */
-  readonly commonMean: CommonMean | undefined
+  readonly nameOf: AveragingSite['nameOf']
   /** Where a peer holds only the experts that it hosts; else undefined. */
   readonly experts: ExpertHosting | undefined
   /** Where a peer holds all experts and trains some; else undefined. */
@@ -127,17 +129,13 @@ export class SwarmMember {
   progress: Progress
   /** What the other peers have trained on. */
   readonly others: SwarmTokens
-  /** Set before `join`, by a peer that trains. */
-  pace: Pace | undefined
-  /** See `Manifest`. Set by a site that compares versions. */
-  checksum = (): number | null | undefined => undefined
   /** See `withdraw`. */
   isLeftOut = false
   /** Whether its step has ever fallen in this session. */
   hasGoneBack = false
   /** Steps before this session. */
   #firstStep: number
-  readonly #c: SwarmMemberComponents
+  readonly #c: MemberComponents
   readonly #init: SwarmMemberInit
   readonly #run: string
   /** The whole vector, with the hosted shards alone. */
@@ -148,13 +146,11 @@ export class SwarmMember {
   #learningRate = Number.NaN
 
   /** @throws MurmurError `USAGE` if `hosts` is empty or names a shard that the layout lacks */
-  constructor(
-    components: SwarmMemberComponents & Pick<AveragerComponents, 'contribution' | 'onWait' | 'stragglers'>,
-    init: SwarmMemberInit,
-  ) {
+  constructor(components: MemberComponents, init: SwarmMemberInit) {
     // After a pause, a new `MixtureHosting` answers in place of the former.
     this.#c = { ...components, transport: withReplaceableHandlers(components.transport) }
     this.#init = init
+    this.nameOf = components.site.nameOf
     this.#run = runId(init.specification)
     this.#layout = hostedLayout(components.trainer.layout, init.hosts)
     this.reputation = new Reputation(components.clock)
@@ -171,7 +167,7 @@ export class SwarmMember {
       membership: this.membership,
       run: this.#run,
       layout: this.#layout,
-      nameOf: (peer: PeerId) => this.averaging.nameOf(peer),
+      nameOf: this.nameOf,
       step: () => this.progress.step,
       lastStep: () => ({ step: this.progress.step, learningRate: this.#learningRate }),
     }
@@ -183,29 +179,17 @@ export class SwarmMember {
     this.experts = experts === undefined ? undefined : new ExpertHosting(hosting, experts)
     this.mixture = this.#createMixture()
     this.part = PartHosting.of({ ...hosting, parts: this.parts, specification: init.specification })
-    // A shared model would only cost memory where nobody can come.
-    const isIdle =
-      init.alone &&
-      (traitsOf(init.specification.averaging).ending === 'shared' || runFeatures(init.specification).secure)
-    const commonMean = new CommonMean()
-    const {
-      averager = createAverager(isIdle ? { algorithm: 'none' } : init.specification.averaging),
-      region,
-      lastExchange,
-    } = init
+    const { region, lastExchange } = init
     this.averaging = new HostedAveraging(
       hosting,
       {
         run: this.#run,
-        factory: parts => averager({ ...parts, commonMean }),
+        factory: components.createAverager,
         region,
         lastExchangeMs: lastExchange === undefined ? LEAVE_MS.exchange : lastExchange * 1000,
       },
       this.shards,
     )
-    this.commonMean = this.averaging.averager instanceof SecureAverager ? commonMean : undefined
-    if (this.commonMean && this.shards.length < components.trainer.layout.shards.length)
-      throw new MurmurError({ code: 'USAGE', message: 'Secure aggregation needs peers that host the whole model' })
   }
 
   get layout(): ParameterLayout {
@@ -217,25 +201,14 @@ export class SwarmMember {
     return this.#ready
   }
 
-  /** Those that this peer hosts. */
+  /** The shards that this peer hosts. */
   get shards(): readonly Shard[] {
     return this.#layout.shards
   }
 
-  /** Their names. */
+  /** The names of the hosted shards. */
   get hosts(): string[] {
     return this.shards.map(({ name }) => name)
-  }
-
-  /** Undefined unless the algorithm keeps a model that all sites share. */
-  get shared(): SharedModel | undefined {
-    return this.averaging.averager.shared
-  }
-
-  /** Undefined without secure aggregation of gradients. */
-  get secureSums(): SummingAverager | undefined {
-    const { averager } = this.averaging
-    return averager instanceof SummingAverager && averager.isSecure ? averager : undefined
   }
 
   /** False for a peer that trains on the text of others alone. */
@@ -245,27 +218,23 @@ export class SwarmMember {
 
   /** False in a run whose peers train alone. */
   get averages(): boolean {
-    return this.#init.averager !== undefined || this.#init.specification.averaging.algorithm !== 'none'
+    return this.#init.averager !== undefined || rulesOf(this.#init.specification).averages
   }
 
   /**
    * Joins the swarm; from then on other peers may average with this one.
    * @param catchUp says whether it has taken the swarm's parameters
    */
-  async join(signal: AbortSignal, catchUp: () => Promise<boolean>): Promise<void> {
+  async join(common: CommonModel, signal: AbortSignal, catchUp: () => Promise<boolean>): Promise<void> {
     const { transport, trainer, clock, telemetry } = this.#c
-    const { resumed, region, name } = this.#init
+    const { region, name } = this.#init
     telemetry.record({ type: 'state', state: 'connecting' })
     this.membership.update({ state: 'joining', shards: this.hosts, backend: trainer.description.backend, region, name })
-    if (resumed?.progress?.version) await this.shared?.reset(resumed.progress.version)
+    await common.open()
     await this.kept?.start()
     await this.part?.start()
     const layout = () => (this.sendsCopies ? trainer.layout : this.#layout)
-    const generation = resumed?.step && !this.#init.isFounding ? resumed.progress?.generation : 0
-    if (generation !== undefined) await declareCommon(trainer, this.commonMean, generation)
-    if ((resumed || this.#init.introducer) && (this.commonMean || this.secureSums))
-      await reshuffle(trainer, this.#c.random.fork(clock.date()))
-    const parameters = shownParameters(trainer, this.commonMean)
+    const parameters = common.shown
     await serveState({
       transport,
       parameters,
@@ -274,15 +243,13 @@ export class SwarmMember {
       },
       run: this.#run,
       clock,
-      shared: this.shared,
+      common,
       kept: this.kept,
       reputation: this.reputation,
-      progress: () => ({ ...this.progress, counts: this.#counts(), checksum: this.checksum() }),
+      progress: () => ({ ...this.progress, counts: this.#counts() }),
       // Old parameters are better than none, while the whole swarm is paused.
       ready: () =>
-        !this.commonMean?.isEmpty &&
-        !this.isLeftOut &&
-        (this.#ready || (this.#paused && this.established().length === 0)),
+        !common.isEmpty && !this.isLeftOut && (this.#ready || (this.#paused && this.established().length === 0)),
     })
     await serveWitness({
       ...this.#c,
@@ -394,13 +361,13 @@ export class SwarmMember {
   /** This peer's shards by the peers that host them too. */
   get shardGroups(): readonly ShardGroup[] {
     const groups = shardGroupsOf(this.shards, {
-      peers: () => this.membership.peers().filter(({ peer }) => !this.averaging.gate.isApart(peer)),
+      peers: () => this.membership.peers().filter(({ peer }) => !this.#c.site.isApart(peer)),
     })
     // Released peers expect the groups of built-in models whole.
     return this.#init.specification.model.kind === 'external' ? groups.flatMap(inPieces) : groups
   }
 
-  /** Those of them that have proven that they take part: nobody else is waited for. */
+  /** Number of unfinished peers that have proven that they take part: nobody else is waited for. */
   stragglers(): number {
     const { membership, reputation } = this
     return membership.peers().filter(member => isAwaited(member) && reputation.isProven(member.peer)).length

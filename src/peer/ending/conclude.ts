@@ -1,8 +1,8 @@
 import type { ReportedSite, RunReport, ShardResult, SiteScores } from '../../core/run-report.ts'
 import { Semaphore } from '../../core/semaphore.ts'
 import { type MissingSite, type NamedSite, type RunResult, warn } from '../../core/telemetry.ts'
-import { hashToKeep } from '../../run/checkpoint/model-state.ts'
 import { missingText, namesText, shardNotes } from '../../run/records/result-text.ts'
+import { hashOf } from '../common-model/common-model.ts'
 import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../swarm-member.ts'
 import { isLeftOut } from '../training/comparison/vitals.ts'
 import { shareable } from '../training/disclosure/disclosure.ts'
@@ -10,7 +10,7 @@ import type { Site } from '../training/progress/roster.ts'
 import type { RunProgress } from '../training/progress/run-progress.ts'
 import { MOST_LISTED } from '../training/progress/site-report.ts'
 import { assembledHash } from './assemble.ts'
-import type { Ending } from './finish.ts'
+import type { Ending } from './ending.ts'
 import { remedyFor } from './remedy.ts'
 import { type Lack, sidesOf, type Views, verdictOf } from './verdict.ts'
 
@@ -45,7 +45,7 @@ export async function conclude(
   const { telemetry, transport } = components
   const { progress, ending, shards } = init
   const { roster } = progress
-  const model = shards && member.parts ? assembledHash(shards) : await hashToKeep(components, member.shared)
+  const model = shards && member.parts ? assembledHash(shards) : await hashOf(progress.common, components.clock)
   const isDistinct = progress.pace.sites !== 'replaceable'
   const own = isDistinct
     ? [...ownAbsence(transport.id, member, init), ...missingOthers(member, init)].slice(0, MOST_LISTED)
@@ -61,14 +61,15 @@ export async function conclude(
   // A finished run that is started again has met nobody, and its model is what it was.
   const earlier = progress.result?.model === model ? progress.result : undefined
   // A mean reaches all its members, but a site may fail to complete a shared or split model.
-  const presumesShared = ending.isMean && (!(member.shared || shards) || ending.members.length > ALL_ASKED)
+  const presumesShared =
+    ending.isMean && (!(progress.common.isReplicated || shards) || ending.members.length > ALL_ASKED)
   // Earlier releases hash only their own part of a model.
   const resultOf = (report: Site['report']) => (member.parts && !report?.finalShards ? undefined : report?.result)
   const hasHash = ({ peer, report }: Site): boolean =>
     resultOf(report)
       ? resultOf(report)?.model === model
       : (presumesShared && ending.members.includes(peer)) ||
-        member.shared?.final?.holders?.includes(peer) ||
+        ending.holders?.includes(peer) ||
         (earlier?.sharedWith.some(site => site.peer === peer) ?? false)
   const shares = (site: Site): boolean => hasHash(site) && progress.comparison.frozen.agreesWith(site)
   const matters = (site: Site): boolean =>

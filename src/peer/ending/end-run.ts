@@ -6,11 +6,11 @@ import type { SwarmMember, SwarmMemberInit } from '../swarm-member.ts'
 import { finishLeftOut } from '../training/comparison/finish-left-out.ts'
 import { buildReport, mergeReports, reportEvent } from '../training/report/build-report.ts'
 import type { Scorecard, ScorecardComponents } from '../training/report/scorecard.ts'
-import type { SecureRun } from '../training/secure/secure-run.ts'
 import { assemble } from './assemble.ts'
 import { conclude } from './conclude.ts'
-import { ENDS_ALONE, type Ending, type FinishSettings, finishTogether, lingerMs } from './finish.ts'
-import { finishShared } from './finish-shared.ts'
+import type { Ending } from './ending.ts'
+import { ENDS_ALONE } from './ending.ts'
+import { type FinishSettings, lingerMs } from './finish.ts'
 import type { Keepers } from './keeping/keepers.ts'
 
 /** Milliseconds that the others get to say which model they kept, however short the linger. */
@@ -21,7 +21,6 @@ interface EndInit extends FinishSettings, Pick<SwarmMemberInit, 'name'> {
   keepers: Keepers
   collection: PartCollection
   keptModels: KeptModels
-  secure: SecureRun | undefined
 }
 
 /** After a site's last step: arrives at the final model, measures it, and shares the result. Rejects with the signal's reason. */
@@ -34,16 +33,9 @@ export async function endRun(
   const { telemetry, transport, reportStore } = components
   const { progress, scorecard, keepers } = init
   const isTogether = member.averages && !keepers.hasFinal
-  const { shared } = member
   const finish = (): Promise<Ending> =>
-    shared
-      ? finishShared(components, member, { ...init, shared }, signal)
-      : finishTogether(components, member, init, signal)
-  const ending = isTogether
-    ? await (member.isLeftOut
-        ? finishLeftOut(components, member, init, signal)
-        : (init.secure?.finish(init, signal) ?? finish()))
-    : ENDS_ALONE
+    member.isLeftOut ? finishLeftOut(components, member, init, signal) : progress.common.finish(init, signal)
+  const ending = isTogether ? await finish() : ENDS_ALONE
   await member.averaging.stop()
   init.recovery.close()
   const wantsKept = !ending.isMean && !ending.refusedMean

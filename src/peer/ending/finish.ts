@@ -1,13 +1,13 @@
 import { type LongSource, type LongVector, pagesOf, release } from '../../core/long-vector.ts'
 import { warn } from '../../core/telemetry.ts'
 import { sumOfSquares } from '../../core/vector.ts'
-import type { PeerId } from '../../network/transport.ts'
-import type { AsideFolder } from '../../run/checkpoint/checkpoint-store.ts'
 import { copyOf, type ModelState, restoreModel, saveModel } from '../../run/checkpoint/model-state.ts'
 import { runId } from '../../run/specification/run-id.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import { trainsTogether } from '../../run/specification/sites.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
+import type { Ending, EndingActions } from './ending.ts'
+import { ENDS_ALONE } from './ending.ts'
 import { type LingerInit, linger } from './linger.ts'
 import { ShardGroupMean, takeAll } from './shard-group-mean.ts'
 
@@ -45,26 +45,7 @@ const FURTHEST_UNCHECKED = 0.5
 /** An honest mean is at most this many times as far away as the partners of recent exchanges were. */
 const AS_PARTNERS = 1.5
 
-export interface FinishSettings extends FinishInit, LingerInit {
-  /** Measures the validation loss; null if that failed. */
-  evaluate(): Promise<number | null>
-  /** Stores a model that this peer does not end with. @returns its path */
-  keep(state: ModelState, folder: AsideFolder): Promise<string | undefined>
-}
-
-export interface Ending {
-  /** Whether the run is meant to end with a mean. */
-  expectsMean: boolean
-  /** The sites that computed one, this one included. */
-  members: readonly PeerId[]
-  /** Whether this site holds it. */
-  isMean: boolean
-  refusedMean?: string | undefined
-  /** Whether others trained on for long after this site's last step. */
-  isEarly: boolean
-}
-
-export const ENDS_ALONE: Ending = { expectsMean: false, members: [], isMean: false, isEarly: false }
+export interface FinishSettings extends FinishInit, LingerInit, EndingActions {}
 
 /**
  * What a peer does after its last step: it answers the others until they have finished too, and then all set their parameters to
@@ -155,7 +136,7 @@ async function installMean(
   if (!largest) return {}
   const { members, peers, distance } = largest
   if (taken.some(({ outcome }) => outcome === 'too-far'))
-    return { members, refusedMean: await init.keep(state, 'refused-mean') }
+    return { members, refusedMean: await init.setAside(state, 'refused-mean') }
   await restoreModel(trainer, state)
   const after = await evaluate()
   const { lossTolerance = 0 } = trainer.description
@@ -166,7 +147,7 @@ async function installMean(
     telemetry.record({ type: 'final-mean', peers, distance, before, after })
     return { members, isMean: true }
   }
-  const refusedMean = await init.keep(state, 'refused-mean')
+  const refusedMean = await init.setAside(state, 'refused-mean')
   await restoreModel(trainer, { ...state, parameters: own })
   const message = `This site keeps its own parameters: the final mean is far from them, and has a loss of ${after.toFixed(3)} instead of ${before.toFixed(3)}`
   warn(telemetry, 'final-mean-worse', message)

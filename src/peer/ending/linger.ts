@@ -26,11 +26,11 @@ export async function linger(
   init: LingerInit & { ms: number; onAnnounced?(): Promise<void> },
   signal: AbortSignal,
 ): Promise<boolean> {
-  const { plan, roster, pacer, reports, models } = init.progress
+  const { plan, roster, pacer, reports, models, common } = init.progress
   const { lineage } = models
   const isInStep = (done = 0): boolean => plan.pace.sites === 'needed' && done >= 1 - EARLY.share
   // A shared model has no final mean, in which a site's own parameters could still count.
-  const mayGoBack = plan.pace.sites !== 'replaceable' && !plan.cut.aborted && !member.shared
+  const mayGoBack = plan.pace.sites !== 'replaceable' && !plan.cut.aborted && !common.isReplicated
   const others = mayGoBack ? roster.followed() : []
   const behind = others.filter(site => !site.hasFinished && !site.isExcused && !isInStep(site.done))
   const own = behind.length > 0 ? await saveModel(trainer) : undefined

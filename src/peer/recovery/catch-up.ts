@@ -2,31 +2,24 @@ import { abortable } from '../../core/abortable.ts'
 import { isErrorCode, messageOf } from '../../core/errors.ts'
 import { type LongSource, release } from '../../core/long-vector.ts'
 import { lowerMedian } from '../../core/median.ts'
-import { outranks, withStepsOf, workIn } from '../../core/model-version.ts'
+import { outranks, workIn } from '../../core/model-version.ts'
 import { warn } from '../../core/telemetry.ts'
 import type { PeerId } from '../../network/transport.ts'
 import { type ModelState, restoreModel, saveModel } from '../../run/checkpoint/model-state.ts'
+import { rulesOf } from '../common-model/rules.ts'
 import { Download } from '../starting/joining/download.ts'
-import { fetchFile } from '../starting/joining/file-protocol.ts'
 import type { SwarmMemberInit } from '../swarm-member.ts'
 import { type AdoptComponents, adopt, giveUp } from './adopt.ts'
 import { DILUTING, type Holder, hasRunAhead } from './claim.ts'
-import { loadOptimizer } from './optimizer-state.ts'
 import { objectionTo } from './vet-model.ts'
 
-/** A peer that trains freely is behind by so many exchange periods, which have these steps where peers find them themselves. */
-const FREE_LAG = { periods: 5, steps: 20 }
-
+/** A peer that trains freely is behind by so many exchange periods. */
+const FREE_LAG_PERIODS = 5
 /** Milliseconds between two questions whether an all-reduce step is over: at first, and at most. */
 const LOOK_MS = { first: 250, most: 2000 }
 
 /** Downloads after which an all-reduce site goes on without the others' optimizer. */
 const ATTEMPTS = 3
-
-interface FetchedOptimizer {
-  bytes?: Uint8Array
-  problem?: string | undefined
-}
 
 export interface CatchUpInit extends Pick<SwarmMemberInit, 'specification' | 'introducer' | 'resumed'> {
   /** False if this site's own parameters are of no use. */
@@ -48,7 +41,8 @@ export class CatchUp {
   constructor(components: AdoptComponents, init: CatchUpInit, signal: AbortSignal) {
     this.#c = components
     this.#init = init
-    this.#download = new Download({ ...components, pace: components.progress.pace }, init)
+    const { pace, common } = components.progress
+    this.#download = new Download({ ...components, pace, common }, init)
     this.#signal = signal
   }
 
@@ -60,7 +54,7 @@ export class CatchUp {
     const { progress, split } = this.#c
     await this.#download.awaitHosts(this.#signal)
     await progress.hear(this.#signal)
-    if (this.#init.introducer) progress.lockstep.requireEqualPlans()
+    if (this.#init.introducer) progress.common.requireFittingPlan()
     if (!split) return await this.#catchUp()
     return await split.catchUp(async () => ((await this.#catchUp()) ? this.#download.taken : []), this.#signal)
   }
@@ -83,7 +77,7 @@ export class CatchUp {
   async #findLeaders(): Promise<Holder[]> {
     const { progress, member, clock } = this.#c
     const { hasModel, introducer, resumed } = this.#init
-    const end = clock.now() + progress.lockstep.patienceMs('joining')
+    const end = clock.now() + progress.patienceMs('joining')
     for (let ms = LOOK_MS.first; ; ms = Math.min(LOOK_MS.most, ms + LOOK_MS.first)) {
       const sites = [...new Set([...(introducer && !resumed ? [introducer] : []), ...member.established()])]
       const keepers = member.membership.peers().flatMap(({ peer, state }) => (state === 'serving' ? peer : []))
@@ -110,28 +104,25 @@ export class CatchUp {
     const isOutranked = others.length > 0 && (others.length === leaders.length || others.every(wouldDilute))
     const ahead = isOutranked ? others.map(({ peer }) => peer) : this.#aheadBySteps()
     const canMerge = others[0]?.branch === 0 && !others.some(({ version }) => hasRunAhead(transport.id, own, version))
-    if (member.shared && (!isOutranked || canMerge)) {
-      const faster = await member.shared.catchUp(member.progress.step, this.#signal)
+    if (progress.common.replay && (!isOutranked || canMerge)) {
+      const faster = await progress.common.replay(this.#signal)
       if (faster.length > 0) return await this.#fetch(others, faster)
     } else if (ahead.length > 0 && (!isSlow || outranks(others[0]!.version, own)))
       return await this.#fetch(others, ahead)
     if (ahead.length === 0) return false
     const step = lowerMedian(ahead.map(peer => member.membership.get(peer)?.step ?? 0))
-    await adopt(this.#c, { ...(await this.#latest(others)), step })
+    const latest = await this.#latest(others)
+    await adopt(this.#c, { version: latest?.version, origin: latest ?? {}, step })
     return true
   }
 
   /** Where sites train freely: those that are far ahead with this one's shards, if most are. One may claim any number of steps. */
   #aheadBySteps(): PeerId[] {
     const { member, progress } = this.#c
-    const {
-      resumed,
-      specification: { averaging },
-    } = this.#init
+    const { resumed, specification } = this.#init
     if (progress.pace.mode !== 'free' && resumed) return []
-    const every = averaging.algorithm === 'none' ? 1 : averaging.every
-    const isExact = !resumed || member.averaging.averager.reduceGradient
-    const last = member.progress.step + (isExact ? 0 : FREE_LAG.periods * (every === 'auto' ? FREE_LAG.steps : every))
+    const isExact = !resumed || progress.common.sharesSteps
+    const last = member.progress.step + (isExact ? 0 : FREE_LAG_PERIODS * rulesOf(specification).period)
     const peers = member.membership
       .peers()
       .filter(({ peer, shards }) => !progress.models.isApart(peer) && member.hosts.some(name => shards.includes(name)))
@@ -166,34 +157,18 @@ export class CatchUp {
     const own = lost > 0 || isDoubted ? await saveModel(trainer) : undefined
     let parameters: LongSource | undefined
     try {
-      const fetched = await this.#download.fetch(sources, this.#signal)
-      parameters = fetched.parameters
-      const sender = claims.get(fetched.sources.at(-1)!)
-      const { checksum = sender?.checksum } = fetched
-      const needsOptimizer = sender?.checksum !== undefined && sender.checksum !== 0 && !progress.hasFinished
-      const optimizer: FetchedOptimizer =
-        needsOptimizer && checksum !== null ? await this.#fetchOptimizer(sender.peer) : {}
-      const problem =
-        optimizer.problem ??
-        ((await this.#hasMovedOn(sender, checksum)) ? 'they did not wait for the download' : undefined)
+      const arrived = await this.#download.fetch(sources, this.#signal)
+      parameters = arrived.parameters
+      const sender = claims.get(arrived.sources.at(-1)!)
+      const fetched = { ...arrived, sender, latest: () => this.#latest([...new Set([sender ?? [], holders].flat())]) }
+      const { problem, install } = await progress.common.fetchSupplement(fetched, this.#signal)
       if (problem && ++this.#attempts < ATTEMPTS) return undefined
       if (isDoubted && !(await this.#passes(parameters, own!, holders))) return false
       if (lost > 0) await giveUp(this.#c, own!, { lost, gained: workIn(holders[0]!.version), isRollback })
-      if (member.shared) {
-        // Updates that were published meanwhile come first, so that nobody waits for this site while it adds them.
-        await adopt(this.#c, { ...sender, parameters, logs: fetched.version, step: fetched.step })
-        await member.shared.catchUp(member.progress.step, this.#signal)
-      }
-      await adopt(this.#c, {
-        ...(await this.#labelOf(sender, holders)),
-        checksum: checksum ?? 0,
-        step: fetched.step,
-        ...(!member.shared && { parameters }),
-        generation: sender?.generation,
-      })
+      await progress.common.adoptFetched(fetched, this.#signal)
       member.others.adopt(fetched.counts, member.progress.step * trainer.description.tokensPerStep)
       if (lost > 0 || isRollback || this.#init.hasDiverged) await trainer.recover?.()
-      await this.#loadOptimizer({ ...optimizer, problem })
+      await install?.()
       return true
     } finally {
       release(parameters)
@@ -203,8 +178,8 @@ export class CatchUp {
 
   /** Whether nothing but their step counters speaks for these sites' model. */
   #goesByLoss(holders: readonly Holder[]): boolean {
-    const { pace, models } = this.#c.progress
-    return pace.mode === 'free' && !this.#c.member.shared && !holders.some(({ peer }) => models.isApart(peer))
+    const { pace, models, common } = this.#c.progress
+    return pace.mode === 'free' && !common.isReplicated && !holders.some(({ peer }) => models.isApart(peer))
   }
 
   async #passes(theirs: LongSource, own: ModelState, holders: readonly Holder[]): Promise<boolean> {
@@ -245,48 +220,5 @@ export class CatchUp {
     )
     const done = lowerMedian(same.map(({ version }) => version.done ?? 0))
     return same.find(({ version }) => (version.done ?? 0) === done) ?? holders[0]
-  }
-
-  /** What fetched parameters hold, and where in the run this site goes on with them. */
-  async #labelOf(sender: Holder | undefined, holders: readonly Holder[]): Promise<Holder | undefined> {
-    if (sender?.checksum !== undefined) return sender
-    const latest = await this.#latest(sender ? [sender, ...holders.filter(each => each !== sender)] : holders)
-    // Steps that were made during the download count once averaging has brought them.
-    return latest && sender && !this.#c.member.shared
-      ? { ...latest, version: withStepsOf(sender.version, latest.version) }
-      : latest
-  }
-
-  /** Under all-reduce: whether a step has come between the sender's claim and the end of the download. */
-  async #hasMovedOn(sender: Holder | undefined, fetched: number | null | undefined): Promise<boolean> {
-    // A source that was found only during the download has made no claim, which matters once training has begun.
-    if (sender?.checksum === undefined)
-      return this.#c.progress.models.checksum !== undefined && fetched !== undefined && fetched !== 0
-    const { models } = this.#c.progress
-    await abortable(models.survey([sender.peer], false), this.#signal)
-    return fetched !== sender.checksum || (models.get(sender.peer) ?? sender).checksum !== fetched
-  }
-
-  async #fetchOptimizer(peer: PeerId): Promise<FetchedOptimizer> {
-    const { trainer } = this.#c
-    if (trainer.paged && !trainer.loadOptimizer) return {}
-    try {
-      return { bytes: await fetchFile(this.#c, peer, 'optimizer', this.#signal, 2 ** 20 + 16 * trainer.layout.length) }
-    } catch (error) {
-      this.#signal.throwIfAborted()
-      return { problem: messageOf(error) }
-    }
-  }
-
-  async #loadOptimizer({ bytes, problem }: FetchedOptimizer): Promise<void> {
-    const { trainer, telemetry } = this.#c
-    const missed = (cause: unknown): void =>
-      warn(
-        telemetry,
-        'optimizer-missed',
-        `This site's steps will differ from the others', as it lacks their optimizer's state: ${messageOf(cause)}`,
-      )
-    if (problem) missed(problem)
-    else if (bytes && bytes.length > 1) await loadOptimizer(trainer, bytes).catch(missed)
   }
 }

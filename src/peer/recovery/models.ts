@@ -4,20 +4,12 @@ import { sha256Of } from '../../core/sha256.ts'
 import { isEstablished, type Status } from '../../network/membership/status.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { Pace } from '../../run/specification/sites.ts'
+import type { CommonModel } from '../common-model/common-model.ts'
 import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../swarm-member.ts'
 import { isLeftOut } from '../training/comparison/vitals.ts'
 import type { SiteReport } from '../training/progress/site-report.ts'
 import type { SiteReports } from '../training/progress/site-reports.ts'
-import {
-  areLevel,
-  type Claim,
-  DILUTING,
-  type Holder,
-  hasRunAhead,
-  MOST_REFUSED,
-  prevailing,
-  UNCOUNTED,
-} from './claim.ts'
+import { areLevel, type Claim, DILUTING, type Holder, MOST_REFUSED, prevailing, UNCOUNTED } from './claim.ts'
 import type { History } from './history.ts'
 
 /** A site that was level with this one so few milliseconds ago has not outworked several sites since. */
@@ -34,11 +26,14 @@ interface ModelsComponents extends SwarmMemberComponents {
   reports: SiteReports
   history: History
   pace: Pace
+  common: CommonModel
   tolerance(): number
+  /** Called when another model prevails. */
+  onBehind(): void
 }
 
 interface Met extends Holder {
-  /** Whatever its branch. */
+  /** Whether its version is level with this site's, whatever its branch. */
   isNear: boolean
   checks: number
   /** Exchanges still needed before its work counts as part of this site's model. One with itself is enough. */
@@ -56,12 +51,8 @@ interface Met extends Holder {
 export class Models {
   /** See `Claim`. */
   lineage = ''
-  checksum: number | undefined
-  steppedFrom: number | undefined
-  /** The checksum with which the all-reduce step under way began. */
-  steppingFrom: number | undefined
-  /** Called when another model prevails. Unset while this site could not act on that. */
-  onBehind: (() => void) | undefined
+  /** Whether it looks out for a prevailing model. False while this site could not act on one. */
+  isWatching = false
   readonly #c: ModelsComponents
   readonly #init: SwarmMemberInit
   /** Undefined for one that did not answer. */
@@ -79,44 +70,18 @@ export class Models {
   #isRefused = false
 
   constructor(components: ModelsComponents, init: SwarmMemberInit) {
-    const { member, pace } = components
     this.#c = components
     this.#init = init
     this.beginLineage()
     this.lineage = init.resumed?.progress?.result?.model ?? this.lineage
-    if (member.averaging.averager.reduceGradient && pace.sites === 'needed') this.checksum = 0
-    member.checksum = () => (this.isStepping ? null : this.checksum)
-    // Shards that a site does not host get its own gradients.
-    const isWhole = member.shards.length === components.trainer.layout.shards.length
-    member.averaging.model = {
-      checksum: () => (isWhole ? this.checksum : undefined),
-      onOther: peer => void this.#met.delete(peer),
-    }
-    member.membership.watch(({ change, peer }) => change === 'joined' || this.#met.delete(peer))
-    member.averaging.onReceived = (partner, staleness) => this.#onReceived(partner, staleness)
-    if (init.specification.averaging.algorithm === 'pairwise' && pace.sites === 'needed')
-      components.history.unshared ??= 0
-    member.averaging.gate = { isApart: peer => this.isApart(peer), admits: peer => this.#admits(peer) }
+    components.member.membership.watch(({ change, peer }) => change === 'joined' || this.forget(peer))
   }
 
   /** Peers that divide one corpus may be thousands, and have no common position. They compare only after a rollback. */
   get areCompared(): boolean {
-    const { member, pace } = this.#c
-    const isCorpus = pace.sites === 'replaceable' && pace.mode === 'free' && !member.shared
+    const { member, pace, common } = this.#c
+    const isCorpus = pace.sites === 'replaceable' && pace.mode === 'free' && !common.isReplicated
     return member.averages && (!isCorpus || this.#ordered > 0)
-  }
-
-  get isStepping(): boolean {
-    return this.steppingFrom !== undefined
-  }
-
-  async whileStepping(task: () => Promise<void>): Promise<void> {
-    this.steppingFrom = this.checksum
-    try {
-      await task()
-    } finally {
-      this.steppingFrom = undefined
-    }
   }
 
   /** A higher counter is believed only with the signed order. */
@@ -125,24 +90,20 @@ export class Models {
   }
 
   claimFor(peer: PeerId): Claim {
-    const { history, member, tolerance, pace } = this.#c
-    const isFreeGossip =
-      pace.mode === 'free' && pace.sites === 'distinct' && !member.shared && !member.averaging.averager.barriers
-    const { lineage, checksum } = this
+    const { history, member, tolerance, common } = this.#c
+    const { lineage } = this
     return {
       version: history.version,
       lineage,
       step: member.progress.step,
       tolerance: tolerance(),
       wasLevel: this.#met.get(peer)?.isNear ?? false,
-      ...(isFreeGossip && this.#init.resumed?.progress?.modelVersion && { hasRestarted: true }),
       refuses: this.#refuses,
-      ...(checksum !== undefined && { checksum, isStepping: this.isStepping, steppedFrom: this.steppedFrom }),
-      generation: member.commonMean?.generation,
+      ...common.claim(),
     }
   }
 
-  get(peer: PeerId): Holder | undefined {
+  get(peer: PeerId): (Holder & Pick<Met, 'isNear'>) | undefined {
     return this.#met.get(peer)
   }
 
@@ -160,14 +121,14 @@ export class Models {
     const { clock, transport, history } = this.#c
     this.lineage = sha256Of(`${this.lineage} ${transport.id} ${clock.date()}`).slice(0, 12)
     this.#first = history.version
-    this.steppedFrom = undefined
     this.#levelAt.clear()
     this.forget()
   }
 
-  /** Makes it compare anew with everybody. */
-  forget(): void {
-    this.#met.clear()
+  /** Makes this site compare anew with one peer, or with everybody. */
+  forget(peer?: PeerId): void {
+    if (peer) this.#met.delete(peer)
+    else this.#met.clear()
   }
 
   refuse({ lineage }: Claim): void {
@@ -196,22 +157,21 @@ export class Models {
 
   /** Unless a site is known to be level, finds out in the background whose model prevails. */
   check(peer: PeerId): void {
-    const { shared } = this.#c.member
-    if (!this.areCompared || !this.onBehind || this.#checking.has(peer)) return
-    if (this.#isLevel(peer) && !shared?.isForked) return
+    if (!this.areCompared || !this.isWatching || this.#checking.has(peer)) return
+    if (this.#isLevel(peer) && !this.#c.common.fork) return
     this.#checking.add(peer)
     void this.#check(peer).finally(() => this.#checking.delete(peer))
   }
 
   /** Swaps claims with these sites. Never rejects. @param hasModel false if this site's own is of no account */
   async survey(peers: readonly PeerId[] = this.#c.member.established(), hasModel = true): Promise<void> {
-    const { member, transport } = this.#c
+    const { common, transport } = this.#c
     if (!this.areCompared) return
     await Promise.all(peers.map(peer => this.#ask(peer)))
-    if (!member.shared) return
+    if (!common.branches) return
     const [met, { lineage }] = [peers.flatMap(peer => this.#met.get(peer) ?? []), this]
     const sites = met.map(({ peer }) => peer)
-    const branches = hasModel ? await member.shared.branches?.(sites, this.#signal).catch(() => []) : []
+    const branches = hasModel ? await common.branches(sites, this.#signal).catch(() => []) : []
     this.#isRefused = Boolean(branches?.length) && !branches!.flat().includes(transport.id)
     for (const each of lineage === this.lineage ? met : []) {
       const index = branches?.findIndex(branch => branch.includes(each.peer)) ?? -1
@@ -300,30 +260,22 @@ export class Models {
   }
 
   async #check(peer: PeerId): Promise<void> {
-    const { member, transport } = this.#c
-    const isForked = member.shared?.isForked
+    const { common, transport } = this.#c
+    const { fork } = common
     await this.survey([peer])
     const met = this.#met.get(peer)
     const isDue = met && this.isApart(peer) && (met.checks++ < SURVEYS.first || met.checks % SURVEYS.every === 0)
-    if (!(isDue || isForked) || this.#isSurveying) return
+    if (!(isDue || fork) || this.#isSurveying) return
     this.#isSurveying = true
     await this.survey()
     this.#isSurveying = false
-    // A custom averager without `branches` decides by itself which side of a fork gives way.
-    const givesWay = isForked && !member.shared?.branches
-    if (givesWay || !this.leaders().some(leader => leader.peer === transport.id)) this.onBehind?.()
+    if (this.isWatching && (fork === 'lost' || !this.leaders().some(leader => leader.peer === transport.id)))
+      this.#c.onBehind()
   }
 
-  async #admits(peer: PeerId): Promise<boolean> {
-    const { member, history } = this.#c
-    // Updates of a shared model name the start that they belong to, and take a site that is behind to the others' model.
-    if (member.shared && (!history.isLeftBehind(peer) || member.membership.get(peer)?.state === 'joining')) return true
+  /** Swaps claims with a site, unless the two have met. */
+  async meet(peer: PeerId): Promise<void> {
     if (this.areCompared && !this.#met.has(peer)) await this.#ask(peer)
-    // A site that is replacing its model makes no claim, but may be finishing an exchange of the abandoned one.
-    const isUnknown = this.areCompared && history.rollbacks > 0 && !this.#met.has(peer)
-    if (!member.shared) return !isUnknown && !this.isApart(peer)
-    const met = this.#met.get(peer)
-    return !met || met.isNear || !hasRunAhead(peer, met.version, history.version)
   }
 
   #ask(peer: PeerId): Promise<void> {
@@ -368,16 +320,17 @@ export class Models {
     const { id } = this.#c.transport
     if (stepsOf(claim.version, id) > stepsOf(own, id)) met.forgotten = stepsOf(claim.version, id)
     this.#note(peer, met)
-    if (!this.#c.member.shared) this.#merge(met)
+    if (!this.#c.common.branches) this.#merge(met)
   }
 
   #note(peer: PeerId, met: Met | undefined): void {
     remember(this.#met, peer, met, this.#init.specification.limits.peers)
   }
 
-  #onReceived(partner: PeerId, staleness: number): void {
+  /** A partner's values have entered this site's model. */
+  onReceived(partner: PeerId, staleness: number): void {
     this.#c.history.unshared &&= Math.min(this.#c.history.unshared, Math.max(0, staleness))
-    const isRound = this.#c.member.averaging.averager.barriers !== undefined
+    const isRound = this.#c.common.hasRounds
     for (const met of this.#met.values()) {
       if (!met?.unmixed || !this.#isLevel(met.peer)) continue
       met.unmixed = isRound || met.peer === partner ? 0 : met.unmixed - 1
@@ -387,7 +340,7 @@ export class Models {
 
   #isLevel(peer: PeerId): boolean {
     const met = this.#met.get(peer)
-    return met?.isNear === true && (!this.#c.member.shared || met.branch === 0)
+    return met?.isNear === true && (!this.#c.common.branches || met.branch === 0)
   }
 
   /** Sites that are there speak for themselves. This one may have forgotten its last steps before a restart. */

@@ -1,18 +1,7 @@
 import type { PeerTrainer, TrainerState } from '../../compute/trainer/trainer.ts'
-import type { Clock } from '../../core/clock.ts'
-import type { LogCounts } from '../../core/log-counts.ts'
-import {
-  copyLong,
-  filling,
-  hashLong,
-  type LongSource,
-  type LongVector,
-  MOST_IN_MEMORY,
-  release,
-} from '../../core/long-vector.ts'
+import { copyLong, filling, type LongSource, type LongVector, MOST_IN_MEMORY } from '../../core/long-vector.ts'
 import { scratchOf, sharedFloats } from '../../core/parameters.ts'
 import { random } from '../../core/random.ts'
-import type { SharedModel } from '../../exchange/averager.ts'
 
 // Saving and restoring any trainer. The model of a user's own loop goes page by page; whoever gets a copy releases it.
 
@@ -64,32 +53,12 @@ export async function copyOf(trainer: PeerTrainer, from: LongSource): Promise<Lo
   return copy
 }
 
-/** For reading at once: the trainer's state, with the model that the sites share if there is one. */
-export async function stateToKeep(
-  trainer: PeerTrainer,
-  shared: SharedModel | undefined,
-): Promise<ModelState & { version?: LogCounts }> {
+/** The trainer's state for reading at once. A model too large to copy is read where it lies. */
+export async function currentModel(trainer: PeerTrainer): Promise<ModelState> {
   const { paged } = trainer
-  if (!shared || shared.isBehindTrainer)
-    return paged && paged.length > MOST_IN_MEMORY
-      ? { ...bareState(paged.step), parameters: liveModel(trainer) }
-      : await saveModel(trainer)
-  if (shared.final) return { ...(paged ? bareState(paged.step) : await trainer.save()), ...shared.final }
-  const state = paged
-    ? { ...bareState(paged.step), parameters: scratchOf(trainer, paged.length) }
-    : await trainer.save()
-  // A lone trainer may have made a step meanwhile.
-  if (shared.isBehindTrainer) return state
-  return { ...state, version: await filling(state.parameters, shared.copy(state.parameters)) }
-}
-
-/** The hash by which results and reports name the model. */
-export async function hashToKeep(
-  { trainer, clock }: { trainer: PeerTrainer; clock: Clock },
-  shared: SharedModel | undefined,
-): Promise<string> {
-  const { parameters } = await stateToKeep(trainer, shared)
-  return await hashLong(parameters, clock).finally(() => release(parameters))
+  return paged && paged.length > MOST_IN_MEMORY
+    ? { ...bareState(paged.step), parameters: liveModel(trainer) }
+    : await saveModel(trainer)
 }
 
 const liveModel = (trainer: PeerTrainer): LongSource => ({

@@ -46,6 +46,11 @@ export type StandIns = [
   StandIn<typeof import('../../network/libp2p/key-file.ts'), typeof import('./key-file.ts')>,
   StandIn<typeof import('../../network/libp2p/lanes.ts'), typeof import('./lanes.ts')>,
   StandIn<typeof import('../../core/free-memory.ts'), typeof import('./free-memory.ts')>,
+  StandIn<typeof import('../../peer/common-model/masked-mean-model.ts'), typeof import('./masked-mean-model.ts')>,
+  StandIn<
+    typeof import('../../peer/common-model/masked-gradient-model.ts'),
+    typeof import('./masked-gradient-model.ts')
+  >,
   StandIn<typeof import('../../peer/training/report/judge-answers.ts'), typeof import('./judge-answers.ts')>,
   StandIn<typeof import('../../run/model/trainer-folders.ts'), typeof import('./trainer-folders.ts')>,
 ]

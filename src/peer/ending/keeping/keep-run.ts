@@ -17,6 +17,7 @@ import { membershipOf } from '../../../run/specification/heartbeat-scope.ts'
 import { canonicalSpecification, runId } from '../../../run/specification/run-id.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
 import { obstacleToPacing } from '../../../run/specification/sites.ts'
+import { rulesOf } from '../../common-model/rules.ts'
 import { decodeTensorList, listPath } from '../../starting/external/tensor-list.ts'
 import { serveFile } from '../../starting/joining/file-protocol.ts'
 import { openRunModels } from '../../starting/model-transfer/run-models.ts'
@@ -39,9 +40,8 @@ interface KeepRunInit {
 
 /** @throws MurmurError `USAGE` if the sites of this run do not end with one whole model */
 export function requireKeepable(specification: RunSpecification): void {
-  const { averaging } = specification
   // A copy of one site's parameters is what secure aggregation hides.
-  const obstacle = 'secure' in averaging && averaging.secure ? 'secure aggregation' : obstacleToPacing(specification)
+  const obstacle = rulesOf(specification).isMasked ? 'secure aggregation' : obstacleToPacing(specification)
   if (obstacle) throw new MurmurError({ code: 'USAGE', message: `--no-train does not work with ${obstacle}` })
 }
 

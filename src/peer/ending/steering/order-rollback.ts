@@ -10,6 +10,7 @@ import { targetOf } from '../../../run/checkpoint/rollback-target.ts'
 import { readRunSpecification, runPaths } from '../../../run/checkpoint/run-directory.ts'
 import { copySiteState } from '../../../run/checkpoint/site-state.ts'
 import { runFeatures } from '../../../run/specification/run-features.ts'
+import { rulesOf } from '../../common-model/rules.ts'
 import { ownRun } from '../../starting/joining/invite.ts'
 import { orderRevocation, type Told } from './give-order.ts'
 
@@ -31,13 +32,7 @@ export async function orderRollback(
   const { run } = await ownRun(paths)
   const specification = (await readRunSpecification(paths)) ?? refuse(`${paths.root} holds no run`)
   const features = runFeatures(specification)
-  if (
-    features.stages ||
-    features.slices ||
-    features.experts ||
-    features.mixture ||
-    specification.averaging.algorithm === 'none'
-  )
+  if (features.stages || features.slices || features.experts || features.mixture || !rulesOf(specification).averages)
     refuse('A rollback needs sites that all hold the whole model, and average it')
   const [expected, best] = [{ runId: run }, join(paths.root, 'best')]
   const last = (await latestPaged(paths.checkpoints, expected))?.state

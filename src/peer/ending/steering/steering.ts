@@ -25,7 +25,6 @@ export class Steering {
   constructor(components: SteeringComponents, run: RunSpecification) {
     this.#c = components
     this.#run = run
-    components.progress.onDepartures = (...told) => void this.#onDepartures(...told)
   }
 
   /** Call it once the site holds the swarm's parameters: one that ended sooner would keep stale ones. */
@@ -51,7 +50,7 @@ export class Steering {
     progress.endByOrder()
   }
 
-  async #onDepartures(sender: PeerId, departures: readonly Departure[]): Promise<void> {
+  async onDepartures(sender: PeerId, departures: readonly Departure[]): Promise<void> {
     const { transport, progress, member } = this.#c
     const { roster } = progress
     if (this.#unheard.has(sender) || !roster.get(sender)) return

@@ -1,13 +1,12 @@
 import type { Evaluation } from '../../../compute/trainer/trainer.ts'
 import { settledDeadline, withDeadline } from '../../../core/deadline.ts'
 import { MurmurError } from '../../../core/errors.ts'
-import { copyLong, hashLong, type LongSource, type LongVector, release } from '../../../core/long-vector.ts'
+import { hashLong, type LongSource, type LongVector, release } from '../../../core/long-vector.ts'
 import { MOST_AUTHORS, type ModelVersion } from '../../../core/model-version.ts'
 import { sharedFloats } from '../../../core/parameters.ts'
 import { progressClock } from '../../../core/progress-clock.ts'
 import type { SiteScores } from '../../../core/run-report.ts'
 import { warn } from '../../../core/telemetry.ts'
-import type { CommonMean } from '../../../exchange/secure/common-mean.ts'
 import { receiveMessage, sendMessage } from '../../../network/messages.ts'
 import type { Channel, PeerId } from '../../../network/transport.ts'
 import type { CheckpointStore } from '../../../run/checkpoint/checkpoint-store.ts'
@@ -28,8 +27,8 @@ import {
 import { ScorePoll } from './score-poll.ts'
 import { ScoringBudget } from './scoring-budget.ts'
 
-/** Milliseconds for an offer or the end of a secure round, between two looks at that round, and at whether a site is still there. */
-const MS = { offer: 15_000, round: 100, look: 2000 }
+/** Milliseconds for an offer, and between two looks at whether a site is still there. */
+const MS = { offer: 15_000, look: 2000 }
 
 /** While no values travel, the others get these milliseconds to score, and so many times what the proposer took. */
 const PATIENCE = { ms: 120_000, times: 10 }
@@ -38,8 +37,6 @@ const PATIENCE = { ms: 120_000, times: 10 }
 const TURNS = 2
 
 const OVER = new MurmurError({ code: 'CANCELLED', message: 'Training is over' })
-
-type Origin = Pick<Offer, 'logs' | 'generation'>
 
 /** Frozen parameters, and where this site stood at that time. */
 export interface Candidate {
@@ -112,12 +109,11 @@ export class JointScoring {
    * @returns its evaluation, if that is also the validation which is due
    */
   propose(signal: AbortSignal): Promise<Evaluation | undefined> | undefined {
-    const { trainer, member, transport, progress, telemetry, clock } = this.#c
-    if (!this.#isFree || !this.#budget.haveAllTime || progress.plan.done >= 1 || member.commonMean?.isEmpty)
+    const { trainer, transport, progress, telemetry, clock } = this.#c
+    if (!this.#isFree || !this.#budget.haveAllTime || progress.plan.done >= 1 || progress.common.isEmpty)
       return undefined
     const others = this.#others()
-    const isOwn = !this.#mean && (member.shared?.isBehindTrainer ?? true)
-    const copies = isOwn ? others.length : member.secureSums?.hasDrifted ? 2 : 0
+    const { isOwn, copies } = progress.common.candidateSource(others.length)
     if (others.length >= MOST_AUTHORS || (copies > 0 && 4 * trainer.layout.length * copies > this.#budget.bytes)) {
       this.wasTooCostly = true
       return undefined
@@ -126,7 +122,7 @@ export class JointScoring {
     let validation: Promise<Evaluation | undefined> | undefined
     this.#withVector(async values => {
       const began = clock.now()
-      if (member.secureSums && !(await this.#awaitMean())) return
+      if (!isOwn && !(await this.#prepare())) return
       // A user's loop comes to rest only some steps later, and its validation must not wait for that.
       if (isOwn && !trainer.paged) validation = trainer.score!(values, { captures: true }, signal)
       const evaluation = isOwn ? await (validation ?? this.#score(values, true)) : undefined
@@ -137,26 +133,16 @@ export class JointScoring {
     return validation
   }
 
-  /** In a secure run, the only parameters that sites score. */
-  get #mean(): CommonMean | undefined {
-    return this.#c.member.commonMean ?? this.#c.member.secureSums?.lastMean
-  }
-
   /** @returns false if this site has replaced its model meanwhile */
-  async #awaitMean(): Promise<boolean> {
-    const { member, clock, trainer } = this.#c
-    const sums = member.secureSums!
-    const { values } = sums.lastMean
-    sums.requestMean()
-    while (member.secureSums === sums && sums.lastMean.values === values)
-      await clock.sleep(MS.round, this.#trained.signal)
-    if (sums.hasDrifted) this.#budget.spendBytes(8 * trainer.layout.length)
-    return member.secureSums === sums
+  async #prepare(): Promise<boolean> {
+    const bytes = await this.#c.progress.common.prepareCandidate(this.#trained.signal)
+    if (bytes) this.#budget.spendBytes(bytes)
+    return bytes !== undefined
   }
 
   /** A secure run scores only its common mean. Elsewhere a member chooses the parameters, and can probe the validation data with them. */
   get sharesScore(): boolean {
-    return this.#c.progress.disclosure.allows(this.#mean ? 'validation' : 'candidates')
+    return this.#c.progress.disclosure.allows(this.#c.progress.common.isMasked ? 'validation' : 'candidates')
   }
 
   get #isFree(): boolean {
@@ -191,7 +177,7 @@ export class JointScoring {
   ): Promise<void> {
     const { member, progress, clock } = this.#c
     const [{ step }, { version }] = [known ?? member.progress, progress.history]
-    const origin = known ? {} : await this.#copyCommon(parameters, {}, this.#stopped.signal)
+    const origin = known ? {} : await progress.common.copyCandidate(parameters, {}, this.#stopped.signal)
     const model = await hashLong(parameters, clock)
     const offer = { run: runId(this.#run), model, rollbacks: version.rollbacks, ...origin }
     const poll = this.#poll(others, offer, parameters)
@@ -229,10 +215,10 @@ export class JointScoring {
     const { member, progress, clock, trainer, transport } = this.#c
     const [{ step }, { version }, { model }] = [member.progress, progress.history, offer]
     this.#passed = 0
-    const origin = await this.#copyCommon(values, offer, signal)
+    const origin = await progress.common.copyCandidate(values, offer, signal)
     const holds = !origin ? 'nothing' : (await hashLong(values, clock)) === model ? 'all' : 'some'
     // The loss of parameters that one member has chosen could tell it about this site's data.
-    if (this.#mean && holds !== 'all') return
+    if (progress.common.isMasked && holds !== 'all') return
     const moving = progressClock(clock, () => channel.bytesReceived)
     await this.#budget.spendTime(() =>
       settledDeadline(moving, PATIENCE.ms, 'fetching a candidate', signal, inner =>
@@ -245,24 +231,6 @@ export class JointScoring {
     this.#budget.onOthersPause(result.pauseMs)
     const theirs = result.scores?.filter(({ peer }) => peer !== transport.id && progress.roster.get(peer))
     if (theirs) await this.#c.onScored({ parameters: values, model, step, version }, [...own, ...theirs])
-  }
-
-  /** Where the sites hold a common model beside their own: copies the one that is named, or the latest. @returns its name */
-  async #copyCommon(
-    into: LongVector,
-    { logs, generation = 0 }: Origin,
-    signal: AbortSignal,
-  ): Promise<Origin | undefined> {
-    const { clock, member } = this.#c
-    const [{ shared }, mean] = [member, this.#mean]
-    if (shared) return { logs: await (shared.copyAt?.(into, logs, signal) ?? shared.copy(into)) }
-    if (!mean) return undefined
-    for (const end = clock.now() + MS.offer; mean.generation < generation && clock.now() < end; )
-      await clock.sleep(MS.round, signal)
-    if (!mean.values) return undefined
-    const origin = { generation: mean.generation }
-    await copyLong(into, mean.values)
-    return origin
   }
 
   async #score(values: LongVector, captures = false): Promise<Evaluation | undefined> {

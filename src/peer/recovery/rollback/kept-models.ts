@@ -4,7 +4,7 @@ import { hashLong, release } from '../../../core/long-vector.ts'
 import type { ReportedSite } from '../../../core/run-report.ts'
 import { warn } from '../../../core/telemetry.ts'
 import type { CheckpointStore } from '../../../run/checkpoint/checkpoint-store.ts'
-import { bareState, stateToKeep } from '../../../run/checkpoint/model-state.ts'
+import { bareState } from '../../../run/checkpoint/model-state.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../../swarm-member.ts'
 import type { RunProgress } from '../../training/progress/run-progress.ts'
@@ -143,8 +143,8 @@ export class KeptModels {
   }
 
   async #keepFinal(standing: Standing): Promise<void> {
-    const { trainer, member, progress, clock } = this.#c
-    const { parameters, step } = await stateToKeep(trainer, member.shared)
+    const { progress, clock } = this.#c
+    const { parameters, step } = await progress.common.freeze()
     try {
       const model = progress.result?.model ?? (await hashLong(parameters, clock))
       await this.#keep({ parameters, model, step, version: progress.history.version }, standing)

@@ -18,8 +18,26 @@ import { withReplaceableHandlers } from '../../../network/replaceable-handlers.t
 import type { PeerId, Transport } from '../../../network/transport.ts'
 import { withPaths } from '../../training/recording/with-paths.ts'
 
-interface HostedAveragingComponents
-  extends Pick<AveragerComponents, 'contribution' | 'onWait' | 'lastStep' | 'stragglers'> {
+/** What averaging asks of the rest of its site. None of it is called before the site joins. */
+export interface AveragingSite
+  extends Pick<
+    AveragerComponents,
+    'contribution' | 'onWait' | 'stragglers' | 'isHeld' | 'isAlike' | 'checksum' | 'onOtherModel'
+  > {
+  /** For warnings. */
+  nameOf(peer: PeerId): string
+  /** Whether a peer is known to hold an older or newer model. */
+  isApart(peer: PeerId): boolean
+  /** The opposite of `isApart`, after asking the peer if need be. */
+  admits(peer: PeerId): Promise<boolean>
+  /** Called when a partner's values have entered the model. */
+  onReceived(partner: PeerId, staleness: number): void
+  /** Called after each exchange that came to pass, in either role. */
+  onExchanged(exchange: { shard: string; staleness: number; ms: number }): void
+}
+
+interface HostedAveragingComponents extends Pick<AveragerComponents, 'lastStep'> {
+  site: AveragingSite
   transport: Transport
   trainer: PeerTrainer
   clock: Clock
@@ -56,19 +74,6 @@ export class HostedAveraging {
   readonly distances: number[] = []
   /** The weight of its recent exchanges, as a decaying mean. Low where the defence holds it apart from everybody. */
   acceptance = 1
-  /** See `AveragerComponents`. Set by a site that compares its training with the others'. */
-  isHeld = (): boolean => false
-  isAlike = false
-  /** For warnings. Set by a site that keeps a roster. */
-  nameOf = (peer: PeerId): string => peer
-  /** Keeps peers with an older or newer model out. Set by a site that compares versions. */
-  gate = { isApart: (_: PeerId): boolean => false, admits: async (_: PeerId): Promise<boolean> => true }
-  /** See `AveragerComponents.checksum`. Set by the same. */
-  model = { checksum: (): number | undefined => undefined, onOther: (_: PeerId): void => {} }
-  /** Called when a partner's values have entered the model. */
-  onReceived = (_: PeerId, _staleness: number): void => {}
-  /** Called after each exchange that came to pass, in either role. Set by a site that waits for one. */
-  onExchanged: ((exchange: { shard: string; staleness: number; ms: number }) => void) | undefined
   #count = 0
 
   constructor(components: HostedAveragingComponents, init: HostedAveragingInit, shards: readonly Shard[]) {
@@ -76,7 +81,7 @@ export class HostedAveraging {
     this.#init = init
     this.#transport = withReplaceableHandlers(this.#gated(components.transport))
     this.#vectors = reusedVectors(components.trainer)
-    this.refused = new RefusedPartners(components.telemetry, peer => this.nameOf(peer))
+    this.refused = new RefusedPartners(components.telemetry, components.site.nameOf)
     this.averager = this.#create(shards)
   }
 
@@ -101,7 +106,7 @@ export class HostedAveraging {
 
   #gated(transport: Transport): Transport {
     const admit = async (peer: PeerId, signal: AbortSignal): Promise<void> => {
-      if (!(await abortable(this.gate.admits(peer), signal)))
+      if (!(await abortable(this.#c.site.admits(peer), signal)))
         throw new MurmurError({ code: 'CHANNEL_BROKEN', message: `Peer ${peer} holds another version of the model` })
     }
     return deriveTransport(transport, {
@@ -116,7 +121,7 @@ export class HostedAveraging {
 
   /** The same list if all are, since averagers notice a change by that. */
   #level(peers: readonly PeerId[]): readonly PeerId[] {
-    const { isApart } = this.gate
+    const { isApart } = this.#c.site
     return !this.averager?.shared && peers.some(isApart) ? peers.filter(peer => !isApart(peer)) : peers
   }
 
@@ -126,16 +131,14 @@ export class HostedAveraging {
     const transport = this.#transport
     const random = this.#c.random.fork('averaging')
     const count = this.#count++
+    const { contribution, stragglers, onWait, isAlike, isHeld, checksum, onOtherModel } = this.#c.site
     return factory({
+      ...{ contribution, stragglers, onWait, isAlike, isHeld, checksum, onOtherModel },
       transport,
       parameters: this.#vectors.parameters,
       shards,
       tensors: this.#c.trainer.layout.tensors,
       joining: () => membership.peers().some(({ state }) => state === 'joining'),
-      isAlike: () => this.isAlike,
-      checksum: () => this.model.checksum(),
-      onOtherModel: peer => this.model.onOther(peer),
-      isHeld: () => this.isHeld(),
       run,
       partners: shard => this.#level(membership.hosts(shard)),
       training: shard => this.#level(membership.training(shard)),
@@ -144,10 +147,7 @@ export class HostedAveraging {
       progress: peer => membership.get(peer)?.step ?? 0,
       recheck: peers => membership.recheck(peers),
       reputation,
-      contribution: this.#c.contribution,
       lastStep: this.#c.lastStep,
-      stragglers: this.#c.stragglers,
-      onWait: this.#c.onWait,
       clock,
       processorTime,
       random: count === 0 ? random : random.fork(count), // exchanges must not repeat the ids of former ones
@@ -159,9 +159,9 @@ export class HostedAveraging {
   #onEvent(event: TelemetryEvent): void {
     this.#c.telemetry.record(event)
     if (event.type !== 'exchange') return
-    if (event.outcome === 'ok') this.onExchanged?.(event)
+    if (event.outcome === 'ok') this.#c.site.onExchanged(event)
     if (event.outcome === 'ok' && (event.role === 'responder' || !this.averager.shared))
-      this.onReceived(event.partner, event.staleness)
+      this.#c.site.onReceived(event.partner, event.staleness)
     if (event.outcome === 'ok' && this.distances.push(event.weight * event.distance) > RECENT) this.distances.shift()
     if (event.outcome === 'ok' || event.outcome === 'too-far') this.acceptance += (event.weight - this.acceptance) / 4
     // Not rounds, which name no shard: they fail for all members, whoever is to blame.

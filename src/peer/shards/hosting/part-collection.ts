@@ -101,7 +101,7 @@ export class PartCollection {
         return await receiveMessage(channel, answerSchema, inner)
       })
       if (!wanted) return
-      this.#say(`sending ${part} to ${this.#member.averaging.nameOf(peer)}`)
+      this.#say(`sending ${part} to ${this.#member.nameOf(peer)}`)
       // Every other part may be ahead of this one in the collector's queue.
       const length = this.#parts.values().reduce((sum, layout) => sum + layout.length, 0)
       await within(transferTimeout(length), inner => channel.receive(inner))
@@ -131,7 +131,7 @@ export class PartCollection {
     const run = runId(this.#init.specification)
     const isLast = this.#chosen.has(name) || this.#member.membership.training(name).every(peer => peer === host)
     const layout = this.#parts.get(name)!
-    this.#say(`collecting ${name} from ${this.#member.averaging.nameOf(host)}`)
+    this.#say(`collecting ${name} from ${this.#member.nameOf(host)}`)
     const { parameters, steps: step } = await fetchPart({ transport, clock, run }, layout, [host], signal)
     await storePart?.({ name, layout, parameters, step })
     if (isLast) this.#wanted.delete(name)

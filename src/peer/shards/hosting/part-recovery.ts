@@ -3,18 +3,14 @@ import { isExpert } from '../../../core/expert-layout.ts'
 import { lowerMedian } from '../../../core/median.ts'
 import { warn } from '../../../core/telemetry.ts'
 import type { PeerId } from '../../../network/transport.ts'
-import type { AsideFolder } from '../../../run/checkpoint/checkpoint-store.ts'
-import type { ModelState } from '../../../run/checkpoint/model-state.ts'
 import { MISSED_STEPS, newestFirst, type PartState, standsIn } from '../../../run/checkpoint/part-claims.ts'
+import type { EndingActions } from '../../ending/ending.ts'
 import { oversizedExperts } from '../../starting/joining/expert-size.ts'
 import { fetchPart } from './fetch-part.ts'
 import type { PartWatch } from './part-watch.ts'
 import type { SplitComponents } from './split-components.ts'
 
-export interface RecoveryComponents extends SplitComponents {
-  /** Stores a model that this peer does not go on with. @returns its path, unless that failed */
-  keep(state: ModelState, folder: AsideFolder): Promise<string | undefined>
-}
+export interface RecoveryComponents extends SplitComponents, Pick<EndingActions, 'setAside'> {}
 
 /** How a peer came to the run: see `PeerInit`. */
 export interface Arrival {
@@ -194,8 +190,8 @@ export class PartRecovery {
 
   async #setAside(reset: readonly string[]): Promise<void> {
     if (reset.length === 0) return
-    const { keep, trainer, telemetry } = this.#c
-    const path = await keep(await trainer.save(), 'own-model')
+    const { setAside, trainer, telemetry } = this.#c
+    const path = await setAside(await trainer.save(), 'own-model')
     const message = `The organizer has reset ${reset.join(', ')}, so this peer takes the new version`
     warn(telemetry, 'work-given-up', `${message}. Its former one ${path ? `is in ${path}` : 'could not be saved'}`)
   }

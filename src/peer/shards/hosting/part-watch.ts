@@ -46,7 +46,7 @@ export class PartWatch {
           unhosted.filter(name => !isExpert(name) || (parts.proven.has(name) && !parts.isAvailable(name))),
         )
         if (parts.names.some(name => (parts.own(name)?.version ?? Infinity) < parts.known(name).version))
-          progress.onLagging?.('behind')
+          progress.onLagging('behind')
       }
     } finally {
       this.tell([], [])

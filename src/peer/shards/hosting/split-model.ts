@@ -31,11 +31,6 @@ export class SplitModel {
       if (isBack) this.#backUntil = components.clock.now() + 2000 * components.specification.heartbeat.timeout
     })
     this.#trunk = member.experts && member.averages && plan.steps ? new Trunk(components, plan.steps) : undefined
-    const { gate } = member.averaging
-    member.averaging.gate = {
-      isApart: peer => gate.isApart(peer) || this.#isApart(peer),
-      admits: async peer => (await gate.admits(peer)) && !this.#isApart(peer),
-    }
   }
 
   /** See `PartRecovery.run`. */
@@ -69,7 +64,7 @@ export class SplitModel {
   onStatus(peer: PeerId, status: Status): void {
     this.#c.parts.onStatus(peer, status, this.#c.member.reputation.isProven(peer))
     this.#trunk?.onStatus(status)
-    if (this.#c.member.isReady && this.#isStale) this.#c.progress.onLagging?.('behind')
+    if (this.#c.member.isReady && this.#isStale) this.#c.progress.onLagging('behind')
   }
 
   onStep(): void {
@@ -90,7 +85,7 @@ export class SplitModel {
   }
 
   /** After a reset, two hosts of a part average only once they know that they have the same version. */
-  #isApart(peer: PeerId): boolean {
+  isApart(peer: PeerId): boolean {
     const { parts, member } = this.#c
     const differs = (name: string): boolean =>
       parts.orders(name) > 0 &&

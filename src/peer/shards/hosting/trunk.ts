@@ -46,7 +46,7 @@ export class Trunk {
     const { parts, member, progress } = this.#c
     if (!member.isReady || progress.hasFinished) return
     for (const name of shards) if (parts.layouts.has(name)) this.#compare(name)
-    if (this.isDue) progress.onLagging?.('behind')
+    if (this.isDue) progress.onLagging('behind')
   }
 
   /** Sets the trunk's learning rate for the next step. */

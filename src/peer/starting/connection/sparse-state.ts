@@ -1,6 +1,7 @@
 import { deriveTransport } from '../../../network/derived-transport.ts'
 import type { Transport } from '../../../network/transport.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
+import { rulesOf } from '../../common-model/rules.ts'
 import { STATE_PROTOCOL } from '../joining/state-protocol.ts'
 
 /**
@@ -11,7 +12,8 @@ const SPARSE_STATE_PROTOCOL = '/murmuration/state/3.0.0'
 
 /** The transport on which a run's parameters are served and fetched. */
 export function withSparseState(transport: Transport, { averaging }: RunSpecification): Transport {
-  if (averaging.algorithm !== 'sparse' && !('secure' in averaging && averaging.secure)) return transport
+  const { isReplicated, isMasked } = rulesOf({ averaging })
+  if (!isReplicated && !isMasked) return transport
   const raised = (protocol: string): string => (protocol === STATE_PROTOCOL ? SPARSE_STATE_PROTOCOL : protocol)
   return deriveTransport(transport, {
     handle: (protocol, handler) => transport.handle(raised(protocol), handler),

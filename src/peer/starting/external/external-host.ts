@@ -10,7 +10,6 @@ import type {
 import { abortable } from '../../../core/abortable.ts'
 import { createArena } from '../../../core/arena.ts'
 import type { Clock } from '../../../core/clock.ts'
-import { traitsOf } from '../../../core/combinations/algorithms.ts'
 import { MurmurError } from '../../../core/errors.ts'
 import type { ParameterLayout } from '../../../core/layout.ts'
 import { copyLong, type LongVector, type PagedVector, release } from '../../../core/long-vector.ts'
@@ -27,6 +26,7 @@ import type { StepScaling } from '../../../core/step-scaling.ts'
 import { addScaled, allFinite, sumOfSquares } from '../../../core/vector.ts'
 import { bareState } from '../../../run/checkpoint/model-state.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
+import { rulesOf } from '../../common-model/rules.ts'
 import type { LoopNotes, Reading } from '../../training/comparison/vitals.ts'
 import { CommonStatistics } from './common-statistics.ts'
 import type { ExternalStep, ExternalTrainer } from './external-trainer.ts'
@@ -107,8 +107,8 @@ export class ExternalHost implements PeerTrainer {
     this.scratch = scratch
     this.#need = need
     this.#averaging = averaging
-    this.#isSecure = averaging !== undefined && 'secure' in averaging && Boolean(averaging.secure)
-    if (averaging && traitsOf(averaging).sums)
+    this.#isSecure = averaging !== undefined && rulesOf({ averaging }).isMasked
+    if (averaging && rulesOf({ averaging }).needsEqualState)
       this.statistics = new CommonStatistics(layout, {
         read: (offset, into) => this.#spans.read(offset, into, (own, part) => trainer.read(own, part)),
         add: (offset, delta) => this.#spans.write(offset, delta, (own, part) => trainer.add(own, part, 1)),
@@ -155,11 +155,11 @@ export class ExternalHost implements PeerTrainer {
     this.#need.announce()
     const { skips, rewinds } = this.#trainer.plan ?? {}
     if (rewinds === false || !(skips || this.notes.followsSteps)) this.description.skipsSteps = false
-    const averaging = this.#averaging
+    const rules = this.#averaging && rulesOf({ averaging: this.#averaging })
     this.#trainer.onReady?.(this.paged.step, {
       averagesGradients: this.#gradient !== undefined,
-      isSparse: averaging?.algorithm === 'sparse',
-      isPairwise: averaging?.algorithm === 'pairwise',
+      isSparse: rules?.isReplicated ?? false,
+      isPairwise: rules?.mixesInPairs ?? false,
       isSecure: this.#isSecure,
     })
   }

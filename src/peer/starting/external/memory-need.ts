@@ -5,6 +5,7 @@ import { MOST_IN_MEMORY } from '../../../core/long-vector.ts'
 import { type Telemetry, warn } from '../../../core/telemetry.ts'
 import { sparseBytes } from '../../../exchange/sparse/sparse-averager.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
+import { rulesOf } from '../../common-model/rules.ts'
 import { shardsPerPiece } from '../../ending/shard-groups.ts'
 
 /** Of Node and libp2p. They are taken already when free memory is measured. */
@@ -36,7 +37,7 @@ export class MemoryNeed {
     this.#init = init
     const { length, shards } = init.layout
     const piece = Math.min(length, shardsPerPiece(shards) * shards[0]!.length)
-    this.add(init.specification.averaging.algorithm === 'sparse' ? sparseBytes(length) : PIECE_BYTES * piece)
+    this.add(rulesOf(init.specification).isReplicated ? sparseBytes(length) : PIECE_BYTES * piece)
   }
 
   /** @throws MurmurError `USAGE` before training, if the need exceeds the free memory */
@@ -44,14 +45,13 @@ export class MemoryNeed {
     const { specification, layout, free } = this.#init
     this.#bytes += bytes
     if (this.#isAnnounced || this.#bytes <= free.memory) return
-    const { algorithm } = specification.averaging
-    const other =
-      algorithm === 'pairwise'
-        ? ''
-        : ', or start the run with averaging.algorithm=pairwise, which holds one shard at a time'
+    const { name, mixesInPairs } = rulesOf(specification)
+    const other = mixesInPairs
+      ? ''
+      : ', or start the run with averaging.algorithm=pairwise, which holds one shard at a time'
     throw new MurmurError({
       code: 'USAGE',
-      message: `Averaging ${layout.length.toLocaleString('en')} parameters with ${algorithm} needs at least ${prettyBytes(this.#bytes)} of memory beside the model, and ${prettyBytes(free.memory)} are free. Free some, train a LoRA adapter${other}`,
+      message: `Averaging ${layout.length.toLocaleString('en')} parameters with ${name} needs at least ${prettyBytes(this.#bytes)} of memory beside the model, and ${prettyBytes(free.memory)} are free. Free some, train a LoRA adapter${other}`,
       details: { needed: this.#bytes, free: free.memory },
     })
   }

@@ -2,7 +2,6 @@ import { readFile, writeFile } from 'node:fs/promises'
 import { basename } from 'node:path'
 import type { PeerTrainer } from '../../../compute/trainer/trainer.ts'
 import { systemClock } from '../../../core/clock.ts'
-import { traitsOf } from '../../../core/combinations/algorithms.ts'
 import { requireCombinable } from '../../../core/combinations/conflicts.ts'
 import { isErrorCode, MurmurError } from '../../../core/errors.ts'
 import { obtainableMemory } from '../../../core/free-memory.ts'
@@ -15,6 +14,7 @@ import type { RunDirectory } from '../../../run/checkpoint/run-directory.ts'
 import { freeDisk, scratchVector } from '../../../run/checkpoint/scratch-file.ts'
 import { runFeatures } from '../../../run/specification/run-features.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
+import { rulesOf } from '../../common-model/rules.ts'
 import { fetchFile, serveFile } from '../joining/file-protocol.ts'
 import { ExternalHost } from './external-host.ts'
 import type { ExternalTrainer } from './external-trainer.ts'
@@ -58,7 +58,7 @@ export async function openExternal(
 ): Promise<PeerTrainer> {
   const { specification, transport } = place
   requireExternalRun(specification)
-  const averagesGradients = traitsOf(specification.averaging).gradients === true
+  const averagesGradients = rulesOf(specification).needsGradients
   if (averagesGradients && !trainer.gradients) {
     const message =
       'This run uses all-reduce, and this trainer does not hand out gradients: in PyTorch, pass the optimizer to `start` or `join`'

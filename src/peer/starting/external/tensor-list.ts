@@ -7,6 +7,7 @@ import { parseStored } from '../../../core/stored-formats.ts'
 import { BOUND_BLOCK } from '../../../exchange/compression/codec.ts'
 import { runId } from '../../../run/specification/run-id.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
+import { rulesOf } from '../../common-model/rules.ts'
 import type { ExternalModel } from './external-trainer.ts'
 
 const MAX_TENSORS = 65_536
@@ -85,7 +86,7 @@ export function layoutOfList(list: TensorList, { model, shards, averaging }: Run
   if (!hasRoles(list)) return layoutEvenly(specs, shards)
   // A sum of integers would round scaled statistics to zero, and top-k would never choose them.
   const needsTrueValues =
-    ('secure' in averaging && averaging.secure) ||
+    rulesOf({ averaging }).isMasked ||
     ('compressor' in averaging && ['top-k', 'powersgd'].includes(averaging.compressor))
   return layoutAligned(specs, { shards, block: BOUND_BLOCK, statisticScale: needsTrueValues ? 1 : STATISTIC_SCALE })
 }

@@ -9,6 +9,7 @@ import type { PeerId } from '../../../network/transport.ts'
 import { lossOf } from '../../../run/checkpoint/model-state.ts'
 import { runId } from '../../../run/specification/run-id.ts'
 import type { Pace } from '../../../run/specification/sites.ts'
+import type { CommonModel } from '../../common-model/common-model.ts'
 import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../../swarm-member.ts'
 import { LARGEST_EXPERT, oversizedExperts } from './expert-size.ts'
 import { fetchCheckedState } from './fetch-checked-state.ts'
@@ -16,7 +17,7 @@ import { fetchProgress } from './fetch-progress.ts'
 import type { FetchedState } from './fetch-state.ts'
 import { transferTimeout } from './state-protocol.ts'
 
-type DownloadComponents = SwarmMemberComponents & { member: SwarmMember; pace: Pace }
+type DownloadComponents = SwarmMemberComponents & { member: SwarmMember; pace: Pace; common: CommonModel }
 type DownloadInit = Pick<SwarmMemberInit, 'specification' | 'introducer' | 'resumed'>
 
 /** Peers to ask, the best first. */
@@ -85,13 +86,13 @@ export class Download {
     { sources: candidates, alone }: { sources: Sources; alone: readonly string[] },
     signal: AbortSignal,
   ): Promise<FetchedState> {
-    const { trainer, clock, telemetry, member, pace } = this.#c
-    const { membership, layout: whole, shared } = member
+    const { trainer, clock, telemetry, member, pace, common } = this.#c
+    const { membership, layout: whole } = member
     const detail = alone.length > 0 ? `all but ${alone.join(', ')}, which no other peer hosts` : undefined
     telemetry.record({ type: 'state', state: 'fetching', ...(detail && { detail }) })
     const layout = { ...whole, shards: whole.shards.filter(({ name }) => !alone.includes(name)) }
     // Under gossip, no two members have the same values once they train.
-    const areAlike = shared !== undefined || membership.peers().every(({ step }) => step === 0)
+    const areAlike = common.isReplicated || membership.peers().every(({ step }) => step === 0)
     const components = {
       ...this.#c,
       layout,
@@ -133,7 +134,7 @@ export class Download {
     const fetched = await this.#fetch(parameters, { sources, alone }, signal)
     for (const name of fetched.missing) {
       restore(name)
-      const message = `${membership.hosts(name).map(this.#c.member.averaging.nameOf).join(', ')} claims to host ${name}, but did not send it`
+      const message = `${membership.hosts(name).map(this.#c.member.nameOf).join(', ')} claims to host ${name}, but did not send it`
       warn(telemetry, 'expert-not-served', new Error(message))
     }
     const unknown = [...alone, ...fetched.missing].filter(name => !this.#init.resumed || this.added.includes(name))

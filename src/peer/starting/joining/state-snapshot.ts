@@ -5,7 +5,7 @@ import { type ParameterHost, scratchOf } from '../../../core/parameters.ts'
 import { rawBytes } from '../../../core/raw-bytes.ts'
 import { startSha256 } from '../../../core/sha256.ts'
 import { allFinite } from '../../../core/vector.ts'
-import type { SharedModel } from '../../../exchange/averager.ts'
+import type { CommonModel } from '../../common-model/common-model.ts'
 import type { Manifest } from './state-protocol.ts'
 
 /** One copy of all parameters, at one step, with its manifest. */
@@ -22,9 +22,9 @@ export interface SnapshotComponents {
   /** Its `shards` are those that the manifest lists. */
   layout: ParameterLayout
   clock: Clock
-  /** Is sent in place of the parameters. */
-  shared?: SharedModel | undefined
-  progress(): Pick<Manifest, 'tokens' | 'counts' | 'checksum'> & { step?: number }
+  /** @default the parameters are sent as they are */
+  common?: Pick<CommonModel, 'lend'> | undefined
+  progress(): Pick<Manifest, 'tokens' | 'counts'>
 }
 
 /** Milliseconds for which new joiners get the same copy: several that come together share it. */
@@ -122,12 +122,10 @@ export class SharedSnapshot {
   }
 
   async #fill(values: LongVector, snapshot: number): Promise<StateSnapshot> {
-    const { layout, clock, progress, shared } = this.#components
-    const before = progress().checksum
-    const version = await shared?.lend(values)
-    const step = version ? (progress().step ?? 0) : await this.#copy(values)
-    const { tokens, counts, checksum: after } = progress()
-    const checksum = after === before ? after : null
+    const { layout, clock, progress, common } = this.#components
+    const copy = (): Promise<number> => this.#copy(values)
+    const copied = common ? await common.lend(values, copy) : { step: await copy() }
+    const { tokens, counts } = progress()
     const shards = await describeShards({ values, layout, clock })
     return {
       values,
@@ -135,11 +133,9 @@ export class SharedSnapshot {
         type: 'manifest',
         compares: true,
         snapshot,
-        step,
+        ...copied,
         tokens,
         counts,
-        version,
-        checksum,
         shards,
       },
     }

@@ -1,9 +1,9 @@
 import type { PeerTrainer } from '../../../compute/trainer/trainer.ts'
 import type { Clock } from '../../../core/clock.ts'
-import { traitsOf } from '../../../core/combinations/algorithms.ts'
 import { type Telemetry, warn } from '../../../core/telemetry.ts'
 import type { PeerId, Transport } from '../../../network/transport.ts'
 import { DEFAULT_TOLERANCE } from '../../../run/specification/sites.ts'
+import { rulesOf } from '../../common-model/rules.ts'
 import type { SwarmMember, SwarmMemberInit } from '../../swarm-member.ts'
 import type { Disclosure } from '../disclosure/disclosure.ts'
 import type { Roster, Site } from '../progress/roster.ts'
@@ -48,10 +48,14 @@ interface ComparisonComponents {
   roster: Roster
   reports: SiteReports
   disclosure: Disclosure
+  /** Called when all sites have asked to stop, perhaps more than once. */
+  onStopAgreed(): void
 }
 
 /** Finds honest mistakes: each site compares its own training with the others', and withdraws if it is the odd one. */
 export class SiteComparison {
+  /** Whether this site has found its setup to be like the others'. */
+  isAlike = false
   readonly concerns: Concerns
   readonly frozen: FrozenTensors
   readonly stopVote: StopVote
@@ -71,11 +75,10 @@ export class SiteComparison {
   constructor(components: ComparisonComponents, init: SwarmMemberInit) {
     this.#c = components
     this.#init = init
-    components.member.averaging.isHeld = () => this.#isHeld()
     const { trainer, transport, roster } = components
     this.concerns = new Concerns({ ...components, self: transport.id, broadcast: () => this.#broadcast() })
     this.frozen = new FrozenTensors({ ...components, own: () => trainer.notes?.fingerprint })
-    this.stopVote = new StopVote(roster)
+    this.stopVote = new StopVote(roster, components.onStopAgreed)
     if (trainer.notes) trainer.onNotes = () => this.#onNotes()
     const { optimizer, model } = init.specification
     // PEFT loops may join its run.
@@ -113,8 +116,7 @@ export class SiteComparison {
     if (member.isLeftOut) this.#considerReturn()
     if (!trainer.readings || member.isLeftOut) return
     if (this.#difference?.isLeftOut) this.#beginAgain()
-    const { averaging } = this.#init.specification
-    const isSecure = 'secure' in averaging && averaging.secure
+    const isSecure = rulesOf(this.#init.specification).isMasked
     const isOpening = this.#steps < OPENING_STEPS
     const isDoubted = this.#doubtedAt !== undefined
     if (!isOpening && !isDoubted && trainer.readings.length === 0) return
@@ -122,7 +124,7 @@ export class SiteComparison {
     const comparesAll = !isSecure && disclosure.allows('statistics')
     const readings = trainer.readings.filter(({ measure }) => comparesAll || measure === 'rate')
     // A fast site keeps its first readings until slow ones have theirs.
-    if (isOpening || !this.#isHeld()) this.#own.add(readings, loss)
+    if (isOpening || !this.isHeld()) this.#own.add(readings, loss)
     if (isOpening) this.#steps++
     this.#judge()
     reports.publish()
@@ -158,8 +160,7 @@ export class SiteComparison {
 
   /** Rounds need all their members. */
   get #canWithdraw(): boolean {
-    const { weights, synchronous } = traitsOf(this.#init.specification.averaging)
-    return weights === true && !synchronous && this.#init.averager === undefined
+    return rulesOf(this.#init.specification).allowsWithdrawal && this.#init.averager === undefined
   }
 
   #onNotes(): void {
@@ -199,7 +200,8 @@ export class SiteComparison {
     return this.#init.specification.sites?.tolerance ?? DEFAULT_TOLERANCE
   }
 
-  #isHeld(): boolean {
+  /** Whether this site must not share its work for now. */
+  isHeld(): boolean {
     const { trainer, clock } = this.#c
     if (!trainer.readings || this.#isOver || !this.#canWithdraw) return false
     // The loop's first step changes the model before it is reported.
@@ -216,7 +218,7 @@ export class SiteComparison {
   }
 
   #judge(): void {
-    const { trainer, member, clock } = this.#c
+    const { trainer, clock } = this.#c
     if (!trainer.readings || this.#isOver) return
     if (this.#difference?.isLeftOut) return
     const tolerance = this.#tolerance
@@ -224,7 +226,7 @@ export class SiteComparison {
     const readings = others.map(other => other.readings)
     const unheard = others.filter(({ steps }) => steps === 0).length
     const found = findDifference(own, readings, tolerance)
-    member.averaging.isAlike = own.length > 0 && others.length > 0 && !found && !this.#difference
+    this.isAlike = own.length > 0 && others.length > 0 && !found && !this.#difference
     // One batch may be unusual, so a finding waits for several of each site.
     const isEarly = this.#steps < OPENING_STEPS || others.some(({ steps }) => steps < OPENING_STEPS)
     const isDoubted = isEarly && (found !== undefined || mayBeLeftOut(own, readings, { tolerance, unheard }))

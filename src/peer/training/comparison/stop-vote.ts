@@ -3,11 +3,11 @@ import { isLeftOut } from './vitals.ts'
 
 /** Early stopping by each loop's own rule. A site that stopped alone would be forgotten, so all train on until all have asked. */
 export class StopVote {
-  /** May be called more than once. */
-  onAgreed: (() => void) | undefined
+  readonly #onAgreed: () => void
   readonly #roster: Roster
 
-  constructor(roster: Roster) {
+  constructor(roster: Roster, onAgreed: () => void) {
+    this.#onAgreed = onAgreed
     this.#roster = roster
   }
 
@@ -17,6 +17,6 @@ export class StopVote {
     const voters = roster.sites.filter(
       site => !site.hasFinished && !isLeftOut(site) && (roster.isPresent(site) || (site.counts && !site.isExcused)),
     )
-    if (voters.every(({ report }) => report?.vitals?.wantsToStop)) this.onAgreed?.()
+    if (voters.every(({ report }) => report?.vitals?.wantsToStop)) this.#onAgreed()
   }
 }

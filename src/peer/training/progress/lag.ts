@@ -1,5 +1,6 @@
-import { traitsOf } from '../../../core/combinations/algorithms.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
+import type { CommonModel } from '../../common-model/common-model.ts'
+import { rulesOf } from '../../common-model/rules.ts'
 import type { History } from '../../recovery/history.ts'
 import type { SwarmMember } from '../../swarm-member.ts'
 import { isLeftOut } from '../comparison/vitals.ts'
@@ -12,7 +13,11 @@ export const STALE = { share: 0.05, steps: 64 }
 /** Mean weight of a site's exchanges below which it trains as good as alone. */
 const OUTCAST = 0.1
 
+/** Why a site replaces its model: its steps lag, most partners refuse it, or another model prevails. */
+export type LagCause = 'slow' | 'outcast' | 'behind'
+
 interface LagComponents {
+  common: CommonModel
   member: SwarmMember
   plan: SitePlan
   roster: Roster
@@ -32,12 +37,11 @@ export class Lag {
 
   /** See `Claim.tolerance`. */
   get tolerance(): number {
-    const { plan, roster, member } = this.#c
-    const { averaging, heartbeat, time } = this.#run
-    const { barriers, reduceGradient } = member.averaging.averager
+    const { plan, roster, common } = this.#c
+    const { heartbeat, time } = this.#run
     const steps = Math.min(plan.stepsPerRun, ...roster.followed().map(({ report }) => report?.plan.steps ?? Infinity))
     // Rounds let a fast site get a whole period ahead, and under a deadline news takes its time.
-    const period = barriers && !reduceGradient && 'every' in averaging ? Number(averaging.every) : 0
+    const period = common.roundLead
     const unheard = plan.pace.mode === 'deadline' ? (1000 * heartbeat.timeout) / plan.stepMs : 0
     const share = Math.max(STALE.steps * roster.hops, unheard) / steps || heartbeat.timeout / (time ?? 1)
     return Math.min(1, Math.min(STALE.share, share) + (2 + period) / steps)
@@ -51,7 +55,7 @@ export class Lag {
   /** Why this site cannot follow the others by averaging, if it cannot. */
   cause(): 'slow' | 'outcast' | undefined {
     const { plan, roster, history, member } = this.#c
-    if (member.averaging.averager.barriers || member.isLeftOut) return undefined
+    if (this.#c.common.hasRounds || member.isLeftOut) return undefined
     if (this.#isOutcast()) return 'outcast'
     const { tolerance } = this
     const isSlow = roster.front() - history.done > tolerance && Math.abs(plan.done - this.#rejoinedAt) > tolerance / 2
@@ -66,7 +70,7 @@ export class Lag {
     const others = this.#c.roster.followed().filter(site => !isLeftOut(site))
     const { refused, acceptance } = this.#c.member.averaging
     return (
-      traitsOf(this.#run.averaging).rejoinsOutcasts === true &&
+      rulesOf(this.#run).rejoinsOutcasts &&
       others.length >= 2 &&
       this.#c.plan.done - this.#rejoinedAt > this.tolerance &&
       (acceptance < OUTCAST || 2 * others.filter(({ peer }) => refused.has(peer)).length > others.length)

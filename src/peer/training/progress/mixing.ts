@@ -1,6 +1,9 @@
 import { abortable } from '../../../core/abortable.ts'
 import type { Clock } from '../../../core/clock.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
+import type { CommonModel } from '../../common-model/common-model.ts'
+import { rulesOf } from '../../common-model/rules.ts'
+import type { AveragingSite } from '../../shards/hosting/hosted-averaging.ts'
 import type { SwarmMember } from '../../swarm-member.ts'
 import type { SitePlan } from './site-plan.ts'
 import type { WaitTimes } from './wait-times.ts'
@@ -17,6 +20,7 @@ const COSTLY_MS = 100
 interface MixingComponents {
   clock: Clock
   member: SwarmMember
+  common: CommonModel
   plan: SitePlan
   waits: WaitTimes
   /** Called when `isWaiting` has changed. */
@@ -30,20 +34,22 @@ export class Mixing {
   /** False where the user has set a period or a budget. */
   readonly #isAutomatic: boolean
   readonly #isPairwise: boolean
+  /** During a wait: the exchanges that each shard still needs. */
+  #awaited: { due: Map<string, number>; resolve(): void } | undefined
   #mixed = { done: 0, exchanges: 0 }
 
   constructor(components: MixingComponents, { averaging }: RunSpecification) {
     this.#c = components
-    this.#isPairwise = averaging.algorithm === 'pairwise'
+    this.#isPairwise = rulesOf({ averaging }).mixesInPairs
     this.#isAutomatic =
       'every' in averaging && averaging.every === 'auto' && !('budget' in averaging && averaging.budget)
   }
 
   async awaitIfOverdue(signal: AbortSignal): Promise<void> {
-    const { member, plan } = this.#c
+    const { member, plan, common } = this.#c
     if (!this.#isAutomatic) return
-    if (member.shared) {
-      const overdue = member.shared.overdue(UNMIXED * plan.stepsPerRun, signal)
+    if (common.overdue) {
+      const overdue = common.overdue(UNMIXED * plan.stepsPerRun, signal)
       return overdue && (await this.#waitFor(overdue, signal))
     }
     const { counters, hosts } = member.averaging.averager
@@ -52,7 +58,7 @@ export class Mixing {
       const isLarge = member.shards.reduce((sum, { length }) => sum + length, 0) > LARGE.values
       if (plan.done - this.#mixed.done < Math.max(UNMIXED, isLarge ? LARGE.steps / plan.stepsPerRun : 0)) return
       await this.#waitFor(Promise.race([this.exchangeAll(), this.#mixedEnough()]), signal)
-      member.averaging.onExchanged = undefined
+      this.#awaited = undefined
     }
     this.#mixed = { done: plan.done, exchanges: exchanges() }
   }
@@ -72,12 +78,16 @@ export class Mixing {
     const { membership, averaging } = this.#c.member
     const due = new Map(averaging.averager.hosts.map(shard => [shard, membership.hosts(shard).length]))
     return new Promise(resolve => {
-      averaging.onExchanged = ({ shard, staleness, ms }) => {
-        if (!this.#isPairwise || ms < COSTLY_MS || staleness > (UNMIXED / 2) * this.#c.plan.stepsPerRun) return
-        due.set(shard, (due.get(shard) ?? 0) - 1)
-        if (due.values().every(left => left <= 0)) resolve()
-      }
+      this.#awaited = { due, resolve }
     })
+  }
+
+  onExchanged({ shard, staleness, ms }: Parameters<AveragingSite['onExchanged']>[0]): void {
+    if (!this.#awaited || !this.#isPairwise) return
+    if (ms < COSTLY_MS || staleness > (UNMIXED / 2) * this.#c.plan.stepsPerRun) return
+    const { due, resolve } = this.#awaited
+    due.set(shard, (due.get(shard) ?? 0) - 1)
+    if (due.values().every(left => left <= 0)) resolve()
   }
 
   async #waitFor(traffic: Promise<unknown>, signal: AbortSignal): Promise<void> {

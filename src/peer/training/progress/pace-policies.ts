@@ -1,4 +1,5 @@
 import type { Pace } from '../../../run/specification/sites.ts'
+import type { CommonModel } from '../../common-model/common-model.ts'
 import type { SwarmMember } from '../../swarm-member.ts'
 import type { Mixing } from './mixing.ts'
 import type { Pacer } from './pacer.ts'
@@ -30,26 +31,27 @@ interface PolicyComponents {
   pacer: Pacer
   mixing: Mixing
   member: SwarmMember
+  common: CommonModel
 }
 
 const free = (): PacePolicy => ({ permit: async () => Infinity, progress: () => ({}), isReportDue: () => false })
 
-const paced = ({ plan, pacer, mixing, member }: PolicyComponents): PacePolicy => ({
+const paced = ({ plan, pacer, mixing, member, common }: PolicyComponents): PacePolicy => ({
   async permit(signal) {
     const { step } = member.progress
     if (step >= plan.steps!) return Infinity
     const look = nextLook(plan, step)
     const last = await pacer.permit(step, signal)
     await mixing.awaitIfOverdue(signal)
-    return member.averaging.averager.barriers ? Infinity : Math.min(last, look)
+    return common.hasRounds ? Infinity : Math.min(last, look)
   },
   progress: () => ({ done: plan.done, ...(mixing.isWaiting && { waitsForNetwork: true }) }),
   isReportDue: ({ share, steps }) => share >= REPORTED.share || steps >= REPORTED.steps,
 })
 
-const deadline = ({ plan, roster, member }: PolicyComponents): PacePolicy => ({
+const deadline = ({ plan, roster, member, common }: PolicyComponents): PacePolicy => ({
   async permit() {
-    if (member.averaging.averager.barriers) return Infinity
+    if (common.hasRounds) return Infinity
     if (plan.pace.sites === 'needed') {
       const training = roster.followed().filter(({ done, hasFinished }) => done !== undefined && !hasFinished)
       // A site in its first step has taken at least as long as this one so far.

@@ -45,8 +45,8 @@ interface PacerComponents {
   roster: Roster
   self: string
   waiting: Pick<CurrentWait, 'set'>
-  /** See `Claim`. */
-  checksum?(): number | undefined
+  /** Whether that site has begun a step which needs this one. @default never */
+  isAwaitedBy?(site: Site): boolean
   /** Called while this site waits, with the milliseconds since the last call and since the wait began. */
   onWait(slowest: Site, ms: number, waitedMs: number): void
 }
@@ -119,12 +119,8 @@ export class Pacer {
 
   /** Whether a wait must end, because another site's all-reduce step needs this one. */
   isNeeded(waitedMs: number): boolean {
-    const { roster, plan, checksum } = this.#c
-    // On a slow link, a site may still be in the step that this one has finished.
-    const hasBegunNext = (site: Site): boolean => {
-      const { isStepping = false, steppingFrom = checksum?.() } = site.report?.progress ?? {}
-      return isStepping && steppingFrom === checksum?.() && !roster.isApart(site)
-    }
+    const { roster, plan, isAwaitedBy } = this.#c
+    const hasBegunNext = (site: Site): boolean => isAwaitedBy?.(site) === true && !roster.isApart(site)
     return plan.done < 1 && waitedMs > NEEDED_MS && roster.followed().some(hasBegunNext)
   }
 

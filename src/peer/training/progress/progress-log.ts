@@ -16,12 +16,12 @@ interface ProgressLogComponents {
   telemetry: Telemetry
   plan: SitePlan
   roster: Roster
+  /** The time that follows the last step. */
+  endingMs(): number
 }
 
 /** Records how far the run is, when it will end, and who sets its pace. */
 export class ProgressLog {
-  /** The time that follows the last step. */
-  endingMs = (): number => 0
   readonly #left = new TimeLeft()
   readonly #c: ProgressLogComponents
   /** Decaying sums. */
@@ -60,7 +60,7 @@ export class ProgressLog {
       type: 'progress',
       done,
       steps,
-      millisecondsLeft: left && Math.round(left + this.endingMs()),
+      millisecondsLeft: left && Math.round(left + this.#c.endingMs()),
       slowest: slowest && { ...roster.named(slowest.peer), done: slowest.done ?? 0, isAway: away !== undefined },
       mostlyWaits,
       without:

@@ -1,13 +1,15 @@
 import type { StepReport } from '../../../compute/trainer/trainer.ts'
 import type { SumOutcome } from '../../../core/parameters.ts'
+import { SLOWEST_LINK } from '../../../core/slowest-link.ts'
 import { type RunResult, warn } from '../../../core/telemetry.ts'
 import type { Status } from '../../../network/membership/status.ts'
 import { Quota } from '../../../network/quota.ts'
 import type { PeerId } from '../../../network/transport.ts'
 import type { SavedProgress } from '../../../run/checkpoint/saved-progress.ts'
-import { runFeatures } from '../../../run/specification/run-features.ts'
 import { runId } from '../../../run/specification/run-id.ts'
 import { type Pace, trainsTogether } from '../../../run/specification/sites.ts'
+import type { CommonModel } from '../../common-model/common-model.ts'
+import { rulesOf } from '../../common-model/rules.ts'
 import { History, isForgotten } from '../../recovery/history.ts'
 import { Majority } from '../../recovery/majority.ts'
 import { Models } from '../../recovery/models.ts'
@@ -18,8 +20,8 @@ import { finalWeight } from './contribution.ts'
 import { CurrentWait } from './current-wait.ts'
 import { Deliveries } from './deliveries.ts'
 import { EarlyEnd } from './early-end.ts'
+import type { LagCause } from './lag.ts'
 import { Lag } from './lag.ts'
-import { Lockstep } from './lockstep.ts'
 import { Mixing } from './mixing.ts'
 import { PACE_POLICIES, type PacePolicy } from './pace-policies.ts'
 import { Pacer } from './pacer.ts'
@@ -34,12 +36,28 @@ import { SumTally } from './sum-tally.ts'
 import { WaitTimes } from './wait-times.ts'
 import { WeightWarnings } from './weight-warnings.ts'
 
-/** Steps after which a site that shares a model can take another. */
-const FORK_STEPS = 50
+/** A parameter and its two moments. */
+const SNAPSHOT_BYTES = 12
 
 const FIRST_REPORTS_MS = 5000
 
-/** A site's place in its run: connects its own plan with what the other sites report. */
+interface ProgressComponents extends SwarmMemberComponents, Omit<DisclosureComponents, 'trainer'> {
+  common: CommonModel
+  /** Called when this site cannot follow the others by averaging. */
+  onLagging(cause: LagCause): void
+  /** Called with what another site says about sites that have left, unchecked. */
+  onDepartures(sender: PeerId, departures: readonly Departure[]): void
+  /** The time that will follow the last step. */
+  endingMs(): number
+}
+
+/**
+ * A site's place in its run. It holds the site's own `plan`, the `roster` of the others, and the `history` of whose steps are in the
+ * model. It sends this site's reports, and hands those of the others to the parts that act on them.
+ *
+ * A site is `joining` until it holds the swarm's parameters, then `training`, and `finished` after its last step. While it joins, and
+ * while it is away to replace its model, its reports state no progress, so nobody takes its pace or model.
+ */
 export class RunProgress {
   readonly plan: SitePlan
   readonly pace: Pace
@@ -48,7 +66,7 @@ export class RunProgress {
   readonly roster: Roster
   readonly reports: SiteReports
   readonly pacer: Pacer
-  readonly lockstep: Lockstep
+  readonly common: CommonModel
   readonly comparison: SiteComparison
   readonly disclosure: Disclosure
   readonly deliveries: Deliveries
@@ -56,9 +74,9 @@ export class RunProgress {
   readonly history: History
   readonly models: Models
   readonly earlyEnd: EarlyEnd
-  /** Called when this site cannot follow the others by averaging. */
-  onLagging: ((cause: 'slow' | 'outcast' | 'behind') => void) | undefined
-  /** Of this session, or of the checkpoint. */
+  readonly mixing: Mixing
+  readonly onLagging: ProgressComponents['onLagging']
+  /** How the run ended, in this session or before the checkpoint. */
   result: RunResult | undefined
   /** Set for the others to read, when this site has its final model. */
   outcome: SiteReport['result']
@@ -68,14 +86,11 @@ export class RunProgress {
   isLate = false
   /** Hash of the run's starting model, if this site has had it. */
   start: string | undefined
-  /** Called with what another site says about those that have left, unchecked. */
-  onDepartures: ((sender: PeerId, departures: readonly Departure[]) => void) | undefined
   #validation: SiteReport['validation']
-  readonly #c: SwarmMemberComponents
+  readonly #c: ProgressComponents
   readonly #member: SwarmMember
   readonly #init: SwarmMemberInit
   readonly #policy: PacePolicy
-  readonly #mixing: Mixing
   readonly #scaler: StepScaler
   readonly #lag: Lag
   /** Where sites divide one corpus, it does not matter whose steps a model holds. */
@@ -91,7 +106,7 @@ export class RunProgress {
   #reported = { done: 0, step: 0 }
 
   constructor(
-    components: SwarmMemberComponents & DisclosureComponents,
+    components: ProgressComponents,
     member: SwarmMember,
     init: SwarmMemberInit & DisclosureInit,
     lingerMs: number,
@@ -99,11 +114,14 @@ export class RunProgress {
     this.#c = components
     this.#member = member
     this.#init = init
+    const { common, onLagging } = components
+    this.common = common
+    this.onLagging = onLagging
     const { specification: run } = init
     const saved = init.resumed?.progress
-    const { membership, reputation, others, averaging } = member
+    const { membership, reputation, others } = member
     const counters = { step: () => member.progress.step, swarmTokens: () => member.progress.tokens + others.total }
-    const disclosure = new Disclosure(components, init, runFeatures(run).secure)
+    const disclosure = new Disclosure(components, init, rulesOf(run).isMasked)
     this.disclosure = disclosure
     const plan = new SitePlan({ ...components, ...counters, disclosure }, run, saved)
     const roster = new Roster(
@@ -145,23 +163,25 @@ export class RunProgress {
         self: components.transport.id,
         plan,
         roster,
-        averagesGradients: averaging.averager.reduceGradient !== undefined,
+        averagesGradients: common.sharesSteps,
       },
       saved,
     )
     const { history, reports, pace } = this
-    this.#lag = new Lag({ member, plan, roster, history }, run)
+    this.#lag = new Lag({ member, common, plan, roster, history }, run)
+    const onBehind = (): void => {
+      if (!member.isLeftOut) onLagging('behind')
+    }
     this.models = new Models(
-      { ...components, member, history, reports, pace, tolerance: () => this.#lag.tolerance },
+      { ...components, member, history, reports, pace, onBehind, tolerance: () => this.#lag.tolerance },
       init,
     )
     if (pace.sites !== 'replaceable')
       this.#majority = new Majority({ ...components, roster, history }, 1000 * run.heartbeat.interval)
-    this.comparison = new SiteComparison({ ...components, member, roster, reports, disclosure }, init)
-    this.comparison.stopVote.onAgreed = () => {
+    const onStopAgreed = (): void => {
       if (this.#phase === 'training') this.earlyEnd.stop('vote')
     }
-    averaging.nameOf = peer => roster.named(peer).name
+    this.comparison = new SiteComparison({ ...components, member, roster, reports, disclosure, onStopAgreed }, init)
     this.#scaler = new StepScaler({ ...components, plan, roster, disclosure, reputation }, run)
     this.log = new ProgressLog({ ...components, plan, roster })
     this.#weights = new WeightWarnings({ ...components, plan, roster }, run)
@@ -169,7 +189,7 @@ export class RunProgress {
       ...components,
       self: components.transport.id,
       roster,
-      measure: () => member.shared?.delivery,
+      measure: () => common.delivery,
       publish: () => this.reports.publish(),
       ask: peer => void this.reports.swap(peer, this.#training.signal),
     })
@@ -180,24 +200,21 @@ export class RunProgress {
         roster,
         self: components.transport.id,
         waiting: this.waiting,
-        checksum: () => this.models.checksum,
+        isAwaitedBy: ({ report }) => common.isAwaitedBy(report),
         onWait: (...wait) => this.#onWait(...wait),
       },
       {
         patienceMs: { away: lingerMs, present: Math.max(lingerMs, 1000 * run.heartbeat.timeout) },
-        isSynchronous: averaging.averager.barriers !== undefined,
-        isInRounds: ({ peer }) =>
-          !averaging.averager.reduceGradient || membership.hosts(member.hosts[0]!).includes(peer),
+        isSynchronous: common.hasRounds,
+        isInRounds: ({ peer }) => !common.sharesSteps || membership.hosts(member.hosts[0]!).includes(peer),
       },
     )
-    this.#mixing = new Mixing(
+    this.mixing = new Mixing(
       { ...components, member, plan, waits: this.waits, onChange: () => this.reports.publish() },
       run,
     )
-    const parts = { plan, roster, member, pacer: this.pacer, mixing: this.#mixing }
+    const parts = { plan, roster, member, common, pacer: this.pacer, mixing: this.mixing }
     this.#policy = PACE_POLICIES[plan.pace.mode](parts)
-    const { models, waiting, waits } = this
-    this.lockstep = new Lockstep({ ...components, ...parts, models, waiting, waits })
     membership.watch(() => this.#follow())
   }
 
@@ -251,7 +268,7 @@ export class RunProgress {
     if (!diverged.recovers) await telling
   }
 
-  /** It holds the swarm's parameters. */
+  /** Called when the site holds the swarm's parameters. */
   onJoined(): void {
     const { plan } = this
     const { resumed } = this.#init
@@ -264,27 +281,31 @@ export class RunProgress {
         'joined-late',
         `This site joined at ${Math.floor(100 * plan.done)}% of the run, too late for its data to count. It still gets the model`,
       )
-    this.#weights.onJoined(this.#member.averaging.averager.barriers !== undefined)
+    this.#weights.onJoined(this.common.hasRounds)
   }
 
   /** Waits for slower sites. @returns the last step that this site may make before it asks again */
   async permit(signal: AbortSignal): Promise<number> {
     if (this.plan.cut.aborted) return Infinity
-    const { shared, progress } = this.#member
-    if (this.pace.mode !== 'free') this.#keepUp()
-    const since = this.#c.clock.now()
-    const last = await this.#policy.permit(signal)
-    if (this.models.checksum === undefined) return shared ? Math.min(last, progress.step + FORK_STEPS) : last
-    await this.lockstep.permit(since, signal)
-    return progress.step + 1
+    if (this.pace.mode !== 'free') this.#checkLag()
+    return await this.#policy.permit(signal)
   }
 
-  #keepUp(): void {
+  /**
+   * Longest wait for a site in this state to have the others' model. A transfer that stalls fails by itself, so the time of the slowest
+   * link only bounds a peer that claims to be joining.
+   */
+  patienceMs(state: string): number {
+    const transferMs = Math.ceil((SNAPSHOT_BYTES * this.#member.layout.length) / SLOWEST_LINK)
+    return this.pacer.awayMs + (state === 'joining' ? transferMs : 0)
+  }
+
+  #checkLag(): void {
     this.plan.begin()
     this.log.note()
     this.#weights.checkSizes()
     const cause = this.#lag.cause()
-    if (cause) this.onLagging?.(cause)
+    if (cause) this.onLagging(cause)
   }
 
   /** @returns whether this site's gradient went into the model */
@@ -340,9 +361,9 @@ export class RunProgress {
     if (this.pace.mode !== 'free') this.log.note({ now: true })
   }
 
-  /** Its weight in the final mean; undefined in a run without weights. */
+  /** This site's weight in the final mean; undefined in a run without weights. */
   finalWeight(): number | undefined {
-    if (!trainsTogether(this.#init.specification) || this.#member.averaging.averager.barriers) return undefined
+    if (!trainsTogether(this.#init.specification) || this.common.hasRounds) return undefined
     return finalWeight(this.plan, this.roster)
   }
 
@@ -363,7 +384,7 @@ export class RunProgress {
         : {
             step: this.#member.progress.step,
             ...this.#policy.progress(),
-            ...(this.models.isStepping && { isStepping: true, steppingFrom: this.models.steppingFrom }),
+            ...this.common.stepping,
           }
     const { start, outcome: result } = this
     const { stoppedAt, isOrdered } = this.earlyEnd
@@ -405,7 +426,7 @@ export class RunProgress {
     this.comparison.onReport(peer)
     this.#weights.checkPlans()
     this.deliveries.onReport(peer)
-    if (report.departures) this.onDepartures?.(peer, report.departures)
+    if (report.departures) this.#c.onDepartures(peer, report.departures)
     this.#considerStopping()
     if (this.#phase === 'training' && !this.#isAway) this.#policy.onReport?.()
   }
@@ -437,7 +458,7 @@ export class RunProgress {
     // Steps begin exchanges, so a waiting site begins its own: after 8, 16, 32 ... seconds, as there is less and less to mix.
     const doublings = (waited: number): number => Math.floor(Math.log2(Math.max(1, waited / 4000)))
     if (this.#phase !== 'finished' && !isNetwork && doublings(waitedMs) !== doublings(waitedMs - ms))
-      void this.#mixing.exchangeAll()
+      void this.mixing.exchangeAll()
   }
 }
 

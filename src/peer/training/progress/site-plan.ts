@@ -1,10 +1,10 @@
 import type { PeerTrainer, StepReport } from '../../../compute/trainer/trainer.ts'
 import type { Clock } from '../../../core/clock.ts'
-import { traitsOf } from '../../../core/combinations/algorithms.ts'
 import type { SavedProgress } from '../../../run/checkpoint/saved-progress.ts'
 import { hasFrozenA } from '../../../run/specification/private-defaults.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
 import { type Pace, paceOf } from '../../../run/specification/sites.ts'
+import { rulesOf } from '../../common-model/rules.ts'
 import type { Disclosure } from '../disclosure/disclosure.ts'
 import { stepsOfSites } from './epochs.ts'
 
@@ -23,8 +23,8 @@ const DAMPED = { beyond: 4, least: 1 / 16 }
 interface SitePlanComponents {
   trainer: PeerTrainer
   clock: Clock
-  /** The trainer's step counter. */
   disclosure?: Pick<Disclosure, 'isPrivate'>
+  /** The trainer's step counter. */
   step(): number
   /** Trained on by all sites. */
   swarmTokens(): number
@@ -149,7 +149,7 @@ export class SitePlan {
     this.#mostExamples = LARGEST_SHARE * Math.max(0, ...examples) || Infinity
     // Sites that sum their gradients need one schedule, so there the run's private defaults decide for all.
     const { averaging, model } = this.#run
-    const isFixed = traitsOf(averaging).sums ? hasFrozenA(model) : this.#c.trainer.description.privacy
+    const isFixed = rulesOf({ averaging }).needsEqualState ? hasFrozenA(model) : this.#c.trainer.description.privacy
     if (this.steps === undefined || this.isOwnLoop || isFixed) return
     this.steps = Math.max(this.steps, stepsOfSites(this.#run, [this.examples ?? 0, ...examples]))
   }

@@ -1,10 +1,9 @@
 import type { PeerTrainer } from '../../../compute/trainer/trainer.ts'
-import { traitsOf } from '../../../core/combinations/algorithms.ts'
 import { lowerMedian, median } from '../../../core/median.ts'
 import type { Reputation } from '../../../core/reputation.ts'
 import { ALONE, type GradientNorms, type StepScaling } from '../../../core/step-scaling.ts'
-import { runFeatures } from '../../../run/specification/run-features.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
+import { rulesOf } from '../../common-model/rules.ts'
 import { isLeftOut } from '../comparison/vitals.ts'
 import type { Disclosure } from '../disclosure/disclosure.ts'
 import { relativeWeights } from './contribution.ts'
@@ -45,8 +44,8 @@ export class StepScaler {
     const { pace, isOwnLoop } = components.plan
     this.#c = components
     this.#run = run
-    this.#isNeeded = pace.sites !== 'replaceable' && !traitsOf(run.averaging).gradients
-    this.#swapsNorms = !runFeatures(run).secure && (pace.mode !== 'free' || isOwnLoop)
+    this.#isNeeded = pace.sites !== 'replaceable' && !rulesOf(run).needsGradients
+    this.#swapsNorms = !rulesOf(run).isMasked && (pace.mode !== 'free' || isOwnLoop)
   }
 
   /** This site's usual norm, for its report: null if it withholds that, undefined if it has none. */

@@ -1,7 +1,7 @@
 import type { StragglerPolicy } from '../../../exchange/averager.ts'
-import { runFeatures } from '../../../run/specification/run-features.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
 import { paceOf } from '../../../run/specification/sites.ts'
+import { rulesOf } from '../../common-model/rules.ts'
 import type { RunProgress } from './run-progress.ts'
 
 /**
@@ -13,7 +13,7 @@ export function stragglerPolicy(
   patienceMs: number,
   progress: () => Pick<RunProgress, 'roster' | 'waiting'>,
 ): StragglerPolicy | undefined {
-  if (paceOf(run, true).sites === 'replaceable' && !runFeatures(run).secure) return undefined
+  if (paceOf(run, true).sites === 'replaceable' && !rulesOf(run).isMasked) return undefined
   return {
     patienceMs,
     onWait(peers, waitedMs) {

@@ -1,8 +1,8 @@
 import type { Clock } from '../../../core/clock.ts'
 import { isLinkLimited, linkRemedy } from '../../../core/link-limit.ts'
 import { type StepEvent, type Telemetry, type Waited, warn } from '../../../core/telemetry.ts'
-import { runFeatures } from '../../../run/specification/run-features.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
+import { rulesOf } from '../../common-model/rules.ts'
 
 /** Collects why a site did not train between two steps, and warns once if its link is the limit. */
 export class WaitTimes {
@@ -31,11 +31,8 @@ export class WaitTimes {
     else this.#networkMs += waited.networkMs
     if (!this.#hasWarned && isLinkLimited(this.#networkMs, clock.now() - this.#firstStepAt)) {
       this.#hasWarned = true
-      warn(
-        telemetry,
-        'link-limited',
-        `This site mostly waits for the network. ${linkRemedy(this.#run.averaging.algorithm, runFeatures(this.#run).secure)}`,
-      )
+      const { name, isMasked } = rulesOf(this.#run)
+      warn(telemetry, 'link-limited', `This site mostly waits for the network. ${linkRemedy(name, isMasked)}`)
     }
     return waited.sitesMs + waited.networkMs > 0 ? { waited } : {}
   }

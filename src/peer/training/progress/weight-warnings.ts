@@ -1,7 +1,7 @@
-import { traitsOf } from '../../../core/combinations/algorithms.ts'
 import { type Telemetry, warn } from '../../../core/telemetry.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
 import { trainsTogether } from '../../../run/specification/sites.ts'
+import { rulesOf } from '../../common-model/rules.ts'
 import type { Roster } from './roster.ts'
 import { LARGEST_SHARE, type SitePlan } from './site-plan.ts'
 
@@ -32,17 +32,12 @@ export class WeightWarnings {
         'weight-unknown',
         'This run weighs sites by their examples: pass examples= to start() or join(), or this site weighs as much as each partner',
       )
-    const { algorithm } = this.#run.averaging
-    if (
-      plan.pace.sites === 'needed' &&
-      plan.pace.mode === 'deadline' &&
-      !isSynchronous &&
-      !traitsOf({ algorithm }).weights
-    )
+    const { name, weighsSites } = rulesOf(this.#run)
+    if (plan.pace.sites === 'needed' && plan.pace.mode === 'deadline' && !isSynchronous && !weighsSites)
       warn(
         telemetry,
         'weight-unused',
-        `${algorithm} averaging cannot weigh sites, so faster sites count more: use pairwise averaging, or --steps`,
+        `${name} averaging cannot weigh sites, so faster sites count more: use pairwise averaging, or --steps`,
       )
   }
 

@@ -2,7 +2,7 @@ import { MurmurError } from '../../../core/errors.ts'
 import { release } from '../../../core/long-vector.ts'
 import { allFinite } from '../../../core/vector.ts'
 import { type CheckpointStore, pagedStore, type StoreOf } from '../../../run/checkpoint/checkpoint-store.ts'
-import { type ModelState, stateToKeep } from '../../../run/checkpoint/model-state.ts'
+import type { ModelState } from '../../../run/checkpoint/model-state.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../../swarm-member.ts'
 import type { RunProgress } from '../progress/run-progress.ts'
 import type { Scorecard } from '../report/scorecard.ts'
@@ -37,16 +37,13 @@ export class CheckpointWriter {
 
   /** @param taken @default the current state */
   async save(taken?: ModelState): Promise<void> {
-    const [{ outer }, store] = [this.#c.member.averaging.averager, this.#c.checkpoints.outer]
-    if (!outer || !store) await this.#write(taken)
-    else await outer.hold(async state => await store.write(state, await this.#write(taken)))
+    await this.#c.progress.common.saveWith(() => this.#write(taken))
   }
 
   /** Sets aside a whole checkpoint of the model that a rollback gives up, so that another order can return to it. */
   async saveAbandoned(own: ModelState): Promise<{ path: string } | undefined> {
-    const { checkpoints, member } = this.#c
-    const taken = member.shared && !member.shared.isBehindTrainer ? undefined : own
-    return await this.#withState(taken, async state => await pagedStore(checkpoints).writeAside?.(state, 'own-model'))
+    const { checkpoints } = this.#c
+    return await this.#withState(own, async state => await pagedStore(checkpoints).writeAside?.(state, 'own-model'))
   }
 
   /** @returns the checkpoint's step */
@@ -68,24 +65,23 @@ export class CheckpointWriter {
     taken: ModelState | undefined,
     write: (state: Parameters<StoreOf<ModelState>['write']>[0]) => Promise<T>,
   ): Promise<T> {
-    const { trainer, member, progress } = this.#c
-    const { version, ...state } = taken ? { ...taken, version: undefined } : await stateToKeep(trainer, member.shared)
+    const { member, progress } = this.#c
+    const frozen = await progress.common.freeze(taken)
+    const { logs, ...state } = frozen
     // Pages are checked as they are read.
-    if (!version && state.parameters instanceof Float32Array && !allFinite(state.parameters))
+    if (!logs && state.parameters instanceof Float32Array && !allFinite(state.parameters))
       throw new MurmurError({
         code: 'VALUES_INVALID',
         message: `Expected the parameters of step ${state.step} to be finite`,
       })
-    // After a restart, a site of a secure run must have something that it may show to joiners.
-    const { values: common, generation } = member.commonMean ?? {}
-    const origin = common ? { generation } : version && { version }
+    const { parameters, progress: origin } = progress.common.toCheckpoint(frozen)
     return await write({
       ...state,
-      ...(common && { parameters: common }),
+      parameters,
       tokens: member.progress.tokens,
       othersTokens: member.others.counts(),
       hosts: member.hosts,
       progress: origin ? { sites: [], ...progress.save(), ...origin } : progress.save(),
-    }).finally(() => taken ?? release(state.parameters))
+    }).finally(() => frozen === taken || release(state.parameters))
   }
 }

@@ -80,7 +80,6 @@ export class Scorecard {
     this.#notePrivacy()
     this.bestLoss = saved?.bestLoss
     progress.start = kept?.start
-    progress.log.endingMs = () => this.#endingMs()
   }
 
   /** A joiner is about to get a partly trained model. Its initial parameters are usually those that the run began with. */
@@ -171,14 +170,15 @@ export class Scorecard {
   }
 
   /** Measuring the final model takes as long as the starting one did. Before a final mean, a site also validates its own. */
-  #endingMs(): number {
+  endingMs(): number {
     const { plan } = this.#progress
     const {
       specification: { batch, evaluation },
       alone,
     } = this.#init
     const count = this.#scoresAnswers ? this.scores.before?.count : undefined
-    const own = alone || this.#member.shared ? 0 : Math.min(1, (batch * evaluation.batches) / (count ?? 1))
+    const own =
+      alone || this.#progress.common.isReplicated ? 0 : Math.min(1, (batch * evaluation.batches) / (count ?? 1))
     const allowed = this.#c.trainer.judgeAnswers ? generationMs(plan.computeMs / plan.done || 0, this.#waitMs) : 0
     const ms = this.#starting?.ms ?? 0
     return (1 + own) * ms + Math.min(allowed, GENERATION.ofMeasuring * ms)

@@ -3,6 +3,7 @@ import { isErrorCode, MurmurError } from '../../../core/errors.ts'
 import { SingleFlight } from '../../../core/single-flight.ts'
 import { warn } from '../../../core/telemetry.ts'
 import { EVALUATION_STEPS, type RunSpecification } from '../../../run/specification/schema.ts'
+import type { CommonModel } from '../../common-model/common-model.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../../swarm-member.ts'
 import type { SitePlan } from '../progress/site-plan.ts'
 
@@ -20,6 +21,7 @@ export interface TimedEvaluation {
 interface ValidationComponents extends Pick<SwarmMemberComponents, 'trainer' | 'clock' | 'telemetry'> {
   member: SwarmMember
   plan: SitePlan
+  common: CommonModel
   /** Called when one falls due during training. @returns its result, if the parameters are being measured anyway */
   onDue?(signal: AbortSignal): Promise<Evaluation | undefined> | undefined
   /** @param evaluation undefined if it failed */
@@ -74,7 +76,7 @@ export class Validation {
 
   /** Experiments compare external runs by these losses, and a site's model is at its worst just before a round. */
   #waitsForRound(step: number): boolean {
-    return this.#run.model.kind === 'external' && this.#c.member.averaging.averager.barriers?.after(step - 1) === step
+    return this.#run.model.kind === 'external' && this.#c.common.nextRound(step - 1) === step
   }
 
   #isDue(step: number): boolean {

@@ -1,8 +1,4 @@
-import type { PeerTrainer } from '../../../compute/trainer/trainer.ts'
 import { MurmurError } from '../../../core/errors.ts'
-import { type ParameterHost, sharedFloats } from '../../../core/parameters.ts'
-import type { Random } from '../../../core/random.ts'
-import type { CommonMean } from '../../../exchange/secure/common-mean.ts'
 import { deriveTransport } from '../../../network/derived-transport.ts'
 import type { Transport } from '../../../network/transport.ts'
 import { runFeatures } from '../../../run/specification/run-features.ts'
@@ -16,7 +12,7 @@ const ALLOWED = new Set([
   'secure',
   // The common mean, and its scores.
   'candidate',
-  // These read what `shownParameters` returns.
+  // These read `CommonModel.shown`.
   ...['state', 'witness'],
   // No trained values: the run's files, membership, progress and scores.
   ...['run', 'tokenizer', 'tensors', 'layout', 'model', 'partitions', 'resources', 'probe', 'site', 'result'],
@@ -40,32 +36,6 @@ export function confined(transport: Transport, run: RunSpecification): Transport
       throw new MurmurError({ code: 'PROTOCOL_MISMATCH', message: `A secure run does not use ${protocol}` })
     },
   })
-}
-
-/** What other members may read. @param mean of a secure run */
-export const shownParameters = (
-  trainer: ParameterHost,
-  mean: CommonMean | undefined,
-): Pick<ParameterHost, 'snapshot'> => mean ?? trainer
-
-/** Makes the trainer's parameters the common mean. Only for those that the run starts from, or that were one before. */
-export async function declareCommon(
-  trainer: ParameterHost & { layout: { length: number } },
-  mean: CommonMean | undefined,
-  generation: number,
-): Promise<void> {
-  if (!mean) return
-  const values = sharedFloats(trainer.layout.length)
-  mean.set(values, { ...(await trainer.snapshot(0, values)), generation })
-}
-
-/** Steps since the checkpoint were in sums already. Repeated without one site, the same batches would expose that site's. */
-export async function reshuffle(trainer: PeerTrainer, random: Random): Promise<void> {
-  if (trainer.paged) return // a user's loop draws its own
-  const state = await trainer.save()
-  // The first number is the epoch, or a part of the generator's state.
-  const [, ...rest] = state.batches
-  await trainer.restore({ ...state, batches: [random.integer(2 ** 31), ...rest] })
 }
 
 /** @throws MurmurError `RUN_MISMATCH` */

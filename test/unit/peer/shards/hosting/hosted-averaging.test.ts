@@ -37,7 +37,7 @@ test('an averager that is replaced has ended before the next one begins, which g
   const averaging = new HostedAveraging(
     {
       ...{ clock, random: random('a'), telemetry: silentTelemetry, reputation: new Reputation(clock) },
-      ...{ transport: memoryNetwork().transport('a'), membership: {} as Membership },
+      ...{ transport: memoryNetwork().transport('a'), membership: {} as Membership, site: {} as never },
       trainer: { allocate: sharedFloats, layout: { tensors: [] } } as unknown as Trainer,
     },
     { run: 'r', factory, region: undefined, lastExchangeMs: 1000 },

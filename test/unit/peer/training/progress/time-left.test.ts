@@ -7,8 +7,12 @@ test('the time left includes the ending, ignores one wait, and expects those tha
   const record = (event: { millisecondsLeft: number }) => {
     left = event.millisecondsLeft / 1000
   }
-  const log = new ProgressLog({ clock: { now: () => now }, telemetry: { record }, plan } as never)
-  log.endingMs = () => 30_000
+  const log = new ProgressLog({
+    endingMs: () => 30_000,
+    clock: { now: () => now },
+    telemetry: { record },
+    plan,
+  } as never)
   const pass = (times: number, done: number): number => {
     for (let i = 0; i < times; i++) {
       now += 2000

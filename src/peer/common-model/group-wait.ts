@@ -1,9 +1,8 @@
 import prettyMilliseconds from 'pretty-ms'
-import { MurmurError } from '../../../core/errors.ts'
-import { warn } from '../../../core/telemetry.ts'
-import { LEAST_MEMBERS } from '../../../exchange/secure/round-plan.ts'
-import type { SwarmMember, SwarmMemberComponents } from '../../swarm-member.ts'
-import type { RunProgress } from '../progress/run-progress.ts'
+import { MurmurError } from '../../core/errors.ts'
+import { warn } from '../../core/telemetry.ts'
+import { LEAST_MEMBERS } from '../../exchange/secure/round-plan.ts'
+import type { FamilyComponents } from './averaged-model.ts'
 
 /** Milliseconds before a warning about a group that is too small, and in all by default. */
 const MS = { warning: 60_000, patience: 1_800_000 }
@@ -11,26 +10,21 @@ const MS = { warning: 60_000, patience: 1_800_000 }
 /** Share of its steps that a site may lose at the end without a warning. */
 export const NEGLIGIBLE = 0.1
 
-export interface SecureComponents extends SwarmMemberComponents {
-  member: SwarmMember
-  progress: RunProgress
-}
-
 /** What a site of a secure run knows and says while too few others train. */
 export class GroupWait {
   readonly patienceMs: number
-  readonly #c: SecureComponents
+  readonly #c: FamilyComponents
   #warnedAt: number | undefined
 
   /** @param waitTimeout seconds to wait for a group */
-  constructor(components: SecureComponents, waitTimeout: number | undefined) {
+  constructor(components: FamilyComponents, waitTimeout: number | undefined) {
     this.#c = components
     this.patienceMs = waitTimeout === undefined ? MS.patience : 1000 * waitTimeout
   }
 
   /** Whether enough sites have steps left, if those that are away return in time. */
   get mayGather(): boolean {
-    const [{ clock }, { roster, pacer }] = [this.#c, this.#c.progress]
+    const [{ clock }, { roster, pacer }] = [this.#c, this.#c.site().progress]
     // The roster also remembers sites that crashed long ago, and peers that only ever sent a heartbeat.
     const unfinished = roster.sites.filter(
       site => !site.hasFinished && !site.gone && (roster.isPresent(site) || clock.now() - site.seenAt < pacer.awayMs),
@@ -39,7 +33,7 @@ export class GroupWait {
   }
 
   tell({ sites, waitedMs, isEnding }: { sites: number; waitedMs: number; isEnding: boolean }): void {
-    const { telemetry, progress, member } = this.#c
+    const [{ telemetry, member }, { progress }] = [this.#c, this.#c.site()]
     const away = progress.pacer.expected().map(({ peer }) => progress.roster.named(peer))
     if (isEnding && away.length > 0)
       progress.waiting.set({ reason: 'away', sites: away, waitedMs, limitMs: progress.pacer.awayMs })
@@ -53,7 +47,7 @@ export class GroupWait {
   }
 
   warnOfEnd(lastStep: number): void {
-    const { plan } = this.#c.progress
+    const { plan } = this.#c.site().progress
     const advice =
       plan.isOwnLoop && plan.pace.mode === 'free' ? '. To finish together, pass total_steps= at every site' : ''
     const message = `Fewer than ${LEAST_MEMBERS} sites still train, so the run ends with its last secure mean, without this site's steps after ${lastStep}${advice}`

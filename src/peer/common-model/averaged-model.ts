@@ -1,0 +1,193 @@
+import type { Delivery } from '../../core/delivery.ts'
+import type { LongVector } from '../../core/long-vector.ts'
+import { withStepsOf } from '../../core/model-version.ts'
+import type { Averager } from '../../exchange/averager.ts'
+import type { PeerId } from '../../network/transport.ts'
+import type { CheckpointStore } from '../../run/checkpoint/checkpoint-store.ts'
+import type { ModelState } from '../../run/checkpoint/model-state.ts'
+import { currentModel } from '../../run/checkpoint/model-state.ts'
+import type { Ending, EndingActions } from '../ending/ending.ts'
+import type { FinishInit } from '../ending/finish.ts'
+import { finishTogether } from '../ending/finish.ts'
+import { adopt } from '../recovery/adopt.ts'
+import type { Claim } from '../recovery/claim.ts'
+import type { Recovery } from '../recovery/recovery.ts'
+import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../swarm-member.ts'
+import type { RunProgress } from '../training/progress/run-progress.ts'
+import type { SiteReport } from '../training/progress/site-report.ts'
+import type { Adopted, CandidateSource, CommonModel, Fetched, FrozenModel, Origin, Supplement } from './common-model.ts'
+import { rulesOf } from './rules.ts'
+
+export interface FamilyComponents extends SwarmMemberComponents {
+  checkpoints: CheckpointStore
+  member: SwarmMember
+  /** These parts use the common model too, so they exist only after its constructor. */
+  site(): { progress: RunProgress; recovery: Recovery }
+}
+
+export interface FamilyInit extends SwarmMemberInit, FinishInit {
+  /** Seconds to wait for a group that is large enough for masks. */
+  waitTimeout?: number | undefined
+}
+
+/**
+ * The common model where sites average their parameters, by gossip or in rounds: each site's own, which averaging holds close to the
+ * others'. They become equal in the final mean. The other families extend this class where they differ.
+ */
+export class AveragedModel implements CommonModel {
+  readonly hasRounds: boolean
+  readonly hasSeparateCopy: boolean = false
+  readonly isReplicated: boolean = false
+  readonly isMasked: boolean = false
+  readonly sharesSteps: boolean = false
+  protected readonly c: FamilyComponents
+  protected readonly init: FamilyInit
+
+  constructor(components: FamilyComponents, init: FamilyInit) {
+    this.c = components
+    this.init = init
+    this.hasRounds = this.averager.barriers !== undefined
+  }
+
+  /** A pause or a new model replaces the averager, so do not hold on to it. */
+  protected get averager(): Averager {
+    return this.c.member.averaging.averager
+  }
+
+  protected get progress(): RunProgress {
+    return this.c.site().progress
+  }
+
+  protected adopt(model: Adopted): Promise<void> {
+    return adopt({ ...this.c, progress: this.progress }, model)
+  }
+
+  get roundLead(): number {
+    return this.hasRounds && !this.sharesSteps ? rulesOf(this.init.specification).period : 0
+  }
+
+  get delivery(): Delivery | undefined {
+    return undefined
+  }
+
+  async open(): Promise<void> {
+    const { pace, history } = this.progress
+    if (rulesOf(this.init.specification).mixesInPairs && pace.sites === 'needed') history.unshared ??= 0
+  }
+
+  /** Resumes an outer optimizer. After catching up, the other sites have a newer state of it, and hand that over. */
+  async onJoined(): Promise<void> {
+    const [{ outer }, { step }] = [this.averager, this.c.member.progress]
+    const saved = outer && step === this.init.resumed?.step && (await this.c.checkpoints.outer?.read())
+    if (saved) outer.resume(saved, saved.step === step)
+  }
+
+  get shown(): CommonModel['shown'] {
+    return this.c.trainer
+  }
+
+  get isEmpty(): boolean {
+    return false
+  }
+
+  async lend(_: LongVector, copyShown: () => Promise<number>): ReturnType<CommonModel['lend']> {
+    return { step: await copyShown() }
+  }
+
+  requireFittingPlan(): void {}
+
+  async freeze(own?: ModelState): Promise<FrozenModel> {
+    return own ?? (await currentModel(this.c.trainer))
+  }
+
+  toCheckpoint({ parameters, logs }: FrozenModel): ReturnType<CommonModel['toCheckpoint']> {
+    return { parameters, progress: logs && { version: logs } }
+  }
+
+  async saveWith(write: () => Promise<number>): Promise<void> {
+    const [{ outer }, store] = [this.averager, this.c.checkpoints.outer]
+    if (!outer || !store) await write()
+    else await outer.hold(async state => await store.write(state, await write()))
+  }
+
+  candidateSource(otherSites: number): CandidateSource {
+    return { isOwn: true, copies: otherSites }
+  }
+
+  async prepareCandidate(_: AbortSignal): Promise<number | undefined> {
+    return 0
+  }
+
+  async copyCandidate(..._: Parameters<CommonModel['copyCandidate']>): Promise<Origin | undefined> {
+    return undefined
+  }
+
+  claim(): Partial<Claim> {
+    const { mode, sites } = this.progress.pace
+    const mayBeFar = mode === 'free' && sites === 'distinct' && !this.hasRounds && !this.isReplicated
+    return mayBeFar && this.init.resumed?.progress?.modelVersion ? { hasRestarted: true } : {}
+  }
+
+  async admits(peer: PeerId): Promise<boolean> {
+    const { models, history } = this.progress
+    await models.meet(peer)
+    // A site that is replacing its model makes no claim, but may be finishing an exchange of the abandoned one.
+    const isUnknown = models.areCompared && history.rollbacks > 0 && !models.hasAsked(peer)
+    return !isUnknown && !models.isApart(peer)
+  }
+
+  get fork(): CommonModel['fork'] {
+    return undefined
+  }
+
+  async onAdopted(_: Adopted & { step: number }): Promise<void> {}
+
+  async restore(): Promise<boolean> {
+    return false
+  }
+
+  async fetchSupplement(_: Fetched, __: AbortSignal): Promise<Supplement> {
+    return {}
+  }
+
+  async adoptFetched({ parameters, step, sender, latest }: Fetched, _: AbortSignal): Promise<void> {
+    const now = (await latest())?.version
+    // Steps that were made during the download count once averaging has brought them.
+    const version = now && sender ? withStepsOf(sender.version, now) : now
+    await this.adopt({ parameters, step, version, origin: sender ?? {} })
+  }
+
+  async beginSteps(_: AbortSignal): Promise<void> {}
+
+  permit(signal: AbortSignal): Promise<number> {
+    return this.progress.permit(signal)
+  }
+
+  train(...steps: Parameters<CommonModel['train']>): Promise<void> {
+    return this.c.trainer.run(...steps)
+  }
+
+  get stepping(): SiteReport['progress'] {
+    return undefined
+  }
+
+  isAwaitedBy(_: SiteReport | undefined): boolean {
+    return false
+  }
+
+  nextRound(step: number): number {
+    return this.averager.barriers?.after(step) ?? Infinity
+  }
+
+  async synchronize(step: number, signal: AbortSignal): Promise<void> {
+    await this.averager.barriers?.synchronize(step, signal)
+  }
+
+  async endSteps(_: AbortSignal): Promise<void> {
+    this.progress.onFinished()
+  }
+
+  finish(actions: EndingActions, signal: AbortSignal): Promise<Ending> {
+    return finishTogether(this.c, this.c.member, { ...this.init, ...this.c.site(), ...actions }, signal)
+  }
+}

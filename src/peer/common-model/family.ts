@@ -1,0 +1,39 @@
+import type { AveragerFactory } from '../../exchange/averager.ts'
+import { createAverager } from '../../exchange/averaging/registry.ts'
+import { SummingAverager } from '../../exchange/power-sgd/summing-averager.ts'
+import { CommonMean } from '../../exchange/secure/common-mean.ts'
+import { SecureAverager } from '../../exchange/secure/secure-averager.ts'
+import type { FamilyComponents, FamilyInit } from './averaged-model.ts'
+import { AveragedModel } from './averaged-model.ts'
+import type { CommonModel } from './common-model.ts'
+import { GradientModel } from './gradient-model.ts'
+import { MaskedGradientModel } from './masked-gradient-model.ts'
+import { MaskedMeanModel } from './masked-mean-model.ts'
+import { ReplicatedModel } from './replicated-model.ts'
+import { rulesOf } from './rules.ts'
+
+/** A run's averagers, and the common model that belongs to them. */
+export interface Family {
+  createAverager: AveragerFactory
+  /** Call it once the member has its first averager. @throws MurmurError `USAGE` */
+  openModel(components: FamilyComponents): CommonModel
+}
+
+/** Chooses by what the averager can do, and not by its name, so that a user's own `Averager` finds its family too. */
+export function familyOf(init: FamilyInit): Family {
+  const { isReplicated, isMasked } = rulesOf(init.specification)
+  // A second copy of the model would only cost memory where nobody can come.
+  const isIdle = init.alone && (isReplicated || isMasked)
+  const { averager: factory = createAverager(isIdle ? { algorithm: 'none' } : init.specification.averaging) } = init
+  const mean = new CommonMean()
+  return {
+    createAverager: components => factory({ ...components, commonMean: mean }),
+    openModel(components) {
+      const { averager } = components.member.averaging
+      if (averager.shared) return new ReplicatedModel(components, init)
+      if (averager instanceof SecureAverager) return new MaskedMeanModel({ ...components, mean }, init)
+      if (averager instanceof SummingAverager && averager.isSecure) return new MaskedGradientModel(components, init)
+      return averager.reduceGradient ? new GradientModel(components, init) : new AveragedModel(components, init)
+    },
+  }
+}

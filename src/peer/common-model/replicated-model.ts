@@ -1,0 +1,164 @@
+import type { Delivery } from '../../core/delivery.ts'
+import type { LongVector } from '../../core/long-vector.ts'
+import { filling, hashLong, release } from '../../core/long-vector.ts'
+import { scratchOf } from '../../core/parameters.ts'
+import { sha256Of } from '../../core/sha256.ts'
+import type { SharedModel } from '../../exchange/averager.ts'
+import type { PeerId } from '../../network/transport.ts'
+import type { ModelState } from '../../run/checkpoint/model-state.ts'
+import { bareState, restoreModel } from '../../run/checkpoint/model-state.ts'
+import type { Ending, EndingActions } from '../ending/ending.ts'
+import { ENDS_ALONE } from '../ending/ending.ts'
+import { lingerMs } from '../ending/finish.ts'
+import { linger } from '../ending/linger.ts'
+import { hasRunAhead } from '../recovery/claim.ts'
+import { AveragedModel } from './averaged-model.ts'
+import type { Adopted, CandidateSource, CommonModel, Fetched, FrozenModel, Origin } from './common-model.ts'
+
+/** Steps after which a site asks again, so that it can take another model after a fork. */
+const FORK_STEPS = 50
+/** Milliseconds that finished sites give each other, however short the linger. */
+const LEAST_AGREEMENT_MS = 30_000
+/** The others hold a finished site's work, so only a wait of so many milliseconds is worth a checkpoint. */
+const UNSAVED_MS = 10_000
+
+/**
+ * The common model of `sparse`: a replica beside the trainer's parameters, to which each site adds all sites' published updates.
+ * Checkpoints, joiners and the result get the replica, unless the site has trained alone and published nothing.
+ */
+export class ReplicatedModel extends AveragedModel {
+  override readonly hasSeparateCopy = true
+  override readonly isReplicated = true
+
+  get #replica(): SharedModel {
+    return this.averager.shared!
+  }
+
+  override get delivery(): Delivery | undefined {
+    return this.#replica.delivery
+  }
+
+  override async open(): Promise<void> {
+    const logs = this.init.resumed?.progress?.version
+    if (logs) await this.#replica.reset(logs)
+  }
+
+  override async lend(into: LongVector): ReturnType<CommonModel['lend']> {
+    return { version: await this.#replica.lend(into), step: this.c.member.progress.step }
+  }
+
+  override async freeze(own?: ModelState): Promise<FrozenModel> {
+    const [{ trainer }, replica] = [this.c, this.#replica]
+    if (replica.isBehindTrainer) return await super.freeze(own)
+    const [{ paged }, { final }] = [trainer, replica]
+    if (final)
+      return {
+        ...(paged ? bareState(paged.step) : await trainer.save()),
+        parameters: final.parameters,
+        logs: final.version,
+      }
+    const state = paged
+      ? { ...bareState(paged.step), parameters: scratchOf(trainer, paged.length) }
+      : await trainer.save()
+    // A lone trainer may have made a step meanwhile.
+    if (replica.isBehindTrainer) return state
+    return { ...state, logs: await filling(state.parameters, replica.copy(state.parameters)) }
+  }
+
+  override candidateSource(otherSites: number): CandidateSource {
+    return this.#replica.isBehindTrainer ? super.candidateSource(otherSites) : { isOwn: false, copies: 0 }
+  }
+
+  override async copyCandidate(into: LongVector, { logs }: Origin, signal: AbortSignal): Promise<Origin> {
+    return { logs: await (this.#replica.copyAt?.(into, logs, signal) ?? this.#replica.copy(into)) }
+  }
+
+  /** Updates name the start that they belong to, and take a site that is behind to the others' model. So few sites are refused. */
+  override async admits(peer: PeerId): Promise<boolean> {
+    const { models, history } = this.progress
+    if (!history.isLeftBehind(peer) || this.c.member.membership.get(peer)?.state === 'joining') return true
+    await models.meet(peer)
+    const met = models.get(peer)
+    return !met || met.isNear || !hasRunAhead(peer, met.version, history.version)
+  }
+
+  /** A custom averager without `branches` decides by itself which side of a fork gives way. */
+  override get fork(): CommonModel['fork'] {
+    if (!this.#replica.isForked) return undefined
+    return this.#replica.branches ? 'open' : 'lost'
+  }
+
+  async branches(sites: readonly PeerId[], signal: AbortSignal): Promise<PeerId[][] | undefined> {
+    return await this.#replica.branches?.(sites, signal)
+  }
+
+  override async onAdopted({ parameters, origin, version }: Adopted): Promise<void> {
+    if (!parameters) return
+    if (origin) return await this.#replica.reset(origin.logs, parameters)
+    // No update from before a rollback may fit the new start.
+    const base = sha256Of(`${version?.rollbacks} ${await hashLong(parameters, this.c.clock)}`).slice(0, 16)
+    await this.#replica.reset({ base, counts: {} }, parameters)
+  }
+
+  override async restore(): Promise<boolean> {
+    if (this.#replica.isBehindTrainer) return false
+    const parameters = scratchOf(this.c.trainer, this.c.trainer.layout.length)
+    const logs = await this.#replica.copy(parameters)
+    await this.adopt({ parameters, origin: { logs } }).finally(() => release(parameters))
+    return true
+  }
+
+  replay(signal: AbortSignal): Promise<PeerId[]> {
+    return this.#replica.catchUp(this.c.member.progress.step, signal)
+  }
+
+  override async adoptFetched(
+    { parameters, step, sender, version: logs, latest }: Fetched,
+    signal: AbortSignal,
+  ): Promise<void> {
+    await this.adopt({ parameters, step, version: sender?.version, origin: { logs } })
+    // Updates that were published meanwhile come first, so that nobody waits for this site while it adds them.
+    await this.replay(signal)
+    await this.adopt({ step, version: (await latest())?.version, origin: {} })
+  }
+
+  override async permit(signal: AbortSignal): Promise<number> {
+    if (this.progress.plan.cut.aborted) return Infinity
+    return Math.min(this.c.member.progress.step + FORK_STEPS, await super.permit(signal))
+  }
+
+  overdue(steps: number, signal: AbortSignal): Promise<void> | undefined {
+    return this.#replica.overdue(steps, signal)
+  }
+
+  /** The sites only make sure that all hold the same updates. */
+  override async finish(actions: EndingActions, signal: AbortSignal): Promise<Ending> {
+    const [{ trainer, member }, replica, ms] = [this.c, this.#replica, lingerMs(this.init)]
+    const expectsMean = this.init.finalMean !== false
+    // Sites that are through sooner must not give this one up.
+    await replica.flush(signal, Math.max(ms, 1000 * this.init.specification.heartbeat.timeout) / 2)
+    this.progress.deliveries.onFlushed()
+    await this.#linger(actions, ms, signal)
+    const sites = (): PeerId[] => (expectsMean ? member.shardGroups[0]!.finished() : [])
+    if (sites().length === 0 && replica.isBehindTrainer) return { ...ENDS_ALONE, expectsMean }
+    const members = await replica.agree(sites, Math.max(LEAST_AGREEMENT_MS, ms), signal)
+    await restoreModel(trainer, await this.freeze())
+    const isMean = members.length > 1
+    if (isMean) await actions.evaluate()
+    return { ...ENDS_ALONE, expectsMean, members, isMean, holders: replica.final?.holders }
+  }
+
+  async #linger(actions: EndingActions, ms: number, signal: AbortSignal): Promise<void> {
+    const over = new AbortController()
+    const saving = this.c.clock.sleep(UNSAVED_MS, over.signal).then(
+      () => actions.save(),
+      () => {},
+    )
+    try {
+      await linger(this.c, this.c.member, { ...this.init, ...this.c.site(), ms, save: async () => {} }, signal)
+    } finally {
+      over.abort('the wait is over')
+      await saving
+    }
+  }
+}

@@ -1,0 +1,57 @@
+import { traitsOf } from '../../core/combinations/algorithms.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
+
+type Averaging = RunSpecification['averaging']
+
+/** Steps between two exchanges where peers find their period themselves. */
+const USUAL_PERIOD = 20
+
+/** What a run's algorithm asks of a site. Unlike `CommonModel`, this follows from run.yaml alone, before a peer exists. */
+export interface AveragingRules {
+  /** For messages. */
+  name: string
+  averages: boolean
+  /** Whether the run needs a user's own file with the algorithm. */
+  needsRule: boolean
+  isMasked: boolean
+  isReplicated: boolean
+  /** Whether the trainer must hand out its gradients. */
+  needsGradients: boolean
+  /** Whether gradients are added up as integers, which needs one schedule and the same batch statistics at all sites. */
+  needsEqualState: boolean
+  /** Whether two sites swap one shard at a time, so that an exchange mixes both. */
+  mixesInPairs: boolean
+  weighsSites: boolean
+  /** Whether the others can go on when a site withdraws. Rounds need all their members. */
+  allowsWithdrawal: boolean
+  /** Whether a site that most others refuse starts again from their model. */
+  rejoinsOutcasts: boolean
+  /** Steps between two exchanges. */
+  period: number
+}
+
+export function rulesOf({ averaging }: { averaging: Averaging }): AveragingRules {
+  const {
+    ending,
+    gradients = false,
+    sums = false,
+    weights = false,
+    synchronous,
+    rejoinsOutcasts = false,
+  } = traitsOf(averaging)
+  const every = 'every' in averaging ? averaging.every : 1
+  return {
+    name: averaging.algorithm,
+    averages: ending !== 'alone',
+    needsRule: averaging.algorithm === 'module',
+    isMasked: 'secure' in averaging && Boolean(averaging.secure),
+    isReplicated: ending === 'shared',
+    needsGradients: gradients,
+    needsEqualState: sums,
+    mixesInPairs: averaging.algorithm === 'pairwise',
+    weighsSites: weights,
+    allowsWithdrawal: weights && !synchronous,
+    rejoinsOutcasts,
+    period: every === 'auto' ? USUAL_PERIOD : every,
+  }
+}

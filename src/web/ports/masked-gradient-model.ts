@@ -1,0 +1,1 @@
+export { SecureAverager as MaskedGradientModel } from './secure-averager.ts'

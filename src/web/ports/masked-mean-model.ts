@@ -1,0 +1,1 @@
+export { SecureAverager as MaskedMeanModel } from './secure-averager.ts'
