@@ -19,7 +19,7 @@ import { Keepers } from './ending/keeping/keepers.ts'
 import { Steering } from './ending/steering/steering.ts'
 import { Recovery } from './recovery/recovery.ts'
 import { Incidents } from './recovery/rollback/incidents.ts'
-import { KeptModels } from './recovery/rollback/kept-models.ts'
+import { RestorePoints } from './recovery/rollback/restore-points.ts'
 import type { AveragingSite } from './shards/hosting/hosted-averaging.ts'
 import { type CollectionComponents, PartCollection } from './shards/hosting/part-collection.ts'
 import { SplitModel } from './shards/hosting/split-model.ts'
@@ -107,7 +107,7 @@ class TrainingPeer implements Peer {
   readonly #validation: Validation
   readonly #keepers: Keepers
   readonly #incidents: Incidents
-  readonly #keptModels: KeptModels
+  readonly #restorePoints: RestorePoints
   readonly #steering: Steering
   readonly #recovery: Recovery
   readonly #split: SplitModel | undefined
@@ -156,7 +156,7 @@ class TrainingPeer implements Peer {
         plan: this.#progress.plan,
         common,
         onResult: each => this.#onValidation(each),
-        onDue: signal => this.#keptModels.onValidationDue(signal),
+        onDue: signal => this.#restorePoints.onValidationDue(signal),
       },
       init.specification,
     )
@@ -180,7 +180,7 @@ class TrainingPeer implements Peer {
     const { concerns } = this.#progress.comparison
     this.#incidents = new Incidents({ ...site, concerns, scores: this.#scorecard.scores })
     this.#writer = new CheckpointWriter({ ...site, scorecard: this.#scorecard })
-    this.#keptModels = new KeptModels({ ...site, scorecard: this.#scorecard }, init.specification)
+    this.#restorePoints = new RestorePoints({ ...site, scorecard: this.#scorecard }, init.specification)
     this.#steering = new Steering({ ...site, writer: this.#writer }, init.specification)
   }
 
@@ -219,7 +219,7 @@ class TrainingPeer implements Peer {
       this.#progress.onJoined()
       this.#noteRestart()
       this.#steering.start()
-      await this.#keptModels.start(signal)
+      await this.#restorePoints.start(signal)
       this.#watch(training.signal)
       await this.#train(signal).finally(async () => {
         training.abort()
@@ -254,7 +254,7 @@ class TrainingPeer implements Peer {
 
   #onRollback(): void {
     this.#incidents.onRollback()
-    this.#keptModels.onRollback()
+    this.#restorePoints.onRollback()
   }
 
   #watch(signal: AbortSignal): void {
@@ -349,7 +349,7 @@ class TrainingPeer implements Peer {
 
   /** @param interrupted ends waits at once, and training as soon as no step is cut short by that */
   async #stepUntil(interrupted: AbortSignal, over: AbortSignal): Promise<void> {
-    await this.#keptModels.restoring
+    await this.#restorePoints.restoring
     const common = this.#common
     const finished = () => this.#member.progress.step
     const { privacy, throttle } = this.#c
@@ -438,7 +438,7 @@ class TrainingPeer implements Peer {
     if (signal.aborted) return
     const progress = this.#progress
     await this.#common.endSteps(signal)
-    this.#keptModels.onFinished()
+    this.#restorePoints.onFinished()
     await this.#checkpoint.idle() // it reads the state that the final mean changes
 
     // Peers without text train on until those with text have finished.
@@ -452,7 +452,7 @@ class TrainingPeer implements Peer {
       scorecard: this.#scorecard,
       keepers: this.#keepers,
       collection: this.#collection,
-      keptModels: this.#keptModels,
+      restorePoints: this.#restorePoints,
     }
     await endRun(
       this.#c,
@@ -466,9 +466,9 @@ class TrainingPeer implements Peer {
 
   async #setAside(state: ModelState, folder: AsideFolder): Promise<string | undefined> {
     const failed = (error: unknown): undefined => void warn(this.#c.telemetry, 'checkpoint-failed', error)
-    await this.#keptModels.reserveState()
+    await this.#restorePoints.reserveState()
     const written =
-      folder === 'own-model' && this.#keptModels.isOrderedBack
+      folder === 'own-model' && this.#restorePoints.isOrderedBack
         ? this.#writer.saveAbandoned(state)
         : pagedStore(this.#c.checkpoints).writeAside?.(state, folder)
     return (await written?.catch(failed))?.path
@@ -477,9 +477,9 @@ class TrainingPeer implements Peer {
   /** @param failure why training ended, if it failed */
   async #leave(failure: unknown): Promise<void> {
     const hasTrained = this.#interrupted !== undefined
-    await this.#keptModels.stop()
+    await this.#restorePoints.stop()
     if (failure === undefined) await this.#validation.idle()
-    this.#enter('stopping', this.#keptModels.advice)
+    this.#enter('stopping', this.#restorePoints.advice)
     this.#progress.reports.stop()
     this.#steering.stop()
     this.#recovery.close()

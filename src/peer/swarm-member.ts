@@ -407,7 +407,7 @@ export class SwarmMember {
   }
 
   #createMixture(): MixtureHosting | undefined {
-    const { specification, alone, keeps: kept = [] } = this.#init
+    const { specification, alone, keeps: pinned = [] } = this.#init
     const { copyEvery = 0 } = mixtureOf(specification.model) ?? {}
     if (copyEvery === 0 || alone) return undefined
     const { trainer, random } = this.#c
@@ -431,7 +431,7 @@ export class SwarmMember {
         feedback: trainer.description.feedback ?? false,
         interval: interval * 1000,
         timeout: timeout * 1000,
-        kept,
+        pinned,
       },
     )
   }

@@ -1,8 +1,8 @@
 import type { AnsweringModel, Piece } from './answering-model.ts'
 import type { Figures, Turn } from './conversation.ts'
 import { originText } from './origin.ts'
-import { Pace } from './pace.ts'
 import type { Request } from './request.ts'
+import { TypingSpeed } from './typing-speed.ts'
 
 /**
  * Lets the model write at the end of a turn's answer. The signal ends it there.
@@ -16,7 +16,7 @@ export async function write(
   onPiece: (turn: Turn) => void,
   signal: AbortSignal,
 ): Promise<Turn> {
-  const pace = new Pace(() => performance.now())
+  const pace = new TypingSpeed(() => performance.now())
   let written = ''
   let end: Piece | undefined
   let tokens: number | undefined

@@ -14,7 +14,7 @@ import {
 } from '../averager.ts'
 import type { Traffic } from '../metered-channel.ts'
 import { dueShards } from './due-shards.ts'
-import { Pace } from './pace.ts'
+import { ExchangeBudget } from './exchange-budget.ts'
 import { StepTime } from './step-time.ts'
 
 /** The setting `timeout` of every asynchronous algorithm. */
@@ -28,7 +28,7 @@ export const exchangeTimeout = () =>
 const SLOWEST_LINK = 32
 
 interface AsynchronousInit {
-  /** Local steps between two exchanges of a shard; `auto`: as often as `Pace` allows. */
+  /** Local steps between two exchanges of a shard; `auto`: as often as `ExchangeBudget` allows. */
   every: number | 'auto'
   /** Most megabytes an hour that exchanges may take under `auto`. @default any number */
   budget?: number | undefined
@@ -98,7 +98,7 @@ class AsynchronousAverager implements Averager {
   readonly barriers?: Barriers
   readonly #components: AveragerComponents
   readonly #every: number | 'auto'
-  readonly #pace: Pace
+  readonly #pace: ExchangeBudget
   readonly #stepTime: StepTime
   readonly #protocol: ExchangeProtocol
   /** Shards that wait for their exchange, in order. */
@@ -119,7 +119,7 @@ class AsynchronousAverager implements Averager {
     this.#components = components
     this.#every = every
     this.#stepTime = new StepTime(components.clock)
-    this.#pace = new Pace(components, {
+    this.#pace = new ExchangeBudget(components, {
       shards: components.shards.length,
       budget: budget && budget * 1_000_000,
     })

@@ -7,8 +7,8 @@ import { shardView } from '../pairing/view.ts'
 import { partnerChoice, topology } from '../topology/partner-choice.ts'
 import { algorithm } from './algorithm.ts'
 import { asynchronousAverager, exchangeTimeout } from './asynchronous.ts'
+import { pacing, requireAuto } from './exchange-budget.ts'
 import { inPairs } from './in-pairs.ts'
-import { pacing, requireAuto } from './pace.ts'
 
 const options = settings(
   {

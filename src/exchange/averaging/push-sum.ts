@@ -20,7 +20,7 @@ import {
   type ExchangeResult,
   exchangeTimeout,
 } from './asynchronous.ts'
-import { pacing, requireAuto } from './pace.ts'
+import { pacing, requireAuto } from './exchange-budget.ts'
 
 const options = settings(
   {

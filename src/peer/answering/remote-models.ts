@@ -9,9 +9,9 @@ import { failureOf } from '../../exchange/failure.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { NearbyModel, NearbyModels } from './nearby-models.ts'
 import { hasTokens } from './offer.ts'
-import { Pace } from './pace.ts'
 import type { Part, Question } from './question.ts'
 import { remoteAnswer } from './remote-answer.ts'
+import { TokenLatency } from './token-latency.ts'
 
 export interface RemoteModelsComponents {
   clock: Clock
@@ -36,7 +36,7 @@ export class RemoteModels implements LargerModels {
   readonly #c: RemoteModelsComponents
   readonly #init: RemoteModelsInit
   readonly #reputation: Reputation
-  readonly #pace = new Pace()
+  readonly #pace = new TokenLatency()
   /** Until when a host has no room. */
   readonly #busy = new Map<PeerId, number>()
 

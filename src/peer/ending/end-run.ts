@@ -1,5 +1,5 @@
 import { stepsOf } from '../../core/model-version.ts'
-import type { KeptModels } from '../recovery/rollback/kept-models.ts'
+import type { RestorePoints } from '../recovery/rollback/restore-points.ts'
 import type { PartCollection } from '../shards/hosting/part-collection.ts'
 import { transferTimeout } from '../starting/joining/state-protocol.ts'
 import type { SwarmMember, SwarmMemberInit } from '../swarm-member.ts'
@@ -20,7 +20,7 @@ interface EndInit extends FinishSettings, Pick<SwarmMemberInit, 'name'> {
   scorecard: Scorecard
   keepers: Keepers
   collection: PartCollection
-  keptModels: KeptModels
+  restorePoints: RestorePoints
 }
 
 /** After a site's last step: arrives at the final model, measures it, and shares the result. Rejects with the signal's reason. */
@@ -67,7 +67,7 @@ export async function endRun(
       : site,
   )
   scorecard.report = mergeReports(undefined, { ...report, sites }, transport.id)
-  await init.keptModels.onFinal(sites)
+  await init.restorePoints.onFinal(sites)
   telemetry.record(reportEvent(scorecard.report))
   if (!member.isLeftOut) await keepers.handOver(scorecard.report, { waitMs, save: init.save }, signal)
 }

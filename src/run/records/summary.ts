@@ -47,7 +47,7 @@ export interface PeerSummary extends ExchangeTotals {
   /** Training loss over all steps seen. */
   readonly lossCurve: Curve
   readonly validation: ValidationSummary | undefined
-  readonly pace: Pace
+  readonly pace: StepTimes
   readonly cost?: CostTotals
   /** Root mean square difference of the two peers' parameters in the latest exchange. */
   readonly distance: number | undefined
@@ -80,7 +80,7 @@ interface ValidationSummary {
 }
 
 /** Time and tokens of steps after the warm-up. */
-interface Pace {
+interface StepTimes {
   /** Steps since the peer (re)started, warm-up included. */
   readonly steps: number
   readonly stepMs: number
@@ -143,7 +143,7 @@ const MAX_REASONS = 32
 /** Milliseconds between two marks. */
 const MARK_EVERY_MS = 15_000
 
-const noPace: Pace = {
+const noPace: StepTimes = {
   steps: 0,
   stepMs: 0,
   wallMs: 0,
@@ -265,7 +265,7 @@ function afterStep(state: PeerSummary, event: Recorded<StepEvent>): Partial<Peer
   }
 }
 
-function afterStepPace({ pace, tokens, lastStep }: PeerSummary, event: Recorded<StepEvent>): Pace {
+function afterStepPace({ pace, tokens, lastStep }: PeerSummary, event: Recorded<StepEvent>): StepTimes {
   const count = countOf(event)
   const steps = pace.steps + count
   // At a log's first step, this session's tokens cannot be separated from those of the checkpoint that it resumed.
@@ -286,7 +286,10 @@ function afterStepPace({ pace, tokens, lastStep }: PeerSummary, event: Recorded<
   }
 }
 
-function afterStepMarks(marks: Pace['marks'], { time, step, swarmTokens = 0 }: Recorded<StepEvent>): Pace['marks'] {
+function afterStepMarks(
+  marks: StepTimes['marks'],
+  { time, step, swarmTokens = 0 }: Recorded<StepEvent>,
+): StepTimes['marks'] {
   const latest = { time, step, swarmTokens }
   if (!marks) return [latest, latest, latest]
   const [before, since] = marks

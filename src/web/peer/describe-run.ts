@@ -14,7 +14,7 @@ const USUAL_MEMORY = 1 << 30
 /** A tab's own bytes, and those of the engine, before it trains. */
 const TAB_BYTES = 100 << 20
 
-/** Share of the time in which a peer exchanges (see `Pace`), and bytes a millisecond where the browser does not say what the link carries. */
+/** Share of the time in which a peer exchanges (see `ExchangeBudget`), and bytes a millisecond where the browser does not say what the link carries. */
 const EXCHANGING = 0.03
 const USUAL_LINK = 1250
 

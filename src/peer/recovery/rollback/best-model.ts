@@ -35,7 +35,7 @@ interface BestModelInit {
 /** Decides by the sites' scores whether a candidate is the best model so far. Sites come and go. */
 export class BestModel {
   /** Set once it is on the disk. */
-  kept: (Standing & { step: number }) | undefined
+  current: (Standing & { step: number }) | undefined
   readonly #init: BestModelInit
 
   constructor(init: BestModelInit) {
@@ -46,30 +46,33 @@ export class BestModel {
   judge(scores: readonly SiteScore[], { isFinal = false } = {}): Standing | undefined {
     const losses = Object.fromEntries(scores.map(({ peer, loss }) => [peer, loss]))
     if (scores.length === 0) return undefined
-    if (!this.kept) return { losses, presumed: {} }
-    const absent = Object.entries({ ...this.kept.presumed, ...this.kept.losses }).filter(([peer]) => !(peer in losses))
+    if (!this.current) return { losses, presumed: {} }
+    const absent = Object.entries({ ...this.current.presumed, ...this.current.losses }).filter(
+      ([peer]) => !(peer in losses),
+    )
     // A few sites by themselves improve on their own data, at the others' cost.
     const isMajority = scores.length > absent.filter(([peer]) => this.#init.isNeeded(peer)).length
     // The others' scores are claims, so they cannot make this site keep a model that it finds useless.
     const own = scores.find(({ peer }) => peer === this.#init.self)
-    const isUseless = !isFinal && own !== undefined && own.loss > Math.max(own.before ?? Infinity, this.#keptLoss(own))
+    const isUseless =
+      !isFinal && own !== undefined && own.loss > Math.max(own.before ?? Infinity, this.#currentLoss(own))
     if (!isMajority || isUseless || this.#excess(scores) > 0) return undefined
     return { losses, presumed: Object.fromEntries(absent.slice(-MOST_AUTHORS)) }
   }
 
   /** The kept model's step, if it is clearly better than one with these scores. */
   stepIfBetter(scores: readonly SiteScore[]): number | undefined {
-    return this.kept && this.#excess(scores) > NOTABLE ? this.kept.step : undefined
+    return this.current && this.#excess(scores) > NOTABLE ? this.current.step : undefined
   }
 
   /** The model that a newcomer found lacked its data, as the kept one does. */
-  #keptLoss({ peer, loss, before = loss }: SiteScore): number {
-    return this.kept?.losses[peer] ?? this.kept?.presumed[peer] ?? (this.#init.isNeeded(peer) ? before : loss)
+  #currentLoss({ peer, loss, before = loss }: SiteScore): number {
+    return this.current?.losses[peer] ?? this.current?.presumed[peer] ?? (this.#init.isNeeded(peer) ? before : loss)
   }
 
   /** Of the joint loss over the kept model's, as a share of that. */
   #excess(scores: readonly SiteScore[]): number {
-    const kept = scores.reduce((sum, score) => sum + score.weight * this.#keptLoss(score), 0)
-    return (scores.reduce((sum, { weight, loss }) => sum + weight * loss, 0) - kept) / Math.abs(kept)
+    const current = scores.reduce((sum, score) => sum + score.weight * this.#currentLoss(score), 0)
+    return (scores.reduce((sum, { weight, loss }) => sum + weight * loss, 0) - current) / Math.abs(current)
   }
 }

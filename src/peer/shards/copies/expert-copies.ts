@@ -172,15 +172,15 @@ export class ExpertCopies {
       const stays = followed && followed.renewals < MOST_RENEWALS && this.#bestHosts(expert).includes(followed.host)
       const host = stays ? followed.host : this.#anyHost(expert)
       if (host === undefined) continue
-      const kept = stays ? { ...followed, renewals: followed.renewals + 1 } : undefined
+      const held = stays ? { ...followed, renewals: followed.renewals + 1 } : undefined
       const outcome = await this.#transfer(host, expert, this.#stopped.signal, async (shard, signal) => {
         // A transfer that had its turn before may have brought newer values.
         if (this.#copies.get(expert) !== copy) throw new ExchangeRefused('cancelled')
-        await this.#takeVersion(host, shard, kept, signal)
+        await this.#takeVersion(host, shard, held, signal)
       })
       if (outcome === 'ok') continue
       copy.due = this.#step + this.#every
-      copy.followed = outcome === 'busy' ? kept : undefined
+      copy.followed = outcome === 'busy' ? held : undefined
       this.#warnIfOld(expert, host)
     }
   }
@@ -198,10 +198,10 @@ export class ExpertCopies {
     return allowed.length > 0 ? allowed : hosts
   }
 
-  async #takeVersion(host: PeerId, shard: Shard, kept: Followed | undefined, signal: AbortSignal): Promise<void> {
-    const fetched = await this.#fetcher.fetch(host, shard, { type: 'follow', has: kept?.version }, signal)
+  async #takeVersion(host: PeerId, shard: Shard, held: Followed | undefined, signal: AbortSignal): Promise<void> {
+    const fetched = await this.#fetcher.fetch(host, shard, { type: 'follow', has: held?.version }, signal)
     const { published } = fetched
-    const followed = published && { host, renewals: kept?.renewals ?? 0, version: published.version }
+    const followed = published && { host, renewals: held?.renewals ?? 0, version: published.version }
     // Until the host has its next version, within limits: its steps may be faster or slower.
     const wait = Math.min(this.#every, Math.max(Math.ceil(this.#every / 4), published?.wait ?? this.#every))
     await this.#apply(host, shard, fetched, { wait, followed })

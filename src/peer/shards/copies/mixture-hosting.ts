@@ -30,7 +30,7 @@ export interface MixtureHostingInit {
   timeout: number
   interval: number
   /** Experts that this peer trains whatever others do. */
-  kept: readonly string[]
+  pinned: readonly string[]
 }
 
 /** For a model whose peers hold all experts and train some: keeps the copies new, and sees to it that somebody trains each expert. */

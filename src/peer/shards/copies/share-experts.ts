@@ -25,7 +25,7 @@ interface Orphan {
 export function shareExperts(
   own: ExpertTrainer,
   others: readonly ExpertTrainer[],
-  { orphans, timeout, kept }: { orphans: readonly Orphan[]; timeout: number; kept: readonly string[] },
+  { orphans, timeout, pinned }: { orphans: readonly Orphan[]; timeout: number; pinned: readonly string[] },
 ): readonly string[] {
   const isBefore = ({ peer, experts }: ExpertTrainer) =>
     experts.length < own.experts.length || (experts.length === own.experts.length && peer < own.peer)
@@ -33,10 +33,10 @@ export function shareExperts(
   const orphan = orphans.find(({ silence }) => silence >= rank * timeout)
   if (orphan) return [...own.experts, orphan.expert]
   const isElsewhere = (expert: string) => others.some(other => isBefore(other) && other.experts.includes(expert))
-  const spare = own.experts.find(expert => !kept.includes(expert) && isElsewhere(expert))
+  const spare = own.experts.find(expert => !pinned.includes(expert) && isElsewhere(expert))
   if (spare !== undefined && own.experts.length > 1) return own.experts.filter(expert => expert !== spare)
   const most = mostTrainedAlone([own, ...others])
-  if (kept.length > 0 || most.length < own.experts.length + 2) return own.experts
+  if (pinned.length > 0 || most.length < own.experts.length + 2) return own.experts
   // By rank, so that peers which decide at the same time take different ones.
   return [...own.experts, most[(rank - 1) % most.length]!]
 }

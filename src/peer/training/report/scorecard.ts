@@ -61,25 +61,25 @@ export class Scorecard {
     this.#progress = progress
     this.#init = init
     const saved = components.reportStore?.baseline
-    const kept = init.resumed && saved
+    const resumed = init.resumed && saved
     const { step } = member.progress
     const { skipped } = components.trainer.description
     this.scores = {
       ...(skipped && progress.disclosure.allows('statistics') ? { skipped } : {}),
-      steps: Math.min(step, kept?.steps ?? step),
-      ...(kept?.weight !== undefined && { weight: kept.weight }),
-      before: kept?.before ?? null,
+      steps: Math.min(step, resumed?.steps ?? step),
+      ...(resumed?.weight !== undefined && { weight: resumed.weight }),
+      before: resumed?.before ?? null,
       after: null,
-      measuredLate: kept?.measuredLate ?? false,
+      measuredLate: resumed?.measuredLate ?? false,
       get withheld() {
         return !progress.disclosure.allows('validation')
       },
-      curve: kept?.curve.filter(([at]) => at <= step) ?? [],
-      ...(kept?.incidents && { incidents: kept.incidents }),
+      curve: resumed?.curve.filter(([at]) => at <= step) ?? [],
+      ...(resumed?.incidents && { incidents: resumed.incidents }),
     }
     this.#notePrivacy()
     this.bestLoss = saved?.bestLoss
-    progress.start = kept?.start
+    progress.start = resumed?.start
   }
 
   /** A joiner is about to get a partly trained model. Its initial parameters are usually those that the run began with. */

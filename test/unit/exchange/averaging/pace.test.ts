@@ -1,5 +1,5 @@
 import test from 'ava'
-import { Pace } from '../../../../src/exchange/averaging/pace.ts'
+import { ExchangeBudget } from '../../../../src/exchange/averaging/exchange-budget.ts'
 import type { Traffic } from '../../../../src/exchange/metered-channel.ts'
 
 interface Simulated {
@@ -20,7 +20,7 @@ function exchanges({ stepMs, steps, shards = 1, budget, distance, traffic }: Sim
   let now = 0
   const processorTime = () => ({ thread: 0, process: now })
   const clock = { now: () => now, date: () => now, sleep: async () => {}, turn: async () => {} }
-  const pace = new Pace({ clock, processorTime }, { shards, budget })
+  const pace = new ExchangeBudget({ clock, processorTime }, { shards, budget })
   const begun = Array.from({ length: shards }, (): number[] => [])
   let count = 0
   for (let step = 1; step <= steps; step++) {
@@ -70,7 +70,7 @@ test('shards take turns, and each is due after 100 steps at any price', t => {
 test('a peer that others ask more often than it can afford is overdrawn until time has paid', t => {
   let now = 0
   const clock = { now: () => now, date: () => now, sleep: async () => {}, turn: async () => {} }
-  const pace = new Pace({ clock }, { shards: 1 })
+  const pace = new ExchangeBudget({ clock }, { shards: 1 })
   const answer = () => pace.charge({ bytesSent: 5000, bytesReceived: 5000, throughput: 100 })
   for (let i = 0; i < 4; i++) answer()
   t.false(pace.isOverdrawn)

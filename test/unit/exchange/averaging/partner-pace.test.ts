@@ -1,11 +1,11 @@
 import test from 'ava'
-import { Pace } from '../../../../src/exchange/averaging/pace.ts'
+import { ExchangeBudget } from '../../../../src/exchange/averaging/exchange-budget.ts'
 import { PartnerPace } from '../../../../src/exchange/averaging/partner-pace.ts'
 
 test('a partner that can afford less than this peer is never asked too often', t => {
   let now = 0
   const clock = { now: () => now, date: () => now, sleep: async () => {}, turn: async () => {} }
-  const partner = new Pace({ clock, processorTime: () => ({ thread: now, process: now }) }, { shards: 1 })
+  const partner = new ExchangeBudget({ clock, processorTime: () => ({ thread: now, process: now }) }, { shards: 1 })
   const pace = new PartnerPace(clock)
   const outcomes: ('ok' | 'busy')[] = []
   for (; now < 1_000_000; now += 100) {

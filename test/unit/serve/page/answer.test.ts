@@ -1,7 +1,7 @@
 import test from 'ava'
 import { Refused } from '../../../../src/browser/chat/answering-model.ts'
-import { Pace } from '../../../../src/browser/chat/pace.ts'
 import { problemOf } from '../../../../src/browser/chat/problem.ts'
+import { TypingSpeed } from '../../../../src/browser/chat/typing-speed.ts'
 import { eventData } from '../../../../src/serve/page/event-data.ts'
 
 test('events are read wherever the network cut them, also within a character', async t => {
@@ -18,15 +18,15 @@ test('events are read wherever the network cut them, also within a character', a
 
 test('the speed is that of the tokens after the first', t => {
   let now = 1000
-  const pace = new Pace(() => now)
+  const pace = new TypingSpeed(() => now)
   for (const after of [300, 50, 50]) {
     now += after
     pace.add('ab')
   }
   const figures = { tokens: 3, characters: 6, firstMs: 300, tokensPerSecond: 20, ending: 'complete' }
-  t.deepEqual(pace.figures('complete'), figures as ReturnType<Pace['figures']>)
+  t.deepEqual(pace.figures('complete'), figures as ReturnType<TypingSpeed['figures']>)
   t.is(pace.figures('complete', 5).tokensPerSecond, 40, 'as the server counts them')
-  t.is(new Pace(() => 0).figures('stopped').tokensPerSecond, undefined, 'stopped before the first')
+  t.is(new TypingSpeed(() => 0).figures('stopped').tokensPerSecond, undefined, 'stopped before the first')
 })
 
 test('every problem has a line and a way on', t => {

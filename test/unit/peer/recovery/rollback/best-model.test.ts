@@ -6,7 +6,7 @@ const scored = (losses: Record<string, number>) =>
 
 function keeping(losses: Record<string, number>, gone = '') {
   const best = new BestModel({ self: 'a', isNeeded: peer => !gone.includes(peer) })
-  best.kept = { step: 10, ...best.judge(scored(losses))! }
+  best.current = { step: 10, ...best.judge(scored(losses))! }
   return best
 }
 

@@ -82,7 +82,7 @@ async function share(peers: Readonly<Record<string, Role>>, seconds: number): Pr
               announce()
             },
           },
-          { copyEvery: COPY_EVERY, feedback: false, interval: 500, timeout: 2000, kept: [] },
+          { copyEvery: COPY_EVERY, feedback: false, interval: 500, timeout: 2000, pinned: [] },
         )
         if (!claims) await hosting.start(false, signal)
         if (stalls) await transport.handle(COPY_PROTOCOL, (_, inner) => abortable(new Promise<void>(() => {}), inner))

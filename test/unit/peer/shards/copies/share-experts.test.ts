@@ -9,7 +9,7 @@ const peers = (experts: Readonly<Record<string, string>>): ExpertTrainer[] =>
 /** What the first peer of a list should train. */
 function next(all: readonly ExpertTrainer[], changes: Partial<Parameters<typeof shareExperts>[2]> = {}) {
   const [own, ...others] = all
-  return shareExperts(own!, others, { orphans: [], timeout: TIMEOUT, kept: [], ...changes }).join(' ')
+  return shareExperts(own!, others, { orphans: [], timeout: TIMEOUT, pinned: [], ...changes }).join(' ')
 }
 
 test('an expert that nobody trains is taken on by the peer with the fewest, and later by the next ones', t => {
@@ -25,7 +25,7 @@ test('an expert that nobody trains is taken on by the peer with the fewest, and 
 
 test('a peer gives up what a peer with fewer experts trains too, unless its user wants it', t => {
   t.is(next(peers({ a: 'x y z', b: 'y' })), 'x z')
-  t.is(next(peers({ a: 'x y z', b: 'y' }), { kept: ['y'] }), 'x y z')
+  t.is(next(peers({ a: 'x y z', b: 'y' }), { pinned: ['y'] }), 'x y z')
   t.is(next(peers({ a: 'x y', b: 'x y' })), 'x y', 'of two alike, one stays')
   t.is(next(peers({ b: 'x y', a: 'x y' })), 'y')
   t.is(next(peers({ b: 'x', a: 'x' })), 'x', 'everybody trains one')
@@ -36,7 +36,7 @@ test('a peer takes on an expert of one that alone trains at least two more', t =
   t.is(next(peers({ c: 'v', b: 'w', a: 'x y z' })), 'v y', 'two peers take different ones')
   t.is(next(peers({ b: 'w', a: 'x y' })), 'w')
   t.is(next(peers({ b: 'w', a: 'x y z', c: 'z' })), 'w', 'the other is about to give one up')
-  t.is(next(peers({ b: 'w', a: 'x y z' }), { kept: ['w'] }), 'w', 'its user has chosen')
+  t.is(next(peers({ b: 'w', a: 'x y z' }), { pinned: ['w'] }), 'w', 'its user has chosen')
 })
 
 test('from any start, peers settle on equal shares', t => {
@@ -50,7 +50,7 @@ test('from any start, peers settle on equal shares', t => {
     const round = (view: readonly ExpertTrainer[]): ExpertTrainer[] =>
       view.map(own => {
         const others = view.filter(other => other !== own)
-        return { ...own, experts: shareExperts(own, others, { orphans: [], timeout: TIMEOUT, kept: [] }) }
+        return { ...own, experts: shareExperts(own, others, { orphans: [], timeout: TIMEOUT, pinned: [] }) }
       })
     let swarm: ExpertTrainer[] = [{ peer: 'first', experts: all }, ...joiners]
     for (let i = 0; i < 2 * all.length; i++) swarm = round(swarm)
@@ -76,7 +76,7 @@ test('however peers come and go, each expert is soon trained by somebody, and no
       // All at once, from the same view: the worst case.
       for (const own of view) {
         const others = view.filter(other => other !== own)
-        swarm.set(own.peer, [...shareExperts(own, others, { orphans, timeout: TIMEOUT, kept: [] })])
+        swarm.set(own.peer, [...shareExperts(own, others, { orphans, timeout: TIMEOUT, pinned: [] })])
       }
     }
     t.deepEqual([...new Set([...swarm.values()].flat())].sort(), all)

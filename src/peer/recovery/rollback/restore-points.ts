@@ -13,7 +13,7 @@ import type { Recovery } from '../recovery.ts'
 import { BestModel, type SiteScore, type Standing, weightOf } from './best-model.ts'
 import { type Candidate, JointScoring } from './joint-scoring.ts'
 
-interface KeptModelsComponents extends SwarmMemberComponents {
+interface RestorePointsComponents extends SwarmMemberComponents {
   checkpoints: CheckpointStore
   member: SwarmMember
   progress: RunProgress
@@ -21,13 +21,13 @@ interface KeptModelsComponents extends SwarmMemberComponents {
   scorecard: Scorecard
 }
 
-/** Keeps the best common model beside the last, and goes back to a kept one when the organizer orders that. */
-export class KeptModels {
+/** Saves the best common model beside the last, and goes back to an earlier one when the organizer orders that. */
+export class RestorePoints {
   /** Set at the end. It is no part of the report, which is the same at all sites. */
   advice: string | undefined
   /** Training must not go on before this has resolved. */
   restoring: Promise<void> | undefined
-  readonly #c: KeptModelsComponents
+  readonly #c: RestorePointsComponents
   readonly #run: RunSpecification
   readonly #best: BestModel
   readonly #scoring: JointScoring
@@ -35,7 +35,7 @@ export class KeptModels {
   #reserved: { rollbacks: number; done?: Promise<void> }
   #unwatch: (() => void) | undefined
 
-  constructor(components: KeptModelsComponents, run: RunSpecification) {
+  constructor(components: RestorePointsComponents, run: RunSpecification) {
     const { roster, pace, history } = components.progress
     this.#c = components
     this.#run = run
@@ -61,10 +61,10 @@ export class KeptModels {
     // A crash between the two files leaves the loss of an earlier best model, which is nearer than none.
     const own = scorecard.bestLoss === undefined ? {} : { [transport.id]: scorecard.bestLoss }
     if (best && losses)
-      this.#best.kept = { step: best.step, losses: { ...own, ...losses }, presumed: scored?.presumed ?? {} }
+      this.#best.current = { step: best.step, losses: { ...own, ...losses }, presumed: scored?.presumed ?? {} }
     release(best?.parameters)
     interrupted.addEventListener('abort', () => void this.#scoring.stop())
-    if (this.#keepsBest && trainer.score) await this.#scoring.start()
+    if (this.#savesBest && trainer.score) await this.#scoring.start()
     this.#unwatch = transport.orders?.watch(() => void this.#obey().catch(this.#onDamage))
     await this.#obey().catch(this.#onDamage)
     await this.restoring
@@ -78,7 +78,7 @@ export class KeptModels {
 
   /** A validation is due. @returns its result, if scoring a candidate gives that too */
   onValidationDue(signal: AbortSignal): Promise<Evaluation | undefined> | undefined {
-    return this.#keepsBest && this.#c.trainer.score ? this.#scoring.propose(signal) : undefined
+    return this.#savesBest && this.#c.trainer.score ? this.#scoring.propose(signal) : undefined
   }
 
   /** After the last step. */
@@ -86,18 +86,18 @@ export class KeptModels {
     this.#scoring.onFinished()
   }
 
-  /** Keeps the final model if it is the best. The sites that hold it have scored it for the report. */
+  /** Saves the final model if it is the best. The sites that hold it have scored it for the report. */
   async onFinal(sites: readonly ReportedSite[]): Promise<void> {
     await this.stop()
-    if (!this.#keepsBest || this.#c.member.isLeftOut) return
+    if (!this.#savesBest || this.#c.member.isLeftOut) return
     const scores = sites.flatMap(({ id, curve, examples, otherModel, before, after }) => {
       const [loss, weight] = [curve.at(-1)?.[1], weightOf(this.#run, examples)]
       return otherModel || !after || loss === undefined ? [] : { peer: id, loss, weight, before: before?.loss }
     })
-    if (!this.#best.kept && this.#scoring.wasTooCostly)
+    if (!this.#best.current && this.#scoring.wasTooCostly)
       this.advice = 'no best model was kept before the final one: sending one to all sites would have slowed the run'
     const standing = this.#best.judge(scores, { isFinal: true })
-    if (standing) await this.#keepFinal(standing).catch(this.#onFailure)
+    if (standing) await this.#saveFinal(standing).catch(this.#onFailure)
     const step = this.#best.stepIfBetter(scores)
     if (step !== undefined)
       this.advice = `the model of step ${step}, in best/, has a lower validation loss than the final one`
@@ -128,7 +128,7 @@ export class KeptModels {
     return this.#c.transport.orders?.rollbacks?.() ?? 0
   }
 
-  get #keepsBest(): boolean {
+  get #savesBest(): boolean {
     const { checkpoints, member } = this.#c
     return checkpoints.kept !== undefined && !member.part && !member.experts && !member.mixture
   }
@@ -139,21 +139,21 @@ export class KeptModels {
 
   async #onScored(candidate: Candidate, scores: readonly SiteScore[]): Promise<void> {
     const standing = this.#best.judge(scores)
-    if (standing) await this.#keep(candidate, standing).catch(this.#onFailure)
+    if (standing) await this.#save(candidate, standing).catch(this.#onFailure)
   }
 
-  async #keepFinal(standing: Standing): Promise<void> {
+  async #saveFinal(standing: Standing): Promise<void> {
     const { progress, clock } = this.#c
     const { parameters, step } = await progress.common.freeze()
     try {
       const model = progress.result?.model ?? (await hashLong(parameters, clock))
-      await this.#keep({ parameters, model, step, version: progress.history.version }, standing)
+      await this.#save({ parameters, model, step, version: progress.history.version }, standing)
     } finally {
       release(parameters)
     }
   }
 
-  async #keep({ parameters, model, step, version }: Candidate, { losses, presumed }: Standing): Promise<void> {
+  async #save({ parameters, model, step, version }: Candidate, { losses, presumed }: Standing): Promise<void> {
     const { checkpoints, member, transport, scorecard } = this.#c
     const { sharesScore } = this.#scoring
     // People pass this file on, so a loss that the site withholds is kept apart.
@@ -172,7 +172,7 @@ export class KeptModels {
         scored: { model, presumed: shared(presumed) },
       },
     })
-    this.#best.kept = { step, losses, presumed }
+    this.#best.current = { step, losses, presumed }
     if (sharesScore) return
     scorecard.bestLoss = losses[transport.id] ?? presumed[transport.id]
     await scorecard.save()

@@ -7,7 +7,7 @@ const NEWEST = 0.3
 const MOST_PEERS = 1024
 
 /** Milliseconds from one token of an answer to the next, by peer. */
-export class Pace {
+export class TokenLatency {
   readonly #ms = new Map<string, number>()
 
   /** Undefined before the first answer of more than a token. */

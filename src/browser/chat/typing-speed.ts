@@ -1,7 +1,7 @@
 import type { Figures } from './conversation.ts'
 
 /** Measures how an answer comes. */
-export class Pace {
+export class TypingSpeed {
   readonly #now: () => number
   readonly #began: number
   #first: number | undefined

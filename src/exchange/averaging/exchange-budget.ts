@@ -69,7 +69,7 @@ interface PaceComponents {
  * exchange is due when nothing is owed. At most one exchange of a shard begins at each step. While partners are far away, as after
  * a network was split, time pays twice as much.
  */
-export class Pace {
+export class ExchangeBudget {
   readonly #processor: Account
   readonly #link: Account
   readonly #budget: Account | undefined
