@@ -1,6 +1,12 @@
+import type { Clock } from '../../core/clock.ts'
 import { MurmurError } from '../../core/errors.ts'
+import type { LongVector } from '../../core/long-vector.ts'
+import { copyLong } from '../../core/long-vector.ts'
 import type { Stamp } from '../../core/parameters.ts'
 import { fingerprint } from '../rounds/fingerprint.ts'
+
+/** Milliseconds for which a site waits for a mean that another has already, and between two looks. */
+const MS = { most: 15_000, look: 100 }
 
 /** The last mean of a secure run, or its starting model: the only parameters that a site shows to anybody. */
 export class CommonMean {
@@ -22,6 +28,21 @@ export class CommonMean {
     this.fingerprint = fingerprint(values)
     this.generation = generation
     this.step = step
+  }
+
+  /** Copies the mean of this generation or a later one, whose round may still be under way. @returns undefined without a mean */
+  async copy(
+    into: LongVector,
+    { generation = 0 },
+    clock: Clock,
+    signal: AbortSignal,
+  ): Promise<{ generation: number } | undefined> {
+    for (const end = clock.now() + MS.most; this.generation < generation && clock.now() < end; )
+      await clock.sleep(MS.look, signal)
+    if (!this.values) return undefined
+    const copied = { generation: this.generation }
+    await copyLong(into, this.values)
+    return copied
   }
 
   /** As `ParameterHost.snapshot`. @throws MurmurError `STATE_UNAVAILABLE` */

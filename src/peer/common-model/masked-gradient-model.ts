@@ -4,10 +4,10 @@ import { warn } from '../../core/telemetry.ts'
 import type { SummingAverager } from '../../exchange/power-sgd/summing-averager.ts'
 import { LEAST_MEMBERS } from '../../exchange/secure/round-plan.ts'
 import { adoptModel, type ModelState, saveModel } from '../../run/checkpoint/model-state.ts'
-import type { CandidateSource, CommonModel, Origin } from './common-model.ts'
+import type { CandidateSource, Origin } from './common-model.ts'
 import { GradientModel } from './gradient-model.ts'
 import { GroupWait, NEGLIGIBLE } from './group-wait.ts'
-import { copyMean, MEAN_MS, reshuffle } from './masking.ts'
+import { reshuffle } from './reshuffle.ts'
 
 const LOOK_MS = 100
 
@@ -44,13 +44,13 @@ export class MaskedGradientModel extends GradientModel {
     const sums = this.#sums
     const { values } = sums.lastMean
     sums.requestMean()
-    while (this.#sums === sums && sums.lastMean.values === values) await this.c.clock.sleep(MEAN_MS.look, signal)
+    while (this.#sums === sums && sums.lastMean.values === values) await this.c.clock.sleep(LOOK_MS, signal)
     if (this.#sums !== sums) return undefined
     return sums.hasDrifted ? 8 * this.c.trainer.layout.length : 0
   }
 
-  override copyCandidate(...wanted: Parameters<CommonModel['copyCandidate']>): Promise<Origin | undefined> {
-    return copyMean({ ...this.c, mean: this.#sums.lastMean }, ...wanted)
+  override copyCandidate(into: LongVector, name: Origin, signal: AbortSignal): Promise<Origin | undefined> {
+    return this.#sums.lastMean.copy(into, name, this.c.clock, signal)
   }
 
   /** @throws MurmurError `TOPOLOGY_IMPOSSIBLE` if the group stays too small */

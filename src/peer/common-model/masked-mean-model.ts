@@ -1,4 +1,5 @@
 import { MurmurError } from '../../core/errors.ts'
+import type { LongVector } from '../../core/long-vector.ts'
 import { sharedFloats } from '../../core/parameters.ts'
 import { warn } from '../../core/telemetry.ts'
 import type { CommonMean } from '../../exchange/secure/common-mean.ts'
@@ -13,7 +14,7 @@ import type { FamilyComponents, FamilyInit } from './averaged-model.ts'
 import { AveragedModel } from './averaged-model.ts'
 import type { Adopted, CandidateSource, CommonModel, FrozenModel, Origin } from './common-model.ts'
 import { GroupWait, NEGLIGIBLE } from './group-wait.ts'
-import { copyMean, reshuffle } from './masking.ts'
+import { reshuffle } from './reshuffle.ts'
 
 const LOOK_MS = 500
 
@@ -75,8 +76,8 @@ export class MaskedMeanModel extends AveragedModel {
     return { isOwn: false, copies: 0 }
   }
 
-  override copyCandidate(...wanted: Parameters<CommonModel['copyCandidate']>): Promise<Origin | undefined> {
-    return copyMean({ ...this.c, mean: this.mean }, ...wanted)
+  override copyCandidate(into: LongVector, name: Origin, signal: AbortSignal): Promise<Origin | undefined> {
+    return this.mean.copy(into, name, this.c.clock, signal)
   }
 
   override claim(): Partial<Claim> {
