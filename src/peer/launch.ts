@@ -116,8 +116,11 @@ export async function startPeer(given: RunSpecification, init: StartInit, signal
   const sign = signerOf(directory.paths)
   const partition = init.partition ?? (isFirst ? 0 : undefined)
   const hosting =
-    (await choosePart({ ...own, transport, isFirst, hasText: true }, init, signal)) ??
-    (await openHosting({ ...own, router, swarm: { transport, isFirst } }, init, signal))
+    (await choosePart(
+      { ...own, transport, isFirst, hasText: true, bringsData: Boolean(files.data && specification.sites) },
+      init,
+      signal,
+    )) ?? (await openHosting({ ...own, router, swarm: { transport, isFirst } }, init, signal))
   const role = {
     ...own,
     transport,
@@ -211,7 +214,11 @@ export async function joinPeer(invitation: Invitation, init: JoinInit, signal: A
   const files = isKeeper ? {} : await siteData(directory.paths.root, specification, init)
   const hasText = files.data !== undefined || dataFiles(specification).length === 0
   const place = { specification, directory, transport }
-  const shared = await choosePart({ ...place, isFirst: false, hasText }, init, signal)
+  const shared = await choosePart(
+    { ...place, isFirst: false, hasText, bringsData: files.data !== undefined },
+    init,
+    signal,
+  )
   if (!shared?.part && !isKeeper) requireOwnFiles(specification, { ...init, ...files })
   await checkOwnData(specification, files, init.reading?.fields)
   const fingerprint = shared?.part ? undefined : await dataFingerprint(directory.paths, specification, files, signal)

@@ -14,7 +14,7 @@ import type { CommonModel } from './common-model/common-model.ts'
 import { familyOf } from './common-model/family.ts'
 import { saveWhenThereIsSpace } from './ending/await-space.ts'
 import { endRun } from './ending/end-run.ts'
-import { DEFAULT_LINGER, type FinishInit, lingerMs } from './ending/finish.ts'
+import { type FinishInit, lingerMs } from './ending/finish.ts'
 import { Keepers } from './ending/keeping/keepers.ts'
 import { Steering } from './ending/steering/steering.ts'
 import { Recovery } from './recovery/recovery.ts'
@@ -22,6 +22,7 @@ import { Incidents } from './recovery/rollback/incidents.ts'
 import { RestorePoints } from './recovery/rollback/restore-points.ts'
 import type { AveragingSite } from './shards/hosting/hosted-averaging.ts'
 import { type CollectionComponents, PartCollection } from './shards/hosting/part-collection.ts'
+import type { PartSite } from './shards/hosting/part-hosting.ts'
 import { SplitModel } from './shards/hosting/split-model.ts'
 import { warnIfRelayed } from './starting/connection/relay-warning.ts'
 import { withSparseState } from './starting/connection/sparse-state.ts'
@@ -126,7 +127,7 @@ class TrainingPeer implements Peer {
     const { transport } = this.#versions
     const family = familyOf(init)
     const onStatus = this.#onStatus.bind(this)
-    this.#member = new SwarmMember({ ...components, ...family, transport, onStatus, site: this.#averagingSite() }, init)
+    this.#member = new SwarmMember({ ...components, ...family, transport, onStatus, site: this.#site() }, init)
     const common = family.openModel({
       ...components,
       transport,
@@ -184,13 +185,16 @@ class TrainingPeer implements Peer {
     this.#steering = new Steering({ ...site, writer: this.#writer }, init.specification)
   }
 
-  #averagingSite(): AveragingSite {
+  /** What averaging and a split model's calls need of the parts that are built after them. */
+  #site(): AveragingSite & PartSite {
     const { specification, moments = 'both' } = this.#init
     // Shards that a site does not host get its own gradients, so its model equals no other.
     const isWhole = (): boolean => this.#member.shards.length === this.#c.trainer.layout.shards.length
     return {
       contribution: contributionOf(specification, moments, () => this.#progress.plan),
       stragglers: stragglerPolicy(specification, lingerMs(this.#init), () => this.#progress),
+      weight: () => this.#progress.finalWeight() ?? 1,
+      awaitsSite: () => this.#progress.pacer.expected().length > 0,
       nameOf: peer => this.#progress.roster.named(peer).name,
       isApart: peer => this.#progress.models.isApart(peer) || this.#split?.isApart(peer) === true,
       admits: async peer => (await this.#common.admits(peer)) && !this.#split?.isApart(peer),
@@ -288,7 +292,8 @@ class TrainingPeer implements Peer {
     this.#warnIfUnheard()
     const isWaived = quorumWaiver({ ...this.#c, member: this.#member, progress: this.#progress }, this.#init)
     const isOver = (): boolean => this.#keepers.hasFinal || isWaived()
-    await awaitQuorum(this.#c, this.#member, { ...this.#init, isOver, waiting: this.#progress.waiting }, signal)
+    const { waiting, roster } = this.#progress
+    await awaitQuorum(this.#c, this.#member, { ...this.#init, isOver, waiting, roster }, signal)
     await awaitExperts(this.#c, this.#member, this.#init, signal)
     await this.#progress.hear(signal)
     // A run that has ended needs nobody, and might wait for ever.
@@ -461,7 +466,7 @@ class TrainingPeer implements Peer {
       signal,
     )
     await this.#collection.finish(signal)
-    await this.#member.part?.serveOut(this.#init.linger ?? DEFAULT_LINGER, signal)
+    await this.#member.part?.serveOut(lingerMs(this.#init), signal)
   }
 
   async #setAside(state: ModelState, folder: AsideFolder): Promise<string | undefined> {

@@ -29,6 +29,7 @@ import type { AveragingSite } from './shards/hosting/hosted-averaging.ts'
 import { HostedAveraging } from './shards/hosting/hosted-averaging.ts'
 import { hostedLayout } from './shards/hosting/hosted-layout.ts'
 import { KeptParts } from './shards/hosting/kept-parts.ts'
+import type { PartSite } from './shards/hosting/part-hosting.ts'
 import { PartHosting } from './shards/hosting/part-hosting.ts'
 import { PartVersions } from './shards/hosting/part-versions.ts'
 import { ExpertHosting } from './starting/joining/expert-hosting.ts'
@@ -97,7 +98,7 @@ const LEAVE_MS = { announcement: 300, exchange: 1200 }
 const isAwaited = ({ state }: Status): boolean => !['lingering', 'paused', 'serving'].includes(state)
 
 interface MemberComponents extends SwarmMemberComponents {
-  site: AveragingSite
+  site: AveragingSite & PartSite
   createAverager: AveragerFactory
 }
 

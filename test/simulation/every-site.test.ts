@@ -5,6 +5,7 @@ import { ALLOWED, coverPairs, featuresOf, NOT_DRAWN, pairsOf, titleOf } from '..
 import { learn } from '../lives/learning/learning.ts'
 import type { Life } from '../lives/life.ts'
 import { Play } from '../lives/play.ts'
+import { trainSites } from '../support/virtual-sites.ts'
 
 // Each of these has hidden a fault. `node test/lives/learning/main.ts <seed>` draws other combinations.
 const drawn = coverPairs(0, [
@@ -39,3 +40,11 @@ for (const [title, changes] of Object.entries(MARKED))
     const life: Life = { ...plan, algorithm: 'all-reduce', isMasked: true, sites, faults: [], ...changes }
     t.deepEqual(findingsOf(await new Play(life).run()), {})
   })
+
+test.serial('a joiner waits with the founder, also while that is silent', async t => {
+  const { all } = await trainSites(
+    { a: { waitsFor: 3, sleeps: [10, 35] }, b: { joins: 1 }, c: { joins: 50 } },
+    { steps: 20 },
+  )
+  t.true(all('b', 'step')[0]!.at > 50)
+})

@@ -12,7 +12,7 @@ export default {
     'test/simulation/{gossip,virtual-gossip}.test.ts',
     'test/simulation/{honest-mistakes,lives,secure-sites,sparse-sites}.test.ts',
     'test/unit/experiment/simulation/{mixture,parts}.test.ts',
-    'test/e2e/{chaos,four-weeks,slow-relay}.test.ts',
+    'test/e2e/{chaos,four-weeks,slow-relay,whole-request}.test.ts',
     'test/e2e/{bad-days,between-homes,swarm-endings,experts,stages,split-demo}.test.ts',
     'test/unit/peer/stages.test.ts',
     'test/e2e/web/gradients.test.ts',

@@ -2,6 +2,7 @@ import type { ReportedSite, RunReport, ShardResult, SiteScores } from '../../cor
 import { Semaphore } from '../../core/semaphore.ts'
 import { type MissingSite, type NamedSite, type RunResult, warn } from '../../core/telemetry.ts'
 import { missingText, namesText, shardNotes } from '../../run/records/result-text.ts'
+import { hasSites } from '../../run/specification/sites.ts'
 import { hashOf } from '../common-model/common-model.ts'
 import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../swarm-member.ts'
 import { isLeftOut } from '../training/comparison/vitals.ts'
@@ -75,15 +76,17 @@ export async function conclude(
   const matters = (site: Site): boolean =>
     (site.counts || member.averaging.refused.has(site.peer)) &&
     !site.gone &&
-    (isDistinct || roster.isPresent(site) || ending.members.includes(site.peer))
+    ((isDistinct && !site.isServing) || roster.isPresent(site) || ending.members.includes(site.peer))
   // Silence is no evidence of another model.
   const isUnheard = (site: Site): boolean =>
     (shards ? site.hasFinished : ending.isMean && ending.members.includes(site.peer)) &&
     !resultOf(site.report) &&
     !hasHash(site)
-  const views = new Map<string, readonly (Lack & { name?: string | undefined })[]>([[transport.id, own]])
-  for (const { peer, report } of roster.sites)
-    if (isDistinct && report?.result?.model === model) views.set(peer, report.result.missing)
+  const views = new Map<string, readonly (Lack & { name?: string | undefined })[]>(
+    member.hasText ? [[transport.id, own]] : [],
+  )
+  for (const { peer, report } of roster.withData)
+    if (hasSites(progress.pace) && report?.result?.model === model) views.set(peer, report.result.missing)
   // A site that came late has not met those that went before, and takes two others' word for them.
   const named = (lack: Lack): MissingSite | [] => {
     if (views.has(lack.peer) || roster.get(lack.peer)) return { ...lack, ...roster.named(lack.peer) }
@@ -118,12 +121,12 @@ export async function conclude(
   if (shards?.some(({ hash }) => hash === null)) warn(telemetry, 'parts-missing', `${shardNotes(shards)[0]} ${remedy}`)
   if (lost.length > 0) warn(telemetry, 'site-missing', `The model may lack the data of ${missingText(lost)}. ${remedy}`)
   const [first = Infinity, last = -Infinity] = [init.scores.before?.loss, init.scores.after?.loss]
-  if (isDistinct && !member.isLeftOut && roster.sites.length > 0 && last - first > (WORSE - 1) * Math.abs(first)) {
+  if (isDistinct && !member.isLeftOut && roster.withData.length > 0 && last - first > (WORSE - 1) * Math.abs(first)) {
     const losses = `its validation loss rose from ${first.toFixed(3)} to ${last.toFixed(3)}`
     const scores = roster.sites.flatMap(({ report }) => report?.result?.scores ?? [])
     const improved = scores.filter(({ before, after }) => before && after && after.loss < before.loss)
     const advice =
-      2 * improved.length > 1 + roster.sites.length
+      2 * improved.length > 1 + roster.withData.length
         ? "It improved at most sites, so check this site's labels and how its data is prepared"
         : "Check the learning rate, and every site's labels, data and weight"
     warn(telemetry, 'model-worse', `The model got worse on this site's data: ${losses}. ${advice}`)
@@ -144,7 +147,7 @@ function resultOfReport({ model, sites }: RunReport, self: string, init: Conclud
 }
 
 function missingOthers(member: SwarmMember, { progress: { roster, history } }: ConcludeInit): MissingSite[] {
-  return roster.sites.flatMap(site => {
+  return roster.withData.flatMap(site => {
     const lack = site.counts ? history.lackOf(site.peer) : undefined
     const refused = member.averaging.refused.has(site.peer) ? 'not-averaged' : undefined
     const reason = isLeftOut(site) ? 'differs' : lack ? (site.gone?.reason ?? lack) : refused

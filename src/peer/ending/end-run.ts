@@ -48,7 +48,8 @@ export async function endRun(
   )
   const shards = await assemble({ ...components, member, progress }, { ...init, waitMs }, signal)
   if (shards) init.collection.expect(shards)
-  if (!ending.isMean || member.mixture) await init.evaluate()
+  // The other parts of a model may have taken their final mean only now.
+  if (!ending.isMean || member.mixture || member.part) await init.evaluate()
   progress.onFinished()
   await scorecard.measureAfter(signal)
   const { scores } = scorecard

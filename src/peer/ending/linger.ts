@@ -45,12 +45,11 @@ export async function linger(
   let end = clock.now() + init.ms
   const hasAdvanced = stepWatch(member, plan.steps)
   await init.recovery.settle(async interrupted => {
-    if (plan.pace.sites === 'needed') return await pacer.awaitEnd(interrupted)
-    while (
-      clock.now() < end &&
-      (member.unfinished() > 0 || (!plan.cut.aborted && lacksHost(member, init))) &&
-      !interrupted.aborted
-    ) {
+    if (plan.pace.sites === 'needed') {
+      await pacer.awaitEnd(interrupted)
+      end = clock.now() + init.ms
+    }
+    while (clock.now() < end && isIncomplete(member, init) && !interrupted.aborted) {
       await clock.sleep(init.specification.heartbeat.interval * 500, signal)
       if (hasAdvanced()) end = clock.now() + init.ms
     }
@@ -83,6 +82,14 @@ function stepWatch({ parts, mixture, membership, reputation }: SwarmMember, step
     for (const { peer, step } of advanced) reached.set(peer, step)
     return advanced.length > 0
   }
+}
+
+/** Whether a peer is yet to finish that the pacer does not wait for. */
+function isIncomplete(member: SwarmMember, init: LingerInit): boolean {
+  const { plan, roster } = init.progress
+  if (plan.pace.sites !== 'needed') return member.unfinished() > 0 || (!plan.cut.aborted && lacksHost(member, init))
+  const isServing = roster.sites.some(site => site.isServing && roster.isPresent(site) && !site.hasFinished)
+  return isServing || (member.part !== undefined && !plan.cut.aborted && lacksHost(member, init))
 }
 
 /** Whether the model would be incomplete if the run ended now. */

@@ -93,7 +93,7 @@ export class History {
     if (this.unshared !== undefined) this.unshared++
     this.done = done
     const to = this.#position
-    for (const site of plan.pace.sites === 'replaceable' ? [] : roster.sites.filter(({ counts }) => counts)) {
+    for (const site of plan.pace.sites === 'replaceable' ? [] : roster.withData.filter(({ counts }) => counts)) {
       const [entry, reason] = [this.#entry(site.peer), this.#whyOut(site)]
       if (!reason && sum) this.#noteSum(site.peer, sum)
       if (!reason) continue

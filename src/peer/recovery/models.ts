@@ -7,6 +7,7 @@ import type { Pace } from '../../run/specification/sites.ts'
 import type { CommonModel } from '../common-model/common-model.ts'
 import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../swarm-member.ts'
 import { isLeftOut } from '../training/comparison/vitals.ts'
+import type { Roster } from '../training/progress/roster.ts'
 import type { SiteReport } from '../training/progress/site-report.ts'
 import type { SiteReports } from '../training/progress/site-reports.ts'
 import { areLevel, type Claim, DILUTING, type Holder, MOST_REFUSED, prevailing, UNCOUNTED } from './claim.ts'
@@ -25,6 +26,7 @@ interface ModelsComponents extends SwarmMemberComponents {
   member: SwarmMember
   reports: SiteReports
   history: History
+  roster: Roster
   pace: Pace
   common: CommonModel
   tolerance(): number
@@ -167,7 +169,7 @@ export class Models {
   async survey(peers: readonly PeerId[] = this.#c.member.established(), hasModel = true): Promise<void> {
     const { common, transport } = this.#c
     if (!this.areCompared) return
-    await Promise.all(peers.map(peer => this.#ask(peer)))
+    await Promise.all(peers.map(peer => this.#c.roster.get(peer)?.isServing || this.#ask(peer)))
     if (!common.branches) return
     const [met, { lineage }] = [peers.flatMap(peer => this.#met.get(peer) ?? []), this]
     const sites = met.map(({ peer }) => peer)

@@ -15,7 +15,7 @@ import { derivedDefaults } from './derived-defaults.ts'
 import { expectedScope, heartbeatScope } from './heartbeat-scope.ts'
 import { baseFile, modelFileSettings } from './model-file-settings.ts'
 import { runFeatures } from './run-features.ts'
-import { epochCount, obstacleToPacing, siteSettings } from './sites.ts'
+import { epochCount, obstacleToPacing, obstacleToWholeModel, siteSettings } from './sites.ts'
 
 /** Most bytes of a specification, as a file and on the wire. */
 export const MAXIMUM_BYTES = 64 * 1024
@@ -241,7 +241,7 @@ export const specificationSchema = z
     const refuse = (path: string[], value: unknown, expected: string) =>
       context.addIssue({ code: 'custom', path, message: expected, params: { value } })
     const { patience } = specification.evaluation
-    const cannotStop = patience && obstacleToPacing(specification)
+    const cannotStop = patience && obstacleToWholeModel(specification)
     if (cannotStop) refuse(['evaluation', 'patience'], patience, `left out with ${cannotStop}`)
     if (specification.epochs !== undefined && (steps ?? tokens) !== undefined) {
       refuse(['epochs'], specification.epochs, 'left out where `steps` or `tokens` is given: a run has one length')

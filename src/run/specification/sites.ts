@@ -37,10 +37,14 @@ export const STEPS_OF_TIME = 1000
 
 /** What keeps a run's sites from training together, if anything. */
 export function obstacleToPacing(run: Run): string | undefined {
-  const { stages, slices, experts, copies } = runFeatures(run)
-  if (stages || slices || experts || copies) return 'a model in stages, slices or experts'
   if (traitsOf(run.averaging).ending === 'alone') return 'a run without averaging'
   return run.heartbeat.scope === 'neighbours' ? '`heartbeat.scope: neighbours`' : undefined
+}
+
+/** What keeps a run's sites from training one model that each of them holds whole, if anything. */
+export function obstacleToWholeModel(run: Run): string | undefined {
+  const { stages, slices, experts, copies } = runFeatures(run)
+  return stages || slices || experts || copies ? 'a model in stages, slices or experts' : obstacleToPacing(run)
 }
 
 /** Whether every site counts until the end: docs/guides/sites.md. */
@@ -56,7 +60,19 @@ export interface Pace {
    * is named. `needed`: they are also weighed, and awaited at the end.
    */
   sites: 'replaceable' | 'distinct' | 'needed'
+  /** Set at the host of a later stage or slice, which has no data. Its steps follow the sites' calls, and it stays until they finish. */
+  servesSites?: true
 }
+
+/** The pace of a peer without data in a run whose other peers have this one. */
+export const servingPace = ({ sites }: Pace): Pace => ({
+  mode: 'free',
+  sites: 'replaceable',
+  ...(sites !== 'replaceable' && { servesSites: true }),
+})
+
+/** Whether the run's peers with data each have their own. */
+export const hasSites = (pace: Pace): boolean => pace.sites !== 'replaceable' || pace.servesSites === true
 
 /** @param hasSteps whether this site knows its number of steps, which a user's loop need not say */
 export function paceOf(run: Run & { time?: number | undefined; tokens?: number | undefined }, hasSteps: boolean): Pace {

@@ -18,6 +18,14 @@ import { STEPS, settingsOf, type Task, taskOf } from './tasks.ts'
 const DEFAULTS = ['pairwise', 'sparse', 'all-reduce']
 /** Of pooled training's score on what only one site knows. */
 const LEAST_SHARE = 0.75
+/** The defaults of these algorithms mix over thousands of steps. */
+const FOR_SHORT_RUN: Partial<Record<Combination['algorithm'], object>> = {
+  sparta: { fraction: 0.5, every: 2 },
+  easgd: { every: 2 },
+  diloco: { every: 5 },
+  noloco: { every: 5 },
+  choco: { fraction: 0.5, gamma: 0.5, every: 2 },
+}
 const STEP_SECONDS = 0.25
 const EXAMPLES: Record<string, number> = { a: 900, b: 600, c: 600, d: 600 }
 
@@ -47,10 +55,8 @@ function lifeOf(combination: Combination, ids: readonly string[]): Life {
 
 function specificationOf(combination: Combination, task: Task): RunSpecification {
   const { layout, weights, trainer, algorithm } = combination
-  // The default periods of these are a whole run of this length.
-  const period = ['diloco', 'noloco'].includes(algorithm) && { every: 10 }
   const sections = {
-    averaging: { ...averagingOf(combination), ...period },
+    averaging: { ...averagingOf(combination), ...FOR_SHORT_RUN[algorithm] },
     sites: { weights },
     checkpoint: { every: 10 },
     heartbeat: { interval: 2, timeout: 10 },
@@ -83,9 +89,10 @@ function workloadOf(combination: Combination, task: Task): Workload {
         if (share > 0) await outlived(time.sleep(stepMs(share)), dead)
         return result
       }
+      // The founder trains all experts until another site takes one.
       const hosts =
         combination.layout === 'copies'
-          ? (resumed?.hosts ?? trainedShards(pool!.layout, [expertName(expert)]))
+          ? (resumed?.hosts ?? trainedShards(pool!.layout, [0, 1].slice(expert).map(expertName)))
           : undefined
       const opened = isCut(combination)
         ? await partsOf(combination, task, site).trainer({ ...role, part: pool ? 0 : 1, compute })
@@ -95,9 +102,6 @@ function workloadOf(combination: Combination, task: Task): Workload {
     },
   }
 }
-
-const meanOf = (scores: Record<string, number>): number =>
-  Object.values(scores).reduce((sum, score, _, { length }) => sum + score / length, 0)
 
 function* findingsOf(play: Play, combination: Combination, task: Task, scores: Record<string, number>) {
   const { algorithm, trouble, trainer } = combination
@@ -122,7 +126,6 @@ function* findingsOf(play: Play, combination: Combination, task: Task, scores: R
     if (DEFAULTS.includes(algorithm) && !named.includes(id) && !(score >= LEAST_SHARE * task.pooled[id]!))
       yield `${id} scores ${score.toFixed(2)} on its own data, and pooled training ${task.pooled[id]!.toFixed(2)}`
   }
-  if (!(meanOf(scores) > meanOf(task.alone))) yield 'the model is no better than that of a lone site'
   const ages = new Set(Object.values(play.checkpoints).map(({ optimizerAge }) => optimizerAge))
   if (algorithm === 'all-reduce' && trainer === 'built-in' && ages.size > 1)
     yield `equal gradients have met optimizers of the ages ${[...ages]}`
@@ -134,6 +137,9 @@ export async function learn(combination: Combination) {
   const hosted = [play.models.a!, play.models.x!].map((parameters, part) => ({ parameters, part }))
   const [whole] = isCut(combination) ? await partsOf(combination, task, 'a').complete(hosted) : [play.models.a!]
   // A site's text goes through the trunk and its own expert.
-  const scores = await task.score(site => (combination.layout === 'experts' ? play.models[site]! : whole!))
-  return { play, task, scores, findings: [...findingsOf(play, combination, task, scores)] }
+  const modelFor = (site: string): Float32Array => (combination.layout === 'experts' ? play.models[site]! : whole!)
+  const [scores, loss] = [await task.score(modelFor), await task.loss(modelFor)]
+  const findings = [...findingsOf(play, combination, task, scores)]
+  if (!(loss < task.lossAlone)) findings.push(`the loss is ${loss}, and that of a lone site ${task.lossAlone}`)
+  return { play, task, scores, loss, findings }
 }

@@ -12,9 +12,9 @@ const listed = (scores: Record<string, number>): string =>
     .join(' ')
 
 for (const combination of chosen) {
-  const { play, task, scores, findings } = await learn(combination)
+  const { play, task, scores, loss, findings } = await learn(combination)
   if (chosen.length === 1) printEvents(play)
-  const compared = `${listed(scores)} (pooled ${listed(task.pooled)})`
+  const compared = `${listed(scores)} (pooled ${listed(task.pooled)}), loss ${loss.toFixed(2)} (alone ${task.lossAlone.toFixed(2)})`
   const warnings = new Set(play.all('warning').map(({ reason }) => reason))
   console.log(`${titleOf(combination)}: ${compared} in ${Math.round(play.now)} s`, ...warnings)
   for (const finding of findings) console.log(`  FAILS: ${finding}`)

@@ -17,7 +17,7 @@ export const STEPS = 100
 
 /** Three sites share most classes, so they can outvote the fourth. The last site is the one in trouble. */
 const CLASSES = { a: '01234555', b: '01234666', c: '01234777', d: '89' }
-const WORDS = { a: 'red green blue black white pink', b: 'CAT DOG HORSE SHEEP MOUSE FOX' }
+const WORDS = { a: 'red sky palm', b: 'CAT DOG MULE' }
 
 /** With this much noise the classes overlap, so a site that is outvoted loses its own. */
 const [SIDE, NOISE] = [6, 90]
@@ -89,9 +89,11 @@ export interface Task {
   /** By site. */
   pools: Record<string, TrainerPool>
   score(modelFor: (site: string) => Float32Array): Promise<Scores>
+  /** The mean validation loss of all sites. */
+  loss(modelFor: (site: string) => Float32Array): Promise<number>
   pooled: Scores
-  /** The first site's model, trained without the others. */
-  alone: Scores
+  /** The lowest such loss that the first site reaches alone, be it by not training. */
+  lossAlone: number
 }
 
 async function openTask(layout: Layout): Promise<Task> {
@@ -121,15 +123,21 @@ async function openTask(layout: Layout): Promise<Task> {
     }
     return scores
   }
-  const trainAlone = async (pool: TrainerPool): Promise<Record<string, number>> => {
-    const { trainer, parameters } = await pool.trainer({ partition: 0, stream: 'alone', clock: systemClock })
-    await trainer.run(STEPS, () => {}, new AbortController().signal)
-    return await score(() => parameters)
+  const loss: Task['loss'] = async modelFor => {
+    const all = await Promise.all(Object.entries(pools).map(([site, pool]) => pool.evaluate(() => modelFor(site))))
+    return all.reduce((sum, each) => sum + each.loss / all.length, 0)
   }
   // One path through the experts is as large as the dense model that slices divide.
-  if (layout === 'experts') return { ...(await taskOf('slices')), pools, score }
-  const pooled = await trainAlone(await open(files.pooled, 0, { batch: settings.batch * files.sites.length }))
-  return { pools, score, pooled, alone: await trainAlone(pools.a!) }
+  if (layout === 'experts') return { ...(await taskOf('slices')), pools, score, loss }
+  const pooled = await trained(await open(files.pooled, 0, { batch: settings.batch * files.sites.length }), STEPS)
+  const lossAlone = Math.min(await loss(await trained(pools.a!, 0)), await loss(await trained(pools.a!, STEPS)))
+  return { pools, score, loss, pooled: await score(pooled), lossAlone }
+}
+
+async function trained(pool: TrainerPool, steps: number): Promise<() => Float32Array> {
+  const { trainer, parameters } = await pool.trainer({ partition: 0, stream: 'alone', clock: systemClock })
+  await trainer.run(steps, () => {}, new AbortController().signal)
+  return () => parameters
 }
 
 const opened: Partial<Record<Layout, Promise<Task>>> = {}

@@ -16,7 +16,7 @@ import type { ReportStore } from '../../../run/records/report-files.ts'
 import { membershipOf } from '../../../run/specification/heartbeat-scope.ts'
 import { canonicalSpecification, runId } from '../../../run/specification/run-id.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
-import { obstacleToPacing } from '../../../run/specification/sites.ts'
+import { obstacleToWholeModel } from '../../../run/specification/sites.ts'
 import { rulesOf } from '../../common-model/rules.ts'
 import { decodeTensorList, listPath } from '../../starting/external/tensor-list.ts'
 import { serveFile } from '../../starting/joining/file-protocol.ts'
@@ -41,7 +41,7 @@ interface KeepRunInit {
 /** @throws MurmurError `USAGE` if the sites of this run do not end with one whole model */
 export function requireKeepable(specification: RunSpecification): void {
   // A copy of one site's parameters is what secure aggregation hides.
-  const obstacle = rulesOf(specification).isMasked ? 'secure aggregation' : obstacleToPacing(specification)
+  const obstacle = rulesOf(specification).isMasked ? 'secure aggregation' : obstacleToWholeModel(specification)
   if (obstacle) throw new MurmurError({ code: 'USAGE', message: `--no-train does not work with ${obstacle}` })
 }
 

@@ -3,7 +3,7 @@ import type { RunReport } from '../../../core/run-report.ts'
 import { warn } from '../../../core/telemetry.ts'
 import type { PeerId } from '../../../network/transport.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
-import { obstacleToPacing } from '../../../run/specification/sites.ts'
+import { obstacleToWholeModel } from '../../../run/specification/sites.ts'
 import type { Recovery } from '../../recovery/recovery.ts'
 import { transferTimeout } from '../../starting/joining/state-protocol.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../../swarm-member.ts'
@@ -52,7 +52,7 @@ export class Keepers {
 
   /** Called with each heartbeat of a keeper. */
   onKeeper(peer: PeerId): void {
-    if (this.#known.includes(peer) || obstacleToPacing(this.#run)) return
+    if (this.#known.includes(peer) || obstacleToWholeModel(this.#run)) return
     this.#known = [...this.#known, peer].slice(-MOST_KEEPERS)
     if (!this.#isAsking) this.#keepAsking(this.#stopped.signal).catch(() => {}) // stopped
   }

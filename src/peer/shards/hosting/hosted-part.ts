@@ -4,10 +4,11 @@ import { partNames } from '../../../core/part-layout.ts'
 import type { Transport } from '../../../network/transport.ts'
 import { lastPart } from '../../../run/checkpoint/checkpoint.ts'
 import type { RunDirectory } from '../../../run/checkpoint/run-directory.ts'
+import { dataFiles } from '../../../run/specification/data-files.ts'
 import { divisionOf } from '../../../run/specification/division.ts'
 import { runId } from '../../../run/specification/run-id.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
-import { leastHosted, refuseOwnText } from '../../starting/joining/choose-experts.ts'
+import { countHosts, leastHosted, refuseOwnText } from '../../starting/joining/choose-experts.ts'
 import type { HostingInit } from './hosted-experts.ts'
 
 interface PartPeer {
@@ -17,6 +18,8 @@ interface PartPeer {
   isFirst: boolean
   /** Whether it names text of its own, which the first part needs. */
   hasText: boolean
+  /** Whether its user has named files with `--data`. @default false */
+  bringsData?: boolean
 }
 
 /** Which part of a model a peer hosts. */
@@ -28,12 +31,13 @@ export interface PartRole {
 
 /**
  * Decides which stage or slice of a model a peer hosts: the one that its user names, else that of the last session. Else the first peer of a
- * run takes the first one, and each other peer that with the fewest hosts.
+ * run takes the first one, and each other peer that with the fewest hosts. Only the first part reads data, so a site with its own
+ * hosts that one, and never moves.
  * @returns undefined for a model that is not cut
  * @throws MurmurError `USAGE`
  */
 export async function choosePart(
-  { specification, directory, transport, isFirst, hasText }: PartPeer,
+  { specification, directory, transport, isFirst, hasText, bringsData }: PartPeer,
   { experts: wanted, ownText }: HostingInit,
   signal: AbortSignal,
 ): Promise<PartRole | undefined> {
@@ -41,14 +45,38 @@ export async function choosePart(
   if (!division) return undefined
   refuseOwnText(ownText)
   const names = partNames(division)
+  const last = await lastPart(directory.paths.checkpoints)
+  const listener = { transport, clock: systemClock }
+  const run = { run: runId(specification), heartbeat: specification.heartbeat.interval }
+  // Earlier releases let a later part have data, and such a peer must still resume.
+  if (bringsData && !dividesCorpus(specification) && (specification.sites || !last)) {
+    const part = wanted ? namedPart(wanted, names) : (last ?? 0)
+    if (part > 0) throw unusedData(`${names[part]} reads no data`, names, 'to train on your data')
+    if (wanted || isFirst || last === 0) return { part, movesTo: [] }
+    const vacant = (await countHosts(listener, { ...run, shards: names }, signal)).indexOf(0, 1)
+    if (vacant > 0)
+      throw unusedData(
+        `The run needs a host for ${names[vacant]}, which reads no data`,
+        names,
+        'to train on your data once it has one',
+      )
+    return { part, movesTo: [] }
+  }
   if (wanted) return { part: namedPart(wanted, names), movesTo: [] }
   // The first part trains on text. A peer that named none would take the files that the specification names, which may come from another peer.
   const open = hasText ? names : names.slice(1)
   const movesTo = open.map(name => names.indexOf(name))
-  const last = await lastPart(directory.paths.checkpoints)
   if (last !== undefined || isFirst) return { part: last ?? 0, movesTo }
-  const run = { run: runId(specification), shards: open, heartbeat: specification.heartbeat.interval }
-  return { part: names.indexOf(await leastHosted({ transport, clock: systemClock }, run, signal)), movesTo }
+  return { part: names.indexOf(await leastHosted(listener, { ...run, shards: open }, signal)), movesTo }
+}
+
+/** Whether `--data` is only a copy of a corpus that all peers divide. */
+const dividesCorpus = (run: RunSpecification): boolean =>
+  !run.sites && run.data.partitions > 1 && dataFiles(run).length > 0
+
+function unusedData(cause: string, [first]: readonly string[], purpose: string): MurmurError {
+  const message = `${cause}. Leave out --data to host it, or pass --host ${first} ${purpose}`
+  return new MurmurError({ code: 'USAGE', message, details: { option: '--data' } })
 }
 
 function namedPart(wanted: readonly string[], names: readonly string[]): number {

@@ -9,6 +9,7 @@ import { StageServer } from '../../../exchange/pipeline/stage-server.ts'
 import { SliceGroup } from '../../../exchange/slices/slice-group.ts'
 import { SliceServer } from '../../../exchange/slices/slice-server.ts'
 import type { PeerId, Transport } from '../../../network/transport.ts'
+import { weighSlices, weighStage } from './weighted-calls.ts'
 
 interface PartCallsComponents extends Pick<NextStageComponents, 'format' | 'fineTunes' | 'nameOf' | 'hadHost'> {
   transport: Transport
@@ -19,6 +20,8 @@ interface PartCallsComponents extends Pick<NextStageComponents, 'format' | 'fine
   run: string
   /** Fires when the peer stops. @default never */
   stopping?: AbortSignal
+  /** This site's weight over that of the usual site. @default 1 */
+  weight?: (() => number) | undefined
   /** Live peers that host a shard. */
   hosts(shard: string): readonly PeerId[]
 }
@@ -34,8 +37,9 @@ export interface PartCalls {
 }
 
 /** Connects a trainer's part of a model with the peers that have the others. @returns undefined if it has the whole model */
-export function connectPart({ trainer, hosts, ...rest }: PartCallsComponents): PartCalls | undefined {
-  const { stage, slice } = trainer
+export function connectPart({ trainer, hosts, weight = () => 1, ...rest }: PartCallsComponents): PartCalls | undefined {
+  const { slice } = trainer
+  const stage = trainer.stage?.index === 0 ? weighStage(trainer.stage, weight) : trainer.stage
   const components = { ...rest, parameters: trainer }
   if (stage) {
     const next = new NextStage({ ...components, stage, hosts: index => hosts(partName('stage', index)) })
@@ -44,6 +48,6 @@ export function connectPart({ trainer, hosts, ...rest }: PartCallsComponents): P
   }
   if (!slice) return undefined
   const caller = new SliceGroup({ ...components, slice, hosts: index => hosts(partName('slice', index)) })
-  slice.connect(caller)
+  slice.connect(weighSlices(caller, weight))
   return { kind: 'slice', part: slice, caller, server: new SliceServer({ ...components, slice }) }
 }

@@ -14,7 +14,16 @@ import { connectPart, type PartCalls } from './part-calls.ts'
 import type { PartVersions } from './part-versions.ts'
 import { starvedPart } from './starved-part.ts'
 
+/** What a stage or slice asks of the rest of its peer. */
+export interface PartSite {
+  /** This site's weight over that of the usual site. */
+  weight(): number
+  /** Whether a site is away that may still come back in time. */
+  awaitsSite(): boolean
+}
+
 interface PartHostingComponents {
+  site?: PartSite
   transport: Transport
   clock: Clock
   telemetry: Telemetry
@@ -52,6 +61,7 @@ export class PartHosting {
     const calls = connectPart({
       ...components,
       format,
+      weight: components.site?.weight,
       fineTunes: base !== undefined,
       telemetry,
       hosts,
@@ -163,17 +173,22 @@ export class PartHosting {
     this.#hasHeardAll = true
   }
 
-  /** Whether all peers with text have finished the run. */
+  /** Whether all peers with text have finished the run, and none is expected back. */
   isOver(): boolean {
     const peers = this.#textPeers()
     this.#sawEnd ||= peers.some(({ state }) => state === 'lingering')
-    return this.#hasHeardAll && this.#sawEnd && peers.every(({ state }) => state === 'lingering')
+    return (
+      this.#hasHeardAll &&
+      this.#sawEnd &&
+      peers.every(({ state }) => state === 'lingering') &&
+      !this.#c.site?.awaitsSite()
+    )
   }
 
   /** Goes on serving until no peer with text is left, whose last evaluation needs all parts. */
-  async serveOut(seconds: number, signal: AbortSignal): Promise<void> {
+  async serveOut(ms: number, signal: AbortSignal): Promise<void> {
     const { clock } = this.#c
-    const end = clock.now() + 1000 * seconds
+    const end = clock.now() + ms
     while (!this.hasText && this.#textPeers().length > 0 && clock.now() < end) await clock.sleep(LOOK_MS, signal)
   }
 

@@ -89,10 +89,11 @@ export class PartRecovery {
       await clock.sleep(500 * interval, signal)
   }
 
-  /** The peer's step becomes that of its least trained part, which so makes up what it has missed. */
+  /** The peer's step becomes that of its least trained part, which so makes up what it has missed. A paced site stays with the others. */
   async #goOnFrom(states: ReadonlyMap<string, PartState | undefined>, trunkSteps: number): Promise<void> {
-    const { parts, member, trainer } = this.#c
-    const step = Math.min(...states.values().map(state => state?.steps ?? member.progress.step))
+    const { parts, member, trainer, progress } = this.#c
+    const least = Math.min(...states.values().map(state => state?.steps ?? member.progress.step))
+    const step = progress.pace.mode === 'paced' && progress.roster.followed().length > 0 ? member.progress.step : least
     if (step !== member.progress.step) await trainer.restore({ ...(await trainer.save()), step })
     member.moveTo(step)
     for (const [name, state] of states) if (state) parts.hold(name, state)

@@ -10,7 +10,7 @@ import { Trunk } from './trunk.ts'
 export class SplitModel {
   readonly #c: RecoveryComponents
   readonly #watch: PartWatch
-  /** Under a deadline all experts follow one schedule, and end together. */
+  /** Only where peers train freely. Elsewhere all experts follow one schedule, and end together. */
   readonly #trunk: Trunk | undefined
   readonly #recovery: PartRecovery
   readonly #joins: boolean
@@ -30,7 +30,10 @@ export class SplitModel {
       const isBack = change === 'joined' && member.membership.peers().length === 1 && member.progress.step > 0
       if (isBack) this.#backUntil = components.clock.now() + 2000 * components.specification.heartbeat.timeout
     })
-    this.#trunk = member.experts && member.averages && plan.steps ? new Trunk(components, plan.steps) : undefined
+    this.#trunk =
+      member.experts && member.averages && plan.pace.mode === 'free' && plan.steps
+        ? new Trunk(components, plan.steps)
+        : undefined
   }
 
   /** See `PartRecovery.run`. */

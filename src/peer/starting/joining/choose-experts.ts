@@ -12,15 +12,12 @@ export function refuseOwnText(ownText: boolean | undefined): void {
   throw new MurmurError({ code: 'USAGE', message })
 }
 
-/**
- * The one of some shards that the fewest peers of a run host; of several, one that depends on this peer's id. Listens to the peers for two
- * heartbeats, before this one announces itself.
- */
-export async function leastHosted(
+/** How many peers of a run host each of some shards. Listens to them for two heartbeats, before this one announces itself. */
+export async function countHosts(
   { transport, clock }: { transport: Transport; clock: Clock },
   { run, shards: open, heartbeat }: { run: string; shards: readonly string[]; heartbeat: number },
   signal: AbortSignal,
-): Promise<string> {
+): Promise<number[]> {
   const hosted = new Map<PeerId, readonly string[]>()
   const onStatus = (peer: PeerId, { state, shards }: Status) => {
     hosted.set(peer, state === 'leaving' ? [] : shards)
@@ -33,7 +30,12 @@ export async function leastHosted(
     observer.stop()
   }
   const all = [...hosted.values()].flat()
-  const counts = open.map(shard => all.filter(name => name === shard).length)
+  return open.map(shard => all.filter(name => name === shard).length)
+}
+
+/** The one of some shards that the fewest peers of a run host; of several, one that depends on this peer's id. */
+export async function leastHosted(...asked: Parameters<typeof countHosts>): Promise<string> {
+  const [[{ transport }, { shards: open }], counts] = [asked, await countHosts(...asked)]
   const fewest = open.filter((_, i) => counts[i] === Math.min(...counts))
   return fewest[random(transport.id).fork('host').integer(fewest.length)]!
 }

@@ -1,9 +1,11 @@
 import { MurmurError } from '../../../core/errors.ts'
 import { SLOWEST_LINK } from '../../../core/slowest-link.ts'
 import { warn } from '../../../core/telemetry.ts'
+import type { Status } from '../../../network/membership/status.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../../swarm-member.ts'
 import type { CurrentWait } from './current-wait.ts'
+import type { Roster } from './roster.ts'
 
 /** Milliseconds to wait for a quorum. */
 const QUORUM_MS = 60_000
@@ -26,7 +28,7 @@ interface StartInit {
   waitTimeout?: number | undefined
 }
 
-type QuorumInit = StartInit & { isOver(): boolean; waiting: CurrentWait }
+type QuorumInit = StartInit & { isOver(): boolean; waiting: CurrentWait; roster: Roster }
 
 /** Peers that begin together have the same steps before them, and none is done before another has begun. */
 export async function awaitQuorum(
@@ -63,26 +65,42 @@ async function requireMinimum(
   }
 }
 
-/** A joiner waits for as long as the founder does. Any member can claim to wait, so the run's first step ends this. */
+/**
+ * A joiner waits for as long as the founder does, also while that is silent. Any member can claim to wait, so the run's first step ends
+ * this, unless the inviter has just made that claim.
+ */
 async function awaitOthersQuorum(
   { clock, telemetry, transport }: SwarmMemberComponents,
   member: SwarmMember,
-  { introducer = '', specification, isOver, waiting }: QuorumInit,
+  { introducer = '', specification, isOver, waiting, roster }: QuorumInit,
   signal: AbortSignal,
 ): Promise<void> {
   const { membership } = member
   const began = clock.now()
+  const holders = new Set([introducer])
   for (let [waitedMs, isTold] = [0, false]; waitedMs < HELD_MS.most; waitedMs = clock.now() - began) {
     const peers = membership.peers()
-    if (isOver() || peers.some(({ step }) => step > 0)) return
-    const quorum = Math.max(1, ...peers.map(each => each.quorum ?? 1))
+    for (const { peer, quorum = 1 } of peers) if (quorum > 1) holders.add(peer)
+    const lastHeard = (peer: string): Status | undefined => {
+      const { status, seenAt = -Infinity, gone } = roster.get(peer) ?? {}
+      return (
+        membership.get(peer) ??
+        (!gone && clock.now() - seenAt < LONG_QUORUM_MS && status?.state !== 'leaving' ? status : undefined)
+      )
+    }
+    const inviter = lastHeard(introducer)
+    const timeoutMs = 1000 * specification.heartbeat.timeout
+    const isInviterWaiting =
+      (inviter?.quorum ?? 1) > 1 && clock.now() - (roster.get(introducer)?.seenAt ?? 0) < timeoutMs
+    if (isOver() || (!isInviterWaiting && peers.some(({ step }) => step > 0))) return
+    const quorum = Math.max(...holders.values().map(peer => lastHeard(peer)?.quorum ?? 1))
     const more = quorum - countPresent(member)
     // An inviter that is held itself has heard a heartbeat which this peer is yet to get.
-    const inviter = membership.get(introducer)
     const mayWait = inviter
       ? inviter.state === 'joining' || inviter.quorum === 1
       : transport.connected().includes(introducer)
-    if (more <= 0 && (quorum > 1 || !mayWait || waitedMs >= 1000 * specification.heartbeat.timeout)) return
+    const limitMs = Math.max(timeoutMs, membership.get(introducer) ? 0 : QUORUM_MS)
+    if (more <= 0 && (quorum > 1 || !mayWait || waitedMs >= limitMs)) return
     if (more > 0) {
       membership.update({ quorum: 1 })
       if (!isTold) telemetry.record({ type: 'state', state: 'connecting', detail: `waiting for ${quorum} peers` })

@@ -77,7 +77,7 @@ export class Budget {
     if (servesOthers && part.isOver()) this.#spent.abort(SPENT)
     if (plan.isPastDeadline && !servesOthers) this.#spent.abort(SPENT)
     if (tokens === undefined) {
-      if (servesOthers) this.#trainer.leadSchedule?.(part.step - progress.step)
+      if (servesOthers) this.#trainer.leadSchedule?.(part.step - progress.step, plan.steps)
       else if (time !== undefined)
         this.#trainer.leadSchedule?.(Math.floor(plan.done * STEPS_OF_TIME) - progress.step, undefined, plan.damping)
       else if (plan.pace.mode === 'paced') this.#trainer.leadSchedule?.(0, plan.steps)

@@ -23,12 +23,13 @@ export function contributionOf(
     share: () => plan().share,
     furthest: (run.time ?? run.tokens) === undefined ? FURTHEST.paced : FURTHEST.deadline,
     period: () => Math.max(1, Math.floor(plan().stepsPerRun / LEAST_EXCHANGES)),
-    hasEqualSteps: run.steps !== undefined && run.sites?.weights === 'equal',
+    // The hosts of a later stage or slice make as many steps as they get calls.
+    hasEqualSteps: run.steps !== undefined && run.sites?.weights === 'equal' && !(run.stages ?? run.slices),
     get isCoordinated() {
-      return plan().pace.mode !== 'free'
+      return plan().pace.mode !== 'free' || plan().pace.servesSites === true
     },
     get moments() {
-      return plan().pace.sites === 'needed' ? moments : 'none'
+      return plan().pace.sites === 'needed' || plan().pace.servesSites ? moments : 'none'
     },
   }
 }
@@ -44,7 +45,7 @@ export function relativeWeights(weights: readonly (number | undefined)[]): numbe
   )
 }
 
-/** A site's weight in the final mean of a run with weights. */
+/** A site's weight over that of the usual site, for the final mean and for the later stages of a split model. */
 export function finalWeight({ weight }: SitePlan, roster: Roster): number {
   return relativeWeights([weight, ...roster.followed().map(({ report }) => report?.plan.weight)])[0]!
 }

@@ -65,7 +65,7 @@ export class ProgressLog {
       mostlyWaits,
       without:
         plan.pace.sites === 'needed'
-          ? roster.sites
+          ? roster.withData
               .filter(isOut)
               .slice(0, MOST_LISTED)
               .map(({ peer }) => roster.named(peer))

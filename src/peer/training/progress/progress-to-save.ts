@@ -1,5 +1,6 @@
 import type { RunResult } from '../../../core/telemetry.ts'
 import type { SavedProgress } from '../../../run/checkpoint/saved-progress.ts'
+import { hasSites } from '../../../run/specification/sites.ts'
 import type { History } from '../../recovery/history.ts'
 import type { Models } from '../../recovery/models.ts'
 import type { SwarmMember } from '../../swarm-member.ts'
@@ -34,7 +35,7 @@ export function progressToSave(
 function planToSave({ plan, roster, earlyEnd, result }: SiteProgress, isLeftOut: boolean): SavedProgress | undefined {
   const { done, steps, pace } = plan
   const { stoppedAt, isOrdered } = earlyEnd
-  const sites = pace.sites !== 'replaceable' ? roster.save() : []
+  const sites = hasSites(pace) ? roster.save() : []
   if (isLeftOut && !result && !plan.cut.aborted) return { done, steps, sites, isLeftOut }
   if (plan.cut.aborted) return { done: 1, isCut: true, stoppedAt, isOrdered, steps, sites, result }
   if (pace.mode !== 'free') return { done, steps, sites, result }

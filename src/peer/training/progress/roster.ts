@@ -1,6 +1,7 @@
 import type { Clock } from '../../../core/clock.ts'
 import { Condition } from '../../../core/condition.ts'
 import { lowerMedian } from '../../../core/median.ts'
+import { partOf } from '../../../core/part-layout.ts'
 import { distinctName, PEER_ID } from '../../../core/peer-name.ts'
 import type { NamedSite } from '../../../core/telemetry.ts'
 import { isEstablished, type Status } from '../../../network/membership/status.ts'
@@ -19,6 +20,8 @@ export interface Site extends KnownSite {
   seenAt: number
   /** Whether it is more than a heartbeat: it has averaged with this site, or reported its progress. */
   counts: boolean
+  /** Whether it hosts a later stage or slice. It then has no data, so it sets no pace and is never missing. */
+  isServing?: boolean
   /** Milliseconds that this site has waited for it. */
   heldMs: number
 }
@@ -56,6 +59,11 @@ export class Roster {
 
   get sites(): Site[] {
     return [...this.#sites.values()]
+  }
+
+  /** The sites without the hosts of later stages and slices. */
+  get withData(): Site[] {
+    return this.sites.filter(site => !site.isServing)
   }
 
   get(peer: PeerId): Site | undefined {
@@ -99,6 +107,7 @@ export class Roster {
     const isNews = site.status?.state !== status.state
     if (site.status && site.status.startedAt !== status.startedAt) delete site.report?.result
     site.status = status
+    if (status.shards[0]) site.isServing = Boolean(partOf(status.shards[0]))
     site.name = status.name ?? ''
     site.counts ||= this.#c.isProven(peer)
     if (status.state === 'training' || status.state === 'lingering') {
@@ -134,7 +143,7 @@ export class Roster {
 
   /** The present sites whose progress this one follows. */
   followed(): Site[] {
-    const present = this.sites.filter(site => this.isPresent(site))
+    const present = this.withData.filter(site => this.isPresent(site))
     if (present.length <= ALL_FOLLOWED) return present
     const place = ({ peer }: Site): string => (peer > this.#c.self ? 'a' : 'b') + peer
     return present.sort((a, b) => (place(a) < place(b) ? -1 : 1)).filter((_, i) => (i & (i + 1)) === 0)
@@ -150,7 +159,7 @@ export class Roster {
   }
 
   save(): KnownSite[] {
-    return this.sites
+    return this.withData
       .filter(({ counts, gone }) => counts || gone)
       .map(({ peer, name, done, hasFinished, isExcused, gone }) => ({
         peer,

@@ -173,7 +173,7 @@ export class RunProgress {
       if (!member.isLeftOut) onLagging('behind')
     }
     this.models = new Models(
-      { ...components, member, history, reports, pace, onBehind, tolerance: () => this.#lag.tolerance },
+      { ...components, member, roster, history, reports, pace, onBehind, tolerance: () => this.#lag.tolerance },
       init,
     )
     if (pace.sites !== 'replaceable')
@@ -434,9 +434,10 @@ export class RunProgress {
   #fitPlan(): void {
     const { plan, roster } = this
     // Once a site has finished, a longer run would leave it behind.
-    if (this.pace.mode === 'free' || this.hasFinished || roster.sites.some(({ hasFinished }) => hasFinished)) return
+    const isFixed = this.pace.mode === 'free' && !this.pace.servesSites
+    if (isFixed || this.hasFinished || roster.sites.some(({ hasFinished }) => hasFinished)) return
     const { steps = 1 } = plan
-    plan.fit(roster.sites.flatMap(site => site.report?.plan.examples ?? []))
+    plan.fit(roster.withData.flatMap(site => site.report?.plan.examples ?? []))
     this.history.done *= steps / (plan.steps ?? 1)
     this.#publish()
   }
@@ -446,7 +447,7 @@ export class RunProgress {
   }
 
   #follow(): void {
-    if (this.pace.mode !== 'free' || this.earlyEnd.watchesLosses || this.plan.isOwnLoop)
+    if (this.pace.mode !== 'free' || this.earlyEnd.watchesLosses || this.plan.isOwnLoop || this.pace.servesSites)
       this.reports.follow(this.roster.followed().map(({ peer }) => peer))
   }
 

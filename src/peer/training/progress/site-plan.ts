@@ -3,7 +3,7 @@ import type { Clock } from '../../../core/clock.ts'
 import type { SavedProgress } from '../../../run/checkpoint/saved-progress.ts'
 import { hasFrozenA } from '../../../run/specification/private-defaults.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
-import { type Pace, paceOf } from '../../../run/specification/sites.ts'
+import { type Pace, paceOf, servingPace } from '../../../run/specification/sites.ts'
 import { rulesOf } from '../../common-model/rules.ts'
 import type { Disclosure } from '../disclosure/disclosure.ts'
 import { stepsOfSites } from './epochs.ts'
@@ -60,7 +60,8 @@ export class SitePlan {
     if (saved?.isCut) this.#cut.abort('the run is over')
     const { totalSteps } = components.trainer.description
     if (!this.#hasDeadline) this.steps = this.isOwnLoop ? totalSteps : (saved?.steps ?? run.steps)
-    this.pace = paceOf(run, this.steps !== undefined)
+    const [pace, { stage, slice }] = [paceOf(run, this.steps !== undefined), components.trainer]
+    this.pace = (stage ?? slice)?.index ? servingPace(pace) : pace
     if (saved?.done !== undefined && (this.#hasDeadline || (this.isOwnLoop && saved.steps === totalSteps)))
       this.#origin = { done: saved.done, step: components.step() }
   }
@@ -110,6 +111,7 @@ export class SitePlan {
 
   /** Gossip keeps the weighted sum of all updates, so a site's influence is its weight times its steps. */
   get weight(): number | undefined {
+    if (this.pace.servesSites) return undefined
     const { share } = this
     return (this.#hasDeadline ? (share * this.stepMs) / this.damping : share / this.stepsPerRun) || undefined
   }
@@ -151,7 +153,10 @@ export class SitePlan {
     const { averaging, model } = this.#run
     const isFixed = rulesOf({ averaging }).needsEqualState ? hasFrozenA(model) : this.#c.trainer.description.privacy
     if (this.steps === undefined || this.isOwnLoop || isFixed) return
-    this.steps = Math.max(this.steps, stepsOfSites(this.#run, [this.examples ?? 0, ...examples]))
+    this.steps = Math.max(
+      this.steps,
+      stepsOfSites(this.#run, this.pace.servesSites ? examples : [this.examples ?? 0, ...examples]),
+    )
   }
 
   /**

@@ -3,6 +3,7 @@ import { lowerMedian, median } from '../../../core/median.ts'
 import type { Reputation } from '../../../core/reputation.ts'
 import { ALONE, type GradientNorms, type StepScaling } from '../../../core/step-scaling.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
+import { hasSites } from '../../../run/specification/sites.ts'
 import { rulesOf } from '../../common-model/rules.ts'
 import { isLeftOut } from '../comparison/vitals.ts'
 import type { Disclosure } from '../disclosure/disclosure.ts'
@@ -44,7 +45,7 @@ export class StepScaler {
     const { pace, isOwnLoop } = components.plan
     this.#c = components
     this.#run = run
-    this.#isNeeded = pace.sites !== 'replaceable' && !rulesOf(run).needsGradients
+    this.#isNeeded = hasSites(pace) && !rulesOf(run).needsGradients
     this.#swapsNorms = !rulesOf(run).isMasked && (pace.mode !== 'free' || isOwnLoop)
   }
 
@@ -60,9 +61,11 @@ export class StepScaler {
     if (!this.#isNeeded) return
     if (gradientNorm > 0 && this.#recent.push(gradientNorm) > RECENT) this.#recent.shift()
     const { roster, trainer } = this.#c
-    const others = roster.sites.filter(site => roster.isPresent(site) && !isLeftOut(site))
+    const others = roster.sites.filter(site => !site.isServing && roster.isPresent(site) && !isLeftOut(site))
     const scaling: StepScaling =
-      others.length > 0 ? { norms: this.#norms(), pooledSites: this.#pooledSites(others) } : ALONE
+      others.length > (this.#c.plan.pace.servesSites ? 1 : 0)
+        ? { norms: this.#norms(), pooledSites: this.#pooledSites(others) }
+        : ALONE
     if (JSON.stringify(scaling) !== this.#told) trainer.scaleSteps?.(scaling)
     this.#told = JSON.stringify(scaling)
   }

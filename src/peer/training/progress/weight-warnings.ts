@@ -26,7 +26,7 @@ export class WeightWarnings {
   /** @param isSynchronous whether the averaging algorithm has barriers, which give all sites the same steps */
   onJoined(isSynchronous: boolean): void {
     const { telemetry, plan } = this.#c
-    if (this.#run.sites?.weights === 'examples' && plan.examples === undefined)
+    if (this.#run.sites?.weights === 'examples' && plan.examples === undefined && !plan.pace.servesSites)
       warn(
         telemetry,
         'weight-unknown',
@@ -44,7 +44,7 @@ export class WeightWarnings {
   /** A loop without a known end runs ahead of sites that keep pace. */
   checkPlans(): void {
     const { telemetry, plan, roster } = this.#c
-    if (this.#hasAskedForSteps || plan.pace.mode !== 'free' || !trainsTogether(this.#run)) return
+    if (this.#hasAskedForSteps || plan.pace.mode !== 'free' || !plan.isOwnLoop || !trainsTogether(this.#run)) return
     const paced = roster.sites.find(({ report }) => report?.plan.steps !== undefined)
     if (!paced) return
     this.#hasAskedForSteps = true
@@ -61,7 +61,7 @@ export class WeightWarnings {
     const { telemetry, plan, roster } = this.#c
     const [largest, next] = [
       { peer: undefined, examples: plan.examples ?? 0 },
-      ...roster.sites.map(({ peer, report }) => ({ peer, examples: report?.plan.examples ?? 0 })),
+      ...roster.withData.map(({ peer, report }) => ({ peer, examples: report?.plan.examples ?? 0 })),
     ].sort((a, b) => b.examples - a.examples)
     if (!largest || !next?.examples || largest.examples <= LARGEST_SHARE * next.examples) return
     this.#hasNamedLargest = true

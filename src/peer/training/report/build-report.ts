@@ -1,4 +1,3 @@
-import { partOf } from '../../../core/part-layout.ts'
 import type { Incident, ReportedSite, RunReport, SiteScores } from '../../../core/run-report.ts'
 import type { ReportEvent, RunResult } from '../../../core/telemetry.ts'
 import { MOST_SITES } from '../../../run/records/report-schema.ts'
@@ -16,9 +15,8 @@ export function buildReport(
   earlier: RunReport | undefined,
 ): RunReport {
   const listed = new Set([...result.sharedWith, ...result.notSharedWith, ...result.missing].map(({ peer }) => peer))
-  const others = roster.sites
+  const others = roster.withData
     .filter(({ peer, report }) => listed.has(peer) || report?.result?.scores?.after)
-    .filter(({ status }) => !partOf(status?.shards[0] ?? '')) // later stages and slices have no data to report on
     .map(({ peer, report, status }) => ({
       id: peer,
       name: roster.named(peer).name,

@@ -86,7 +86,8 @@ export class Scorecard {
   async measureInitial(signal: AbortSignal): Promise<void> {
     const { plan } = this.#progress
     if (!this.#lacksBefore || plan.pace.mode === 'free' || plan.isOwnLoop || this.#member.progress.step > 0) return
-    if (this.#init.introducer && this.#init.specification.parent) return
+    // A part of a model has no loss before its peer has joined.
+    if (this.#member.parts || (this.#init.introducer && this.#init.specification.parent)) return
     const model = hashOfModel((await this.#c.trainer.save()).parameters)
     if (this.#init.introducer) this.#initial = { model, score: await this.#measure('starting', signal) }
     else this.#progress.start = model
@@ -191,7 +192,7 @@ export class Scorecard {
   /** Those that another site can have taught the model. */
   #foreignLabels({ foreignLabels: found }: Evaluation): Evaluation['foreignLabels'] {
     const { plan, roster } = this.#progress
-    return found && roster.sites.length > 0 && plan.done >= SETTLED[found.areRespelled ? 'respelled' : 'others']
+    return found && roster.withData.length > 0 && plan.done >= SETTLED[found.areRespelled ? 'respelled' : 'others']
       ? found
       : undefined
   }

@@ -34,3 +34,13 @@ test('what a model in slices does not have is refused', async t => {
     message: /^--own-text needs sequence-routed experts/,
   })
 })
+
+test('a site with its own data hosts the part that reads it, or is refused', async t => {
+  const specification = parseSpecification('{slices: 2, sites: {}, heartbeat: {interval: 0.05}}')
+  const site = { ...peer, specification, transport: memoryNetwork().transport('b'), isFirst: false, bringsData: true }
+  await site.transport.start()
+  t.teardown(() => site.transport.stop())
+  t.deepEqual(await choosePart({ ...site, isFirst: true }, {}, signal), { part: 0, movesTo: [] })
+  await t.throwsAsync(choosePart(site, { experts: ['slice-1'] }, signal), { message: /^slice-1 reads no data/ })
+  await t.throwsAsync(choosePart(site, {}, signal), { code: 'USAGE', message: /^The run needs a host for slice-1/ })
+})

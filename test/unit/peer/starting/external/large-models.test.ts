@@ -53,7 +53,7 @@ for (const what of ['parameters', 'base'])
       awaitQuorum(
         components as never,
         { membership: { peers, update() {} } } as never,
-        { specification, quorum: 2, isOver: () => false, waiting: { set() {} } as never },
+        { specification, quorum: 2, isOver: () => false, roster: {} as never, waiting: { set() {} } as never },
         signal,
       ),
     )
