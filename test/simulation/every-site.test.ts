@@ -11,6 +11,7 @@ import { trainSites } from '../support/virtual-sites.ts'
 const drawn = coverPairs(0, [
   'pairwise stages unmasked equal built-in slow',
   'pairwise stages unmasked equal built-in sleeping',
+  'pairwise whole unmasked equal built-in slow',
   'all-reduce whole unmasked equal built-in restarted',
 ])
 

@@ -16,8 +16,8 @@ import { STEPS, settingsOf, type Task, taskOf } from './tasks.ts'
 
 /** The algorithms that a run gets by default. The others are for research, and need only beat a lone site. */
 const DEFAULTS = ['pairwise', 'sparse', 'all-reduce']
-/** Of pooled training's score on what only one site knows. */
-const LEAST_SHARE = 0.75
+/** Shares of pooled training's score on what only one site knows. Pooled training has every site's data all along, in equal parts. */
+const LEAST_SHARE = { usual: 0.75, lateOrLight: 0.6 }
 /** The defaults of these algorithms mix over thousands of steps. */
 const FOR_SHORT_RUN: Partial<Record<Combination['algorithm'], object>> = {
   sparta: { fraction: 0.5, every: 2 },
@@ -104,7 +104,8 @@ function workloadOf(combination: Combination, task: Task): Workload {
 }
 
 function* findingsOf(play: Play, combination: Combination, task: Task, scores: Record<string, number>) {
-  const { algorithm, trouble, trainer } = combination
+  const { algorithm, trouble, trainer, weights } = combination
+  const late = trouble === 'late' && play.life.faults[0]!.sites
   for (const { site, message } of play.failures) yield `${site} failed: ${message}`
   const result = play.all('result', 'a').at(-1)
   for (const id of play.remaining) {
@@ -114,7 +115,7 @@ function* findingsOf(play: Play, combination: Combination, task: Task, scores: R
   }
   const named = result?.missing.map(({ peer }) => peer) ?? []
   // No site is away for longer than the others must wait, so only a late one may be missing.
-  for (const id of named) if (trouble !== 'late' || id !== play.life.faults[0]!.sites) yield `${id} is missing`
+  for (const id of named) if (id !== late && DEFAULTS.includes(algorithm)) yield `${id} is missing`
   for (const [id, score] of Object.entries(scores)) {
     if (
       !play
@@ -123,7 +124,8 @@ function* findingsOf(play: Play, combination: Combination, task: Task, scores: R
         ?.sites.some(site => site.id === id && site.steps)
     )
       yield `${id} is not reported`
-    if (DEFAULTS.includes(algorithm) && !named.includes(id) && !(score >= LEAST_SHARE * task.pooled[id]!))
+    const share = LEAST_SHARE[id === late || (weights === 'examples' && id !== 'a') ? 'lateOrLight' : 'usual']
+    if (DEFAULTS.includes(algorithm) && !named.includes(id) && !(score >= share * task.pooled[id]!))
       yield `${id} scores ${score.toFixed(2)} on its own data, and pooled training ${task.pooled[id]!.toFixed(2)}`
   }
   const ages = new Set(Object.values(play.checkpoints).map(({ optimizerAge }) => optimizerAge))
