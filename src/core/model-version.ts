@@ -31,6 +31,11 @@ export const modelVersion = z.object({
   done: z.number().min(0).max(1).optional(),
   /** The same in its holder's steps, unless the run has a deadline. Gaps have this unit. */
   position,
+  /**
+   * Only in a large swarm, where `sites` lists just the holder's neighbours: the sum, over all sites, of the share of the run that each
+   * has trained. Where sites train freely, it counts steps.
+   */
+  work: z.number().min(0).optional(),
   /** By peer id: its steps in the model, the latest stretch that it missed, and whether a majority is going on without it. */
   sites: z
     .record(
@@ -64,6 +69,9 @@ const onlyIn = (a: ModelVersion, b: ModelVersion): number =>
 /** Whether `a` has followed a later rollback than `b`, or holds clearly more work. */
 export function outranks(a: ModelVersion, b: ModelVersion): boolean {
   if (a.rollbacks !== b.rollbacks) return a.rollbacks > b.rollbacks
+  if (a.work !== undefined && b.work !== undefined) return a.work > ABOUT_EQUAL.ratio * b.work
+  // Tables of different neighbours say nothing about each other.
+  if ((a.work ?? b.work) !== undefined) return false
   const margin = Math.min(ABOUT_EQUAL.steps * Object.keys(a.sites).length, ABOUT_EQUAL.share * workIn(a))
   return onlyIn(a, b) > ABOUT_EQUAL.ratio * onlyIn(b, a) + margin
 }

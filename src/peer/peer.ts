@@ -9,6 +9,7 @@ import type { Status } from '../network/membership/status.ts'
 import type { PeerId } from '../network/transport.ts'
 import { type AsideFolder, type CheckpointStore, pagedStore } from '../run/checkpoint/checkpoint-store.ts'
 import type { ModelState } from '../run/checkpoint/model-state.ts'
+import { requireRoom } from '../run/specification/peer-limit.ts'
 import { runId } from '../run/specification/run-id.ts'
 import type { CommonModel } from './common-model/common-model.ts'
 import { familyOf } from './common-model/family.ts'
@@ -82,8 +83,9 @@ export interface Peer {
   run(signal: AbortSignal): Promise<number | undefined>
 }
 
-/** The same peer on a real mesh, in one process and in virtual time: the components decide. @throws MurmurError `USAGE` */
+/** The same peer on a real mesh, in one process and in virtual time: the components decide. @throws MurmurError `USAGE`, `TOPOLOGY_IMPOSSIBLE` */
 export function createPeer(components: PeerComponents, init: PeerInit): Peer & Pick<Recovery, 'rollBack'> {
+  requireRoom(init.specification, init.quorum ?? 1)
   const transport = withSparseState(confined(components.transport, init.specification), init.specification)
   return new TrainingPeer({ ...components, transport }, init)
 }

@@ -1,8 +1,10 @@
+import { SMALL_SWARM } from '../../core/neighbours.ts'
 import { blend } from '../../core/vector.ts'
 import { BOUND_BLOCK } from '../compression/codec.ts'
 import type { CodecId, NamedCodec } from '../compression/codecs.ts'
 import { errorFeedback } from '../compression/error-feedback.ts'
 import { decodeAsReceived, wireFormat } from '../compression/wire-format.ts'
+import { halvingMean } from './halving-mean.ts'
 import type { GroupMean } from './peer-group.ts'
 
 /**
@@ -24,6 +26,8 @@ export function ringAllReduce(allocate: () => Float32Array, codec: CodecId | Nam
       const n = members.length
       feedback?.begin()
       if (n < 2) return true
+      // A ring takes 2 n trips, but rounds each value only once at each member, as a lossy codec needs.
+      if (!feedback && n - 1 > SMALL_SWARM) return await halvingMean(group, values, scratch, note)
       const rank = members.indexOf(self)
       const next = members[(rank + 1) % n]!
       const previous = members[(rank + n - 1) % n]!

@@ -1,5 +1,6 @@
 import { settledDeadline } from '../../core/deadline.ts'
 import { isErrorCode, MurmurError } from '../../core/errors.ts'
+import { SMALL_SWARM } from '../../core/neighbours.ts'
 import { ALL_SHARDS, warn } from '../../core/telemetry.ts'
 import { mean } from '../aggregation/aggregation-rule.ts'
 import type { AveragerComponents, AveragingCounters, ExchangeOutcome } from '../averager.ts'
@@ -60,6 +61,9 @@ const MEMBERSHIP_POLL_MS = 250
  * message within as many does not ask yet: all would ask all, and make a long round longer.
  */
 const LATE_MS = 2000
+
+/** For so many milliseconds, a member of a large group asks only the peer that it waits for. Membership spreads the news of a loss. */
+const LOCAL_MS = 15_000
 
 /**
  * How long one peer may hold up a round: so many milliseconds, or as many times as long as the latest rounds took with the training before
@@ -206,7 +210,10 @@ export class Rounds {
       const failure = await this.#attempt(task, others, waits, signal)
       if (!failure) return 'ok'
       // Attempts that break at once never last until their own roll call.
-      if (isErrorCode(failure, 'CHANNEL_BROKEN') && ++broken % (LATE_MS / MEMBERSHIP_POLL_MS) === 0)
+      if (
+        isErrorCode(failure, 'CHANNEL_BROKEN') &&
+        ++broken % ((others.length > SMALL_SWARM ? LOCAL_MS : LATE_MS) / MEMBERSHIP_POLL_MS) === 0
+      )
         this.#rollCall.ask(others, this.#stopping.signal)
       // A round that is out of reach may be one that a peer invented, and what it sent is here already: without a pause, nothing else would run.
       const isInReach = failure instanceof LaterRound && failure.round <= this.#next
@@ -299,9 +306,10 @@ export class Rounds {
       await clock.sleep(MEMBERSHIP_POLL_MS, over.signal).catch(() => {})
       if (waits.done > progress.done) progress = { done: waits.done, at: slept }
       if (clock.now() - begun >= patience && clock.now() - progress.at >= LATE_MS) {
-        recheck(group.members.filter(peer => !this.#isNeeded(peer)))
+        const isLocal = group.members.length - 1 > SMALL_SWARM && clock.now() - progress.at < LOCAL_MS
+        recheck((isLocal ? [waits.longest()?.peer ?? []].flat() : group.members).filter(peer => !this.#isNeeded(peer)))
         // Absent ones too: others may have heard from them again.
-        this.#rollCall.ask(this.#components.others(), this.#stopping.signal)
+        if (!isLocal) this.#rollCall.ask(this.#components.others(), this.#stopping.signal)
         patience = 2 * (clock.now() - begun)
       }
       if (this.#stall.hasMoved(this.#mailbox.bytesTaken) && clock.now() - begun > this.#patience() / 4)

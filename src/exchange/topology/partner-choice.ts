@@ -1,5 +1,6 @@
 import type * as z from 'zod'
 import { isErrorCode } from '../../core/errors.ts'
+import { neighboursOf } from '../../core/neighbours.ts'
 import { oneOf } from '../../core/settings/configurable.ts'
 import { keyDocumentation } from '../../core/settings/setting.ts'
 import { warn } from '../../core/telemetry.ts'
@@ -54,7 +55,9 @@ export function partnerChoice(init: z.output<typeof settings> | Topology, compon
       const round = rounds.get(shard) ?? 0
       rounds.set(shard, round + 1)
       const others = components.partners(shard)
-      const best = reputation.best(anyPeer ? others : candidates(others.filter(isPresent), round))
+      const best = anyPeer
+        ? neighboursOf(components.transport.id, reputation.best(others))
+        : reputation.best(candidates(others.filter(isPresent), round))
       return best.length > 0 ? best[random.integer(best.length)] : undefined
     },
   }

@@ -32,11 +32,15 @@ interface Entry {
   /** Shared by all peers of this process that received the same message. */
   status: Readonly<Status>
   receivedAt: number
+  /** Made when it is first asked for. */
+  member?: Member | undefined
   joinedAt: number
   /** When the peer is lost, unless another status comes. */
   deadline: number
   /** The last connection to it broke and no status came since. */
   doubted: boolean
+  /** Some member has said that it cannot reach it, and no status came since. */
+  isSuspect?: boolean
   /** Whether it answers; undefined until it was asked. */
   answers: boolean | undefined
   /** `receivedAt` when that last changed. */
@@ -69,9 +73,22 @@ export class MembershipView {
 
   /** All but those that announce themselves and do not answer. */
   members(): Member[] {
-    return [...this.#entries].flatMap(([peer, { status, receivedAt, answers }]) =>
-      answers === false ? [] : [{ ...status, peer, receivedAt }],
-    )
+    const members: Member[] = []
+    for (const [peer, entry] of this.#entries) {
+      entry.member ??= { ...entry.status, peer, receivedAt: entry.receivedAt }
+      if (entry.answers !== false) members.push(entry.member)
+    }
+    return members
+  }
+
+  /** The ids of all that announce themselves. */
+  ids(): PeerId[] {
+    return [...this.#entries.keys()]
+  }
+
+  /** Whether some peer announces itself, but does not answer. */
+  get hasSilent(): boolean {
+    return this.#entries.values().some(({ answers }) => answers === false)
   }
 
   /** The number of members, or 0 if one of them would take a longer interval for silence. */
@@ -138,6 +155,8 @@ export class MembershipView {
     if (known) {
       if (known.doubted || !isHostingTheSame(known.status, status)) this.#invalidate()
       known.status = status
+      known.member = undefined
+      known.isSuspect = false
       known.receivedAt = now
       known.deadline = deadline
       known.doubted = false
@@ -152,12 +171,21 @@ export class MembershipView {
   }
 
   /** The last connection to the peer broke: unless a status comes within the grace period, it is lost. */
-  doubt(peer: PeerId, now: number): void {
+  doubt(peer: PeerId, now: number, graceMs = this.#init.graceMs): void {
     const entry = this.#entries.get(peer)
     if (!entry) return
     entry.doubted = true
-    entry.deadline = Math.min(entry.deadline, now + this.#init.graceMs)
+    entry.deadline = Math.min(entry.deadline, now + graceMs)
     this.#invalidate()
+  }
+
+  /** A member cannot reach the peer: unless a status comes within this time, it is lost. @returns whether that is news */
+  suspect({ peer, sequence }: NonNullable<Status['suspect']>, until: number): boolean {
+    const entry = this.#entries.get(peer)
+    if (!entry || entry.isSuspect || entry.status.sequence !== sequence) return false
+    entry.isSuspect = true
+    entry.deadline = Math.min(entry.deadline, until)
+    return true
   }
 
   /** The peer reconnected: its heartbeats decide again. */
@@ -172,7 +200,7 @@ export class MembershipView {
   /** Gives every peer the time that this interval allows. A newcomer announces a short one, but its statuses take as long to spread as any. */
   extend(intervalMs: number): void {
     for (const entry of this.#entries.values()) {
-      if (entry.doubted || intervalMs <= (entry.status.intervalMs ?? Infinity)) continue
+      if (entry.doubted || entry.isSuspect || intervalMs <= (entry.status.intervalMs ?? Infinity)) continue
       const silence = allowedSilence({ ...entry.status, intervalMs }, this.#init.timeoutMs)
       entry.deadline = Math.max(entry.deadline, entry.receivedAt + silence)
     }

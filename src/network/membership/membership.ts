@@ -1,6 +1,7 @@
 import { abortable } from '../../core/abortable.ts'
 import type { Clock } from '../../core/clock.ts'
 import { MurmurError } from '../../core/errors.ts'
+import { neighboursOf, SMALL_SWARM } from '../../core/neighbours.ts'
 import type { Random } from '../../core/random.ts'
 import { Reputation } from '../../core/reputation.ts'
 import { silentTelemetry, type Telemetry, warn } from '../../core/telemetry.ts'
@@ -14,6 +15,7 @@ import { OwnStatus, type Statement } from './own-status.ts'
 import {
   decodeStatus,
   encodeStatus,
+  isEstablished,
   type ReportedCalls,
   type ReportedExchange,
   type Status,
@@ -82,12 +84,18 @@ const MOST_STATUSES = 20
 /** Heartbeats at the short interval for a new neighbour, which takes a moment to subscribe. */
 const EAGER_BEATS = 3
 
+/** Suspects that may wait to be named. A peer with more has probably lost its own link. */
+const MOST_SUSPECTS = 4
+
 /** An explicit reason: the exception that `abort` makes by default costs more than the wake-up. */
 const WOKEN = 'woken'
 
 /**
  * The live peers of a run. Each peer publishes its status on a gossipsub topic at every heartbeat and builds its own view
  * from the others' statuses.
+ *
+ * In a large swarm, heartbeats are minutes apart, and a peer probes only its neighbours. A peer that cannot reach a member names it as a
+ * suspect in an early heartbeat. All then count that member as lost unless it answers with a heartbeat (Das et al. 2002, SWIM).
  */
 export class Membership {
   readonly #transport: Transport
@@ -97,6 +105,7 @@ export class Membership {
   readonly #onStatus: MembershipComponents['onStatus']
   readonly #topic: string
   readonly #heartbeatMs: number
+  readonly #timeoutMs: number
   readonly #grows: GrowingInterval | undefined
   readonly #relays: boolean
   readonly #view: MembershipView
@@ -110,6 +119,8 @@ export class Membership {
   readonly #stopped = new AbortController()
   readonly #listeners = new Set<(change: MembershipChange) => void>()
   readonly #dropped: Record<string, number> = {}
+  /** Members to name in the next statuses. */
+  readonly #suspects: NonNullable<Status['suspect']>[] = []
   #startedAt = 0
   #nextBeat = 0
   /** New neighbours that have sent no status, such as dashboards, with the early heartbeats that they still get. */
@@ -135,6 +146,7 @@ export class Membership {
     this.#probes = new Probes({ ...components, reputation: this.#reputation }, PROBE_PROTOCOL)
     this.#topic = statusTopic(init.run)
     this.#heartbeatMs = heartbeatMs
+    this.#timeoutMs = timeoutMs
     this.#grows = init.grows ? new GrowingInterval(heartbeatMs) : undefined
     this.#relays = init.scope !== 'neighbours'
     this.#quota = new Quota(components.clock, { most: MOST_STATUSES, ms: heartbeatMs })
@@ -218,6 +230,13 @@ export class Membership {
     return () => this.#listeners.delete(listener)
   }
 
+  /** Whether so many members have the swarm's parameters, this one included, and none seems invented. */
+  hasAtLeast(count: number): boolean {
+    return (
+      this.#view.size + 1 >= count && !this.#view.hasSilent && this.peers().filter(isEstablished).length + 1 >= count
+    )
+  }
+
   /** Statuses that were not taken, by reason. */
   dropped(): Readonly<Record<string, number>> {
     return { ...this.#dropped }
@@ -257,7 +276,9 @@ export class Membership {
   #probe(): void {
     const unanswered = this.#view.unanswered()
     const isEnough = this.#view.size - unanswered.length >= PROBED.enough
-    const due = unanswered.filter(peer => !this.#probing.has(peer))
+    // Where one member is silent, many may be invented.
+    const near = this.#isLarge && !this.#view.hasSilent && neighboursOf(this.#transport.id, this.#view.ids())
+    const due = unanswered.filter(peer => !this.#probing.has(peer) && (!near || near.includes(peer)))
     const most = (isEnough ? 1 : PROBED.atOnce) - this.#probing.size
     for (const peer of due.slice(0, Math.max(0, most)))
       this.#ask(peer, () => {
@@ -277,6 +298,7 @@ export class Membership {
         // Finding the relay may have used up the time.
         const isNewlySilent = !wasSilent && this.#view.silentFor(peer) !== undefined
         if (isNewlySilent && this.#transport.pathTo?.(peer) === 'relayed') this.#ask(peer)
+        if (isNewlySilent && this.#isLarge) this.#suspect(peer)
         this.#warnIfUnreachable(peer)
         onAnswer()
       })
@@ -305,11 +327,45 @@ export class Membership {
     this.#beatWithin(this.#heartbeatMs * (0.1 + 0.15 * this.#random.next()))
   }
 
-  /** In a large swarm only a newcomer's neighbours answer at once, and the others within a quarter of their interval. */
+  get #isLarge(): boolean {
+    return this.#grows !== undefined && this.#view.size > SMALL_SWARM
+  }
+
+  /** Many members lose a peer at once. They wait for a random time, so that only the first few name it. */
+  #suspect(peer: PeerId): void {
+    const { sequence } = this.#view.get(peer) ?? {}
+    if (sequence === undefined) return
+    const name = (): void => {
+      if (!this.#view.suspect({ peer, sequence }, this.#clock.now() + this.#timeoutMs)) return
+      if (this.#suspects.length < MOST_SUSPECTS) this.#suspects.push({ peer, sequence })
+      this.#beatWithin(0)
+    }
+    this.#clock.sleep(Math.ceil(this.#heartbeatMs * this.#random.next()), this.#stopped.signal).then(name, () => {}) // this peer has left
+  }
+
+  #onSuspect(suspect: NonNullable<Status['suspect']>): void {
+    if (suspect.peer === this.#transport.id) this.#advanceHeartbeat()
+    else if (this.#view.suspect(suspect, this.#clock.now() + this.#timeoutMs)) this.#alarm.abort(WOKEN)
+  }
+
+  /**
+   * A newcomer's neighbours answer at once, and the others within a quarter of their interval. While a large swarm trains, the others
+   * do not answer early: a peer needs to know all only for the quorum and for the final mean.
+   */
   #greet(peer: PeerId): void {
+    const { state, step } = this.#own.current
+    const isTraining = this.#isLarge && state === 'training' && step > 0
+    const isNear = (): boolean => {
+      const { id } = this.#transport
+      return neighboursOf(peer, [id, ...this.#view.ids().filter(each => each !== peer)]).includes(id)
+    }
     const ms = this.#interval()
-    if (ms === this.#heartbeatMs || this.#transport.connected().includes(peer)) this.#advanceHeartbeat()
-    else this.#beatWithin(ms * (0.05 + 0.2 * this.#random.next()))
+    if (ms === this.#heartbeatMs || this.#transport.connected().includes(peer) || (isTraining && isNear()))
+      this.#advanceHeartbeat()
+    else if (!isTraining)
+      this.#beatWithin(
+        Math.min(ms, state === 'lingering' ? 4 * this.#timeoutMs : ms) * (0.05 + 0.2 * this.#random.next()),
+      )
   }
 
   #interval(): number {
@@ -325,6 +381,8 @@ export class Membership {
     const ms = this.#strangers.size > 0 ? this.#heartbeatMs : this.#intervalMs
     this.#nextBeat = this.#clock.now() + ms * (0.9 + 0.2 * this.#random.next())
     const status = this.#own.next({ startedAt: this.#startedAt, addresses: this.#transport.addresses() })
+    status.suspect = this.#suspects.shift()
+    if (this.#suspects.length > 0) this.#advanceHeartbeat()
     if (this.#grows) status.intervalMs = Math.round(this.#intervalMs)
     const most = this.#grows?.exchangesFor(this.#view.size) ?? Infinity
     // A sample, since the newest would always be those with the slowest partner.
@@ -357,6 +415,7 @@ export class Membership {
     }
     if (effect === 'full') this.#count(effect)
     if (effect === 'joined' || (before && this.#grows && hasForgotten(before, status))) this.#greet(from)
+    if (status.suspect && effect !== 'full') this.#onSuspect(status.suspect)
     // First, so that the announcement of a new peer finds its name.
     if (effect !== 'full') this.#onStatus?.(from, status)
     if (effect === 'joined' || effect === 'left') this.#announce(effect, from)
@@ -375,6 +434,10 @@ export class Membership {
       if (this.#view.get(peer)) return
       this.#strangers.set(peer, EAGER_BEATS)
       this.#advanceHeartbeat()
+    } else if (this.#isLarge) {
+      this.#view.doubt(peer, this.#clock.now(), this.#timeoutMs)
+      this.#suspect(peer)
+      this.#alarm.abort(WOKEN)
     } else {
       this.#view.doubt(peer, this.#clock.now())
       // The other side doubts this one too, and waits no longer than in a small swarm.

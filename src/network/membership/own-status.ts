@@ -48,6 +48,10 @@ export class OwnStatus {
     this.#clock = clock
   }
 
+  get current(): Readonly<Statement> {
+    return this.#statement
+  }
+
   /** @returns whether the others should know at once: the state, the quorum or the shards are new */
   update(changes: Partial<Statement>): boolean {
     const before = this.#statement

@@ -114,6 +114,8 @@ export type Status = Omit<WireStatus, 'state'> & {
   intervalMs?: number
   /** While it waits for the run to begin: the peers that its own `--wait-for` asks for, or 1. */
   quorum?: number | undefined
+  /** In a large swarm: a member that it cannot reach, and the `sequence` of that member's last status. */
+  suspect?: { peer: string; sequence: number } | undefined
 }
 
 export const MAX_INTERVAL_MS = 200_000
@@ -125,13 +127,18 @@ export function allowedSilence({ intervalMs = 0 }: Pick<Status, 'intervalMs'>, t
 
 /** These travel as last addresses, which released peers skip because they cannot parse them. */
 const INTERVAL = /^\/interval\/(\d+)$/
+const SUSPECT = /^\/suspect\/(\d{1,15})\/(.+)$/
 const QUORUM = /^\/quorum\/(\d{1,6})$/
 
 /** Released peers reject a new state. So `paused` travels as `joining`, which they do not average with, and this suffix of the backend. */
 const PAUSED = ' (paused)'
 
-function toWire({ intervalMs, quorum, ...status }: Status): Status {
-  const extras = [quorum ? `/quorum/${quorum}` : [], intervalMs ? `/interval/${intervalMs}` : []].flat()
+function toWire({ intervalMs, quorum, suspect, ...status }: Status): Status {
+  const extras = [
+    suspect ? `/suspect/${suspect.sequence}/${suspect.peer}` : [],
+    quorum ? `/quorum/${quorum}` : [],
+    intervalMs ? `/interval/${intervalMs}` : [],
+  ].flat()
   if (extras.length > 0)
     status.addresses = [...status.addresses.slice(0, MAX_STATUS_ADDRESSES - extras.length), ...extras]
   return status.state === 'paused' ? { ...status, state: 'joining', backend: status.backend + PAUSED } : status
@@ -142,6 +149,9 @@ function fromWire(wire: WireStatus): Status {
   let status: Status = intervalMs ? { ...wire, intervalMs, addresses: wire.addresses.slice(0, -1) } : wire
   const quorum = Number(QUORUM.exec(status.addresses.at(-1) ?? '')?.[1])
   if (quorum) status = { ...status, quorum, addresses: status.addresses.slice(0, -1) }
+  const [, sequence, peer] = SUSPECT.exec(status.addresses.at(-1) ?? '') ?? []
+  if (peer)
+    status = { ...status, suspect: { peer, sequence: Number(sequence) }, addresses: status.addresses.slice(0, -1) }
   if (status.state !== 'joining' || !status.backend.endsWith(PAUSED)) return status
   return { ...status, state: 'paused', backend: status.backend.slice(0, -PAUSED.length) }
 }

@@ -21,6 +21,8 @@ const ASKING = { everyMs: 1000, atOnce: 8, attempts: 3 }
 /** Sites that are all asked. In a larger swarm, members of the mean count as holding it unless they say otherwise. */
 const ALL_ASKED = 32
 
+/** Milliseconds without a further result, after which a site of a large swarm asks for the rest. */
+const QUIET_MS = 30_000
 /** A final loss of this many times the first one is more than noise. */
 const WORSE = 1.1
 
@@ -57,6 +59,7 @@ export async function conclude(
     scores: shareable(init.scores),
     missing: own,
   }
+  if (roster.isLarge) await hearOthers(components, init, signal)
   await askOthers(components, init, signal)
   progress.deliveries.conclude()
   // A finished run that is started again has met nobody, and its model is what it was.
@@ -103,7 +106,10 @@ export async function conclude(
     notSharedWith: roster.sites
       .filter(site => matters(site) && !shares(site) && !isUnheard(site))
       .map(({ peer }) => roster.named(peer)),
-    missing: earlier && views.size <= earlier.sharedWith.length ? earlier.missing : verdictOf(views).flatMap(named),
+    missing:
+      earlier && views.size <= earlier.sharedWith.length
+        ? earlier.missing
+        : verdictOf(views, roster.isLarge ? roster.hops : Infinity).flatMap(named),
     refusedMean: ending.refusedMean ?? earlier?.refusedMean,
     ...(shards && { shards }),
   }
@@ -171,14 +177,32 @@ function partitionText(views: Views, { progress: { roster } }: ConcludeInit): st
   return sides.length > 1 ? `The network was split into ${sides.join(' and ')}. ` : ''
 }
 
+/** In a large swarm, each site sends its result to all at once. They wait for as long as results keep coming. */
+async function hearOthers(
+  { clock }: SwarmMemberComponents,
+  { progress: { roster, reports }, waitMs }: ConcludeInit,
+  signal: AbortSignal,
+): Promise<void> {
+  await reports.broadcast()
+  const unheard = (): number =>
+    roster.sites.filter(site => site.hasFinished && roster.isPresent(site) && !site.report?.result).length
+  for (
+    let [least, end] = [Infinity, Infinity];
+    least > 0 && clock.now() < end;
+    await clock.sleep(ASKING.everyMs, signal)
+  )
+    if (unheard() < least) [least, end] = [unheard(), clock.now() + Math.min(waitMs, QUIET_MS)]
+}
+
 async function askOthers(
   { clock }: SwarmMemberComponents,
   { progress, ending, shards, waitMs }: ConcludeInit,
   signal: AbortSignal,
 ): Promise<void> {
   const { roster, reports } = progress
-  const asked =
-    (shards ? roster.sites : ending.isMean ? ending.members : []).length > ALL_ASKED ? roster.followed() : roster.sites
+  const isCrowded = (shards ? roster.sites : ending.isMean ? ending.members : []).length > ALL_ASKED
+  const unheard = roster.sites.filter(site => !site.report?.result && roster.isPresent(site))
+  const asked = roster.isLarge ? unheard.slice(0, ALL_ASKED) : isCrowded ? roster.followed() : roster.sites
   const end = clock.now() + waitMs
   const streams = new Semaphore(ASKING.atOnce)
   const ask = async (site: Site): Promise<void> => {

@@ -20,7 +20,7 @@ const SITE_LINGER = 600
 export interface FinishInit {
   /**
    * Seconds that a peer waits for others. Where sites train together: for one that is away or makes no progress. Elsewhere: after its
-   * last step, in all, or with a split model since another's last step. @default 600 with a base or where sites train together, else 30
+   * last step, in all; by default and with a split model, since another's last step. @default 600 with a base or where sites train together, else 30
    */
   linger?: number
   /** Ends with the mean of the parameters of all peers, if they finish together. @default true */
@@ -79,10 +79,12 @@ export async function finishTogether(
   }
 }
 
-/** Where all finish at one time, a peer that does not is not waited for. */
-function isTogether(member: SwarmMember, { specification, progress: { plan } }: FinishSettings): boolean {
+/** A straggler does not prevent the mean, unless each peer stops waiting at a time of its own. */
+function isTogether(member: SwarmMember, { specification, linger, progress: { plan } }: FinishSettings): boolean {
   if (member.shardGroups.every(group => group.finished().length === 0)) return false
-  return member.stragglers() === 0 || plan.pace.mode !== 'free' || specification.tokens !== undefined
+  return (
+    linger === undefined || member.stragglers() === 0 || plan.pace.mode !== 'free' || specification.tokens !== undefined
+  )
 }
 
 async function takeMeans(

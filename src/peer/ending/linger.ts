@@ -3,13 +3,17 @@ import { type ModelState, restoreModel, saveModel } from '../../run/checkpoint/m
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import type { Recovery } from '../recovery/recovery.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
+import type { Site } from '../training/progress/roster.ts'
 import type { RunProgress } from '../training/progress/run-progress.ts'
+import { awaitSwarm } from './await-swarm.ts'
 
 /** A site has stopped early if another goes on for this share of its steps, and this many. */
 const EARLY = { share: 0.1, steps: 10 }
 
 export interface LingerInit {
   specification: RunSpecification
+  /** See `FinishInit`. */
+  linger?: number
   progress: RunProgress
   recovery: Recovery
   /** Writes a checkpoint, of this state if given. Never rejects. */
@@ -43,7 +47,11 @@ export async function linger(
   member.announceFinished()
   await init.onAnnounced?.()
   let end = clock.now() + init.ms
-  const hasAdvanced = stepWatch(member, plan.steps)
+  // A split model is finished only with its slowest host. Elsewhere, a user's own `--linger` is the whole wait of a free peer.
+  const isPatient = init.linger === undefined || plan.pace.sites === 'needed'
+  const isWorthWaiting = (site: Site): boolean =>
+    Boolean(member.parts || (site.counts && (isPatient || member.mixture)))
+  const hasAdvanced = stepWatch(() => roster.sites.filter(isWorthWaiting), plan.steps)
   await init.recovery.settle(async interrupted => {
     if (plan.pace.sites === 'needed') {
       await pacer.awaitEnd(interrupted)
@@ -54,6 +62,8 @@ export async function linger(
       if (hasAdvanced()) end = clock.now() + init.ms
     }
   }, signal)
+  if (roster.isLarge && isPatient)
+    await awaitSwarm({ clock, progress: init.progress, hasAdvanced: stepWatch(() => roster.sites, plan.steps) }, signal)
   if (!own) return false
   const before = await Promise.all(steps)
   const isEarly =
@@ -71,15 +81,14 @@ export async function linger(
   return isEarly
 }
 
-/** A split model is finished only with its slowest host. @returns whether one has come closer to its last step since the last call */
-function stepWatch({ parts, mixture, membership, reputation }: SwarmMember, steps = 0): () => boolean {
-  const reached = new Map<string, number>()
+/** @returns a function that says whether one of these sites has come closer to its last step since the last call */
+function stepWatch(sites: () => readonly Site[], steps = 0): () => boolean {
+  const reached = new Map<Site, number>()
+  const stepOf = ({ status, report }: Site): number =>
+    Math.min(steps, Math.max(status?.step ?? 0, report?.progress?.step ?? 0))
   return () => {
-    const hosts = parts || mixture ? membership.peers() : []
-    const advanced = hosts.filter(
-      ({ peer, step }) => Math.min(step, steps) > (reached.get(peer) ?? 0) && (parts || reputation.isProven(peer)),
-    )
-    for (const { peer, step } of advanced) reached.set(peer, step)
+    const advanced = sites().filter(site => stepOf(site) > (reached.get(site) ?? 0))
+    for (const site of advanced) reached.set(site, stepOf(site))
     return advanced.length > 0
   }
 }

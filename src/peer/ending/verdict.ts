@@ -9,8 +9,11 @@ export interface Lack {
 /** Whose data each holder of a model thinks that it lacks, its own included. */
 export type Views = ReadonlyMap<PeerId, readonly Lack[]>
 
-/** A site that was cut off takes all others for absent. So the holders of a model vote, and each counts the same votes. */
-export function verdictOf(views: Views): Lack[] {
+/**
+ * A site that was cut off takes all others for absent. So the holders of a model vote, and each counts the same votes.
+ * @param watchers how many of them have watched each site
+ */
+export function verdictOf(views: Views, watchers = Infinity): Lack[] {
   const said = (by: PeerId, about: PeerId): MissingReason | undefined =>
     views.get(by)?.find(({ peer }) => peer === about)?.reason
   const subjects = new Set([...views.values()].flat().map(({ peer }) => peer))
@@ -20,7 +23,7 @@ export function verdictOf(views: Views): Lack[] {
     const voters = [...views.keys()].filter(by => by !== peer).sort()
     const accusers = voters.filter(by => said(by, peer))
     // A tie clears a holder, which has in effect voted for itself.
-    if (2 * accusers.length < voters.length + Number(views.has(peer))) return []
+    if (2 * accusers.length < Math.min(watchers, voters.length) + Number(views.has(peer))) return []
     if (accusers.some(by => said(by, peer) === 'absent' && said(peer, by) === 'absent'))
       return { peer, reason: 'apart' }
     const [most] = [...Map.groupBy(accusers, by => said(by, peer)!)].sort(([, a], [, b]) => b.length - a.length)

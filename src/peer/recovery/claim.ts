@@ -71,7 +71,7 @@ function hasOwnSums(a: Claim, b: Claim): boolean {
 }
 
 const dilutes = ({ version: a }: Claim, { version: b }: Claim): boolean =>
-  workIn(a) < Math.min(DILUTING * workIn(b), workIn(b) - FREE_STEPS * Object.keys(b.sites).length)
+  outranks(b, a) && workIn(a) < Math.min(DILUTING * workIn(b), workIn(b) - FREE_STEPS * Object.keys(b.sites).length)
 
 /** Whether `a` holds the model with which a majority went on without `b`. Not if its sites only repeat steps that `b` has of them. */
 function hasLeftBehind(a: readonly Holder[], b: readonly Holder[]): boolean {

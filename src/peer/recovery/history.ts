@@ -20,6 +20,9 @@ const UNDER_WAY = 24
 export const isForgotten = (from: number, to: number): boolean =>
   to - from > MISSED.share && to - from > MISSED.ofRest * (1 - from)
 
+const workOf = (version: ModelVersion): number =>
+  version.work ?? (version.done ?? version.position) * Object.keys(version.sites).length
+
 interface HistoryComponents {
   self: PeerId
   plan: SitePlan
@@ -43,6 +46,8 @@ export class History {
   isOvercounted = false
   readonly #c: HistoryComponents
   #sites: ModelVersion['sites']
+  /** See `ModelVersion.work`. */
+  #work: number
   /** By site: the steps of this session at which it was present, and how many of their sums lacked its gradient. */
   readonly #sums = new Map<PeerId, { steps: number; lacking: number }>()
   /** The position before which nothing is known. */
@@ -60,6 +65,7 @@ export class History {
     this.#sites =
       structuredClone(version?.sites) ??
       Object.fromEntries(guessed.map(({ peer, gap }) => [peer, { steps: step(), gap: gap as Gap | undefined }]))
+    this.#work = version ? workOf(version) : 0
     this.#knownFrom = version ? 0 : this.#position
     // This site stopped while it was still waiting for these, so they may be the ones that went on.
     for (const { peer, isExcused } of sites) if (!isExcused) this.setLeftBehind(peer, false)
@@ -68,7 +74,8 @@ export class History {
   /** A copy. */
   get version(): ModelVersion {
     const done = this.#c.plan.pace.mode === 'free' ? undefined : this.done
-    return { rollbacks: this.rollbacks, done, position: this.#position, sites: structuredClone(this.#sites) }
+    const work = this.#c.roster.isLarge && { work: this.#work }
+    return { rollbacks: this.rollbacks, done, position: this.#position, ...work, sites: structuredClone(this.#sites) }
   }
 
   /** Its own steps that any other model lacks, whatever its version says. */
@@ -91,9 +98,11 @@ export class History {
     this.newSteps += own
     if (sum) this.#noteSum(self, sum)
     if (this.unshared !== undefined) this.unshared++
+    const training = roster.withData.filter(site => roster.isPresent(site)).length + 1
+    this.#work += training * (plan.pace.mode === 'free' ? 1 : Math.max(0, done - this.done))
     this.done = done
     const to = this.#position
-    for (const site of plan.pace.sites === 'replaceable' ? [] : roster.withData.filter(({ counts }) => counts)) {
+    for (const site of plan.pace.sites === 'replaceable' ? [] : roster.watched().filter(({ counts }) => counts)) {
       const [entry, reason] = [this.#entry(site.peer), this.#whyOut(site)]
       if (!reason && sum) this.#noteSum(site.peer, sum)
       if (!reason) continue
@@ -108,6 +117,12 @@ export class History {
   credit(peer: PeerId, steps: number): void {
     const entry = this.#entry(peer)
     entry.steps = Math.min(2 ** 39, Math.max(entry.steps, steps))
+  }
+
+  /** A restarted site has heard only part of a large swarm, so it takes the count of a neighbour with the same model. */
+  creditWork({ work = 0 }: ModelVersion): void {
+    const most = (this.#c.roster.sites.length + 1) * (this.#c.plan.pace.mode === 'free' ? this.#position : this.done)
+    this.#work = Math.max(this.#work, Math.min(most, work))
   }
 
   /** See `Majority`. */
@@ -125,10 +140,13 @@ export class History {
     const own = this.version
     this.newSteps = 0
     if (!keepsOwn) this.#sums.clear()
-    if (version.rollbacks > this.rollbacks) this.rolledBackTo = done
+    const isRollback = version.rollbacks > this.rollbacks
+    if (isRollback) this.rolledBackTo = done
     this.rollbacks = version.rollbacks
     this.done = done
-    this.#sites = structuredClone(version.sites)
+    this.#work = workOf(version)
+    // The holder in a large swarm has other neighbours, so this site goes on with what it knows of its own.
+    this.#sites = { ...(version.work !== undefined && !isRollback && this.#sites), ...structuredClone(version.sites) }
     this.setLeftBehind(this.#c.self, false)
     const scaled = (at: number): number => this.#position * Math.min(1, at / (version.position || 1))
     for (const entry of Object.values(this.#sites))
@@ -162,6 +180,7 @@ export class History {
   }
 
   #gapOf(peer: PeerId): MissingReason | undefined {
+    if (this.#c.roster.isLarge && !Object.hasOwn(this.#sites, peer)) return undefined
     const [{ gap }, end] = [this.#entry(peer), this.#position]
     if (!gap || gap.steps < this.#c.roster.hops * MISSED.steps) return undefined
     const hasSkipped = gap.reason === 'stopped-early' && gap.steps <= Math.min(SKIPPED.steps, SKIPPED.share * end)
@@ -187,7 +206,8 @@ export class History {
       steps: all.at(-1)?.[1].steps ?? 0,
       reason: 'late' as const,
     }
-    this.#sites[peer] = { steps: 0, ...(gap.steps >= MISSED.steps && { gap }) }
+    // A new neighbour in a large swarm may have trained all along. A site that came late says so itself.
+    this.#sites[peer] = { steps: 0, ...(gap.steps >= MISSED.steps && !this.#c.roster.isLarge && { gap }) }
     return this.#sites[peer]
   }
 }

@@ -26,7 +26,7 @@ export class Majority {
   /** Call it after each heartbeat, while this site holds a model. */
   update(): void {
     const { clock, roster, history } = this.#c
-    const voters = roster.withData.filter(({ peer, counts, gone }) => counts && !gone && !history.isLeftBehind(peer))
+    const voters = roster.watched().filter(({ peer, counts, gone }) => counts && !gone && !history.isLeftBehind(peer))
     // One that is still awaited after this site's restart may be bringing a newer model.
     const absent = voters.filter(site => !roster.isPresent(site) && (site.status || site.isExcused))
     this.#missedAt = new Map(absent.map(site => [site, this.#missedAt.get(site) ?? clock.now()]))

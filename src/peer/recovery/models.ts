@@ -1,4 +1,5 @@
 import { type ModelVersion, outranks, stepsOf, workIn } from '../../core/model-version.ts'
+import { neighboursOf } from '../../core/neighbours.ts'
 import { remember } from '../../core/remember.ts'
 import { sha256Of } from '../../core/sha256.ts'
 import { isEstablished, type Status } from '../../network/membership/status.ts'
@@ -146,7 +147,8 @@ export class Models {
   onStatus(peer: PeerId, status: Status, hasRestarted: boolean): void {
     if (hasRestarted || !isEstablished(status)) this.#met.delete(peer)
     this.#credit(peer, status.step)
-    if (isEstablished(status) && status.state !== 'leaving' && status.shards.length > 0) this.check(peer)
+    if (!this.#c.roster.isLarge && isEstablished(status) && status.state !== 'leaving' && status.shards.length > 0)
+      this.check(peer)
   }
 
   onReport(peer: PeerId, report: SiteReport): void {
@@ -154,7 +156,15 @@ export class Models {
     if (!report.progress || isLeftOut({ report })) this.#met.delete(peer)
     else if (report.model) this.#judge(peer, report.model)
     this.#credit(peer, report.progress?.step ?? 0)
-    if (!wasApart && this.isApart(peer)) this.check(peer)
+    // Heartbeats of a large swarm are rare, so there the neighbours' reports lead to comparisons.
+    const { roster } = this.#c
+    const isDue =
+      roster.isLarge &&
+      report.progress &&
+      !isLeftOut({ report }) &&
+      !report.model &&
+      roster.followed().some(site => site.peer === peer)
+    if (isDue || (!wasApart && this.isApart(peer))) this.check(peer)
   }
 
   /** Unless a site is known to be level, finds out in the background whose model prevails. */
@@ -165,10 +175,13 @@ export class Models {
     void this.#check(peer).finally(() => this.#checking.delete(peer))
   }
 
-  /** Swaps claims with these sites. Never rejects. @param hasModel false if this site's own is of no account */
-  async survey(peers: readonly PeerId[] = this.#c.member.established(), hasModel = true): Promise<void> {
+  /** Swaps claims with these sites, or in a large swarm with the neighbours among them. Never rejects. @param hasModel false if this site's own is of no account */
+  async survey(wanted: readonly PeerId[] = this.#c.member.established(), hasModel = true): Promise<void> {
     const { common, transport } = this.#c
     if (!this.areCompared) return
+    const peers = this.#c.roster.isLarge ? neighboursOf(transport.id, wanted) : wanted
+    // The old claims of other sites would pass for other models.
+    if (peers !== wanted) for (const peer of this.#met.keys()) if (!peers.includes(peer)) this.forget(peer)
     await Promise.all(peers.map(peer => this.#c.roster.get(peer)?.isServing || this.#ask(peer)))
     if (!common.branches) return
     const [met, { lineage }] = [peers.flatMap(peer => this.#met.get(peer) ?? []), this]
@@ -233,7 +246,8 @@ export class Models {
     const parted = holders.length === 1 ? this.#levelAt.get(holders[0]!.peer) : undefined
     // Steps that were made again after a restart have the same numbers as those of the first time.
     const hasForked = holders.some(({ peer }) => peer in this.#first.sites && !this.#levelAt.has(peer))
-    const lost = Object.keys(own.sites).map(site => {
+    const known = Object.keys(own.sites).filter(site => version.work === undefined || site === this.#c.transport.id)
+    const lost = known.map(site => {
       const common = Math.min(stepsOf(version, site), stepsOf(hasForked ? this.#first : own, site))
       return Math.max(
         stepsOf(own, site) - common,
@@ -349,6 +363,7 @@ export class Models {
   #merge({ peer, version, step, forgotten }: Met): void {
     const { history, transport } = this.#c
     if (!this.#credit(peer, step)) return
+    history.creditWork(version)
     const [own, { id }] = [history.version, transport]
     for (const site of Object.keys(own.sites))
       if (site !== id && !this.#isLevel(site)) history.credit(site, stepsOf(version, site))

@@ -5,6 +5,7 @@ import { type ModelVersion, workIn } from '../../core/model-version.ts'
 import type { SingleFlight } from '../../core/single-flight.ts'
 import type { PeerId } from '../../network/transport.ts'
 import { saveModel } from '../../run/checkpoint/model-state.ts'
+import { peerLimit, requireRoom } from '../../run/specification/peer-limit.ts'
 import { runId } from '../../run/specification/run-id.ts'
 import { fetchParameters } from '../ending/keeping/result-protocol.ts'
 import type { SwarmMemberInit } from '../swarm-member.ts'
@@ -62,13 +63,17 @@ export class Recovery {
   /** Joins the swarm, with its model. @throws see `CatchUp.run` */
   async join(signal: AbortSignal): Promise<void> {
     const { member, progress } = this.#c
-    const { introducer, resumed, alone } = this.#init
+    const { introducer, resumed, alone, specification } = this.#init
     const isNew = introducer !== undefined && !resumed
     // What it did not host in its last session is not the swarm's, even if peers do not average.
     const hostsOthers = member.hosts.some(name => resumed?.hosts?.includes(name) === false)
     const mayLag = isNew || (!alone && (member.averages || hostsOthers))
     const init = { ...this.#init, hasModel: !isNew && !resumed?.progress?.isLeftOut }
-    await member.join(progress.common, signal, async () => mayLag && (await new CatchUp(this.#c, init, signal).run()))
+    await member.join(progress.common, signal, async () => {
+      if (isNew && (await progress.reports.isFull(introducer, signal)))
+        requireRoom(specification, peerLimit(specification).most + 1)
+      return mayLag && (await new CatchUp(this.#c, init, signal).run())
+    })
     progress.models.isWatching = true
   }
 

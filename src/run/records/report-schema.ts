@@ -7,7 +7,7 @@ import { MOST_AWAITED, type Wait } from '../../core/wait.ts'
 
 export const MOST_METRICS = 8
 export const MOST_POINTS = 64
-export const MOST_SITES = 256
+export const MOST_SITES = 1024
 export const METRIC_NAME = /^[\w@][\w@./ -]{0,31}$/
 
 export const missingReason = z.enum([

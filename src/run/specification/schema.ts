@@ -64,7 +64,7 @@ const evaluation = z.strictObject({
 
 const limits = z.strictObject({
   peers: count(65_536).default(256).register(keyDocumentation, {
-    description: 'Members of the swarm that a peer keeps track of.',
+    description: 'The most peers of the run. Further joiners are refused.',
     unit: 'peers',
   }),
 })

@@ -3,11 +3,12 @@ import type { Incident, SiteScores } from '../../../core/run-report.ts'
 import { type ConcernsEvent, warn } from '../../../core/telemetry.ts'
 import type { Status } from '../../../network/membership/status.ts'
 import type { PeerId } from '../../../network/transport.ts'
+import { MOST_SITES } from '../../../run/records/report-schema.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../../swarm-member.ts'
 import type { Concerns } from '../../training/comparison/concerns.ts'
 import { confirmsSpike, LossSpike } from './loss-spike.ts'
 
-const MOST = { ofKind: 12, peers: 256 }
+const MOST = { ofKind: 12, peers: MOST_SITES }
 
 /** Milliseconds between two looks at the other sites' concerns, which they could change at any rate, and between two partitions. */
 const MS = { look: 2000, partitions: 15_000 }

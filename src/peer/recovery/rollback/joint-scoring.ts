@@ -86,7 +86,13 @@ export class JointScoring {
         receiveMessage(channel, offerSchema, inner),
       )
       const fits = offer.run === runId(this.#run) && offer.rollbacks === progress.history.rollbacks
-      if (!fits || !this.#isFree || this.#budget.pauseMs > 0 || !this.#others().includes(channel.peer)) return
+      if (
+        !fits ||
+        !this.#isFree ||
+        this.#budget.pauseMs > 0 ||
+        !this.#others(progress.roster.sites).includes(channel.peer)
+      )
+        return
       await this.#withVector(values =>
         this.#whilePresent(channel.peer, inner => this.#answer(channel, offer, values, inner)),
       )
@@ -149,10 +155,10 @@ export class JointScoring {
     return !this.#current && !this.#trained.signal.aborted && !this.#c.member.isLeftOut
   }
 
-  /** The sites that train this model now. */
-  #others(): PeerId[] {
+  /** The sites that train this model now. In a large swarm, only neighbours score a site's candidate. */
+  #others(among = this.#c.progress.roster.watched()): PeerId[] {
     const { roster } = this.#c.progress
-    const sites = this.#c.member.averages ? roster.sites : []
+    const sites = this.#c.member.averages ? among : []
     return sites.flatMap(site => (roster.isPresent(site) && !roster.isApart(site) && !isLeftOut(site) ? site.peer : []))
   }
 

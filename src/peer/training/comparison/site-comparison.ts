@@ -249,15 +249,16 @@ export class SiteComparison {
 
   #broadcast(): void {
     this.#c.reports.publish()
-    this.#informed = new WeakSet()
+    if (this.#c.roster.isLarge) void this.#c.reports.broadcast()
+    else this.#informed = new WeakSet()
     this.#inform()
   }
 
-  /** In a large swarm, few sites follow this one's reports. */
+  /** Among more than nine sites, only some follow this one's reports. */
   #inform(): void {
     const { roster, reports } = this.#c
     const informed = this.#informed
-    if (!informed) return
+    if (!informed || roster.isLarge) return
     for (const site of roster.sites.filter(each => roster.isPresent(each) && !informed.has(each))) {
       informed.add(site)
       void reports.swap(site.peer, new AbortController().signal)

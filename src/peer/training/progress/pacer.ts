@@ -101,20 +101,21 @@ export class Pacer {
           .filter(isAwaited)
           .map(({ done = 1 }) => done),
       )
-    await this.#await(() => roster.withData.filter(isAwaited), signal, progress)
+    await this.#await(() => roster.watched().filter(isAwaited), signal, progress)
   }
 
   /** The run ends now: with all sites that are there, however slow, and soon without the rest. */
   hurry(): void {
     const { roster, clock } = this.#c
     this.#lastCall = clock.now() + LAST_CALL_MS
-    for (const site of roster.withData) if (roster.isPresent(site)) Object.assign(site, { isExcused: false, heldMs: 0 })
+    for (const site of roster.watched())
+      if (roster.isPresent(site)) Object.assign(site, { isExcused: false, heldMs: 0 })
   }
 
   /** The sites that are away, and may still come back in time. */
   expected(): Site[] {
     const { roster } = this.#c
-    return roster.withData.filter(site => !roster.isPresent(site) && this.#isAwaitedAtEnd(site))
+    return roster.watched().filter(site => !roster.isPresent(site) && this.#isAwaitedAtEnd(site))
   }
 
   /** Whether a wait must end, because another site's all-reduce step needs this one. */
@@ -136,7 +137,7 @@ export class Pacer {
   /** A slow site cannot catch up by itself, so it counts again once it has moved and is near. */
   #readmit(): void {
     const { roster, plan } = this.#c
-    for (const site of roster.withData.filter(each => each.isExcused && roster.isPresent(each))) {
+    for (const site of roster.watched().filter(each => each.isExcused && roster.isPresent(each))) {
       const { done = 0 } = site
       const hasMoved = done >= (this.#excusedAt.get(site) ?? 0) + this.#progress
       const near = Math.min(NEAR.share, NEAR.steps / plan.stepsPerRun)
@@ -155,7 +156,7 @@ export class Pacer {
 
   #pacing(): Site[] {
     const { roster } = this.#c
-    const away = roster.withData.filter(site => !roster.isPresent(site) || this.#init.isInRounds?.(site) === false)
+    const away = roster.watched().filter(site => !roster.isPresent(site) || this.#init.isInRounds?.(site) === false)
     return [...(this.#init.isSynchronous ? [] : roster.followed()), ...away].filter(
       site => site.done !== undefined && !site.hasFinished && !site.isExcused,
     )

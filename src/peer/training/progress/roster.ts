@@ -1,6 +1,7 @@
 import type { Clock } from '../../../core/clock.ts'
 import { Condition } from '../../../core/condition.ts'
 import { lowerMedian } from '../../../core/median.ts'
+import { neighboursOf, SMALL_SWARM } from '../../../core/neighbours.ts'
 import { partOf } from '../../../core/part-layout.ts'
 import { distinctName, PEER_ID } from '../../../core/peer-name.ts'
 import type { NamedSite } from '../../../core/telemetry.ts'
@@ -26,6 +27,18 @@ export interface Site extends KnownSite {
   heldMs: number
 }
 
+interface Neighbourhood {
+  followed: Site[]
+  watched: Site[]
+}
+
+interface RosterInit {
+  most: number
+  known?: readonly KnownSite[] | undefined
+  /** Whether the algorithm lets a site work with few others. @default false */
+  gossips?: boolean
+}
+
 interface RosterComponents {
   self: PeerId
   /** This site's. */
@@ -44,14 +57,14 @@ export class Roster {
   readonly changed: Condition
   readonly #c: RosterComponents
   readonly #most: number
+  readonly #gossips: boolean
+  #near: Neighbourhood | undefined
   readonly #sites = new Map<PeerId, Site>()
 
-  constructor(
-    components: RosterComponents,
-    { most, known = [] }: { most: number; known?: readonly KnownSite[] | undefined },
-  ) {
+  constructor(components: RosterComponents, { most, known = [], gossips = false }: RosterInit) {
     this.#c = components
     this.#most = most
+    this.#gossips = gossips
     this.changed = new Condition(components.clock)
     for (const site of known)
       this.#sites.set(site.peer, { ...site, seenAt: components.clock.now(), counts: true, heldMs: 0 })
@@ -72,9 +85,9 @@ export class Roster {
 
   /** Also for this site itself. */
   named(peer: PeerId): NamedSite {
-    const all = [{ peer: this.#c.self, name: this.#c.name }, ...this.sites]
-    const name = all.find(site => site.peer === peer)?.name
+    const name = peer === this.#c.self ? this.#c.name : this.get(peer)?.name
     if (!name) return { peer, name: PEER_ID.test(peer) ? peer.slice(-6) : peer }
+    const all = [{ peer: this.#c.self, name: this.#c.name }, ...this.#sites.values()]
     return {
       peer,
       name: all.some(other => other.name === name && other.peer !== peer) ? distinctName(name, peer) : name,
@@ -90,7 +103,9 @@ export class Roster {
 
   /** What this site tells the others about those that it goes on without. */
   absences(): Pick<SiteReport, 'dropped' | 'departures'> {
-    const out = this.sites.filter(site => site.isExcused && !this.isPresent(site)).slice(-MOST_LISTED)
+    const out = (this.isLarge ? this.watched() : this.sites)
+      .filter(site => site.isExcused && !this.isPresent(site))
+      .slice(-MOST_LISTED)
     if (out.length === 0) return {}
     return {
       dropped: out.map(({ peer }) => peer),
@@ -114,7 +129,7 @@ export class Roster {
       site.hasFinished = status.state === 'lingering'
       site.seenAt = this.#c.clock.now()
     }
-    if (isNews) this.changed.notifyAll()
+    if (isNews && (!this.isLarge || site.counts)) this.changed.notifyAll()
     return isNews
   }
 
@@ -143,10 +158,36 @@ export class Roster {
 
   /** The present sites whose progress this one follows. */
   followed(): Site[] {
-    const present = this.withData.filter(site => this.isPresent(site))
-    if (present.length <= ALL_FOLLOWED) return present
-    const place = ({ peer }: Site): string => (peer > this.#c.self ? 'a' : 'b') + peer
-    return present.sort((a, b) => (place(a) < place(b) ? -1 : 1)).filter((_, i) => (i & (i + 1)) === 0)
+    if (this.isLarge) return this.#neighbourhood().followed.filter(site => this.isPresent(site))
+    return this.#neighbours(site => this.isPresent(site))
+  }
+
+  /** The sites that this one waits for and accounts for, present or not. */
+  watched(): readonly Site[] {
+    return this.isLarge ? this.#neighbourhood().watched : this.withData
+  }
+
+  /** Whether this site deals only with its neighbours. */
+  get isLarge(): boolean {
+    return this.#gossips && this.#sites.size > SMALL_SWARM
+  }
+
+  /** Finds the neighbours anew at the next question. */
+  forgetNeighbours(): void {
+    this.#near = undefined
+  }
+
+  #neighbourhood(): Neighbourhood {
+    if (this.#near) return this.#near
+    const followed = this.#neighbours(site => this.isPresent(site))
+    const watched = [...new Set([...followed, ...this.#neighbours(site => site.counts || this.isPresent(site))])]
+    this.#near = { followed, watched }
+    return this.#near
+  }
+
+  #neighbours(among: (site: Site) => boolean): Site[] {
+    const peers = this.withData.filter(among).map(({ peer }) => peer)
+    return neighboursOf(this.#c.self, peers, ALL_FOLLOWED).map(peer => this.#sites.get(peer)!)
   }
 
   /** How far the others are. Half of them cannot raise it by lying. */

@@ -6,8 +6,9 @@ import type { Status } from '../../../network/membership/status.ts'
 import { Quota } from '../../../network/quota.ts'
 import type { PeerId } from '../../../network/transport.ts'
 import type { SavedProgress } from '../../../run/checkpoint/saved-progress.ts'
+import { peerLimit } from '../../../run/specification/peer-limit.ts'
 import { runId } from '../../../run/specification/run-id.ts'
-import { type Pace, trainsTogether } from '../../../run/specification/sites.ts'
+import { obstacleToPacing, type Pace, trainsTogether } from '../../../run/specification/sites.ts'
 import type { CommonModel } from '../../common-model/common-model.ts'
 import { rulesOf } from '../../common-model/rules.ts'
 import { History, isForgotten } from '../../recovery/history.ts'
@@ -40,6 +41,8 @@ import { WeightWarnings } from './weight-warnings.ts'
 const SNAPSHOT_BYTES = 12
 
 const FIRST_REPORTS_MS = 5000
+/** In a large swarm, a site looks for its neighbours only after so many milliseconds, and not for each member that comes. */
+const NEIGHBOURS_MS = 500
 
 interface ProgressComponents extends SwarmMemberComponents, Omit<DisclosureComponents, 'trainer'> {
   common: CommonModel
@@ -82,6 +85,8 @@ export class RunProgress {
   outcome: SiteReport['result']
   finalShards: SiteReport['finalShards']
   reloadedAt: SiteReport['reloadedAt']
+  /** See `SiteReport.doneWithin`. */
+  doneWithin = 0
   /** Whether this site first joined when the run was almost over. */
   isLate = false
   /** Hash of the run's starting model, if this site has had it. */
@@ -102,6 +107,7 @@ export class RunProgress {
   readonly #training = new AbortController()
   #phase: 'joining' | 'training' | 'finished' = 'joining'
   #isAway = false
+  #isFollowingSoon = false
   #diverged: SiteReport['diverged']
   #reported = { done: 0, step: 0 }
 
@@ -134,7 +140,11 @@ export class RunProgress {
         isApart: peer => this.models.isApart(peer),
         isCompared: peer => this.models.hasAsked(peer) || !this.models.areCompared,
       },
-      { most: run.limits.peers, known: init.alone ? [] : saved?.sites },
+      {
+        most: run.limits.peers,
+        known: init.alone ? [] : saved?.sites,
+        gossips: !common.hasRounds && !common.isReplicated && !obstacleToPacing(run),
+      },
     )
     this.plan = plan
     this.pace = plan.pace
@@ -155,6 +165,7 @@ export class RunProgress {
       run: runId(run),
       own: () => this.#report(),
       claimFor: peer => this.models.claimFor(peer),
+      isFull: () => membership.hasAtLeast(peerLimit(run).most),
       onReport: (...report) => this.#onReport(...report),
     })
     this.history = new History(
@@ -222,13 +233,18 @@ export class RunProgress {
     const { startedAt } = this.roster.get(peer)?.status ?? status
     if (this.roster.onStatus(peer, status)) this.#follow()
     this.models.onStatus(peer, status, startedAt !== status.startedAt)
-    if (this.#phase !== 'joining' && !this.#isAway) this.#majority?.update()
+    if (this.#phase !== 'joining' && !this.#isAway) this.#updateMajority(peer)
+  }
+
+  #updateMajority(heard: PeerId): void {
+    if (!this.roster.isLarge || this.models.hasAsked(heard)) this.#majority?.update()
   }
 
   /** Waits a moment for the first reports of the sites that are present. */
   async hear(signal: AbortSignal): Promise<void> {
     const { clock } = this.#c
     const end = clock.now() + FIRST_REPORTS_MS
+    this.roster.forgetNeighbours()
     while (
       this.pace.mode !== 'free' &&
       this.roster.followed().some(({ report }) => !report?.progress) &&
@@ -263,6 +279,7 @@ export class RunProgress {
   async tellDivergence(diverged: NonNullable<SiteReport['diverged']>, signal: AbortSignal): Promise<void> {
     this.#diverged = diverged
     if (diverged.recovers) warn(this.#c.telemetry, 'site-diverged', divergenceText('This site', diverged))
+    if (this.roster.isLarge) return await this.reports.broadcast()
     const told = this.pace.sites === 'replaceable' ? [] : this.#member.established()
     const telling = Promise.all(told.map(peer => this.reports.swap(peer, signal)))
     if (!diverged.recovers) await telling
@@ -357,6 +374,7 @@ export class RunProgress {
     this.#phase = 'finished'
     this.#training.abort('finished')
     this.comparison.onFinished()
+    if (this.roster.isLarge) this.#follow()
     this.#publish()
     if (this.pace.mode !== 'free') this.log.note({ now: true })
   }
@@ -405,6 +423,7 @@ export class RunProgress {
       ...this.roster.absences(),
       parts: this.#member.parts?.claims(),
       finalShards: this.finalShards,
+      ...(this.roster.isLarge && { doneWithin: this.doneWithin }),
       result,
     }
   }
@@ -447,8 +466,24 @@ export class RunProgress {
   }
 
   #follow(): void {
-    if (this.pace.mode !== 'free' || this.earlyEnd.watchesLosses || this.plan.isOwnLoop || this.pace.servesSites)
-      this.reports.follow(this.roster.followed().map(({ peer }) => peer))
+    if (!this.roster.isLarge) this.#followNow()
+    else if (!this.#isFollowingSoon) void this.#followSoon().catch(() => {}) // this peer has ended
+  }
+
+  async #followSoon(): Promise<void> {
+    this.#isFollowingSoon = true
+    await this.reports.hearBroadcasts()
+    await this.#c.clock.sleep(NEIGHBOURS_MS, undefined, { ref: false })
+    this.#isFollowingSoon = false
+    this.roster.forgetNeighbours()
+    this.#followNow()
+  }
+
+  #followNow(): void {
+    const { pace, roster } = this
+    const isEnding = this.hasFinished && roster.isLarge
+    if (pace.mode !== 'free' || pace.servesSites || this.earlyEnd.watchesLosses || this.plan.isOwnLoop || isEnding)
+      this.reports.follow(roster.followed().map(({ peer }) => peer))
   }
 
   #onWait(site: Site, ms: number, waitedMs: number): void {

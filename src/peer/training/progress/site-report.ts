@@ -73,6 +73,10 @@ export const siteReport = z.object({
   /** Absent sites that it no longer waits for, and sites that have left for good. */
   dropped: z.array(peerId).max(MOST_LISTED).optional(),
   departures: z.array(departure).max(MOST_LISTED).optional(),
+  /** In a large swarm: all sites fewer than so many hops away have finished, and wait for nobody. */
+  doneWithin: z.int().min(0).optional(),
+  /** Only in an answer to a joiner: the run has as many peers as it may. */
+  isFull: z.boolean().optional(),
   /** Only where the model is split. */
   parts: partClaims.optional().catch(undefined),
   finalShards: finalShards.optional().catch(undefined),

@@ -2,7 +2,7 @@ import * as z from 'zod'
 import type { Clock } from '../../../core/clock.ts'
 import { Condition } from '../../../core/condition.ts'
 import { withDeadline } from '../../../core/deadline.ts'
-import { receiveMessage, sendMessage } from '../../../network/messages.ts'
+import { parseJson, receiveMessage, sendMessage } from '../../../network/messages.ts'
 import { Quota } from '../../../network/quota.ts'
 import { request } from '../../../network/request.ts'
 import type { Channel, PeerId, Transport } from '../../../network/transport.ts'
@@ -23,6 +23,7 @@ interface SiteReportsComponents {
   clock: Clock
   run: string
   own(): SiteReport
+  isFull?(): boolean
   claimFor?(peer: PeerId): SiteReport['model']
   onReport(peer: PeerId, report: SiteReport): void
 }
@@ -37,6 +38,7 @@ export class SiteReports {
   /** One stream for each: a new one ends the former. */
   readonly #followers = new Map<PeerId, Channel>()
   #edition = 0
+  #subscribed: Promise<void> | undefined
 
   constructor(components: SiteReportsComponents) {
     this.#c = components
@@ -59,6 +61,33 @@ export class SiteReports {
   publish(): void {
     this.#edition++
     this.#changed.notifyAll()
+  }
+
+  /** In a large swarm: sends this site's report to all, through gossipsub. That is for rare news, such as its result. Never rejects. */
+  async broadcast(): Promise<void> {
+    const data = new TextEncoder().encode(JSON.stringify(this.#c.own()))
+    await this.#c.transport.publish(this.#topic, data).catch(() => {}) // sites that need it ask
+  }
+
+  hearBroadcasts(): Promise<void> {
+    this.#subscribed ??= this.#c.transport.subscribe(this.#topic, (peer, data) => {
+      if (!this.#quota.admits(peer)) return 'ignore'
+      const { data: report } = siteReport.safeParse(parseJson(data))
+      // A followed site's stream may have brought a later report already.
+      if (report && !this.#stopped.signal.aborted && (report.result || !this.#followed.has(peer)))
+        this.#c.onReport(peer, report)
+      return report ? 'accept' : 'reject'
+    })
+    return this.#subscribed
+  }
+
+  get #topic(): string {
+    return `murmuration/${this.#c.run}/site`
+  }
+
+  /** Asks a member whether the run has no room for this site. */
+  async isFull(peer: PeerId, signal: AbortSignal): Promise<boolean> {
+    return (await this.#ask(peer, 'swap', signal))?.isFull === true
   }
 
   /** From now on receives the reports of these sites. */
@@ -130,7 +159,11 @@ export class SiteReports {
     const asked = await this.#soon(signal, inner => receiveMessage(channel, deltaRequest, inner))
     if (asked.run !== run) return
     onReport(peer, asked.report)
-    const own = (): SiteReport => this.#reportFor(peer, !asked.follow && asked.report.model !== undefined)
+    const full = !asked.follow && !asked.report.progress && this.#c.isFull?.() && { isFull: true }
+    const own = (): SiteReport => ({
+      ...this.#reportFor(peer, !asked.follow && asked.report.model !== undefined),
+      ...full,
+    })
     const encode = asked.deltas ? deltaEncoder() : (report: SiteReport) => report
     const send = (): Promise<void> => this.#soon(signal, inner => sendMessage(channel, encode(own()), inner))
     if (!asked.follow) return await send()

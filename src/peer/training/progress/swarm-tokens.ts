@@ -48,7 +48,7 @@ export class SwarmTokens {
     const gained = Math.max(0, claimed - before)
     this.#claims.set(peer, gained)
     // Peers that left before their first step, and those without text of their own, claim 0: they must not make all others implausible.
-    const usual = Math.max(own, lowerMedian([own, ...this.#claims.values()]))
+    const usual = gained <= MOST_TIMES_FASTER * own ? own : Math.max(own, lowerMedian([own, ...this.#claims.values()]))
     this.#raise(peer, before + plausible(gained, usual))
   }
 
