@@ -71,6 +71,8 @@ async function plan(context: CommandContext, options: PlanOptions, run: string |
   const { findSwarm } = await import('../plan/find-swarm.ts')
   const swarm = await findSwarm(run, context.signal)
   const specification = await plannedSpecification(run, swarm, overridesOf(options), context)
+  const { requireRoom } = await import('../../run/specification/peer-limit.ts')
+  requireRoom(specification, options.peers ?? options.speeds?.length ?? 1)
   const isSecure = 'secure' in specification.averaging && specification.averaging.secure
   if (isSecure && swarm) context.output.warn('This plan leaves out secure aggregation: for its cost, pass the run.yaml')
   if ((specification.base || isSecure) && !swarm) {

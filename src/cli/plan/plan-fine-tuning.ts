@@ -9,6 +9,7 @@ import { runPaths } from '../../run/checkpoint/run-directory.ts'
 import { keepTokenizer } from '../../run/model/run-tokenizer.ts'
 import { withDefaultAveraging } from '../../run/specification/default-averaging.ts'
 import { loadSpecification } from '../../run/specification/load.ts'
+import { requireRoom } from '../../run/specification/peer-limit.ts'
 import { runFeatures } from '../../run/specification/run-features.ts'
 import type { CommandContext } from '../command.ts'
 import { formatBytes, formatDuration } from '../format.ts'
@@ -64,6 +65,7 @@ export async function planFineTuning(
   const isSecure = runFeatures(run).secure
   const described = isSecure && !options.speeds ? { peers: LEAST_MEMBERS, ...options } : options
   const [peers, links] = [plannedPeers(described, undefined), plannedLinks(options, undefined)]
+  requireRoom(run, peers.length)
   const estimate = estimateRun(run, times, {
     count: peers.length,
     speed: Math.min(...peers.map(({ speed }) => speed)),

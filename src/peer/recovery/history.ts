@@ -182,7 +182,9 @@ export class History {
   #gapOf(peer: PeerId): MissingReason | undefined {
     if (this.#c.roster.isLarge && !Object.hasOwn(this.#sites, peer)) return undefined
     const [{ gap }, end] = [this.#entry(peer), this.#position]
-    if (!gap || gap.steps < this.#c.roster.hops * MISSED.steps) return undefined
+    // Leads add up from neighbour to neighbour, but explain no absence.
+    const hops = gap?.reason === 'absent' && this.#c.roster.isLarge ? 1 : this.#c.roster.hops
+    if (!gap || gap.steps < hops * MISSED.steps) return undefined
     const hasSkipped = gap.reason === 'stopped-early' && gap.steps <= Math.min(SKIPPED.steps, SKIPPED.share * end)
     return !(this.#c.averagesGradients && hasSkipped) && isForgotten(gap.from / end, gap.to / end)
       ? gap.reason
