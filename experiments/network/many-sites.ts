@@ -18,7 +18,7 @@ import { simulatedNetwork } from '../../src/network/simulation/simulated-network
 import { parseSpecification } from '../../src/run/specification/parse.ts'
 import type { RunSpecification } from '../../src/run/specification/schema.ts'
 
-const [sites = 256, steps = 200] = process.argv.slice(2, 4).map(Number)
+const [sites = 256, steps = 100] = process.argv.slice(2, 4).map(Number)
 const BATCH = 16
 /** Milliseconds of the fastest and the slowest site's step, and for which a site is down. */
 const MS = { fastest: 1000, slowest: 3000, down: 20_000 }
@@ -95,16 +95,24 @@ function live(id: string, partition: number): Promise<Float32Array> {
   return promise
 }
 
+/** Of the mean site: all that it has sent, but for its exchanges. */
+function controlBytes(): number {
+  const sent = ids.map(id => network.traffic(id)).map(({ streams, published }) => streams.sent + published.sent)
+  return (sent.reduce((sum, bytes) => sum + bytes) - modelBytes) / sites
+}
+
+const marks: number[] = []
+for (const share of [0.1, 0.9]) time.schedule(share * steps * MS.slowest, () => marks.push(controlBytes()))
+
 const [final] = await time.run(Promise.all(ids.map(live)))
 const [together, { user, system }] = [await accuracyOf(final!), process.cpuUsage()]
-const sent = (kind: 'streams' | 'published'): number => ids.reduce((sum, id) => sum + network.traffic(id)[kind].sent, 0)
 console.log({
   ...{ sites, models: models.size, missing: missing.size, warnings, alone, together, pooled },
   gain: (together - alone) / (pooled - alone),
   virtualSeconds: time.now() / 1000,
   controlKBPerSecond: {
-    streams: (sent('streams') - modelBytes) / sites / time.now(),
-    gossipsub: sent('published') / sites / time.now(),
+    whileTraining: (marks[1]! - marks[0]!) / (0.8 * steps * MS.slowest),
+    withStartAndEnd: controlBytes() / time.now(),
   },
   peersContacted: network.linkTraffic().length / sites,
   cpuSeconds: (user + system) / 1e6,

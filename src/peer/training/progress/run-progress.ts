@@ -151,7 +151,11 @@ export class RunProgress {
     this.waits = new WaitTimes(components, run)
     this.sums = new SumTally(components.telemetry)
     this.roster = roster
-    this.waiting = new CurrentWait({ ...components, membership, onChange: () => this.reports.publish() })
+    // In a large swarm, waits change all the time, and travel with the next report.
+    const onChange = (): void => {
+      if (!roster.isLarge) this.reports.publish()
+    }
+    this.waiting = new CurrentWait({ ...components, membership, onChange })
     this.#divergences = new Quota(components.clock, { most: 5, ms: 600_000 })
     this.result = saved?.result
     const onEnded = (): void => {
@@ -220,10 +224,7 @@ export class RunProgress {
         isInRounds: ({ peer }) => !common.sharesSteps || membership.hosts(member.hosts[0]!).includes(peer),
       },
     )
-    this.mixing = new Mixing(
-      { ...components, member, plan, waits: this.waits, onChange: () => this.reports.publish() },
-      run,
-    )
+    this.mixing = new Mixing({ ...components, member, plan, waits: this.waits, onChange }, run)
     const parts = { plan, roster, member, common, pacer: this.pacer, mixing: this.mixing }
     this.#policy = PACE_POLICIES[plan.pace.mode](parts)
     membership.watch(() => this.#follow())
