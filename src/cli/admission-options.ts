@@ -1,15 +1,4 @@
 import type { Command } from 'commander'
-import { readEditedFile } from '../compute/data/files/read-edited-file.ts'
-import { systemClock } from '../core/clock.ts'
-import { followFile } from '../core/follow-file.ts'
-import { storageError } from '../core/storage.ts'
-import { AdmissionGate } from '../network/admission.ts'
-import { listRule, PeerList } from '../network/peer-list.ts'
-
-export interface AdmissionOptions {
-  allow?: string[]
-  deny?: string[]
-}
 
 const WHO = 'peer ids, IP addresses, networks such as 192.0.2.0/24, or @file with one per line'
 
@@ -17,41 +6,4 @@ export function addAdmissionOptions(command: Command): Command {
   return command
     .option('--allow <who...>', `Admit only these peers: ${WHO}`)
     .option('--deny <who...>', 'Never admit these peers; takes the same values as --allow')
-}
-
-/**
- * A gate that follows the lists of the command line, and files that they name.
- * @throws MurmurError `USAGE`, `STORAGE_FAILED`
- */
-export async function openGate(options: AdmissionOptions, signal: AbortSignal): Promise<AdmissionGate | undefined> {
-  const { allow, deny } = options
-  if (!allow && !deny) return undefined
-  const read = async () =>
-    listRule({ ...(allow && { allow: await listOf(allow) }), ...(deny && { deny: await listOf(deny) }) })
-  let rule = await read()
-  for (const file of [...(allow ?? []), ...(deny ?? [])].filter(isFile)) {
-    const renew = async () => {
-      rule = await read()
-    }
-    void followFile(systemClock, file.slice(1), renew, signal)
-  }
-  return new AdmissionGate(request => rule(request))
-}
-
-async function listOf(entries: readonly string[]): Promise<PeerList> {
-  return new PeerList(
-    (await Promise.all(entries.map(entry => (isFile(entry) ? linesOf(entry.slice(1)) : entry)))).flat(),
-  )
-}
-
-function isFile(entry: string): boolean {
-  return entry.startsWith('@')
-}
-
-/** Comments begin with `#`. */
-async function linesOf(path: string): Promise<string[]> {
-  const text = await readEditedFile(path).catch((error: unknown) => {
-    throw storageError('read', path, error)
-  })
-  return text.split('\n').flatMap(line => line.replace(/#.*/, '').trim() || [])
 }

@@ -1,6 +1,6 @@
 import { existsSync, realpathSync } from 'node:fs'
 import { delimiter, join, relative } from 'node:path'
-import type { Command } from 'commander'
+import type { Command, Option } from 'commander'
 import { type Clock, systemClock } from '../core/clock.ts'
 import { isWheel, requireEngine } from '../core/distribution.ts'
 import type { Probes } from '../http/probes.ts'
@@ -10,6 +10,7 @@ import { type Example, setExamples } from './help/format-help.ts'
 import type { Interrupt } from './interrupt.ts'
 import type { Output } from './output.ts'
 import { ModelArgument } from './path-options.ts'
+import { ROUND_VARIABLE } from './rounds/round-options.ts'
 
 /** What a command uses besides its arguments. */
 export interface CommandContext {
@@ -18,6 +19,8 @@ export interface CommandContext {
   /** Fires when the user asks the command to stop. */
   signal: AbortSignal
   clock: Clock
+  /** The options that the user has set, on the command line or in the environment. */
+  given?: readonly Option[]
   /** With --health. */
   probes?: Pick<Probes, 'add'>
 }
@@ -58,6 +61,14 @@ async function requireBackend(command: Command, signal: AbortSignal): Promise<vo
   await (await PythonWorker.start(signal)).close()
 }
 
+export function givenOptions(command: Command): Option[] {
+  return command.options.filter(option => {
+    const key = option.attributeName()
+    const isSet = ['cli', 'env'].includes(command.getOptionValueSource(key) ?? '')
+    return isSet && option.negate === (command.getOptionValue(key) === false)
+  })
+}
+
 export function runner({ output, interrupt: listen, clock = systemClock }: RunnerComponents): Runner {
   return run =>
     async (...received) => {
@@ -66,9 +77,17 @@ export function runner({ output, interrupt: listen, clock = systemClock }: Runne
       try {
         await requireBackend(command, interrupt.signal)
         await using resources = new AsyncDisposableStack()
-        const context: CommandContext = { output, interrupt, signal: interrupt.signal, clock }
-        const { health } = command.opts()
-        if (health) context.probes = await openProbes(context, health, resources)
+        const context: CommandContext = {
+          output,
+          interrupt,
+          signal: interrupt.signal,
+          clock,
+          given: givenOptions(command),
+        }
+        const { health, stay } = command.opts()
+        // The process of a round has the arguments of `join --stay`, which serves the probes itself.
+        if (health && !(stay && process.env[ROUND_VARIABLE]))
+          context.probes = await openProbes(context, health, resources)
         const args = [...command.processedArgs]
         const model = command.registeredArguments.findIndex(argument => argument instanceof ModelArgument)
         if (args[model] !== undefined) args[model] = await modelPath(context, args[model])

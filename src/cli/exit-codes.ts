@@ -83,7 +83,7 @@ const failures: Record<ErrorCode, ExitCode> = {
   VALUES_INVALID: { exit: 42, meaning: 'Parameters became NaN or infinite.' },
   TRAINER_FAILED: { exit: 43, meaning: 'The trainer crashed.' },
   CANCELLED: { exit: 50, meaning: 'Interrupted by Ctrl-C before there was a result.' },
-  TIMED_OUT: { exit: 51, meaning: 'A deadline passed, for example before `--min-sites` had joined.' },
+  TIMED_OUT: { exit: 51, meaning: 'A deadline passed, or fewer than `--min-sites` joined or finished a round.' },
   STALLED: { exit: 52, meaning: 'A simulation is deadlocked. This is a bug in murmur.' },
   NOT_SURVIVED: {
     exit: 53,
@@ -94,6 +94,9 @@ const failures: Record<ErrorCode, ExitCode> = {
 export function exitCodeOf(code: ErrorCode): number {
   return failures[code].exit
 }
+
+export const errorCodeOf = (exit: number | null): ErrorCode | undefined =>
+  (Object.keys(failures) as ErrorCode[]).find(code => failures[code].exit === exit)
 
 /** Every exit code with its meaning, in numerical order: the rows of docs/reference/exit-codes.md. */
 export function exitCodeTable(): (ExitCode & { name: string })[] {

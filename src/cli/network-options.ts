@@ -1,8 +1,9 @@
 import type { Command, Option } from 'commander'
 import { defaultListen } from '../network/interfaces.ts'
+import type { AdmissionOptions } from '../peer/starting/connection/open-gate.ts'
 import type { NetworkInit } from '../peer/starting/connection/open-transport.ts'
 import { addressOption } from './address-option.ts'
-import { type AdmissionOptions, addAdmissionOptions } from './admission-options.ts'
+import { addAdmissionOptions } from './admission-options.ts'
 import { peerName } from './arguments.ts'
 
 /** Options of every command whose peer others can reach. */

@@ -126,44 +126,13 @@ export function addSwarmOptions(command: Command): Command {
 /** The default directory where one command runs on many nodes, which often share a file system. */
 export const directoryOfHost = (directory: string): string => `${directory}-${hostname()}`
 
-export function trainingInit(
-  options: TrainingOptions,
+/** A flag reaches the peer under its own name, so that none can be forgotten here. Only those that change name or form are listed. */
+export function trainingInit<Options extends TrainingOptions>(
+  options: Options,
   defaultDirectory: string,
-): Pick<
-  LaunchInit,
-  | 'directory'
-  | 'name'
-  | 'compute'
-  | 'partition'
-  | 'data'
-  | 'validation'
-  | 'model'
-  | 'weights'
-  | 'privacy'
-  | 'shareMetrics'
-  | 'tensorboard'
-  | keyof EnergyOptions
-> {
-  const { directory = defaultDirectory, name, partition, data, validation, model, weights, privacy } = options
-  const { hours, mainsOnly, cpuShare, watts } = options
-  const compute = computeInit(options)
-  return {
-    directory,
-    name,
-    compute,
-    partition,
-    data,
-    validation,
-    model: model && resolve(model),
-    weights,
-    privacy,
-    shareMetrics: options.shareMetrics,
-    tensorboard: options.tensorboard,
-    hours,
-    mainsOnly,
-    cpuShare,
-    watts,
-  }
+): Options & Pick<LaunchInit, 'directory' | 'compute'> {
+  const { directory = defaultDirectory, model } = options
+  return { ...options, directory, compute: computeInit(options), model: model && resolve(model) }
 }
 
 /** @param webSockets accepts browsers */
@@ -171,22 +140,12 @@ export function peerInit(
   options: PeerOptions,
   defaultDirectory: string,
   webSockets?: NetworkInit['webSockets'],
-): Omit<StartInit, 'sinks' | 'onListening'> & Pick<JoinInit, 'train'> {
-  const { linger, finalMean, waitFor, region, host, ownText } = options
+): Omit<StartInit & JoinInit, 'sinks' | 'onListening'> {
   return {
     ...trainingInit(options, defaultDirectory),
     network: { ...networkInit(options), webSockets },
-    linger,
-    train: options.train,
-    rule: options.rule,
-    moments: options.moments,
-    finalMean,
-    collect: options.collect,
-    quorum: waitFor,
-    waitTimeout: options.waitTimeout,
+    quorum: options.waitFor,
+    experts: options.host,
     runKey: readSecret('MURMUR_RUN_KEY'),
-    region,
-    experts: host,
-    ownText,
   }
 }

@@ -137,9 +137,24 @@ export async function prepareStart(
     const { epochs: _, ...fixed } = sites
     loaded.specification = { ...loaded.specification, sites: fixed }
   }
+  if (path && path !== given) loaded.specification = await withNamedBase(loaded.specification, path)
   const directory = placed(loaded.directory)
   const { identified, files } = await prepareRun(context, loaded.specification, { path, overrides, directory }, options)
   return { identified, own: { ...files, directory, model: loaded.model, rule: loaded.rule, runKey, nextRound } }
+}
+
+/** Inherited settings pin their base and its tokenizer by hash. Where `--base` names another, those are found anew. */
+async function withNamedBase(run: RunSpecification, inherited: string): Promise<RunSpecification> {
+  const before = (await readRunSpecification(runPaths(dirname(inherited))))?.base
+  const { base, model, data } = run
+  if (!base || !before || base.file === before.file || model.kind !== 'adapter' || data.kind !== 'text') return run
+  const named = { file: base.file, sha256: '' }
+  return {
+    ...run,
+    base: { ...named, bytes: 0 },
+    model: model.frozenA ? { ...model, frozenA: true } : model,
+    data: tokenizerFile(run) === before.file ? { ...data, tokenizer: { kind: 'file', ...named } } : data,
+  }
 }
 
 /** The run.yaml of the round that `--round next` resumes, or else of the directory's current model. */
@@ -152,7 +167,7 @@ async function inheritedSettings(directory: string, { trial }: StartOptions): Pr
   return source && runPaths(source.directory).specification
 }
 
-/** What the site called itself in its last session: a weekly command need not repeat `--name`. */
+/** What the site called itself in its last session. Release 0.6.0 stored its `--name` nowhere else. */
 export async function lastName(directory: string): Promise<string | undefined> {
   const { events } = runPaths(directory)
   let name: string | undefined

@@ -10,11 +10,12 @@ import { formatPercent } from './format.ts'
 
 /** @param hasPeers whether others can join this run */
 export function continuationText(
-  { run, step, changes, round, from, earlier }: Continuation,
+  { run, step, changes, round, from, earlier, hasOtherBase }: Continuation,
   hasPeers: boolean,
 ): string {
+  const kept = from ? `the model of round ${from}` : "the last round's model"
   const start = round
-    ? `Round ${round} begins with ${from ? `the model of round ${from}` : "the last round's model"}, a full budget and a fresh schedule${changes.length > 0 ? `; ${listChanges(changes)}` : ''}`
+    ? `Round ${round} begins with ${hasOtherBase ? 'a new adapter' : kept}, a full budget and a fresh schedule${changes.length > 0 ? `; ${listChanges(changes)}` : ''}`
     : `Continuing run ${run} from step ${step} with ${listChanges(changes)}`
   const text = earlier ? `${start}. The earlier result is in ${relative('.', earlier)}` : start
   const advice = round

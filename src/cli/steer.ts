@@ -2,10 +2,11 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { MurmurError } from '../core/errors.ts'
 import { distinctName, PEER_ID } from '../core/peer-name.ts'
-import { leaveRun, orderEnd, orderRevocation, type Told } from '../peer/ending/steering/give-order.ts'
+import { endEnrolment, leaveRun, orderEnd, orderRevocation, type Told } from '../peer/ending/steering/give-order.ts'
 import { orderReset } from '../peer/ending/steering/order-reset.ts'
 import { orderRollback } from '../peer/ending/steering/order-rollback.ts'
 import { readEnrolledSites } from '../peer/rounds/enrolled-sites.ts'
+import { readEnrolment } from '../peer/rounds/enrolment.ts'
 import { announceNow } from '../peer/rounds/organize.ts'
 import { ownRun } from '../peer/starting/joining/invite.ts'
 import { isInvitation, parseInvitation, parseRevocable } from '../run/access/invitation.ts'
@@ -67,6 +68,17 @@ export async function leave(
   directory: string,
   invitation: string | undefined,
 ): Promise<void> {
+  const paths = runPaths(directory)
+  const enrolment = await readEnrolment(paths)
+  if (enrolment) {
+    const told = await endEnrolment(paths, enrolment, signal)
+    output.result({ left: true, told }, () => 'This site leaves all rounds for good')
+    return output.line(
+      told === null
+        ? '`murmur join --stay` tells the others, and exits once the organizer has heard it.'
+        : toldText(told),
+    )
+  }
   const told = await leaveRun(directory, invitation === undefined ? undefined : parseInvitation(invitation), signal)
   output.result({ left: true, told }, () => 'This site leaves the run for good')
   output.line(toldText(told))

@@ -202,8 +202,16 @@ export const WARNINGS = {
       'This site has spent its privacy budget, and has stopped training.',
       'Further training would weaken the guarantee. `--privacy epsilon=8,rounds=4` spreads a budget over rounds.',
     ],
+    'site-not-ready': [
+      'An enrolled site has failed, does not answer, or runs an earlier release.',
+      'Ask its operator to read its log. The error code is listed with the exit codes.',
+    ],
+    'round-unsigned': [
+      'Fewer sites than `--min-sites` finished the last round, so this one starts from the model before.',
+      'Look at the sites in `murmur status`.',
+    ],
     'site-refused': [
-      "A site stays out, because the run's settings differ from those that its operator agreed to.",
+      "An enrolled site stays out, because the run's settings differ from those that its operator agreed to.",
       'Restore the settings, or ask its operator to run `murmur accept`.',
     ],
     'secure-group-small': [

@@ -27,14 +27,15 @@ import { requireKeepable } from './ending/keeping/keep-run.ts'
 import { readAnnouncement } from './rounds/announcement.ts'
 import type { Announcer } from './rounds/announcer.ts'
 import { type RoundRequest, recordData } from './rounds/begin-round.ts'
-import { enrol, isStanding, readEnrolment } from './rounds/enrolment.ts'
+import { bindSite } from './rounds/bind-site.ts'
+import { enrol, isEnrolled, isStanding, readEnrolment, requireStaying } from './rounds/enrolment.ts'
 import { followRun, joinerDirectory } from './rounds/follow-run.ts'
 import { leadRound, prepareToLead } from './rounds/lead-round.ts'
 import { startAnnouncer } from './rounds/organize.ts'
 import { pruneRounds } from './rounds/prune-rounds.ts'
-import { tellRefusal } from './rounds/refusals.ts'
 import { completeReplacement } from './rounds/replace-run.ts'
-import { type Objection, UNMASKED } from './rounds/terms.ts'
+import type { SiteOptions } from './rounds/site-options.ts'
+import { TransferAudit } from './rounds/transfer-audit.ts'
 import { type RunPeerInit, type RunRole, runPeer, siteName } from './run-peer.ts'
 import { type HostingInit, openHosting } from './shards/hosting/hosted-experts.ts'
 import { choosePart } from './shards/hosting/hosted-part.ts'
@@ -61,6 +62,8 @@ export interface LaunchInit extends RunPeerInit, HostingInit, TransportInit, Pic
   rule?: string | undefined
   /** What the path of the tokenizer is relative to. @default the working directory */
   tokenizerFolder?: string | undefined
+  /** Options to store in the directory, whose stored ones have priority over the fields above. @default none */
+  chosen?: SiteOptions | undefined
 }
 
 export interface StartInit extends LaunchInit, RoundRequest {
@@ -91,10 +94,16 @@ const KNOWN_RUN_MS = 3000
  */
 export async function startPeer(given: RunSpecification, init: StartInit, signal: AbortSignal): Promise<void> {
   await using resources = new AsyncDisposableStack()
+  const paths = runPaths(init.directory)
   // With bootstrap addresses or a shared key this is one more peer of a run, not its first.
   const isFirst = init.nextRound || (init.network.bootstrap.length === 0 && init.runKey === undefined)
-  const isUnique = init.nextRound || (!init.public && init.runKey === undefined)
-  const announcement = await prepareToLead(runPaths(init.directory), init, signal)
+  // Enrolled sites hear a round's id, and need not compute it.
+  const isUnique = init.nextRound || isEnrolled(paths) || (!init.public && init.runKey === undefined)
+  const site = await bindSite(paths, init, resources)
+  init = site.init
+  await completeReplacement(paths.root)
+  const lastEnd = await prepareToLead(paths, init, signal)
+  const announcement = await readAnnouncement(paths)
   const mayLackData = divisionOf(given) !== undefined && (!isFirst || init.experts !== undefined)
   const pinned = withRuleFile(given, init.rule).specification
   const averager = await openRule(pinned, init.rule)
@@ -109,8 +118,9 @@ export async function startPeer(given: RunSpecification, init: StartInit, signal
   const key = init.public ? undefined : await openRunKey(directory.paths, init.runKey)
   const ticketOf = (peer: PeerId) => key && ticketForOne(key, run, peer)
   if (init.nextRound) await enrol(directory.paths)
-  const { onStarted, announcer } = await passAnnouncements(directory, init, resources)
+  const { onStarted, announcer, audit } = await passAnnouncements(directory, run, init, resources)
   const transport = await openTransport(directory.paths, { ticketOf, onStarted }, init.network, init, resources)
+  await site.save()
   const onStatus = await followMembers({ directory, transport }, init, resources, signal)
   const ticket = key && shownTicket(key, run, (await readRevocations(directory.paths))?.revoked)
   const sign = signerOf(directory.paths)
@@ -131,26 +141,43 @@ export async function startPeer(given: RunSpecification, init: StartInit, signal
     partition,
     ...hosting,
   }
-  const train = (lead: Partial<RunPeerInit>, until: AbortSignal): Promise<void> =>
-    runPeer({ ...role, averager, stream: transport.id }, { ...init, ...files, onStatus, ...lead }, until)
+  const train = (
+    { onRecording, ...lead }: Partial<RunPeerInit> & Pick<RunRole, 'onRecording'>,
+    until: AbortSignal,
+  ): Promise<void> =>
+    runPeer(
+      { ...role, averager, audit, onRecording, stream: transport.id },
+      { ...init, ...files, onStatus, ...lead },
+      until,
+    )
   const quorum = Math.max(init.quorum ?? 1, init.minSites ?? 1)
   if (!key || !announcer() || (await readRound(directory.paths.root))?.model) return await train({ quorum }, signal)
   await pruneRounds(directory.paths.root, init.keepRounds)
-  await leadRound({ announcer: announcer()!, paths: directory.paths, key }, init, train, signal)
+  await leadRound({ announcer: announcer()!, paths: directory.paths, key }, { ...init, lastEnd }, train, signal)
 }
 
 /** An enrolled site goes on passing announcements while it trains. */
 async function passAnnouncements(
   { paths }: RunDirectory,
+  run: string | undefined,
   init: LaunchInit,
   resources: AsyncDisposableStack,
-): Promise<{ onStarted(unguarded: Transport): Promise<void>; announcer(): Announcer | undefined }> {
+): Promise<{
+  onStarted?(unguarded: Transport): Promise<void>
+  announcer(): Announcer | undefined
+  audit?: TransferAudit
+}> {
   const enrolment = await readEnrolment(paths)
+  if (!enrolment) return { announcer: () => undefined }
+  requireStaying(paths, enrolment)
+  const audit = resources.use(new TransferAudit(paths, error => process.emitWarning(error.message)))
+  const state = run === undefined ? undefined : () => ({ kind: 'training', run }) as const
   let announcer: Announcer | undefined
   return {
+    audit,
     announcer: () => announcer,
     async onStarted(unguarded) {
-      announcer = enrolment && (await startAnnouncer(unguarded, { paths, enrolment, name: siteName(init) }, resources))
+      announcer = await startAnnouncer(unguarded, { paths, enrolment, name: siteName(init), state, audit }, resources)
     },
   }
 }
@@ -190,23 +217,17 @@ export async function joinPeer(invitation: Invitation, init: JoinInit, signal: A
   const path = await joinerDirectory(init.directory, invitation.run, () => previewRun(invitation, init, signal))
   await completeReplacement(path)
   const directory = await openDirectory(path, resources)
+  const site = await bindSite(directory.paths, init, resources)
+  init = site.init
   const bootstrap = [...init.network.bootstrap, ...introducersOf(invitation)]
   const { ticket } = invitation
   const exclusion = new AbortController()
-  const { onStarted, announcer } = await passAnnouncements(directory, init, resources)
+  const { onStarted, announcer, audit } = await passAnnouncements(directory, invitation.run, init, resources)
   const own = { ticketOf: () => ticket, onStarted, onExcluded: (error: MurmurError) => exclusion.abort(error) }
   const transport = await openTransport(directory.paths, own, { ...init.network, bootstrap }, init, resources)
   const onStatus = await followMembers({ directory, transport }, init, resources, signal)
   const { introducer, specification } = await runOf(directory, transport, invitation, init, signal)
-  const refuse = async (error: unknown, objections: readonly Objection[]): Promise<never> => {
-    await tellRefusal({ transport, clock: systemClock }, siteName(init), objections, signal)
-    throw error
-  }
-  try {
-    if (init.secure) requireSecure(specification)
-  } catch (error) {
-    await refuse(error, [UNMASKED])
-  }
+  if (init.secure) requireSecure(specification)
   init.onFound?.({ run: runId(specification), name: specification.name, ...(await joinerNeeds(specification)) })
   const isKeeper = init.train === false
   if (isKeeper) requireKeepable(specification)
@@ -223,13 +244,11 @@ export async function joinPeer(invitation: Invitation, init: JoinInit, signal: A
   await checkOwnData(specification, files, init.reading?.fields)
   const fingerprint = shared?.part ? undefined : await dataFingerprint(directory.paths, specification, files, signal)
   const terms = { privacy: init.privacy, key: ticket?.runKey, isEnrolled: announcer() !== undefined }
-  const continues = await followRun(directory.paths, specification, terms).catch((error: unknown) => {
-    if (isErrorCode(error, 'TERMS_REFUSED')) return refuse(error, error.details.objections as Objection[])
-    throw error
-  })
+  const continues = await followRun(directory.paths, specification, terms)
   const { round } = (await readAnnouncement(directory.paths)) ?? {}
   const minSites = round?.run === runId(specification) ? round.minimum : undefined
   await directory.claim(specification)
+  await site.save()
   const dataWarning = await recordData(directory.paths, specification, { ...files, fingerprint })
   await joinMachine(resources)
   const { partition } = init
@@ -254,7 +273,7 @@ export async function joinPeer(invitation: Invitation, init: JoinInit, signal: A
     ...hosting,
   }
   await runPeer(
-    { ...role, averager, invitedAt: invitation.address, stream: transport.id },
+    { ...role, averager, audit, invitedAt: invitation.address, stream: transport.id },
     { ...init, ...files, onStatus, minSites },
     AbortSignal.any([signal, exclusion.signal]),
   )
@@ -341,7 +360,10 @@ export async function trainAlone(
   signal: AbortSignal,
 ): Promise<void> {
   await using resources = new AsyncDisposableStack()
+  const site = await bindSite(runPaths(init.directory), init, resources)
+  init = site.init
   const { router, files, ...own } = await openOwnRun(given, init, resources, signal)
+  await site.save()
   const hosting = await openHosting({ ...own, router }, init, signal)
   const transport = memoryNetwork().transport('alone')
   await transport.start()

@@ -62,6 +62,8 @@ export interface PeerInit extends ScorecardInit, FinishInit {
    * minutes in a run with a base or a user's loop. Must be >= 1. @default 1
    */
   quorum?: number
+  /** Replaces `quorum` during the wait, where an organizer learns that sites cannot come. */
+  currentQuorum?: (() => number) | undefined
   /** Which optimizer moments it sends to partners, where sites train together. @default 'both' */
   moments?: SharedMoments | undefined
   /** Fewer peers do not begin the run, and fail with `TIMED_OUT`. @default 1 */

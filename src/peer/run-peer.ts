@@ -40,7 +40,8 @@ import { rulesOf } from './common-model/rules.ts'
 import { keepRun } from './ending/keeping/keep-run.ts'
 import { refuseIfLeft, whenLeft } from './ending/steering/left-file.ts'
 import { createPeer, type PeerInit } from './peer.ts'
-import { hearRefusals } from './rounds/refusals.ts'
+import { hasDeparted, readMetSites } from './rounds/enrolled-sites.ts'
+import type { TransferAudit } from './rounds/transfer-audit.ts'
 import { adviseForm } from './shards/hosting/advise-form.ts'
 import { withSparseState } from './starting/connection/sparse-state.ts'
 import type { ExternalTrainer } from './starting/external/external-trainer.ts'
@@ -105,6 +106,10 @@ export interface RunRole
   isKeeper?: boolean
   /** Parts of the model for which it may leave its own, where they need it more. @default none */
   movesTo?: readonly number[]
+  /** An enrolled site's other writer of the audit log. */
+  audit?: TransferAudit | undefined
+  /** Called once the peer's events are recorded and shown. */
+  onRecording?(telemetry: Telemetry): void
 }
 
 export interface RunPeerInit
@@ -114,7 +119,15 @@ export interface RunPeerInit
     Pick<SwarmMemberInit, 'hosts' | 'region'>,
     Pick<
       PeerInit,
-      'linger' | 'finalMean' | 'collect' | 'quorum' | 'minSites' | 'waitTimeout' | 'moments' | 'shareMetrics'
+      | 'linger'
+      | 'finalMean'
+      | 'collect'
+      | 'quorum'
+      | 'currentQuorum'
+      | 'minSites'
+      | 'waitTimeout'
+      | 'moments'
+      | 'shareMetrics'
     > {
   /** What others call it: letters, digits, `.`, `_`, `-` and spaces, 64 at most. @default the host's name */
   name?: string
@@ -204,10 +217,8 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
   const author = { paths: directory.paths, run, peer: transport.id, sign: peer.sign, protection }
   const onError = (error: unknown): void => warn(telemetry, 'tensorboard-failed', error)
   const board = init.tensorboard ? [resources.use(await openTensorBoard(init.tensorboard, specification, onError))] : []
-  const telemetry: Telemetry = withPaths(
-    await openRecords(author, [...init.sinks, ...board, speed], resources),
-    transport,
-  )
+  const open = (records: AsyncDisposableStack) => openRecords(author, [...init.sinks, ...board, speed], records)
+  const telemetry: Telemetry = withPaths(await (peer.audit?.handOver(open, resources) ?? open(resources)), transport)
   const tokenizer = await keepTokenizer(directory.paths, specification, peer.tokenizerSource)
   const assignments = assignmentsOf(peer)
   if (peer.experts) await serveFile({ transport, clock: systemClock }, 'router', peer.experts.router)
@@ -218,7 +229,6 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
     tokensPerSecond: speed.tokensPerSecond,
   })
   await serveJoiners({ transport, specification, tokenizer: tokenizer?.content, own }) // before the invitation is shown
-  await hearRefusals({ transport, clock: systemClock }, telemetry)
   const invitations = peer.alone ? [] : await ownInvitations(transport, { ...peer, run }, signal)
   await directory.announce(invitations)
   await init.onListening?.({
@@ -236,6 +246,7 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
   resources.defer(transport.watchProblems?.(problem => telemetry.record({ ...problem, type: 'warning' })) ?? (() => {}))
   telemetry.record({ type: 'state', state: 'starting' })
   if (peer.dataWarning) warn(telemetry, 'data-changed', peer.dataWarning)
+  peer.onRecording?.(telemetry)
   let starting = true
   resources.defer(() => {
     if (starting) telemetry.record({ type: 'state', state: 'stopped' }) // interrupted or failed: else it would count as lost
@@ -273,7 +284,8 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
   const checkpoints = checkpointStore(trainer, { ...peer, experts }, telemetry)
   const { introducer, alone, joins, keeps, trains } = peer
   const moves = peer.movesTo && roomFor(trainer, specification, peer.movesTo, init.compute.memory)
-  const { linger, finalMean, collect, quorum, waitTimeout, region } = init
+  const departed = (await readMetSites(directory.paths)).filter(hasDeparted)
+  const earlier = { saved: resumed?.progress, invites: !joins && !init.currentQuorum, left: departed }
   const hosts = init.hosts ?? (trains && trainedShards(trainer.layout, trains))
   const memory = init.compute.memory ?? memoryLimit()
   const cost = new CostMeter(systemClock, { backend: trainer.description.backend, watts: init.watts })
@@ -294,11 +306,12 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
       clock: systemClock,
       processorTime: init.external ? spareTime(systemClock) : processorTime,
       random: random(transport.id),
-      telemetry: await warnOfAbsentSites(observed, directory.paths, { saved: resumed?.progress, isFounder: !joins }),
+      telemetry: await warnOfAbsentSites(observed, directory.paths, earlier),
       ...limits,
       onStatus,
     },
     {
+      ...init,
       specification,
       resumed,
       averager: peer.averager,
@@ -307,15 +320,6 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
       introducer,
       alone,
       joins,
-      linger,
-      finalMean,
-      collect,
-      quorum,
-      minSites: init.minSites,
-      waitTimeout,
-      moments: init.moments,
-      shareMetrics: init.shareMetrics,
-      region,
       hosts,
       keeps,
       name,

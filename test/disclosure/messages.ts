@@ -10,7 +10,7 @@ export type Classified = Partial<Record<CategoryName, string>>
 export const PROTOCOLS: Classified = {
   protocol:
     'access announcement collect detour experts fragment-receipt instance keep lane partitions peers relay result site status tunnel webrtc',
-  setup: 'language layout model offer refusal run tokenizer',
+  setup: 'language layout model offer run tokenizer',
   model:
     'adopted average candidate centre copy final-mean fragment optimizer push-sum round secure sparse state witness',
   buffers: 'tensors',
@@ -84,14 +84,20 @@ export const FIELDS: Record<string, Classified> = {
   'peer/rounds/adopted-model': { protocol: 'credential length', model: 'parameters' },
   'peer/rounds/announcement': {
     protocol:
-      'sequence round round.number round.run round.addresses round.deadline round.minimum round.isOver adopted removed',
-    setup: 'round.specification adopted.specification',
-    model: 'adopted.parameters',
+      'sequence round round.number round.run round.addresses round.deadline round.minimum round.isOver round.isFinished adopted removed',
+    setup: 'round.specification round.settings adopted.specification',
+    model: 'adopted.parameters unsigned',
   },
   'peer/rounds/announcer': {
-    protocol: 'credential name address sequence signature wantsTicket refused bytes ticket',
+    protocol:
+      'credential name address relayed state finished departures sequence signature wantsTicket refused bytes ticket',
   },
-  'peer/rounds/refusals': { protocol: 'name', setup: 'kinds keys' },
+  'peer/rounds/site-state': {
+    protocol: 'sequence run round sites',
+    setup: 'objections keys',
+    model: 'model parameters',
+    decisions: 'kind code',
+  },
   'network/access/revocations': { protocol: 'revoked signature' },
   'network/access/run-access': { protocol: 'credential revocations refused' },
   'network/libp2p/duplicates': { protocol: 'duplicate instance' },

@@ -4,7 +4,6 @@ import { systemClock as clock } from '../../src/core/clock.ts'
 import { withDeadline } from '../../src/core/deadline.ts'
 import { sharedFloats } from '../../src/core/parameters.ts'
 import { type Random, random } from '../../src/core/random.ts'
-import type { TelemetryEvent } from '../../src/core/telemetry.ts'
 import { KEY_BYTES, SigningKey } from '../../src/network/access/signatures.ts'
 import { ticketForOne } from '../../src/network/access/ticket.ts'
 import { memoryNetwork } from '../../src/network/memory.ts'
@@ -12,9 +11,11 @@ import type { Transport } from '../../src/network/transport.ts'
 import { describeAdopted, serveAdopted, takeAdopted } from '../../src/peer/rounds/adopted-model.ts'
 import { announce, readAnnouncement } from '../../src/peer/rounds/announcement.ts'
 import { Announcer } from '../../src/peer/rounds/announcer.ts'
-import { readEnrolledSites } from '../../src/peer/rounds/enrolled-sites.ts'
+import { Attendance } from '../../src/peer/rounds/attendance.ts'
+import { noteEnrolledSite, readEnrolledSites } from '../../src/peer/rounds/enrolled-sites.ts'
 import { readAdmission } from '../../src/peer/rounds/enrolment.ts'
-import { hearRefusals, tellRefusal } from '../../src/peer/rounds/refusals.ts'
+import { resultOf } from '../../src/peer/rounds/round-result.ts'
+import { refusing } from '../../src/peer/rounds/site-state.ts'
 import { UNMASKED } from '../../src/peer/rounds/terms.ts'
 import { groupId } from '../../src/run/access/run-key.ts'
 import { readCheckpoint, writeCheckpoint } from '../../src/run/checkpoint/checkpoint.ts'
@@ -63,7 +64,6 @@ class EnrolledRun {
   readonly #root: string
   readonly #init: RunInit
   readonly #random: Random
-  readonly #events: TelemetryEvent[] = []
   readonly #answering: string[] = []
   #announced = ''
   #changed = 0
@@ -132,9 +132,7 @@ class EnrolledRun {
     const fetched = await soon(`the visit of ${transport.id}`, async signal => {
       // The first question brings the announcement, and the second the ticket.
       for (let question = 0; question < 2; question++) await announcer.hear(PATIENCE, signal)
-      const round = await takeAdopted(announcer, paths, signal)
-      await tellRefusal({ transport, clock }, transport.id, [UNMASKED], signal)
-      return round
+      return await takeAdopted(announcer, paths, signal)
     })
     await this.#check(site)
     return fetched === 2
@@ -148,8 +146,10 @@ class EnrolledRun {
     const { round, checkpoint } = (await currentRound(paths.root))!
     const { parameters } = (await readCheckpoint(checkpoint)).state
     if (parameters.some((value, i) => value !== round + i)) throw new Error(`${id} believed another model`)
-    await readEnrolledSites(paths)
-    for (const event of this.#events.splice(0)) requireRecordable(id, event)
+    const attendance = new Attendance(clock, { sequence: 1, waitFor: 1, minSites: 1, awaitsConsent: false }, 0)
+    attendance.update(await readEnrolledSites(paths), announcer.heard(), {
+      record: event => requireRecordable(id, event),
+    })
   }
 
   /** @param round the one that it has finished @param knows the only site whose address it has */
@@ -166,9 +166,12 @@ class EnrolledRun {
       addresses: knows ? [`/memory/${knows}`] : [],
       ticketOf: (peer: string) => ticketForOne(KEY, group, peer),
     }
-    const announcer = new Announcer({ transport, clock }, { paths, enrolment, name })
-    await serveAdopted(announcer, paths)
-    await hearRefusals({ transport, clock }, { record: event => void this.#events.push(event) })
+    const gone = { peer: 'gone', name: 'gone', serial: '', seenAt: 0 }
+    await noteEnrolledSite(paths, knows ? gone : { ...gone, departure: 'AAAA' })
+    const finished = await resultOf(await finishedRound(paths.root, round))
+    const state = () => (knows ? refusing([UNMASKED], 1) : ({ kind: 'failed', code: 'DATA_INVALID' } as const))
+    const announcer = new Announcer({ transport, clock }, { paths, enrolment, name, state, finished })
+    await serveAdopted(announcer, transport, paths)
     await announcer.start()
     const dispose = async () => {
       await announcer[Symbol.asyncDispose]()

@@ -4,18 +4,21 @@ import { MurmurError } from '../../core/errors.ts'
 import { markLeft } from '../../peer/ending/steering/left-file.ts'
 import { joinPeer, type LaunchInit, startPeer } from '../../peer/launch.ts'
 import { visit } from '../../peer/observe.ts'
+import { isEnrolled } from '../../peer/rounds/enrolment.ts'
+import { openGate } from '../../peer/starting/connection/open-gate.ts'
 import { externalSpecification } from '../../peer/starting/external/external-specification.ts'
 import { asFounded } from '../../peer/starting/external/founded-model.ts'
 import { findRun } from '../../peer/starting/joining/find-run.ts'
 import { type Invitation, parseInvitation } from '../../run/access/invitation.ts'
+import { runPaths } from '../../run/checkpoint/run-directory.ts'
 import type { RecordSink } from '../../run/records/recorder.ts'
 import { withRuleFile } from '../../run/specification/rule-file.ts'
-import { openGate } from '../admission-options.ts'
 import type { CommandContext } from '../command.ts'
 import type { DashboardOption } from '../dashboard-option.ts'
 import { type PeerOptions, peerInit } from '../peer-options.ts'
 import { showPeer } from '../peer-session.ts'
 import type { LeadOptions } from '../rounds/round-options.ts'
+import { chosenOptions } from '../rounds/site-flags.ts'
 import { SECURE_SETTINGS } from '../setting-options.ts'
 import { inExperiment } from './experiment-site.ts'
 import { Frames, parseMessage } from './frames.ts'
@@ -48,6 +51,10 @@ export async function runBridge(
   const external = new RemoteTrainer(frames, announced, () => interrupt.abort('the training program stops'))
   const over = AbortSignal.any([signal, external.lost])
   const admission = await openGate(options, over)
+  const role = hello.invitation === undefined ? 'founder' : 'joiner'
+  // An enrolled site's options are those of its `join --stay`.
+  const chosen =
+    role === 'joiner' && isEnrolled(runPaths(directory)) ? undefined : await chosenOptions(context, options, role)
   await showPeer(
     context,
     hooks => {
@@ -55,6 +62,7 @@ export async function runBridge(
         ...peerInit(options, DEFAULT_DIRECTORY),
         ...hooks,
         admission,
+        chosen,
         external,
         sinks: [...hooks.sinks, status],
         async onListening(where) {
@@ -71,15 +79,13 @@ export async function runBridge(
           await hooks.onListening(where)
         },
       }
-      if (hello.invitation !== undefined)
-        return joinPeer(parseInvitation(hello.invitation), { ...init, secure: flags.secure }, over)
+      if (hello.invitation !== undefined) return joinPeer(parseInvitation(hello.invitation), init, over)
       const { round, ...others } = hello.settings ?? {}
       const nextRound = round === 'next'
       const given = nextRound ? others : hello.settings
       const settings = flags.secure ? { ...SECURE_SETTINGS, ...given, 'averaging.secure': true } : given
-      const { trial, minSites, keepRounds } = flags
       const { specification, rule } = withRuleFile(externalSpecification(external, settings), init.rule, '.')
-      return startPeer(specification, { ...init, rule, nextRound, trial, minSites, keepRounds }, over)
+      return startPeer(specification, { ...init, rule, nextRound }, over)
     },
     options,
   )

@@ -4,13 +4,12 @@ import { placeholderContent } from '../../compute/data/own-placeholder.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { partName } from '../../core/part-layout.ts'
 import type { JoinInit } from '../../peer/launch.ts'
-import { openGate } from '../admission-options.ts'
+import { openGate } from '../../peer/starting/connection/open-gate.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import { addDashboardOption, type DashboardOption } from '../dashboard-option.ts'
 import { addEnergyOptions } from '../energy-options.ts'
 import { formatBytes, formatCount } from '../format.ts'
 import { addPeerOptions, directoryOfHost, type PeerOptions, peerInit } from '../peer-options.ts'
-import { redactionOf } from '../redaction-options.ts'
 import { addStayOptions, ROUND_VARIABLE, type StayOptions } from '../rounds/round-options.ts'
 import { invitationFromEnvironment } from '../secrets.ts'
 import { addServeOption, type ServeOption } from '../serve-option.ts'
@@ -96,7 +95,8 @@ async function join(
   const { joinPeer } = await import('../../peer/launch.ts')
   const { showPeer } = await import('../peer-session.ts')
   const { readingOf } = await import('../data/reading-option.ts')
-  const reading = { ...readingOf(['fields', 'format'], options.set), redaction: await redactionOf(options) }
+  const chosen = await (await import('../rounds/site-flags.ts')).chosenOptions(context, options, 'joiner')
+  const reading = { ...readingOf(['fields', 'format'], options.set), redaction: chosen.redaction }
   const invitation = parseInvitation(text)
   const onFound = (found: FoundRun) => {
     if (context.output.json) context.output.result({ type: 'needs', ...found }, () => '')
@@ -110,7 +110,7 @@ async function join(
     context,
     (hooks, webSockets) => {
       const init = { ...peerInit(options, directory, webSockets), reading, admission, ...hooks, onFound, onWaiting }
-      return joinPeer(invitation, { ...init, secure: options.secure }, context.signal)
+      return joinPeer(invitation, { ...init, chosen }, context.signal)
     },
     options,
   )

@@ -1,7 +1,7 @@
 import { type Command, Option } from 'commander'
 import { MurmurError } from '../../core/errors.ts'
+import { openGate } from '../../peer/starting/connection/open-gate.ts'
 import { refuseSoftPrompt } from '../../pretrained/refuse-soft-prompt.ts'
-import { openGate } from '../admission-options.ts'
 import { integer, number } from '../arguments.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import { MOST_THREADS } from '../compute-options.ts'

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { openGate } from '../admission-options.ts'
+import { openGate } from '../../peer/starting/connection/open-gate.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import { addDashboardOption, type DashboardOption } from '../dashboard-option.ts'
 import { addEnergyOptions } from '../energy-options.ts'
@@ -62,10 +62,13 @@ async function start(
   const { startPeer } = await import('../../peer/launch.ts')
   const { lastName, prepareStart } = await import('../prepare-run.ts')
   const { showPeer } = await import('../peer-session.ts')
+  const { chosenOptions, noteStoredOptions } = await import('../rounds/site-flags.ts')
+  const { runPaths } = await import('../../run/checkpoint/run-directory.ts')
   const admission = await openGate(options, context.signal)
   const { identified, own } = await prepareStart(context, path, options, readSecret('MURMUR_RUN_KEY'))
   const name = options.name ?? (own.nextRound ? await lastName(own.directory) : undefined)
-  const { trial, minSites, keepRounds } = options
+  const chosen = await chosenOptions(context, options, 'founder')
+  await noteStoredOptions(context, runPaths(own.directory), chosen)
   const weights = options.weights && (await modelPath(context, options.weights))
   await showPeer(
     context,
@@ -76,12 +79,9 @@ async function start(
           ...peerInit(options, own.directory, webSockets),
           ...own,
           admission,
-          public: options.public,
           weights,
           name,
-          trial,
-          minSites,
-          keepRounds,
+          chosen,
           ...hooks,
         },
         context.signal,

@@ -23,7 +23,12 @@ export function addStatus(program: Command, run: Runner): void {
   })
     .argument('[run]', 'Run directory or invitation (default: runs/murmuration)')
     .option('-w, --watch', 'Refresh until Ctrl-C; prints every five seconds if stdout is not a terminal')
-    .option('--listen <seconds>', 'Time to collect heartbeats from a remote swarm', number(0, 3600), 5)
+    .option(
+      '--listen <seconds>',
+      'Time to collect heartbeats from a remote swarm, or the states of enrolled sites',
+      number(0, 3600),
+      5,
+    )
     .action(run(status))
 }
 

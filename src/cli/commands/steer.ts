@@ -53,7 +53,7 @@ export function addSteering(program: Command, run: Runner): void {
     name: 'leave',
     summary: 'Withdraw this site from its run for good',
     description:
-      'Tells the other sites not to wait for this one, and stops its peer if that is running. After Ctrl-C alone, they expect it back.',
+      'Tells the other sites not to wait for this one, and stops its peer if that is running. After Ctrl-C alone, they expect it back. An enrolled site also leaves all later rounds.',
     examples: [['murmur leave runs/mine', 'Leave the run in runs/mine']],
   })
     .argument('<directory>', "This site's run directory")

@@ -33,11 +33,16 @@ async function train(
   const { prepareStart } = await import('../prepare-run.ts')
   const { showPeer } = await import('../peer-session.ts')
   const { identified, own } = await prepareStart(context, path, options)
+  const chosen = await (await import('../rounds/site-flags.ts')).chosenOptions(context, options, 'founder')
   const weights = options.weights && (await modelPath(context, options.weights))
   await showPeer(
     context,
     hooks =>
-      trainAlone(identified, { ...trainingInit(options, own.directory), ...own, weights, ...hooks }, context.signal),
+      trainAlone(
+        identified,
+        { ...trainingInit(options, own.directory), ...own, weights, chosen, ...hooks },
+        context.signal,
+      ),
     undefined,
     options,
   )

@@ -72,11 +72,14 @@ async function hasRounds(path: string): Promise<boolean> {
 }
 
 /** Loads the schema of runs only for a directory that has a site's own files. */
-export async function readRounds(path: string | undefined): Promise<(RoundsView & { table: TextTable }) | undefined> {
+export async function readRounds(
+  path: string | undefined,
+  reached?: readonly string[],
+): Promise<(RoundsView & { table: TextTable }) | undefined> {
   const names = [ROUNDS, 'enrolment.json', 'terms.json']
   if (path === undefined || !names.some(name => existsSync(join(path, name)))) return undefined
   const { readRoundsView, roundsTable } = await import('../rounds/rounds-view.ts')
-  const view = await readRoundsView(path)
+  const view = await readRoundsView(path, reached)
   return view && { ...view, table: roundsTable(view) }
 }
 

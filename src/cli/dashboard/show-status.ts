@@ -6,6 +6,7 @@ import { RunView } from '../../dashboard/view/run-view.ts'
 import type { CommandContext } from '../command.ts'
 import { formatPercent } from '../format.ts'
 import { printable } from '../progress/line.ts'
+import { askSites } from '../rounds/ask-sites.ts'
 import { tableWithin } from '../table.ts'
 import { version } from '../version.ts'
 import { openSource, readRounds, severalRuns } from './open-source.ts'
@@ -41,8 +42,9 @@ export async function showStatus(
   if (!watch) await untilWhole(view, listenMs, context)
   const lines = (columns: number, rows: number) =>
     renderStatus(view.info(), view.state(), source.timeline.curves(), { columns, rows, paint: output.paint })
+  const sites = directory === undefined ? undefined : await askSites(context, directory, listenMs, resources)
   const look = async (): Promise<Look> => {
-    const found = await readRounds(directory)
+    const found = await readRounds(directory, sites?.sites())
     if (!found) return { value: view.state(), lines }
     const { table, ...rounds } = found
     return {

@@ -13,7 +13,7 @@ import { checkRound } from './check-round.ts'
 /** Milliseconds: between two looks, for a round's files to move, and after a failure. */
 const MS = { look: 1000, move: 5000, retry: 30_000 }
 
-export type FollowOptions = ScorerOptions & { validation?: readonly string[] | undefined }
+export type FollowOptions = ScorerOptions & { validation?: readonly string[] | undefined; hook?: string }
 
 export const roundText = ({ round, model }: Pick<FinishedRound, 'round' | 'model'>): string =>
   `round ${round} (model ${model.slice(0, 12)})`
@@ -21,7 +21,7 @@ export const roundText = ({ round, model }: Pick<FinishedRound, 'round' | 'model
 /**
  * Keeps a directory's current model in service, if it passes the site's check, until the signal fires.
  * @param put called with each model that is to serve. If it fails, the one before goes on, and it is called again later
- * @throws MurmurError `USAGE` for something else than a run directory; whatever keeps the first model from serving
+ * @throws MurmurError `USAGE` for something else than a run directory; without a hook, whatever keeps the first model from serving
  */
 export async function followRounds(
   context: CommandContext,
@@ -65,8 +65,9 @@ export async function followRounds(
       failures = 0
     } catch (error) {
       if (signal.aborted) return
+      // After a boot, the server behind a hook may start later than this command.
+      if (serving === undefined && failures > 0 && !options.hook) throw error
       // A round's files move when the next one begins, so the second attempt comes at once.
-      if (serving === undefined && failures > 0) throw error
       if (failures++ > 0) pause = MS.retry
       if (pause === MS.retry) output.warn(`Could not put the new model into service: ${messageOf(error)}`)
     }

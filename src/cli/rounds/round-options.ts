@@ -20,7 +20,7 @@ const keepRoundsOption = (): Option =>
 
 export function addLeadOptions(command: Command): Command {
   return command
-    .option('--min-sites <n>', 'Call the round off if fewer sites have joined by --wait-timeout', integer(1))
+    .option('--min-sites <n>', 'Call the round off if fewer sites join by --wait-timeout, or finish it', integer(1))
     .option('--trial', "Do not use this round's model until `murmur adopt` chooses it")
     .addOption(keepRoundsOption())
 }
@@ -30,9 +30,11 @@ export function addStayOptions(command: Command): Command {
     .addOption(
       new Option('--stay', 'Enrol, and join every round that the organizer announces').conflicts([
         'train',
-        'health',
         'serve',
+        'share',
+        'cors',
         'web',
+        'shareText',
       ]),
     )
     .option('--run <command>', 'With --stay: your PyTorch script, which gets MURMUR_INVITATION and MURMUR_DIRECTORY')

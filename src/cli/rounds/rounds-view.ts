@@ -1,6 +1,7 @@
-import { readEnrolledSites } from '../../peer/rounds/enrolled-sites.ts'
+import { type EnrolledSite, readMetSites, SEEN_MS } from '../../peer/rounds/enrolled-sites.ts'
 import { isEnrolled } from '../../peer/rounds/enrolment.ts'
 import { readService } from '../../peer/rounds/in-service.ts'
+import { type SiteState, stateText } from '../../peer/rounds/site-state.ts'
 import { objectionsTo, objectionText, readTerms } from '../../peer/rounds/terms.ts'
 import { currentRound, type KeptRound, keptRounds } from '../../run/checkpoint/kept-rounds.ts'
 import { runPaths } from '../../run/checkpoint/run-directory.ts'
@@ -26,11 +27,23 @@ interface RoundSummary {
   sites: { name: string; before: number | null; after: number | null }[]
 }
 
+interface Member {
+  name: string
+  peer: string
+  /** Milliseconds since the Unix epoch. */
+  seenAt: number
+  /** Whether it could not be reached, so that its state may be old. */
+  away: boolean
+  /** Null if it has not been heard since this directory was upgraded. */
+  state: SiteState | null
+  finished: { round: number; model: string } | null
+}
+
 /** What `murmur status --json` adds for a directory with rounds. */
 export interface RoundsView {
   rounds: RoundSummary[]
-  /** The other enrolled sites that this one has met. `seenAt` is in milliseconds since the Unix epoch. */
-  members: { name: string; peer: string; seenAt: number }[]
+  /** The other enrolled sites that this one has met. */
+  members: Member[]
   /** Settings that this site has not accepted. */
   refused: string[]
 }
@@ -38,8 +51,11 @@ export interface RoundsView {
 /** Columns of scores, as many as a terminal has room for. */
 const MOST_SITES = 8
 
-/** @returns undefined for a directory with one round and no enrolment, and for anything else */
-export async function readRoundsView(root: string): Promise<RoundsView | undefined> {
+/**
+ * @param reached the sites that answer now, if they were asked
+ * @returns undefined for a directory with one round and no enrolment, and for anything else
+ */
+export async function readRoundsView(root: string, reached?: readonly string[]): Promise<RoundsView | undefined> {
   const paths = runPaths(root)
   const [kept, { accepted, refused }] = [await keptRounds(root), await readTerms(root)]
   if (kept.length < 2 && !isEnrolled(paths) && !refused) return undefined
@@ -60,9 +76,17 @@ export async function readRoundsView(root: string): Promise<RoundsView | undefin
       after: after?.loss ?? null,
     })),
   })
+  const memberOf = ({ name, peer, seenAt, state, finished }: EnrolledSite): Member => ({
+    name,
+    peer,
+    seenAt,
+    away: reached ? !reached.includes(peer) : Date.now() - seenAt > 1.5 * SEEN_MS,
+    state: state ?? null,
+    finished: finished ? { round: finished.round, model: finished.model } : null,
+  })
   return {
     rounds: await Promise.all(kept.map(summaryOf)),
-    members: (await readEnrolledSites(paths)).map(({ name, peer, seenAt }) => ({ name, peer, seenAt })),
+    members: (await readMetSites(paths)).map(memberOf),
     refused: accepted && refused ? objectionsTo(accepted, refused, isEnrolled(paths)).map(objectionText) : [],
   }
 }
@@ -86,7 +110,6 @@ export function roundsTable({ rounds, members, refused }: RoundsView): ReportTab
     ]
       .filter(Boolean)
       .join(', ')
-  const seen = members.map(({ name, seenAt }) => `${name} (seen ${new Date(seenAt).toISOString().slice(0, 10)})`)
   return {
     titles: ['round', 'model', 'state', 'masked', 'rate', ...names.map(name => `loss at ${name}`)],
     rows: latest.map(each => [
@@ -98,10 +121,17 @@ export function roundsTable({ rounds, members, refused }: RoundsView): ReportTab
       ...names.map(name => lossOf(each, name)),
     ]),
     notes: [
-      ...(seen.length > 0 ? [`Other members: ${seen.sort().join(', ')}.`] : []),
+      ...members.map(memberText).sort(),
       ...(all.length > names.length ? [`\`murmur status --json\` has ${all.length - names.length} more sites.`] : []),
       ...latest.flatMap(({ round, failed }) => (failed ? `Round ${round} failed this site's check: ${failed}.` : [])),
       ...refused.map(text => `This site has refused ${text}; \`murmur accept\` agrees.`),
     ],
   }
+}
+
+function memberText({ name, seenAt, away, state, finished }: Member): string {
+  const result = finished ? ` It finished round ${finished.round} with model ${finished.model.slice(0, 12)}.` : ''
+  if (state && (!away || state.kind === 'left')) return `${name} ${stateText(state)}.${result}`
+  const problem = state && state.kind !== 'ready' && state.kind !== 'training' ? `, and ${stateText(state)}` : ''
+  return `${name} was last heard on ${new Date(seenAt).toISOString().slice(0, 16).replace('T', ' at ')} UTC${problem}.${result}`
 }

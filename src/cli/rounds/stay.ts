@@ -1,41 +1,32 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { MurmurError } from '../../core/errors.ts'
-import { tryLock } from '../../core/file-lock.ts'
-import { makeDirectory, storageError } from '../../core/storage.ts'
-import { type AnnouncedRound, readAnnouncement } from '../../peer/rounds/announcement.ts'
+import { type ErrorCode, isErrorCode } from '../../core/errors.ts'
+import { remember } from '../../core/remember.ts'
+import { hasLeft } from '../../peer/ending/steering/left-file.ts'
+import { readAnnouncement } from '../../peer/rounds/announcement.ts'
 import { awaitRound, type DueRound } from '../../peer/rounds/await-round.ts'
-import { type Enrolment, enrol, isStanding, readEnrolment } from '../../peer/rounds/enrolment.ts'
+import { readEnrolledSites } from '../../peer/rounds/enrolled-sites.ts'
+import { Readiness } from '../../peer/rounds/readiness.ts'
+import { isFinishedElsewhere } from '../../peer/rounds/round-result.ts'
 import { readTerms } from '../../peer/rounds/terms.ts'
 import { siteName } from '../../peer/run-peer.ts'
-import { requireOwnFiles } from '../../peer/starting/joining/own-files.ts'
 import type { Invitation } from '../../run/access/invitation.ts'
-import { readRunKey } from '../../run/access/run-key.ts'
 import { readRound } from '../../run/checkpoint/kept-rounds.ts'
 import { type RunPaths, runPaths } from '../../run/checkpoint/run-directory.ts'
-import { parseCanonical } from '../../run/specification/canonical.ts'
-import { divisionOf } from '../../run/specification/division.ts'
 import { runId } from '../../run/specification/run-id.ts'
-import { openGate } from '../admission-options.ts'
 import type { CommandContext } from '../command.ts'
-import { exitCodeOf } from '../exit-codes.ts'
+import { errorCodeOf } from '../exit-codes.ts'
 import { formatDuration } from '../format.ts'
-import { networkInit } from '../network-options.ts'
-import type { PeerOptions } from '../peer-options.ts'
 import { MURMUR } from '../swarm/child.ts'
-import { ROUND_VARIABLE, type StayOptions } from './round-options.ts'
+import { type EnrolOptions, enrolSite } from './enrol-site.ts'
+import { ROUND_VARIABLE } from './round-options.ts'
 import { startCommand } from './user-command.ts'
 
 /** Milliseconds: between two looks, for a round that others have finished to end here too, and for its process to stop. */
 const MS = { look: 1000, finish: 60_000, stop: 120_000 }
-/** Pauses before a failed round is tried again. */
-const RETRY_MS = { first: 5000, last: 600_000 }
 
-/** Trying again would end the same way. */
-const FINAL_EXITS = [0, exitCodeOf('PRIVACY_SPENT'), exitCodeOf('NOT_ADMITTED')]
-
-/** A round that was called off is announced again with the same id. */
-const offerOf = ({ run, deadline }: AnnouncedRound): string => `${run} ${deadline}`
+/** News that is remembered, so that the log has each once. */
+const MOST_SAID = 16
 
 interface StayInit {
   invitation: Invitation | undefined
@@ -45,72 +36,56 @@ interface StayInit {
 }
 
 /** Takes part in every announced round, each in a process of its own so that its memory and device are freed, until the signal fires. */
-export async function stay(context: CommandContext, options: PeerOptions & StayOptions, init: StayInit): Promise<void> {
+export async function stay(context: CommandContext, options: EnrolOptions, init: StayInit): Promise<void> {
   const { output, clock, signal, interrupt } = context
   interrupt.describeStop('ending the round, if one is under way')
   const paths = runPaths(init.directory)
   await using resources = new AsyncDisposableStack()
-  const enrolment = await openEnrolment(paths, init.invitation, resources)
-  let said = ''
+  const site = await enrolSite(context, options, { paths, invitation: init.invitation }, resources)
+  const said = new Map<string, true>()
   const say = (text: string): void => {
-    if (text === said) return
-    said = text
+    if (said.has(text)) return
+    remember(said, text, true, MOST_SAID)
     if (output.json) output.result({ type: 'staying', message: text }, () => '')
     output.line(text)
   }
-  let retry = { offer: '', at: 0, pause: 0 }
-  const isDue = async (round: AnnouncedRound): Promise<boolean> => {
-    const { refused } = await readTerms(paths.root)
-    if (refused && runId(refused.specification) === round.run) return false
-    const specification = parseCanonical(round.specification)
-    if (!options.run && !divisionOf(specification)) requireOwnFiles(specification, options)
-    return offerOf(round) !== retry.offer || clock.now() >= retry.at
-  }
-  const waiting = { paths, enrolment, name: siteName(options), network: networkInit(options), isDue, onNews: say }
-  const admission = await openGate(options, signal)
+  const readiness = new Readiness(clock, { ...site, onNews: say })
+  context.probes?.add({
+    health() {
+      const status = readiness.state.kind
+      return { status, live: true, ready: status === 'ready' || status === 'training' }
+    },
+  })
   try {
     for (;;) {
+      said.clear()
       say(`Waiting for the next round in ${paths.root}`)
-      const round = await awaitRound({ ...waiting, admission, keepRounds: options.keepRounds }, signal)
+      const round = await awaitRound({ ...site, name: siteName(site), readiness, onNews: say }, signal)
       say(`Joining round ${round.number}`)
+      readiness.state = { kind: 'training', run: round.run }
       const code = await trainRound(context, round, { ...init, paths, command: options.run })
       signal.throwIfAborted()
-      const pause = offerOf(round) === retry.offer ? Math.min(2 * retry.pause, RETRY_MS.last) : RETRY_MS.first
-      const isFinal = FINAL_EXITS.includes(code ?? -1)
-      retry = { offer: offerOf(round), at: isFinal ? Infinity : clock.now() + pause, pause }
-      if (!isFinal && !(await readTerms(paths.root)).refused)
+      const failure = await failureOf(paths, round, options.run && code !== 0 ? null : code)
+      const pause = readiness.ended(round, failure)
+      if (pause !== undefined && failure !== 'TERMS_REFUSED')
         output.warn(
           `Round ${round.number} ended with exit code ${code ?? 'none'}. If it is still open in ${formatDuration(pause)}, this site tries again`,
         )
     }
   } catch (error) {
+    if (isErrorCode(error, 'NOT_ADMITTED') && hasLeft(paths.root, site.enrolment.group))
+      return say('The organizer knows that this site has left')
     if (!signal.aborted) throw error
+    if (options.failOnInterrupt) signal.throwIfAborted()
   }
 }
 
-async function openEnrolment(
-  paths: RunPaths,
-  invitation: Invitation | undefined,
-  resources: AsyncDisposableStack,
-): Promise<Enrolment> {
-  const usage = (message: string): MurmurError => new MurmurError({ code: 'USAGE', message })
-  if (invitation && !isStanding(invitation))
-    throw usage('This invitation is for one run: for --stay, ask its organizer for one from `murmur invite --stay`')
-  if (!invitation && !(await readEnrolment(paths)) && !(await readRunKey(paths)))
-    throw usage(
-      `${paths.root} is not enrolled: pass the invitation from \`murmur invite --stay\`, or another --directory`,
-    )
-  await makeDirectory(paths.root).catch((error: unknown) => {
-    throw storageError('create the run directory', paths.root, error)
-  })
-  const lock = await tryLock(`${paths.lock}-stay`)
-  if (!lock) {
-    const message = `Another \`murmur join --stay\` is running in ${paths.root}`
-    throw new MurmurError({ code: 'STORAGE_FAILED', message, details: { path: paths.root } })
-  }
-  resources.defer(() => lock.release())
-  await enrol(paths, invitation)
-  return (await readEnrolment(paths))!
+/** @param exit null if it names no cause, as after a crash or from a user's script */
+async function failureOf({ root }: RunPaths, { run }: DueRound, exit: number | null): Promise<ErrorCode | undefined> {
+  const [{ refused }, present] = [await readTerms(root), await readRound(root)]
+  if (refused && runId(refused.specification) === run) return 'TERMS_REFUSED'
+  if (exit !== 0) return errorCodeOf(exit) ?? 'TRAINER_FAILED'
+  return present?.run === run && present.model ? undefined : 'CANCELLED'
 }
 
 /** @returns the exit code of the round's process */
@@ -146,7 +121,7 @@ async function untilStale(
     await clock.sleep(MS.look, signal)
     const { round } = (await readAnnouncement(paths).catch(() => undefined)) ?? {}
     if (round && round.run !== run) return
-    if (!round?.isOver) continue
+    if (!round?.isOver && !isFinishedElsewhere(await readEnrolledSites(paths).catch(() => []), run)) continue
     const present = await readRound(paths.root).catch(() => undefined)
     if (!(present?.run === run && present.model)) waited += MS.look
   }

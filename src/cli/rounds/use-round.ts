@@ -11,7 +11,6 @@ const HOOK_MS = 3_600_000
 export interface UseOptions extends FollowOptions {
   directory: string
   follow?: boolean
-  hook?: string
 }
 
 export async function useRound(

@@ -3,12 +3,13 @@ import { join } from 'node:path'
 import * as z from 'zod'
 import { systemClock as clock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
+import { MurmurError } from '../../core/errors.ts'
 import { hashLong, type LongSource, type LongVector, pagesOf, release, writeRange } from '../../core/long-vector.ts'
 import { progressClock } from '../../core/progress-clock.ts'
 import { rawBytes } from '../../core/raw-bytes.ts'
 import { receiveMessage, sendMessage } from '../../network/messages.ts'
 import { request } from '../../network/request.ts'
-import type { Channel, PeerId } from '../../network/transport.ts'
+import type { Channel, PeerId, Transport } from '../../network/transport.ts'
 import { writeCheckpoint } from '../../run/checkpoint/checkpoint.ts'
 import { readPagedCheckpoint } from '../../run/checkpoint/checkpoint-file.ts'
 import {
@@ -19,7 +20,7 @@ import {
   readAdopted,
   writeAdopted,
 } from '../../run/checkpoint/kept-rounds.ts'
-import { changesOf, requireContinuable } from '../../run/checkpoint/place-run.ts'
+import { changesOf, hasOtherBase, requireContinuable } from '../../run/checkpoint/place-run.ts'
 import { type RunPaths, runPaths } from '../../run/checkpoint/run-directory.ts'
 import { scratchVector } from '../../run/checkpoint/scratch-file.ts'
 import { readDataRecord, writeDataRecord } from '../../run/own-data/data-record.ts'
@@ -31,8 +32,10 @@ import { storedYaml } from '../../run/specification/stored-yaml.ts'
 import { type Announcement, readAnnouncement } from './announcement.ts'
 import type { Announcer } from './announcer.ts'
 import { archiveRound, copySiteFiles } from './replace-run.ts'
+import { resultOf } from './round-result.ts'
 
-// A site that missed a round fetches its result from any other. Only parameters travel, and only those whose hash the key has signed.
+// A site that missed a round fetches its result from any other. Only parameters travel: those whose hash the key has signed, and the
+// result of the announced round, which an organizer that was away needs before it can sign.
 
 const ADOPTED_PROTOCOL = '/murmuration/adopted/1.0.0'
 
@@ -49,26 +52,31 @@ type AdoptedModel = NonNullable<Announcement['adopted']>
 /**
  * What an announcement says about a finished round.
  * @param until the last round whose own result it replaces
+ * @returns undefined for a model that may not travel
  */
-export async function describeAdopted(kept: FinishedRound, until: number): Promise<AdoptedModel> {
-  const { parameters } = await readPagedCheckpoint(kept.checkpoint, { runId: kept.run })
-  const specification = canonicalSpecification(kept.specification)
-  return { model: kept.model, round: until, specification, parameters: await hashLong(parameters, clock) }
+export async function describeAdopted(kept: FinishedRound, until: number): Promise<AdoptedModel | undefined> {
+  const { model, parameters } = await resultOf(kept)
+  return parameters
+    ? { model, round: until, specification: canonicalSpecification(kept.specification), parameters }
+    : undefined
 }
 
 const moving = (channel: Channel) => progressClock(clock, () => channel.bytesSent + channel.bytesReceived)
 
-export async function serveAdopted(announcer: Announcer, paths: RunPaths): Promise<void> {
+/** @param transport the announcer's, as its transfers are audited */
+export async function serveAdopted(announcer: Announcer, transport: Transport, paths: RunPaths): Promise<void> {
   const find = async (peer: PeerId, asked: z.output<typeof wish>): Promise<LongSource | undefined> => {
-    const { adopted } = (await readAnnouncement(paths)) ?? {}
-    if (!(await announcer.judge(peer, asked.credential)) || adopted?.parameters !== asked.parameters) return undefined
-    const kept = (await keptRounds(paths.root)).filter(hasFinished).findLast(({ model }) => model === adopted.model)
-    const state = kept && (await readPagedCheckpoint(kept.checkpoint, { runId: kept.run }))
+    if (!(await announcer.judge(peer, asked.credential))) return undefined
+    const { adopted, round } = (await readAnnouncement(paths)) ?? {}
+    const isAsked = ({ model, run }: FinishedRound): boolean =>
+      adopted?.parameters === asked.parameters ? model === adopted.model : run === round?.run && !round.isOver
+    const kept = (await keptRounds(paths.root)).filter(hasFinished).findLast(isAsked)
     // The checkpoint of a site that trained on must not pass for the common result.
-    return state && (await hashLong(state.parameters, clock)) === adopted.parameters ? state.parameters : undefined
+    if (!kept || (await resultOf(kept)).parameters !== asked.parameters) return undefined
+    return (await readPagedCheckpoint(kept.checkpoint, { runId: kept.run })).parameters
   }
   let isSending = false
-  await announcer.transport.handle(ADOPTED_PROTOCOL, (channel, outer) =>
+  await transport.handle(ADOPTED_PROTOCOL, (channel, outer) =>
     withDeadline(moving(channel), TIMEOUT_MS, 'sending the adopted model', outer, async signal => {
       const asked = await receiveMessage(channel, wish, signal)
       if (isSending) return await sendMessage(channel, { length: 0 }, signal)
@@ -101,13 +109,25 @@ export async function takeAdopted(
   const [{ adopted } = {}, own] = [await readAnnouncement(paths), await readAdopted(paths.root)]
   if (!adopted || (own && (own.round > adopted.round || (own.round === adopted.round && own.model === adopted.model))))
     return undefined
-  const kept = await keptRounds(paths.root)
-  if (kept.some(({ model }) => model === adopted.model))
-    return await writeAdopted(paths.root, adopted).then(() => undefined)
-  const like = kept.findLast(hasFinished) ?? kept.findLast(({ checkpoint }) => checkpoint)
+  const isKept = (await keptRounds(paths.root)).some(({ model }) => model === adopted.model)
+  const round = isKept ? undefined : await fetchModel(announcer, paths, adopted, signal)
+  if (isKept || round !== undefined) await writeAdopted(paths.root, adopted)
+  return round
+}
+
+/** Fetches a finished round from any site, and keeps it below `rounds/`. @returns its number; undefined if no site has sent it */
+export async function fetchModel(
+  announcer: Announcer,
+  paths: RunPaths,
+  adopted: AdoptedModel,
+  signal: AbortSignal,
+): Promise<number | undefined> {
+  const trained = (await keptRounds(paths.root)).filter(({ checkpoint }) => checkpoint)
+  const last = trained.at(-1)
+  const like = trained.findLast(kept => kept.model && !hasOtherBase(kept.specification, last!.specification)) ?? last
   for (const peer of like ? announcer.sites() : []) {
     const round = await fetchRound(announcer, { peer, paths, like: like!, adopted }, signal)
-    if (round !== undefined) return await writeAdopted(paths.root, adopted).then(() => round)
+    if (round !== undefined) return round
   }
   return undefined
 }
@@ -123,6 +143,10 @@ interface FetchInit {
 async function fetchRound(announcer: Announcer, init: FetchInit, signal: AbortSignal): Promise<number | undefined> {
   const { paths, like, adopted } = init
   const specification = parseCanonical(adopted.specification)
+  if (hasOtherBase(like.specification, specification)) {
+    const message = `The sites have moved to another base, whose model ${paths.root} gets by taking part in a round`
+    throw new MurmurError({ code: 'RUN_MISMATCH', message })
+  }
   requireContinuable(like, changesOf(like.specification, specification))
   const { tensors, batches, parameters: earlier } = await readPagedCheckpoint(like.checkpoint!, { runId: like.run })
   const parameters = scratchVector(paths.root, earlier.length)

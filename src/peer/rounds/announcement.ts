@@ -25,17 +25,23 @@ const announcementSchema = z.object({
       run: z.string().regex(/^[0-9a-f]{32}$/),
       /** Canonical. */
       specification: z.string(),
+      /** Holds the specification in the signed text: see `UPGRADE_NOTICE`. */
+      settings: z.string().optional(),
       addresses: z.array(z.string()).max(MAX_ADDRESSES),
       /** Milliseconds since the Unix epoch, until which sites get a ticket. */
       deadline: z.number().min(0).max(8e15),
-      /** Fewer sites do not begin. */
+      /** Fewer sites do not begin, and a model of fewer is not signed. */
       minimum: z.int().min(1),
       /** It has finished, or was called off. */
       isOver: z.boolean(),
+      /** Sites have trained it to its end, so it cannot be resumed. */
+      isFinished: z.boolean().optional(),
     })
     .optional(),
   /** The model that all sites should offer. `parameters` is the hash of its checkpoint's values. */
   adopted: adoptedSchema.extend({ specification: z.string(), parameters: modelHash }).optional(),
+  /** A first model that too few sites finished. The next round starts from it, for lack of another. */
+  unsigned: modelHash.optional(),
   /** Peers and tickets. */
   removed: z.array(z.string()),
 })
@@ -54,8 +60,18 @@ const stored = z.object({ text: z.string(), signature: z.base64(), isDisputed: z
 
 const fileOf = ({ root }: RunPaths): string => join(root, 'announcement.json')
 const statement = (text: string): string => `murmuration announcement 1\n${text}`
-const contentOf = (text: string): Announcement | undefined =>
-  announcementSchema.safeParse(parseJson(new TextEncoder().encode(text))).data
+
+/**
+ * Sites of release 0.6.0 report no state, and hand no protection to a script. They would ignore a new protocol version in silence, but
+ * with this in the place of a round's specification they exit with "upgrade murmur".
+ */
+const UPGRADE_NOTICE = '{"version":6}'
+
+function contentOf(text: string): Announcement | undefined {
+  const content = announcementSchema.safeParse(parseJson(new TextEncoder().encode(text))).data
+  if (content?.round) content.round.specification = content.round.settings ?? content.round.specification
+  return content
+}
 
 export type KnownAnnouncement = Announcement & SignedAnnouncement
 
@@ -81,11 +97,12 @@ export function saveAnnouncement(paths: RunPaths, { text, signature, isDisputed 
 export async function announce(
   paths: RunPaths,
   key: SigningKey,
-  changes: Partial<Pick<Announcement, 'round' | 'adopted'>>,
+  changes: Partial<Pick<Announcement, 'round' | 'adopted' | 'unsigned'>>,
 ): Promise<void> {
-  const { sequence = 0, round, adopted, removed = [] } = (await readAnnouncement(paths)) ?? {}
+  const { sequence = 0, round, adopted, unsigned, removed = [] } = (await readAnnouncement(paths)) ?? {}
   const all = new Set([...removed, ...excludedBy(await readRevocations(paths))])
-  const next: Announcement = { sequence: sequence + 1, round, adopted, removed: [...all], ...changes }
+  const next: Announcement = { sequence: sequence + 1, round, adopted, unsigned, removed: [...all], ...changes }
+  next.round &&= { ...next.round, specification: UPGRADE_NOTICE, settings: next.round.specification }
   const text = JSON.stringify(next)
   await saveAnnouncement(paths, { text, signature: encodeBase64(key.sign(statement(text))) })
 }

@@ -2,7 +2,7 @@ import * as z from 'zod'
 import { decodeBase64, encodeBase64 } from '../../core/base64.ts'
 import type { Clock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
-import type { MurmurError } from '../../core/errors.ts'
+import { MurmurError } from '../../core/errors.ts'
 import { PEER_NAME } from '../../core/peer-name.ts'
 import { Semaphore } from '../../core/semaphore.ts'
 import { checkCredential, makeCredential } from '../../network/access/credential.ts'
@@ -17,10 +17,14 @@ import {
 } from '../../network/access/ticket.ts'
 import { statusTopic } from '../../network/membership/membership.ts'
 import { receiveMessage, sendMessage } from '../../network/messages.ts'
+import { relaysOf } from '../../network/reach.ts'
 import { request } from '../../network/request.ts'
 import type { Channel, PeerId, Transport } from '../../network/transport.ts'
 import type { RunPaths } from '../../run/checkpoint/run-directory.ts'
+import { isGenuineDeparture, signDeparture } from '../ending/steering/departure.ts'
+import { hasLeft } from '../ending/steering/left-file.ts'
 import { plainAddressOf } from '../starting/joining/known-members.ts'
+import { type Departure, departure } from '../training/progress/site-report.ts'
 import {
   type KnownAnnouncement,
   MOST_ANNOUNCED_BYTES,
@@ -28,8 +32,9 @@ import {
   saveAnnouncement,
   verified,
 } from './announcement.ts'
-import { noteEnrolledSite, readEnrolledSites, readRemoved } from './enrolled-sites.ts'
+import { hasDeparted, noteEnrolledSite, readEnrolledSites, readMetSites, readRemoved } from './enrolled-sites.ts'
 import { type Enrolment, readAdmission, saveAdmission } from './enrolment.ts'
+import { MOST_NAMED_SITES, type SiteResult, type SiteState, siteResult, siteState } from './site-state.ts'
 
 /** One question, one answer, and the announcement if the asking site lacks it. Each side shows its credential. */
 const ANNOUNCEMENT_PROTOCOL = '/murmuration/announcement/1.0.0'
@@ -37,7 +42,7 @@ const ANNOUNCEMENT_PROTOCOL = '/murmuration/announcement/1.0.0'
 /** Milliseconds: for one question, between two looks, after which a site is asked again, and the longest pause between two dials. */
 const MS = { question: 20_000, look: 500, again: 60_000, redial: 30_000 }
 
-/** The others hear it from these. */
+/** Sites that are dialled, at two addresses each. The others hear it from these. */
 const MOST_DIALLED = 32
 
 const card = z.object({
@@ -45,6 +50,11 @@ const card = z.object({
   /** Absent from a command that only visits. */
   name: z.string().regex(PEER_NAME).optional(),
   address: z.string().max(512).optional(),
+  relayed: z.string().max(512).optional(),
+  state: siteState.optional(),
+  finished: siteResult.optional(),
+  /** Sites that have left, perhaps this one. The organizer is rarely there when one leaves, so the others pass it on. */
+  departures: z.array(departure).max(MOST_NAMED_SITES).optional(),
   /** Of its announcement. */
   sequence: z.int().min(0),
   signature: z.base64().max(88).optional(),
@@ -65,15 +75,23 @@ export interface AnnouncerInit {
   enrolment: Enrolment
   /** Undefined for a command that only visits: it is not listed as a site, and takes no ticket. */
   name?: string | undefined
+  /** Asked twice a second. @default ready */
+  state?(): SiteState
+  finished?: SiteResult | undefined
 }
 
 /**
- * Passes the newest announcement among the enrolled sites, while they wait and while they train. All of its state is in the run directory,
- * which other commands change meanwhile.
+ * Passes the newest announcement among the enrolled sites, while they wait and while they train. With each question and answer goes a card,
+ * which says who the site is and whether it can train. A site asks again as soon as its own card changes. What it hears is stored in the run
+ * directory, which other commands read and change meanwhile.
  */
 export class Announcer implements AsyncDisposable {
-  /** Set once a holder of the key has said that this site is removed. */
+  /** Set once a holder of the key has said that this site is removed, or has taken note that it left. */
   removed: MurmurError | undefined
+  /** Why the directory could not store what was heard last. The site then reports that it has failed. */
+  fault: MurmurError | undefined
+  /** The connected peers that have answered this site's card, if only with a refusal. */
+  readonly answered = new Set<PeerId>()
   readonly transport: Transport
   readonly credential: string
   readonly #clock: Clock
@@ -106,7 +124,10 @@ export class Announcer implements AsyncDisposable {
     )
     // A bootstrap node introduces the subscribers of a topic to each other.
     await this.transport.subscribe(statusTopic(this.#init.enrolment.group), () => 'ignore')
-    const unwatch = this.transport.watch(({ peer }) => this.#asked.delete(peer))
+    const unwatch = this.transport.watch(({ peer }) => {
+      this.#asked.delete(peer)
+      this.answered.delete(peer)
+    })
     signal.addEventListener('abort', unwatch)
     this.#running = (async () => {
       while (!signal.aborted) {
@@ -130,9 +151,9 @@ export class Announcer implements AsyncDisposable {
   /** Waits until the sites that were met have this directory's announcement, or the time is over. @returns how many have it */
   async tell(ms: number, signal: AbortSignal): Promise<number> {
     const { signature } = (await readAnnouncement(this.#init.paths)) ?? {}
-    const removed = await readRemoved(this.#init.paths)
+    const enrolled = new Set((await readEnrolledSites(this.#init.paths)).map(({ peer }) => peer))
     const met = (): (string | undefined)[] =>
-      [...this.#shown].flatMap(([peer, shown]) => (removed.has(peer) ? [] : [shown]))
+      [...this.#shown].flatMap(([peer, shown]) => (enrolled.has(peer) ? [shown] : []))
     for (const end = this.#clock.now() + ms; this.#clock.now() < end && met().some(shown => shown !== signature); ) {
       this.#dials.clear()
       this.#asked.clear()
@@ -146,12 +167,17 @@ export class Announcer implements AsyncDisposable {
     return this.#shown.has(peer)
   }
 
+  /** The sites that have shown their card to this process. */
+  heard(): PeerId[] {
+    return [...this.#shown.keys()]
+  }
+
   /** Those that are connected. */
   sites(): PeerId[] {
     return this.transport.connected().filter(peer => this.knows(peer))
   }
 
-  /** @returns the serial of the peer's ticket; undefined if it has no valid one, and null if it is removed */
+  /** @returns the serial of the peer's ticket; undefined if it has no valid one, and null if it is removed or has left */
   async judge(peer: PeerId, credential: string): Promise<string | null | undefined> {
     const { paths, enrolment } = this.#init
     const ticket = checkCredential(
@@ -161,7 +187,8 @@ export class Announcer implements AsyncDisposable {
     )
     if (!ticket || isExpired(ticket, this.#clock.date())) return undefined
     const removed = await readRemoved(paths)
-    return removed.has(peer) || removed.has(ticket.serial) ? null : ticket.serial
+    const isGone = (await readMetSites(paths)).some(site => site.peer === peer && hasDeparted(site))
+    return isGone || removed.has(peer) || removed.has(ticket.serial) ? null : ticket.serial
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -176,9 +203,12 @@ export class Announcer implements AsyncDisposable {
     const own = await readAnnouncement(paths)
     const now = this.#clock.now()
     const connected = this.transport.connected()
-    const known = (await readEnrolledSites(paths)).flatMap(({ address }) => address ?? [])
+    // A peer's addresses are tried in turn, and a firewall may let a dial of the direct one hang.
+    const known = (await readEnrolledSites(paths)).flatMap(({ relayed, address }) =>
+      [relayed ?? [], address ?? []].flat(),
+    )
     const addresses = new Set(
-      [...(own?.round?.addresses ?? []), ...enrolment.addresses, ...known].slice(0, MOST_DIALLED),
+      [...(own?.round?.addresses ?? []), ...enrolment.addresses, ...known].slice(0, 2 * MOST_DIALLED),
     )
     for (const address of this.#dials.keys()) if (!addresses.has(address)) this.#dials.delete(address)
     for (const address of addresses) {
@@ -190,12 +220,13 @@ export class Announcer implements AsyncDisposable {
         this.#once(address, signal => this.transport.dial(address, signal))
       }
     }
-    const state = own?.signature ?? ''
+    const shown = await this.#card(own)
+    const state = JSON.stringify(shown)
     for (const peer of connected) {
       const last = this.#asked.get(peer)
       if ((last?.state === state && now - last.at < MS.again) || this.#busy.has(peer)) continue
       this.#asked.set(peer, { at: now, state })
-      this.#once(peer, signal => this.#ask(peer, own, signal))
+      this.#once(peer, signal => this.#ask(peer, own, shown, signal))
     }
   }
 
@@ -206,33 +237,86 @@ export class Announcer implements AsyncDisposable {
     this.#busy.set(subject, withDeadline(this.#clock, MS.question, subject, this.#over.signal, task).then(done, done))
   }
 
-  #card(own: KnownAnnouncement | undefined): Card {
-    const { id } = this.transport
-    const address = plainAddressOf(id, this.transport.addresses())
-    const { name } = this.#init
-    return { credential: this.credential, name, address, sequence: own?.sequence ?? 0, signature: own?.signature }
+  /** A site with a full disk must go on answering, to say so. @param write resolves with false if it had nothing to write */
+  async #store(write: () => Promise<unknown>): Promise<void> {
+    try {
+      if ((await this.#writing.run(write)) !== false) this.fault = undefined
+    } catch (error) {
+      if (!(error instanceof MurmurError)) throw error
+      this.fault = error
+    }
   }
 
-  async #meet(peer: PeerId, { credential, name, address, signature }: Card): Promise<string | null | undefined> {
+  async #card(own: KnownAnnouncement | undefined): Promise<Card> {
+    const { transport, credential } = this
+    const { paths, enrolment, name, finished } = this.#init
+    const visitor = { credential, sequence: own?.sequence ?? 0, signature: own?.signature }
+    if (name === undefined) return visitor
+    const state = this.#state()
+    const departures = (await readMetSites(paths))
+      .filter(hasDeparted)
+      .map(site => ({ peer: site.peer, signature: site.departure! }))
+    if (state.kind === 'left') departures.unshift(await signDeparture(transport, enrolment.group))
+    const isOpen = own?.round?.isOver === false && own.round.run === finished?.run
+    const addresses = transport.addresses()
+    return {
+      ...visitor,
+      name,
+      address: plainAddressOf(transport.id, addresses),
+      relayed: plainAddressOf(
+        transport.id,
+        addresses.filter(each => relaysOf(each).length > 0),
+      ),
+      state,
+      finished: finished && { ...finished, sites: isOpen ? finished.sites?.slice(0, MOST_NAMED_SITES) : undefined },
+      departures: departures.slice(0, MOST_NAMED_SITES),
+    }
+  }
+
+  #state(): SiteState {
+    const { paths, enrolment, state } = this.#init
+    if (hasLeft(paths.root, enrolment.group)) return { kind: 'left' }
+    return this.fault ? { kind: 'failed', code: this.fault.code } : (state?.() ?? { kind: 'ready' })
+  }
+
+  /** @returns see `judge` */
+  async #meet(peer: PeerId, theirs: Card): Promise<string | null | undefined> {
+    const { credential, name, signature, state = { kind: 'outdated' }, finished, departures = [] } = theirs
     const serial = await this.judge(peer, credential)
     if (!serial) this.#shown.delete(peer)
     if (!serial) return serial
     for (const each of this.#shown.keys())
       if (this.#shown.size > MOST_DIALLED && !this.transport.connected().includes(each)) this.#shown.delete(each)
     if (name === undefined) return serial
+    const [address, relayed] = [theirs.address, theirs.relayed].map(each => plainAddressOf(peer, [each ?? '']))
+    const site = { peer, name, serial, address, relayed, state, finished, seenAt: this.#clock.date() }
+    await this.#store(() => noteEnrolledSite(this.#init.paths, site))
+    await this.#noteDepartures(departures)
+    if (state.kind === 'left') return await this.judge(peer, credential)
     this.#shown.set(peer, signature)
-    const site = { peer, name, serial, address: address && plainAddressOf(peer, [address]), seenAt: this.#clock.date() }
-    await this.#writing.run(() => noteEnrolledSite(this.#init.paths, site))
     return serial
   }
 
-  async #ask(peer: PeerId, own: KnownAnnouncement | undefined, signal: AbortSignal): Promise<void> {
+  async #noteDepartures(departures: readonly Departure[]): Promise<void> {
+    const { paths, enrolment } = this.#init
+    for (const site of departures.length > 0 ? await readEnrolledSites(paths) : []) {
+      const signed = departures.find(({ peer }) => peer === site.peer)
+      if (!signed || !(await isGenuineDeparture(this.transport, enrolment.group, signed))) continue
+      await this.#store(() =>
+        noteEnrolledSite(paths, { ...site, state: { kind: 'left' }, departure: signed.signature }),
+      )
+      this.#shown.delete(site.peer)
+    }
+  }
+
+  async #ask(peer: PeerId, own: KnownAnnouncement | undefined, shown: Card, signal: AbortSignal): Promise<void> {
     const { paths, enrolment, name } = this.#init
     const run = name !== undefined && own?.round?.isOver === false ? own.round.run : undefined
     const wantsTicket = run && !enrolment.key && !(await readAdmission(paths, run)) ? run : undefined
     await request(this.transport.open(peer, ANNOUNCEMENT_PROTOCOL, signal), async channel => {
-      await sendMessage(channel, { ...this.#card(own), wantsTicket }, signal)
+      await sendMessage(channel, { ...shown, wantsTicket }, signal)
       const got = await receiveMessage(channel, answer, signal)
+      this.answered.add(peer)
       if ('refused' in got) {
         if (isSignedBy(enrolment.publicKey, removal(this.transport.id), decodeBase64(got.refused)))
           this.removed = notAdmitted('The organizer has removed this site, or revoked its invitation')
@@ -243,12 +327,12 @@ export class Announcer implements AsyncDisposable {
         const ticket = decodeTicket(got.ticket, wantsTicket)
         requireUsable(ticket, this.transport.id, this.#clock.date())
         if (Buffer.from(ticket.runKey).equals(enrolment.publicKey))
-          await this.#writing.run(() => saveAdmission(paths, ticket))
+          await this.#store(() => saveAdmission(paths, ticket))
       }
       if (!got.bytes || !got.signature) return
       const chunks = await Array.fromAsync(channel.receiveBulk(got.bytes, signal), chunk => Buffer.from(chunk))
       const theirs = verified({ text: Buffer.concat(chunks).toString(), signature: got.signature }, enrolment.publicKey)
-      if (theirs) await this.#writing.run(() => this.#take(theirs))
+      if (theirs) await this.#store(() => this.#take(theirs))
     })
   }
 
@@ -276,7 +360,7 @@ export class Announcer implements AsyncDisposable {
     // One clock decides the deadline, so a site that wakes late does not replay a stale round.
     const isOpen = round && round.run === asked.wantsTicket && !round.isOver && this.#clock.date() <= round.deadline
     const ticket = key && isOpen ? encodeTicket(ticketForOne(key, round.run, peer)) : undefined
-    await sendMessage(channel, { ...this.#card(own), bytes: text?.length, ticket }, signal)
+    await sendMessage(channel, { ...(await this.#card(own)), bytes: text?.length, ticket }, signal)
     if (text) await channel.sendBulk([text], signal)
   }
 }

@@ -2,36 +2,29 @@ import { systemClock as clock } from '../../core/clock.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { isLocked, tryLock } from '../../core/file-lock.ts'
 import { ticketForOne } from '../../network/access/ticket.ts'
-import type { PeerId } from '../../network/transport.ts'
-import { formatInvitation, introducersOf, MAX_ADDRESSES } from '../../run/access/invitation.ts'
-import { readRound } from '../../run/checkpoint/kept-rounds.ts'
-import type { RunPaths } from '../../run/checkpoint/run-directory.ts'
-import {
-  type NetworkInit,
-  openWaiting,
-  type TransportInit,
-  waitingLock,
-} from '../starting/connection/open-transport.ts'
+import { formatInvitation, MAX_ADDRESSES } from '../../run/access/invitation.ts'
+import { hasFinished, keptRounds, readRound } from '../../run/checkpoint/kept-rounds.ts'
+import { hasLeft } from '../ending/steering/left-file.ts'
+import { waitingLock } from '../starting/connection/open-transport.ts'
 import { takeAdopted } from './adopted-model.ts'
 import { type AnnouncedRound, readAnnouncement } from './announcement.ts'
 import type { Announcer } from './announcer.ts'
+import { endRound } from './end-round.ts'
 import { readEnrolledSites } from './enrolled-sites.ts'
-import { type Enrolment, readAdmission } from './enrolment.ts'
-import { startAnnouncer } from './organize.ts'
+import { readAdmission } from './enrolment.ts'
+import { type MeetInit, meetSites } from './organize.ts'
 import { pruneRounds } from './prune-rounds.ts'
+import type { Readiness } from './readiness.ts'
+import { isFinishedElsewhere, resultOf } from './round-result.ts'
+import { TransferAudit } from './transfer-audit.ts'
 
 /** Milliseconds between two looks at the directory, and between two attempts to fetch a model. */
 const MS = { look: 500, fetch: 5000 }
 
-export interface AwaitRoundInit extends TransportInit {
-  paths: RunPaths
-  enrolment: Enrolment
-  network: NetworkInit
-  name: string
+export interface AwaitRoundInit extends Pick<MeetInit, 'paths' | 'enrolment' | 'network' | 'name' | 'admission'> {
   /** See `pruneRounds`. */
   keepRounds?: number | undefined
-  /** Whether the site would join this open round now. */
-  isDue(round: AnnouncedRound): Promise<boolean>
+  readiness: Readiness
   /** May be called again with the same text. */
   onNews(text: string): void
 }
@@ -43,7 +36,7 @@ export interface DueRound extends AnnouncedRound {
 
 /**
  * Waits among the enrolled sites, without a trainer, until this one can join a round. Meanwhile it keeps the adopted model, and passes it on.
- * @throws MurmurError `NOT_ADMITTED` if the site is removed; `PORT_IN_USE`; the signal's reason
+ * @throws MurmurError `NOT_ADMITTED` if the site is removed, or the organizer knows that it has left; `PORT_IN_USE`; the signal's reason
  */
 export async function awaitRound(init: AwaitRoundInit, signal: AbortSignal): Promise<DueRound> {
   for (;;) {
@@ -71,25 +64,29 @@ async function waitWhileFree(init: AwaitRoundInit, outer: AbortSignal): Promise<
     () => taken.abort(),
     () => {},
   )
-  // Like a joiner, it uses the relay of its invitation, and relays only for members.
-  const [address, ...alternates] = init.enrolment.addresses
-  const introducers = address ? introducersOf({ address, alternates, run: undefined }) : []
-  const network = { ...init.network, bootstrap: [...init.network.bootstrap, ...introducers] }
-  let announcer: Announcer | undefined
-  const isMember = (peer: PeerId): boolean => announcer?.knows(peer) ?? false
-  announcer = await startAnnouncer(await openWaiting(paths, network, { ...init, isMember }, resources), init, resources)
+  const { readiness, onNews } = init
+  const report = (error: Error): undefined => void onNews(error.message)
+  const last = (await keptRounds(paths.root)).findLast(hasFinished)
+  const finished = last && (await resultOf(last).catch(report))
+  const audit = resources.use(new TransferAudit(paths, report))
+  const announcer = await meetSites({ ...init, state: () => readiness.state, finished, audit }, resources)
   try {
     // The stored announcement may be weeks old.
     await announcer.hear(MS.fetch, signal)
     return await listen(announcer, init, signal)
   } catch (error) {
+    if (!signal.aborted && error instanceof MurmurError && error !== announcer.removed) {
+      // The organizer must not wait for a site that was ready a moment ago.
+      readiness.state = { kind: 'failed', code: error.code }
+      await announcer.hear(MS.fetch, outer)
+    }
     if (outer.aborted || !taken.signal.aborted) throw error
     return undefined
   }
 }
 
 async function listen(announcer: Announcer, init: AwaitRoundInit, signal: AbortSignal): Promise<DueRound> {
-  const { paths, onNews } = init
+  const { paths, enrolment, readiness, onNews } = init
   let tried = { at: -Infinity, sequence: 0 }
   let pruned: number | undefined
   const pruneOnce = async (sequence: number): Promise<void> => {
@@ -97,8 +94,29 @@ async function listen(announcer: Announcer, init: AwaitRoundInit, signal: AbortS
       await pruneRounds(paths.root, init.keepRounds).catch((error: Error) => onNews(error.message))
     pruned = sequence
   }
+  let judged = ''
+  // After a reboot, nothing starts the organizer's command again before the next week.
+  const endOwnRound = async ({ addresses }: AnnouncedRound): Promise<void> => {
+    const { key } = enrolment
+    if (!key || !addresses[0]?.endsWith(`/${announcer.transport.id}`)) return
+    // Judging reads the whole model, so it is repeated only when there is news.
+    const known = JSON.stringify([await readEnrolledSites(paths), announcer.sites()])
+    if (known === judged) return
+    judged = known
+    const end = await endRound({ announcer, paths, key }, 'waiting', signal).catch((error: unknown) => {
+      if (!(error instanceof MurmurError) || signal.aborted) throw error
+      onNews(error.message)
+    })
+    if (end) onNews(end.text)
+  }
   for (; ; await clock.sleep(MS.look, signal)) {
     if (announcer.removed) throw announcer.removed
+    if (announcer.fault) onNews(announcer.fault.message)
+    if (hasLeft(paths.root, enrolment.group)) {
+      readiness.state = { kind: 'left' }
+      onNews('This site has left, and trains no more. It stays reachable until the organizer has heard that')
+      continue
+    }
     const { round, sequence = 0, isDisputed } = (await readAnnouncement(paths)) ?? {}
     if (sequence !== tried.sequence || clock.now() - tried.at >= MS.fetch) {
       tried = { at: clock.now(), sequence }
@@ -108,10 +126,11 @@ async function listen(announcer: Announcer, init: AwaitRoundInit, signal: AbortS
       })
       if (fetched) onNews(`Fetched the model of round ${fetched}`)
       await pruneOnce(sequence)
+      if (round && !round.isOver) await endOwnRound(round)
     }
+    const isDue = round && (await readiness.assess(round, sequence))
     if (isDisputed) onNews('Two holders of the key have announced different things: waiting for the next announcement')
-    else if (!round || round.isOver || !(await init.isDue(round))) continue
-    else {
+    else if (isDue) {
       const due = await admitted(announcer, init, round)
       if (due) return due
     }
@@ -126,17 +145,18 @@ async function admitted(
   const { paths, enrolment } = init
   const present = await readRound(paths.root)
   const own = present?.run === round.run ? present : undefined
-  if (own?.model) return undefined
-  // A site that has begun the round resumes it.
-  if (!own?.checkpoint && clock.date() > round.deadline) {
-    init.onNews(
-      `Round ${round.number} took sites until ${new Date(round.deadline).toISOString()}: waiting for the next`,
-    )
-    return undefined
-  }
+  const sites = await readEnrolledSites(paths)
+  if (own?.model || isFinishedElsewhere(sites, round.run)) return undefined
   const { id } = announcer.transport
-  const ticket = enrolment.key ? ticketForOne(enrolment.key, round.run, id) : await readAdmission(paths, round.run)
-  const others = (await readEnrolledSites(paths)).flatMap(({ address }) => address ?? [])
+  // Only the clock of a holder of the key decides. A site that has begun the round resumes it.
+  const isLate = !own?.checkpoint && clock.date() > round.deadline
+  const ticket =
+    enrolment.key && !isLate ? ticketForOne(enrolment.key, round.run, id) : await readAdmission(paths, round.run)
+  if (!ticket && isLate)
+    init.onNews(
+      `No ticket for round ${round.number}: the organizer gives them out until ${new Date(round.deadline).toISOString()} by its clock`,
+    )
+  const others = sites.flatMap(({ relayed, address }) => relayed ?? address ?? [])
   const addresses = [...new Set([...round.addresses, ...others])].filter(address => !address.endsWith(`/${id}`))
   if (!ticket || addresses.length === 0) return undefined
   return { ...round, invitation: formatInvitation(addresses.slice(0, MAX_ADDRESSES), round.run, ticket) }

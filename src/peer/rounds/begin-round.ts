@@ -1,4 +1,3 @@
-import { join, relative, resolve, sep } from 'node:path'
 import type { PrivacyOptions } from '../../compute/privacy/privacy-settings.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { inheritRevocations } from '../../run/access/run-key.ts'
@@ -7,6 +6,7 @@ import type { PagedCheckpoint } from '../../run/checkpoint/checkpoint-file.ts'
 import { currentRound, type KeptRound, readRound } from '../../run/checkpoint/kept-rounds.ts'
 import {
   changesOf,
+  hasOtherBase,
   inheritSite,
   lineageAfter,
   newAttempt,
@@ -17,12 +17,13 @@ import {
   swarmTokens,
 } from '../../run/checkpoint/place-run.ts'
 import { openPrivacy } from '../../run/checkpoint/privacy-file.ts'
-import { openRunDirectory, ROUNDS, type RunPaths, runPaths } from '../../run/checkpoint/run-directory.ts'
+import { openRunDirectory, type RunPaths, runPaths } from '../../run/checkpoint/run-directory.ts'
 import { type DataChange, dataChange } from '../../run/own-data/data-fingerprint.ts'
 import { type DataRecord, readDataRecord, writeDataRecord } from '../../run/own-data/data-record.ts'
 import { runId } from '../../run/specification/run-id.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import { replaceRun } from './replace-run.ts'
+import { requireFirstWeights } from './round-weights.ts'
 
 /** How a founder asks for a round, beside its number. */
 export interface RoundRequest {
@@ -40,8 +41,10 @@ interface RoundInit extends Pick<DataRecord, 'data' | 'fingerprint'>, RoundReque
   isUnique: boolean
   /** The folder of a kept round to start from. @default the directory's current model */
   from?: string | undefined
+  /** The path of `--weights`, if it is no round of this run. */
+  foreignWeights?: string | undefined
   /** What the enrolled sites last heard, perhaps from another holder of the key. */
-  announced?: { round: number; run: string; removed: readonly string[] } | undefined
+  announced?: { round: number; run: string; isFinished: boolean; removed: readonly string[] } | undefined
 }
 
 /**
@@ -68,20 +71,29 @@ export async function beginRound(
   const isNew = init.nextRound ? !resumes(last, asked, start, init) : await isAskedFor(path, runs, last, asked, init)
   if (!isNew && init.trial && !last.specification.origin?.trial)
     throw new MurmurError({ code: 'USAGE', message: '--trial needs a round of its own: add --round next' })
-  if (!isNew && !last.checkpoint) requireRound(path, 0, last.specification.round)
-  if (!isNew) return undefined
+  // Another base discards what the sites have trained, so new data alone must not move there.
+  const isMoved = (init.nextRound || asked.round !== undefined) && hasOtherBase(start.specification, asked)
+  if (!isNew && !last.checkpoint && !isMoved) requireRound(path, 0, last.specification.round)
+  if (!isNew) return requireAttempt(last, asked)
+  if (isMoved && init.from !== undefined)
+    throw new MurmurError({
+      code: 'USAGE',
+      message: `${init.from} holds an adapter of another base: leave out --weights`,
+    })
+  if (!isMoved) await requireFirstWeights(paths.root, init.foreignWeights)
 
   await using locks = new AsyncDisposableStack()
   for (const each of new Set([paths.root, last.directory])) locks.adopt(await openRunDirectory(each), it => it.close())
   const source = runPaths(last.directory)
   const { state } = (await latestPaged(runPaths(start.directory).checkpoints, { runId: start.run }))!
   const changes = changesOf(start.specification, asked)
-  requireContinuable(start, changes)
+  if (!isMoved) requireContinuable(start, changes)
   await openPrivacy(source, init.privacy)
   const round = 1 + Math.max(last.round, init.announced?.round ?? 0)
   const origin = {
     ...(init.isUnique && { attempt: newAttempt() }),
-    ...(start.model && { model: start.model }),
+    ...(asked.origin?.attempt && !init.isUnique && { attempt: asked.origin.attempt }),
+    ...(start.model && !isMoved && { model: start.model }),
     ...(init.trial && { trial: true }),
   }
   // Peers that share a key may have ended the last round with different models, and must still agree on this one's id.
@@ -90,15 +102,31 @@ export async function beginRound(
   const archive = await replaceRun(paths, specification, async next => {
     await inheritSite({ paths: source, state }, next)
     await inheritRevocations([paths, source], next, runId(specification), init.announced?.removed)
-    await writeCheckpoint(next.checkpoints, stateFor(state, start.specification, specification), { keep: 1 })
+    if (!isMoved)
+      await writeCheckpoint(next.checkpoints, stateFor(state, start.specification, specification), { keep: 1 })
   })
   const earlier = source.root === paths.root ? archive : source.root
   const from = start.directory === last.directory ? undefined : start.round
   return {
     directory: path,
     specification,
-    continues: { run: last.run, step: state.step, changes, round, from, earlier },
+    continues: {
+      run: last.run,
+      step: state.step,
+      changes,
+      round,
+      from,
+      earlier,
+      ...(isMoved && { hasOtherBase: true }),
+    },
   }
+}
+
+/** A node that kept the discarded round would resume it, apart from those that repeat it. */
+function requireAttempt({ directory, round, specification }: KeptRound, { origin }: RunSpecification): undefined {
+  if (!origin?.attempt || origin.attempt === specification.origin?.attempt) return
+  const message = `${directory} holds another attempt at round ${round}: restore its backup from before that round, or pass --round ${round + 1}`
+  throw new MurmurError({ code: 'RUN_MISMATCH', message, details: { path: directory, round } })
 }
 
 /** A round by its number goes on from an unfinished one, as a user who has interrupted that expects. A timer must not. */
@@ -114,7 +142,8 @@ async function startOf(last: KeptRound, current: KeptRound | undefined, init: Ro
 
 function resumes(last: KeptRound, asked: RunSpecification, start: KeptRound, init: RoundInit): boolean {
   const { origin } = last.specification
-  const isReplaced = init.announced && init.announced.round >= last.round && init.announced.run !== last.run
+  const { announced } = init
+  const isReplaced = announced && announced.round >= last.round && (announced.run !== last.run || announced.isFinished)
   return (
     last.checkpoint !== undefined &&
     !last.model &&
@@ -151,12 +180,6 @@ async function isAskedFor(
 function noModel(path: string): MurmurError {
   const message = `${path} holds no finished round to start from: train one, or take part in one with \`murmur join\``
   return new MurmurError({ code: 'RUN_MISMATCH', message, details: { path } })
-}
-
-/** @returns the folder of the kept round that a path lies in, if it does */
-export function keptRoundAt(root: string, path: string): string | undefined {
-  const [first, name] = relative(resolve(root), resolve(path)).split(sep)
-  return first === ROUNDS && name ? join(resolve(root), ROUNDS, name) : undefined
 }
 
 async function changeSince({ directory, specification }: PlacedRun, init: RoundInit): Promise<DataChange> {

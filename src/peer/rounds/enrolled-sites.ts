@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 import * as z from 'zod'
 import { readStored, writeStored } from '../../core/stored-json.ts'
 import { excludedBy } from '../../network/access/revocations.ts'
@@ -6,6 +7,7 @@ import { readRevocations } from '../../run/access/run-key.ts'
 import type { RunPaths } from '../../run/checkpoint/run-directory.ts'
 import { MOST_SITES } from '../../run/records/report-schema.ts'
 import { readAnnouncement } from './announcement.ts'
+import { siteResult, siteState } from './site-state.ts'
 
 const site = z.object({
   peer: z.string(),
@@ -13,6 +15,12 @@ const site = z.object({
   /** Of its ticket. */
   serial: z.string(),
   address: z.string().optional(),
+  /** Its address through a relay. */
+  relayed: z.string().optional(),
+  state: siteState.optional(),
+  finished: siteResult.optional(),
+  /** Its signature that it has left for good. */
+  departure: z.string().optional(),
   /** Milliseconds since the Unix epoch. */
   seenAt: z.number(),
 })
@@ -28,21 +36,31 @@ export async function readRemoved(paths: RunPaths): Promise<Set<string>> {
   return new Set([...excludedBy(await readRevocations(paths)), ...((await readAnnouncement(paths))?.removed ?? [])])
 }
 
-/** The other enrolled sites that this one has met, the latest first. */
-export async function readEnrolledSites(paths: RunPaths): Promise<EnrolledSite[]> {
+/** The other enrolled sites that this one has met, the latest first, with those that have left. */
+export async function readMetSites(paths: RunPaths): Promise<EnrolledSite[]> {
   const { sites = [] } = (await readStored('enrolled', fileOf(paths), contents)) ?? {}
   const removed = sites.length > 0 ? await readRemoved(paths) : undefined
   return sites.filter(({ peer, serial }) => !removed?.has(peer) && !removed?.has(serial))
 }
 
-/** A site that stays connected is written down again after this many milliseconds. */
-const SEEN_MS = 600_000
+export async function readEnrolledSites(paths: RunPaths): Promise<EnrolledSite[]> {
+  return (await readMetSites(paths)).filter(site => !hasDeparted(site))
+}
 
-export async function noteEnrolledSite(paths: RunPaths, seen: EnrolledSite): Promise<void> {
-  const sites = await readEnrolledSites(paths)
+export const hasDeparted = ({ departure }: EnrolledSite): boolean => departure !== undefined
+
+/** A site that stays connected is written down again after this many milliseconds. */
+export const SEEN_MS = 600_000
+
+/** @returns whether the file had to be written */
+export async function noteEnrolledSite(paths: RunPaths, seen: EnrolledSite): Promise<boolean> {
+  const sites = await readMetSites(paths)
   const known = sites.find(({ peer }) => peer === seen.peer)
-  const isSame = known?.name === seen.name && known.address === seen.address && known.serial === seen.serial
-  if (isSame && seen.seenAt - known.seenAt < SEEN_MS) return
+  if (known && hasDeparted(known)) return false
+  const next = { ...seen, finished: seen.finished ?? known?.finished }
+  const isSame = known && isDeepStrictEqual(known, JSON.parse(JSON.stringify({ ...next, seenAt: known.seenAt })))
+  if (isSame && seen.seenAt - known.seenAt < SEEN_MS) return false
   const others = sites.filter(each => each !== known)
-  await writeStored('enrolled', fileOf(paths), { sites: [seen, ...others].slice(0, MOST_SITES) })
+  await writeStored('enrolled', fileOf(paths), { sites: [next, ...others].slice(0, MOST_SITES) })
+  return true
 }

@@ -4,11 +4,12 @@ import * as z from 'zod'
 import { MurmurError } from '../../core/errors.ts'
 import { readStored, writeStored } from '../../core/stored-json.ts'
 import type { SigningKey } from '../../network/access/signatures.ts'
-import { decodeTicket, encodeTicket, type Ticket, ticketForOne } from '../../network/access/ticket.ts'
+import { decodeTicket, encodeTicket, notAdmitted, type Ticket, ticketForOne } from '../../network/access/ticket.ts'
 import type { PeerId } from '../../network/transport.ts'
 import { addressesOf, formatInvitation, type Invitation, parseInvitation } from '../../run/access/invitation.ts'
 import { groupId, readRunKey } from '../../run/access/run-key.ts'
 import type { RunPaths } from '../../run/checkpoint/run-directory.ts'
+import { hasLeft } from '../ending/steering/left-file.ts'
 
 // A site enrols with a ticket for the run's key instead of one run. That admits it to no training: it lets the site hear announcements,
 // and ask a holder of the key for each round's own ticket.
@@ -38,6 +39,9 @@ const write = (paths: RunPaths, content: z.output<typeof contents>): Promise<voi
   writeStored('enrolment', fileOf(paths), content, 0o600)
 
 export const isEnrolled = (paths: RunPaths): boolean => existsSync(fileOf(paths))
+
+/** Held for as long as `join --stay` runs. */
+export const stayLock = ({ lock }: RunPaths): string => `${lock}-stay`
 
 /** Whether an invitation is for all rounds, not for one run. */
 export const isStanding = ({ run, ticket }: Invitation): boolean =>
@@ -73,7 +77,7 @@ export async function readEnrolment(paths: RunPaths): Promise<Enrolment | undefi
  */
 export async function enrol(paths: RunPaths, invitation?: Invitation): Promise<void> {
   const [stored, before] = [await read(paths), await readEnrolment(paths)]
-  if (!invitation) return stored ? undefined : await write(paths, {})
+  if (!invitation) return await write(paths, stored ?? {})
   if (before && before.group !== invitation.run) {
     const message = `${paths.root} is enrolled with another organizer's key: use another --directory`
     throw new MurmurError({ code: 'RUN_MISMATCH', message, details: { path: paths.root } })
@@ -82,6 +86,12 @@ export async function enrol(paths: RunPaths, invitation?: Invitation): Promise<v
     ...stored,
     invitation: formatInvitation(addressesOf(invitation), invitation.run!, invitation.ticket),
   })
+}
+
+/** @throws MurmurError `NOT_ADMITTED` if the site has ended its enrolment */
+export function requireStaying({ root }: RunPaths, { group }: Enrolment): void {
+  if (hasLeft(root, group))
+    throw notAdmitted('This site has left all rounds for good: enrol as a new site, with another --directory')
 }
 
 /** The site's ticket for a round, once a holder of the key has given it one. */

@@ -6,7 +6,13 @@ import { latestPaged, writeCheckpoint } from '../../run/checkpoint/checkpoint.ts
 import type { PagedCheckpoint } from '../../run/checkpoint/checkpoint-file.ts'
 import { inheritSites } from '../../run/checkpoint/earlier-sites.ts'
 import { currentRound, type KeptRound, keptRounds, readRound } from '../../run/checkpoint/kept-rounds.ts'
-import { type Continuation, changesOf, requireContinuable, stateFor } from '../../run/checkpoint/place-run.ts'
+import {
+  type Continuation,
+  changesOf,
+  hasOtherBase,
+  requireContinuable,
+  stateFor,
+} from '../../run/checkpoint/place-run.ts'
 import { openPrivacy } from '../../run/checkpoint/privacy-file.ts'
 import { type RunPaths, readRunSpecification, runPaths } from '../../run/checkpoint/run-directory.ts'
 import { runFeatures } from '../../run/specification/run-features.ts'
@@ -48,7 +54,8 @@ export async function followRun(
   const { run, specification: before } = present
   const { state } = (await latestPaged(paths.checkpoints, { runId: run })) ?? {}
   const changes = changesOf(before, next)
-  requireContinuable({ directory: paths.root, specification: before }, changes)
+  const isMoved = hasOtherBase(before, next)
+  if (!isMoved) requireContinuable({ directory: paths.root, specification: before }, changes)
   await openPrivacy(paths, privacy)
   const round = next.round === before.round && lineageOf(next).includes(run) ? undefined : next.round
   const start = (await keptRounds(paths.root)).findLast(({ model }) => model && model === next.origin?.model)
@@ -58,7 +65,15 @@ export async function followRun(
     await inheritSites(paths, state ?? {}, draft)
     if (kept) await writeCheckpoint(draft.checkpoints, kept, { keep: 1 })
   })
-  return { run, step: state?.step ?? 0, changes, round, from, earlier }
+  return {
+    run,
+    step: state?.step ?? 0,
+    changes,
+    round,
+    from,
+    earlier,
+    ...(isMoved && !start && { hasOtherBase: true }),
+  }
 }
 
 /** All begin a round with the founder's model, since this site may have missed the last one's end. But a part may exist only here. */
@@ -72,7 +87,8 @@ async function stateToKeep(
   if (!(isExtended || stages || slices || experts)) return undefined
   const start = next.origin?.model
   const source = (await keptRounds(root)).findLast(({ model, run }) => (start ? model === start : run === next.parent))
-  const found = source && (await latestPaged(runPaths(source.directory).checkpoints, { runId: source.run }))
+  if (!source || hasOtherBase(source.specification, next)) return undefined
+  const found = await latestPaged(runPaths(source.directory).checkpoints, { runId: source.run })
   return found && stateFor(found.state, source.specification, next)
 }
 

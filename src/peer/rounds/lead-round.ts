@@ -1,89 +1,123 @@
 import { systemClock as clock } from '../../core/clock.ts'
 import { isErrorCode, MurmurError } from '../../core/errors.ts'
+import { warn } from '../../core/telemetry.ts'
 import { SigningKey } from '../../network/access/signatures.ts'
 import { addressesOf, formatInvitation, parseInvitation } from '../../run/access/invitation.ts'
 import { groupId, openRunKey, parseRunKey, shownTicket } from '../../run/access/run-key.ts'
-import { readRound } from '../../run/checkpoint/kept-rounds.ts'
+import { currentRound, readRound } from '../../run/checkpoint/kept-rounds.ts'
+import { hasOtherBase } from '../../run/checkpoint/place-run.ts'
 import type { RunPaths } from '../../run/checkpoint/run-directory.ts'
 import { canonicalSpecification } from '../../run/specification/run-id.ts'
-import type { RunPeerInit } from '../run-peer.ts'
-import { type Announcement, readAnnouncement } from './announcement.ts'
-import type { Announcer } from './announcer.ts'
+import { type RunPeerInit, type RunRole, siteName } from '../run-peer.ts'
+import { readAnnouncement } from './announcement.ts'
+import { Attendance } from './attendance.ts'
+import { endRound, type Organizer, type RoundEnd } from './end-round.ts'
 import { readEnrolledSites, readRemoved } from './enrolled-sites.ts'
-import { readEnrolment } from './enrolment.ts'
-import { announceEnd, announceRound, catchUp, keyOf } from './organize.ts'
+import { readEnrolment, requireStaying } from './enrolment.ts'
+import { announceRound, catchUp, type MeetInit, tellSites } from './organize.ts'
 
 /** Seconds for which an announced round takes sites. */
 const JOINING_S = 1800
-const LOOK_MS = 1000
+const LOOK_MS = 500
 
 /**
  * In the directory of enrolled sites' rounds, makes sure of the key, and hears what was announced last.
- * @throws MurmurError `USAGE`
+ * @returns how the last round has ended, if that was still open
+ * @throws MurmurError `USAGE`, `NOT_ADMITTED`; see `endRound`
  */
 export async function prepareToLead(
   paths: RunPaths,
-  init: { nextRound?: boolean | undefined; public?: boolean; runKey?: string | undefined },
+  init: Pick<MeetInit, 'network' | 'admission'> & {
+    name?: string
+    nextRound?: boolean | undefined
+    public?: boolean
+    runKey?: string | undefined
+  },
   signal: AbortSignal,
-): Promise<Announcement | undefined> {
+): Promise<RoundEnd | undefined> {
   const usage = (message: string): MurmurError => new MurmurError({ code: 'USAGE', message })
   const before = await readEnrolment(paths)
   if (init.public && (before || init.nextRound)) throw usage("Announcements need the run's key: leave out --public")
   if (!before) return undefined
+  requireStaying(paths, before)
   if (init.runKey !== undefined) {
     if (groupId(new SigningKey(parseRunKey(init.runKey)).publicKey) !== before.group)
       throw usage(`The given run key is not the one with which ${paths.root} is enrolled`)
     await openRunKey(paths, init.runKey)
   }
   const enrolment = (await readEnrolment(paths))!
-  keyOf(enrolment, paths)
-  return await catchUp(paths, enrolment, signal)
+  return await catchUp(
+    { paths, enrolment, network: init.network, admission: init.admission, name: siteName(init) },
+    signal,
+  )
 }
 
-type Lead = Pick<RunPeerInit, 'quorum' | 'minSites' | 'waitTimeout' | 'onListening'>
+type Lead = Pick<RunPeerInit, 'quorum' | 'currentQuorum' | 'minSites' | 'waitTimeout' | 'onListening'>
 
 /**
- * Announces the founder's round once it can be joined, waits for the enrolled sites, and announces the end.
+ * Announces the founder's round once it can be joined, waits for the enrolled sites that can train, and announces the end.
  * @param train runs the founder's peer with these settings
- * @throws MurmurError `RUN_MISMATCH` if another holder of the key announces a later round; see `train`
+ * @throws MurmurError `RUN_MISMATCH` if another holder of the key announces a later round; `TIMED_OUT` if too few sites finish; see `train`
  */
 export async function leadRound(
-  { announcer, paths, key }: { announcer: Announcer; paths: RunPaths; key: SigningKey },
-  init: Lead,
-  train: (lead: Lead, signal: AbortSignal) => Promise<void>,
+  organizer: Organizer,
+  init: Lead & { lastEnd: RoundEnd | undefined },
+  train: (lead: Lead & Pick<RunRole, 'onRecording'>, signal: AbortSignal) => Promise<void>,
   signal: AbortSignal,
 ): Promise<void> {
-  const { minSites = 1, waitTimeout = JOINING_S } = init
-  const expected = (init.quorum ?? 1) > 1 ? init.quorum! : 1 + (await readEnrolledSites(paths)).length
+  const { announcer, paths, key } = organizer
+  const { minSites = 1, waitTimeout = JOINING_S, quorum: waitFor = 1, lastEnd } = init
+  const { run, specification, round: number } = (await readRound(paths.root))!
+  const awaitsConsent = hasOtherBase((await currentRound(paths.root))?.specification ?? specification, specification)
+  const sequence = 1 + ((await readAnnouncement(paths))?.sequence ?? 0)
+  const enrolled = (await readEnrolledSites(paths)).length
+  const attendance = new Attendance(clock, { sequence, waitFor, minSites, awaitsConsent }, enrolled)
   const replaced = new AbortController()
   let looking: NodeJS.Timeout | undefined
   const onListening: Lead['onListening'] = async where => {
-    const { run, specification, invitations } = where
-    const addresses = invitations[0] ? addressesOf(parseInvitation(invitations[0])) : []
-    const number = specification.round ?? 1
+    const addresses = where.invitations[0] ? addressesOf(parseInvitation(where.invitations[0])) : []
     const deadline = clock.date() + 1000 * waitTimeout
     const round = { number, run, specification: canonicalSpecification(specification), addresses, deadline }
-    await announceRound(paths, key, { ...round, minimum: minSites })
-    const look = async (): Promise<void> => {
-      const { round: newest } = (await readAnnouncement(paths)) ?? {}
-      const message = `Another holder of the key has announced round ${newest?.number}, which replaces this one`
-      if (newest && newest.run !== run) replaced.abort(new MurmurError({ code: 'RUN_MISMATCH', message }))
-    }
-    looking = setInterval(() => void look().catch(() => {}), LOOK_MS)
+    await announceRound(organizer, { ...round, minimum: minSites, isOver: false })
     const group = groupId(key.publicKey)
     const ticket = shownTicket(key, group, [...(await readRemoved(paths))])
     const standing = addresses.length > 0 ? formatInvitation(addresses, group, ticket) : undefined
     await init.onListening?.({ ...where, standing })
   }
-  try {
-    const lead = { quorum: Math.max(expected, minSites), minSites, waitTimeout, onListening }
-    await train(lead, AbortSignal.any([signal, replaced.signal]))
-  } catch (error) {
-    if (isErrorCode(error, 'TIMED_OUT') && error.details.minSites) await announceEnd(announcer, paths, key, signal)
-    throw error
-  } finally {
+  const onRecording: RunRole['onRecording'] = telemetry => {
+    if (lastEnd?.isSigned === false) warn(telemetry, 'round-unsigned', lastEnd.text)
+    const look = async (): Promise<void> => {
+      const { round: newest } = (await readAnnouncement(paths)) ?? {}
+      const message = `Another holder of the key has announced round ${newest?.number}, which replaces this one`
+      if (newest && newest.run !== run) replaced.abort(new MurmurError({ code: 'RUN_MISMATCH', message }))
+      // Noted before the file is read, so that a site counts as heard only with the state that it has sent.
+      const heard = announcer.heard()
+      attendance.update(await readEnrolledSites(paths), heard, telemetry)
+    }
     clearInterval(looking)
+    looking = setInterval(() => void look().catch(() => {}), LOOK_MS)
   }
-  if ((await readRound(paths.root))?.model) await announceEnd(announcer, paths, key, signal)
-  else replaced.signal.throwIfAborted()
+  try {
+    const currentQuorum = (): number => attendance.quorum
+    const lead = { quorum: currentQuorum(), currentQuorum, minSites, waitTimeout, onListening, onRecording }
+    await train(lead, AbortSignal.any([signal, replaced.signal])).finally(() => clearInterval(looking))
+  } catch (error) {
+    if (isErrorCode(error, 'TIMED_OUT') && error.details.minSites) await callOff(organizer, run, signal)
+    throw error
+  }
+  if (!(await readRound(paths.root))?.model) return replaced.signal.throwIfAborted()
+  if ((await readAnnouncement(paths))?.round?.run !== run) return
+  const end = await endRound(organizer, 'trained', signal)
+  await tellSites(organizer, signal)
+  if (end?.isSigned === false) {
+    const message = `${end.text}. To use it all the same, run \`murmur adopt ${number} -d ${paths.root}\``
+    throw new MurmurError({ code: 'TIMED_OUT', message, details: { minSites } })
+  }
+}
+
+async function callOff(organizer: Organizer, run: string, signal: AbortSignal): Promise<void> {
+  const { round } = (await readAnnouncement(organizer.paths)) ?? {}
+  if (round?.run !== run) return
+  await announceRound(organizer, { ...round, isOver: true })
+  await tellSites(organizer, signal)
 }

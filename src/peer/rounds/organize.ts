@@ -2,43 +2,84 @@ import { systemClock as clock } from '../../core/clock.ts'
 import { MurmurError } from '../../core/errors.ts'
 import type { SigningKey } from '../../network/access/signatures.ts'
 import type { Transport } from '../../network/transport.ts'
-import { readProgress } from '../../run/checkpoint/checkpoint-file.ts'
-import { currentRound, finishedRound, readRound, writeAdopted } from '../../run/checkpoint/kept-rounds.ts'
-import type { RunPaths } from '../../run/checkpoint/run-directory.ts'
-import { divisionOf } from '../../run/specification/division.ts'
-import { runFeatures } from '../../run/specification/run-features.ts'
-import { openUnguarded } from '../starting/connection/open-transport.ts'
-import { describeAdopted, serveAdopted, takeAdopted } from './adopted-model.ts'
+import { introducersOf } from '../../run/access/invitation.ts'
+import { finishedRound, readRound, writeAdopted } from '../../run/checkpoint/kept-rounds.ts'
+import { openRunDirectory, type RunPaths } from '../../run/checkpoint/run-directory.ts'
+import {
+  awaitRoom,
+  type NetworkInit,
+  openUnguarded,
+  openWaiting,
+  type TransportInit,
+} from '../starting/connection/open-transport.ts'
+import { serveAdopted, takeAdopted } from './adopted-model.ts'
 import { type AnnouncedRound, type Announcement, announce, readAnnouncement } from './announcement.ts'
 import { Announcer, type AnnouncerInit } from './announcer.ts'
+import { bindSite } from './bind-site.ts'
+import { adoptedOf, endRound, type Organizer, type RoundEnd } from './end-round.ts'
+import { readEnrolledSites } from './enrolled-sites.ts'
 import { type Enrolment, readEnrolment } from './enrolment.ts'
+import type { TransferAudit } from './transfer-audit.ts'
 
 // What a holder of the key announces, and when.
 
-/** Milliseconds: for the sites to answer a visit, and for them to take an announcement while they return from their round. */
-const MS = { hear: 10_000, tell: 30_000 }
+/**
+ * Milliseconds: for the sites to answer a visit, for them to take an announcement while they return from their round, for those that
+ * cannot be dialled to call, and between two looks.
+ */
+const MS = { hear: 10_000, tell: 30_000, call: 45_000, look: 200 }
+
+interface StartInit extends AnnouncerInit {
+  /** @default no model is handed out */
+  audit?: TransferAudit | undefined
+}
 
 /** Lets a transport pass on announcements and the adopted model, until `resources` are disposed of. */
 export async function startAnnouncer(
   transport: Transport,
-  init: AnnouncerInit,
+  init: StartInit,
   resources: AsyncDisposableStack,
 ): Promise<Announcer> {
   const announcer = resources.use(new Announcer({ transport, clock }, init))
-  await serveAdopted(announcer, init.paths)
+  if (init.audit) await serveAdopted(announcer, init.audit.watch(transport), init.paths)
   await announcer.start()
   return announcer
 }
 
-/** Asks the known sites for their announcement, under a passing identity unless one is named. */
+export interface MeetInit extends StartInit, Pick<TransportInit, 'admission'> {
+  network: NetworkInit
+  name: string
+}
+
+/** Joins the enrolled sites outside a round, under the directory's identity and at its addresses. */
+export async function meetSites(init: MeetInit, resources: AsyncDisposableStack): Promise<Announcer> {
+  // Like a joiner, the site uses the relay of its invitation, and relays only for members.
+  const [address, ...alternates] = init.enrolment.addresses
+  const introducers = address ? introducersOf({ address, alternates, run: undefined }) : []
+  const network = { ...init.network, webSockets: undefined, bootstrap: [...init.network.bootstrap, ...introducers] }
+  let announcer: Announcer | undefined
+  const isMember = (peer: string): boolean => announcer?.knows(peer) ?? false
+  announcer = await startAnnouncer(
+    await openWaiting(init.paths, network, { ...init, isMember }, resources),
+    init,
+    resources,
+  )
+  return announcer
+}
+
+/** Asks the known sites for their announcement and state, under a passing identity unless one is named. */
 export async function visitSites(
-  init: Omit<AnnouncerInit, 'name'> & { identityPath?: string | undefined },
+  { identityPath, hearMs = MS.hear, ...init }: AnnouncerInit & { identityPath?: string | undefined; hearMs?: number },
   resources: AsyncDisposableStack,
   signal: AbortSignal,
 ): Promise<Announcer> {
-  const transport = await openUnguarded({ listen: [], identityPath: init.identityPath }, resources)
+  const { network, admission } = (await bindSite(init.paths, { network: { bootstrap: [] } }, resources)).init
+  const transport = await openUnguarded(
+    { listen: [], bootstrap: network.bootstrap, admission, identityPath },
+    resources,
+  )
   const announcer = await startAnnouncer(transport, init, resources)
-  await announcer.hear(MS.hear, signal)
+  await announcer.hear(hearMs, signal)
   return announcer
 }
 
@@ -49,47 +90,37 @@ export function keyOf({ key }: Enrolment, { root, runKey }: RunPaths): SigningKe
   throw new MurmurError({ code: 'USAGE', message, details: { path: root } })
 }
 
-/** Another holder of the key may have led rounds since: this one goes on from those. @returns the newest announcement */
-export async function catchUp(
-  paths: RunPaths,
-  enrolment: Enrolment,
-  signal: AbortSignal,
-): Promise<Announcement | undefined> {
+/**
+ * The sites may have finished a round without this organizer, and another holder of the key may have led rounds since. This one goes on
+ * from those.
+ * @returns see `endRound`
+ */
+export async function catchUp(init: MeetInit, signal: AbortSignal): Promise<RoundEnd | undefined> {
+  const { paths, enrolment } = init
+  const key = keyOf(enrolment, paths)
   await using resources = new AsyncDisposableStack()
-  await takeAdopted(await visitSites({ paths, enrolment }, resources, signal), paths, signal)
-  return await readAnnouncement(paths)
+  resources.adopt(await openRunDirectory(paths.root), directory => directory.close())
+  await awaitRoom(paths)
+  const announcer = await meetSites(init, resources)
+  const end = clock.now() + MS.call
+  await announcer.hear(MS.hear, signal)
+  const lacksResults = async (): Promise<boolean> =>
+    (await readAnnouncement(paths))?.round?.isOver === false &&
+    (await readEnrolledSites(paths)).some(({ peer }) => !announcer.knows(peer))
+  while (clock.now() < end && (await lacksResults())) await clock.sleep(MS.look, signal)
+  await takeAdopted(announcer, paths, signal)
+  return await endRound({ announcer, paths, key }, 'beginning', signal)
 }
 
-/** The directory's current model, where sites can hold it whole and it shows no single site's training. */
-async function adoptedOf({ root }: RunPaths, until: number): Promise<Partial<Pick<Announcement, 'adopted'>>> {
-  const current = await currentRound(root)
-  if (!current || divisionOf(current.specification)) return {}
-  const { secure, gradientAveraging } = runFeatures(current.specification)
-  const isCommon = !secure || gradientAveraging || (await readProgress(current.checkpoint)).progress?.result?.finalMean
-  return isCommon ? { adopted: await describeAdopted(current, until) } : {}
+/** Opens a round, or calls it off. It may then be announced again, and its result must still count. */
+export async function announceRound({ paths, key }: Organizer, round: AnnouncedRound): Promise<void> {
+  const { unsigned } = (await readAnnouncement(paths)) ?? {}
+  await announce(paths, key, { round, ...(await adoptedOf(paths, round.number - 1, unsigned)) })
 }
 
-export async function announceRound(
-  paths: RunPaths,
-  key: SigningKey,
-  round: Omit<AnnouncedRound, 'isOver'>,
-): Promise<void> {
-  await announce(paths, key, { round: { ...round, isOver: false }, ...(await adoptedOf(paths, round.number - 1)) })
-}
-
-/** Says that the directory's round has finished or is called off, unless another has been announced since. */
-export async function announceEnd(
-  announcer: Announcer,
-  paths: RunPaths,
-  key: SigningKey,
-  signal: AbortSignal,
-): Promise<void> {
-  const [{ round } = {}, present] = [await readAnnouncement(paths), await readRound(paths.root)]
-  if (!round || round.isOver || round.run !== present?.run) return
-  // A round that was called off may be announced again, and must then count.
-  const until = round.number - Number(!present.model)
-  await announce(paths, key, { round: { ...round, isOver: true }, ...(await adoptedOf(paths, until)) })
-  await announcer.tell(MS.tell, signal).catch(() => {}) // interrupted: they hear it with the next round
+/** Never rejects: after an interrupt, the sites hear the news with the next round. */
+export async function tellSites({ announcer }: Organizer, signal: AbortSignal): Promise<void> {
+  await announcer.tell(MS.tell, signal).catch(() => {})
 }
 
 /**
@@ -121,7 +152,10 @@ export async function adoptRound(paths: RunPaths, round: number, signal: AbortSi
     // A round that is still under way replaces it when it finishes.
     const until = Math.max(present.round - Number(!present.model), last?.adopted?.round ?? 0)
     await writeAdopted(paths.root, { model, round: until })
-    return await adoptedOf(paths, until)
+    // The operator has chosen, so the sites' results for a round that is still open must not overrule that later.
+    const isDecided = last?.round?.isOver === false && last.round.number <= until
+    const ended = isDecided && { round: { ...last.round!, isOver: true, isFinished: true } }
+    return { ...ended, ...(await adoptedOf(paths, until)) }
   }
   return await announceNow(paths, changes, signal)
 }

@@ -63,6 +63,7 @@ export function objectionsTo(accepted: Terms, asked: Terms, isEnrolled: boolean)
     }
     if (within(key, NEUTRAL_DATA) || (within(key, 'averaging') && isSecure && !wasSecure)) return undefined
     if (within(key, DATA_USE)) return 'data'
+    if (key === 'base.sha256') return 'settings'
     if (!isEnrolled) return undefined
     return within(key, WEEKLY) && !(key === 'batch' && share < LEAST_SHARE) ? undefined : 'settings'
   }

@@ -37,10 +37,10 @@ export async function inheritSites(
 export async function warnOfAbsentSites(
   telemetry: Telemetry,
   paths: RunPaths,
-  { saved, isFounder }: { saved: SavedProgress | undefined; isFounder: boolean },
+  { saved, invites, left }: { saved: SavedProgress | undefined; invites: boolean; left: readonly NamedSite[] },
 ): Promise<Telemetry> {
   const absent = new Map((await readEarlierSites(paths)).map(site => [site.peer, site]))
-  for (const { peer } of saved?.sites ?? []) absent.delete(peer)
+  for (const { peer } of [...(saved?.sites ?? []), ...left]) absent.delete(peer)
   for (const peer of excludedBy(await readRevocations(paths))) absent.delete(peer)
   const say = (reason: WarningReason, advice: string): void => {
     const message = `The model may forget the data of earlier sites that are absent: ${namesText([...absent.values()])}`
@@ -49,7 +49,7 @@ export async function warnOfAbsentSites(
   return {
     record(event) {
       if (event.type === 'membership') absent.delete(event.peer)
-      if (event.type === 'step' && event.step === 1 && isFounder)
+      if (event.type === 'step' && event.step === 1 && invites)
         say('earlier-site-late', 'They need the new invitation of `murmur start`, and --wait-for waits for them')
       if (event.type === 'result') say('earlier-site-absent', 'Compare it with the earlier model on their data')
       telemetry.record(event)

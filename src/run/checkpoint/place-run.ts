@@ -41,6 +41,8 @@ export interface Continuation {
   round?: number | undefined
   /** The round whose model it starts from, if that is not the last one. */
   from?: number | undefined
+  /** Whether the round moves to another base, and so starts from no earlier model. */
+  hasOtherBase?: boolean | undefined
   /** Where the earlier run's results are, if this run has taken over its directory. */
   earlier?: string | undefined
 }
@@ -111,7 +113,7 @@ async function continueRun(
 
 /**
  * Tells a training from an earlier one with the same settings and parent, as after a restored backup. Peers that start a run together,
- * by a shared key or in public, must arrive at one id and have none.
+ * by a shared key or in public, must arrive at one id, and have only one that their user sets.
  */
 export const newAttempt = (): string => randomBytes(8).toString('hex')
 
@@ -205,6 +207,10 @@ const FIXED = [
   'data.size',
   'data.color',
 ]
+
+/** An adapter is of no use on another base, so a round that moves there begins with a new one. */
+export const hasOtherBase = ({ base: before }: RunSpecification, { base: after }: RunSpecification): boolean =>
+  before !== undefined && after !== undefined && before.sha256 !== after.sha256
 
 export function requireContinuable({ directory, specification }: PlacedRun, changes: readonly Change[]): void {
   const fixed = changes.filter(({ key }) => FIXED.some(each => key === each || key.startsWith(`${each}.`)))

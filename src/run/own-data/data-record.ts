@@ -18,7 +18,11 @@ const READER_OF_VERSION: Readonly<Record<number, number>> = { 1: 3, 2: 4, 3: 5 }
 /** Release 0.5.0 must refuse a record with a redaction or newer reading rules, which it would ignore. It can go on reading the others. */
 const EARLIER_VERSION = 3
 
-const redactionSchema = z.object({ replace: z.boolean(), names: z.string().optional(), rules: z.string().optional() })
+export const redactionSchema = z.object({
+  replace: z.boolean(),
+  names: z.string().optional(),
+  rules: z.string().optional(),
+})
 const paths = z.array(z.string()).optional()
 const recordSchema = z.object({
   run: z.string(),

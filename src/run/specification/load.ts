@@ -48,13 +48,14 @@ export async function loadSpecification(
   const text = (mayResume ? await earlierText(own, path, resumes.directory) : undefined) ?? own
   const isPrivate = resumes && (await hasPrivateDefaults(parseSpecification(text, { path, overrides, data }), resumes))
   // Another run than the one whose file this may be: it begins with other parameters.
-  const { ancestors: _, origin: __, ...written } = parseSpecification(text, { path, overrides, data, isPrivate })
+  const { ancestors: _, origin, ...written } = parseSpecification(text, { path, overrides, data, isPrivate })
   const { parent, round, ...fresh } = written
   const isSet = (name: string): boolean => overrides?.some(({ key }) => key === name) ?? false
   // By naming the parent, a new node of a cluster gets the id of the run that the others continue.
   const parsed = {
     ...fresh,
     ...(isSet('parent') && { parent }),
+    ...(isSet('origin.attempt') && { origin: { attempt: origin?.attempt } }),
     ...(round && (!parent || isSet('round')) && { round }),
   }
   if (path !== undefined && data === undefined) await requireOwnPaths(path, parsed)

@@ -199,7 +199,8 @@ export const specificationSchema = z
           .regex(/^[0-9a-f]{16}$/)
           .optional()
           .register(keyDocumentation, {
-            description: 'Random, so that a repeated training has another id.',
+            description:
+              'Random, so that a repeated training has another id. Nodes that share a key give it with `--set`.',
             form: '16 hexadecimal digits',
           }),
         model: z

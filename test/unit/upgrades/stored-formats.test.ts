@@ -10,6 +10,7 @@ import { readAnnouncement } from '../../../src/peer/rounds/announcement.ts'
 import { readEnrolledSites } from '../../../src/peer/rounds/enrolled-sites.ts'
 import { readEnrolment } from '../../../src/peer/rounds/enrolment.ts'
 import { readService } from '../../../src/peer/rounds/in-service.ts'
+import { readSiteOptions } from '../../../src/peer/rounds/site-options.ts'
 import { readTerms } from '../../../src/peer/rounds/terms.ts'
 import { decodeTensorList } from '../../../src/peer/starting/external/tensor-list.ts'
 import { allowsCopies } from '../../../src/peer/starting/model-transfer/allowed-copies.ts'
@@ -146,6 +147,7 @@ const cases: Record<StoredFormat, Case> = {
     read: async (_, paths) =>
       keepRouter(paths, (await readRunSpecification(paths))!, () => Promise.reject(new Error('not read'))),
   },
+  site: { fixture: 'formats/enrolled/site.json', newer: json, read: (_, paths) => readSiteOptions(paths) },
   service: { fixture: 'formats/enrolled/service.json', newer: json, read: (_, { root }) => readService(root) },
   source: {
     fixture: 'formats/source',

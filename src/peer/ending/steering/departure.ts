@@ -18,14 +18,17 @@ export async function isGenuineDeparture(
   return (await signatures?.verify(peer, statement(run, peer), decodeBase64(signature))) ?? true
 }
 
+export async function signDeparture({ id, signatures }: Transport, run: string): Promise<Departure> {
+  return { peer: id, signature: encodeBase64((await signatures?.sign(statement(run, id))) ?? new Uint8Array()) }
+}
+
 /** Tells the connected sites that this one will not return. @returns how many have answered */
 export async function announceDeparture(
   components: { transport: Transport; clock: Clock; run: string },
   signal: AbortSignal,
 ): Promise<number> {
   const { transport, run } = components
-  const signature = encodeBase64((await transport.signatures?.sign(statement(run, transport.id))) ?? new Uint8Array())
-  const report = { version: 1, plan: {}, departures: [{ peer: transport.id, signature }] }
+  const report = { version: 1, plan: {}, departures: [await signDeparture(transport, run)] }
   const reports = new SiteReports({ ...components, own: () => report, onReport() {} })
   return (await Promise.all(transport.connected().map(peer => reports.swap(peer, signal)))).filter(Boolean).length
 }

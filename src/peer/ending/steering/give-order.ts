@@ -1,6 +1,8 @@
+import { hostname } from 'node:os'
 import { systemClock as clock } from '../../../core/clock.ts'
 import { MurmurError } from '../../../core/errors.ts'
 import { isLocked } from '../../../core/file-lock.ts'
+import { peerNameOf } from '../../../core/peer-name.ts'
 import { endOf } from '../../../network/access/revocations.ts'
 import { RunAccess } from '../../../network/access/run-access.ts'
 import { type Ticket, ticketForOne } from '../../../network/access/ticket.ts'
@@ -8,8 +10,14 @@ import { statusTopic } from '../../../network/membership/membership.ts'
 import type { PeerId, Transport } from '../../../network/transport.ts'
 import { addressesOf, type Invitation } from '../../../run/access/invitation.ts'
 import { readRevocations, saveRevocations } from '../../../run/access/run-key.ts'
+import { readRound } from '../../../run/checkpoint/kept-rounds.ts'
 import { type RunPaths, readRunSpecification, runPaths } from '../../../run/checkpoint/run-directory.ts'
 import { runId } from '../../../run/specification/run-id.ts'
+import { readAnnouncement } from '../../rounds/announcement.ts'
+import { bindSite } from '../../rounds/bind-site.ts'
+import { type Enrolment, readAdmission, stayLock } from '../../rounds/enrolment.ts'
+import { visitSites } from '../../rounds/organize.ts'
+import { readSiteOptions } from '../../rounds/site-options.ts'
 import { memberTransport } from '../../starting/connection/member-transport.ts'
 import { excludeFromRun, lastInvitation, ownRun } from '../../starting/joining/invite.ts'
 import { readKnownMembers } from '../../starting/joining/known-members.ts'
@@ -75,6 +83,20 @@ export async function leaveRun(directory: string, given: Invitation | undefined,
   return await announceDeparture({ transport, clock, run }, signal)
 }
 
+/** Withdraws an enrolled site from the round that is under way, and from all later ones. */
+export async function endEnrolment(paths: RunPaths, enrolment: Enrolment, signal: AbortSignal): Promise<Told> {
+  const [{ round } = {}, present] = [await readAnnouncement(paths), await readRound(paths.root)]
+  // The process of an announced round may be starting, and not have written its run yet.
+  for (const id of [enrolment.group, round?.run, present?.run]) if (id) await markLeft(paths.root, id)
+  if ((await isLocked(paths.lock)) || (await isLocked(stayLock(paths)))) return null
+  const ticket = round?.isOver === false && present?.run === round.run && (await readAdmission(paths, round.run))
+  const [address, ...alternates] = round?.addresses ?? []
+  if (ticket && address) await leaveRun(paths.root, { address, alternates, run: ticket.run, ticket }, signal)
+  await using resources = new AsyncDisposableStack()
+  const name = (await readSiteOptions(paths))?.name ?? peerNameOf(hostname())
+  return (await visitSites({ paths, enrolment, name, identityPath: paths.identity }, resources, signal)).answered.size
+}
+
 async function runIn(paths: RunPaths): Promise<string> {
   const specification = await readRunSpecification(paths)
   if (specification) return runId(specification)
@@ -99,9 +121,14 @@ async function visitMembers(init: VisitInit, resources: AsyncDisposableStack, si
     identityPath,
     invitation = await lastInvitation(paths).catch(() => undefined),
   } = init
-  const known = [...(await readKnownMembers(paths)), ...(invitation ? addressesOf(invitation) : [])]
+  const { network, admission } = (await bindSite(paths, { network: { bootstrap: [] } }, resources)).init
+  const known = [
+    ...network.bootstrap,
+    ...(await readKnownMembers(paths)),
+    ...(invitation ? addressesOf(invitation) : []),
+  ]
   const addresses = new Set(known.flatMap(address => [address, address.split('/p2p-circuit')[0]!]))
-  const transport = await memberTransport(access, ticketOf, { listen: [], identityPath }, resources)
+  const transport = await memberTransport(access, ticketOf, { listen: [], identityPath, admission }, resources)
   await transport.subscribe(statusTopic(run), () => 'ignore')
   const soon = AbortSignal.any([signal, AbortSignal.timeout(MS.dial)])
   await Promise.allSettled([...addresses].map(address => transport.dial(address, soon)))

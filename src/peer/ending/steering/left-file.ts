@@ -12,7 +12,7 @@ import { announceDeparture } from './departure.ts'
 /** Milliseconds between two looks at the file, and for the others to take note. */
 const MS = { look: 500, announcement: 5000 }
 
-/** An empty file. It names the run, so that the site can join the next round. */
+/** An empty file. It names one run, so that the site can join the next round, or else the group of an enrolment. */
 const fileOf = (directory: string, run: string): string => join(directory, `left-${run}`)
 
 /** Notes that the site of this directory leaves for good. If it runs, it tells the others and stops. @throws MurmurError `STORAGE_FAILED` */
@@ -23,9 +23,11 @@ export async function markLeft(directory: string, run: string): Promise<void> {
   })
 }
 
+export const hasLeft = (directory: string, run: string): boolean => existsSync(fileOf(directory, run))
+
 /** @throws MurmurError `NOT_ADMITTED` */
 export function refuseIfLeft(directory: string, run: string): void {
-  if (existsSync(fileOf(directory, run)))
+  if (hasLeft(directory, run))
     throw notAdmitted(
       'This site has left the run for good: join the next round, or as a new site with another --directory',
     )

@@ -52,6 +52,12 @@ export const waitingLock = ({ root }: RunPaths): string => join(root, 'waiting.l
 /** It lets go within a second of seeing the directory locked. */
 const WAITING = { lookMs: 100, looks: 600 }
 
+/** Waits in a locked directory until `join --stay` has given up the site's identity and port. */
+export async function awaitRoom(paths: RunPaths): Promise<void> {
+  for (let look = 0; look < WAITING.looks && (await isLocked(waitingLock(paths))); look++)
+    await systemClock.sleep(WAITING.lookMs)
+}
+
 /**
  * The real mesh, as a peer of a run sees it.
  * @throws MurmurError see `libp2pTransport` and `RunAccess.guard`
@@ -67,8 +73,7 @@ export async function openTransport(
   resources.defer(() => stopped.abort())
   const access = await openAccess(paths, onExcluded, stopped.signal)
   const own = { identityPath: paths.identity, ...network, relay: { client: relay }, metrics, admission }
-  for (let look = 0; look < WAITING.looks && (await isLocked(waitingLock(paths))); look++)
-    await systemClock.sleep(WAITING.lookMs)
+  await awaitRoom(paths)
   const listen = await withFormerPorts(network.listen, paths)
   const transport = await memberTransport(access, ticketOf, { ...own, listen }, resources, onStarted)
   await keepPorts(paths, transport.addresses())

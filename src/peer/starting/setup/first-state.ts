@@ -82,5 +82,8 @@ export async function loadWeights(
   const parameters = sharedFloats(trainer.layout.length)
   await weights.read(withoutExperts(trainer.layout), parameters)
   await trainer.adopt(parameters, 0)
-  telemetry.record({ type: 'state', state: 'starting', detail: `begins with the weights of ${weights.path}` })
+  telemetry.record({ type: 'state', state: 'starting', detail: beginsWithText(weights.path) })
 }
+
+/** Later rounds look for this text in the events, also in those of earlier releases. */
+export const beginsWithText = (path: string): string => `begins with the weights of ${path}`

@@ -18,9 +18,11 @@ import { withModelFile } from '../../../run/specification/model-file.ts'
 import { runId } from '../../../run/specification/run-id.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
 import type { Announcement } from '../../rounds/announcement.ts'
-import { beginRound, keptRoundAt, type RoundRequest, recordData } from '../../rounds/begin-round.ts'
+import { beginRound, type RoundRequest, recordData } from '../../rounds/begin-round.ts'
 import { completeReplacement } from '../../rounds/replace-run.ts'
+import { copiedRoundAt, keptRoundAt } from '../../rounds/round-weights.ts'
 import type { RunPeerInit, RunRole } from '../../run-peer.ts'
+import { requireSecure } from '../../training/secure/boundary.ts'
 import { allowCopies } from '../model-transfer/allowed-copies.ts'
 import { countParameters } from './count-parameters.ts'
 import { type FirstWeights, openFirstWeights } from './first-weights.ts'
@@ -34,6 +36,8 @@ export interface OwnRunInit extends FounderInit, RoundRequest, Pick<RunPeerInit,
   mayLackData?: boolean
   /** No other peer starts the same run by itself. */
   isUnique?: boolean
+  /** The site demands secure aggregation. */
+  secure?: boolean | undefined
   announcement?: Announcement | undefined
 }
 
@@ -60,8 +64,9 @@ export async function openOwnRun(
     signal,
   )
   // Checked before anything is written.
-  const from = typeof init.weights === 'string' ? keptRoundAt(init.directory, init.weights) : undefined
-  const path = from ? undefined : init.weights
+  const kept = typeof init.weights === 'string' ? keptRoundAt(init.directory, init.weights) : undefined
+  const path = kept ? undefined : init.weights
+  const from = typeof path === 'string' ? await copiedRoundAt(init.directory, path) : kept
   const weights = typeof path === 'string' ? await openFirstWeights(path, local) : path
   const fingerprint = await dataFingerprint(place.paths, local, files, signal).catch((error: unknown) => {
     if (init.mayLackData && isErrorCode(error, 'CORPUS_MISSING')) return undefined
@@ -77,16 +82,26 @@ export async function openOwnRun(
         )
   const isPrivate = !init.hosts && Boolean(init.privacy ?? (await readPrivacy(place.paths.privacy)))
   const { isUnique = false, nextRound, trial, announcement } = init
-  const { number = 0, run: announcedRun = '', specification: text } = announcement?.round ?? {}
+  const { number = 0, run: announcedRun = '', specification: text, isFinished = false } = announcement?.round ?? {}
   const last = (await runsFrom(place.paths.root)).runs.at(-1)?.specification
   const isBehind = text !== undefined && number > (last?.round ?? 1)
   // A run that came to nothing, often by a mistake, binds its successor to nothing.
   const earlier = isBehind ? parseCanonical(text) : history.runs.findLast(run => last && runId(run) === runId(last))
   const averaged = await withDefaultAveraging(withInheritedMasks(local, earlier), history.runs, size, { isPrivate })
   const asked = await sharedSpecification(withDefaultPace(averaged, history.runs), files, history)
+  if (init.secure) requireSecure(asked)
+  const foreignWeights = from ? undefined : weights?.path
   const round = { data: files.data, fingerprint, hasOtherPaths: !history.sameData, privacy: init.privacy }
-  const announced = announcement && { round: number, run: announcedRun, removed: announcement.removed }
-  const begun = await beginRound(init.directory, asked, { ...round, nextRound, trial, isUnique, from, announced })
+  const announced = announcement && { round: number, run: announcedRun, isFinished, removed: announcement.removed }
+  const begun = await beginRound(init.directory, asked, {
+    ...round,
+    nextRound,
+    trial,
+    isUnique,
+    from,
+    foreignWeights,
+    announced,
+  })
   // Another training than one with the same settings from random weights.
   const branches = isUnique && weights !== undefined && last === undefined
   const first = branches ? { ...asked, origin: { attempt: newAttempt() } } : asked
@@ -106,7 +121,7 @@ export async function openOwnRun(
     continuedBy,
     dataWarning,
     tokenizerSource: { directory: here },
-    weights,
+    weights: begun && from ? undefined : weights,
     router,
     files,
   }

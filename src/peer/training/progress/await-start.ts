@@ -23,6 +23,7 @@ interface StartInit {
   specification: RunSpecification
   resumed?: { step: number; progress?: unknown } | undefined
   quorum?: number
+  currentQuorum?: (() => number) | undefined
   minSites?: number | undefined
   introducer?: string | undefined
   waitTimeout?: number | undefined
@@ -117,15 +118,15 @@ async function awaitOwnQuorum(
   init: QuorumInit,
   signal: AbortSignal,
 ): Promise<void> {
-  const { quorum = 1, specification, waitTimeout } = init
-  const missing = () => (init.isOver() ? 0 : quorum - countPresent(member))
+  const { currentQuorum: quorum = () => init.quorum ?? 1, specification, waitTimeout } = init
+  const missing = () => (init.isOver() ? 0 : quorum() - countPresent(member))
   const usualMs = specification.base || specification.model.kind === 'external' ? LONG_QUORUM_MS : QUORUM_MS
   let end = clock.now() + (waitTimeout === undefined ? usualMs : waitTimeout * 1000)
   // A joiner's transfer fails by itself when it stalls. This bounds a peer that only claims to be joining.
   const latest = end + (4 * trainer.layout.length) / SLOWEST_LINK
-  if (missing() > 0) telemetry.record({ type: 'state', state: 'connecting', detail: `waiting for ${quorum} peers` })
+  if (missing() > 0) telemetry.record({ type: 'state', state: 'connecting', detail: `waiting for ${quorum()} peers` })
   for (const began = clock.now(); missing() > 0 && clock.now() < end; ) {
-    member.membership.update({ quorum })
+    member.membership.update({ quorum: quorum() })
     init.waiting.set({
       reason: 'quorum',
       sites: [],
@@ -139,7 +140,8 @@ async function awaitOwnQuorum(
     const isComing = sent > before || member.membership.peers().some(({ state }) => state === 'joining')
     if (isComing && waitTimeout === undefined) end = Math.min(latest + sent / SLOWEST_LINK, clock.now() + usualMs)
   }
-  const missed = `${missing()} of ${quorum} peers have not joined in time, so this one begins. They can still join; --wait-timeout waits longer`
+  const later = init.currentQuorum ? 'The round admits no further sites' : 'They can still join'
+  const missed = `${missing()} of ${quorum()} peers have not joined in time, so this one begins. ${later}; --wait-timeout waits longer`
   if (missing() > 0) warn(telemetry, 'quorum-missed', new Error(missed))
 }
 

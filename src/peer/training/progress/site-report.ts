@@ -17,7 +17,7 @@ export const MOST_LISTED = 64
 
 const peerId = z.string().max(128)
 
-const departure = z.object({ peer: peerId, signature: z.base64().max(128) })
+export const departure = z.object({ peer: peerId, signature: z.base64().max(128) })
 
 export type Departure = z.output<typeof departure>
 

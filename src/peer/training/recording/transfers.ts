@@ -5,6 +5,7 @@ import type { Transport } from '../../../network/transport.ts'
 /** The protocols by which a member asks for parameters. */
 const CONTENTS = new Map<string | undefined, TransferEvent['content']>([
   ['state', 'parameters'],
+  ['adopted', 'parameters'],
   ['witness', 'samples'],
   ['copy', 'expert'],
 ])

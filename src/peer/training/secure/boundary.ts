@@ -16,7 +16,6 @@ const ALLOWED = new Set([
   ...['state', 'witness'],
   // No trained values: the run's files, membership, progress and scores.
   ...['run', 'tokenizer', 'tensors', 'layout', 'model', 'partitions', 'resources', 'probe', 'site', 'result'],
-  'refusal',
 ])
 
 /** Under all-reduce, parameters and optimizer are made of sums alone: see `SummingAverager` and `CommonStatistics`. */

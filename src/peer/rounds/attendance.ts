@@ -1,0 +1,95 @@
+import type { Clock } from '../../core/clock.ts'
+import type { ErrorCode } from '../../core/errors.ts'
+import { type Telemetry, warn } from '../../core/telemetry.ts'
+import type { WarningReason } from '../../core/warnings.ts'
+import type { PeerId } from '../../network/transport.ts'
+import type { EnrolledSite } from './enrolled-sites.ts'
+import { stateText } from './site-state.ts'
+
+/** A running site dials the organizer at least twice a minute. */
+const SILENCE_MS = 120_000
+
+/** A site with such a failure will probably succeed at its next attempt. */
+const PASSING: readonly string[] = [
+  'PEER_UNREACHABLE',
+  'STATE_UNAVAILABLE',
+  'CHANNEL_BROKEN',
+  'TIMED_OUT',
+  'BUSY',
+] satisfies ErrorCode[]
+
+export interface AttendanceInit {
+  /** The sequence number of the round's announcement. A failure in an earlier round says nothing about this one. */
+  sequence: number
+  /** `--wait-for`; 1 stands for all enrolled sites. */
+  waitFor: number
+  minSites: number
+  /** Every site refuses another base at first, so such a round must give their operators time. */
+  awaitsConsent: boolean
+}
+
+interface Absence {
+  reason: WarningReason
+  text: string
+  isAwaited: boolean
+}
+
+/**
+ * Decides for how many sites the organizer waits before a round's first step, and warns of each that is missing. A site is awaited until it
+ * fails, refuses or stays silent, and again once it recovers. Below the minimum the organizer waits in any case, since only a repair can
+ * save that round.
+ */
+export class Attendance {
+  /** Sites to wait for, the organizer included. */
+  quorum: number
+  readonly #clock: Pick<Clock, 'now'>
+  readonly #init: AttendanceInit
+  readonly #began: number
+  /** A site is unreachable while its script loads, so having been heard once is enough. */
+  #heard = new Set<PeerId>()
+  readonly #warned = new Map<PeerId, string>()
+
+  constructor(clock: Pick<Clock, 'now'>, init: AttendanceInit, enrolled: number) {
+    this.#clock = clock
+    this.#init = init
+    this.#began = clock.now()
+    this.quorum = this.#quorumOf(enrolled, 0)
+  }
+
+  update(sites: readonly EnrolledSite[], heard: readonly PeerId[], telemetry: Telemetry): void {
+    const peers = sites.map(({ peer }) => peer)
+    this.#heard = new Set(peers.filter(peer => this.#heard.has(peer) || heard.includes(peer)))
+    for (const peer of this.#warned.keys()) if (!peers.includes(peer)) this.#warned.delete(peer)
+    let excused = 0
+    for (const site of sites) {
+      const absence = this.#absenceOf(site)
+      if (!absence) continue
+      if (!absence.isAwaited) excused++
+      if (this.#warned.get(site.peer) !== absence.text) warn(telemetry, absence.reason, `${site.name} ${absence.text}`)
+      this.#warned.set(site.peer, absence.text)
+    }
+    this.quorum = this.#quorumOf(sites.length, excused)
+  }
+
+  #quorumOf(enrolled: number, excused: number): number {
+    const { waitFor, minSites } = this.#init
+    // `--wait-for` may count on sites that have not enrolled yet.
+    const possible = Math.max(waitFor, 1 + enrolled) - excused
+    return Math.max(minSites, waitFor > 1 ? Math.min(waitFor, possible) : possible)
+  }
+
+  #absenceOf({ peer, state, seenAt }: EnrolledSite): Absence | undefined {
+    const { sequence, waitFor, awaitsConsent } = this.#init
+    if (!this.#heard.has(peer)) {
+      if (this.#clock.now() - this.#began < SILENCE_MS) return undefined
+      const last = state?.kind === 'outdated' ? `, and ${stateText(state)}` : ''
+      const text = `does not answer. It was last seen on ${new Date(seenAt).toISOString().slice(0, 10)}${last}`
+      return { reason: 'site-not-ready', text, isAwaited: waitFor > 1 }
+    }
+    if (!state || state.kind === 'ready' || state.kind === 'training') return undefined
+    if ('sequence' in state && (state.sequence ?? sequence) < sequence) return undefined
+    const text = stateText(state)
+    if (state.kind === 'refusing') return { reason: 'site-refused', text, isAwaited: awaitsConsent }
+    return { reason: 'site-not-ready', text, isAwaited: state.kind === 'failed' && PASSING.includes(state.code) }
+  }
+}

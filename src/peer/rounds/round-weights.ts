@@ -1,0 +1,47 @@
+import { existsSync } from 'node:fs'
+import { join, relative, resolve, sep } from 'node:path'
+import { MurmurError } from '../../core/errors.ts'
+import { currentRound, keptRounds } from '../../run/checkpoint/kept-rounds.ts'
+import { ROUNDS, runPaths } from '../../run/checkpoint/run-directory.ts'
+import { readEvents } from '../../run/records/read-events.ts'
+import { beginsWithText } from '../starting/setup/first-state.ts'
+
+// What `--weights` means for a later round.
+
+/** @returns the folder of the kept round that a path lies in, if it does */
+export function keptRoundAt(root: string, path: string): string | undefined {
+  const [first, name] = relative(resolve(root), resolve(path)).split(sep)
+  return first === ROUNDS && name ? join(resolve(root), ROUNDS, name) : undefined
+}
+
+/** @returns the folder of the current round in `path`, if that is a copy of this run directory */
+export async function copiedRoundAt(root: string, path: string): Promise<string | undefined> {
+  const kept = existsSync(runPaths(path).specification) ? await keptRounds(root) : []
+  const copy = kept.length > 0 && (await currentRound(path))
+  if (!copy) return undefined
+  // A branch may have the id of the run that it began from, but never its model.
+  const same = kept.filter(({ run }) => run === copy.run)
+  const isCopy =
+    same.length > 0
+      ? same.some(({ model }) => model === copy.model)
+      : kept.at(-1)!.specification.ancestors?.includes(copy.run)
+  return isCopy ? copy.directory : undefined
+}
+
+/**
+ * A repeated command still names the weights that its run began with, and must not discard the rounds since. Any others would be ignored.
+ * @throws MurmurError `USAGE`
+ */
+export async function requireFirstWeights(root: string, path: string | undefined): Promise<void> {
+  if (path === undefined) return
+  const kept = await keptRounds(root)
+  // Once the first round is deleted nothing tells them apart, and the peer warns that it ignores them.
+  if (kept[0]?.round !== 1) return
+  for (const { directory } of kept) {
+    const { events } = runPaths(directory)
+    for await (const event of existsSync(events) ? readEvents(events) : [])
+      if (event.type === 'state' && event.detail === beginsWithText(path)) return
+  }
+  const message = `A later round starts from a model of its own run, and ${path} is none: give --weights a folder below ${join(root, ROUNDS)} or a copy of that run directory, leave it out, or start a new run in another --directory`
+  throw new MurmurError({ code: 'USAGE', message, details: { path } })
+}

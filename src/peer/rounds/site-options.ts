@@ -1,0 +1,50 @@
+import { join, resolve } from 'node:path'
+import * as z from 'zod'
+import { privacySettings } from '../../compute/privacy/privacy-settings.ts'
+import { PEER_NAME } from '../../core/peer-name.ts'
+import { readStored, writeStored } from '../../core/stored-json.ts'
+import type { RunPaths } from '../../run/checkpoint/run-directory.ts'
+import { redactionSchema } from '../../run/own-data/data-record.ts'
+
+const list = z.array(z.string())
+
+/** Keys are named like their flags. Operators edit this file, so a misspelt protection must not be skipped. */
+const siteOptions = z
+  .strictObject({
+    secure: z.boolean(),
+    shareMetrics: z.boolean(),
+    moments: z.enum(['both', 'second', 'none']),
+    privacy: privacySettings,
+    redaction: redactionSchema,
+    name: z.string().regex(PEER_NAME),
+    region: z.string(),
+    keepRounds: z.int().min(1),
+    listen: list,
+    announce: list,
+    bootstrap: list,
+    mdns: z.boolean(),
+    relay: z.boolean(),
+    allow: list,
+    deny: list,
+  })
+  .partial()
+
+/** What a site's operator has chosen for all rounds: protections, name and network. */
+export type SiteOptions = z.input<typeof siteOptions>
+
+export const isSiteOption = (key: string): key is keyof SiteOptions => Object.hasOwn(siteOptions.shape, key)
+
+export const siteOptionsPath = ({ root }: RunPaths): string => join(root, 'site.json')
+
+/** @throws MurmurError `RECORD_INVALID`, `FORMAT_TOO_NEW`, `STORAGE_FAILED` */
+export const readSiteOptions = (paths: RunPaths): Promise<SiteOptions | undefined> =>
+  readStored('site', siteOptionsPath(paths), siteOptions)
+
+/** @throws MurmurError `STORAGE_FAILED` */
+export function writeSiteOptions(paths: RunPaths, options: SiteOptions): Promise<void> {
+  // The next command may run in another working directory.
+  const [allow, deny] = [options.allow, options.deny].map(entries =>
+    entries?.map(entry => (entry.startsWith('@') ? `@${resolve(entry.slice(1))}` : entry)),
+  )
+  return writeStored('site', siteOptionsPath(paths), { ...options, allow, deny })
+}

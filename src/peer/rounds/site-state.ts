@@ -1,0 +1,62 @@
+import * as z from 'zod'
+import { modelHash } from '../../run/records/report-schema.ts'
+import { OBJECTIONS, type Objection } from './terms.ts'
+
+// What an enrolled site tells the others about itself. No field takes free text, so no file name or line of data can travel.
+
+const MOST_KEYS = 8
+export const MOST_NAMED_SITES = 64
+
+const runId = z.string().regex(/^[0-9a-f]{32}$/)
+/** The announcement that the site was answering. A state without one holds for every round. */
+const sequence = z.int().min(0).optional()
+
+export const siteState = z.discriminatedUnion('kind', [
+  // A site of release 0.6.0 sends no state, and is noted as `outdated`.
+  z.object({ kind: z.enum(['ready', 'left', 'outdated']) }),
+  z.object({ kind: z.literal('training'), run: runId }),
+  z.object({ kind: z.literal('failed'), sequence, code: z.string().regex(/^[A-Z_]{1,32}$/) }),
+  z.object({
+    kind: z.literal('refusing'),
+    sequence,
+    objections: z.array(z.enum(['protection', 'data', 'restart', 'settings'])).max(4),
+    keys: z.array(z.string().regex(/^[\w.]{1,64}$/)).max(MOST_KEYS),
+  }),
+])
+
+/** A site's last finished round. */
+export const siteResult = z.object({
+  round: z.int().min(1),
+  run: runId,
+  model: modelHash,
+  /** The hash of the checkpoint's values, if others may fetch them. */
+  parameters: modelHash.optional(),
+  /** The other sites that finished with it. Sent only until the round's end is announced. */
+  sites: z.array(z.string().max(64)).max(MOST_NAMED_SITES).optional(),
+})
+
+export type SiteState = z.output<typeof siteState>
+export type SiteResult = z.output<typeof siteResult>
+
+export function refusing(objections: readonly Objection[], sequence: number): SiteState {
+  const keys = objections.flatMap(({ changes }) => changes.map(({ key }) => key.replace(/[^\w.]/g, '_').slice(0, 64)))
+  return { kind: 'refusing', sequence, objections: objections.map(({ kind }) => kind), keys: keys.slice(0, MOST_KEYS) }
+}
+
+/** Completes a sentence that begins with the site's name. */
+export function stateText(state: SiteState): string {
+  switch (state.kind) {
+    case 'failed':
+      return `has failed with ${state.code}; its own log has the details`
+    case 'refusing': {
+      const what = state.objections.map(kind => OBJECTIONS[kind]).join(', nor to ')
+      return `stays out: its operator has not agreed to ${what} (${state.keys.join(', ')})`
+    }
+    case 'outdated':
+      return 'runs an earlier release, and must upgrade murmur'
+    case 'left':
+      return 'has left'
+    default:
+      return `is ${state.kind}`
+  }
+}
