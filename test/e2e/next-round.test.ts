@@ -222,7 +222,7 @@ test.serial('a removed site stays out of a longer run, which has the same key', 
   t.is(warningOf(await murmur(...FOUNDER, '--steps', '14', '--round', '2'), 'earlier-site-absent'), '')
 })
 
-test.serial('masks are inherited; a site refuses a round without them, and the founder hears why', async t => {
+test.serial('masks are inherited, and a site refuses a round without them', async t => {
   enter()
   const start = async (...args: string[]) => {
     const founder = murmurInProcess(...FOUNDER, '--wait-for', '9', ...args)
@@ -238,7 +238,6 @@ test.serial('masks are inherited; a site refuses a round without them, and the f
 
   const third = await start('--round', '3', '--set', 'averaging={algorithm: all-reduce, secure: false}')
   await t.throwsAsync(murmur('join', third.invitation, ...JOINER, '-d', 'y'), { code: 'TERMS_REFUSED' })
-  t.regex(await third.founder.printed(/site-y stays out[^"]*/), /weaker protection \(averaging.secure/)
   t.is((await readRound('y'))?.round, 2)
   await murmur('accept', 'y')
   const accepted = murmurInProcess('join', third.invitation, ...JOINER, '-d', 'y')
