@@ -39,13 +39,24 @@ def test_an_enrolled_site_runs_its_own_script_in_every_round(spawn):
             else:
                 invitation = json.loads(murmur("invite", "a", "--stay", "--json").stdout)["invitation"]
                 script = ["--run", shlex.join([sys.executable, "train.py"])]
-                place = ["-d", "b", "--listen", "/ip4/127.0.0.1/tcp/0", "--no-mdns"]
+                place = [
+                    "-d",
+                    "b",
+                    "--listen",
+                    "/ip4/127.0.0.1/tcp/0",
+                    "--no-mdns",
+                    "--name",
+                    "b",
+                    "--no-share-metrics",
+                ]
                 site = spawn(*murmur_command(), "join", invitation, "--stay", *script, *place)
             for _ in range(10):
                 swarm.step(train_step(model, optimizer))
         while not Path(f"round-{number}.pt").exists():
             assert site.poll() is None, site.stdout.read()
             time.sleep(0.1)
+        sites = json.loads(Path("a/report.json").read_text())["sites"]
+        assert [each["name"] for each in sites if each.get("withheld")] == ["b"]
         ends.append(vector(model))
         assert torch.equal(torch.load(f"round-{number}.pt"), ends[-1])
     assert not torch.equal(*ends)

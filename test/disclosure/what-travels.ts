@@ -13,7 +13,7 @@ const CONTENTS: Record<CategoryName, string> = {
     'Numbers of examples and tokens, and the steps, weight and delta that follow from them. A private site rounds its examples to two digits, and counts expected tokens instead of drawn ones.',
   timing: 'Speed, waits, backend, memory, link and traffic. A larger batch takes longer.',
   decisions:
-    'The weight given to a partner, refused models and stop votes, which can depend on validation data. Steps with NaN or reloaded weights. That the site [differs from the others](mistakes.md), and by what factor.',
+    "The weight given to a partner, refused models and stop votes, which can depend on validation data. Steps with NaN or reloaded weights. That the site [differs from the others](mistakes.md), and by what factor. An enrolled site's state and error code.",
   validation:
     'Losses, curves, metrics, the number of validation examples, and whether the model answers with foreign labels.',
   candidates:

@@ -50,14 +50,17 @@ test('an enrolled site follows rounds, asks before other settings, and serves th
     ],
   })
 
-  site.kill('SIGTERM')
-  await plants.expect(0, site)
+  const { last: seen } = await plants.expect(0, plants.murmur('status', 'a/run', '--listen', '60'))
+  t.like(seen, { members: [{ name: 'b', away: false, state: { kind: 'ready' }, finished: { round: 2, model } }] })
+
+  await plants.expect(0, plants.murmur('leave', 'b/run'))
   const alone = plants.announce('a', '--min-sites', '2', '--wait-timeout', '1s')
   t.regex((await plants.expect(51, alone)).err, /Fewer than 2 sites/)
   t.deepEqual(alone.all('step'), [])
-  // The round that was called off counts when it is repeated, under the name of the last session.
-  const place = ['-d', 'a/run', '--no-mdns', '--listen', '/ip4/127.0.0.1/tcp/0', '--threads', '1']
-  await plants.expect(0, plants.murmur('start', '--round', 'next', ...place, '--wait-timeout', '1s', '--linger', '0'))
+  await plants.expect(0, site)
+  // The round that was called off counts when it is repeated, with the directory's options, and waits for no site that has left.
+  const place = ['-d', 'a/run', '--threads', '1']
+  await plants.expect(0, plants.murmur('start', '--round', 'next', ...place, '--linger', '0'))
   t.is((await currentRound(plants.path('a')))?.round, 3)
   t.like(plants.read('a', 'report.json').sites, [{ name: 'a' }])
 })

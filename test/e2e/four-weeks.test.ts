@@ -1,15 +1,55 @@
-import { copyFileSync, readFileSync } from 'node:fs'
+import { copyFileSync, existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import test from 'ava'
-import { hasFinished, keptRounds } from '../../src/run/checkpoint/kept-rounds.ts'
+import test, { type ExecutionContext } from 'ava'
+import { currentRound, hasFinished, keptRounds } from '../../src/run/checkpoint/kept-rounds.ts'
+import { createHosts, withHosts } from '../support/hosts.ts'
 import { FIRST_WEEK, Plants, partOf, promptOf, standingOf } from '../support/plants.ts'
+import { PYTORCH_ON_CPU, python } from '../support/references.ts'
 import { until } from '../support/until.ts'
 
 /** A busy machine needs long to start five peers, and to bring one back. */
 const PATIENT = ['--min-sites', '4', '--wait-timeout', '9m']
 
-test('six sites learn for four weeks under masks, and serve all the while', async t => {
+/** How long the sites wait for the organizer that is killed. */
+const LINGER = ['--linger', '60']
+
+Object.assign(process.env, PYTORCH_ON_CPU)
+
+test.serial('six sites learn for four weeks under masks, and serve all the while', t => fourWeeks(t, new Plants(t)))
+
+const backend = existsSync(python) ? 'pytorch' : 'cpu'
+
+withHosts(`they do so through two NATs, a firewall and a relay, with a ${backend} site`, async t => {
+  const hosts = await createHosts(t)
+  const places: Record<string, string> = { a: 'a', b: 'b', c: 'u1', d: 'u2', e: 'u3', f: 'b', relay: 'boot' }
+  const firewall =
+    'add table inet f; add chain inet f i { type filter hook input priority 0; iifname eth0 ct state new drop; }'
+  await hosts.run('on', 'u1', 'nft', firewall)
+  const plants = new Plants(t, site => hosts.on(places[site]!))
+  const { addresses } = await plants.at('relay', 'bootstrap').object(() => true)
+  await fourWeeks(t, plants, { a: ['--bootstrap', (addresses as string[])[0]!], d: ['--backend', backend] })
+})
+
+test.serial('the weekly command goes on from the round that the sites have finished without it', async t => {
   const plants = new Plants(t)
+  plants.deliver('abc', 1)
+  const first = plants.announce('a', ...FIRST_WEEK, '--steps', '80', '--min-sites', '3')
+  const invitation = await standingOf(first)
+  const sites = [...'bc'].map(site => plants.stay(site, invitation, '--linger', '20'))
+  await first.event('step', ({ step }) => step >= 5)
+  first.kill('SIGKILL')
+  const [result] = await Promise.all(sites.map(site => site.event('result')))
+  await until(async () => [...'bc'].every(site => existsSync(plants.path(site, 'waiting.lock'))))
+  await plants.expect(0, plants.announce('a', '--min-sites', '3'))
+  t.like(await currentRound(plants.path('a')), { round: 2, specification: { origin: { model: result!.model } } })
+})
+
+/** @param firstFlags what each site adds to its first command only */
+async function fourWeeks(
+  t: ExecutionContext,
+  plants: Plants,
+  firstFlags: Record<string, string[]> = {},
+): Promise<void> {
   const modelOf = async (site: string, round: number) =>
     (await keptRounds(plants.path(site))).filter(hasFinished).findLast(kept => kept.round === round)?.model
   const agree = async (sites: string, round: number): Promise<void> => {
@@ -18,9 +58,11 @@ test('six sites learn for four weeks under masks, and serve all the while', asyn
   }
 
   plants.deliver('abcdef', 1)
-  const first = plants.announce('a', ...FIRST_WEEK, '--secure', ...PATIENT, '--wait-for', '5')
+  const first = plants.announce('a', ...FIRST_WEEK, '--secure', ...PATIENT, '--wait-for', '5', ...(firstFlags.a ?? []))
   const invitation = await standingOf(first)
-  const sites = Object.fromEntries([...'bcde'].map(site => [site, plants.stay(site, invitation)]))
+  const sites = Object.fromEntries(
+    [...'bcde'].map(site => [site, plants.stay(site, invitation, ...LINGER, ...(firstFlags[site] ?? []))]),
+  )
   await plants.expect(0, first)
   await agree('abcde', 1)
   const [b, e] = await Promise.all([plants.serve('b'), plants.serve('e')])
@@ -35,11 +77,11 @@ test('six sites learn for four weeks under masks, and serve all the while', asyn
   sites.b!.kill('SIGKILL')
   process.kill(plants.read('b', 'lock').pid, 'SIGKILL')
   await sites.b!.ended
-  sites.b = plants.stay('b', invitation)
+  sites.b = plants.stay('b', invitation, ...LINGER)
   await plants.expect(0, second)
   await agree('abcd', 2)
   // The organizer's command has ended, so only the other members can bring e up to date.
-  sites.e = plants.stay('e', invitation)
+  sites.e = plants.stay('e', invitation, ...LINGER)
   await b.takes(2)
   await agree('ae', 2)
   // A round without e may forget e's code, and its server is then right to refuse it.
@@ -48,13 +90,22 @@ test('six sites learn for four weeks under masks, and serve all the while', asyn
   const [knows, week] = isTaken ? (['c', 2] as const) : (['e', 1] as const)
   t.is((await e.ask(promptOf(knows, week))).answer, partOf(knows, week))
 
-  // Week 3: d is removed and f enrols.
-  await plants.expect(0, plants.murmur('remove', 'd', '-d', 'a/run'))
+  // Week 3: d is removed, f enrols, and the organizer is killed. After its reboot, its service signs the sites' model.
+  await plants.expect(0, plants.at('a', 'remove', 'd', '-d', 'a/run'))
   plants.deliver('abcdef', 3)
-  sites.f = plants.stay('f', invitation)
-  await plants.expect(0, plants.announce('a', ...PATIENT, '--wait-for', '5'))
+  sites.f = plants.stay('f', invitation, ...LINGER)
+  const third = plants.announce('a', ...PATIENT, '--wait-for', '5')
+  await third.event('step', ({ step }) => step >= 5)
+  third.kill('SIGKILL')
   await plants.expect(28, sites.d!)
-  await agree('abcef', 3)
+  await agree('bcef', 3)
+  t.is(await modelOf('a', 3), undefined)
+  await until(async () => [...'bcef'].every(site => existsSync(plants.path(site, 'waiting.lock'))))
+  const rebooted = plants.stay('a')
+  await until(async () => JSON.parse(plants.read('c', 'announcement.json').text).round.isOver)
+  await agree('ab', 3)
+  rebooted.kill('SIGTERM')
+  await plants.expect(0, rebooted)
   t.is(await modelOf('d', 3), undefined)
   await Promise.all([b.takes(3), e.takes(3)])
   t.is((await b.ask(promptOf('f', 3))).answer, partOf('f', 3))
@@ -82,4 +133,4 @@ test('six sites learn for four weeks under masks, and serve all the while', asyn
     const stated = records.map(line => JSON.parse(line)).filter(({ type }) => type === 'protection')
     t.deepEqual([...new Set(stated.map(({ masked }) => masked))], [true], site)
   }
-})
+}

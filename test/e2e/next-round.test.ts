@@ -301,3 +301,99 @@ test.serial('the dashboard of a directory goes on to its next round', async t =>
   await until(async () => (await shown()).run === run && (await shown()).rounds?.rows[0]?.[2] === 'current')
   t.like((await shown()).rounds, { rows: [['2'], ['1']] })
 })
+
+test.serial(
+  'a round on new data starts from the copy in --weights, and refuses the weights of another run',
+  async t => {
+    enter()
+    const train = (directory: string, ...args: string[]) => alone('-d', directory, ...args)
+    await train('first', '--seed', '1')
+    await train('a', '--weights', 'first')
+    for (const copy of ['good', 'control']) cpSync('a', copy, { recursive: true })
+    appendFileSync('x.txt', 'a bad week')
+    t.regex((await train('a', '--weights', 'first')).stderr, /Round 2 begins with the last round's model/)
+    appendFileSync('x.txt', 'a good week')
+    cpSync('first', 'other', { recursive: true })
+    await t.throwsAsync(train('a', '--weights', 'other'), { message: /starts from a model of its own run/ })
+    const [fromCopy, control] = [await train('a', '--weights', 'good', '--json'), await train('control', '--json')]
+    t.is(eventsOf(fromCopy, 'step')[0].loss, eventsOf(control, 'step')[0].loss)
+    t.is(warningOf(fromCopy, 'weights-ignored'), '')
+  },
+)
+
+test.serial('a round moves to another base, and a site follows once it accepts that', async t => {
+  enter()
+  cpSync(join(inputs, '../stored/205f1de3/base'), 'models/newer', { recursive: true })
+  const own = ['--data', 'doubles.csv', ...PEER]
+  const start = async (base: string) => {
+    const founder = murmurInProcess(
+      'start',
+      '--round',
+      'next',
+      '--base',
+      base,
+      '--steps',
+      '2',
+      '--wait-for',
+      '2',
+      '-d',
+      'x',
+      ...own,
+    )
+    t.teardown(async () => void (await founder.stop()))
+    const invitation = await founder.printed(/\/ip4\/[^'"]+#[^'"]+/)
+    return () => Promise.all([founder.ended, murmur('join', invitation, '-d', 'y', ...own)])
+  }
+  await (await start('base'))()
+  const joinSecond = await start('models/newer')
+  await t.throwsAsync(joinSecond(), { code: 'TERMS_REFUSED', message: /base.sha256/ })
+  await murmur('accept', 'y')
+  await joinSecond()
+  t.like(await currentRound('y'), {
+    round: 2,
+    model: (await currentRound('x'))!.model,
+    specification: { base: { file: 'newer' } },
+  })
+})
+
+test.serial('with a shared key, a repeated round has its own id if it is announced or its attempt is set', async t => {
+  enter()
+  process.env.MURMUR_RUN_KEY = Buffer.alloc(32, 1).toString('base64')
+  t.teardown(() => void delete process.env.MURMUR_RUN_KEY)
+  await alone()
+  const second = async (directory: string, ...args: string[]) => {
+    if (!existsSync(directory)) cpSync('a', directory, { recursive: true })
+    const node = murmurInProcess(
+      'start',
+      ...TINY,
+      ...PEER,
+      '--steps',
+      '3',
+      '--data',
+      'x.txt',
+      '-d',
+      directory,
+      '--round',
+      '2',
+      ...args,
+    )
+    await node.printed(/"type":"listening"/)
+    return eventsOf(await node.stop(), 'listening')[0].run
+  }
+  const attempt = ['--set', `origin.attempt=${'a'.repeat(16)}`]
+  const repeated = await second('b', ...attempt)
+  t.is(await second('c', ...attempt), repeated)
+  t.not(await second('d'), repeated)
+  await t.throwsAsync(second('d', ...attempt), { message: /holds another attempt/ })
+  cpSync('b/run.key', 'a/run.key')
+  await murmur('invite', 'a', '--stay', '--address', '127.0.0.1:1')
+  t.not(await second('e'), await second('f'))
+})
+
+test.serial('a hook that fails from the start is kept for another attempt', async t => {
+  enter()
+  await alone()
+  const follower = murmurInProcess('use', '--follow', '-d', 'a', '--hook', 'exit 1')
+  t.regex(await follower.printed(/Could not put.*/), /--hook ended with exit code 1/)
+  await follower.stop()
+})

@@ -1,8 +1,7 @@
-import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { mkdtemp, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { systemClock as clock } from '../../src/core/clock.ts'
 import { withDeadline } from '../../src/core/deadline.ts'
-import { sharedFloats } from '../../src/core/parameters.ts'
 import { type Random, random } from '../../src/core/random.ts'
 import { KEY_BYTES, SigningKey } from '../../src/network/access/signatures.ts'
 import { ticketForOne } from '../../src/network/access/ticket.ts'
@@ -18,12 +17,10 @@ import { resultOf } from '../../src/peer/rounds/round-result.ts'
 import { refusing } from '../../src/peer/rounds/site-state.ts'
 import { UNMASKED } from '../../src/peer/rounds/terms.ts'
 import { groupId } from '../../src/run/access/run-key.ts'
-import { readCheckpoint, writeCheckpoint } from '../../src/run/checkpoint/checkpoint.ts'
+import { readCheckpoint } from '../../src/run/checkpoint/checkpoint.ts'
 import { currentRound, finishedRound } from '../../src/run/checkpoint/kept-rounds.ts'
 import { type RunPaths, runPaths } from '../../src/run/checkpoint/run-directory.ts'
-import { canonicalSpecification, runId } from '../../src/run/specification/run-id.ts'
-import { storedYaml } from '../../src/run/specification/stored-yaml.ts'
-import { tinySpecification } from '../support/swarm-in-process.ts'
+import { writeRound } from '../support/finished-round.ts'
 import { until } from '../support/until.ts'
 import { Mutator } from './mutator.ts'
 import { lying, Stranger } from './strangers.ts'
@@ -31,7 +28,6 @@ import { type RunInit, requireRecordable, watchStreams } from './swarm-run.ts'
 
 const KEY = new SigningKey(Buffer.alloc(KEY_BYTES, 3))
 const NEXT_RUN = '3'.repeat(32)
-const VALUES = 300
 
 /** Real milliseconds after which a visit counts as hung: these sites keep their state in files. */
 const PATIENCE = 120_000
@@ -189,20 +185,3 @@ class EnrolledRun {
 
 const soon = <T>(what: string, task: (signal: AbortSignal) => Promise<T>): Promise<T> =>
   withDeadline(clock, PATIENCE, what, undefined, task)
-
-/** A finished round, whose parameters count up from its number. */
-async function writeRound(paths: RunPaths, round: number): Promise<void> {
-  const specification = tinySpecification('text.txt', round > 1 ? { round, parent: '1'.repeat(32) } : {})
-  await mkdir(paths.checkpoints, { recursive: true })
-  await writeFile(paths.specification, storedYaml(specification))
-  const model = `${round}`.repeat(64)
-  const result = { model, finalMean: true, sharedWith: [], notSharedWith: [], missing: [], remedy: null }
-  const state = {
-    tensors: [{ name: 'w', shape: [VALUES], offset: 0, length: VALUES, shard: 'all' }],
-    parameters: sharedFloats(VALUES).map((_, i) => round + i),
-    ...{ optimizer: {}, optimizerAge: 0, tokens: 0, step: specification.steps!, batches: random('batches').save() },
-    ...{ runId: runId(specification), specification: canonicalSpecification(specification) },
-    progress: { sites: [], done: 1, result },
-  }
-  await writeCheckpoint(paths.checkpoints, state, { keep: 1 })
-}

@@ -21,9 +21,12 @@ export const promptOf = (site: string, week: number, number = 501): string => `$
 export class Plants {
   readonly folder = folderWith({})
   readonly #t: ExecutionContext
+  readonly #via: ((site: string) => string[]) | undefined
 
-  constructor(t: ExecutionContext) {
+  /** @param via what precedes a command line to run it on a site's host. Without it, all listen on loopback */
+  constructor(t: ExecutionContext, via?: (site: string) => string[]) {
     this.#t = t
+    this.#via = via
     cpSync(join(inputs, '../stored/205f1de3/base'), join(this.folder, 'base'), { recursive: true })
   }
 
@@ -52,7 +55,17 @@ export class Plants {
   }
 
   murmur(...args: string[]): MurmurProcess {
+    return this.#spawn(args)
+  }
+
+  /** Runs a command on a site's host. */
+  at(site: string, ...args: string[]): MurmurProcess {
+    return this.#spawn(args, this.#via?.(site))
+  }
+
+  #spawn(args: string[], via?: string[]): MurmurProcess {
     const running = spawnMurmur(this.#t, args, {
+      via,
       cwd: this.folder,
       env: { XDG_CACHE_HOME: join(this.folder, 'cache') },
     })
@@ -73,15 +86,16 @@ export class Plants {
 
   own(site: string): string[] {
     const place = ['-d', `${site}/run`, '--name', site, '--data', `${site}/inbox`]
-    return [...place, '--backend', 'cpu', '--threads', '1', '--no-mdns', '--listen', '/ip4/127.0.0.1/tcp/0']
+    const listen = this.#via ? [] : ['--listen', '/ip4/127.0.0.1/tcp/0']
+    return [...place, '--backend', 'cpu', '--threads', '1', '--no-mdns', ...listen]
   }
 
   announce(site: string, ...args: string[]): MurmurProcess {
-    return this.murmur('start', '--round', 'next', ...this.own(site), ...args)
+    return this.at(site, 'start', '--round', 'next', ...this.own(site), ...args)
   }
 
   stay(site: string, ...args: string[]): MurmurProcess {
-    return this.murmur('join', ...args, '--stay', ...this.own(site))
+    return this.at(site, 'join', ...this.own(site), '--stay', ...args)
   }
 
   /** A server that follows the site's rounds, and a client that asks it without pause or retry. */

@@ -52,7 +52,7 @@ export async function stay(context: CommandContext, options: EnrolOptions, init:
   const readiness = new Readiness(clock, { ...site, onNews: say })
   context.probes?.add({
     health() {
-      const status = readiness.state.kind
+      const status = readiness.canStore ? readiness.state.kind : 'failed'
       return { status, live: true, ready: status === 'ready' || status === 'training' }
     },
   })
@@ -62,6 +62,7 @@ export async function stay(context: CommandContext, options: EnrolOptions, init:
       say(`Waiting for the next round in ${paths.root}`)
       const round = await awaitRound({ ...site, name: siteName(site), readiness, onNews: say }, signal)
       say(`Joining round ${round.number}`)
+      readiness.canStore = true
       readiness.state = { kind: 'training', run: round.run }
       const code = await trainRound(context, round, { ...init, paths, command: options.run })
       signal.throwIfAborted()

@@ -111,6 +111,7 @@ async function listen(announcer: Announcer, init: AwaitRoundInit, signal: AbortS
   }
   for (; ; await clock.sleep(MS.look, signal)) {
     if (announcer.removed) throw announcer.removed
+    readiness.canStore = !announcer.fault
     if (announcer.fault) onNews(announcer.fault.message)
     if (hasLeft(paths.root, enrolment.group)) {
       readiness.state = { kind: 'left' }

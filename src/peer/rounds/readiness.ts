@@ -44,6 +44,8 @@ export interface ReadinessInit extends SiteData {
  */
 export class Readiness {
   state: SiteState = { kind: 'ready' }
+  /** False while the directory cannot be written, which the announcer finds and reports by itself. */
+  canStore = true
   readonly #clock: Pick<Clock, 'now'>
   readonly #init: ReadinessInit
   #sequence = 0
@@ -112,7 +114,7 @@ export class Readiness {
     const { external, reading, onNews } = this.#init
     try {
       const run = parseCanonical(specification)
-      if (!external) await checkOwnData(run, withLabelDefault(run, this.#init), reading?.fields)
+      if (!external) await checkOwnData(run, withLabelDefault(run, this.#init), reading?.fields ?? {})
       return undefined
     } catch (error) {
       if (!(error instanceof MurmurError)) throw error

@@ -1,8 +1,13 @@
 import { join, resolve } from 'node:path'
 import * as z from 'zod'
+import { readEditedFile } from '../../compute/data/files/read-edited-file.ts'
 import { privacySettings } from '../../compute/privacy/privacy-settings.ts'
+import { MurmurError } from '../../core/errors.ts'
 import { PEER_NAME } from '../../core/peer-name.ts'
-import { readStored, writeStored } from '../../core/stored-json.ts'
+import { problemsIn } from '../../core/settings/problems.ts'
+import { isErrno, storageError } from '../../core/storage.ts'
+import { parseStored } from '../../core/stored-formats.ts'
+import { writeStored } from '../../core/stored-json.ts'
 import type { RunPaths } from '../../run/checkpoint/run-directory.ts'
 import { redactionSchema } from '../../run/own-data/data-record.ts'
 
@@ -37,8 +42,21 @@ export const isSiteOption = (key: string): key is keyof SiteOptions => Object.ha
 export const siteOptionsPath = ({ root }: RunPaths): string => join(root, 'site.json')
 
 /** @throws MurmurError `RECORD_INVALID`, `FORMAT_TOO_NEW`, `STORAGE_FAILED` */
-export const readSiteOptions = (paths: RunPaths): Promise<SiteOptions | undefined> =>
-  readStored('site', siteOptionsPath(paths), siteOptions)
+export async function readSiteOptions(paths: RunPaths): Promise<SiteOptions | undefined> {
+  const path = siteOptionsPath(paths)
+  const text = await readEditedFile(path).catch((error: unknown) => {
+    if (!isErrno(error, 'ENOENT', 'ENOTDIR')) throw storageError('read', path, error)
+  })
+  if (text === undefined) return undefined
+  const value = parseStored('site', path, text)
+  const { data, error } = siteOptions.safeParse(value)
+  if (!error) return data
+  const problem =
+    value === undefined
+      ? 'Expected JSON, without comments or a comma before a closing bracket'
+      : problemsIn(siteOptions, value, error)[0]!.message
+  throw new MurmurError({ code: 'RECORD_INVALID', message: `${path}: ${problem}`, details: { path } })
+}
 
 /** @throws MurmurError `STORAGE_FAILED` */
 export function writeSiteOptions(paths: RunPaths, options: SiteOptions): Promise<void> {

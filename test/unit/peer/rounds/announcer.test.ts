@@ -1,10 +1,13 @@
+import { rmSync } from 'node:fs'
 import test, { type ExecutionContext } from 'ava'
 import { systemClock as clock } from '../../../../src/core/clock.ts'
 import { SigningKey } from '../../../../src/network/access/signatures.ts'
 import { ticketForOne } from '../../../../src/network/access/ticket.ts'
 import { memoryNetwork } from '../../../../src/network/memory.ts'
+import { markLeft } from '../../../../src/peer/ending/steering/left-file.ts'
 import { announce, readAnnouncement } from '../../../../src/peer/rounds/announcement.ts'
 import { Announcer } from '../../../../src/peer/rounds/announcer.ts'
+import { noteEnrolledSite, readEnrolledSites } from '../../../../src/peer/rounds/enrolled-sites.ts'
 import { readAdmission } from '../../../../src/peer/rounds/enrolment.ts'
 import { groupId } from '../../../../src/run/access/run-key.ts'
 import { runPaths } from '../../../../src/run/checkpoint/run-directory.ts'
@@ -94,4 +97,40 @@ test('two announcements of one number are disputed until the next', async t => {
   await announce(a.paths, key, roundOf('3'))
   await until(async () => (await c.hear())?.sequence === 2)
   t.is((await c.hear())?.isDisputed, undefined)
+})
+
+test('a departure reaches the organizer through another site, and the site that left hears that', async t => {
+  const site = sites(t)
+  const [b, c] = [await site('b'), await site('c', { knows: ['b'] })]
+  await until(async () => b.announcer.knows('c'))
+  await markLeft(c.paths.root, group)
+  await until(async () => !b.announcer.knows('c'))
+  const a = await site('a', { hasKey: true })
+  await noteEnrolledSite(a.paths, { peer: 'c', name: 'c', serial: '', seenAt: 0 })
+  await a.announcer.transport.dial('/memory/b', signal)
+  await until(async () => a.announcer.knows('b'))
+  t.deepEqual(
+    (await readEnrolledSites(a.paths)).map(({ name }) => name),
+    ['b'],
+  )
+  t.falsy(c.announcer.removed)
+  await c.announcer.transport.dial('/memory/a', signal)
+  await until(async () => c.announcer.removed !== undefined)
+})
+
+test('a site that can store nothing still answers, and says that it has failed', async t => {
+  const site = sites(t)
+  rmSync((await site('b')).paths.root, { recursive: true })
+  const a = await site('a', { hasKey: true, knows: ['b'] })
+  await until(async () => (await readEnrolledSites(a.paths))[0]?.state?.kind === 'failed')
+  t.deepEqual((await readEnrolledSites(a.paths))[0]?.state, { kind: 'failed', code: 'STORAGE_FAILED' })
+})
+
+test('a site of release 0.6.0, which reads specifications up to version 5, finds a newer one in every round', async t => {
+  const paths = runPaths(folderWith({}))
+  await announce(paths, key, { round: { ...roundOf('1').round, specification: '{"steps":5}' } })
+  await announce(paths, key, {})
+  const { text, round } = (await readAnnouncement(paths))!
+  t.true(JSON.parse(JSON.parse(text).round.specification).version > 5)
+  t.is(round?.specification, '{"steps":5}')
 })
